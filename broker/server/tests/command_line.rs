@@ -1,6 +1,9 @@
 //! The `broker` program as its users meet it.
 #![allow(clippy::disallowed_methods, clippy::disallowed_types)] // The real world is the point.
 
+#[path = "../../../released/mod.rs"]
+mod frozen;
+
 use broker_types::Uuid;
 use std::io::{BufRead, BufReader};
 use std::path::Path;
@@ -23,6 +26,24 @@ fn properties(dir: &Path, more: &str) -> String {
     );
     std::fs::write(&file, text).unwrap();
     file.display().to_string()
+}
+
+#[test]
+fn released_commands_and_flags_are_kept() {
+    frozen::assert_flags_kept("broker", env!("CARGO_BIN_EXE_broker"));
+    assert_eq!(broker(&["--no-such-flag"]).status.code(), Some(2));
+}
+
+#[test]
+fn dev_starts_in_the_directory_of_a_release_and_keeps_its_json_fields() {
+    let fields = |ready: serde_json::Value| ready.as_object().unwrap().keys().cloned().collect();
+    for dir in frozen::unpacked("broker") {
+        let data = dir.path().join("stopped").display().to_string();
+        let done = broker(&["dev", "--brokers", "1", "--port", "0", "--format", "json", "--dir", &data, "--", "true"]);
+        assert!(done.status.success(), "{}", said(&done));
+        let released = fields(frozen::json(&dir.path().join("dev.json")));
+        frozen::assert_kept("`broker dev`", &released, &fields(serde_json::from_slice(&done.stdout).unwrap()));
+    }
 }
 
 #[test]

@@ -1,6 +1,9 @@
 //! Nodes on real sockets and disks, used by our own client.
 #![allow(clippy::disallowed_methods, clippy::disallowed_types)] // The real world is the point.
 
+#[path = "real_world/released.rs"]
+mod released;
+
 use broker_client::{
     AutoOffsetReset, Client, ClientConfig, ConsumedRecord, Consumer, ConsumerConfig, Delivery, NewTopic, Producer,
     ProducerConfig, Record, RecordHeader,
@@ -57,6 +60,11 @@ impl Cluster {
     }
 
     fn config(&self, id: i32) -> Config {
+        self.config_with(id, "")
+    }
+
+    /// With additional lines of `server.properties`.
+    fn config_with(&self, id: i32, more: &str) -> Config {
         let (role, listeners) = match id {
             CONTROLLER => ("controller", format!("CONTROLLER://127.0.0.1:{}", self.controller_port)),
             _ => ("broker", "PLAINTEXT://127.0.0.1:0".to_owned()),
@@ -65,7 +73,7 @@ impl Cluster {
             "node.id={id}\nprocess.roles={role}\nlisteners={listeners}\nlog.dirs={}\n\
              controller.quorum.voters={CONTROLLER}@127.0.0.1:{}\ncontroller.listener.names=CONTROLLER\n\
              broker.heartbeat.interval.ms=200\nbroker.session.timeout.ms=2000\nbroker.rack=rack-{id}\n\
-             replica.selector.class=org.apache.kafka.common.replica.RackAwareReplicaSelector\n",
+             replica.selector.class=org.apache.kafka.common.replica.RackAwareReplicaSelector\n{more}",
             self.dir(id).display(),
             self.controller_port,
         );
@@ -83,6 +91,10 @@ impl Cluster {
     /// Starts a node and does not wait for it.
     async fn start(&mut self, id: i32) {
         let node = self.try_start(id).await.unwrap();
+        self.add(id, node);
+    }
+
+    fn add(&mut self, id: i32, node: Broker) {
         if let Some(port) = node.bound_ports().get("PLAINTEXT") {
             self.ports.insert(id, *port);
         }

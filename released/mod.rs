@@ -1,0 +1,74 @@
+//! Reads what `freeze.py` recorded of each release. The tests of both programs include this module.
+#![allow(dead_code, reason = "each test uses a part of this module")]
+
+use serde_json::Value;
+use std::collections::BTreeSet;
+use std::path::{Path, PathBuf};
+use std::process::Command;
+use tempfile::TempDir;
+
+const RELEASES: [&str; 1] = ["154ba51"];
+
+/// The root of the repository.
+pub fn root() -> &'static Path {
+    Path::new(env!("CARGO_MANIFEST_DIR")).ancestors().find(|dir| dir.join("released").is_dir()).unwrap()
+}
+
+pub fn releases() -> impl Iterator<Item = PathBuf> {
+    RELEASES.iter().map(|name| root().join("released").join(name))
+}
+
+/// A copy of what `program` wrote, for each release.
+pub fn unpacked(program: &str) -> impl Iterator<Item = TempDir> {
+    releases().map(move |release| {
+        let (dir, archive) = (tempfile::tempdir().unwrap(), release.join(format!("{program}.tar.gz")));
+        assert!(Command::new("tar").arg("-xmzf").arg(archive).current_dir(&dir).status().unwrap().success());
+        dir
+    })
+}
+
+pub fn json(path: &Path) -> Value {
+    let bytes = std::fs::read(path).unwrap_or_else(|error| panic!("{}: {error}", path.display()));
+    serde_json::from_slice(&bytes).unwrap()
+}
+
+/// Accepts additions and refuses removals.
+pub fn assert_kept(what: &str, released: &BTreeSet<String>, current: &BTreeSet<String>) {
+    assert!(!released.is_empty(), "{what}: nothing to compare");
+    let removed: Vec<_> = released.difference(current).collect();
+    assert!(removed.is_empty(), "{what} no longer has {removed:#?}");
+}
+
+/// Compares the help of each released command with that of `binary`.
+pub fn assert_flags_kept(program: &str, binary: &str) {
+    for dir in unpacked(program) {
+        for (command, released) in json(&dir.path().join("help.json")).as_object().unwrap() {
+            let what = format!("`{program} {command}`");
+            let help = Command::new(binary).args(command.split_whitespace()).arg("-h").output().unwrap();
+            assert!(help.status.success(), "{what} no longer exists");
+            assert_kept(&what, &flags(released.as_str().unwrap()), &flags(&String::from_utf8_lossy(&help.stdout)));
+        }
+    }
+}
+
+/// The flags in a help text, with their short forms, variables, defaults and possible values.
+pub fn flags(help: &str) -> BTreeSet<String> {
+    let mut found = BTreeSet::new();
+    // Descriptions continue on lines that are indented further than any flag.
+    for line in help.replace("\n       ", " ").lines().filter(|line| line.trim_start().starts_with('-')) {
+        let words: Vec<_> = line.split_whitespace().collect();
+        let Some(at) = words.iter().position(|word| word.starts_with("--")) else { continue };
+        let flag = words[at];
+        let takes_value = words.get(at + 1).is_some_and(|word| word.starts_with('<'));
+        found.insert(format!("{flag}{}", if takes_value { " VALUE" } else { "" }));
+        found.extend(words[..at].iter().map(|short| format!("{short} {flag}")));
+        let line = words.join(" ");
+        for (kind, end) in [("env", '='), ("default", ']'), ("possible values", ']')] {
+            if let Some((values, _)) = line.split_once(&format!("[{kind}: ")).and_then(|(_, rest)| rest.split_once(end))
+            {
+                found.extend(values.split(", ").map(|value| format!("{flag} {kind}: {value}")));
+            }
+        }
+    }
+    found
+}

@@ -1,0 +1,16 @@
+//! The examples of each release must compile unchanged.
+#![allow(dead_code, deprecated, reason = "these programs are only compiled, and never edited")]
+
+#[path = "../../../released/154ba51/examples"]
+mod release_154ba51 {
+    #[path = "echo.rs"]
+    mod echo;
+    #[path = "group_load.rs"]
+    mod group_load;
+    #[path = "own_workload.rs"]
+    mod own_workload;
+    #[path = "round_trips.rs"]
+    mod round_trips;
+    #[path = "transaction_load.rs"]
+    mod transaction_load;
+}

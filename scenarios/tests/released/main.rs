@@ -1,0 +1,174 @@
+//! `trial` keeps what its releases offered, and reads what they wrote.
+#![allow(clippy::duplicate_mod, reason = "two examples include the same module")]
+
+mod examples;
+#[path = "../../../released/mod.rs"]
+mod frozen;
+
+use frozen::{assert_kept, json, unpacked};
+use serde_json::Value;
+use std::collections::BTreeSet;
+use std::path::Path;
+use std::process::{Command, Output};
+
+const TRIAL: &str = env!("CARGO_BIN_EXE_trial");
+
+/// Runs `trial` in `dir`, and expects one of these exit codes.
+fn trial(dir: &Path, words: &str, codes: &[i32]) -> Output {
+    let output = Command::new(TRIAL).args(words.split(' ')).current_dir(dir).output().unwrap();
+    assert!(codes.contains(&output.status.code().unwrap()), "trial {words}: {output:?}");
+    output
+}
+
+fn trial_json(dir: &Path, words: &str, code: i32) -> Value {
+    serde_json::from_slice(&trial(dir, &format!("{words} --format json"), &[code]).stdout).unwrap()
+}
+
+/// The names in a folder, without their extensions.
+fn stems(dir: &Path) -> BTreeSet<String> {
+    let paths = std::fs::read_dir(dir).unwrap().map(|entry| entry.unwrap().path());
+    paths.map(|path| path.file_stem().unwrap().to_str().unwrap().to_owned()).collect()
+}
+
+fn items(list: &Value) -> impl Iterator<Item = &Value> {
+    list.as_array().into_iter().flatten()
+}
+
+fn column(list: &Value, key: &str) -> BTreeSet<String> {
+    items(list).map(|item| item[key].as_str().unwrap().to_owned()).collect()
+}
+
+/// Each field of a schema, with its values for `keywords`.
+fn fields(schema: &Value, keywords: &[&str]) -> BTreeSet<String> {
+    let mut found = BTreeSet::new();
+    let mut open = vec![(String::new(), schema)];
+    while let Some((path, node)) = open.pop() {
+        for value in keywords.iter().filter_map(|keyword| node.get(keyword)) {
+            let values = value.as_array().map_or(std::slice::from_ref(value), Vec::as_slice);
+            found.extend(values.iter().map(|value| format!("{path}: {value}")));
+        }
+        let referred = node["$ref"].as_str().map(|to| schema.pointer(&to[1..]).unwrap());
+        let variants = ["oneOf", "anyOf", "allOf"].into_iter().flat_map(|key| items(&node[key]));
+        open.extend(variants.chain(referred).map(|inner| (path.clone(), inner)));
+        let properties = node["properties"].as_object().into_iter().flatten();
+        open.extend(properties.map(|(name, inner)| (format!("{path}.{name}"), inner)));
+        let elements = [&node["items"], &node["additionalProperties"]].into_iter().filter(|inner| inner.is_object());
+        open.extend(elements.map(|inner| (format!("{path}[]"), inner)));
+        found.insert(path);
+    }
+    found
+}
+
+#[test]
+fn commands_and_flags_are_kept() {
+    frozen::assert_flags_kept("trial", TRIAL);
+}
+
+#[test]
+fn flags_are_read_from_wrapped_help() {
+    let found = frozen::flags(
+        "Options:\n  -f, --to <F>  Text [env: TO=] [possible\n          values: a, b]\n      --open  Text",
+    );
+    let expected =
+        ["--open", "--to VALUE", "--to env: TO", "--to possible values: a", "--to possible values: b", "-f, --to"];
+    assert_eq!(Vec::from_iter(found), expected);
+}
+
+/// schemas.rs compares the current schemas with the output.
+#[test]
+fn json_fields_are_kept() {
+    for release in frozen::releases() {
+        for name in stems(&release.join("schemas")) {
+            let read = |dir: &Path| {
+                fields(&json(&dir.join(format!("schemas/{name}.json"))), &["type", "enum", "const", "required"])
+            };
+            assert_kept(&name, &read(&release), &read(&frozen::root().join("reports")));
+        }
+    }
+}
+
+#[test]
+fn scenarios_keep_their_names_and_their_grammar() {
+    for dir in unpacked("trial") {
+        let dir = dir.path();
+        let names = stems(&dir.join("catalog"));
+        assert_kept("the catalog", &names, &column(&trial_json(dir, "scenario list", 0), "name"));
+        let files: String = names.iter().map(|name| format!(" catalog/{name}.toml")).collect();
+        trial(dir, &format!("scenario check{files}"), &[0]);
+        let [released, current] = [json(&dir.join("scenario-schema.json")), trial_json(dir, "scenario schema", 0)]
+            .map(|schema| fields(&schema, &["type", "enum", "const"]));
+        assert_kept("the grammar", &released, &current);
+    }
+}
+
+#[test]
+fn a_run_keeps_its_checks_and_its_files() {
+    for dir in unpacked("trial") {
+        let (dir, released) = (dir.path(), dir.path().join("runs/no-fault"));
+        let current = trial_json(dir, "run no-fault.toml --seed 1 --out new", 0);
+        assert_kept(
+            "a run",
+            &column(&json(&released.join("run.json"))["checks"], "id"),
+            &column(&current["checks"], "id"),
+        );
+        assert_kept("the folder of a run", &stems(&released), &stems(&dir.join("new")));
+    }
+}
+
+#[test]
+fn histories_keep_their_verdicts_and_their_allowed_losses() {
+    let findings = |judged: &Value| {
+        let found = items(&judged["checks"]).filter(|check| check["allowed"] != 0 || check["violations"] != 0);
+        found.map(|check| ["id", "allowed", "violations"].map(|key| check[key].to_string())).collect::<BTreeSet<_>>()
+    };
+    for dir in unpacked("trial") {
+        let dir = dir.path();
+        for name in stems(&dir.join("runs")) {
+            let released = json(&dir.join(format!("verdicts/{name}.json")));
+            let code = i32::try_from(released["exit"].as_i64().unwrap()).unwrap();
+            for history in [format!("runs/{name}"), format!("runs/{name}/history.jsonl")] {
+                let current = &trial_json(dir, &format!("check {history}"), code)[0];
+                for key in ["verdict", "model", "operations"] {
+                    assert_eq!(current[key], released[key], "{key} of {history}");
+                }
+                assert_eq!(findings(current), findings(&released), "{history}");
+                assert_kept(&history, &column(&released["checks"], "id"), &column(&current["checks"], "id"));
+            }
+        }
+    }
+}
+
+/// A seed belongs to one build, so the run may differ (13). The folder must not be invalid (14).
+#[test]
+fn the_folder_of_a_run_is_replayed() {
+    for dir in unpacked("trial") {
+        let replayed = trial(dir.path(), "replay runs/no-fault", &[0, 13]);
+        assert!(replayed.stdout.starts_with(b"PASS  no-fault"), "{replayed:?}");
+        for name in stems(&dir.path().join("runs")) {
+            trial(dir.path(), &format!("scenario check runs/{name}/scenario.toml"), &[0]);
+        }
+    }
+}
+
+/// The histories cover 0 and 10.
+#[test]
+fn exit_codes_are_kept() {
+    for dir in unpacked("trial") {
+        let dir = dir.path();
+        std::fs::write(dir.join("empty.edn"), "").unwrap();
+        std::fs::write(dir.join("invalid.toml"), "name =").unwrap();
+        let results = dir.join("runs/no-fault/run.json");
+        let mut of_another_build = json(&results);
+        of_another_build["fingerprint"] = "0".repeat(32).into();
+        std::fs::write(results, of_another_build.to_string()).unwrap();
+        for (words, code) in [
+            ("run --no-such-flag", 2),
+            ("run no-such-scenario", 4),
+            ("check empty.edn", 11),
+            ("replay runs/no-fault", 13),
+            ("run invalid.toml", 14),
+        ] {
+            trial(dir, words, &[code]);
+        }
+    }
+}
