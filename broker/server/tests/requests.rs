@@ -1,6 +1,8 @@
 //! Single requests to a real node, and its responses.
 #![allow(clippy::disallowed_methods, clippy::disallowed_types)] // The real world is the point.
 
+mod ports;
+
 use broker_core::metadata::{Support, TOPIC_KEYS, Values};
 use broker_env::{SharedEnv, TokioEnv};
 use broker_server::{Broker, Config, parse_properties};
@@ -20,11 +22,13 @@ use broker_wire::record_batch::{Compression, HEADER_LEN, RecordBatch, RecordBatc
 use broker_wire::{Request, Response, decode_response, encode_request};
 use std::collections::BTreeMap;
 use std::io::{Read, Write};
-use std::net::{TcpListener, TcpStream};
+use std::net::TcpStream;
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::{Duration, Instant, SystemTime};
 
+/// Ends a test that hangs.
+const PATIENCE: Duration = Duration::from_secs(60);
 /// The last version of Produce with names of topics.
 const PRODUCE_BY_NAME: i16 = 12;
 
@@ -40,13 +44,16 @@ struct Node {
     broker: Broker,
     controller: Broker,
     dir: tempfile::TempDir,
+    /// No other test may get the port while the broker connects to it.
+    _reserved: ports::Reserved,
 }
 
 impl Node {
     /// Starts the nodes with additional lines of the broker's `server.properties`.
     fn start(settings: &str) -> Node {
         let dir = tempfile::tempdir().unwrap();
-        let controller = TcpListener::bind("127.0.0.1:0").unwrap().local_addr().unwrap();
+        let reserved = ports::Reserved::new(0).unwrap();
+        let controller = format!("127.0.0.1:{}", reserved.port());
         let runtime = tokio::runtime::Builder::new_multi_thread().worker_threads(2).enable_all().build().unwrap();
         let env: SharedEnv = TokioEnv::new(runtime.handle().clone());
         let start = async |id: i32, role: &str, listener: String, more: &str| {
@@ -64,24 +71,20 @@ impl Node {
             // A broker without a controller cannot shut down in a controlled way.
             let settings = format!("controlled.shutdown.enable=false\n{settings}");
             let broker = start(1, "broker", "PLAINTEXT://127.0.0.1:0".to_owned(), &settings).await;
-            tokio::time::timeout(Duration::from_secs(30), broker.ready()).await.expect("the broker is ready");
+            tokio::time::timeout(PATIENCE, broker.ready()).await.expect("the broker is ready");
             (broker, controller)
         });
         let connection = TcpStream::connect(("127.0.0.1", broker.bound_ports()["PLAINTEXT"])).unwrap();
-        connection.set_read_timeout(Some(Duration::from_secs(30))).unwrap();
-        Node { connection, runtime, broker, controller, dir }
+        connection.set_read_timeout(Some(PATIENCE)).unwrap();
+        Node { connection, runtime, broker, controller, dir, _reserved: reserved }
     }
 
     fn ask(&mut self, version: i16, request: Request) -> Response {
         self.connection.write_all(&encode_request(version, 7, None, &request).unwrap()).unwrap();
-        let mut length = [0; 4];
-        self.connection.read_exact(&mut length).unwrap();
-        let mut frame = vec![0; u32::from_be_bytes(length) as usize];
-        self.connection.read_exact(&mut frame).unwrap();
-        decode_response(request.api_key(), version, frame.into()).unwrap().1
+        receive(&mut self.connection, request.api_key(), version)
     }
 
-    /// Creates a topic with one partition. Returns the error and its message.
+    /// Creates a topic with one partition, and waits until the broker leads it. Returns the error and its message.
     fn create(&mut self, name: &str, configs: &[(&str, &str)]) -> (ErrorCode, String) {
         let configs = configs.iter().map(|(key, value)| {
             create_topics_request::CreatableTopicConfig::default().with_name(text(key)).with_value(Some(text(value)))
@@ -94,7 +97,27 @@ impl Node {
         let body = CreateTopicsRequest::default().with_topics(vec![topic]).with_timeout_ms(10_000);
         let Response::CreateTopics(body) = self.ask(7, Request::CreateTopics(body)) else { panic!() };
         let result = &body.topics[0];
+        // As in Kafka, the controller answers before the broker has the topic.
+        if result.error_code == 0 {
+            self.wait_for_end(name, 0);
+        }
         (from_error_code(result.error_code), result.error_message.as_deref().unwrap_or_default().to_owned())
+    }
+
+    /// Waits until consumers can read the partition up to `end`.
+    fn wait_for_end(&mut self, topic: &str, end: i64) {
+        let patience = Instant::now() + PATIENCE;
+        loop {
+            let latest = ListOffsetsPartition { partition: 0, current_leader_epoch: None, timestamp: -1 };
+            let request = Request::ListOffsets(ListOffsetsRequest::one(-1, 0, topic.into(), latest));
+            let Response::ListOffsets(body) = self.ask(7, request) else { panic!() };
+            let found = &body.topics[0].partitions[0];
+            if found.offset.is_some_and(|offset| offset.0 >= end) {
+                return;
+            }
+            assert!(Instant::now() < patience, "{topic} does not reach offset {end}: {found:?}");
+            std::thread::sleep(Duration::from_millis(2));
+        }
     }
 
     /// The id of the only topic.
@@ -194,6 +217,14 @@ impl Drop for Node {
     }
 }
 
+fn receive(connection: &mut TcpStream, api: broker_wire::ApiKey, version: i16) -> Response {
+    let mut length = [0; 4];
+    connection.read_exact(&mut length).unwrap();
+    let mut frame = vec![0; u32::from_be_bytes(length) as usize];
+    connection.read_exact(&mut frame).unwrap();
+    decode_response(api, version, frame.into()).unwrap().1
+}
+
 /// A batch with one record.
 fn record(value: &str) -> RecordBatchBuilder {
     let mut builder = RecordBatchBuilder::new(Compression::None);
@@ -228,10 +259,8 @@ fn everything_is_written_that_a_producer_sent_before_it_disconnected() {
     let mut other = TcpStream::connect(node.connection.peer_addr().unwrap()).unwrap();
     other.write_all(&frames).unwrap();
     drop(other);
-    let patience = Instant::now() + Duration::from_secs(10);
-    while node.last_batch("orders").summary().end_offset().0 < 11 {
-        assert!(Instant::now() < patience, "the log ends at {}", node.last_batch("orders").summary().end_offset());
-    }
+    node.wait_for_end("orders", 11);
+    assert_eq!(node.last_batch("orders").summary().end_offset().0, 11);
 }
 
 #[test]
@@ -343,7 +372,7 @@ fn every_topic_key_is_used_stored_or_refused() {
             continue;
         }
         assert_eq!((error, message), (ErrorCode::None, String::new()), "{name}");
-        let patience = Instant::now() + Duration::from_secs(10);
+        let patience = Instant::now() + PATIENCE;
         let described = format!("{value} from 1 [1:{name}={value}");
         while !node.describe(TOPIC, name)[name].starts_with(&described) {
             assert!(Instant::now() < patience, "{name} is not described: {:?}", node.describe(TOPIC, name)[name]);
@@ -361,7 +390,7 @@ fn a_configuration_is_described_with_the_values_that_it_hides() {
     for (key, value) in [("log.segment.bytes", "3000000"), ("log.flush.interval.ms", "9")] {
         assert_eq!(node.set(BROKER, "", key, value).0, ErrorCode::None);
     }
-    let patience = Instant::now() + Duration::from_secs(10);
+    let patience = Instant::now() + PATIENCE;
     while !node.describe(TOPIC, "orders")["flush.ms"].starts_with("9 ") {
         assert!(Instant::now() < patience);
     }
@@ -409,7 +438,7 @@ fn resources_with_a_configuration_are_listed_by_type() {
     assert_eq!(node.create("orders", &[]).0, ErrorCode::None);
     assert_eq!(node.set(GROUP, "readers", "consumer.session.timeout.ms", "50000").0, ErrorCode::None);
     let all = [(GROUP, "readers".to_owned()), (BROKER, "1".to_owned()), (TOPIC, "orders".to_owned())];
-    let patience = Instant::now() + Duration::from_secs(10);
+    let patience = Instant::now() + PATIENCE;
     while resources(&mut node, 1, &[]).unwrap() != all {
         assert!(Instant::now() < patience, "{:?}", resources(&mut node, 1, &[]));
     }
@@ -538,11 +567,12 @@ fn a_waiting_fetch_returns_when_a_record_arrives() {
         .with_max_bytes(1 << 20)
         .with_topics(vec![topic]);
     let mut consumer = TcpStream::connect(node.connection.peer_addr().unwrap()).unwrap();
-    consumer.set_read_timeout(Some(Duration::from_secs(20))).unwrap();
+    consumer.set_read_timeout(Some(PATIENCE)).unwrap();
     consumer.write_all(&encode_request(17, 7, None, &Request::Fetch(body)).unwrap()).unwrap();
     std::thread::sleep(Duration::from_millis(300));
     node.produce("orders", &record("a").build().unwrap());
-    consumer.read_exact(&mut [0; 4]).expect("the fetch is answered");
+    let Response::Fetch(body) = receive(&mut consumer, broker_wire::ApiKey::Fetch, 17) else { panic!() };
+    assert_eq!(body.responses[0].partitions[0].records.as_ref(), Some(node.last_batch("orders").bytes()));
 }
 
 #[test]
@@ -603,7 +633,7 @@ fn alter_configs_resets_the_keys_that_it_does_not_name() {
     let body = AlterConfigsRequest::default().with_resources(vec![resource]);
     let Response::AlterConfigs(response) = node.ask(2, Request::AlterConfigs(body)) else { panic!() };
     assert_eq!(response.responses[0].error_code, 0);
-    let patience = Instant::now() + Duration::from_secs(10);
+    let patience = Instant::now() + PATIENCE;
     while !node.describe(TOPIC, "orders")["segment.ms"].starts_with("5000 from 1 ") {
         assert!(Instant::now() < patience);
     }
@@ -624,16 +654,15 @@ fn metadata(node: &mut Node, topics: &[&str]) -> Vec<ErrorCode> {
 fn metadata_does_not_wait_for_the_creation_of_missing_topics() {
     let mut node = Node::start("");
     assert_eq!(node.create("orders", &[]).0, ErrorCode::None);
-    let patience = Instant::now() + Duration::from_secs(10);
+    let patience = Instant::now() + PATIENCE;
     while metadata(&mut node, &["orders", "late"]) != [ErrorCode::None, ErrorCode::None] {
         assert!(Instant::now() < patience, "the missing topic is created in the background");
     }
     node.runtime.block_on(node.controller.shutdown());
-    // The broker may still have a connection to the controller, so its first request fails at once.
-    for missing in ["missing", "other"] {
-        let begun = Instant::now();
-        let errors = metadata(&mut node, &["orders", missing]);
+    // If each request waited for the controller, all of them together would take minutes.
+    for number in 0..200 {
+        let errors = metadata(&mut node, &["orders", &format!("missing-{number}")]);
         assert_eq!(errors, [ErrorCode::None, ErrorCode::UnknownTopicOrPartition]);
-        assert!(begun.elapsed() < Duration::from_secs(1), "{:?}", begun.elapsed());
+        assert!(Instant::now() < patience, "only {number} requests were answered");
     }
 }
