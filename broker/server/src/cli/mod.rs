@@ -6,6 +6,7 @@ mod format;
 mod life;
 mod log;
 mod metrics;
+mod open_files;
 mod properties;
 mod start;
 
@@ -136,10 +137,12 @@ pub(crate) fn run(cli: Cli) -> anyhow::Result<ExitCode> {
         }
         Command::Start(args) => {
             cli.log.init("info")?;
+            open_files::raise_limit();
             start::run(&args)
         }
         Command::Dev(args) => {
             cli.log.init("warn")?;
+            open_files::raise_limit();
             dev::run(&args)
         }
         Command::Completions { shell } => {
