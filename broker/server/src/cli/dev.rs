@@ -194,6 +194,8 @@ fn plan(args: &DevArgs, ports: &[u16], root: &Path) -> anyhow::Result<Vec<Config
             ("log.dirs", dir.display().to_string()),
             ("default.replication.factor", replicas.clone()),
             ("offsets.topic.replication.factor", replicas.clone()),
+            ("transaction.state.log.replication.factor", replicas.clone()),
+            ("transaction.state.log.min.isr", args.brokers.min(2).to_string()),
             // The consumers of an application test should not wait for others.
             ("group.initial.rebalance.delay.ms", "0".to_owned()),
             // A controlled shutdown waits for every other broker's next heartbeat.
