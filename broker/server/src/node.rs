@@ -84,6 +84,8 @@ pub struct Counters {
     pub groups: AtomicI64,
     /// Members of these groups.
     pub group_members: AtomicI64,
+    /// Rebalances that groups have completed on this node.
+    pub rebalances: AtomicU64,
     /// Transactional ids that this node coordinates.
     pub transactional_ids: AtomicI64,
     /// Their open transactions.

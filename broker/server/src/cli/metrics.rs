@@ -4,8 +4,8 @@
 
 use anyhow::Context;
 use broker_server::Inspector;
-use broker_types::observation::{Appended, GroupChanged, LogDirFailed};
-use broker_types::{GroupState, Observation, Observer, ReplicaRole, TopicIdPartition};
+use broker_types::observation::{Appended, LogDirFailed};
+use broker_types::{Observation, Observer, ReplicaRole, TopicIdPartition};
 use prometheus_client::encoding::text::encode;
 use prometheus_client::metrics::counter::Counter;
 use prometheus_client::metrics::family::Family;
@@ -179,6 +179,7 @@ impl Metrics {
         // The node counts these itself.
         scraped.refused.inner().store(counters.connections_refused.load(Ordering::Relaxed), Ordering::Relaxed);
         scraped.requests.inner().store(counters.requests.load(Ordering::Relaxed), Ordering::Relaxed);
+        self.rebalances.inner().store(counters.rebalances.load(Ordering::Relaxed), Ordering::Relaxed);
         scraped.groups.set(counters.groups.load(Ordering::Relaxed));
         scraped.group_members.set(counters.group_members.load(Ordering::Relaxed));
         scraped.transactional_ids.set(counters.transactional_ids.load(Ordering::Relaxed));
@@ -232,9 +233,6 @@ impl Observer for Counted {
             Observation::QuorumResigned(_) => {
                 metrics.elections_lost.inc();
             }
-            Observation::GroupChanged(GroupChanged { state: GroupState::Stable, .. }) => {
-                metrics.rebalances.inc();
-            }
             Observation::OffsetCommitted(_) => {
                 metrics.offset_commits.inc();
             }
@@ -267,7 +265,8 @@ async fn answer(mut stream: TcpStream, metrics: &Metrics, node: &Inspector) -> s
             return Ok(());
         }
     }
-    let (status, body) = match request.starts_with(b"GET /metrics ") || request.starts_with(b"GET / ") {
+    let path = request.strip_prefix(b"GET ").and_then(|rest| rest.split(|byte| b" ?".contains(byte)).next());
+    let (status, body) = match matches!(path, Some(b"/metrics" | b"/")) {
         true => ("200 OK", metrics.text(node).await),
         false => ("404 Not Found", "GET /metrics\n".to_owned()),
     };

@@ -5,6 +5,7 @@
 
 use super::checks::Checks;
 use super::local_partitions::LocalPartitions;
+use super::rebalances::Rebalances;
 use crate::mailbox::coordinators::{CoordinatorMessage, Coordinators, INBOX};
 use crate::node::Node;
 use crate::race::{First, race};
@@ -180,6 +181,7 @@ struct Active<M: Driven> {
     /// The machine's size as the node's counters include it, unless it has changed since.
     counted: (i64, i64),
     has_changed: bool,
+    rebalances: Rebalances,
     checks: Checks,
     out: Vec<Output<M::Record, M::Action>>,
 }
@@ -208,6 +210,7 @@ impl<M: Driven> Active<M> {
             confirmed: BTreeMap::new(),
             counted: (0, 0),
             has_changed: false,
+            rebalances: Rebalances::default(),
             checks: Checks::default(),
             out: Vec::new(),
         }
@@ -318,6 +321,8 @@ impl<M: Driven> Active<M> {
         if self.checks.are_due(&self.node.config, (first + second) as usize) {
             self.machine.check_invariants();
         }
+        let facts = out.iter().filter_map(|output| if let Output::Observe(fact) = output { Some(fact) } else { None });
+        self.node.counters.rebalances.fetch_add(self.rebalances.completed(facts), Ordering::Relaxed);
         for output in out.drain(..) {
             match output {
                 Output::Append(batch) => self.proposed.push_back(batch),

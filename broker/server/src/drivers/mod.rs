@@ -13,5 +13,6 @@ pub(crate) mod local_partitions;
 pub(crate) mod peers;
 pub(crate) mod producer_ids;
 pub(crate) mod quorum;
+mod rebalances;
 pub(crate) mod replicas;
 pub(crate) mod transactions;
