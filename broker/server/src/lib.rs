@@ -331,7 +331,8 @@ async fn listen(node: &Arc<Node>, unfenced: &watch::Receiver<bool>) -> Result<()
         let open = (kind == ListenerKind::Broker).then(|| unfenced.clone());
         let admission = if kind == ListenerKind::Broker { &for_brokers } else { &for_controllers };
         let exempt = endpoint.name == node.config.inter_broker_listener && node.config.listeners.len() > 1;
-        node.env.go("listener", net::listener::accept(node.clone(), kind, listener, admission.clone(), exempt, open));
+        let via = node::Via::new(&node.config, kind, &endpoint.name);
+        node.env.go("listener", net::listener::accept(node.clone(), via, listener, admission.clone(), exempt, open));
     }
     Ok(())
 }

@@ -25,6 +25,24 @@ use tokio::sync::mpsc;
 
 pub(crate) use broker_wire::Listener as ListenerKind;
 
+/// The listener on which a request arrived.
+#[derive(Clone)]
+pub(crate) struct Via {
+    pub(crate) kind: ListenerKind,
+    /// The name of the listener whose addresses the response contains (KIP-103).
+    pub(crate) advertised: Arc<str>,
+}
+
+impl Via {
+    /// Clients of a listener that is not advertised get the addresses of the first one that is. Kafka gives them none.
+    pub(crate) fn new(config: &Config, kind: ListenerKind, name: &str) -> Via {
+        let names = config.advertised_listeners.iter().map(|endpoint| endpoint.name.as_str());
+        let mut names = names.filter(|name| config.controller_listeners.iter().all(|other| other.name != *name));
+        let own = names.clone().find(|advertised| advertised.eq_ignore_ascii_case(name));
+        Via { kind, advertised: own.or_else(|| names.next()).unwrap_or(name).into() }
+    }
+}
+
 pub(crate) struct Node {
     pub(crate) env: SharedEnv,
     pub(crate) observer: Arc<dyn Observer>,

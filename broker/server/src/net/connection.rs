@@ -12,7 +12,7 @@
 //! the response. (In Kafka each received byte restarts the limit. Here a request must be complete in time.)
 
 use crate::admission::{Admission, Charge, Hold, SMALL};
-use crate::node::{ListenerKind, Node};
+use crate::node::{Node, Via};
 use crate::race::{First, race};
 use crate::requests::{self, Reply, ReplyPart};
 use broker_env::{Connection, ReadHalf, Timer, WriteHalf};
@@ -33,9 +33,9 @@ use std::time::Duration;
 const AHEAD: usize = 4 << 10;
 
 /// Handles requests until the peer disconnects, the node stops, or the peer sends something invalid.
-pub(crate) async fn serve(node: Arc<Node>, kind: ListenerKind, admission: &Arc<Admission>, mut connection: Connection) {
+pub(crate) async fn serve(node: Arc<Node>, via: &Via, admission: &Arc<Admission>, mut connection: Connection) {
     let _open = Open::new(&node);
-    match converse(&node, kind, admission, &mut connection).await {
+    match converse(&node, via, admission, &mut connection).await {
         Ok(()) => {}
         Err(End::Io(error)) => tracing::debug!(peer = %connection.peer, %error, "connection ended"),
         Err(End::Refused(reason)) => {
@@ -75,7 +75,7 @@ impl From<io::Error> for End {
 
 async fn converse(
     node: &Arc<Node>,
-    kind: ListenerKind,
+    via: &Via,
     admission: &Arc<Admission>,
     connection: &mut Connection,
 ) -> Result<(), End> {
@@ -92,13 +92,13 @@ async fn converse(
         node.counters.requests.fetch_add(1, Ordering::Relaxed);
         // Pinned here, because passing it on by value would reserve its memory three times in every idle connection.
         let mut answer = pin!(async {
-            match decode_request(kind, frame) {
+            match decode_request(via.kind, frame) {
                 Ok((mut header, request)) => {
                     let client = (request.is_about_groups() || request.is_about_transactions())
                         .then(|| requests::groups::client(&header, host));
                     // It is not needed any more, and as a slice of the frame it would keep the frame in memory while the request waits.
                     header.client_id = None;
-                    requests::handle(node, kind, &header, request, client, hold).await
+                    requests::handle(node, via, &header, request, client, hold).await
                 }
                 Err(error) => requests::undecodable(&error),
             }

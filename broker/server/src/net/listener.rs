@@ -2,7 +2,7 @@
 
 use super::connection;
 use crate::admission::Admission;
-use crate::node::{ListenerKind, Node};
+use crate::node::{Node, Via};
 use crate::race::{First, race};
 use broker_env::Listener;
 use broker_env::watch;
@@ -14,7 +14,7 @@ use std::time::Duration;
 /// `exempt` listener ignores `max.connections`.
 pub(crate) async fn accept(
     node: Arc<Node>,
-    kind: ListenerKind,
+    via: Via,
     mut listener: Box<dyn Listener>,
     admission: Arc<Admission>,
     exempt: bool,
@@ -51,10 +51,10 @@ pub(crate) async fn accept(
             node.counters.connections_refused.fetch_add(1, Ordering::Relaxed);
             continue;
         };
-        let (serving, admission) = (node.clone(), admission.clone());
+        let (serving, via, admission) = (node.clone(), via.clone(), admission.clone());
         node.env.go("connection", async move {
             let _place = place;
-            connection::serve(serving, kind, &admission, connection).await;
+            connection::serve(serving, &via, &admission, connection).await;
         });
     }
 }

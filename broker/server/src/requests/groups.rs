@@ -5,7 +5,7 @@ use super::auto_create::{coordinators_topic, create};
 use super::metadata::endpoint;
 use super::transactions;
 use crate::mailbox::coordinators::{self, CoordinatorMessage};
-use crate::node::Node;
+use crate::node::{Node, Via};
 use broker_core::coordinator::{Client, partition_of};
 use broker_core::group::refused;
 use broker_core::metadata::MetadataImage;
@@ -38,10 +38,15 @@ pub(crate) fn client(header: &RequestHeader, host: IpAddr) -> Client {
     Client { id: header.client_id.as_deref().unwrap_or_default().into(), host: format!("/{host}").into() }
 }
 
-pub(super) async fn find_coordinator(node: &Arc<Node>, version: i16, body: FindCoordinatorRequest) -> Response {
+pub(super) async fn find_coordinator(
+    node: &Arc<Node>,
+    via: &Via,
+    version: i16,
+    body: FindCoordinatorRequest,
+) -> Response {
     let keys = if version < 4 { vec![body.key] } else { body.coordinator_keys };
     let image = node.image();
-    let mut found = keys.into_iter().map(|key| match find(node, &image, body.key_type, &key) {
+    let mut found = keys.into_iter().map(|key| match find(node, via, &image, body.key_type, &key) {
         Ok(broker) => broker.with_key(key),
         Err((error, message)) => Coordinator::default()
             .with_key(key)
@@ -61,6 +66,7 @@ pub(super) async fn find_coordinator(node: &Arc<Node>, version: i16, body: FindC
 
 fn find(
     node: &Arc<Node>,
+    via: &Via,
     image: &MetadataImage,
     key_type: i8,
     key: &StrBytes,
@@ -77,7 +83,7 @@ fn find(
     let partition = partition_of(key.as_str(), i32::try_from(topic.partitions.len()).unwrap_or(1));
     let leader = topic.partitions.get(&partition).and_then(|partition| partition.leader);
     let broker = leader.and_then(|leader: BrokerId| image.broker(leader)).filter(|broker| !broker.fenced);
-    let address = broker.and_then(|broker| Some((broker.broker, endpoint(node, broker)?)));
+    let address = broker.and_then(|broker| Some((broker.broker, endpoint(via, broker)?)));
     let Some((id, address)) = address else {
         return Err((ErrorCode::CoordinatorNotAvailable, "the coordinator's partition has no leader"));
     };

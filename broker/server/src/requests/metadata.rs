@@ -2,7 +2,7 @@
 
 use super::acls::AuthorizedOperations;
 use super::auto_create::{coordinators_topic, create};
-use crate::node::{ListenerKind, Node};
+use crate::node::{ListenerKind, Node, Via};
 use broker_core::metadata::{BrokerRegistration, MetadataImage, PartitionRegistration, TopicImage};
 use broker_types::{BrokerId, CoordinatorKind, ErrorCode, TopicId, TopicName};
 use broker_wire::messages::convert::{
@@ -17,15 +17,15 @@ use broker_wire::{RequestHeader, Response};
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-pub(super) async fn metadata(node: &Arc<Node>, header: &RequestHeader, body: MetadataRequest) -> Response {
+pub(super) async fn metadata(node: &Arc<Node>, via: &Via, header: &RequestHeader, body: MetadataRequest) -> Response {
     let image = node.image();
     let version = header.api_version;
     let mut missing = Vec::new();
     let mut topics: Vec<metadata_response::MetadataResponseTopic> = match &body.topics {
         // Null means all topics, and so does an empty list in version 0.
-        None => image.topics().values().map(|topic| described(&image, topic, version)).collect(),
+        None => image.topics().values().map(|topic| described(&image, via, topic, version)).collect(),
         Some(list) if list.is_empty() && version == 0 => {
-            image.topics().values().map(|topic| described(&image, topic, version)).collect()
+            image.topics().values().map(|topic| described(&image, via, topic, version)).collect()
         }
         Some(list) => distinct(list, |wanted| (wanted.topic_id, wanted.name.clone()))
             .map(|wanted| {
@@ -37,7 +37,7 @@ pub(super) async fn metadata(node: &Arc<Node>, header: &RequestHeader, body: Met
                     (None, None) => None,
                 };
                 if let Some(topic) = found {
-                    return described(&image, topic, version);
+                    return described(&image, via, topic, version);
                 }
                 let error = match (&name, id) {
                     (_, Some(_)) => ErrorCode::UnknownTopicId,
@@ -69,7 +69,7 @@ pub(super) async fn metadata(node: &Arc<Node>, header: &RequestHeader, body: Met
         create(node, missing.iter().map(with_defaults).collect());
     }
     let brokers = active_brokers(&image).filter_map(|broker| {
-        let endpoint = endpoint(node, broker)?;
+        let endpoint = endpoint(via, broker)?;
         Some(
             metadata_response::MetadataResponseBroker::default()
                 .with_node_id(to_broker_id(Some(broker.broker)))
@@ -110,13 +110,12 @@ fn active_brokers(image: &MetadataImage) -> impl Iterator<Item = &Arc<BrokerRegi
     image.brokers().values().filter(|broker| !broker.fenced)
 }
 
-/// A broker's address for clients. There is only one client listener so far, so its name is the first one configured.
+/// A broker's address for the clients of a listener; `None` if it has no listener of that name.
 pub(super) fn endpoint<'a>(
-    node: &Node,
+    via: &Via,
     broker: &'a BrokerRegistration,
 ) -> Option<&'a broker_wire::records::metadata::Endpoint> {
-    let name = node.config.advertised_listeners.first().map(|endpoint| endpoint.name.as_str());
-    broker.endpoints.iter().find(|endpoint| Some(&*endpoint.name) == name)
+    broker.endpoints.iter().find(|endpoint| endpoint.name.eq_ignore_ascii_case(&via.advertised))
 }
 
 /// The broker that clients use as controller. Any unfenced one works, because brokers forward requests. Kafka picks one at random;
@@ -129,12 +128,19 @@ fn contact(node: &Node, image: &MetadataImage) -> Option<BrokerId> {
         .or_else(|| active_brokers(image).map(|broker| broker.broker).next())
 }
 
-fn described(image: &MetadataImage, topic: &TopicImage, version: i16) -> metadata_response::MetadataResponseTopic {
+fn described(
+    image: &MetadataImage,
+    via: &Via,
+    topic: &TopicImage,
+    version: i16,
+) -> metadata_response::MetadataResponseTopic {
     let partitions = topic.partitions.iter().map(|(index, partition)| {
-        let (error, leader) = leader_or_error(image, partition);
+        let (error, leader) = leader_or_error(image, via, partition);
         // Before version 1, an offline replica causes an error for the whole partition.
-        let error = if version < 1 && error.is_none() && !offline(image, partition).is_empty() {
+        let error = if version < 1 && error.is_none() && !offline(image, via, partition).is_empty() {
             ErrorCode::ReplicaNotAvailable
+        } else if version < 6 && error == ErrorCode::ListenerNotFound {
+            ErrorCode::LeaderNotAvailable
         } else {
             error
         };
@@ -145,7 +151,7 @@ fn described(image: &MetadataImage, topic: &TopicImage, version: i16) -> metadat
             .with_leader_epoch(partition.leader_epoch.0)
             .with_replica_nodes(to_broker_ids(&partition.replicas))
             .with_isr_nodes(to_broker_ids(&partition.isr))
-            .with_offline_replicas(to_broker_ids(&offline(image, partition)))
+            .with_offline_replicas(to_broker_ids(&offline(image, via, partition)))
     });
     metadata_response::MetadataResponseTopic::default()
         .with_name(Some(to_topic_name(&topic.name)))
@@ -168,21 +174,27 @@ fn unknown(
     }
 }
 
-fn leader_or_error(image: &MetadataImage, partition: &PartitionRegistration) -> (ErrorCode, Option<BrokerId>) {
-    match partition.leader {
-        Some(leader) if image.broker(leader).is_some_and(|broker| !broker.fenced) => (ErrorCode::None, Some(leader)),
-        _ => (ErrorCode::LeaderNotAvailable, None),
+fn leader_or_error(
+    image: &MetadataImage,
+    via: &Via,
+    partition: &PartitionRegistration,
+) -> (ErrorCode, Option<BrokerId>) {
+    match partition.leader.and_then(|leader| image.broker(leader)).filter(|broker| !broker.fenced) {
+        Some(leader) if endpoint(via, leader).is_some() => (ErrorCode::None, Some(leader.broker)),
+        Some(_) => (ErrorCode::ListenerNotFound, None),
+        None => (ErrorCode::LeaderNotAvailable, None),
     }
 }
 
-fn offline(image: &MetadataImage, partition: &PartitionRegistration) -> Vec<BrokerId> {
-    let is_down = |id: &BrokerId| image.broker(*id).is_none_or(|broker| broker.fenced);
+fn offline(image: &MetadataImage, via: &Via, partition: &PartitionRegistration) -> Vec<BrokerId> {
+    let is_down =
+        |id: &BrokerId| image.broker(*id).is_none_or(|broker| broker.fenced || endpoint(via, broker).is_none());
     partition.replicas.iter().copied().filter(is_down).collect()
 }
 
 /// Describes the brokers, or on a controller listener the controllers (KIP-919).
-pub(super) fn describe_cluster(node: &Node, kind: ListenerKind, body: &DescribeClusterRequest) -> Response {
-    let endpoint_type = if kind == ListenerKind::Broker { 1 } else { 2 };
+pub(super) fn describe_cluster(node: &Node, via: &Via, body: &DescribeClusterRequest) -> Response {
+    let endpoint_type = if via.kind == ListenerKind::Broker { 1 } else { 2 };
     if body.endpoint_type != endpoint_type {
         let is_known = matches!(body.endpoint_type, 1 | 2);
         let error = if is_known { ErrorCode::MismatchedEndpointType } else { ErrorCode::UnsupportedEndpointType };
@@ -200,7 +212,7 @@ pub(super) fn describe_cluster(node: &Node, kind: ListenerKind, body: &DescribeC
         .with_cluster_authorized_operations(
             AuthorizedOperations::Cluster.if_asked(body.include_cluster_authorized_operations),
         );
-    if kind == ListenerKind::Controller {
+    if via.kind == ListenerKind::Controller {
         let brokers = node.config.voters.iter().map(|voter| {
             describe_cluster_response::DescribeClusterBroker::default()
                 .with_broker_id(to_broker_id(Some(voter.id)))
@@ -216,7 +228,7 @@ pub(super) fn describe_cluster(node: &Node, kind: ListenerKind, body: &DescribeC
     let image = node.image();
     let brokers = image.brokers().values().filter(|broker| !broker.fenced || body.include_fenced_brokers);
     let brokers = brokers.filter_map(|broker| {
-        let endpoint = endpoint(node, broker)?;
+        let endpoint = endpoint(via, broker)?;
         Some(
             describe_cluster_response::DescribeClusterBroker::default()
                 .with_broker_id(to_broker_id(Some(broker.broker)))
@@ -232,7 +244,7 @@ pub(super) fn describe_cluster(node: &Node, kind: ListenerKind, body: &DescribeC
 }
 
 /// Returns topics in pages, sorted by name (KIP-966).
-pub(super) fn describe_topic_partitions(node: &Node, body: &DescribeTopicPartitionsRequest) -> Response {
+pub(super) fn describe_topic_partitions(node: &Node, via: &Via, body: &DescribeTopicPartitionsRequest) -> Response {
     use describe_topic_partitions_response as wire;
     let image = node.image();
     let mut names: Vec<TopicName> = if body.topics.is_empty() {
@@ -271,7 +283,7 @@ pub(super) fn describe_topic_partitions(node: &Node, body: &DescribeTopicPartiti
                 break 'topics;
             }
             left -= 1;
-            let (error, leader) = leader_or_error(&image, partition);
+            let (error, leader) = leader_or_error(&image, via, partition);
             described.partitions.push(
                 wire::DescribeTopicPartitionsResponsePartition::default()
                     .with_error_code(error.code())
@@ -282,7 +294,7 @@ pub(super) fn describe_topic_partitions(node: &Node, body: &DescribeTopicPartiti
                     .with_isr_nodes(to_broker_ids(&partition.isr))
                     .with_eligible_leader_replicas(Some(to_broker_ids(&partition.elr)))
                     .with_last_known_elr(Some(to_broker_ids(&partition.last_known_elr)))
-                    .with_offline_replicas(to_broker_ids(&offline(&image, partition))),
+                    .with_offline_replicas(to_broker_ids(&offline(&image, via, partition))),
             );
         }
         topics.push(described);

@@ -18,7 +18,7 @@ mod transactions;
 
 use crate::admission::Hold;
 use crate::mailbox::replicas::{self, ReplicaMessage};
-use crate::node::{ListenerKind, Node};
+use crate::node::{ListenerKind, Node, Via};
 use crate::protocol::controller_api;
 use broker_core::coordinator::Client;
 use broker_core::metadata::{FEATURES, MetadataImage};
@@ -56,7 +56,7 @@ pub(crate) enum ReplyPart {
 /// the request.
 pub(crate) async fn handle(
     node: &Arc<Node>,
-    kind: ListenerKind,
+    via: &Via,
     header: &RequestHeader,
     request: Request,
     client: Option<Client>,
@@ -65,13 +65,15 @@ pub(crate) async fn handle(
     // Most are boxed, because otherwise every idle connection reserves memory for the largest of these futures.
     match request {
         Request::Produce(body) => produce::produce(node, header, body, hold).await,
-        Request::Fetch(body) if kind == ListenerKind::Broker => Box::pin(fetch::fetch(node, header, body, hold)).await,
+        Request::Fetch(body) if via.kind == ListenerKind::Broker => {
+            Box::pin(fetch::fetch(node, header, body, hold)).await
+        }
         request => {
             // The drivers behind these have queues of their own, and some requests wait long.
             drop(hold);
             match client {
                 Some(client) => Box::pin(coordinate(node, header, request, client)).await,
-                None => Box::pin(answer(node, kind, header, request)).await,
+                None => Box::pin(answer(node, via, header, request)).await,
             }
         }
     }
@@ -89,15 +91,16 @@ async fn coordinate(node: &Arc<Node>, header: &RequestHeader, request: Request, 
     }
 }
 
-async fn answer(node: &Arc<Node>, kind: ListenerKind, header: &RequestHeader, request: Request) -> Reply {
+async fn answer(node: &Arc<Node>, via: &Via, header: &RequestHeader, request: Request) -> Reply {
+    let kind = via.kind;
     let response = match request {
         Request::ListOffsets(body) => offsets::list_offsets(node, header.api_version, body).await,
         Request::OffsetForLeaderEpoch(body) => offsets::offset_for_leader_epoch(node, body).await,
         Request::DeleteRecords(body) => offsets::delete_records(node, body).await,
         Request::ApiVersions(_) => api_versions(node, kind, header),
-        Request::Metadata(body) => metadata::metadata(node, header, body).await,
-        Request::DescribeCluster(body) => metadata::describe_cluster(node, kind, &body),
-        Request::DescribeTopicPartitions(body) => metadata::describe_topic_partitions(node, &body),
+        Request::Metadata(body) => metadata::metadata(node, via, header, body).await,
+        Request::DescribeCluster(body) => metadata::describe_cluster(node, via, &body),
+        Request::DescribeTopicPartitions(body) => metadata::describe_topic_partitions(node, via, &body),
         Request::ListPartitionReassignments(body) => reassignments::list(node, &body),
         Request::DescribeAcls(_) => acls::describe(),
         Request::CreateAcls(body) => acls::create(&body),
@@ -106,7 +109,7 @@ async fn answer(node: &Arc<Node>, kind: ListenerKind, header: &RequestHeader, re
         Request::ListConfigResources(body) => configs::list_resources(node, header.api_version, &body),
         Request::DescribeLogDirs(body) => log_dirs::describe(node, body).await,
         Request::AlterReplicaLogDirs(body) => log_dirs::alter(node, &body),
-        Request::FindCoordinator(body) => groups::find_coordinator(node, header.api_version, body).await,
+        Request::FindCoordinator(body) => groups::find_coordinator(node, via, header.api_version, body).await,
         Request::InitProducerId(_) => admin::init_producer_id(node).await,
         Request::WriteTxnMarkers(body) => transactions::markers(node, &body).await,
         Request::DescribeProducers(body) => transactions::describe_producers(node, &body).await,
