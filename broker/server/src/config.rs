@@ -1,10 +1,17 @@
 //! `server.properties`: the subset of Kafka's keys that this broker supports.
 //!
-//! An unknown key causes a warning. An invalid value is an error that contains the key, the value and the expected values.
+//! [`KafkaKey`] has the state of each of Kafka's keys. A key that is unknown or has no effect causes a warning. An invalid
+//! value is an error that contains the key, the value and the expected values.
 //! Keys that are defaults for topics are in `broker-core`, in the table of topic keys.
 
+mod kafka_keys;
+mod security;
+mod warnings;
+
+pub use kafka_keys::{KafkaKey, KeyState};
+
 use broker_core::group::{Assignor, ConsumerGroupConfig, GroupConfig, GroupDefault, MigrationPolicy};
-use broker_core::metadata::{Support, TopicKey};
+use broker_core::metadata::TopicKey;
 use broker_core::transaction::TransactionConfig;
 use broker_types::NodeId;
 use std::collections::BTreeMap;
@@ -166,6 +173,12 @@ fn parse_names(key: &str, value: &str, allowed: &[&str]) -> Result<Vec<String>, 
 keys! {
     /// Whether a metadata request creates missing topics.
     auto_create_topics: bool = "auto.create.topics.enable", true, 0;
+    /// Whether topics can be deleted.
+    delete_topics: bool = "delete.topic.enable", true, 0;
+    /// Whether the controller moves leaderships back to the preferred replicas.
+    auto_leader_rebalance: bool = "auto.leader.rebalance.enable", true, 0;
+    /// The time between two such moves.
+    leader_imbalance_check_interval_seconds: long = "leader.imbalance.check.interval.seconds", 300, 1;
     /// The default number of partitions.
     num_partitions: int = "num.partitions", 1, 1;
     /// The default replication factor.
@@ -265,7 +278,8 @@ keys! {
     /// A new group waits this long for more members.
     group_initial_rebalance_delay: ms = "group.initial.rebalance.delay.ms", 3000, 0;
     /// The protocols that groups can use.
-    group_protocols: names = "group.coordinator.rebalance.protocols", ["classic", "consumer"], ["classic", "consumer"];
+    group_protocols: names = "group.coordinator.rebalance.protocols", ["classic", "consumer"],
+        ["classic", "consumer", "share", "streams"];
     /// The session timeout of a KIP-848 group.
     group_consumer_session_timeout: ms = "group.consumer.session.timeout.ms", 45_000, 1;
     /// The lowest session timeout that can be set for one group.
@@ -338,9 +352,9 @@ pub struct Config {
 #[derive(Clone, Debug)]
 pub struct Parsed {
     pub config: Config,
-    /// Unknown keys, in order.
+    /// Keys that Kafka does not have, in order.
     pub unknown: Vec<String>,
-    /// Keys that have no effect yet, in order: see [`Support::Stored`].
+    /// Keys that have no effect yet, in order: see [`KeyState::Stored`].
     pub stored: Vec<String>,
 }
 
@@ -396,25 +410,42 @@ const STRUCTURAL: &[(&str, KeyType, Option<&str>)] = &[
 const LEADER_SELECTOR: &str = "org.apache.kafka.common.replica.LeaderSelector";
 const RACK_AWARE_SELECTOR: &str = "org.apache.kafka.common.replica.RackAwareReplicaSelector";
 
+impl Settings {
+    /// Checks any key of a node, and sets it if it is one of these settings.
+    fn apply(&mut self, key: &str, value: &str) -> Result<(), ConfigError> {
+        let checked = match TopicKey::of_broker_key(key) {
+            Some((topic_key, unit)) => topic_key.check(value, unit),
+            None => KafkaKey::find(key).map_or(Ok(()), |known| known.check_supported(value)),
+        };
+        checked.map_err(|problem| ConfigError { key: key.to_owned(), problem })?;
+        if key == "replica.selector.class" && !["", LEADER_SELECTOR, RACK_AWARE_SELECTOR].contains(&value) {
+            return Err(refuse(key, value, format_args!("{LEADER_SELECTOR} or {RACK_AWARE_SELECTOR}")));
+        }
+        self.set(key, value).map(drop)
+    }
+
+    /// The time between two elections of preferred leaders; `None` for never.
+    pub(crate) fn preferred_election_interval(&self) -> Option<Duration> {
+        let interval = Duration::from_secs(self.leader_imbalance_check_interval_seconds.unsigned_abs());
+        self.auto_leader_rebalance.then_some(interval)
+    }
+}
+
 impl Config {
+    /// Checks one key by itself. Only [`Config::from_properties`] checks ids, roles, listeners and directories.
+    pub fn check_key(key: &str, value: &str) -> Result<(), ConfigError> {
+        Settings::default().apply(key, value)
+    }
+
     /// Builds a configuration from properties. Fails on the first missing or invalid key. `cluster.id` is not a key of Kafka's;
     /// normally it comes from `meta.properties`.
     pub fn from_properties(properties: &BTreeMap<String, String>) -> Result<Parsed, ConfigError> {
         let mut settings = Settings::default();
-        let (mut unknown, mut stored) = (Vec::new(), Vec::new());
         for (key, value) in properties {
-            if let Some((topic_key, unit)) = TopicKey::of_broker_key(key) {
-                topic_key.check(value, unit).map_err(|problem| ConfigError { key: key.clone(), problem })?;
-                if topic_key.support == Support::Stored {
-                    stored.push(key.clone());
-                }
-            } else if !settings.set(key, value)?
-                && key != "cluster.id"
-                && !STRUCTURAL.iter().any(|(structural, ..)| structural == key)
-            {
-                unknown.push(key.clone());
-            }
+            settings.apply(key, value)?;
         }
+        let unknown = warnings::keys_in_state(properties, None);
+        let stored = warnings::keys_in_state(properties, Some(KeyState::Stored));
         let get = |key: &str| properties.get(key).map(String::as_str).filter(|value| !value.is_empty());
         let require = |key: &str, what: &str| {
             get(key).ok_or_else(|| ConfigError { key: key.to_owned(), problem: format!("missing; expected {what}") })
@@ -473,6 +504,8 @@ impl Config {
             }
             None => listeners.first().map_or_else(|| "PLAINTEXT".to_owned(), |endpoint| endpoint.name.clone()),
         };
+        let names = listeners.iter().chain(&advertised_listeners).map(|endpoint| endpoint.name.as_str());
+        security::require_plaintext(names.chain(controller_names), get(security::PROTOCOL_MAP))?;
         let log_dirs = get("log.dirs").or(get("log.dir")).unwrap_or("/tmp/kafka-logs");
         if log_dirs.contains(',') {
             return Err(ConfigError {
@@ -482,14 +515,7 @@ impl Config {
         }
         let log_dir = PathBuf::from(log_dirs.trim());
         let metadata_log_dir = get("metadata.log.dir").map_or_else(|| log_dir.clone(), PathBuf::from);
-        let reads_from_followers = match get("replica.selector.class") {
-            None | Some(LEADER_SELECTOR) => false,
-            Some(RACK_AWARE_SELECTOR) => true,
-            Some(other) => {
-                let expected = format_args!("{LEADER_SELECTOR} or {RACK_AWARE_SELECTOR}");
-                return Err(refuse("replica.selector.class", other, expected));
-            }
-        };
+        let reads_from_followers = get("replica.selector.class") == Some(RACK_AWARE_SELECTOR);
         let mut given = properties.clone();
         // Like Kafka, report the id under both names.
         given.extend(["node.id", "broker.id"].map(|key| (key.to_owned(), id.to_owned())));
@@ -717,11 +743,15 @@ mod tests {
             let keys = Config::keys().into_iter().filter(|key| key.kind == kind).map(|key| key.name);
             keys.collect::<Vec<_>>().join(" ")
         };
-        assert_eq!(of(KeyType::Boolean), "auto.create.topics.enable controlled.shutdown.enable");
+        assert_eq!(
+            of(KeyType::Boolean),
+            "auto.create.topics.enable delete.topic.enable auto.leader.rebalance.enable controlled.shutdown.enable"
+        );
         assert_eq!(of(KeyType::Short), "offsets.topic.replication.factor transaction.state.log.replication.factor");
         assert_eq!(
             of(KeyType::Long),
-            "replica.lag.time.max.ms replica.high.watermark.checkpoint.interval.ms connections.max.idle.ms \
+            "leader.imbalance.check.interval.seconds \
+             replica.lag.time.max.ms replica.high.watermark.checkpoint.interval.ms connections.max.idle.ms \
              queued.max.request.bytes offsets.retention.check.interval.ms"
         );
         assert_eq!(

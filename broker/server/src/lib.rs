@@ -21,7 +21,9 @@ mod requests;
 mod stall;
 pub mod storage;
 
-pub use config::{Config, ConfigError, Endpoint, Parsed, Settings, VoterEndpoint, parse_properties};
+pub use config::{
+    Config, ConfigError, Endpoint, KafkaKey, KeyState, Parsed, Settings, VoterEndpoint, parse_properties,
+};
 pub use drivers::local_partitions::LocalPartitions;
 pub use inspect::{Inspector, MetadataView, PartitionCounts};
 pub use mailbox::replicas::ProducerCounts;
@@ -400,6 +402,8 @@ async fn open_quorum(
             max_idle_interval: settings.metadata_max_idle_interval,
             default_partitions: i32::try_from(settings.num_partitions).unwrap_or(1),
             default_replication_factor: i16::try_from(settings.default_replication_factor).unwrap_or(1),
+            delete_topics: settings.delete_topics,
+            preferred_election_interval: settings.preferred_election_interval(),
             properties: config.given.clone(),
             ..ControllerConfig::new(config.node_id, &config.cluster_id)
         };

@@ -385,7 +385,7 @@ fn every_topic_key_is_used_stored_or_refused() {
 
 #[test]
 fn a_configuration_is_described_with_the_values_that_it_hides() {
-    let mut node = Node::start("log.roll.hours=100\nmax.connections=9\nssl.keystore.password=secret");
+    let mut node = Node::start("log.roll.hours=100\nmax.connections=9\nsome.plugin.password=secret");
     assert_eq!(node.create("orders", &[("segment.bytes", "2000000")]).0, ErrorCode::None);
     for (key, value) in [("log.segment.bytes", "3000000"), ("log.flush.interval.ms", "9")] {
         assert_eq!(node.set(BROKER, "", key, value).0, ErrorCode::None);
@@ -418,7 +418,7 @@ fn a_configuration_is_described_with_the_values_that_it_hides() {
     assert_eq!(broker["num.partitions"], "1 from 5 [5:num.partitions=1]");
     assert_eq!(broker["max.connections"], "9 from 4 [4:max.connections=9, 5:max.connections=2147483647]");
     assert_eq!(broker["advertised.listeners"], "null from 5 []");
-    assert_eq!(broker["ssl.keystore.password"], "null from 4 [4:ssl.keystore.password=null]");
+    assert_eq!(broker["some.plugin.password"], "null from 4 [4:some.plugin.password=null]");
     assert_eq!(node.describe(BROKER, "").len(), 2);
 }
 

@@ -29,6 +29,7 @@ pub(super) fn scenario(command: &ScenarioCommand, common: &Common) -> ExitCode {
             for path in files {
                 match file::check(path) {
                     Ok(loaded) => {
+                        super::selection::warn(&loaded);
                         if !common.quiet {
                             outln!("{}: ok, scenario {}", path.display(), loaded.scenario.name);
                         }

@@ -25,8 +25,18 @@ pub(super) fn load_scenario(named: &str, color: bool) -> Result<Loaded, ExitCode
         return Err(ExitCode::from(NOTHING_SELECTED));
     }
     match file::check(path) {
-        Ok(loaded) => Ok(loaded),
+        Ok(loaded) => {
+            warn(&loaded);
+            Ok(loaded)
+        }
         Err(errors) => Err(refuse(&errors, color)),
+    }
+}
+
+/// Prints the settings of a scenario that have no effect.
+pub(super) fn warn(loaded: &Loaded) {
+    for warning in file::config_warnings(&loaded.scenario) {
+        eprintln!("warning: {}: {warning}", loaded.file);
     }
 }
 

@@ -1,9 +1,10 @@
 //! Kafka's configuration keys and the values that they accept.
 //!
-//! `kafka-configs.tsv` has one key per line, printed from Kafka's own definitions.
+//! `kafka-configs.tsv` has the keys of topics, printed from Kafka's own definitions. The keys of brokers are [`KafkaKey`]s.
 
 use super::config_value::ConfigValue;
 use super::words;
+use broker_server::KafkaKey;
 use std::sync::LazyLock;
 
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug)]
@@ -28,22 +29,27 @@ pub struct ConfigKey {
 }
 
 static KEYS: LazyLock<Vec<ConfigKey>> = LazyLock::new(|| {
-    include_str!("kafka-configs.tsv")
-        .lines()
-        .filter(|line| !line.starts_with('#'))
-        .filter_map(|line| {
+    let of_brokers = KafkaKey::all().iter().map(|&KafkaKey { name, kind, default, valid, .. }| ConfigKey {
+        scope: ConfigScope::Broker,
+        name,
+        kind,
+        default,
+        valid,
+        broker_keys: "-",
+    });
+    let of_topics =
+        include_str!("kafka-configs.tsv").lines().filter(|line| !line.starts_with('#')).filter_map(|line| {
             let mut columns = line.split('\t');
-            let scope = if columns.next()? == "topic" { ConfigScope::Topic } else { ConfigScope::Broker };
             Some(ConfigKey {
-                scope,
+                scope: ConfigScope::Topic,
                 name: columns.next()?,
                 kind: columns.next()?,
                 default: columns.next()?,
                 valid: columns.next()?,
                 broker_keys: columns.next()?,
             })
-        })
-        .collect()
+        });
+    of_brokers.chain(of_topics).collect()
 });
 
 /// Keys that the simulated cluster sets itself.

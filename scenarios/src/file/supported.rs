@@ -6,7 +6,7 @@ use super::kafka_configs::{ConfigScope, config_keys};
 use super::not_built::{WordKind, missing_for, not_built_yet};
 use super::scenario::Scenario;
 use super::target::Target;
-use broker_core::metadata::TopicKey;
+use broker_core::metadata::{Support, TopicKey};
 use std::ops::Range;
 use toml::de::{DeTable, DeValue};
 
@@ -32,6 +32,24 @@ pub fn check_supported(file: &str, text: &str, scenario: &Scenario) -> Result<()
         diagnostic
     });
     Err(Diagnostics::new(file, text, errors.collect()))
+}
+
+/// Lines that name the scenario's settings without an effect.
+pub(crate) fn config_warnings(scenario: &Scenario) -> Vec<String> {
+    let properties = scenario.cluster.config.iter().map(|(key, value)| (key.clone(), value.to_string())).collect();
+    let mut warnings = broker_server::Config::warnings(&properties);
+    for topic in &scenario.topics {
+        let keys = topic.config.keys().filter_map(|name| TopicKey::find(name));
+        let stored: Vec<_> = keys.filter(|key| key.support == Support::Stored).map(|key| key.name).collect();
+        if !stored.is_empty() {
+            warnings.push(format!(
+                "topic {}: old segments are neither deleted nor compacted yet: {}",
+                topic.name,
+                stored.join(", ")
+            ));
+        }
+    }
+    warnings
 }
 
 fn find_unsupported(scenario: &Scenario) -> Vec<(Vec<At>, Diagnostic)> {
@@ -72,11 +90,11 @@ fn find_unsupported(scenario: &Scenario) -> Vec<(Vec<At>, Diagnostic)> {
 fn unsupported_configs(scope: ConfigScope, configs: &Config) -> impl Iterator<Item = (&'static str, Diagnostic)> {
     config_keys(scope).filter_map(move |key| {
         let value = configs.get(key.name)?.to_string();
-        let (topic_key, unit) = match scope {
-            ConfigScope::Topic => (TopicKey::find(key.name)?, 1),
-            ConfigScope::Broker => TopicKey::of_broker_key(key.name)?,
+        let checked = match scope {
+            ConfigScope::Topic => TopicKey::find(key.name)?.check(&value, 1),
+            ConfigScope::Broker => broker_server::Config::check_key(key.name, &value).map_err(|error| error.problem),
         };
-        let problem = match topic_key.check(&value, unit) {
+        let problem = match checked {
             Ok(()) if value == "LogAppendTime" => {
                 "the checks compare records with the producer's timestamps".to_owned()
             }

@@ -4,6 +4,7 @@ use anyhow::{Context, bail};
 use broker_server::{Config, parse_properties};
 use std::collections::BTreeMap;
 use std::path::Path;
+use std::sync::Once;
 
 /// Reads a properties file and applies overrides.
 pub(super) fn read(file: &Path, overrides: &[String]) -> anyhow::Result<BTreeMap<String, String>> {
@@ -25,15 +26,19 @@ pub(super) fn apply_overrides(properties: &mut BTreeMap<String, String>, overrid
     Ok(())
 }
 
-/// Checks properties, and warns about unknown keys.
+/// Checks properties, and warns about keys that are unknown or have no effect.
 pub(super) fn check(properties: &BTreeMap<String, String>) -> anyhow::Result<Config> {
+    // The nodes of `broker dev` share their overrides, and would all repeat the same lines.
+    static WARNED: Once = Once::new();
     let parsed = Config::from_properties(properties)?;
-    for key in &parsed.unknown {
-        tracing::warn!(key, "ignoring an unknown configuration key");
-    }
-    if !parsed.stored.is_empty() {
-        tracing::warn!(keys = ?parsed.stored, "no effect yet: this broker neither deletes nor compacts old segments");
-    }
+    WARNED.call_once(|| {
+        for key in &parsed.unknown {
+            tracing::warn!(key, "ignoring an unknown configuration key");
+        }
+        for warning in Config::warnings(properties) {
+            tracing::warn!("{warning}");
+        }
+    });
     let mut config = parsed.config;
     // Kafka's tools expect absolute paths.
     config.log_dir = std::path::absolute(&config.log_dir)?;

@@ -2,7 +2,7 @@
 //! ListConfigResources: what can be described (KIP-1142).
 
 use super::metadata::distinct;
-use crate::config::{Config, KeyType};
+use crate::config::{Config, KafkaKey};
 use crate::node::Node;
 use broker_core::metadata::{
     CLEANER_KEYS, ConfigSource, ConfigValue, GROUP_KEYS, MetadataImage, TOPIC_KEYS, TopicConfigs, TopicKey, Values,
@@ -112,9 +112,8 @@ fn broker(node: &Node, image: &MetadataImage) -> Vec<DescribeConfigsResourceResu
     let is_listed =
         |name: &str| dynamic_keys().any(|(dynamic, _)| dynamic == name) || keys.iter().any(|key| key.name == name);
     let rest = given.iter().filter(|(name, _)| !is_listed(name)).map(|(name, value)| {
-        if TopicKey::of_broker_key(name).is_some() {
-            // `log.retention.hours` and other keys that are not in milliseconds.
-            return read_only(name, KeyType::Int as i8, [(&**value, ConfigSource::File)].into_iter());
+        if let Some(type_code) = KafkaKey::find(name).and_then(|key| public_type_code(key.kind)) {
+            return read_only(name, type_code, [(&**value, ConfigSource::File)].into_iter());
         }
         // The value of an unknown key may be a password.
         let synonym = synonym(name, "", ConfigSource::File).with_value(None);
@@ -197,6 +196,12 @@ fn result(name: &str, type_code: i8, value: Option<&str>, source: ConfigSource) 
 
 fn synonym(name: &str, value: &str, source: ConfigSource) -> DescribeConfigsSynonym {
     DescribeConfigsSynonym::default().with_name(text(name)).with_value(Some(text(value))).with_source(source.code())
+}
+
+/// The number of one of Kafka's types; `None` for passwords.
+fn public_type_code(kind: &str) -> Option<i8> {
+    let kinds = ["BOOLEAN", "STRING", "INT", "SHORT", "LONG", "DOUBLE", "LIST", "CLASS"];
+    kinds.into_iter().zip(1..).find_map(|(known, code)| (known == kind).then_some(code))
 }
 
 fn type_code(values: Values) -> i8 {

@@ -114,6 +114,12 @@ async fn answer(node: &Arc<Node>, via: &Via, header: &RequestHeader, request: Re
         Request::WriteTxnMarkers(body) => transactions::markers(node, &body).await,
         Request::DescribeProducers(body) => transactions::describe_producers(node, &body).await,
         Request::DescribeQuorum(body) => quorum::describe(node, kind, header.api_version, body).await,
+        // Kafka reads the key only on the controller. Here it also protects topics if only the brokers have it.
+        request @ Request::DeleteTopics(_) if !node.config.settings.delete_topics => {
+            let error =
+                if header.api_version < 3 { ErrorCode::InvalidRequest } else { ErrorCode::TopicDeletionDisabled };
+            controller_api::refused(&request, &error.into())
+        }
         request @ (Request::Vote(_)
         | Request::BeginQuorumEpoch(_)
         | Request::EndQuorumEpoch(_)

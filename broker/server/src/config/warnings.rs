@@ -1,0 +1,39 @@
+//! Settings that a node accepts, although they have no effect.
+
+use super::{Config, KafkaKey, KeyState};
+use std::collections::BTreeMap;
+
+const GROUP_PROTOCOLS: &str = "group.coordinator.rebalance.protocols";
+
+/// The keys with this state, in order. `None` selects the unknown ones.
+pub(super) fn keys_in_state(properties: &BTreeMap<String, String>, state: Option<KeyState>) -> Vec<String> {
+    let keys = properties.keys().filter(|name| *name != "cluster.id");
+    keys.filter(|name| KafkaKey::find(name).map(|key| key.state) == state).cloned().collect()
+}
+
+impl Config {
+    /// Lines for people that name those of Kafka's keys and values in `properties` that have no effect.
+    #[must_use]
+    pub fn warnings(properties: &BTreeMap<String, String>) -> Vec<String> {
+        let mut lines = Vec::new();
+        for (state, text) in [
+            (KeyState::NoEffect, "these keys of Kafka have no effect here"),
+            (KeyState::Stored, "no effect yet: this broker neither deletes nor compacts old segments"),
+        ] {
+            let keys = keys_in_state(properties, Some(state));
+            if !keys.is_empty() {
+                lines.push(format!("{text}: {}", keys.join(", ").escape_debug()));
+            }
+        }
+        if let Some(protocols) = properties.get(GROUP_PROTOCOLS) {
+            let has = |name: &str| protocols.split(',').any(|one| one.trim().eq_ignore_ascii_case(name));
+            for name in ["share", "streams"].into_iter().filter(|name| has(name)) {
+                lines.push(format!("{GROUP_PROTOCOLS}: `{name}` has no effect: this broker has no {name} groups"));
+            }
+            if !has("classic") {
+                lines.push(format!("{GROUP_PROTOCOLS}: `classic` is missing, but cannot be turned off"));
+            }
+        }
+        lines
+    }
+}
