@@ -5,6 +5,7 @@
 
 #[path = "hostile/bytes.rs"]
 mod bytes;
+mod configuration;
 #[path = "hostile/disk.rs"]
 mod disk;
 #[path = "hostile/world.rs"]

@@ -1,0 +1,7 @@
+//! Kafka's broker keys: each one works, is reported as having no effect, or is refused.
+
+mod cluster;
+mod effects;
+mod listeners;
+mod requests;
+mod table;
