@@ -3,6 +3,8 @@
 
 #[path = "../../../released/mod.rs"]
 mod frozen;
+#[path = "command_line/operation.rs"]
+mod operation;
 mod ports;
 
 use broker_types::Uuid;
