@@ -42,6 +42,7 @@ pub(super) fn check(properties: &BTreeMap<String, String>) -> anyhow::Result<Con
     let mut config = parsed.config;
     // Kafka's tools expect absolute paths.
     config.log_dir = std::path::absolute(&config.log_dir)?;
+    config.metadata_log_dir = std::path::absolute(&config.metadata_log_dir)?;
     // Like Kafka, advertise a listener on all interfaces with this host's name.
     let name = rustix::system::uname().nodename().to_string_lossy().into_owned();
     for endpoint in &mut config.advertised_listeners {

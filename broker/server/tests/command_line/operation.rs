@@ -113,6 +113,14 @@ fn only_a_typo_is_reported_as_unknown() {
     assert!(tuning.ends_with("no effect here: num.io.threads, socket.send.buffer.bytes"), "{tuning}");
 }
 
+#[test]
+fn a_relative_directory_is_formatted_once() {
+    let dir = tempfile::tempdir().unwrap();
+    let args = ["format", "-t", CLUSTER, "-c", &properties(dir.path(), "log.dirs=data")];
+    let output = Command::new(env!("CARGO_BIN_EXE_broker")).args(args).current_dir(&dir).output().unwrap();
+    assert_eq!(String::from_utf8_lossy(&output.stdout).matches("formatted").count(), 1, "{output:?}");
+}
+
 fn get(address: &str, target: &str) -> String {
     let (mut connection, mut response) = (TcpStream::connect(address).unwrap(), String::new());
     connection.write_all(format!("GET {target} HTTP/1.1\r\n\r\n").as_bytes()).unwrap();
