@@ -14,6 +14,7 @@ use bytes::Bytes;
 use scripted::{Script, with_broker, with_config};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU32, Ordering};
+use std::time::Duration;
 
 /// A correct response to the two requests of these tests.
 fn answer(port: u16, header: &RequestHeader, correlation_id: i32) -> Option<Bytes> {
@@ -30,6 +31,15 @@ fn answer(port: u16, header: &RequestHeader, correlation_id: i32) -> Option<Byte
         _ => return None,
     };
     Some(encode_response(header.api_version, correlation_id, &body).unwrap())
+}
+
+/// For tests that wait for a timeout. The handshake before it must succeed on a busy machine too.
+fn impatient() -> ClientConfig {
+    ClientConfig {
+        request_timeout: Duration::from_secs(3),
+        default_api_timeout: Duration::from_secs(8),
+        ..ClientConfig::default()
+    }
 }
 
 fn topic() -> TopicName {
@@ -81,7 +91,7 @@ fn a_missing_response_ends_the_connection_and_is_indeterminate() {
         Request::ApiVersions(_) => answer(port, header, header.correlation_id),
         _ => None,
     });
-    with_broker(script, |client, seen| async move {
+    with_config(impatient(), script, |client, seen| async move {
         let error = client.admin().delete_topic(&topic()).await.unwrap_err();
         assert_eq!((error.code, error.outcome), (ErrorCode::RequestTimedOut, Outcome::Indeterminate));
         assert!(seen.connections.load(Ordering::SeqCst) > 1, "a connection without responses is closed");
@@ -94,7 +104,7 @@ fn without_retries_there_is_one_request() {
         Request::ApiVersions(_) => answer(port, header, header.correlation_id),
         _ => None,
     });
-    with_config(ClientConfig { retries: 0, ..ClientConfig::default() }, script, |client, seen| async move {
+    with_config(ClientConfig { retries: 0, ..impatient() }, script, |client, seen| async move {
         let error = client.admin().delete_topic(&topic()).await.unwrap_err();
         assert_eq!((error.code, error.outcome), (ErrorCode::RequestTimedOut, Outcome::Indeterminate));
         let requests = seen.requests.lock().unwrap().clone();
@@ -127,7 +137,7 @@ fn a_refusal_after_not_controller_is_indeterminate() {
 #[test]
 fn a_refused_connection_is_a_definite_failure() {
     let script: Script = Arc::new(|_, _, _| None);
-    with_broker(script, |client, _seen| async move {
+    with_config(impatient(), script, |client, _seen| async move {
         // There is no response to the handshake, so that no request was sent.
         let error = client.admin().delete_topic(&topic()).await.unwrap_err();
         assert_eq!((error.code, error.outcome), (ErrorCode::NetworkException, Outcome::Definite));

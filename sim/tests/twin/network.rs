@@ -134,9 +134,9 @@ pub async fn a_writer_waits_while_its_reader_does_not_read(stage: Stage) {
 }
 
 pub async fn a_connection_to_a_closed_port_is_refused(stage: Stage) {
-    let listener = listen(&stage).await;
-    let port = listener.local_addr().port();
-    drop(listener);
+    // The listener is gone. Its connection keeps other tests from getting the port.
+    let (client, _server) = pair(&stage).await;
+    let port = client.peer.port();
     let refused = stage.client.env.network().connect(&stage.server.host, port).await;
     assert_eq!(refused.err().map(|error| error.kind()), Some(ErrorKind::ConnectionRefused));
 }
@@ -201,8 +201,10 @@ pub async fn an_accepted_connection_outlives_its_listener(stage: Stage) {
 }
 
 pub async fn a_port_is_listened_on_once(stage: Stage) {
-    let listener = listen(&stage).await;
+    let mut listener = listen(&stage).await;
     let port = listener.local_addr().port();
+    // The connection keeps other tests from getting the port.
+    let _ends = (connect(&stage, port).await, listener.accept().await.unwrap());
     let network = stage.server.env.network();
     let refused = network.listen(&stage.server.bind, port).await;
     assert_eq!(refused.err().map(|error| error.kind()), Some(ErrorKind::AddrInUse));

@@ -1,11 +1,10 @@
-//! Timers and clocks.
+//! Timers and clocks. A real thread can be delayed at any point, so a deadline may pass between two lines of a test.
 
 use super::harness::Stage;
 use broker_types::MonoTime;
 use std::future::Future;
 use std::pin::pin;
 use std::sync::Arc;
-use std::sync::Mutex;
 use std::sync::atomic::{AtomicU32, Ordering};
 use std::task::{Context, Poll, Wake, Waker};
 use std::time::Duration;
@@ -38,18 +37,14 @@ pub async fn a_timer_fires_at_its_deadline_and_not_before(stage: Stage) {
 pub async fn timers_fire_in_the_order_of_their_deadlines(stage: Stage) {
     let env = &stage.client.env;
     let start = env.mono();
-    let fired = Arc::new(Mutex::new(Vec::new()));
-    for wait in [150, 30, 210, 90] {
-        let (mut timer, fired) = (env.timer(start + ms(wait)), fired.clone());
-        env.go("a timer", async move {
-            (&mut timer).await;
-            fired.lock().unwrap().push(wait);
-        });
+    let mut timers = [150, 30, 210, 90].map(|wait| (start + ms(wait), env.timer(start + ms(wait))));
+    timers.sort_by_key(|(deadline, _)| *deadline);
+    for next in 1..timers.len() {
+        // The timer before it is polled first, so it wins if both are due.
+        let deadline = timers[next].0;
+        assert!(env.until(deadline, &mut timers[next - 1].1).await.is_some(), "a later timer fired first");
+        assert!(env.mono() >= timers[next - 1].0);
     }
-    while fired.lock().unwrap().len() < 4 {
-        env.sleep(ms(10)).await;
-    }
-    assert_eq!(*fired.lock().unwrap(), [30, 90, 150, 210]);
 }
 
 pub async fn a_deadline_in_the_past_fires_at_once(stage: Stage) {
@@ -73,11 +68,10 @@ pub async fn a_timer_reset_later_waits_longer(stage: Stage) {
     let env = &stage.client.env;
     let start = env.mono();
     let mut timer = env.timer(start + ms(20));
-    assert!(env.until(start + ms(5), &mut timer).await.is_none());
+    assert!(env.until(start + ms(5), &mut timer).await.is_none() || env.mono() >= start + ms(20));
     timer.reset(start + ms(120));
-    assert!(env.until(start + ms(60), &mut timer).await.is_none(), "the old deadline fired");
     (&mut timer).await;
-    assert!(env.mono() >= start + ms(120));
+    assert!(env.mono() >= start + ms(120), "the old deadline fired");
 }
 
 pub async fn a_timer_reset_earlier_fires_earlier(stage: Stage) {
@@ -97,14 +91,18 @@ pub async fn a_reset_wakes_a_waiter_that_was_not_polled_since(stage: Stage) {
     let mut timer = env.timer(env.mono() + ms(60_000));
     assert_eq!(pin!(&mut timer).poll(&mut Context::from_waker(&waker)), Poll::Pending);
     timer.reset(env.mono() + ms(20));
-    env.sleep(ms(300)).await;
+    let patience = env.mono() + ms(30_000);
+    while wakes.0.load(Ordering::SeqCst) == 0 && env.mono() < patience {
+        env.sleep(ms(50)).await;
+    }
     assert_eq!(wakes.0.load(Ordering::SeqCst), 1);
 }
 
 pub async fn a_disarmed_timer_never_fires(stage: Stage) {
     let env = &stage.client.env;
-    let mut timer = env.timer(env.mono() + ms(20));
-    assert!(env.until(env.mono() + ms(2), &mut timer).await.is_none());
+    let deadline = env.mono() + ms(20);
+    let mut timer = env.timer(deadline);
+    assert!(env.until(env.mono() + ms(2), &mut timer).await.is_none() || env.mono() >= deadline);
     timer.reset(MonoTime::NEVER);
     assert!(env.until(env.mono() + ms(200), &mut timer).await.is_none());
     let mut unborn = env.timer(MonoTime::NEVER);
@@ -113,13 +111,18 @@ pub async fn a_disarmed_timer_never_fires(stage: Stage) {
 
 pub async fn a_dropped_timer_wakes_nobody(stage: Stage) {
     let env = &stage.client.env;
-    let wakes = Arc::new(Wakes::default());
-    let waker = Waker::from(wakes.clone());
-    let mut timer = env.timer(env.mono() + ms(30));
-    assert_eq!(pin!(&mut timer).poll(&mut Context::from_waker(&waker)), Poll::Pending);
-    drop(timer);
+    let (wakes, polled) = loop {
+        let wakes = Arc::new(Wakes::default());
+        let deadline = env.mono() + ms(30);
+        let mut timer = env.timer(deadline);
+        let polled = pin!(&mut timer).poll(&mut Context::from_waker(&Waker::from(wakes.clone())));
+        drop(timer);
+        if env.mono() < deadline {
+            break (wakes, polled);
+        }
+    };
     env.sleep(ms(200)).await;
-    assert_eq!(wakes.0.load(Ordering::SeqCst), 0);
+    assert_eq!((polled, wakes.0.load(Ordering::SeqCst)), (Poll::Pending, 0));
 }
 
 pub async fn a_fired_timer_can_be_armed_again(stage: Stage) {

@@ -11,7 +11,6 @@ use bytes::Bytes;
 use std::future::Future;
 use std::sync::atomic::{AtomicU32, Ordering};
 use std::sync::{Arc, Mutex};
-use std::time::Duration;
 
 /// The broker's response to a request. `None` for no response.
 pub type Script = Arc<dyn Fn(u16, &RequestHeader, &Request) -> Option<Bytes> + Send + Sync>;
@@ -27,7 +26,7 @@ pub fn with_broker<F: Future<Output = ()>>(script: Script, test: impl FnOnce(Cli
     with_config(ClientConfig::default(), script, test);
 }
 
-/// Runs `test` with a client of this configuration, except for its timeouts.
+/// Runs `test` with a client of this configuration.
 pub fn with_config<F: Future<Output = ()>>(
     config: ClientConfig,
     script: Script,
@@ -46,12 +45,7 @@ pub fn with_config<F: Future<Output = ()>>(
                 to.go("connection", serve(connection, port, script.clone(), record.clone()));
             }
         });
-        let config = ClientConfig {
-            bootstrap: vec![("127.0.0.1".into(), port)],
-            request_timeout: Duration::from_millis(200),
-            default_api_timeout: Duration::from_millis(1500),
-            ..config
-        };
+        let config = ClientConfig { bootstrap: vec![("127.0.0.1".into(), port)], ..config };
         test(Client::new(env.clone(), config), seen.clone()).await;
     });
     runtime.shutdown_background();
