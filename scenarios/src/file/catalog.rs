@@ -153,6 +153,7 @@ const CATALOG: &[(&str, &str)] = embedded![
     "regressions/slow-flushed-commits",
     "regressions/slow-replication",
     "regressions/stale-epoch-checkpoint",
+    "regressions/truncated-marker",
 ];
 
 /// An entry of `trial scenario list`.

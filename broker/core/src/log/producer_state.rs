@@ -54,7 +54,7 @@ pub struct ProducerEntry {
     window: [BatchRecord; WINDOW],
     /// The number of used slots.
     used: u8,
-    /// The offset of the last record, which may be a control record.
+    /// The offset of the last record, which may be a control record. A snapshot does not keep that of a control record.
     pub last_offset: Offset,
     /// The largest timestamp of the last batch, in milliseconds.
     pub last_timestamp: i64,
@@ -201,10 +201,21 @@ pub struct ProducerState {
     /// Transactions whose end marker is not committed yet: first offset and offset of the marker. They still limit the last
     /// stable offset. Otherwise a reader could see a transaction whose end may yet be lost.
     ended: BTreeMap<Offset, Offset>,
+    /// No batch at or after this offset has changed the state. The entries cannot show that: a snapshot does not contain the
+    /// offsets of markers, and producers expire.
+    end: Offset,
 }
 
 impl ProducerState {
-    /// Loads a snapshot, which contains only the last batch of each producer. Replay the log after it for the rest.
+    /// Loads the snapshot of a log as of `end`. It contains only the last batch of each producer, and no transaction that has
+    /// ended. Replay the log after it for the rest.
+    #[must_use]
+    pub fn from_snapshot(end: Offset, rows: impl IntoIterator<Item = ProducerSnapshotRow>, now: MonoTime) -> Self {
+        let state = ProducerState::from_rows(rows, now);
+        ProducerState { end: end.max(state.end), ..state }
+    }
+
+    /// Loads the entries of a snapshot. For a log that can be truncated, use [`ProducerState::from_snapshot`].
     #[must_use]
     pub fn from_rows(rows: impl IntoIterator<Item = ProducerSnapshotRow>, now: MonoTime) -> Self {
         let mut state = ProducerState::default();
@@ -215,6 +226,7 @@ impl ProducerState {
             entry.coordinator_epoch = row.coordinator_epoch;
             if let (Some(last_sequence), Some(last_offset)) = (row.last_sequence, row.last_offset) {
                 entry.last_offset = last_offset;
+                state.end = state.end.max(Offset(last_offset.0.saturating_add(1)));
                 entry.remember(BatchRecord {
                     first_sequence: decrement_sequence(last_sequence, row.offset_delta),
                     last_sequence,
@@ -355,6 +367,7 @@ impl ProducerState {
     pub fn replay(&mut self, base: Offset, summary: &BatchSummary, now: MonoTime) {
         let Some(stamp) = summary.producer else { return };
         let entry = self.producers.entry(stamp.id).or_insert_with(|| ProducerEntry::new(stamp.epoch, now));
+        self.end = self.end.max(summary.last_from(base) + 1);
         let before = entry.transaction_start;
         entry.apply(base, summary, stamp, now);
         match (before, entry.transaction_start) {
@@ -387,12 +400,11 @@ impl ProducerState {
         }
     }
 
-    /// Whether this state includes batches at or after `end`. After a truncation to `end` it must then be rebuilt from disk,
+    /// Whether this state may include batches at or after `end`. After a truncation to `end` it must then be rebuilt from disk,
     /// because it does not contain the batches before the last five.
     #[must_use]
     pub fn reaches(&self, end: Offset) -> bool {
-        self.producers.values().any(|entry| entry.last_offset >= end)
-            || self.ended.values().any(|marker| *marker >= end)
+        self.end > end
     }
 
     /// Whether a producer has an open transaction and has not written for longer than `limit`.
@@ -405,9 +417,14 @@ impl ProducerState {
                 .any(|entry| entry.transaction_start.is_some() && now.since(entry.last_seen) > limit)
     }
 
-    /// Removes the producers that have been idle for `expiration`, except those with an open transaction.
+    /// Removes the producers that have been idle for `expiration`, except those whose transaction may still limit readers.
     pub fn expire(&mut self, now: MonoTime, expiration: Duration) {
-        self.producers.retain(|_, entry| entry.transaction_start.is_some() || now.since(entry.last_seen) < expiration);
+        let uncommitted = self.ended.values().min();
+        self.producers.retain(|_, entry| {
+            entry.transaction_start.is_some()
+                || uncommitted.is_some_and(|marker| entry.last_offset >= *marker)
+                || now.since(entry.last_seen) < expiration
+        });
     }
 
     pub fn clear(&mut self) {

@@ -224,9 +224,12 @@ impl Segment {
         }
     }
 
-    /// Adds the aborted transactions that recovery has found.
+    /// Adds an aborted transaction that recovery has found, unless the index has it.
     pub(super) async fn restore_aborted(&mut self, aborted: AbortedTransaction) -> Result<(), StorageError> {
         let Some(index) = &mut self.aborted else { return Ok(()) };
+        if index.last().is_some_and(|last| last.marker >= aborted.marker) {
+            return Ok(());
+        }
         index.push(aborted);
         self.changes += 1;
         index.write().await
@@ -322,11 +325,16 @@ impl Segment {
     }
 
     /// Clears the indexes and everything derived from the batches. [`Segment::index`] rebuilds them.
-    pub(super) async fn clear_indexes(&mut self) -> Result<(), StorageError> {
+    ///
+    /// If the segment `is_sealed` and synced, a whole index of aborted transactions stays. It is rebuilt later than the others, and
+    /// after a crash in between, the next start would trust the empty file.
+    pub(super) async fn clear_indexes(&mut self, is_sealed: bool) -> Result<(), StorageError> {
         self.changes += 1;
         self.offsets.clear().await?;
         self.times.clear().await?;
-        if let Some(index) = &mut self.aborted {
+        if let Some(index) = &mut self.aborted
+            && !(is_sealed && index.is_whole())
+        {
             index.clear().await?;
         }
         (self.size, self.bytes_since_index, self.max_timestamp, self.first_timestamp) = (0, 0, None, None);

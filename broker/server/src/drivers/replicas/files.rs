@@ -243,6 +243,12 @@ impl Tools {
         let path = self.dir.partition_path(&name);
         let (hosted, fact) =
             hosted::open(&self.node.env, &path, name.clone(), config, log_config, opening, high_watermark).await?;
+        if hosted.log.recovery_point() < opening.recovery_point {
+            // The process ended during a truncation. With the old checkpoint, the next start would trust indexes and epochs of
+            // batches that were never synced.
+            let change = (OffsetFile::RecoveryPoints, name.clone(), Some(hosted.log.recovery_point()));
+            self.checkpoints.write(vec![change]).await?;
+        }
         let outputs = vec![Output::Observe(fact)];
         self.ready(Ready { partition, job, hosted, outputs, input: None }).await;
         drop(place);
@@ -280,7 +286,7 @@ impl Tools {
                 self.checkpoints.write(offsets.into()).await?;
             }
             Output::ReloadProducers { up_to } => {
-                let producers = hosted::producers(env, hosted.log.dir(), &hosted.log, up_to, env.mono()).await?;
+                let producers = hosted::producers(env, &hosted, up_to).await?;
                 input = Some(Input::ProducersReloaded { up_to, producers: Box::new(producers) });
             }
             other => unreachable!("{other:?} does not change the whole log"),

@@ -16,6 +16,8 @@ use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
 #[cfg(test)]
+mod properties;
+#[cfg(test)]
 mod tests;
 
 /// Name of the epoch checkpoint in a partition's directory.
@@ -81,9 +83,7 @@ pub(super) async fn open(
     let mut epochs = LeaderEpochCache::from_entries(below.map(|entry| (entry.epoch, entry.start)));
     let mut scan = log.scan(decided_by_batches);
     while let Some(batch) = scan.next().await? {
-        if let Some(epoch) = batch.leader_epoch
-            && epochs.latest().is_none_or(|latest| epoch > latest)
-        {
+        if let Some(epoch) = batch.leader_epoch {
             epochs.assign(epoch, batch.base_offset);
         }
     }
@@ -96,7 +96,8 @@ pub(super) async fn open(
     // Remove snapshots beyond the log's end: the log continues with other batches. They exist because a snapshot is synced
     // before the batches below it, or because the process ended between a truncation and their removal.
     remove_producer_snapshots_beyond(disk, dir, loaded.log_end).await?;
-    let (producers, aborted) = replay_producers(env, dir, &log, loaded.log_end, loaded.recovered_from, now).await?;
+    let (producers, aborted) =
+        replay_producers(env, &log, loaded.log_end, high_watermark, loaded.recovered_from).await?;
     log.restore_aborted(aborted).await?;
     let found = RecoveredLog {
         log_start: loaded.log_start,
@@ -137,27 +138,21 @@ fn rows_of(epochs: &LeaderEpochCache) -> Vec<EpochEntry> {
     epochs.entries().iter().map(|entry| EpochEntry { epoch: entry.epoch, start: entry.start }).collect()
 }
 
-/// Rebuilds the producers as of `up_to`: from the newest snapshot at or below it, and every batch after that.
-pub(super) async fn producers(
-    env: &SharedEnv,
-    dir: &Path,
-    log: &Log,
-    up_to: Offset,
-    now: MonoTime,
-) -> Result<ProducerState, StorageError> {
-    replay_producers(env, dir, log, up_to, None, now).await.map(|(producers, _)| producers)
+/// Rebuilds the producers as of `up_to`: from a snapshot at or below it, and every batch after that.
+pub(super) async fn producers(env: &SharedEnv, hosted: &Hosted, up_to: Offset) -> Result<ProducerState, StorageError> {
+    let high_watermark = hosted.replica.log().offsets().high_watermark;
+    replay_producers(env, &hosted.log, up_to, high_watermark, None).await.map(|(producers, _)| producers)
 }
 
 /// Also returns the transactions that were aborted at or after `aborted_from`.
 async fn replay_producers(
     env: &SharedEnv,
-    dir: &Path,
     log: &Log,
     up_to: Offset,
+    high_watermark: Offset,
     aborted_from: Option<Offset>,
-    now: MonoTime,
 ) -> Result<(ProducerState, Vec<AbortedTransaction>), StorageError> {
-    let disk = env.disk();
+    let (disk, dir, now) = (env.disk(), log.dir(), env.mono());
     let mut from = log.log_start();
     let mut state = ProducerState::default();
     let mut aborted = Vec::new();
@@ -169,7 +164,11 @@ async fn replay_producers(
     while let Some(end) = snapshots.pop() {
         // Skip a corrupt snapshot. The log contains the same, but takes longer to read.
         if let Ok(Some(entries)) = read_producer_snapshot(disk, dir, end).await {
-            state = ProducerState::from_rows(entries.iter().map(row), now);
+            // A transaction limits readers until its marker is committed, but a snapshot contains only open transactions.
+            if end > high_watermark.max(from) && entries.iter().any(|entry| entry.coordinator_epoch.is_some()) {
+                continue;
+            }
+            state = ProducerState::from_snapshot(end, entries.iter().map(row), now);
             from = end;
             break;
         }
@@ -179,7 +178,8 @@ async fn replay_producers(
         if batch.base_offset >= up_to {
             break;
         }
-        if batch.base_offset >= from {
+        // The log can start inside a batch, whose other records are still read.
+        if batch.end_offset() > from {
             if aborted_from.is_some_and(|from| batch.base_offset >= from) {
                 aborted.extend(state.aborted_by(batch.base_offset, &batch, std::iter::empty()));
             }
@@ -266,7 +266,11 @@ impl Hosted {
     /// Truncates the log to end at `to`. Returns whether the recovery point moved back.
     pub(super) async fn truncate_to(&mut self, env: &SharedEnv, to: Offset) -> Result<bool, StorageError> {
         let before = self.log.recovery_point();
-        if let Some(cut) = self.log.truncate_to(to).await? {
+        // Snapshots go first, so that none outlives its batches if the process ends in between.
+        remove_producer_snapshots_beyond(env.disk(), self.log.dir(), to).await?;
+        if let Some(cut) = self.log.truncate_to(to).await?
+            && cut.to < to
+        {
             remove_producer_snapshots_beyond(env.disk(), self.log.dir(), cut.to).await?;
         }
         self.flush_to = self.flush_to.min(self.log.log_end());

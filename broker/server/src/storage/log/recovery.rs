@@ -47,6 +47,7 @@ pub(super) async fn load(
     }
     let mut loader = Loader {
         interval: config.index_interval_bytes,
+        log_start: opening.log_start,
         loaded: Loaded { segments: Vec::new(), truncated_bytes: 0, recovered_from: None, batches: Vec::new() },
         end: None,
         epoch: None,
@@ -85,6 +86,7 @@ struct Vouched {
 
 struct Loader {
     interval: u64,
+    log_start: Offset,
     loaded: Loaded,
     /// The end of the previous segment, if it was read again.
     end: Option<Offset>,
@@ -106,6 +108,7 @@ impl Loader {
         let rebuild =
             !vouched.sealed || !sane || (next.is_none() && segment.resume(|_, _| {}).await.is_err_and(is_corrupt));
         if rebuild {
+            segment.clear_indexes(vouched.sealed && next.is_some()).await?;
             self.recover(&mut segment).await?;
             let broken = segment.file_len() - segment.size;
             if broken > 0 && vouched.synced && next.is_some() {
@@ -128,7 +131,6 @@ impl Loader {
     /// Reads the batches up to the first invalid one and builds the indexes.
     async fn recover(&mut self, segment: &mut Segment) -> Result<(), StorageError> {
         self.loaded.recovered_from.get_or_insert(segment.base);
-        segment.clear_indexes().await?;
         let mut scan = segment.scan_file();
         let mut end = segment.base;
         loop {
@@ -144,7 +146,8 @@ impl Loader {
             }
             segment.index(batch, self.interval);
             end = header.end_offset();
-            self.epoch = Some(header.leader_epoch);
+            // The epochs of deleted records are not compared with the leader. After an unclean election, an older one can follow.
+            self.epoch = (end > self.log_start).then_some(header.leader_epoch);
             self.loaded.batches.push(header.summary());
         }
         self.end = Some(end);

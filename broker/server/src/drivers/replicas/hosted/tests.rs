@@ -48,7 +48,7 @@ fn snapshots(env: &Arc<MemEnv>) -> Vec<Offset> {
 /// The last sequence number that a restarted broker would have.
 fn known(env: &Arc<MemEnv>, hosted: &Hosted) -> Option<i32> {
     let env: SharedEnv = env.clone();
-    let state = now(producers(&env, Path::new(DIR), &hosted.log, hosted.log.log_end(), MonoTime(0)));
+    let state = now(producers(&env, hosted, hosted.log.log_end()));
     state.expect("the disk works").get(ProducerId(5))?.batches().last().map(|batch| batch.last_sequence)
 }
 
