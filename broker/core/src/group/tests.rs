@@ -569,3 +569,21 @@ fn offsets_expire_after_their_group_became_empty() {
     world.wait(Duration::from_secs(1202));
     assert_eq!((world.committed(), world.delete()), (None, GroupIdNotFound));
 }
+
+#[test]
+fn an_absent_static_member_with_a_rebalance_timeout_of_zero_does_not_block_the_coordinator() {
+    let mut world = World::new(config());
+    let requests = [("I1", 60_000), ("I2", 0)].map(|(instance, timeout)| {
+        let body = JoinGroupRequest { rebalance_timeout: Some(ms(timeout)), ..join("", Some(instance), "range") };
+        world.send(9, Request::JoinGroup(body))
+    });
+    world.wait(ms(600));
+    let [a, b] = requests.map(|id| world.joined(id).member.to_string());
+    world.sync(&b, 1, &[]);
+    world.sync(&a, 1, &[]);
+    assert_eq!(world.leave(&[&a]), [OK]);
+    world.wait(ms(1000));
+    assert_eq!(world.heartbeat(&b, Some("I2"), 1), RebalanceInProgress);
+    let again = world.send(9, Request::JoinGroup(join(&b, Some("I2"), "range")));
+    assert_eq!(world.joined(again).generation, 2);
+}

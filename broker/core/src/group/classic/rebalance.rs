@@ -12,6 +12,9 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
+/// The shortest time between two attempts to complete a rebalance while all members are away.
+const MIN_JOIN_RETRY: Duration = Duration::from_millis(100);
+
 impl ClassicGroup {
     // ---- members
 
@@ -152,7 +155,8 @@ impl ClassicGroup {
         }
         if !self.elect_leader() {
             // Only static members are left, and all are away. Wait until they return or their sessions end.
-            step.timers.set(Timer::Join(step.name.clone()), step.now.mono + self.rebalance_timeout());
+            step.timers
+                .set(Timer::Join(step.name.clone()), step.now.mono + self.rebalance_timeout().max(MIN_JOIN_RETRY));
             return;
         }
         self.generation += 1;
