@@ -98,8 +98,7 @@ impl GroupCoordinator {
     pub(super) fn delete_group(&mut self, name: &GroupId, out: &mut Vec<Output>) {
         let Some(group) = self.log.latest().get(name) else { return };
         let mut records: Vec<_> = group
-            .offsets
-            .keys()
+            .partitions()
             .map(|(topic, partition)| GroupRecord::OffsetCommit {
                 group: name.clone(),
                 topic: topic.clone(),

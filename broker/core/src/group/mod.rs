@@ -11,6 +11,7 @@
 //!
 //! - Replay accepts whatever compaction leaves, in any order (KAFKA-21102 and KAFKA-21117 stop the load in 4.3.1).
 //! - If members vote for protocols with equal results, the first member decides, not the order of a hash table.
+//! - The offset of a deleted topic is not returned for a new topic of that name, even if no coordinator saw the deletion.
 
 mod admin;
 mod assignors;

@@ -9,7 +9,7 @@ use super::{GroupCoordinator, Now, Output, RequestId};
 use crate::metadata::MetadataImage;
 use broker_types::observation::OffsetCommitted;
 use broker_types::planted::{Bug, planted};
-use broker_types::{ErrorCode, GroupId, Mark, Observation, TopicIdPartition, TopicName, WallTime};
+use broker_types::{ErrorCode, GroupId, Mark, Observation, TopicId, TopicIdPartition, TopicName, WallTime};
 use broker_wire::messages::groups::*;
 use broker_wire::records::groups::{GroupRecord, OffsetCommitValue};
 use broker_wire::{Request, Response};
@@ -178,18 +178,20 @@ impl GroupCoordinator {
             Some(group) => Some(Some(group.subscribed_topics())),
             None => members.map(ClassicGroup::subscribed_topics),
         };
-        let mut records = Vec::new();
+        let mut deleted = BTreeSet::new();
         let topics = body.topics.iter().map(|topic| {
             let is_subscribed =
                 subscribed.as_ref().is_some_and(|all| all.as_ref().is_none_or(|all| all.contains(&topic.name)));
-            let error = match self.image.topic_by_name(&topic.name) {
-                None => ErrorCode::UnknownTopicOrPartition,
-                Some(_) if is_subscribed => ErrorCode::GroupSubscribedToTopic,
-                Some(_) => ErrorCode::None,
-            };
+            let known = self.image.topic_by_name(&topic.name);
             let partitions = topic.partitions.iter().map(|partition| {
-                if error.is_none() && group.offsets.contains_key(&(topic.name.clone(), *partition)) {
-                    records.push(tombstone(&body.group, &topic.name, *partition));
+                let error = match known.and_then(|topic| topic.partitions.get(partition)) {
+                    None => ErrorCode::UnknownTopicOrPartition,
+                    Some(_) if is_subscribed => ErrorCode::GroupSubscribedToTopic,
+                    Some(_) => ErrorCode::None,
+                };
+                let key = (topic.name.clone(), *partition);
+                if error.is_none() && (group.offsets.contains_key(&key) || group.pending.contains(&key)) {
+                    deleted.insert(key);
                 }
                 PartitionResult { partition: *partition, error }
             });
@@ -197,12 +199,13 @@ impl GroupCoordinator {
         });
         let topics = topics.collect();
         let response = OffsetDeleteResponse { error: ErrorCode::None, throttle_time_ms: 0, topics };
+        let records = deletion(now, &body.group, group, &deleted);
         self.write(records, Vec::new(), out);
         self.park(now, id, Request::OffsetDelete(body), Response::OffsetDelete(response), out);
     }
 
     /// Deletes the offsets of deleted topics, and has KIP-848 groups check their topics with their next heartbeats.
-    pub(super) fn metadata_changed(&mut self, _now: Now, image: MetadataImage, out: &mut Vec<Output>) {
+    pub(super) fn metadata_changed(&mut self, now: Now, image: MetadataImage, out: &mut Vec<Output>) {
         let former = std::mem::replace(&mut self.image, image);
         let changes = relevant_changes(&former, &self.image);
         if changes.any {
@@ -226,8 +229,8 @@ impl GroupCoordinator {
         }
         let groups = self.log.latest().groups().iter();
         let records = groups.flat_map(|(name, group)| {
-            let gone = group.offsets.keys().filter(|(topic, _)| deleted.contains(topic));
-            gone.map(|(topic, partition)| tombstone(name, topic, *partition))
+            let gone = group.partitions().filter(|(topic, _)| deleted.contains(topic));
+            deletion(now, name, group, &gone.cloned().collect())
         });
         let records = records.collect();
         self.write(records, Vec::new(), out);
@@ -238,7 +241,7 @@ impl GroupCoordinator {
         let mut records = Vec::new();
         let mut empty = Vec::new();
         for (name, group) in self.log.latest().groups() {
-            if self.log.latest().pending().has_group(name) {
+            if !group.pending.is_empty() {
                 continue;
             }
             let live = self.classic.get(name);
@@ -259,6 +262,17 @@ impl GroupCoordinator {
             self.delete_group(&name, out);
         }
     }
+}
+
+/// The records that delete offsets but keep their group. A group that has nothing else gets a record of its own, because in Kafka
+/// it exists until it is deleted or expires.
+fn deletion(now: Now, name: &GroupId, group: &Group, deleted: &BTreeSet<(TopicName, i32)>) -> Vec<GroupRecord> {
+    let mut records: Vec<_> = deleted.iter().map(|(topic, partition)| tombstone(name, topic, *partition)).collect();
+    if !deleted.is_empty() && group.epoch().is_none() && group.offsets.keys().all(|key| deleted.contains(key)) {
+        records
+            .push(GroupRecord::GroupMetadata { group: name.clone(), value: Some(ClassicGroup::new(now).to_value()) });
+    }
+    records
 }
 
 fn tombstone(group: &GroupId, topic: &TopicName, partition: i32) -> GroupRecord {
@@ -316,7 +330,7 @@ fn fetch(
         Some(topics) => topics.iter().map(|topic| fetch_topic(group, image, topic)).collect(),
         None => group.map(|group| fetch_all(group, image, version)).unwrap_or_default(),
     };
-    if require_stable {
+    if let Some(group) = group.filter(|_| require_stable) {
         for topic in &mut topics {
             let name = match &topic.topic {
                 TopicRef::Name(name) => Some(name),
@@ -324,8 +338,7 @@ fn fetch(
             };
             let Some(name) = name else { continue };
             // An open transaction may still change them.
-            for one in
-                topic.partitions.iter_mut().filter(|one| state.pending().contains(&asked.group, name, one.partition))
+            for one in topic.partitions.iter_mut().filter(|one| group.pending.contains(&(name.clone(), one.partition)))
             {
                 *one = no_offset(one.partition, ErrorCode::UnstableOffsetCommit);
             }
@@ -336,14 +349,13 @@ fn fetch(
 
 fn fetch_topic(group: Option<&Group>, image: &MetadataImage, asked: &OffsetFetchTopic) -> OffsetFetchTopicResult {
     let (name, id) = match &asked.topic {
-        TopicRef::Name(name) => (Some(name), None),
+        TopicRef::Name(name) => (Some(name), image.topic_ids().get(name).copied()),
         TopicRef::Id(id) => (image.topic(*id).map(|topic| &topic.name), Some(*id)),
     };
     let partitions = asked.partitions.iter().map(|partition| {
         let Some(name) = name else { return no_offset(*partition, ErrorCode::UnknownTopicId) };
         let offset = group.and_then(|group| group.offsets.get(&(name.clone(), *partition)));
-        // It may be of a deleted topic with the same name.
-        match offset.filter(|offset| id.is_none() || offset.topic_id.is_none() || offset.topic_id == id) {
+        match offset.filter(|offset| !is_of_former_topic(offset, id)) {
             Some(offset) => found(*partition, offset),
             None => no_offset(*partition, ErrorCode::None),
         }
@@ -356,6 +368,7 @@ fn fetch_all(group: &Group, image: &MetadataImage, version: i16) -> Vec<OffsetFe
     let mut topics: BTreeMap<TopicRef, Vec<OffsetFetchPartitionResult>> = BTreeMap::new();
     for ((name, partition), offset) in &group.offsets {
         let topic = match image.topic_by_name(name) {
+            Some(topic) if is_of_former_topic(offset, Some(topic.id)) => continue,
             Some(topic) if version >= 10 => TopicRef::Id(topic.id),
             None if version >= 10 => continue,
             _ => TopicRef::Name(name.clone()),
@@ -363,6 +376,12 @@ fn fetch_all(group: &Group, image: &MetadataImage, version: i16) -> Vec<OffsetFe
         topics.entry(topic).or_default().push(found(*partition, offset));
     }
     topics.into_iter().map(|(topic, partitions)| OffsetFetchTopicResult { topic, partitions }).collect()
+}
+
+/// Whether an offset belongs to a deleted topic with the name of `current`. It has no tombstone if the group had no coordinator
+/// at the time, or if the append failed.
+fn is_of_former_topic(offset: &CommittedOffset, current: Option<TopicId>) -> bool {
+    offset.topic_id.zip(current).is_some_and(|(stored, current)| stored != current)
 }
 
 fn found(partition: i32, offset: &CommittedOffset) -> OffsetFetchPartitionResult {

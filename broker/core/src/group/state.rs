@@ -7,11 +7,11 @@ pub(super) mod consumer_group;
 mod pending;
 
 use crate::coordinator::{Batch, Replay, Transactional};
-use broker_types::{GroupId, MemberId, Observation, TopicName};
+use broker_types::{GroupId, MemberId, Observation, ProducerId};
 use broker_wire::records::groups::{GroupMetadataValue, GroupRecord, OffsetCommitValue};
 use consumer_group::ConsumerGroup;
-use imbl::OrdMap;
-use pending::PendingOffsets;
+use imbl::{OrdMap, OrdSet};
+use pending::{Key, PendingOffsets};
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
@@ -24,12 +24,19 @@ pub struct Group {
     /// All records of a KIP-848 group. Read it with [`Group::consumer`].
     pub(super) consumer: Option<Arc<ConsumerGroup>>,
     /// By topic and partition.
-    pub(super) offsets: OrdMap<(TopicName, i32), CommittedOffset>,
+    pub(super) offsets: OrdMap<Key, CommittedOffset>,
+    /// Offsets in open transactions.
+    pub(super) pending: PendingOffsets,
 }
 
 impl Group {
     fn is_gone(&self) -> bool {
-        self.classic.is_none() && self.consumer.is_none() && self.offsets.is_empty()
+        self.classic.is_none() && self.consumer.is_none() && self.offsets.is_empty() && self.pending.is_empty()
+    }
+
+    /// The partitions with a committed or a pending offset, each once.
+    pub(super) fn partitions(&self) -> impl Iterator<Item = &Key> {
+        self.offsets.keys().chain(self.pending.keys().filter(|key| !self.offsets.contains_key(*key)))
     }
 
     /// The KIP-848 group, if it is one.
@@ -61,16 +68,11 @@ impl Group {
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct Groups {
     groups: OrdMap<GroupId, Group>,
-    /// Offsets in open transactions.
-    pending: PendingOffsets,
+    /// The partitions for which each open transaction has written offsets.
+    transactions: OrdMap<ProducerId, OrdSet<(GroupId, Key)>>,
 }
 
 impl Groups {
-    /// Offsets in open transactions.
-    pub(super) fn pending(&self) -> &PendingOffsets {
-        &self.pending
-    }
-
     pub(super) fn groups(&self) -> &OrdMap<GroupId, Group> {
         &self.groups
     }
@@ -105,22 +107,35 @@ impl Groups {
         }
     }
 
-    fn set_offset(&mut self, group: &GroupId, topic: &TopicName, partition: i32, value: Option<CommittedOffset>) {
-        self.update(group, |group| {
-            let key = (topic.clone(), partition);
-            match value {
-                Some(value) => group.offsets.insert(key, value),
-                None => group.offsets.remove(&key),
-            };
-        });
+    fn apply_in_transaction(&mut self, producer: ProducerId, record: &GroupRecord) {
+        let GroupRecord::OffsetCommit { group, topic, partition, value: Some(value) } = record else { return };
+        let key = (topic.clone(), *partition);
+        self.transactions.entry(producer).or_default().insert((group.clone(), key.clone()));
+        self.update(group, |group| group.pending.add(key, producer, Arc::new(value.clone())));
+    }
+
+    fn end_transaction(&mut self, producer: ProducerId, is_committed: bool) {
+        for (name, key) in self.transactions.remove(&producer).unwrap_or_default() {
+            self.update(&name, |group| {
+                if let Some(value) = group.pending.end(&key, producer, is_committed) {
+                    group.offsets.insert(key, value);
+                }
+            });
+        }
     }
 
     fn apply(&mut self, record: &GroupRecord) {
         match record {
-            GroupRecord::OffsetCommit { group, topic, partition, value } => {
-                self.pending.replaced(group, topic, *partition, value.is_none());
-                self.set_offset(group, topic, *partition, value.clone().map(Arc::new));
-            }
+            GroupRecord::OffsetCommit { group, topic, partition, value } => self.update(group, |group| {
+                let key = (topic.clone(), *partition);
+                if let Some(value) = value {
+                    group.pending.replace(&key);
+                    group.offsets.insert(key, Arc::new(value.clone()));
+                } else {
+                    group.pending.delete(&key);
+                    group.offsets.remove(&key);
+                }
+            }),
             GroupRecord::GroupMetadata { group, value } => {
                 self.update(group, |group| group.classic = value.clone().map(Arc::new));
             }
@@ -144,14 +159,9 @@ impl Replay for Groups {
         match batch.transaction {
             None => batch.records.iter().for_each(|record| self.apply(record)),
             Some(Transactional::Records(producer)) => {
-                batch.records.iter().for_each(|record| self.pending.add(producer.id, record));
+                batch.records.iter().for_each(|record| self.apply_in_transaction(producer.id, record));
             }
-            Some(Transactional::Marker { producer, marker, .. }) => {
-                let ended = self.pending.end(producer.id);
-                for ((group, topic, partition), value) in ended.into_iter().filter(|_| marker.commit) {
-                    self.set_offset(&group, &topic, partition, Some(value));
-                }
-            }
+            Some(Transactional::Marker { producer, marker, .. }) => self.end_transaction(producer.id, marker.commit),
         }
         Vec::new()
     }

@@ -27,13 +27,17 @@ fn ms(ms: u64) -> Duration {
 
 /// Topic `t` with four partitions.
 fn image() -> MetadataImage {
+    image_with(T)
+}
+
+fn image_with(id: Uuid) -> MetadataImage {
     let mut image = MetadataImage::new();
-    let mut records = vec![MetadataRecord::Topic(TopicRecord { name: TopicName::from("t"), id: T })];
+    let mut records = vec![MetadataRecord::Topic(TopicRecord { name: TopicName::from("t"), id })];
     for partition in 0..4 {
         let broker = vec![broker_types::NodeId(1)];
         records.push(MetadataRecord::Partition(PartitionRecord {
             partition,
-            topic: T,
+            topic: id,
             replicas: broker.clone(),
             isr: broker.clone(),
             removing: Vec::new(),
@@ -224,6 +228,14 @@ impl World {
     fn delete(&mut self) -> ErrorCode {
         match self.ask(2, Request::DeleteGroups(DeleteGroupsRequest { groups: vec![GroupId::from("g")] })) {
             Response::DeleteGroups(response) => response.results[0].error,
+            other => panic!("{other:?}"),
+        }
+    }
+
+    fn delete_offset(&mut self, partition: i32) -> ErrorCode {
+        let topics = vec![OffsetDeleteTopic { name: "t".into(), partitions: vec![partition] }];
+        match self.ask(0, Request::OffsetDelete(OffsetDeleteRequest { group: GroupId::from("g"), topics })) {
+            Response::OffsetDelete(response) if response.error.is_none() => response.topics[0].partitions[0].error,
             other => panic!("{other:?}"),
         }
     }
@@ -586,4 +598,27 @@ fn an_absent_static_member_with_a_rebalance_timeout_of_zero_does_not_block_the_c
     assert_eq!(world.heartbeat(&b, Some("I2"), 1), RebalanceInProgress);
     let again = world.send(9, Request::JoinGroup(join(&b, Some("I2"), "range")));
     assert_eq!(world.joined(again).generation, 2);
+}
+
+#[test]
+fn a_group_without_members_outlives_its_last_offset_until_it_expires() {
+    for (wait, error) in [(0, OK), (600_000, GroupIdNotFound)] {
+        let mut world = World::new(config());
+        assert_eq!(world.commit("", -1, 5), OK);
+        assert_eq!([4, -1].map(|partition| world.delete_offset(partition)), [ErrorCode::UnknownTopicOrPartition; 2]);
+        assert_eq!((world.delete_offset(0), world.committed()), (OK, None));
+        world.wait(ms(wait));
+        assert_eq!((world.delete(), world.delete()), (error, GroupIdNotFound));
+    }
+}
+
+#[test]
+fn a_new_topic_has_no_offset_even_if_the_tombstone_was_not_written() {
+    let mut world = World::new(config());
+    assert_eq!(world.commit("", -1, 500), OK);
+    world.is_stuck = true;
+    let base = world.coordinator.log.end();
+    world.step(Input::Metadata(image_with(Uuid(8))));
+    world.step(Input::AppendFailed { base, error: NotEnoughReplicas });
+    assert_eq!(world.committed(), None);
 }

@@ -141,7 +141,7 @@ pub(super) struct ClassicGroup {
 }
 
 impl ClassicGroup {
-    fn new(now: Now) -> Self {
+    pub(super) fn new(now: Now) -> Self {
         ClassicGroup {
             phase: Phase::Empty,
             generation: 0,

@@ -181,11 +181,11 @@ impl GroupCoordinator {
         let mut draft = Draft::new(name, group.unwrap_or_default());
         match self.classic.get(name) {
             _ if draft.group.exists() => {}
-            Some(classic) if classic.size() == 0 => {
+            Some(classic) if classic.size() > 0 => self.upgrade(&mut draft, classic)?,
+            _ if self.log.latest().get(name).is_some_and(|group| group.classic.is_some()) => {
                 draft.push(GroupRecord::GroupMetadata { group: name.clone(), value: None });
             }
-            Some(classic) => self.upgrade(&mut draft, classic)?,
-            None => {}
+            _ => {}
         }
         Ok(draft)
     }

@@ -1,65 +1,67 @@
 //! Offsets that were committed in transactions which are still open (KIP-98, KIP-447).
+//!
+//! Of two committed offsets, the later record in the log counts, whatever the order of the markers. Compaction keeps the same one.
 
 use super::CommittedOffset;
-use broker_types::{GroupId, ProducerId, TopicName};
-use broker_wire::records::groups::GroupRecord;
+use broker_types::{ProducerId, TopicName};
 use imbl::OrdMap;
-use std::sync::Arc;
 
-pub(in crate::group) type Key = (GroupId, TopicName, i32);
+/// A topic and a partition.
+pub(super) type Key = (TopicName, i32);
 
-/// The offsets by producer and then by group and partition. A clone shares all of its data.
+/// The pending offsets of one group. A clone shares all of its data.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct PendingOffsets {
-    producers: OrdMap<ProducerId, OrdMap<Key, Pending>>,
+    /// In the order of the log, with at most one entry for each producer. No list is empty.
+    partitions: OrdMap<Key, Vec<Pending>>,
 }
 
 #[derive(Clone, PartialEq, Eq, Debug)]
 struct Pending {
-    value: CommittedOffset,
-    /// A later commit without a transaction has replaced this offset.
-    is_replaced: bool,
+    producer: ProducerId,
+    /// `None` if a later record has taken effect.
+    value: Option<CommittedOffset>,
 }
 
 impl PendingOffsets {
-    /// Whether an open transaction has an offset for this partition.
-    pub(in crate::group) fn contains(&self, group: &GroupId, topic: &TopicName, partition: i32) -> bool {
-        let key = (group.clone(), topic.clone(), partition);
-        self.producers.values().any(|offsets| offsets.contains_key(&key))
+    pub(in crate::group) fn contains(&self, key: &Key) -> bool {
+        self.partitions.contains_key(key)
     }
 
-    /// Whether an open transaction has offsets of this group.
-    pub(in crate::group) fn has_group(&self, group: &GroupId) -> bool {
-        self.producers.values().any(|offsets| offsets.keys().any(|(name, ..)| name == group))
+    pub(in crate::group) fn is_empty(&self) -> bool {
+        self.partitions.is_empty()
     }
 
-    pub(super) fn add(&mut self, producer: ProducerId, record: &GroupRecord) {
-        let GroupRecord::OffsetCommit { group, topic, partition, value: Some(value) } = record else { return };
-        let pending = Pending { value: Arc::new(value.clone()), is_replaced: false };
-        let offsets = self.producers.entry(producer).or_default();
-        offsets.insert((group.clone(), topic.clone(), *partition), pending);
+    pub(super) fn keys(&self) -> impl Iterator<Item = &Key> {
+        self.partitions.keys()
     }
 
-    /// An offset was committed, or deleted, without a transaction.
-    pub(super) fn replaced(&mut self, group: &GroupId, topic: &TopicName, partition: i32, is_deleted: bool) {
-        if !self.contains(group, topic, partition) {
-            return;
+    pub(super) fn add(&mut self, key: Key, producer: ProducerId, value: CommittedOffset) {
+        let all = self.partitions.entry(key).or_default();
+        all.retain(|pending| pending.producer != producer);
+        all.push(Pending { producer, value: Some(value) });
+    }
+
+    /// An offset was committed without a transaction.
+    pub(super) fn replace(&mut self, key: &Key) {
+        self.partitions.get_mut(key).into_iter().flatten().for_each(|pending| pending.value = None);
+    }
+
+    pub(super) fn delete(&mut self, key: &Key) {
+        self.partitions.remove(key);
+    }
+
+    /// The producer's transaction has ended. Returns its offset if that takes effect.
+    pub(super) fn end(&mut self, key: &Key, producer: ProducerId, is_committed: bool) -> Option<CommittedOffset> {
+        let all = self.partitions.get_mut(key)?;
+        let position = all.iter().position(|pending| pending.producer == producer)?;
+        let ended = all.remove(position);
+        if is_committed {
+            all[..position].iter_mut().for_each(|earlier| earlier.value = None);
         }
-        let key = (group.clone(), topic.clone(), partition);
-        let producers: Vec<_> = self.producers.keys().copied().collect();
-        for producer in producers {
-            let Some(offsets) = self.producers.get_mut(&producer) else { continue };
-            if is_deleted {
-                offsets.remove(&key);
-            } else if let Some(pending) = offsets.get_mut(&key) {
-                pending.is_replaced = true;
-            }
+        if all.is_empty() {
+            self.partitions.remove(key);
         }
-    }
-
-    /// The producer's transaction has ended. Returns the offsets that count if it was committed.
-    pub(super) fn end(&mut self, producer: ProducerId) -> Vec<(Key, CommittedOffset)> {
-        let ended = self.producers.remove(&producer).unwrap_or_default();
-        ended.into_iter().filter(|(_, pending)| !pending.is_replaced).map(|(key, one)| (key, one.value)).collect()
+        ended.value.filter(|_| is_committed)
     }
 }

@@ -101,3 +101,41 @@ fn only_a_current_member_may_commit_unless_the_request_names_none() {
     assert_eq!(world.send_offset(in_transaction(7, "b", Some(1), 7)), UnknownMemberId);
     assert_eq!(world.send_offset(in_transaction(7, "", None, 7)), OK);
 }
+
+#[test]
+fn the_last_committed_record_wins_in_any_order_of_the_markers() {
+    for order in [[0, 1, 2], [0, 2, 1], [1, 0, 2], [1, 2, 0], [2, 0, 1], [2, 1, 0]] {
+        for commits in 0..8 {
+            let mut world = World::new(config());
+            // The second record of producer 2 replaces its first one.
+            for producer in [2, 0, 1, 2] {
+                assert_eq!(world.send_offset(in_transaction(producer, "", None, 30 - producer)), OK);
+            }
+            let mut last = None;
+            for producer in order {
+                let commit = (commits >> producer) & 1 == 1;
+                world.end(producer, commit);
+                last = last.max(commit.then_some(producer));
+                assert_eq!(world.committed(), last.map(|last| Offset(30 - last)), "{order:?}, {commits:03b}");
+            }
+        }
+    }
+}
+
+#[test]
+fn a_deleted_offset_does_not_return_when_its_transaction_is_committed() {
+    let deletions: [fn(&mut World); 4] = [
+        |world| assert_eq!(world.delete(), OK),
+        |world| assert_eq!(world.delete_offset(0), OK),
+        |world| world.step(Input::Metadata(MetadataImage::new())),
+        |world| world.step(Input::Metadata(image_with(Uuid(8)))),
+    ];
+    for delete in deletions {
+        let mut world = World::new(config());
+        assert_eq!(world.send_offset(in_transaction(7, "", None, 500)), OK);
+        delete(&mut world);
+        assert_eq!(world.stable(), Ok(None));
+        world.end(7, true);
+        assert_eq!(world.stable(), Ok(None));
+    }
+}
