@@ -285,7 +285,8 @@ fn read_offsets(found: OffsetFetchResult) -> Vec<(OwnedPartition, Option<OffsetA
             let partition = TopicPartition { topic: name.clone(), partition: found.partition };
             let metadata = found.metadata.filter(|metadata| !metadata.is_empty());
             let leader_epoch = found.leader_epoch;
-            let committed = found.offset.map(|offset| OffsetAndMetadata { offset, leader_epoch, metadata });
+            let offset = found.offset.filter(|offset| offset.0 >= 0);
+            let committed = offset.map(|offset| OffsetAndMetadata { offset, leader_epoch, metadata });
             offsets.push((OwnedPartition { partition, topic_id: None }, committed));
         }
     }

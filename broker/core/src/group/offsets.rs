@@ -9,7 +9,7 @@ use super::{GroupCoordinator, Now, Output, RequestId};
 use crate::metadata::MetadataImage;
 use broker_types::observation::OffsetCommitted;
 use broker_types::planted::{Bug, planted};
-use broker_types::{ErrorCode, GroupId, Mark, Observation, TopicId, TopicIdPartition, TopicName, WallTime};
+use broker_types::{ErrorCode, GroupId, Mark, Observation, Offset, TopicId, TopicIdPartition, TopicName, WallTime};
 use broker_wire::messages::groups::*;
 use broker_wire::records::groups::{GroupRecord, OffsetCommitValue};
 use broker_wire::{Request, Response};
@@ -117,16 +117,15 @@ impl GroupCoordinator {
             return Err(ErrorCode::OffsetMetadataTooLarge);
         }
         let expires = body.retention_time_ms.map(|time| WallTime(now.wall.0.saturating_add(time)));
-        // Kafka stores a negative offset, which has the same effect as none.
-        let value = one.offset.map(|offset| OffsetCommitValue {
-            offset,
+        let value = Some(OffsetCommitValue {
+            offset: one.offset.unwrap_or(Offset(-1)),
             leader_epoch: one.leader_epoch,
             metadata,
             commit_timestamp: now.wall,
             expire_timestamp: expires,
             topic_id: Some(topic.id),
         });
-        let fact = one.offset.map(|offset| {
+        let fact = one.offset.filter(|offset| *offset >= Offset::ZERO).map(|offset| {
             let fact = OffsetCommitted {
                 group: body.group.clone(),
                 partition: TopicIdPartition { topic: topic.id, partition: one.partition },

@@ -209,7 +209,7 @@ schema! {
 
     pub struct OffsetCommitPartition {
         pub partition: i32,
-        pub offset: Option<Offset>,
+        pub offset: Option<Offset> [signed],
         /// The leader epoch of the last consumed record.
         pub leader_epoch: Option<LeaderEpoch> [6..],
         pub metadata: Option<Arc<str>>,
@@ -270,7 +270,7 @@ schema! {
     pub struct OffsetFetchPartitionResult {
         pub partition: i32,
         /// `None` if nothing was committed.
-        pub offset: Option<Offset>,
+        pub offset: Option<Offset> [signed],
         pub leader_epoch: Option<LeaderEpoch> [5..],
         pub metadata: Option<Arc<str>>,
         pub error: ErrorCode,

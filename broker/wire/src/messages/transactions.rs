@@ -176,7 +176,7 @@ schema! {
 
     pub struct TxnOffsetCommitPartition {
         pub partition: i32,
-        pub offset: Option<Offset>,
+        pub offset: Option<Offset> [signed],
         /// The leader epoch of the last consumed record.
         pub leader_epoch: Option<LeaderEpoch> [2..],
         pub metadata: Option<Arc<str>>,

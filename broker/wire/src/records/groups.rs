@@ -40,8 +40,8 @@ coordinator_records! {
 
 schema! {
     pub struct OffsetCommitValue [0..=4, flexible 4..] {
-        /// The next offset to consume.
-        pub offset: Offset,
+        /// The next offset to consume, or a negative number that only the client interprets.
+        pub offset: Offset [signed],
         /// The leader epoch of the last consumed record.
         pub leader_epoch: Option<LeaderEpoch> [3..],
         /// Text from the client.

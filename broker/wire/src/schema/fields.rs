@@ -93,7 +93,26 @@ impl Field for Offset {
     }
 }
 
-/// Any negative number is `None`. kafkajs commits -2 to start over from the first offset.
+/// The type of a `[signed]` field: a committed offset, which can be any number. kafkajs commits -2 to start over from the first
+/// offset.
+pub(crate) trait SignedOffset {
+    fn new(offset: i64) -> Self;
+}
+
+impl SignedOffset for Offset {
+    fn new(offset: i64) -> Self {
+        Offset(offset)
+    }
+}
+
+/// Only -1 is `None`.
+impl SignedOffset for Option<Offset> {
+    fn new(offset: i64) -> Self {
+        (offset != -1).then_some(Offset(offset))
+    }
+}
+
+/// Any negative number is `None`.
 impl Field for Option<Offset> {
     const MIN_SIZE: usize = 8;
 

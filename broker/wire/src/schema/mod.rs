@@ -10,6 +10,7 @@
 //! - `[4.., tag 0]`: the field is tagged (KIP-482): written only if it differs from the default.
 //! - `[4.., tag 0 always]`: the same, but always written, because in Kafka's schema the default is not null.
 //! - `[index]`: negative numbers are refused.
+//! - `[signed]`: a negative offset keeps its value.
 //! - `[nullable]`: null is read as an empty list.
 //! - `[then unused bool 2..]`: from version 2, a `false` without meaning follows the field.
 //!
@@ -20,6 +21,7 @@ mod fields;
 mod reader;
 
 pub use fields::Nullable;
+pub(crate) use fields::SignedOffset;
 pub(crate) use fields::codes;
 #[cfg(test)]
 pub(crate) use reader::REQUEST_ELEMENTS;
@@ -295,6 +297,9 @@ macro_rules! field {
         if $field < 0 {
             return Err($from.invalid());
         }
+    };
+    (read $from:ident, $field:ident: $type:ty, signed) => {
+        let $field = <$type as $crate::schema::SignedOffset>::new(<i64 as $crate::schema::Field>::read($from)?);
     };
     (read $from:ident, $field:ident: $type:ty, nullable) => {
         let $field = <Option<$type> as $crate::schema::Field>::read($from)?.unwrap_or_default();

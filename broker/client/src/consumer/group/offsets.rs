@@ -358,7 +358,8 @@ pub(crate) fn committed_in(response: &OffsetFetchResponse, owned: &OwnedPartitio
     let topic = topics.iter().find(|found| is_topic(&found.topic, &owned.partition.topic, owned.topic_id))?;
     let found = topic.partitions.iter().find(|found| found.partition == owned.partition.partition)?;
     let metadata = found.metadata.clone().filter(|metadata| !metadata.is_empty());
-    Some(OffsetAndMetadata { offset: found.offset?, leader_epoch: found.leader_epoch, metadata })
+    let offset = found.offset.filter(|offset| offset.0 >= 0)?;
+    Some(OffsetAndMetadata { offset, leader_epoch: found.leader_epoch, metadata })
 }
 
 impl Attempts {

@@ -3,6 +3,7 @@
 use super::*;
 use broker_types::{ProducerEpoch, ProducerId};
 use broker_wire::messages::transactions::*;
+use broker_wire::{Listener, decode_request, decode_response, encode_request, encode_response};
 
 fn in_transaction(producer: i64, member: &str, generation: Option<i32>, offset: i64) -> TxnOffsetCommitRequest {
     let one =
@@ -137,5 +138,30 @@ fn a_deleted_offset_does_not_return_when_its_transaction_is_committed() {
         assert_eq!(world.stable(), Ok(None));
         world.end(7, true);
         assert_eq!(world.stable(), Ok(None));
+    }
+}
+
+#[test]
+fn a_negative_offset_keeps_its_value_and_metadata_in_requests_records_and_responses() {
+    for offset in [-1, -2, i64::MIN] {
+        let (mut plain, mut transactional) = (commit("", -1, offset), in_transaction(7, "", None, offset));
+        plain.topics[0].partitions[0].metadata = Some("reset".into());
+        transactional.topics[0].partitions[0].metadata = Some("reset".into());
+        for request in [Request::OffsetCommit(plain), Request::TxnOffsetCommit(transactional)] {
+            let mut world = World::new(config());
+            let frame = encode_request(5, 1, None, &request).unwrap().slice(4..);
+            world.ask(5, decode_request(Listener::Broker, frame).unwrap().1);
+            world.end(7, true);
+            let (key, value) = world.log[0].encode().unwrap();
+            assert_eq!(GroupRecord::decode(key, value).unwrap(), world.log[0]);
+
+            let group = OffsetFetchGroup { group: GroupId::from("g"), member: None, member_epoch: None, topics: None };
+            let fetch = OffsetFetchRequest { groups: OffsetFetchGroups(vec![group]), require_stable: true };
+            let sent = world.ask(9, Request::OffsetFetch(fetch));
+            let frame = encode_response(9, 1, &sent).unwrap().slice(4..);
+            let Ok((_, Response::OffsetFetch(received))) = decode_response(sent.api_key(), 9, frame) else { panic!() };
+            let one = &received.groups.0[0].topics[0].partitions[0];
+            assert_eq!((one.offset.unwrap_or(Offset(-1)), one.metadata.as_deref()), (Offset(offset), Some("reset")));
+        }
     }
 }
