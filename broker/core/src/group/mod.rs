@@ -314,8 +314,14 @@ impl GroupCoordinator {
         let end = self.log.end();
         self.unreported.retain(|(at, _)| *at <= end);
         self.has_current_metadata.clear();
-        for parked in parked {
+        for (position, parked) in parked.into_iter().enumerate() {
             match parked {
+                // The first request wrote the batch. The others have other producers, and must try again.
+                Parked::Reply(id) if position == 0 && transactions::is_about_producer(error) => {
+                    if let Some(Waiting { request, .. }) = self.waiting.remove(&id) {
+                        out.push(Output::Reply { id, response: refused(&request, error) });
+                    }
+                }
                 Parked::Reply(id) => self.refuse(id, error, out),
                 Parked::Assignment(name, generation) => {
                     let error = after_append(error);

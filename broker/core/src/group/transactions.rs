@@ -81,6 +81,14 @@ impl GroupCoordinator {
     }
 }
 
+/// Whether the log refused a batch because of the transaction that it belongs to. Another coordinator would do the same.
+pub(super) fn is_about_producer(error: ErrorCode) -> bool {
+    matches!(
+        error,
+        ErrorCode::InvalidProducerEpoch | ErrorCode::TransactionCoordinatorFenced | ErrorCode::InvalidTxnState
+    )
+}
+
 /// Converts the request to a commit without a transaction, which is checked in the same way.
 fn plain_commit(body: &TxnOffsetCommitRequest) -> OffsetCommitRequest {
     let topics = body.topics.iter().map(|topic| {

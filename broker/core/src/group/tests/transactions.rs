@@ -20,6 +20,18 @@ fn in_transaction(producer: i64, member: &str, generation: Option<i32>, offset: 
     }
 }
 
+fn marker(producer: i64, commit: bool) -> Request {
+    let marker = TxnMarker {
+        producer_id: ProducerId(producer),
+        producer_epoch: ProducerEpoch(1),
+        commit,
+        topics: vec![TransactionPartitions { topic: "__consumer_offsets".into(), partitions: vec![0] }],
+        coordinator_epoch: LeaderEpoch(1),
+        transaction_version: 2,
+    };
+    Request::WriteTxnMarkers(WriteTxnMarkersRequest { markers: vec![marker] })
+}
+
 impl World {
     fn send_offset(&mut self, request: TxnOffsetCommitRequest) -> ErrorCode {
         match self.ask(5, Request::TxnOffsetCommit(request)) {
@@ -29,15 +41,7 @@ impl World {
     }
 
     fn end(&mut self, producer: i64, commit: bool) {
-        let marker = TxnMarker {
-            producer_id: ProducerId(producer),
-            producer_epoch: ProducerEpoch(1),
-            commit,
-            topics: vec![TransactionPartitions { topic: "__consumer_offsets".into(), partitions: vec![0] }],
-            coordinator_epoch: LeaderEpoch(1),
-            transaction_version: 2,
-        };
-        match self.ask(2, Request::WriteTxnMarkers(WriteTxnMarkersRequest { markers: vec![marker] })) {
+        match self.ask(2, marker(producer, commit)) {
             Response::WriteTxnMarkers(response) => assert_eq!(response.markers[0].topics[0].partitions[0].error, OK),
             other => panic!("{other:?}"),
         }
@@ -162,6 +166,20 @@ fn a_negative_offset_keeps_its_value_and_metadata_in_requests_records_and_respon
             let Ok((_, Response::OffsetFetch(received))) = decode_response(sent.api_key(), 9, frame) else { panic!() };
             let one = &received.groups.0[0].topics[0].partitions[0];
             assert_eq!((one.offset.unwrap_or(Offset(-1)), one.metadata.as_deref()), (Offset(offset), Some("reset")));
+        }
+    }
+}
+
+#[test]
+fn only_the_request_with_an_old_epoch_is_fenced() {
+    for error in [ErrorCode::InvalidProducerEpoch, ErrorCode::TransactionCoordinatorFenced] {
+        for old in [marker(7, true), Request::TxnOffsetCommit(in_transaction(7, "", None, 5))] {
+            let mut world = World::new(config());
+            world.is_stuck = true;
+            let (first, second) = (world.send(2, old.clone()), world.send(2, marker(8, true)));
+            world.step(Input::AppendFailed { base: Offset(0), error });
+            assert_eq!(world.answers[&first], refused(&old, error));
+            assert_eq!(world.answers[&second], refused(&marker(8, true), NotCoordinator));
         }
     }
 }
