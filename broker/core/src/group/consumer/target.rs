@@ -45,7 +45,9 @@ impl GroupCoordinator {
                 draft.set_target(&id, &partitions);
             }
         }
-        draft.set_assignment_epoch(epoch, now.wall);
+        // A new group has no topics in epoch 1, because its regular expression is not resolved yet. This empty assignment must
+        // not delay the first real one.
+        draft.set_assignment_epoch(epoch, if epoch == 1 { WallTime(0) } else { now.wall });
     }
 
     /// The assignor that most members ask for.

@@ -191,6 +191,14 @@ fn a_new_regular_expression_is_resolved_after_the_first_heartbeat() {
 }
 
 #[test]
+fn a_new_group_with_a_regular_expression_does_not_wait_for_the_assignment_interval() {
+    let mut bench = Bench::new(crate::group::GroupConfig::default());
+    assert_eq!(bench.beat(joining_by_regex("a", "t")), "1 []");
+    assert_eq!(bench.k("a", 1), "2 [t0-3]");
+    assert_eq!(bench.beat(joining_by_regex("b", "t")), "2 []", "the second assignment waits");
+}
+
+#[test]
 fn a_regular_expression_matches_whole_names_and_topics_that_are_created_later() {
     let mut bench = Bench::new(config());
     bench.beat(joining_by_regex("a", "u|v"));
