@@ -2,7 +2,6 @@
 
 use super::consumer::{CONSUMER, state_name};
 use super::state::consumer_group::ConsumerGroup;
-use super::timers::Timer;
 use super::{GroupCoordinator, Now, Output, RequestId};
 use broker_types::observation::GroupChanged;
 use broker_types::{ErrorCode, GroupId, GroupState};
@@ -114,9 +113,7 @@ impl GroupCoordinator {
         let (coordinator_epoch, is_classic, state) = (self.log.epoch(), group.consumer().is_none(), GroupState::Dead);
         let fact = GroupChanged { group: name.clone(), coordinator_epoch, is_classic, epoch, state };
         self.write(records, vec![fact.into()], out);
-        self.classic.remove(name);
+        self.drop_classic(name, out);
         self.has_current_metadata.remove(name);
-        self.timers.cancel(&Timer::Join(name.clone()));
-        self.timers.cancel(&Timer::Sync(name.clone()));
     }
 }

@@ -83,6 +83,8 @@ pub struct GroupCoordinator {
     rng: ChaCha8Rng,
     /// All classic groups that have a protocol type. Others only have offsets.
     classic: BTreeMap<GroupId, ClassicGroup>,
+    /// The number of members in `classic`.
+    classic_members: usize,
     timers: Timers<Timer>,
     waiting: BTreeMap<RequestId, Waiting>,
     /// KIP-848 groups whose epoch record has the hash of their topics as they are now.
@@ -112,6 +114,7 @@ impl GroupCoordinator {
             image,
             rng,
             classic: BTreeMap::new(),
+            classic_members: 0,
             timers: Timers::default(),
             waiting: BTreeMap::new(),
             has_current_metadata: BTreeSet::new(),
@@ -162,13 +165,14 @@ impl Machine for GroupCoordinator {
     }
 
     fn size(&self) -> (usize, usize) {
-        let classic = self.classic.values().map(ClassicGroup::size).sum::<usize>();
-        let consumer = self.log.latest().consumer_groups().map(|(_, group)| group.size()).sum::<usize>();
-        (self.log.latest().groups().len(), classic + consumer)
+        (self.log.latest().groups().len(), self.classic_members + self.log.latest().consumer_members())
     }
 
     fn check_invariants(&self) {
         self.log.check_invariants();
+        let classic = self.classic.values().map(ClassicGroup::size).sum::<usize>();
+        let consumer = self.log.latest().consumer_groups().map(|(_, group)| group.size()).sum::<usize>();
+        assert_eq!(self.size().1, classic + consumer, "{classic} classic and {consumer} other members");
         for (name, group) in &self.classic {
             assert!(self.consumer_group(name).is_none(), "group {name} uses both protocols");
             group.check_invariants(name);
@@ -247,7 +251,7 @@ impl GroupCoordinator {
         for (name, value) in
             groups.classic_groups().filter(|(name, _)| !self.classic.contains_key(*name)).collect::<Vec<_>>()
         {
-            self.classic.insert(name.clone(), ClassicGroup::restored(value, now));
+            self.add_classic(name, ClassicGroup::restored(value, now));
             self.change(now, name, out, |group, step| group.start_sessions(step));
         }
         for (name, _) in groups.consumer_groups() {
@@ -375,6 +379,7 @@ impl GroupCoordinator {
                 self.refuse(id, ErrorCode::NotLeaderOrFollower, out);
             }
         }
+        self.classic_members = 0;
         for group in std::mem::take(&mut self.classic).into_values() {
             group.refuse_all(ErrorCode::NotCoordinator, out);
         }
@@ -382,6 +387,11 @@ impl GroupCoordinator {
             let (kind, partition) = (CoordinatorKind::Group, self.partition);
             out.push(Output::Observe(CoordinatorUnloaded { kind, partition }.into()));
         }
+    }
+
+    fn add_classic(&mut self, name: &GroupId, group: ClassicGroup) {
+        self.classic_members += group.size();
+        self.classic.insert(name.clone(), group);
     }
 
     /// Changes a classic group, and writes the records that this requires.
@@ -394,7 +404,9 @@ impl GroupCoordinator {
     ) {
         let Some(group) = self.classic.get_mut(name) else { return };
         let mut step = Step { now, name, config: &self.config, timers: &mut self.timers, out, record: None };
+        self.classic_members -= group.size();
         change(group, &mut step);
+        self.classic_members += group.size();
         if let Some(record) = step.record {
             self.write_classic(name, record, out);
         }

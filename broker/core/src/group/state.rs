@@ -4,6 +4,7 @@
 //! group, and tombstones of things that never existed.
 
 pub(super) mod consumer_group;
+mod counts;
 mod pending;
 
 use crate::coordinator::{Batch, Replay, Transactional};
@@ -70,9 +71,15 @@ pub struct Groups {
     groups: OrdMap<GroupId, Group>,
     /// The partitions for which each open transaction has written offsets.
     transactions: OrdMap<ProducerId, OrdSet<(GroupId, Key)>>,
+    consumer_members: usize,
 }
 
 impl Groups {
+    /// The number of members of all KIP-848 groups.
+    pub(super) fn consumer_members(&self) -> usize {
+        self.consumer_members
+    }
+
     pub(super) fn groups(&self) -> &OrdMap<GroupId, Group> {
         &self.groups
     }
@@ -99,7 +106,9 @@ impl Groups {
     /// Changes a group. It exists as long as it has anything.
     fn update(&mut self, name: &GroupId, change: impl FnOnce(&mut Group)) {
         let mut group = self.groups.get(name).cloned().unwrap_or_default();
+        self.consumer_members -= group.consumer().map_or(0, ConsumerGroup::size);
         change(&mut group);
+        self.consumer_members += group.consumer().map_or(0, ConsumerGroup::size);
         if group.is_gone() {
             self.groups.remove(name);
         } else {

@@ -17,8 +17,8 @@ pub(in crate::group) fn facts(
     image: &MetadataImage,
 ) -> Vec<Observation> {
     let mut facts: Vec<Observation> = Vec::new();
-    let is_current = |id| value.members.iter().any(|member| member.member == id);
-    for former in before.iter().flat_map(|before| &before.members).filter(|former| !is_current(former.member.clone())) {
+    let current: BTreeSet<_> = value.members.iter().map(|member| &member.member).collect();
+    for former in before.iter().flat_map(|before| &before.members).filter(|former| !current.contains(&former.member)) {
         facts.push(MemberGone { group: group.clone(), member: former.member.clone() }.into());
     }
     for member in &value.members {

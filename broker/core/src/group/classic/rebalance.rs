@@ -8,7 +8,7 @@ use broker_types::{ErrorCode, MemberId};
 use broker_wire::Response;
 use broker_wire::messages::groups::{JoinGroupProtocol, JoinGroupResponse, ProtocolName};
 use bytes::Bytes;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -224,11 +224,18 @@ impl ClassicGroup {
         self.members.values().all(|member| member.protocols.iter().any(|known| &*known.name == protocol))
     }
 
+    fn shared_protocols(&self) -> BTreeSet<&str> {
+        let mut members = self.members.values().map(|member| member.protocols.iter().map(|known| &*known.name));
+        let first: BTreeSet<_> = members.next().into_iter().flatten().collect();
+        members.fold(first, |shared, names| names.filter(|name| shared.contains(name)).collect())
+    }
+
     /// Each member votes for the first of its protocols that all members support.
     pub(in crate::group) fn choose_protocol(&self) -> Option<Arc<str>> {
         let mut votes: BTreeMap<&str, usize> = BTreeMap::new();
+        let shared = self.shared_protocols();
         for member in self.members.values() {
-            if let Some(first) = member.protocols.iter().find(|protocol| self.is_shared(&protocol.name)) {
+            if let Some(first) = member.protocols.iter().find(|protocol| shared.contains(&*protocol.name)) {
                 *votes.entry(&first.name).or_default() += 1;
             }
         }

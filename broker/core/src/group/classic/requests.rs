@@ -64,7 +64,7 @@ impl GroupCoordinator {
             self.delete_empty_consumer_group(now, &body.group, out);
             let group = ClassicGroup::new(now);
             self.write_classic(&body.group, group.to_value(), out);
-            self.classic.insert(body.group.clone(), group);
+            self.add_classic(&body.group, group);
         }
         let max_size = self.config.max_size;
         let group = self.classic.get_mut(&body.group).expect("it exists or was just created");
@@ -342,12 +342,13 @@ impl ClassicGroup {
         let known = self.members.get(member);
         match self.phase {
             Phase::Empty => true,
+            _ if self.members.len() < max_size => true,
             // The limit may have been lowered. The members that join last are then left out.
             phase if phase.is_preparing() => {
                 let waiting = self.members.values().filter(|member| member.joining.is_some()).count();
                 known.is_some_and(|member| member.joining.is_some()) || waiting < max_size
             }
-            _ => known.is_some() || self.members.len() < max_size,
+            _ => known.is_some(),
         }
     }
 

@@ -32,6 +32,7 @@ impl GroupCoordinator {
     /// The group is no longer a classic one. Its members have to join again, and continue from their assignments.
     pub(in crate::group) fn drop_classic(&mut self, name: &GroupId, out: &mut Vec<Output>) {
         if let Some(former) = self.classic.remove(name) {
+            self.classic_members -= former.size();
             self.timers.cancel(&Timer::Join(name.clone()));
             self.timers.cancel(&Timer::Sync(name.clone()));
             former.refuse_all(ErrorCode::RebalanceInProgress, out);
@@ -108,10 +109,9 @@ pub(in crate::group) fn facts(
     image: &MetadataImage,
 ) -> Vec<Observation> {
     let mut facts: Vec<Observation> = Vec::new();
-    let remaining = after.member_ids();
-    for member in before.member_ids().difference(&remaining) {
-        facts.push(MemberGone { group: name.clone(), member: member.clone() }.into());
-    }
+    facts.extend(
+        gone_members(before, after).into_iter().map(|member| MemberGone { group: name.clone(), member }.into()),
+    );
     let changed = |of: &Group, epoch, state| {
         let (group, is_classic) = (name.clone(), of.consumer().is_none());
         GroupChanged { group, coordinator_epoch, is_classic, epoch, state }.into()
@@ -134,6 +134,17 @@ pub(in crate::group) fn facts(
         (None, None) => {}
     }
     facts
+}
+
+fn gone_members(before: &Group, after: &Group) -> Vec<MemberId> {
+    let Some((former, group)) = before.consumer().zip(after.consumer()) else {
+        return before.member_ids().difference(&after.member_ids()).cloned().collect();
+    };
+    let gone = former.members.diff(&group.members).filter_map(|change| match change {
+        DiffItem::Remove(id, _) => Some(id.clone()),
+        DiffItem::Add(..) | DiffItem::Update { .. } => None,
+    });
+    gone.collect()
 }
 
 fn changed_members(before: &ConsumerGroup, after: &ConsumerGroup) -> BTreeSet<MemberId> {

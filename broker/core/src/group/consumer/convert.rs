@@ -81,7 +81,7 @@ impl GroupCoordinator {
         draft.delete();
         draft.push(GroupRecord::GroupMetadata { group: name.clone(), value: Some(classic.to_value()) });
         self.write_draft(now, draft, out);
-        self.classic.insert(name.clone(), classic);
+        self.add_classic(&name, classic);
         self.change(now, &name, out, |group, step| {
             group.start_sessions(step);
             if must_rebalance {

@@ -6,7 +6,6 @@ use broker_wire::records::groups::{
     ConsumerGroupMetadataValue, ConsumerGroupRegularExpressionValue, ConsumerGroupTargetAssignmentMemberValue,
     ConsumerGroupTargetAssignmentMetadataValue, GroupRecord,
 };
-use std::collections::BTreeSet;
 use std::sync::Arc;
 
 impl ConsumerGroup {
@@ -79,9 +78,7 @@ impl Draft {
 
     /// Forgets the topics of regular expressions that no member uses any more.
     pub(super) fn remove_unused_regexes(&mut self) {
-        let used: BTreeSet<_> =
-            self.group.members.values().filter_map(|member| member.subscribed_regex.clone()).collect();
-        let unused: Vec<_> = self.group.regexes.keys().filter(|regex| !used.contains(*regex)).cloned().collect();
+        let unused: Vec<_> = self.group.regexes.keys().filter(|regex| !self.group.uses_regex(regex)).cloned().collect();
         for regex in unused {
             self.set_regex(&regex, None);
         }

@@ -1,7 +1,6 @@
 //! Subscriptions by regular expression. Kafka matches the topics in the background, so the first heartbeat with a new
 //! expression gets no partitions. Here, that is a second write after the heartbeat, with the same effect.
 
-use super::ConsumerGroup;
 use super::draft::Draft;
 use super::target::{is_within, metadata_hash};
 use crate::coordinator::compile;
@@ -15,17 +14,11 @@ use std::time::Duration;
 /// The shortest time between two resolutions of a group.
 const MIN_INTERVAL: Duration = Duration::from_secs(10);
 
-impl ConsumerGroup {
-    fn used_regexes(&self) -> BTreeSet<Arc<str>> {
-        self.members.values().filter_map(|member| member.subscribed_regex.clone()).collect()
-    }
-}
-
 impl GroupCoordinator {
     /// Matches the expressions of a group again if one is new, topics were created, or the last time was long ago.
     pub(super) fn maybe_resolve_regexes(&mut self, now: Now, name: &GroupId, out: &mut Vec<Output>) {
         let Some(group) = self.consumer_group(name) else { return };
-        let used = group.used_regexes();
+        let used: BTreeSet<_> = group.used_regexes().cloned().collect();
         let last = group.regexes.values().map(|resolved| resolved.timestamp).max();
         let was_within = |interval| last.is_some_and(|last| is_within(interval, last, now.wall));
         if used.is_empty() || was_within(MIN_INTERVAL) {

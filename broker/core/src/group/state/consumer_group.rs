@@ -1,9 +1,10 @@
 //! A group of the protocol of KIP-848, as its records describe it.
 //!
-//! [`ConsumerGroup`] has the latest record of each key in the log, and nothing else. Compaction keeps exactly these, so the
+//! [`ConsumerGroup`] has the latest record of each key in the log, and totals of them. Compaction keeps exactly these, so the
 //! order in which a new coordinator finds them does not matter. What follows from them, such as the owner of a partition, is
 //! computed when it is needed.
 
+use super::counts::Counts;
 use crate::group::assignors::Partitions;
 use broker_types::{GroupState, MemberId, TopicId, TopicIdPartition, TopicName};
 use broker_wire::messages::groups::TopicPartitions;
@@ -36,6 +37,7 @@ pub(in crate::group) struct ConsumerGroup {
     pub(in crate::group) regexes: OrdMap<Arc<str>, Arc<ConsumerGroupRegularExpressionValue>>,
     /// There is a record of a kind that Kafka wrote until version 4.0.
     pub(in crate::group) has_topic_metadata: bool,
+    counts: Counts,
 }
 
 /// The partitions of one member.
@@ -145,14 +147,18 @@ impl ConsumerGroup {
             GroupRecord::ConsumerGroupMetadata { value, .. } => self.metadata.clone_from(value),
             GroupRecord::ConsumerGroupPartitionMetadata { value, .. } => self.has_topic_metadata = value.is_some(),
             GroupRecord::ConsumerGroupMemberMetadata { member, value, .. } => {
+                self.counts.member(member, self.members.get(member), -1);
                 set(&mut self.members, member, value.clone());
+                self.counts.member(member, self.members.get(member), 1);
             }
             GroupRecord::ConsumerGroupTargetAssignmentMetadata { value, .. } => self.target.clone_from(value),
             GroupRecord::ConsumerGroupTargetAssignmentMember { member, value, .. } => {
                 set(&mut self.targets, member, value.as_ref().map(|value| partitions_of(&value.partitions)));
             }
             GroupRecord::ConsumerGroupCurrentMemberAssignment { member, value, .. } => {
+                self.counts.assignment(self.current.get(member), -1);
                 set(&mut self.current, member, value.as_ref().map(Assignment::from_value));
+                self.counts.assignment(self.current.get(member), 1);
             }
             GroupRecord::ConsumerGroupRegularExpression { regular_expression, value, .. } => {
                 set(&mut self.regexes, regular_expression, value.clone());
@@ -192,13 +198,25 @@ impl ConsumerGroup {
         match () {
             () if self.members.is_empty() => GroupState::Empty,
             () if self.assignment_epoch() < self.epoch() => GroupState::Assigning,
-            () if self.members.keys().all(|id| self.has_reached_target(id)) => GroupState::Stable,
+            () if self.counts.stable.get(&self.assignment_epoch()) == Some(&self.size().cast_signed()) => {
+                GroupState::Stable
+            }
             () => GroupState::Reconciling,
         }
     }
 
     pub(in crate::group) fn find_instance(&self, instance: &str) -> Option<&MemberId> {
-        self.members.iter().find(|(_, member)| member.instance.as_deref() == Some(instance)).map(|(id, _)| id)
+        let ((found, id), _) = self.counts.instances.get_next(&(Arc::from(instance), MemberId::from("")))?;
+        (**found == *instance).then_some(id)
+    }
+
+    /// The regular expressions that members subscribe to.
+    pub(in crate::group) fn used_regexes(&self) -> impl Iterator<Item = &Arc<str>> {
+        self.counts.regexes.keys()
+    }
+
+    pub(in crate::group) fn uses_regex(&self, regex: &str) -> bool {
+        self.counts.regexes.contains_key(regex)
     }
 
     /// The topics that a member consumes, by name and by regular expression.
@@ -209,13 +227,18 @@ impl ConsumerGroup {
 
     /// The topics that any member consumes.
     pub(in crate::group) fn subscribed_topics(&self) -> BTreeSet<TopicName> {
-        self.members.values().flat_map(|member| self.topics_of(member)).cloned().collect()
+        let resolved = self.used_regexes().filter_map(|regex| self.regexes.get(regex));
+        self.counts.topics.keys().chain(resolved.flat_map(|resolved| &resolved.topics)).cloned().collect()
     }
 
     /// Checks what must hold after each step.
     pub(in crate::group) fn check_invariants(&self, name: &broker_types::GroupId) {
         let (epoch, assignment_epoch) = (self.epoch(), self.assignment_epoch());
         assert!(assignment_epoch <= epoch, "group {name}: assignment epoch {assignment_epoch} above {epoch}");
+        let mut counts = Counts::default();
+        self.members.iter().for_each(|(id, member)| counts.member(id, Some(member), 1));
+        self.current.values().for_each(|current| counts.assignment(Some(current), 1));
+        assert_eq!(self.counts, counts, "group {name}");
         let mut owners: BTreeMap<TopicIdPartition, &MemberId> = BTreeMap::new();
         for (id, current) in &self.current {
             assert!(self.members.contains_key(id), "group {name}: {id} has partitions, but is not a member");
