@@ -177,7 +177,7 @@ fn check_overlaps(
 }
 
 /// A fetch returns the last committed offset: a commit that ended before another one began does not count if that one
-/// ended before the fetch.
+/// took effect before the fetch. In transactions, the order is that of the commits, not that in which the transactions end.
 fn check_fetches(
     index: &Index<'_>,
     ctx: &Context,
@@ -188,16 +188,18 @@ fn check_fetches(
     let commits: Vec<(u32, Offset, Effect)> = group.commits_of(index, partition).collect();
     // The commits that took effect: when, and the one that began last until then.
     let mut done: Vec<(SimTime, SimTime, u32)> =
-        commits.iter().filter_map(|(at, _, effect)| Some((effect.done?, effect.from, *at))).collect();
+        commits.iter().filter_map(|(at, _, effect)| Some((effect.done?, index.op(*at).invoked, *at))).collect();
     done.sort_unstable();
     for at in 1..done.len() {
         if done[at].1 < done[at - 1].1 {
             (done[at].1, done[at].2) = (done[at - 1].1, done[at - 1].2);
         }
     }
-    let mut by_offset: BTreeMap<Offset, Vec<Effect>> = BTreeMap::new();
-    for (_, offset, effect) in &commits {
-        by_offset.entry(*offset).or_default().push(*effect);
+    // For each commit, from when it may be visible, and by when it was in the log.
+    let mut by_offset: BTreeMap<Offset, Vec<(SimTime, Option<SimTime>)>> = BTreeMap::new();
+    for (at, offset, effect) in &commits {
+        let op = index.op(*at);
+        by_offset.entry(*offset).or_default().push((effect.from, op.returned.filter(|_| op.outcome == Outcome::Ok)));
     }
     for at in &group.fetches {
         let (op, fetch) = (index.op(*at), index.fetch(*at));
@@ -209,7 +211,9 @@ fn check_fetches(
             None => ctx.may_forget_offset(committed, returned),
             // The history lacks its commit: the group has other members, or the history starts late.
             Some(offset) => by_offset.get(offset).is_none_or(|effects| {
-                effects.iter().any(|effect| effect.from <= returned && effect.done.is_none_or(|done| done >= began))
+                effects
+                    .iter()
+                    .any(|(from, written)| *from <= returned && written.is_none_or(|written| written >= began))
             }),
         };
         result.opportunity(1);

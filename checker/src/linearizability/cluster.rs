@@ -74,7 +74,12 @@ fn offset(
     let register = Register { accesses: Vec::new(), values: Vec::new().into() };
     let mut object = Object::new(name, Labels::SESSION_AND_OPERATION, register);
     for (at, offset, effect) in commits {
-        let span = Span { invoked: effect.from.0, returned: effect.done.map_or(u64::MAX, |at| at.0) };
+        // A commit that took effect while this one waited for its transaction may be later in the log, and then replaces it.
+        // `lost-offset` checks their order.
+        let sent = index.op(at).invoked;
+        let is_overtaken = done.range(sent..).find(|other| **other > sent).is_some_and(|other| *other <= effect.from);
+        let from = if is_overtaken { sent } else { effect.from };
+        let span = Span { invoked: from.0, returned: effect.done.map_or(u64::MAX, |at| at.0) };
         push(&mut object, index, at, span);
         object.model.accesses.push(register::Access::Write(values.number(offset.to_string())));
     }

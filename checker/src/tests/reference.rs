@@ -159,7 +159,9 @@ impl Cluster {
             Step::Transactional { producer, what, lasts } => self.transactional(producer, what, lasts),
             Step::FetchOffset { session } => {
                 let offsets = vec![(partition(0), self.committed_offset)];
-                let fetch = FetchOffsets { group: "billing".to_owned(), require_stable: true, offsets };
+                // A coordinator does not return a stable offset while a transaction may change it.
+                let require_stable = self.producers.values().all(|producer| producer.offset.is_none());
+                let fetch = FetchOffsets { group: "billing".to_owned(), require_stable, offsets };
                 self.op(session, Outcome::Ok, 0, OpKind::FetchOffsets(fetch));
             }
             Step::Group { group, does, lasts } => self.group(group, does, lasts),
@@ -336,7 +338,8 @@ impl Cluster {
         let offset = producer.offset.take();
         let Some(transaction) = producer.transaction.take() else { return };
         if state == State::Committed {
-            self.committed_offset = offset.or(self.committed_offset);
+            // Offsets grow with each commit, so the higher one is the later record.
+            self.committed_offset = offset.max(self.committed_offset);
         }
         self.decide(transaction, state);
     }

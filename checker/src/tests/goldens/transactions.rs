@@ -76,6 +76,23 @@ fn a_commit_after_the_coordinators_abort_is_found_whatever_the_response() {
 }
 
 #[test]
+fn the_later_offset_commit_counts_even_if_its_transaction_ends_first() {
+    let fetching = |offset: i64| {
+        Story::new()
+            .op(5, OK, OpKind::Begin)
+            .op(5, OK, commit(1, 10))
+            .op(6, OK, OpKind::Begin)
+            .op(6, OK, commit(1, 20))
+            .op(6, OK, end(true))
+            .op(5, OK, end(true))
+            .op(9, OK, reported_offset(true, Some(offset)))
+            .history
+    };
+    assert_eq!(refused(&fetching(20), &plain()), Vec::<String>::new());
+    assert_eq!(refused(&fetching(10), &plain()), ["lost-offset"]);
+}
+
+#[test]
 fn missing_repeated_and_swapped_records_of_a_producer_are_found() {
     let sent = |offsets: [i64; 3], there: &[(i64, u64)]| {
         let [first, second, third] = offsets;
