@@ -36,7 +36,10 @@ const MAY_IMPORT: &[(&str, &[&str])] = &[
 /// Crates that may only use these external dependencies.
 const ALLOWED: &[(&str, &[&str])] = &[
     ("broker-types", &["serde"]),
-    ("broker-core", &["bytes", "imbl", "rand_chacha", "rand_core", "regex-lite", "thiserror", "tracing"]),
+    (
+        "broker-core",
+        &["bytes", "imbl", "rand_chacha", "rand_core", "regex-automata", "regex-syntax", "thiserror", "tracing"],
+    ),
     ("checker", &["serde", "serde_json"]),
     ("checker-histories", &["petgraph", "serde"]),
 ];

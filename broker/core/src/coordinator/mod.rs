@@ -16,14 +16,16 @@
 //! it.
 
 mod io;
+mod pattern;
 mod requests;
 #[cfg(test)]
 mod tests;
 mod timers;
 
 pub use io::{Input, Machine, Output};
+pub(crate) use pattern::{Alphabet, Pattern};
+pub(crate) use requests::after_append;
 pub use requests::{Client, Now, RequestId, partition_of};
-pub(crate) use requests::{after_append, compile};
 pub(crate) use timers::Timers;
 
 use broker_types::{EndTransactionMarker, LeaderEpoch, Observation, Offset, ProducerStamp};

@@ -1,7 +1,6 @@
 //! What the coordinators of groups and of transactions share when they answer clients.
 
 use broker_types::{ErrorCode, MonoTime, WallTime};
-use regex_lite::Regex;
 use std::sync::Arc;
 
 /// Identifies a request. Chosen by the driver, in ascending order.
@@ -46,11 +45,4 @@ pub(crate) fn after_append(error: ErrorCode) -> ErrorCode {
         // The epoch has changed, the broker stops leading, or its disk has failed.
         _ => ErrorCode::NotCoordinator,
     }
-}
-
-/// Compiles an expression that must match a whole name. Like RE2 in Kafka, it takes linear time and has no lookahead.
-pub(crate) fn compile(regex: &str) -> Result<Regex, String> {
-    // Without this check, the parentheses below could complete an expression that is invalid by itself.
-    let checked = Regex::new(regex).and_then(|_| Regex::new(&format!("^(?:{regex})$")));
-    checked.map_err(|error| format!("Invalid regular expression {regex:?}: {error}."))
 }

@@ -91,6 +91,8 @@ pub struct GroupCoordinator {
     has_current_metadata: BTreeSet<GroupId>,
     /// The offset in the metadata log at which the newest topic was created, or a later one.
     topics_created_at: i64,
+    /// Regular expressions that are still being matched, in the order of their next turns.
+    resolutions: VecDeque<consumer::Resolution>,
     /// What to report when the log is committed up to an offset.
     unreported: VecDeque<(Offset, Vec<Observation>)>,
 }
@@ -119,6 +121,7 @@ impl GroupCoordinator {
             waiting: BTreeMap::new(),
             has_current_metadata: BTreeSet::new(),
             topics_created_at,
+            resolutions: VecDeque::new(),
             unreported: VecDeque::new(),
         }
     }
@@ -364,6 +367,7 @@ impl GroupCoordinator {
                     self.change(now, &name, out, |group, step| group.session_over(&member, step));
                 }
                 Timer::Rebalance(..) => {}
+                Timer::Regexes => self.continue_resolving(now, out),
                 Timer::Offsets => {
                     self.timers.set(Timer::Offsets, now.mono + self.config.offsets_retention_check_interval);
                     self.expire_offsets(now, out);

@@ -15,4 +15,6 @@ pub(super) enum Timer {
     Rebalance(GroupId, MemberId),
     /// Committed offsets may have expired.
     Offsets,
+    /// Matching regular expressions against topics continues.
+    Regexes,
 }

@@ -3,7 +3,7 @@
 use super::refusal::Refusal;
 use super::refusal::undescribed;
 use super::{Now, TransactionCoordinator};
-use crate::coordinator::compile;
+use crate::coordinator::{Alphabet, Pattern};
 use broker_types::{ErrorCode, TopicPartition, TransactionState, TransactionalId};
 use broker_wire::Response;
 use broker_wire::messages::transactions::*;
@@ -23,20 +23,26 @@ const STATES: [TransactionState; 8] = [
 impl TransactionCoordinator {
     pub(super) fn list_transactions(&self, now: Now, body: &ListTransactionsRequest) -> Result<Response, Refusal> {
         let pattern = body.pattern.as_deref().filter(|pattern| !pattern.is_empty());
-        let pattern = pattern.map(compile).transpose().map_err(|_| ErrorCode::InvalidRegularExpression)?;
+        let pattern = pattern.map(|pattern| Pattern::new(pattern, Alphabet::Unicode));
+        let pattern = pattern.transpose().map_err(|_| ErrorCode::InvalidRegularExpression)?;
         let names = STATES.map(|state| format!("{state:?}"));
         let unknown_states = body.states.iter().filter(|wanted| !names.iter().any(|name| **name == ***wanted));
         let unknown_states = unknown_states.cloned().collect();
         let listed = self.log.committed().iter().map(|(name, value)| (name, value, format!("{:?}", value.state)));
-        let listed = listed.filter(|(name, value, state)| {
+        let listed = listed.filter(|(_, value, state)| {
             // As in Kafka, a producer without a transaction counts as running since 1970.
             let running = now.wall.0.saturating_sub(value.start_timestamp.map_or(-1, |start| start.0));
             (body.states.is_empty() || body.states.iter().any(|wanted| **wanted == **state))
                 && (body.producer_ids.is_empty() || body.producer_ids.contains(&value.producer_id.0))
                 && body.min_duration_ms.is_none_or(|limit| limit < 0 || running > limit)
-                && pattern.as_ref().is_none_or(|pattern| pattern.is_match(name.as_str()))
         });
-        let transactions = listed.map(|(name, value, state)| ListedTransaction {
+        let listed = match pattern {
+            Some(pattern) => {
+                pattern.filter(listed, |(name, ..)| name.as_str()).ok_or(ErrorCode::InvalidRegularExpression)?
+            }
+            None => listed.collect(),
+        };
+        let transactions = listed.into_iter().map(|(name, value, state)| ListedTransaction {
             transactional_id: name.clone(),
             producer_id: value.producer_id,
             state: state.into(),

@@ -2,7 +2,7 @@
 
 use super::draft::Draft;
 use super::{AWAY, ConsumerGroup, LEAVING, MemberMetadata, Partitions, by_topic, partitions_of};
-use crate::coordinator::compile;
+use crate::coordinator::{Alphabet, Pattern};
 use crate::group::assignors::Assignor;
 use crate::group::refusal::refused;
 use crate::group::{Client, GroupCoordinator, Now, Output, RequestId};
@@ -127,8 +127,8 @@ impl GroupCoordinator {
             Draft::new(&body.group, group.clone())
         };
         let metadata = updated(draft.group.members.get(id).map(|member| &**member), client, body);
-        let has_new_regex = body.subscribed_regex.is_some();
-        if let Some(Err(problem)) = metadata.subscribed_regex.as_ref().filter(|_| has_new_regex).map(|it| compile(it)) {
+        let new_regex = metadata.subscribed_regex.as_deref().filter(|regex| !draft.group.uses_regex(regex));
+        if let Some(Err(problem)) = new_regex.map(|regex| Pattern::new(regex, Alphabet::Ascii)) {
             return refuse(ErrorCode::InvalidRegularExpression, problem);
         }
         let before = self.consumer_group(&body.group).map(|group| group.assigned(id)).unwrap_or_default();

@@ -30,6 +30,7 @@ mod tests;
 
 pub(super) use changes::facts;
 pub(super) use convert::CONSUMER;
+pub(super) use regex::Resolution;
 pub(super) use target::relevant_changes;
 
 use super::assignors::Partitions;

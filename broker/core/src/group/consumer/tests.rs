@@ -199,6 +199,31 @@ fn a_new_group_with_a_regular_expression_does_not_wait_for_the_assignment_interv
 }
 
 #[test]
+fn requests_are_answered_while_an_expensive_regular_expression_is_matched() {
+    let mut bench = Bench::new(config());
+    bench.create_topic(&"v".repeat(100));
+    bench.add_partitions("v", 1);
+    assert_eq!(bench.beat(joining_by_regex("a", "((.?){100}){100}[tv]")), "1 []");
+    bench.wait(ms(20));
+    assert_eq!(bench.k("a", 1), "1 -");
+    let mut other = |request| bench.beat(ConsumerGroupHeartbeatRequest { group: "other".into(), ..request });
+    assert_eq!([other(joining_by_regex("b", "u")), other(beating("b", 1))], ["1 []", "2 [u0-1]"]);
+    bench.wait(ms(1000));
+    assert_eq!(bench.k("a", 1), "2 [t0-3 v0]");
+}
+
+#[test]
+fn a_regular_expression_is_not_matched_after_its_member_left() {
+    let mut bench = Bench::new(config());
+    bench.beat(joining_by_regex("a", "((.?){100}){100}"));
+    assert_eq!(bench.coordinator.resolutions.len(), 1);
+    bench.k("a", -1);
+    let written = bench.log.len();
+    bench.wait(ms(10));
+    assert_eq!((bench.coordinator.resolutions.len(), bench.log.len()), (0, written));
+}
+
+#[test]
 fn a_regular_expression_matches_whole_names_and_topics_that_are_created_later() {
     let mut bench = Bench::new(config());
     bench.beat(joining_by_regex("a", "u|v"));
