@@ -7,6 +7,7 @@ use crate::exchanges::Exchange;
 use crate::findings::{Findings, Source};
 use crate::groups::Groups;
 use crate::history::SimTime;
+use crate::isr::eligible::EligibleLeaders;
 use crate::isr::proposals::Proposals;
 use crate::isr::registrations::Registrations;
 use crate::registry::{Evidence, LOG_MATCHING, METADATA_LOG_MATCHING};
@@ -29,6 +30,7 @@ pub struct WhiteBox {
     partitions: Partitions,
     registrations: Registrations,
     proposals: Proposals,
+    eligible: EligibleLeaders,
     quorum: Quorum,
     groups: Groups,
     transactions: Transactions,
@@ -90,6 +92,7 @@ impl WhiteBox {
             partitions: Partitions::default(),
             registrations: Registrations::default(),
             proposals: Proposals::default(),
+            eligible: EligibleLeaders::default(),
             quorum: Quorum::default(),
             groups: Groups::default(),
             transactions: Transactions::default(),
@@ -157,6 +160,7 @@ impl WhiteBox {
                 Proposals::committed(source, out, fact, registered);
             }
             Observation::PartitionChanged(fact) => self.partition_changed(at, node, incarnation, fact),
+            Observation::FeatureChanged(fact) => self.eligible.feature_changed(fact),
             Observation::TopicDeleted(fact) => {
                 self.registrations.topic_deleted(fact);
                 let deleted = partitions.sets.iter_mut().filter(|set| set.id().topic == fact.topic);
@@ -232,10 +236,12 @@ impl WhiteBox {
 
     fn partition_changed(&mut self, at: SimTime, node: NodeId, incarnation: u32, fact: &PartitionChanged) {
         let source = Source { ctx: &self.ctx, at, node, incarnation };
-        if let Some(change) = self.registrations.partition_changed(source, &mut self.findings, fact) {
+        if let Some(change) = self.registrations.partition_changed(source, &mut self.findings, fact, &self.eligible) {
             let set = self.partitions.get(fact.partition);
             self.proposals.partition_changed(source, &mut self.findings, set, &change);
-            set.partition_changed(source, fact);
+            self.eligible.partition_changed(source, &mut self.findings, set, fact);
+            set.budget.has_eligible_leaders = self.eligible.is_enabled();
+            set.partition_changed(source, fact, change.candidate);
             set.check_progress(&self.ctx, &self.surroundings, at, &mut self.findings);
             set.registered(at, fact);
             set.progressed(&self.ctx, &self.surroundings, at, &mut self.findings);
@@ -278,6 +284,11 @@ impl WhiteBox {
         for set in &mut self.partitions.sets {
             set.check_progress(&self.ctx, &self.surroundings, at, &mut self.findings);
         }
+    }
+
+    /// A process of `node` started. `is_clean`: it is the first one, or the one before was registered and shut down cleanly.
+    pub fn node_started(&mut self, node: NodeId, is_clean: bool) {
+        self.eligible.node_started(node, is_clean);
     }
 
     /// The process of `node` ended. Its page cache is kept.

@@ -262,7 +262,7 @@ checks! {
         "KIP-497, KIP-631";
     ISR_OF_REPLICAS = WhiteBox "isr-of-replicas",
         "An ISR is invalid",
-        "The ISR is never empty, and all its members are replicas, each listed once.",
+        "The members of an ISR are replicas, each listed once. It is empty only with eligible leader replicas.",
         "KIP-497, KIP-966";
     ISR_UNFENCED = WhiteBox "isr-unfenced",
         "A fenced broker is in an ISR",
@@ -270,8 +270,12 @@ checks! {
         "KIP-841, KIP-903";
     CLEAN_ELECTION = WhiteBox "clean-election" loss,
         "A new leader was not in the ISR",
-        "A new leader comes from the ISR, unless unclean elections are enabled.",
+        "A new leader comes from the ISR, else from the eligible replicas, else is the last leader, unless unclean elections are enabled.",
         "unclean.leader.election.enable; KIP-966";
+    ELIGIBLE_LEADERS = WhiteBox "eligible-leaders",
+        "The eligible leaders of a partition are wrong",
+        "Replicas that leave an ISR below min.insync.replicas stay eligible until an unclean shutdown, and have all committed records.",
+        "KIP-966";
     REGISTRATION_EPOCHS = WhiteBox "registration-epochs",
         "The epochs of a partition are wrong",
         "Every change of a partition increases its partition epoch by one, every change of its leader also increases the leader epoch by one, and neither ever decreases.",

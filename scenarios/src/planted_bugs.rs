@@ -209,6 +209,18 @@ log, asks the new leader where the last leader epoch of its own log ended, and t
         check: "lost-write",
     },
     PlantedBug {
+        bug: Bug::R28,
+        section: "replication",
+        title: "The last replica standing leads without its records",
+        origin: "KIP-966; all versions without eligible leader replicas",
+        story: "The last member of an ISR stayed the partition's candidate, however its broker had ended. After a power \
+loss, it returned without the records that were only in its page cache, and was elected. The other replicas still had these \
+records, and removed them to match their leader. Correct: a broker that cannot prove a clean shutdown is not eligible, and \
+the controller waits for a replica that is.",
+        scenario: "last-replica-standing",
+        check: "eligible-leaders",
+    },
+    PlantedBug {
         bug: Bug::S01,
         section: "clients",
         title: "A consumer does not notice a truncation",

@@ -190,6 +190,9 @@ impl Broker {
         let driver = open_quorum(&node, quorum_rx, publish).await?;
         listen(&node, &unfenced).await?;
         env.go("quorum", driver.run());
+        if node.config.is_controller {
+            env.go("controller-registration", drivers::controller_registration::run(node.clone()));
+        }
 
         let mut shutdown = None;
         if is_broker {
@@ -405,6 +408,7 @@ async fn open_quorum(
             delete_topics: settings.delete_topics,
             preferred_election_interval: settings.preferred_election_interval(),
             properties: config.given.clone(),
+            voters: config.voter_ids(),
             ..ControllerConfig::new(config.node_id, &config.cluster_id)
         };
         Controller::new(wanted, env.entropy(&format!("node/{}/controller", config.node_id)))

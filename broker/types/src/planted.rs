@@ -56,6 +56,8 @@ bugs! {
     P05,
     /// In a new leader epoch, a follower truncates its log to its own high watermark (KIP-101).
     R01,
+    /// A broker stays an eligible leader after an unclean shutdown (KIP-966).
+    R28,
     /// A consumer does not notice that its last records were truncated (KIP-320).
     S01,
     /// A consumer waits forever for a failed search for its coordinator (KAFKA-10793).

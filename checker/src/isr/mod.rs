@@ -1,4 +1,5 @@
 //! The controller's decisions about partitions and brokers.
 
+pub(crate) mod eligible;
 pub(crate) mod proposals;
 pub(crate) mod registrations;

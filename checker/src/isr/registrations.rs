@@ -2,6 +2,7 @@
 //!
 //! Each change is reported once, by the first node that has replayed it. A second report is a contradiction.
 
+use super::eligible::{Candidate, EligibleLeaders};
 use crate::context::Context;
 use crate::end_state::ImageEnd;
 use crate::findings::{Findings, Source};
@@ -69,11 +70,13 @@ impl Registrations {
         source: Source<'_>,
         out: &mut Findings,
         fact: &PartitionChanged,
+        eligible: &EligibleLeaders,
     ) -> Option<Change> {
         let (partition, new) = (fact.partition, Registration::from(fact));
         self.check_agreement(source.ctx, out, source.node, Some(source.at), (partition, &new));
         self.check_fenced(source, out);
-        let change = Change { partition, old: self.partitions.get(&partition).cloned(), new, unclean: fact.unclean };
+        let (old, candidate) = (self.partitions.get(&partition).cloned(), eligible.candidate(fact));
+        let change = Change { partition, old, new, candidate, may_be_empty: eligible.is_enabled() };
         change.check(source, out);
         self.check_joining(source, out, &change);
         if change.old.as_ref().is_some_and(|old| change.new.partition_epoch <= old.partition_epoch) {
@@ -270,7 +273,9 @@ pub(crate) struct Change {
     partition: TopicIdPartition,
     pub(crate) old: Option<Registration>,
     pub(crate) new: Registration,
-    unclean: bool,
+    pub(crate) candidate: Candidate,
+    /// The last member may leave the ISR (KIP-966).
+    may_be_empty: bool,
 }
 
 impl Change {
@@ -299,7 +304,7 @@ impl Change {
         let wrong = match (outsider, repeated) {
             (Some(node), _) => Some(format!("{} is in the ISR, but not a replica", ctx.node_name(*node))),
             (_, Some(at)) => Some(format!("{} is in the ISR twice", ctx.node_name(new.isr[at]))),
-            _ if new.isr.is_empty() => Some("the ISR is empty".to_owned()),
+            _ if new.isr.is_empty() && !self.may_be_empty => Some("the ISR is empty".to_owned()),
             _ => None,
         };
         if let Some(wrong) = wrong {
@@ -327,11 +332,11 @@ impl Change {
         out.violation(REGISTRATION_EPOCHS, source, || self.describe(source, wrong));
     }
 
-    /// A new leader is from the ISR, unless the configuration allows unclean elections.
+    /// A new leader is a candidate by the rules of KIP-966, unless the configuration allows unclean elections.
     fn check_election(&self, source: Source<'_>, out: &mut Findings, old: &Registration) {
         let Some(leader) = self.new.leader.filter(|_| self.new.leader != old.leader) else { return };
         out.opportunity(CLEAN_ELECTION, 1);
-        if !old.isr.contains(&leader) || self.unclean {
+        if self.candidate == Candidate::Other {
             let is_allowed = source.ctx.rules(self.partition).unclean_election;
             out.unless_excused(CLEAN_ELECTION, source, is_allowed.then_some("unclean-election"), || {
                 let leader = source.ctx.node_name(leader);

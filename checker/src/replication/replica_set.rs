@@ -13,6 +13,7 @@ mod progress;
 use crate::context::Context;
 use crate::findings::{Findings, Source};
 use crate::history::SimTime;
+use crate::isr::eligible::Candidate;
 use crate::registry::{
     COMMIT_PROGRESS, CheckInfo, HIGH_WATERMARK, LEADER_COMPLETENESS, LEADER_PER_EPOCH, LOG_MATCHING,
     METADATA_LEADER_COMPLETENESS, METADATA_LOG_MATCHING, QUORUM_HIGH_WATERMARK, QUORUM_LEADER_PER_EPOCH,
@@ -235,9 +236,9 @@ impl ReplicaSet {
     }
 
     /// The controller committed a new registration.
-    pub(crate) fn partition_changed(&mut self, source: Source<'_>, fact: &PartitionChanged) {
+    pub(crate) fn partition_changed(&mut self, source: Source<'_>, fact: &PartitionChanged, candidate: Candidate) {
         let is_lossy = |node: NodeId| self.replicas.iter().any(|replica| replica.node == node && replica.is_lossy);
-        self.budget.partition_changed(source, fact, is_lossy);
+        self.budget.partition_changed(source, fact, candidate, is_lossy);
     }
 
     /// `node`, as leader, learned that the controller committed `isr`.

@@ -22,11 +22,12 @@ use broker_server::{Broker, Config, MetadataView};
 use broker_types::observation::HighWatermark;
 use broker_types::{ErrorCode, Mark, NodeId, Observation, Observer, Offset, ReplicaRole, TopicIdPartition, Uuid};
 use checker::{LossKind, WhiteBox};
+use futures_util::FutureExt;
 use members::Members;
 use metadata_disks::MetadataDisks;
 use requests::RequestFaults;
 use sim::{HostId, Incarnation, World};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex};
 use tokio::sync::oneshot;
 
@@ -54,6 +55,8 @@ struct Inner {
     /// What the committed batches of the metadata log changed, by their first offsets.
     replayed: BTreeMap<Offset, Vec<Observation>>,
     disks: MetadataDisks,
+    /// Nodes whose next process cannot prove a clean shutdown of their last registration.
+    unclean: BTreeSet<NodeId>,
 }
 
 impl Shared {
@@ -70,6 +73,7 @@ impl Shared {
                 metadata_views: BTreeMap::new(),
                 replayed: BTreeMap::new(),
                 disks: MetadataDisks::default(),
+                unclean: BTreeSet::new(),
             }),
         })
     }
@@ -148,6 +152,9 @@ impl Shared {
     /// Records that a node may have lost data.
     pub fn lost(&self, node: NodeId, at: sim::SimTime, kind: LossKind) {
         self.with(|inner| inner.disks.forget(node));
+        if kind != LossKind::PowerLoss {
+            self.with(|inner| inner.unclean.insert(node));
+        }
         self.judge(|judge| judge.node_lost(node, crate::recorder::moment(at), kind));
     }
 
@@ -244,7 +251,11 @@ impl Cluster {
                         });
                         if until_stopped(&broker, stopping).await {
                             shared.mark(Mark::ControlledShutdown);
+                            let is_registered = broker.ready().now_or_never().is_some();
                             broker.shutdown().await;
+                            if is_registered && !broker.stopped().await {
+                                shared.with(|inner| inner.unclean.remove(&node));
+                            }
                         }
                     })
                 }),
@@ -280,6 +291,8 @@ struct Running {
 impl Running {
     fn start(world: &World, shared: &Arc<Shared>, node: NodeId) -> Self {
         shared.with(|inner| inner.view.process(world.now(), node, true));
+        let is_clean = shared.with(|inner| inner.unclean.insert(node));
+        shared.judge(|judge| judge.node_started(node, is_clean));
         Running { world: world.clone(), shared: shared.clone(), node }
     }
 }

@@ -358,6 +358,8 @@ impl View {
         }
         if *unclean {
             self.mark(Mark::UncleanLeaderElected);
+        } else if leader.is_some_and(|leader| !old_isr.contains(&leader)) {
+            self.mark(Mark::EligibleLeaderElected);
         }
         if isr.len() < old_isr.len() {
             self.mark(Mark::IsrShrunk);

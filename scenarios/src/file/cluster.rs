@@ -27,6 +27,8 @@ pub struct Cluster {
     /// The level of the feature `transaction.version` when the run begins. 2 is the newest.
     #[schemars(range(max = 2))]
     pub transaction_version: u8,
+    /// Whether the controller elects eligible leader replicas (KIP-966). Clusters from before Kafka 4.1 have them off.
+    pub eligible_leaders: bool,
     /// The configuration of every node, by Kafka's keys.
     #[serde(skip_serializing_if = "Config::is_empty")]
     pub config: Config,
@@ -34,7 +36,14 @@ pub struct Cluster {
 
 impl Default for Cluster {
     fn default() -> Self {
-        Cluster { brokers: 3, controllers: 3, racks: Vec::new(), transaction_version: 2, config: Config::new() }
+        Cluster {
+            brokers: 3,
+            controllers: 3,
+            racks: Vec::new(),
+            transaction_version: 2,
+            eligible_leaders: true,
+            config: Config::new(),
+        }
     }
 }
 

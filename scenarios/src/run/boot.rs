@@ -10,7 +10,7 @@ use crate::recorder::{Recorder, START, moment};
 use crate::workload::{self, Scene};
 use broker_client::{NewTopic, ProducerConfig, TransactionalConfig, TransactionalProducer};
 use broker_env::{SharedEnv, watch};
-use broker_types::observation::CoordinatorKind;
+use broker_types::observation::{CoordinatorKind, FeatureChanged};
 use broker_types::{ErrorCode, GroupId, TopicId, TopicIdPartition, TopicName};
 use checker::{PartitionRules, TopicAsk, WhiteBox};
 use sim::{HostId, World};
@@ -125,6 +125,11 @@ pub(super) async fn create_topics(setup: &Setup) -> Result<(), String> {
         && let Err(error) = client.admin().update_feature("transaction.version", i16::from(version)).await
     {
         return Err(format!("transaction.version could not be set: {} {}", error.code, error.detail));
+    }
+    if !scenario.cluster.eligible_leaders
+        && let Err(error) = client.admin().update_feature(FeatureChanged::ELIGIBLE_LEADERS, 0).await
+    {
+        return Err(format!("eligible leader replicas could not be turned off: {} {}", error.code, error.detail));
     }
     let session = scene.recorder.session();
     for topic in &scenario.topics {

@@ -2,12 +2,13 @@
 //!
 //! A new process of a broker is refused while the session of the old one lasts. Afterwards the old registration is
 //! fenced, which takes it out of every leadership and ISR, and the new one is registered as fenced with a new epoch.
-//! The new process may have lost its disk, so it must join each ISR again (KAFKA-18106).
+//! The new process may have lost its disk, so it must join each ISR again (KAFKA-18106). It stays an eligible leader
+//! only if it proves a clean shutdown of the old registration (KIP-966).
 
-use super::partition_change::{Election, PartitionChange, unclean_enabled};
+use super::partition_change::{Election, PartitionChange};
 use super::{Active, ControllerConfig, ControllerResponse, Decision, Refusal, RegisterBroker, RegisterController};
-use crate::metadata::PartitionRegistration;
-use broker_types::{BrokerEpoch, BrokerId, ErrorCode, MonoTime, TopicIdPartition};
+use broker_types::planted::{Bug, planted};
+use broker_types::{BrokerEpoch, BrokerId, ErrorCode, MonoTime};
 use broker_wire::records::metadata::{
     BrokerRegistrationChangeRecord, MetadataRecord, RegisterBrokerRecord, RegisterControllerRecord,
     UnregisterBrokerRecord,
@@ -38,6 +39,9 @@ impl Active {
                     }
                     if !former.fenced {
                         records = self.fence(config, broker);
+                    }
+                    if request.previous_epoch != Some(former.epoch) && !planted(Bug::R28) {
+                        records.extend(self.remove_from_elrs(config, broker, &records));
                     }
                 }
                 let offset = self.image().end().offset + records.len() as i64;
@@ -94,6 +98,7 @@ impl Active {
             return Err(Refusal::new(ErrorCode::BrokerIdNotRegistered, message));
         };
         let mut records = if registration.fenced { Vec::new() } else { self.fence(config, broker) };
+        records.extend(self.remove_from_elrs(config, broker, &records));
         let broker_epoch = registration.epoch;
         records.push(MetadataRecord::UnregisterBroker(UnregisterBrokerRecord { broker, broker_epoch }));
         Ok(Decision { records, response: ControllerResponse::UnregisterBroker })
@@ -113,7 +118,8 @@ impl Active {
             self.registration_change(broker, |change| change.fenced = Some(false)).into_iter().collect();
         let is_acceptable = |replica| replica == broker || self.image().is_active(replica);
         for (id, partition) in self.image().partitions().filter(|(_, p)| p.leader.is_none()) {
-            records.extend(self.re_elect(config, id, partition, partition.isr.clone(), &is_acceptable));
+            let change = PartitionChange::new(id, partition, Election::of_topic(config, self.image(), id.topic));
+            records.extend(change.build(self.image(), &is_acceptable).map(MetadataRecord::PartitionChange));
         }
         records
     }
@@ -143,25 +149,30 @@ impl Active {
         let is_acceptable = |replica| replica != broker && self.image().is_active(replica);
         let mut records = Vec::new();
         for (id, partition) in self.image().partitions().filter(|(_, p)| p.isr.contains(&broker)) {
-            let isr = partition.isr.iter().copied().filter(|member| *member != broker).collect();
-            records.extend(self.re_elect(config, id, partition, isr, &is_acceptable));
+            let mut change = PartitionChange::new(id, partition, Election::of_topic(config, self.image(), id.topic));
+            change.target_isr.retain(|member| *member != broker);
+            records.extend(change.build(self.image(), &is_acceptable).map(MetadataRecord::PartitionChange));
         }
         records
     }
 
-    pub(super) fn re_elect(
+    /// Ends the eligibility of a broker that may have lost records. It is fenced once `fencing` is replayed.
+    fn remove_from_elrs(
         &self,
         config: &ControllerConfig,
-        id: TopicIdPartition,
-        partition: &PartitionRegistration,
-        target_isr: Vec<BrokerId>,
-        is_acceptable: &dyn Fn(BrokerId) -> bool,
-    ) -> Option<MetadataRecord> {
-        let election = match unclean_enabled(config, self.image(), id.topic) {
-            true => Election::Unclean,
-            false => Election::Online,
-        };
-        let change = PartitionChange { id, partition, target_isr, recovery: partition.recovery, election };
-        change.build(is_acceptable).map(MetadataRecord::PartitionChange)
+        broker: BrokerId,
+        fencing: &[MetadataRecord],
+    ) -> Vec<MetadataRecord> {
+        let image = self.image_after(fencing);
+        let mut records = Vec::new();
+        // It is still the last member of an ISR if it was fenced before the feature was turned on.
+        for (id, partition) in image.partitions().filter(|(_, p)| p.elr.contains(&broker) || p.isr.contains(&broker)) {
+            let mut change = PartitionChange::new(id, partition, Election::of_topic(config, &image, id.topic));
+            change.target_isr.retain(|member| *member != broker);
+            change.suspect = Some(broker);
+            records
+                .extend(change.build(&image, &|replica| image.is_active(replica)).map(MetadataRecord::PartitionChange));
+        }
+        records
     }
 }

@@ -6,9 +6,9 @@
 use super::partition_change::{Election, PartitionChange};
 use super::repeated::{refuse_repeated, repeated};
 use super::{
-    Active, AlterConfigs, ConfigOp, ControllerConfig, ControllerResponse, Decision, Refusal, check_batch_size,
+    Active, AlterConfigs, ConfigOp, ControllerConfig, ControllerResponse, Decision, Refusal, check_batch_size, elr,
 };
-use crate::metadata::{GROUP_KEYS, MetadataImage, Support, TopicKey, UNCLEAN_LEADER_ELECTION, check_group_limits};
+use crate::metadata::{GROUP_KEYS, Support, TopicKey, UNCLEAN_LEADER_ELECTION, check_group_limits};
 use broker_types::{ErrorCode, TopicName};
 use broker_wire::records::metadata::{ConfigRecord, ConfigResource, ConfigResourceType, MetadataRecord};
 use std::collections::BTreeSet;
@@ -75,12 +75,14 @@ impl Active {
             results.push((resource, changed.map(|changed| records.extend(changed))));
         }
         results.extend(repeated.into_iter().map(|resource| (resource, Err(refuse_repeated()))));
-        let may_elect = records
-            .iter()
-            .any(|record| matches!(record, MetadataRecord::Config(r) if &*r.key == UNCLEAN_LEADER_ELECTION));
+        let changes =
+            |key: &str| records.iter().any(|record| matches!(record, MetadataRecord::Config(r) if *r.key == *key));
+        let (may_elect, has_minimum) = (changes(UNCLEAN_LEADER_ELECTION), changes(elr::MIN_ISR));
+        if has_minimum {
+            records.extend(self.elr_records(config, &records));
+        }
         if may_elect {
-            let elections = self.unclean_elections(config, &records);
-            records.extend(elections);
+            records.extend(self.unclean_elections(config, &records));
         }
         if validate_only {
             records.clear();
@@ -151,6 +153,7 @@ impl Active {
                 MetadataRecord::Config(ConfigRecord { resource, key, value: None })
             }));
         }
+        records.iter().try_for_each(|record| elr::check_config(self.image(), record))?;
         Ok(records)
     }
 
@@ -177,17 +180,12 @@ impl Active {
 
     /// Elections for partitions without a leader in which `records` enable unclean election.
     fn unclean_elections(&self, config: &ControllerConfig, records: &[MetadataRecord]) -> Vec<MetadataRecord> {
-        let mut image: MetadataImage = self.image().clone();
-        for record in records {
-            let at = image.end().offset;
-            image.replay(record, at, self.log.epoch()).expect("a configuration record fits any image");
-        }
+        let image = self.image_after(records);
         let mut elections = Vec::new();
         for (id, partition) in image.partitions().filter(|(_, partition)| partition.leader.is_none()) {
             if super::partition_change::unclean_enabled(config, &image, id.topic) {
-                let (target_isr, recovery) = (partition.isr.clone(), partition.recovery);
-                let change = PartitionChange { id, partition, target_isr, recovery, election: Election::Unclean };
-                elections.extend(change.build(&|r| image.is_active(r)).map(MetadataRecord::PartitionChange));
+                let change = PartitionChange::new(id, partition, Election::Unclean);
+                elections.extend(change.build(&image, &|r| image.is_active(r)).map(MetadataRecord::PartitionChange));
             }
         }
         elections

@@ -1,9 +1,9 @@
 //! Changes to the levels of features (KIP-584).
 
-use super::{Active, ControllerResponse, Decision, Refusal};
-use crate::metadata::{BrokerRegistration, FEATURES};
-use broker_types::ErrorCode;
-use broker_wire::records::metadata::{FeatureLevelRecord, METADATA_VERSION, MetadataRecord};
+use super::{Active, ControllerConfig, ControllerResponse, Decision, Refusal};
+use crate::metadata::{ELIGIBLE_LEADERS, FEATURES};
+use broker_types::{ErrorCode, NodeId};
+use broker_wire::records::metadata::{FeatureLevelRecord, METADATA_VERSION, MetadataRecord, SupportedFeature};
 use std::sync::Arc;
 
 /// A requested level.
@@ -19,26 +19,32 @@ pub struct FeatureUpdate {
 
 impl Active {
     /// Changes all of these levels, or none.
-    pub(super) fn update_features(&self, updates: &[FeatureUpdate], validate_only: bool) -> Result<Decision, Refusal> {
+    pub(super) fn update_features(
+        &self,
+        config: &ControllerConfig,
+        updates: &[FeatureUpdate],
+        validate_only: bool,
+    ) -> Result<Decision, Refusal> {
         let mut records = Vec::new();
         for (index, update) in updates.iter().enumerate() {
             if updates[..index].iter().any(|before| before.name == update.name) {
                 return Err(Refusal::new(ErrorCode::InvalidRequest, format!("{} is named twice", update.name)));
             }
             let present = self.image().features().get(&update.name).copied().unwrap_or(0);
-            self.check_level(update, present)?;
+            self.check_level(config, update, present)?;
             if update.level != present {
                 let record = FeatureLevelRecord { name: update.name.clone(), level: update.level };
                 records.push(MetadataRecord::FeatureLevel(record));
             }
         }
+        records.extend(self.elr_records(config, &records));
         if validate_only {
             records.clear();
         }
         Ok(Decision { records, response: ControllerResponse::UpdateFeatures })
     }
 
-    fn check_level(&self, update: &FeatureUpdate, present: i16) -> Result<(), Refusal> {
+    fn check_level(&self, config: &ControllerConfig, update: &FeatureUpdate, present: i16) -> Result<(), Refusal> {
         let FeatureUpdate { name, level, allows_downgrade } = update;
         let refuse = |why: String| Err(Refusal::new(ErrorCode::InvalidUpdateVersion, why));
         let Some(feature) = FEATURES.iter().find(|feature| *feature.name == **name) else {
@@ -55,12 +61,20 @@ impl Active {
         if *level < present && !allows_downgrade {
             return refuse(format!("{name} has the level {present}; allow a downgrade to set {level}"));
         }
-        let lacks = |broker: &BrokerRegistration| {
-            let mut known = broker.features.iter().filter(|known| known.name == *name);
+        let lacks = |features: &[SupportedFeature]| {
+            let mut known = features.iter().filter(|known| known.name == *name);
             *level > 0 && !known.any(|known| (known.min..=known.max).contains(level))
         };
-        match self.image().brokers().iter().find(|(_, broker)| lacks(broker)) {
-            Some((broker, _)) => refuse(format!("broker {broker} does not support level {level} of {name}")),
+        if let Some((broker, _)) = self.image().brokers().iter().find(|(_, broker)| lacks(&broker.features)) {
+            return refuse(format!("broker {broker} does not support level {level} of {name}"));
+        }
+        // Builds without eligible leader replicas do not register their controllers.
+        let is_too_old = |voter: &&NodeId| match self.image().controllers().get(*voter) {
+            Some(controller) => lacks(&controller.features),
+            None => feature.name == ELIGIBLE_LEADERS && *level > present,
+        };
+        match config.voters.iter().filter(|voter| **voter != config.node).find(is_too_old) {
+            Some(voter) => refuse(format!("controller {voter} has not registered support for level {level} of {name}")),
             None => Ok(()),
         }
     }

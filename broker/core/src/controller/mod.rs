@@ -17,10 +17,11 @@
 //!   NOT_CONTROLLER the forwarding broker would send it again, and the client would get an error about its own change.
 //! - Sessions are checked exactly when they end, not by a periodic task.
 //! - Enabling unclean election elects leaders for leaderless partitions at once, not within five minutes.
-//! - Eligible leader replicas (KIP-966) are kept but never elected.
+//! - With eligible leader replicas, `min.insync.replicas` of the controller becomes that of the cluster only if it is above 1.
 
 mod brokers;
 mod configs;
+mod elr;
 mod features;
 mod heartbeats;
 mod observations;
@@ -72,6 +73,8 @@ pub struct ControllerConfig {
     pub max_batch_records: usize,
     /// Most replies that may wait for their records to be committed.
     pub max_parked: usize,
+    /// All controllers. A feature gets a level only if each of them supports it.
+    pub voters: Vec<NodeId>,
 }
 
 impl ControllerConfig {
@@ -90,6 +93,7 @@ impl ControllerConfig {
             delete_topics: true,
             max_batch_records: 10_000,
             max_parked: 10_000,
+            voters: vec![node],
         }
     }
 }
@@ -309,7 +313,9 @@ impl Controller {
             },
             next_preferred_election: self.config.preferred_election_interval.map_or(MonoTime::NEVER, |i| now + i),
         };
-        active.propose(&self.config, active.bootstrap_records(), out);
+        let mut records = active.bootstrap_records();
+        records.extend(active.elr_records(&self.config, &records));
+        active.propose(&self.config, records, out);
         self.role = Role::Active(Box::new(active));
     }
 
@@ -389,6 +395,16 @@ impl Active {
         self.log.latest()
     }
 
+    /// The metadata once `records` are written, too.
+    fn image_after(&self, records: &[MetadataRecord]) -> MetadataImage {
+        let mut image = self.image().clone();
+        for record in records {
+            let at = image.end().offset;
+            image.replay(record, at, self.log.epoch()).expect("the records were decided on this image");
+        }
+        image
+    }
+
     /// Writes records, in as many batches as they need.
     fn propose(&mut self, config: &ControllerConfig, mut records: Vec<MetadataRecord>, out: &mut Vec<Output>) {
         while !records.is_empty() {
@@ -435,7 +451,7 @@ impl Active {
             }
             ControllerRequest::ElectLeaders { election, partitions } => self.elect_leaders(election, partitions),
             ControllerRequest::UpdateFeatures { updates, validate_only } => {
-                self.update_features(&updates, validate_only)
+                self.update_features(config, &updates, validate_only)
             }
         }
     }

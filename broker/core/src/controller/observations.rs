@@ -3,7 +3,8 @@
 use crate::coordinator::{Batch, Replay};
 use crate::metadata::MetadataImage;
 use broker_types::observation::{
-    BrokerFenced, BrokerRegistered, BrokerShuttingDown, BrokerUnfenced, PartitionChanged, TopicCreated, TopicDeleted,
+    BrokerFenced, BrokerRegistered, BrokerShuttingDown, BrokerUnfenced, FeatureChanged, PartitionChanged, TopicCreated,
+    TopicDeleted,
 };
 use broker_types::{Observation, OffsetAndEpoch, TopicIdPartition};
 use broker_wire::records::metadata::MetadataRecord;
@@ -44,6 +45,7 @@ fn observation(before: &MetadataImage, record: &MetadataRecord) -> Option<Observ
                 _ => None,
             }
         }
+        MetadataRecord::FeatureLevel(r) => Some(FeatureChanged { name: (*r.name).into(), level: r.level }.into()),
         MetadataRecord::Topic(r) => Some(Observation::TopicCreated(TopicCreated { topic: r.id, name: r.name.clone() })),
         MetadataRecord::RemoveTopic(r) => Some(Observation::TopicDeleted(TopicDeleted { topic: r.topic })),
         MetadataRecord::Partition(r) => Some(Observation::PartitionChanged(PartitionChanged {
@@ -68,7 +70,7 @@ fn observation(before: &MetadataImage, record: &MetadataRecord) -> Option<Observ
                 leader: new.leader,
                 leader_epoch: new.leader_epoch,
                 partition_epoch: new.partition_epoch,
-                unclean: new.leader.is_some_and(|leader| new.leader != old.leader && !old.isr.contains(&leader)),
+                unclean: new.leader.is_some_and(|leader| !old.isr.contains(&leader) && !old.elr.contains(&leader)),
                 isr: new.isr.into(),
                 replicas: new.replicas.into(),
                 adding: new.adding.into(),

@@ -1,13 +1,13 @@
 //! Changes of one partition: its new ISR, the election that follows, and the record for both.
 //!
-//! The leader is a member of the ISR. It may be another replica only if unclean election is enabled or requested. The
-//! ISR is then this leader alone, and no replica joins until it has recovered (KIP-704). The last member stays in the
-//! ISR when its broker fails, because it has every acknowledged record. A change of the ISR alone does not raise the
-//! leader epoch (KAFKA-15021).
+//! The leader is a member of the ISR. If that is empty, it is an eligible replica, and if there is none, the last leader
+//! (KIP-966). Any other replica may lead only if unclean election is enabled or requested. The last two cases are unclean:
+//! no replica joins the ISR until the leader has recovered (KIP-704). Without eligible leader replicas, the last member
+//! stays in the ISR when its broker fails. A change of the ISR alone does not raise the leader epoch (KAFKA-15021).
 
 use super::{
     Active, AlterOnePartition, AlterPartition, AlteredPartition, ControllerConfig, ControllerResponse, Decision,
-    ElectionType, Refusal, check_batch_size,
+    ElectionType, Refusal, check_batch_size, elr,
 };
 use crate::metadata::{MetadataImage, PartitionRegistration, TopicConfigs, UNCLEAN_LEADER_ELECTION};
 use broker_types::{BrokerEpoch, BrokerId, ErrorCode, TopicId, TopicIdPartition, TopicPartition};
@@ -28,37 +28,59 @@ pub(super) enum Election {
 pub(super) struct PartitionChange<'a> {
     pub(super) id: TopicIdPartition,
     pub(super) partition: &'a PartitionRegistration,
-    /// The new ISR. If it is empty, the ISR does not change, because its last member stays.
+    /// The new ISR. Without eligible leader replicas, an empty one changes nothing, because the last member stays.
     pub(super) target_isr: Vec<BrokerId>,
     pub(super) recovery: LeaderRecoveryState,
     pub(super) election: Election,
+    /// A broker that may have lost records, and so is not eligible.
+    pub(super) suspect: Option<BrokerId>,
 }
 
-impl PartitionChange<'_> {
+impl<'a> PartitionChange<'a> {
+    /// An election that changes nothing else.
+    pub(super) fn new(id: TopicIdPartition, partition: &'a PartitionRegistration, election: Election) -> Self {
+        let (target_isr, recovery) = (partition.isr.clone(), partition.recovery);
+        PartitionChange { id, partition, target_isr, recovery, election, suspect: None }
+    }
+
     /// The record, or `None` if nothing changes. `is_acceptable` returns whether a broker is alive and may lead.
-    pub(super) fn build(self, is_acceptable: &dyn Fn(BrokerId) -> bool) -> Option<PartitionChangeRecord> {
+    pub(super) fn build(
+        self,
+        image: &MetadataImage,
+        is_acceptable: &dyn Fn(BrokerId) -> bool,
+    ) -> Option<PartitionChangeRecord> {
         let partition = self.partition;
-        let mut record = PartitionChangeRecord::new(self.id.topic, self.id.partition);
-        let (leader, unclean) = self.elect(is_acceptable);
-        if leader != partition.leader {
-            record.leader = Some(leader);
-        }
-        let mut recovery = self.recovery;
-        if unclean && record.leader.is_some() {
-            record.isr = leader.map(|leader| vec![leader]);
-            recovery = LeaderRecoveryState::Recovering;
-        } else if !self.target_isr.is_empty() && self.target_isr != partition.isr {
-            record.isr = Some(self.target_isr);
-        }
-        if recovery != partition.recovery {
-            record.recovery = Some(recovery);
-        }
+        let eligible = |isr: &[BrokerId]| {
+            let mut elr = elr::after(image, self.id.topic, partition, isr);
+            elr.retain(|replica| Some(*replica) != self.suspect);
+            elr
+        };
+        let (leader, unclean) = self.elect(&eligible(&self.target_isr), is_acceptable);
+        let isr = match leader {
+            Some(leader) if !self.target_isr.contains(&leader) => vec![leader],
+            None if self.target_isr.is_empty() && !elr::is_enabled(image) => partition.isr.clone(),
+            _ => self.target_isr.clone(),
+        };
+        // The log of an unclean leader replaces what was committed before.
+        let (elr, recovery) =
+            if unclean { (Vec::new(), LeaderRecoveryState::Recovering) } else { (eligible(&isr), self.recovery) };
+        let last_leader: Vec<BrokerId> = self.last_leader().filter(|_| isr.is_empty()).into_iter().collect();
+        let record = PartitionChangeRecord {
+            leader: (leader != partition.leader).then_some(leader),
+            isr: (isr != partition.isr).then_some(isr),
+            elr: (elr != partition.elr).then_some(elr),
+            last_known_elr: (last_leader != partition.last_known_elr).then_some(last_leader),
+            recovery: (recovery != partition.recovery).then_some(recovery),
+            ..PartitionChangeRecord::new(self.id.topic, self.id.partition)
+        };
         (!record.is_no_op()).then_some(record)
     }
 
-    fn elect(&self, is_acceptable: &dyn Fn(BrokerId) -> bool) -> (Option<BrokerId>, bool) {
+    /// Returns the leader, and whether it may lack committed records.
+    fn elect(&self, elr: &[BrokerId], is_acceptable: &dyn Fn(BrokerId) -> bool) -> (Option<BrokerId>, bool) {
         let PartitionRegistration { replicas, leader, .. } = self.partition;
-        let can_lead = |replica: &BrokerId| self.target_isr.contains(replica) && is_acceptable(*replica);
+        let candidates = if self.target_isr.is_empty() { elr } else { &self.target_isr };
+        let can_lead = |replica: &BrokerId| candidates.contains(replica) && is_acceptable(*replica);
         let preferred = replicas.first().filter(|replica| self.election == Election::Preferred && can_lead(replica));
         let clean = preferred
             .or(leader.as_ref().filter(|leader| can_lead(leader)))
@@ -66,8 +88,22 @@ impl PartitionChange<'_> {
         if let Some(leader) = clean {
             return (Some(*leader), false);
         }
-        let unclean = replicas.iter().find(|r| self.election == Election::Unclean && is_acceptable(**r));
-        (unclean.copied(), unclean.is_some())
+        let last = self.last_leader().filter(|last| candidates.is_empty() && is_acceptable(*last));
+        let any = || replicas.iter().copied().find(|r| self.election == Election::Unclean && is_acceptable(*r));
+        let unclean = last.or_else(any);
+        (unclean, unclean.is_some())
+    }
+
+    fn last_leader(&self) -> Option<BrokerId> {
+        let PartitionRegistration { leader, last_known_elr, isr, .. } = self.partition;
+        leader.or(last_known_elr.first().or(isr.first()).copied())
+    }
+}
+
+impl Election {
+    /// The rule for elections that the controller starts by itself.
+    pub(super) fn of_topic(config: &ControllerConfig, image: &MetadataImage, topic: TopicId) -> Election {
+        if unclean_enabled(config, image, topic) { Election::Unclean } else { Election::Online }
     }
 }
 
@@ -169,9 +205,8 @@ impl Active {
         id: TopicIdPartition,
         partition: &PartitionRegistration,
     ) -> Option<PartitionChangeRecord> {
-        let (target_isr, recovery) = (partition.isr.clone(), partition.recovery);
-        let change = PartitionChange { id, partition, target_isr, recovery, election };
-        let record = change.build(&|replica| self.image().is_active(replica))?;
+        let change = PartitionChange::new(id, partition, election);
+        let record = change.build(self.image(), &|replica| self.image().is_active(replica))?;
         let preferred = Some(partition.preferred_leader());
         (election != Election::Preferred || record.leader == preferred).then_some(record)
     }
@@ -196,12 +231,9 @@ fn alter_one(
     let partition = topic.partitions.get(&id.partition).ok_or(ErrorCode::UnknownTopicOrPartition)?;
     check_proposal(image, broker, partition, asked)?;
     let target_isr: Vec<BrokerId> = asked.isr.iter().map(|(member, _)| *member).collect();
-    let election = match unclean_enabled(config, image, id.topic) {
-        true => Election::Unclean,
-        false => Election::Online,
-    };
-    let change = PartitionChange { id, partition, target_isr, recovery: asked.recovery, election };
-    let record = change.build(&|replica| image.is_active(replica));
+    let election = Election::of_topic(config, image, id.topic);
+    let change = PartitionChange { id, partition, target_isr, recovery: asked.recovery, election, suspect: None };
+    let record = change.build(image, &|replica| image.is_active(replica));
     let after = record.as_ref().map_or_else(|| (**partition).clone(), |record| partition.merge(record));
     // The leader is an eligible member of the ISR it proposes, so it continues to lead. (In Kafka the end of a
     // reassignment may replace it, with NEW_LEADER_ELECTED.)

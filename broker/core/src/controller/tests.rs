@@ -1,6 +1,7 @@
 //! Tests of the controller's rules, with several controllers that share one log, and random histories.
 
 mod bench;
+mod eligible;
 mod histories;
 
 use super::*;

@@ -11,9 +11,13 @@ pub struct Feature {
     pub max: i16,
 }
 
+/// The feature that turns on eligible leader replicas (KIP-966).
+pub(crate) const ELIGIBLE_LEADERS: &str = broker_types::observation::FeatureChanged::ELIGIBLE_LEADERS;
+
 /// All features. A new log begins with their levels, in this order: `metadata.version` determines how the rest is read.
 pub const FEATURES: &[Feature] = &[
     Feature { name: "metadata.version", min: 7, max: 30 },
     Feature { name: "group.version", min: 0, max: 1 },
     Feature { name: "transaction.version", min: 0, max: 2 },
+    Feature { name: ELIGIBLE_LEADERS, min: 0, max: 1 },
 ];

@@ -93,7 +93,7 @@ pub struct PartitionRegistration {
     pub replicas: Vec<BrokerId>,
     /// The log directory of each replica, in the order of `replicas`; empty if the log never had them.
     pub directories: Vec<DirectoryId>,
-    /// In-sync replicas, a subset of `replicas`. Never empty: without eligible leader replicas, the last member stays.
+    /// In-sync replicas, a subset of `replicas`. Without eligible leader replicas, the last member stays.
     pub isr: Vec<BrokerId>,
     /// Replicas that a reassignment removes.
     pub removing: Vec<BrokerId>,
@@ -101,7 +101,7 @@ pub struct PartitionRegistration {
     pub adding: Vec<BrokerId>,
     /// Eligible leader replicas (KIP-966), none of them in the ISR.
     pub elr: Vec<BrokerId>,
-    /// Last known eligible leader replicas (KIP-966).
+    /// While the ISR is empty: the last leader. Kafka keeps it in this field, too (KIP-966).
     pub last_known_elr: Vec<BrokerId>,
     /// A member of the ISR (W-R3); `None` while there is no leader.
     pub leader: Option<BrokerId>,
@@ -639,7 +639,8 @@ impl MetadataImage {
 impl PartitionRegistration {
     fn check_invariants(&self, id: TopicIdPartition) {
         let PartitionRegistration { replicas, isr, elr, leader, .. } = self;
-        assert!(!replicas.is_empty() && !isr.is_empty(), "{id}: replicas {replicas:?}, isr {isr:?}");
+        let has_candidate = !isr.is_empty() || !self.last_known_elr.is_empty();
+        assert!(!replicas.is_empty() && has_candidate, "{id}: replicas {replicas:?}, isr {isr:?}");
         for (list, what) in [(replicas, "replicas"), (isr, "isr"), (elr, "elr")] {
             let mut sorted = list.clone();
             sorted.sort_unstable();
@@ -656,7 +657,7 @@ impl PartitionRegistration {
             replicas.len()
         );
         if self.recovery == LeaderRecoveryState::Recovering {
-            assert_eq!(isr.len(), 1, "{id}: isr {isr:?} grew before the leader recovered");
+            assert!(isr.len() <= 1, "{id}: isr {isr:?} grew before the leader recovered");
         }
     }
 }

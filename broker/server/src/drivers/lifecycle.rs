@@ -14,6 +14,7 @@ use broker_env::watch;
 use broker_types::{BrokerEpoch, DirectoryId, ErrorCode};
 use broker_wire::messages::convert::{text, to_broker_epoch, to_offset, to_uuid};
 use broker_wire::messages::{BrokerHeartbeatRequest, BrokerId, BrokerRegistrationRequest, broker_registration_request};
+use broker_wire::records::metadata::ConfigResource;
 use broker_wire::{Request, Response};
 use std::sync::Arc;
 use std::time::Duration;
@@ -45,6 +46,7 @@ pub(crate) async fn run(node: Arc<Node>, standing: Standing, mut shutdown: onesh
     let mut stopping: Option<(ShutdownRequest, broker_types::MonoTime)> = None;
     let mut shutdown_taken = false;
     let mut had_stalled = false;
+    let mut was_unfenced = false;
     let mut pause = Duration::ZERO;
     loop {
         let until = node.env.mono() + pause;
@@ -76,6 +78,9 @@ pub(crate) async fn run(node: Arc<Node>, standing: Standing, mut shutdown: onesh
         pause = interval;
         if let Some(Response::BrokerHeartbeat(body)) = reply {
             if body.error_code == 0 {
+                if !body.is_fenced && !std::mem::replace(&mut was_unfenced, true) {
+                    warn_of_replaced_minimum(&node);
+                }
                 standing.unfenced.send(!body.is_fenced);
                 if body.is_fenced {
                     pause = pause.min(Duration::from_millis(100));
@@ -100,6 +105,18 @@ pub(crate) async fn run(node: Arc<Node>, standing: Standing, mut shutdown: onesh
             let _ = done.send(());
             return;
         }
+    }
+}
+
+/// With eligible leader replicas, the cluster can have a minimum that no operator has set for it.
+fn warn_of_replaced_minimum(node: &Node) {
+    const KEY: &str = "min.insync.replicas";
+    let image = node.image();
+    let shared = image.config(&ConfigResource::all_brokers()).and_then(|values| values.get(KEY));
+    if let Some((shared, own)) = shared.zip(node.config.given.get(KEY))
+        && shared.trim() != own.trim()
+    {
+        tracing::warn!("{KEY}={own} has no effect: the cluster has the value {shared}; change it with kafka-configs");
     }
 }
 

@@ -3,6 +3,7 @@
 mod channel;
 mod checkpoints;
 mod checks;
+pub(crate) mod controller_registration;
 mod coordinators;
 pub(crate) mod fetcher;
 pub(crate) mod forward;

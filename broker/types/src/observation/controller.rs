@@ -72,6 +72,25 @@ impl fmt::Display for ControllerAnswered {
     }
 }
 
+/// A feature got another level (KIP-584).
+#[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
+pub struct FeatureChanged {
+    pub name: Box<str>,
+    /// 0 if the feature is off.
+    pub level: i16,
+}
+
+impl FeatureChanged {
+    /// The name of the feature for eligible leader replicas (KIP-966).
+    pub const ELIGIBLE_LEADERS: &str = "eligible.leader.replicas.version";
+}
+
+impl fmt::Display for FeatureChanged {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "feature {} has level {}", self.name, self.level)
+    }
+}
+
 /// A topic was created.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 pub struct TopicCreated {
@@ -116,9 +135,9 @@ pub struct PartitionChanged {
     pub removing: Box<[BrokerId]>,
     /// Eligible leader replicas (KIP-966).
     pub elr: Box<[BrokerId]>,
-    /// The last replicas that were eligible before they became unavailable (KIP-966).
+    /// While the ISR is empty: the last leader, which leads again if no replica is eligible (KIP-966).
     pub last_known_elr: Box<[BrokerId]>,
-    /// The leader was not in the former ISR.
+    /// The leader was neither in the former ISR nor eligible.
     pub unclean: bool,
 }
 

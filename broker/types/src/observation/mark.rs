@@ -42,7 +42,7 @@ macro_rules! marks {
 marks! {
     "leader-elected" LeaderElected "a partition got a new leader"
         "stop or isolate the leader of a partition for longer than `broker.session.timeout.ms` (9 s)",
-    "unclean-leader-elected" UncleanLeaderElected "a partition got a leader that was not in the ISR"
+    "unclean-leader-elected" UncleanLeaderElected "a partition got a leader that was neither in the ISR nor eligible"
         "set `unclean.leader.election.enable`, and stop all in-sync replicas of a partition",
     "epoch-bumped" EpochBumped "a partition's leader epoch increased"
         "stop or isolate the leader of a partition for longer than `broker.session.timeout.ms` (9 s)",
@@ -98,6 +98,8 @@ marks! {
         "let a record of an idempotent producer time out",
     "producer-id-replaced" ProducerIdReplaced "a transactional id got a new producer id, because the epochs of the old one were used up"
         "start a transactional producer close to the last epoch of its producer id",
+    "eligible-leader-elected" EligibleLeaderElected "a partition with an empty ISR got a leader from its eligible replicas"
+        "shut down or isolate all replicas of a partition, one after the other, and let them return",
 }
 
 impl fmt::Display for Mark {

@@ -12,8 +12,8 @@ mod quorum;
 mod replica;
 
 pub use controller::{
-    BrokerFenced, BrokerRegistered, BrokerShuttingDown, BrokerUnfenced, ControllerAnswered, PartitionChanged,
-    TopicCreated, TopicDeleted,
+    BrokerFenced, BrokerRegistered, BrokerShuttingDown, BrokerUnfenced, ControllerAnswered, FeatureChanged,
+    PartitionChanged, TopicCreated, TopicDeleted,
 };
 pub use coordinator::{
     CoordinatorKind, CoordinatorLoaded, CoordinatorUnloaded, GroupChanged, GroupState, MemberChanged, MemberGone,
@@ -183,6 +183,9 @@ observations! {
 
         /// A rare code path was taken that scenarios can ask for.
         Debug Mark,
+
+        /// A feature got another level.
+        Info FeatureChanged,
     }
 }
 

@@ -3,12 +3,13 @@
 //! A committed record survives while fewer than `min.insync.replicas` members of the ISR have lost bytes and not caught
 //! up since, and no unclean election took place (KIP-966, section on durability). Without eligible leader replicas, no
 //! loss is covered once the ISR is smaller than `min.insync.replicas`: its last member is elected again, whatever it
-//! lost.
+//! lost. With them, records are lost only if no replica is eligible, and the last leader returns without them.
 
 use super::ActingLeader;
 use crate::context::{Excuse, ExcuseKind, PartitionRules};
 use crate::findings::Source;
 use crate::history::SimTime;
+use crate::isr::eligible::Candidate;
 use broker_types::observation::{BecameLeader, HighWatermark, PartitionChanged};
 use broker_types::{LeaderEpoch, NodeId, Offset};
 
@@ -33,6 +34,7 @@ struct Recovering {
 /// One partition's losses, and the excuses that follow from them.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct LossBudget {
+    pub(crate) has_eligible_leaders: bool,
     isr: Box<[NodeId]>,
     /// Nodes that may have lost bytes and have not joined the ISR anew since.
     lossy: Vec<NodeId>,
@@ -82,7 +84,7 @@ impl LossBudget {
     fn is_exceeded(&self, rules: PartitionRules) -> bool {
         let lossy = self.isr.iter().filter(|member| self.lossy.contains(member)).count();
         let min_isr = rules.min_isr.max(1) as usize;
-        lossy > 0 && (lossy >= min_isr || self.isr.len() < min_isr)
+        !self.has_eligible_leaders && lossy > 0 && (lossy >= min_isr || self.isr.len() < min_isr)
     }
 
     fn open_if_exceeded(&mut self, at: SimTime, rules: PartitionRules) {
@@ -124,11 +126,11 @@ impl LossBudget {
         &mut self,
         source: Source<'_>,
         fact: &PartitionChanged,
+        candidate: Candidate,
         is_lossy: impl Fn(NodeId) -> bool,
     ) {
         let (at, epoch, rules) = (source.at, fact.leader_epoch, source.ctx.rules(fact.partition));
-        let is_outsider = |leader: NodeId| !self.isr.is_empty() && !self.isr.contains(&leader);
-        let is_unclean = fact.unclean || fact.leader.is_some_and(is_outsider);
+        let is_unclean = matches!(candidate, Candidate::LastLeader | Candidate::Other);
         let joined: Vec<NodeId> = fact.isr.iter().filter(|member| !self.isr.contains(member)).copied().collect();
         // A replica that joined the ISR has all records, with two exceptions: an unclean election adds replicas that lack some, and a
         // replica can lose its disk after the leader proposed it and before the controller added it.
@@ -146,7 +148,11 @@ impl LossBudget {
                 self.leader = Some((leader, false));
             }
         }
-        if is_unclean && rules.unclean_election {
+        if candidate == Candidate::LastLeader && fact.leader.is_some_and(|leader| self.lossy.contains(&leader)) {
+            self.has_leader_since = false;
+            self.open(ExcuseKind::LossBeyondBudget, at, Some(epoch));
+        }
+        if candidate == Candidate::Other && rules.unclean_election {
             self.open(ExcuseKind::UncleanElection, at, Some(epoch));
         }
         self.open_if_exceeded(at, rules);

@@ -3,9 +3,9 @@
 use super::*;
 use broker_types::observation::{
     Acknowledged, Appended, BecameFollower, BecameLeader, BrokerFenced, BrokerRegistered, BrokerUnfenced,
-    ControllerAnswered, CoordinatorLoaded, GroupChanged, HighWatermark, IsrCommitted, IsrProposed, LogLoaded,
-    MemberGone, OffsetCommitted, PartitionChanged, QuorumCandidate, QuorumEpoch, QuorumFollower, QuorumLeader,
-    QuorumProspective, QuorumVote, TransactionMarker, Truncated,
+    ControllerAnswered, CoordinatorLoaded, FeatureChanged, GroupChanged, HighWatermark, IsrCommitted, IsrProposed,
+    LogLoaded, MemberGone, OffsetCommitted, PartitionChanged, QuorumCandidate, QuorumEpoch, QuorumFollower,
+    QuorumLeader, QuorumProspective, QuorumVote, TransactionMarker, Truncated,
 };
 
 pub(super) const META: TopicIdPartition = TopicIdPartition::METADATA;
@@ -248,4 +248,17 @@ pub(super) fn fetch(at: SimTime, ms: u64, bytes: u64) -> Exchange {
             first_batch: 100,
         }),
     }
+}
+
+/// The controller turns on eligible leader replicas.
+pub(super) fn eligible_leaders() -> Event {
+    Says(102, 0, FeatureChanged { name: FeatureChanged::ELIGIBLE_LEADERS.into(), level: 1 }.into())
+}
+
+/// A registration with these eligible replicas.
+pub(super) fn eligible(mut change: Observation, elr: &[i32]) -> Observation {
+    if let Observation::PartitionChanged(change) = &mut change {
+        change.elr = nodes(elr);
+    }
+    change
 }

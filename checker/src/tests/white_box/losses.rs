@@ -203,3 +203,27 @@ fn the_disks_at_the_end_have_the_reported_batches() {
     assert_eq!(fired(&observe(ctx(), &story()).finish(&end(20))), Vec::<&str>::new());
     assert_eq!(fired(&observe(ctx(), &story()).finish(&end(77))), ["log-matching"]);
 }
+
+#[test]
+fn the_last_leader_may_return_without_records_only_if_no_replica_is_eligible() {
+    let fires = |elr: &[i32], is_clean: bool| {
+        let mut story = story();
+        story.extend([
+            eligible_leaders(),
+            Says(102, 0, changed(Some(2), 1, 3, &[2, 3])),
+            Says(102, 0, eligible(changed(Some(2), 1, 4, &[2]), &[3])),
+            Lost(2, LossKind::PowerLoss),
+            Says(102, 0, eligible(changed(None, 2, 5, &[]), &[2, 3])),
+        ]);
+        let mut judge = observe(ctx(), &story);
+        judge.node_started(NodeId(3), is_clean);
+        let facts =
+            [eligible(changed(None, 2, 6, &[]), elr), loaded(1), changed(Some(2), 3, 7, &[2]), leads(3, 1, &[2])];
+        facts.iter().for_each(|fact| judge.observe(SimTime(9_000_000_000), NodeId(2), 1, fact));
+        fired(&judge.finish(&EndState::default())).join(" ")
+    };
+    assert_eq!(fires(&[], false), "");
+    assert_eq!(fires(&[], true), "eligible-leaders", "broker 3 shut down cleanly");
+    assert_eq!(fires(&[3], true), "leader-completeness clean-election");
+    assert_eq!(fires(&[2, 3], false), "leader-completeness eligible-leaders");
+}

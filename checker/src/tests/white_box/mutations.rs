@@ -125,6 +125,9 @@ pub(super) const CHANGES: &[(&str, &str, Change)] = &[
         story.extend([Says(102, 0, fenced(3, 3)), Says(102, 0, registered(7, 20)), Says(102, 0, registered(8, 21))]);
         story.push(Says(102, 0, registered(9, 22)));
     }),
+    ("eligible-leaders", "a replica that left a large enough ISR is eligible", |story| {
+        story.extend([eligible_leaders(), Says(102, 0, eligible(changed(Some(2), 1, 3, &[2, 3]), &[1]))]);
+    }),
     ("clean-election", "a replica from outside the ISR is elected", |story| {
         let third = [Says(102, 0, changed(Some(2), 1, 3, &[2])), Says(102, 0, changed(Some(3), 2, 4, &[3]))];
         story.extend(third);

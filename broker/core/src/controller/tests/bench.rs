@@ -321,10 +321,19 @@ impl Bench {
         }
     }
 
+    pub(super) fn set_eligible_leaders(&mut self, level: i16) -> Result<(), ErrorCode> {
+        self.ask(eligible_leaders(level)).map(drop).map_err(|refusal| refusal.error)
+    }
+
     /// The value that a resource itself has.
     pub(super) fn config(&self, resource: &ConfigResource, key: &str) -> Option<String> {
         self.image().config(resource)?.get(key).map(ToString::to_string)
     }
+}
+
+pub(super) fn eligible_leaders(level: i16) -> ControllerRequest {
+    let update = FeatureUpdate { name: crate::metadata::ELIGIBLE_LEADERS.into(), level, allows_downgrade: true };
+    ControllerRequest::UpdateFeatures { updates: vec![update], validate_only: false }
 }
 
 pub(super) fn new_topic(name: &str, partitions: Option<i32>, replication_factor: Option<i16>) -> NewTopic {
@@ -356,8 +365,9 @@ pub(super) fn check_transition(
                 new.leader == old.leader || new.leader_epoch > old.leader_epoch,
                 "{id}: new leader without a new epoch"
             );
-            if let Some(leader) = new.leader.filter(|leader| !old.isr.contains(leader)) {
-                assert!(unclean_allowed(id.topic), "{id}: unclean election of {leader}");
+            if let Some(leader) = new.leader.filter(|leader| !old.isr.contains(leader) && !old.elr.contains(leader)) {
+                let is_last = old.isr.is_empty() && old.elr.len() <= 1 && old.last_known_elr == [leader];
+                assert!(is_last || unclean_allowed(id.topic), "{id}: unclean election of {leader}");
                 assert_eq!((new.isr.as_slice(), new.recovery), ([leader].as_slice(), LeaderRecoveryState::Recovering));
             }
         }

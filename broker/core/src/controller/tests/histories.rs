@@ -1,7 +1,7 @@
 //! Random histories, with the invariants checked after each step.
 
 use super::super::*;
-use super::bench::{Bench, broker, new_topic};
+use super::bench::{Bench, broker, eligible_leaders, new_topic};
 use crate::metadata::UNCLEAN_LEADER_ELECTION;
 use broker_types::{BrokerEpoch, OffsetAndEpoch, TopicId, TopicName};
 use broker_wire::records::metadata::{ConfigResource, LeaderRecoveryState};
@@ -9,7 +9,9 @@ use proptest::prelude::*;
 
 #[derive(Clone, Debug)]
 enum Event {
-    Register(i32),
+    Register { id: i32, is_clean: bool },
+    EligibleLeaders(i16),
+    MinIsr(u8),
     Beat { id: i32, want_fence: bool, want_shutdown: bool, lag: i64 },
     Create { partitions: i32, replicas: i16 },
     Delete(usize),
@@ -29,7 +31,9 @@ enum Event {
 fn event() -> impl Strategy<Value = Event> {
     let id = 1..6i32;
     prop_oneof![
-        4 => id.clone().prop_map(Event::Register),
+        4 => (id.clone(), any::<bool>()).prop_map(|(id, is_clean)| Event::Register { id, is_clean }),
+        1 => (0..2i16).prop_map(Event::EligibleLeaders),
+        2 => (1..4u8).prop_map(Event::MinIsr),
         12 => (id.clone(), prop::bool::weighted(0.1), prop::bool::weighted(0.15), 0..4i64)
             .prop_map(|(id, want_fence, want_shutdown, lag)| Event::Beat { id, want_fence, want_shutdown, lag }),
         3 => (1..4i32, 1..5i16).prop_map(|(partitions, replicas)| Event::Create { partitions, replicas }),
@@ -61,9 +65,20 @@ impl Bench {
             bench.image().broker(broker(id)).map_or(BrokerEpoch(0), |registration| registration.epoch)
         };
         let request = match event {
-            Event::Register(id) => {
+            Event::Register { id, is_clean } => {
                 self.incarnations += 1;
-                ControllerRequest::RegisterBroker(self.registration(id, self.incarnations))
+                let previous_epoch = is_clean.then(|| epoch(self, id));
+                ControllerRequest::RegisterBroker(RegisterBroker {
+                    previous_epoch,
+                    ..self.registration(id, self.incarnations)
+                })
+            }
+            Event::EligibleLeaders(level) => eligible_leaders(level),
+            Event::MinIsr(min) => {
+                let changes = vec![(elr::MIN_ISR.into(), ConfigOp::Set(min.to_string().into()))];
+                let resources =
+                    vec![AlterConfigs { resource: ConfigResource::all_brokers(), changes, resets_others: false }];
+                ControllerRequest::IncrementalAlterConfigs { resources, validate_only: false }
             }
             Event::Beat { id, want_fence, want_shutdown, lag } => ControllerRequest::BrokerHeartbeat(BrokerHeartbeat {
                 broker: broker(id),
