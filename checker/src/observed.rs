@@ -309,8 +309,8 @@ impl WhiteBox {
                 set.budget.lost_power(node);
             }
             if set.id() == TopicIdPartition::METADATA {
-                // The quorum syncs before it counts a vote or a record, so a power loss costs it nothing.
-                if kind != LossKind::PowerLoss && self.ctx.voters.contains(&node) {
+                // The quorum syncs before it counts a vote or a record, so only the loss of a disk costs it anything.
+                if kind == LossKind::DiskWipe && self.ctx.voters.contains(&node) {
                     set.budget.lost_metadata(at);
                 }
             } else if kind != LossKind::PowerLoss || !rules.flush_before_ack {

@@ -356,8 +356,15 @@ async fn open_quorum(
         path: path.clone(),
         source,
     })?;
-    // The directory itself must be durable before its contents can be.
-    let _ = env.disk().sync_dir(&config.metadata_log_dir).await;
+    // The directory itself must be durable before its contents can be. A former process may also have failed between the rename
+    // of `quorum-state` and the sync of its name.
+    for dir in [&config.metadata_log_dir, &path] {
+        env.disk().sync_dir(dir).await.map_err(|source| StorageError::Io {
+            doing: "sync",
+            path: dir.clone(),
+            source,
+        })?;
+    }
     let log_config = LogConfig::default();
     // This log has no checkpoint. It is read from its start each time, which its state requires anyway.
     let (mut log, loaded) = Log::open(env.clone(), &path, log_config, OpenLog::default()).await?;

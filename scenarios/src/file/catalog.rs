@@ -156,6 +156,8 @@ const CATALOG: &[(&str, &str)] = embedded![
     "regressions/slow-replication",
     "regressions/stale-epoch-checkpoint",
     "regressions/truncated-marker",
+    "regressions/voter-sync-error",
+    "regressions/voter-sync-error-then-power-loss",
 ];
 
 /// An entry of `trial scenario list`.

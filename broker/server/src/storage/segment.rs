@@ -354,6 +354,19 @@ impl Segment {
         Ok(beyond)
     }
 
+    /// Writes the batches from `position` on once more, unchanged, so that the next sync covers them.
+    pub(super) async fn write_again(&mut self, mut position: u64) -> Result<(), StorageError> {
+        const CHUNK_BYTES: u64 = 1 << 20;
+        while position < self.size {
+            let len = CHUNK_BYTES.min(self.size - position);
+            let bytes = self.file.read_at(position, len as usize).await.doing("read", &self.path)?;
+            self.changes += 1;
+            self.file.write_at(position, bytes).await.doing("write", &self.path)?;
+            position += len;
+        }
+        Ok(())
+    }
+
     async fn cut_file(&mut self, len: u64) -> Result<(), StorageError> {
         self.may_have_leftovers = true;
         self.file.truncate(len).await.doing("truncate", &self.path)?;

@@ -4,9 +4,12 @@
 //! batch must be complete, have a valid CRC, and continue the offsets and leader epochs before it. The log is truncated at the
 //! first batch that does not. The indexes are rebuilt at the same time.
 //!
+//! A failed sync leaves its bytes in the page cache, marked as clean. The next process can read them, and its own sync succeeds
+//! without writing them. Batches beyond the recovery point are therefore written again.
+//!
 //! The CRC does not cover a batch's base offset and leader epoch. As in Kafka, damage to them is only detected if one decreases.
 //!
-//! There are two differences from Kafka. If a segment beyond the recovery point does not start where the one before it ends, it is
+//! There are two more differences from Kafka. If a segment beyond the recovery point does not start where the one before it ends, it is
 //! removed with all later ones: the end of the earlier segment never reached the disk. And corrupt bytes in a sealed segment below
 //! the recovery point prevent the start, instead of being removed silently: they were synced, so the disk lost data.
 
@@ -48,6 +51,7 @@ pub(super) async fn load(
     let mut loader = Loader {
         interval: config.index_interval_bytes,
         log_start: opening.log_start,
+        recovery_point: opening.recovery_point,
         loaded: Loaded { segments: Vec::new(), truncated_bytes: 0, recovered_from: None, batches: Vec::new() },
         end: None,
         epoch: None,
@@ -87,6 +91,7 @@ struct Vouched {
 struct Loader {
     interval: u64,
     log_start: Offset,
+    recovery_point: Offset,
     loaded: Loaded,
     /// The end of the previous segment, if it was read again.
     end: Option<Offset>,
@@ -133,6 +138,7 @@ impl Loader {
         self.loaded.recovered_from.get_or_insert(segment.base);
         let mut scan = segment.scan_file();
         let mut end = segment.base;
+        let mut synced_bytes = 0;
         loop {
             let header = match scan.next(true).await {
                 Ok(Some(header)) => header,
@@ -148,10 +154,13 @@ impl Loader {
             end = header.end_offset();
             // The epochs of deleted records are not compared with the leader. After an unclean election, an older one can follow.
             self.epoch = (end > self.log_start).then_some(header.leader_epoch);
+            if end <= self.recovery_point {
+                synced_bytes = segment.size;
+            }
             self.loaded.batches.push(header.summary());
         }
         self.end = Some(end);
-        Ok(())
+        segment.write_again(synced_bytes).await
     }
 }
 
