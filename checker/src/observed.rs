@@ -174,6 +174,9 @@ impl WhiteBox {
                 partitions.get(TopicIdPartition::METADATA).controller_answered(source, out, fact);
             }
 
+            Observation::MetadataContradicted(fact) => {
+                partitions.get(TopicIdPartition::METADATA).contradicted(source, out, fact);
+            }
             Observation::QuorumEpoch(fact) => self.quorum.entered(source, out, fact),
             Observation::QuorumVote(fact) => self.quorum.voted(source, out, fact),
             Observation::QuorumProspective(fact) => self.quorum.became_prospective(source, out, fact),
@@ -311,7 +314,7 @@ impl WhiteBox {
             if set.id() == TopicIdPartition::METADATA {
                 // The quorum syncs before it counts a vote or a record, so only the loss of a disk costs it anything.
                 if kind == LossKind::DiskWipe && self.ctx.voters.contains(&node) {
-                    set.budget.lost_metadata(at);
+                    set.voter_wiped(&self.ctx, node, at);
                 }
             } else if kind != LossKind::PowerLoss || !rules.flush_before_ack {
                 set.budget.lost_bytes(node, at, rules);

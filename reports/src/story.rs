@@ -178,6 +178,15 @@ fn event(event: &Event, timeline: &Timeline) -> Vec<Line> {
                 one(Importance::Routine, format!("{node} removes the torn end of its log of "))
             }
             Observation::LogDirFailed(_) => one(Importance::Danger, format!("a log directory of {node} fails")),
+            Observation::QuorumDiskReplaced(_) => {
+                one(Importance::Change, format!("{node} has a new disk, and does not vote"))
+            }
+            Observation::QuorumRejoined(_) => {
+                one(Importance::Change, format!("{node} has recovered the metadata, and votes again"))
+            }
+            Observation::MetadataContradicted(_) => {
+                one(Importance::Danger, format!("{node} stops, because committed metadata is lost"))
+            }
             Observation::BrokerFenced(fact) => {
                 one(Importance::Membership, format!("{} is fenced", timeline.node_name(fact.broker)))
             }

@@ -34,7 +34,7 @@ use broker_core::controller::{Controller, ControllerConfig};
 use broker_core::fetch_sessions::FetchSessions;
 use broker_core::metadata::MetadataImage;
 use broker_core::raft::{
-    ElectionState, EpochStart, LeaderAndEpoch, LogView, Raft, RaftConfig, ReplicaKey, Restored, VoterSet,
+    ElectionState, EpochStart, KnownDisks, LeaderAndEpoch, LogView, Raft, RaftConfig, ReplicaKey, Restored, VoterSet,
 };
 use broker_env::SharedEnv;
 use broker_env::watch;
@@ -396,16 +396,24 @@ async fn open_quorum(
     let voters = VoterSet::of_ids(config.voter_ids())
         .ok_or_else(|| ConfigError { key: "controller.quorum.voters".to_owned(), problem: "no voters".to_owned() })?;
     let settings = &config.settings;
+    let (directory, disks) = match storage::read_voter_disks(env.disk(), &path).await? {
+        Some(found) => found,
+        None if config.is_controller && voters.len() > 1 => {
+            storage::write_voter_disks(env.disk(), &path, node.incarnation, &KnownDisks::default()).await?;
+            (node.incarnation, KnownDisks::default())
+        }
+        None => (node.directory, KnownDisks::default()),
+    };
     let raft_config = RaftConfig {
         election_timeout: settings.quorum_election_timeout,
         fetch_timeout: settings.quorum_fetch_timeout,
         election_backoff_max: settings.quorum_election_backoff_max,
         retry_backoff: settings.quorum_retry_backoff,
-        ..RaftConfig::new(config.node_id, node.directory, voters)
+        ..RaftConfig::new(config.node_id, directory, voters)
     };
     let restored = Restored { quorum_state, log: view, high_watermark: Offset::ZERO };
     let rng = env.entropy(&format!("node/{}/raft", config.node_id));
-    let raft = Raft::new(raft_config, restored, rng, env.mono());
+    let raft = Raft::new(raft_config, restored, rng, env.mono()).tracking_disks(disks);
     let controller = config.is_controller.then(|| {
         let wanted = ControllerConfig {
             session_timeout: settings.session_timeout,

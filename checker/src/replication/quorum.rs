@@ -137,10 +137,9 @@ impl Quorum {
         self.epochs.insert(source.node, epoch.max(known));
     }
 
-    /// A node lost its disk, and with it its epoch and its votes.
+    /// A node lost its disk, and with it its epoch. Its votes still count.
     pub(crate) fn node_wiped(&mut self, node: NodeId) {
         self.epochs.remove(&node);
-        self.votes.retain(|(voter, _), _| *voter != node);
     }
 }
 

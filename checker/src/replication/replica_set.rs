@@ -9,6 +9,7 @@ mod high_watermark;
 mod log;
 mod loss_budget;
 mod progress;
+mod voters;
 
 use crate::context::Context;
 use crate::findings::{Findings, Source};
@@ -78,6 +79,8 @@ pub(crate) struct ReplicaSet {
     replicas: Vec<Replica>,
     /// In the metadata log: what is safe on the disk of each voter, where that is known.
     pub(crate) safe_ends: BTreeMap<NodeId, Offset>,
+    /// In the metadata log: where the log of a voter ended when it last lost its disk.
+    wiped_ends: BTreeMap<NodeId, Offset>,
     /// The node that appended as leader in each epoch, and its incarnation.
     appenders: BTreeMap<LeaderEpoch, (NodeId, u32)>,
     newest_appender: Option<(LeaderEpoch, NodeId, u32)>,
@@ -103,6 +106,7 @@ impl ReplicaSet {
             watermark_of_epoch: BTreeMap::new(),
             replicas: Vec::new(),
             safe_ends: BTreeMap::new(),
+            wiped_ends: BTreeMap::new(),
             appenders: BTreeMap::new(),
             newest_appender: None,
             leaders: Vec::new(),

@@ -197,6 +197,9 @@ impl View {
             Observation::Truncated(_)
             | Observation::QuorumLeader(_)
             | Observation::QuorumResigned(_)
+            | Observation::QuorumDiskReplaced(_)
+            | Observation::QuorumRejoined(_)
+            | Observation::MetadataContradicted(_)
             | Observation::LogDirFailed(_) => true,
             _ => false,
         };

@@ -158,6 +158,7 @@ const CATALOG: &[(&str, &str)] = embedded![
     "regressions/truncated-marker",
     "regressions/voter-sync-error",
     "regressions/voter-sync-error-then-power-loss",
+    "regressions/voter-wiped",
 ];
 
 /// An entry of `trial scenario list`.

@@ -1,7 +1,7 @@
 //! The observations that a metadata record leads to.
 
 use crate::coordinator::{Batch, Replay};
-use crate::metadata::MetadataImage;
+use crate::metadata::{MetadataImage, ReplayError};
 use broker_types::observation::{
     BrokerFenced, BrokerRegistered, BrokerShuttingDown, BrokerUnfenced, FeatureChanged, PartitionChanged, TopicCreated,
     TopicDeleted,
@@ -13,12 +13,26 @@ impl Replay for MetadataImage {
     type Record = MetadataRecord;
 
     fn replay(&mut self, batch: &Batch<MetadataRecord>) -> Vec<Observation> {
+        self.try_replay(batch).unwrap_or_else(|error| panic!("the metadata log cannot be replayed: {error}"))
+    }
+}
+
+impl MetadataImage {
+    /// Replays a committed batch and returns what it changed.
+    ///
+    /// # Errors
+    ///
+    /// When a record does not fit. The image then has only a part of the batch, and its owner must stop.
+    pub fn try_replay(&mut self, batch: &Batch<MetadataRecord>) -> Result<Vec<Observation>, ReplayError> {
         let mut changes = Vec::new();
+        for (index, record) in (0..).zip(&batch.records) {
+            changes.extend(observation(self, record));
+            self.replay(record, batch.base + index, batch.epoch)?;
+        }
+        // A control batch has an offset, but no records.
         let end = OffsetAndEpoch { offset: batch.last + 1, epoch: batch.epoch };
-        self.replay_batch(batch.base, &batch.records, end, |before, record| {
-            changes.extend(observation(before, record));
-        });
-        changes
+        self.replay_batch(end.offset, &[], end, |_, _| ());
+        Ok(changes)
     }
 }
 

@@ -185,10 +185,12 @@ impl Raft {
             _ => return,
         };
         let majority = self.config.voters.majority();
-        if nominee.count(Ballot::Granted) >= majority {
+        let epoch = if stands { self.state.epoch() } else { self.state.epoch().next() };
+        if nominee.count(Ballot::Granted) >= majority && self.disks.may_elect(self.log.end_and_epoch(), epoch) {
             if stands {
                 let granted = |(id, ballot): (&NodeId, &Ballot)| (*ballot == Ballot::Granted).then_some(*id);
                 let granting = nominee.ballots.iter().filter_map(granted).collect();
+                self.rejoin(out);
                 self.become_leader(now, granting, out);
             } else {
                 self.become_candidate(now, out);
@@ -238,7 +240,7 @@ impl Raft {
                 epoch: self.state.epoch(),
                 log_end: self.log.end_and_epoch(),
                 pre_vote,
-                voter: keys.get(&to).copied(),
+                voter: keys.get(&to).map(|key| self.disks.address(*key)),
             };
             let id = self.send(to, Request::Vote(request), out);
             if let Role::Prospective(nominee) | Role::Candidate(nominee) = &mut self.role {
@@ -291,7 +293,7 @@ impl Raft {
     // ---- voting
 
     pub(super) fn on_vote(&mut self, now: MonoTime, id: RequestId, request: &VoteRequest, out: &mut Vec<Output>) {
-        let error = self.vote_error(request);
+        let error = self.compare_disks(now, request, out).or_else(|| self.vote_error(request));
         if error.is_none() && request.epoch > self.state.epoch() {
             self.become_unattached(now, request.epoch, out);
         }
@@ -319,7 +321,8 @@ impl Raft {
     /// Refuses a request that was meant for another disk than this one (KIP-853).
     fn addressee_error(&self, voter: Option<ReplicaKey>) -> Option<ErrorCode> {
         let ours = voter.is_none_or(|voter| {
-            voter.id == self.config.node && voter.directory.is_none_or(|directory| directory == self.config.directory)
+            let is_own_disk = voter.directory.is_none_or(|directory| directory == self.config.directory);
+            voter.id == self.config.node && (is_own_disk || self.disks.are_tracked())
         });
         if ours { None } else { Some(ErrorCode::InvalidVoterKey) }
     }
@@ -328,7 +331,8 @@ impl Raft {
     fn would_vote(&self, now: MonoTime, request: &VoteRequest) -> bool {
         // Its log must be at least as long as ours, comparing the last epoch first. A majority of such votes proves
         // that it has every committed record (Raft §5.4.1).
-        let up_to_date = request.log_end >= self.log.end_and_epoch();
+        let epoch = LeaderEpoch(request.epoch.0.saturating_add(request.pre_vote.into()));
+        let up_to_date = request.log_end >= self.log.end_and_epoch() && self.disks.may_elect(request.log_end, epoch);
         let state = self.state.state();
         match &self.role {
             Role::Leader(_) => false,
@@ -395,6 +399,11 @@ impl Raft {
         let at = now + retry_backoff(&self.config, failures, &mut self.rng);
         role.discovery = FetchState::Ready { at, failures };
         if let Some(Response::Fetch(response)) = response {
+            // The only voter has led every epoch.
+            let only = self.config.voters.ids().next().filter(|_| self.config.voters.len() == 1);
+            if only.is_some_and(|only| self.fail_if_forgotten(only, response.current, out)) {
+                return;
+            }
             self.learn(now, response.current, out);
         }
     }

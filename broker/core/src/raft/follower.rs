@@ -94,13 +94,13 @@ impl Raft {
     pub(super) fn wakeup_follower(&self, role: &Follower) -> MonoTime {
         let may_leave = self.config.is_voter() && self.shutdown == Shutdown::No;
         let deadline = if may_leave { role.deadline } else { MonoTime::NEVER };
-        if self.may_fetch() { role.fetch.wakeup().min(deadline) } else { deadline }
+        if self.may_fetch(role.leader) { role.fetch.wakeup().min(deadline) } else { deadline }
     }
 
     /// A voter's fetch offset acknowledges that everything before it is flushed. An observer's fetch acknowledges
     /// nothing, so it need not wait for the disk.
-    fn may_fetch(&self) -> bool {
-        !self.config.is_voter() || self.log.is_flushed() || planted(Bug::K02)
+    fn may_fetch(&self, leader: NodeId) -> bool {
+        !self.config.is_voter() || (self.log.is_flushed() || planted(Bug::K02)) && self.may_follow(leader)
     }
 
     pub(super) fn tick_follower(&mut self, now: MonoTime, out: &mut Vec<Output>) {
@@ -112,7 +112,7 @@ impl Raft {
             return;
         }
         let FetchState::Ready { at, failures } = fetch else { return };
-        if now < at || !self.may_fetch() {
+        if now < at || !self.may_fetch(leader) {
             return;
         }
         let id = if now >= deadline && !is_voter {
@@ -170,7 +170,7 @@ impl Raft {
         let fetched = match response {
             Some(Response::Fetch(response)) => {
                 let current = response.current;
-                if self.learn(now, current, out) {
+                if self.fail_if_forgotten(from, current, out) || self.learn(now, current, out) {
                     return;
                 }
                 match response.error {
@@ -258,6 +258,9 @@ impl Raft {
         outcome: FetchOutcome<FetchedRecords>,
         out: &mut Vec<Output>,
     ) -> Fetched {
+        if let FetchOutcome::Nothing | FetchOutcome::Records(_) = outcome {
+            self.maybe_rejoin(high_watermark, out);
+        }
         let fetched = match outcome {
             FetchOutcome::Nothing => Fetched::Idle,
             FetchOutcome::Records(records) => self.append_fetched(leader, &records, out),

@@ -33,6 +33,8 @@
 //!   beginning (Raft §5.4.2).
 //! - **Nothing below the high watermark is truncated.** If a leader asks for it, the result is [`Output::Fault`] and
 //!   the node stops.
+//! - **A voter with a replaced disk does not vote until it has the committed log again** (`disks.rs`). The static voters
+//!   of Kafka lack this protection.
 //!
 //! # What the driver does
 //!
@@ -63,6 +65,7 @@
 //!   load, but the follower only outputs [`Output::NeedSnapshot`] and asks again later.
 //! - Voter changes (KIP-853).
 
+mod disks;
 mod election;
 mod follower;
 mod leader;
@@ -76,6 +79,7 @@ mod simulation;
 #[cfg(test)]
 mod tests;
 
+pub use disks::KnownDisks;
 pub use log_view::{EpochStart, LogView};
 pub use messages::{
     BeginQuorumEpochRequest, EndQuorumEpochRequest, EpochResponse, FetchOutcome, FetchRequest, FetchResponse,
@@ -89,6 +93,7 @@ use broker_types::{
     DirectoryId, ErrorCode, LeaderEpoch, MonoTime, NodeId, Observation, Offset, OffsetAndEpoch, ReplicaRole,
     TopicIdPartition,
 };
+use disks::Disks;
 use election::{Nominee, Resigned, Unattached};
 use follower::Follower;
 use leader::Leader;
@@ -320,6 +325,8 @@ pub enum Output {
     ShutdownReady,
     /// An assumption is broken. Stop the node: the machine ignores every further input.
     Fault(Fault),
+    /// Store this durably before the next output starts.
+    RememberDisks(KnownDisks),
 }
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug, thiserror::Error)]
@@ -339,6 +346,9 @@ pub enum Fault {
         /// This replica's high watermark, exclusive.
         high_watermark: Offset,
     },
+    /// The voter that led a later epoch has started from nothing.
+    #[error("node {leader} leads epoch {epoch}, but this node has followed it in the later epoch {followed}")]
+    EpochForgotten { leader: NodeId, epoch: LeaderEpoch, followed: LeaderEpoch },
 }
 
 /// The role of a replica, for DescribeQuorum and for people.
@@ -406,6 +416,7 @@ pub struct Raft {
     /// Once set, every input is ignored.
     fault: Option<Fault>,
     next_send: u64,
+    disks: Disks,
 }
 
 #[derive(Clone, PartialEq, Debug)]
@@ -458,6 +469,7 @@ impl Raft {
             shutdown: Shutdown::No,
             fault: None,
             next_send: 0,
+            disks: Disks::default(),
         }
     }
 
@@ -509,6 +521,7 @@ impl Raft {
             Role::Leader(role) => role.wakeup(&self.config),
             Role::Resigned(role) => role.wakeup(),
         };
+        let at = at.min(self.disks.wakeup());
         (at != MonoTime::NEVER).then_some(at)
     }
 
@@ -658,6 +671,9 @@ impl Raft {
         response: Option<PeerResponse>,
         out: &mut Vec<Output>,
     ) {
+        if self.on_introduced(now, from, id, response.as_ref(), out) {
+            return;
+        }
         match &self.role {
             Role::Prospective(_) | Role::Candidate(_) => self.on_vote_response(now, from, id, response, out),
             Role::Unattached(_) => self.on_discovery_response(now, id, response, out),
@@ -684,6 +700,7 @@ impl Raft {
                 break;
             }
         }
+        self.introduce(now, out);
         self.state.maybe_write(out);
         if self.config.is_voter() {
             self.log.maybe_flush(out);
@@ -781,6 +798,15 @@ impl Raft {
             log_end,
             role,
         })));
+    }
+
+    /// Stops this replica if a node that has led its epoch now leads an earlier one. Returns whether it stopped.
+    fn fail_if_forgotten(&mut self, former_leader: NodeId, reported: LeaderAndEpoch, out: &mut Vec<Output>) -> bool {
+        let followed = self.state.epoch();
+        if reported.leader == Some(former_leader) && reported.epoch < followed {
+            self.fail(Fault::EpochForgotten { leader: former_leader, epoch: reported.epoch, followed }, out);
+        }
+        self.fault.is_some()
     }
 
     fn fail(&mut self, fault: Fault, out: &mut Vec<Output>) {

@@ -24,6 +24,10 @@ enum Disk {
     ForgetsFlushes,
     /// Reports quorum-state as synced, but leaves it in the page cache.
     ForgetsVotes,
+    /// Honest, but one voter at a time gets an empty one.
+    Replaced {
+        is_tracked: bool,
+    },
 }
 
 enum Event {
@@ -52,6 +56,10 @@ struct Node {
     open: BTreeSet<SendId>,
     votes: BTreeMap<LeaderEpoch, NodeId>,
     leads: Option<LeaderEpoch>,
+    directory: Uuid,
+    known: KnownDisks,
+    /// It has lost its disk, and has not rejoined.
+    is_wiped: bool,
 }
 
 /// A request that arrived: the sender with its incarnation and request id, the receiver, the time, and whether it asks
@@ -72,6 +80,7 @@ struct Seen {
     committed: u64,
     truncations: u64,
     power_losses: u64,
+    rejoins: u64,
     resignations: u64,
     pre_votes_refused: u64,
     converged_after_ms: u64,
@@ -142,6 +151,9 @@ impl World {
                 open: BTreeSet::new(),
                 votes: BTreeMap::new(),
                 leads: None,
+                directory: Uuid(world.nodes.len() as u128 + 1),
+                known: KnownDisks::default(),
+                is_wiped: false,
             });
         }
         world
@@ -166,8 +178,8 @@ impl World {
 
     fn boot(&mut self, node: usize) -> Checked {
         let id = Self::node_id(node);
-        let voters = VoterSet::new((0..self.voters).map(|voter| (Self::node_id(voter), Some(Uuid(voter as u128 + 1)))));
-        let config = RaftConfig::new(id, Uuid(node as u128 + 1), voters.expect("at least one voter"));
+        let voters = VoterSet::of_ids((0..self.voters).map(Self::node_id));
+        let config = RaftConfig::new(id, self.nodes[node].directory, voters.expect("at least one voter"));
         let rng = ChaCha8Rng::seed_from_u64(self.rng.next_u64());
         let this = &mut self.nodes[node];
         this.incarnation += 1;
@@ -183,7 +195,9 @@ impl World {
         let start = OffsetAndEpoch { offset: Offset::ZERO, epoch: LeaderEpoch(0) };
         let log = LogView::recovered(start, Offset(this.log.len() as i64), Offset(shared as i64), epochs);
         let restored = Restored { quorum_state: this.disk_state, log, high_watermark: Offset::ZERO };
-        this.raft = Some(Raft::new(config, restored, rng, MonoTime(self.now + this.clock)));
+        let raft = Raft::new(config, restored, rng, MonoTime(self.now + this.clock));
+        let is_tracked = self.disk != Disk::Replaced { is_tracked: false };
+        this.raft = Some(if is_tracked { raft.tracking_disks(this.known.clone()) } else { raft });
         self.step(node, Input::Wakeup, &[])
     }
 
@@ -209,6 +223,18 @@ impl World {
             }
             this.disk = this.log.clone();
         }
+    }
+
+    /// Gives a voter an empty disk, if all voters have met and have their disks.
+    fn maybe_wipe(&mut self, node: usize) {
+        let Disk::Replaced { is_tracked } = self.disk else { return };
+        let is_ready = |voter: &Node| !voter.is_wiped && (!is_tracked || voter.known.peers.len() + 1 == self.voters);
+        if self.voters == 1 || node >= self.voters || !self.nodes[..self.voters].iter().all(is_ready) {
+            return;
+        }
+        let this = &mut self.nodes[node];
+        (this.log, this.disk, this.disk_state, this.disk_epoch, this.known) = Default::default();
+        (this.directory, this.is_wiped) = (Uuid(self.now.into()), true);
     }
 
     fn step(&mut self, node: usize, input: Input, records: &[Record]) -> Checked {
@@ -276,6 +302,11 @@ impl World {
             Output::LostLeadership { epoch } => {
                 ensure!(self.nodes[node].leads == Some(epoch), "{id:?} lost {epoch:?}, which it did not lead");
                 self.nodes[node].leads = None;
+            }
+            Output::RememberDisks(known) => self.nodes[node].known = known,
+            Output::Observe(Observation::QuorumRejoined(_)) => {
+                self.nodes[node].is_wiped = false;
+                self.seen.rejoins += 1;
             }
             Output::Fault(fault) => return Err(format!("W-K9: {id:?}: {fault}")),
             Output::Observe(Observation::QuorumResigned(_)) => self.seen.resignations += 1,
@@ -436,6 +467,7 @@ impl World {
         match self.below(10) {
             kind @ 0..=2 => {
                 self.crash(node, kind > 0);
+                self.maybe_wipe(node);
                 let down = self.below(4000 * MS);
                 self.at(down, Event::Restart { node });
             }
@@ -648,7 +680,7 @@ impl World {
             ensure!(to >= before, "W-K8: high watermark of the newest leader {id:?} decreased from {before} to {to}");
             self.last_leader_high_watermark = (epoch, to);
         }
-        let on_disk = |voter: &&Node| voter.disk.get(end - 1) == Some(&last);
+        let on_disk = |voter: &&Node| voter.is_wiped || voter.disk.get(end - 1) == Some(&last);
         let count = self.nodes[..self.voters].iter().filter(on_disk).count();
         let dishonest = self.disk == Disk::ForgetsFlushes;
         ensure!(
@@ -727,6 +759,17 @@ fn a_disk_that_loses_flushed_records_is_detected() {
 fn a_disk_that_loses_votes_is_detected() {
     let (seed, violation) = found(Disk::ForgetsVotes).expect("no check failed");
     eprintln!("seed {seed}: {violation}");
+}
+
+#[test]
+fn the_quorum_survives_replaced_disks_only_if_it_tracks_them() {
+    let run = |seed| {
+        World::new(seed, Disk::Replaced { is_tracked: true })
+            .run()
+            .unwrap_or_else(|violation| panic!("RAFT_SEED={seed} RAFT_SEEDS=1: {violation}"))
+    };
+    assert!(seeds(2000).map(|seed| run(seed).rejoins).sum::<u64>() > 0);
+    assert!(found(Disk::Replaced { is_tracked: false }).is_some());
 }
 
 #[test]

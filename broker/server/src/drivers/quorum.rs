@@ -7,14 +7,15 @@ use super::channel::Channel;
 use crate::mailbox::quorum::QuorumMessage;
 use crate::node::Node;
 use crate::protocol::quorum_api;
-use crate::storage::{Log, LogBatch, QuorumStateFile, StorageError, read_slices, write_quorum_state};
+use crate::storage::{
+    Log, LogBatch, QuorumStateFile, StorageError, read_slices, write_quorum_state, write_voter_disks,
+};
 use broker_core::controller::{self, CommittedBatch, Controller, ControllerResponse, Refusal};
-use broker_core::coordinator::Replay;
 use broker_core::metadata::MetadataImage;
 use broker_core::raft::{self, BatchId, FetchOutcome, FetchedRecords, LogRange, ProposedBatch, Raft, Reply, SendId};
 use broker_env::watch;
 use broker_types::TopicIdPartition;
-use broker_types::observation::{Appended, Truncated};
+use broker_types::observation::{Appended, MetadataContradicted, Truncated};
 use broker_types::{ErrorCode, LeaderEpoch, MonoTime, NodeId, Observation, Offset, ReplicaRole};
 use broker_wire::record_batch::{Compression, RecordBatch, RecordBatchBuilder, split_fetched_batches};
 use broker_wire::records::control::{ControlRecord, LeaderChange, Voter};
@@ -34,6 +35,19 @@ const COMMIT_READ_BYTES: usize = 1 << 20;
 pub(crate) struct Publish {
     pub(crate) metadata: watch::Sender<Arc<MetadataImage>>,
     pub(crate) leader: watch::Sender<raft::LeaderAndEpoch>,
+}
+
+/// Why the node must stop.
+enum Failure {
+    Storage(StorageError),
+    /// The leader's log contradicts what this node has as committed.
+    Contradicted(String),
+}
+
+impl From<StorageError> for Failure {
+    fn from(error: StorageError) -> Self {
+        Failure::Storage(error)
+    }
 }
 
 enum Next {
@@ -123,9 +137,13 @@ impl Quorum {
         let mut messages = Vec::with_capacity(GULP);
         let mut stopping = self.node.stopping.clone();
         loop {
-            if let Err(error) = self.work().await {
-                self.node.fail_log_dir(&error);
-                return;
+            match self.work().await {
+                Ok(()) => {}
+                Err(Failure::Storage(error)) => return self.node.fail_log_dir(&error),
+                Err(Failure::Contradicted(evidence)) => {
+                    self.observe(MetadataContradicted { evidence: evidence.into() }.into());
+                    return self.node.fail();
+                }
             }
             let wakeup = [self.raft.wakeup(), self.controller.as_ref().and_then(Controller::wakeup)];
             timer.reset(wakeup.into_iter().flatten().min().unwrap_or(MonoTime::NEVER));
@@ -223,7 +241,7 @@ impl Quorum {
     }
 
     /// Applies the queued inputs, including those that their outputs add.
-    async fn work(&mut self) -> Result<(), StorageError> {
+    async fn work(&mut self) -> Result<(), Failure> {
         while let Some(next) = self.next.pop_front() {
             let now = self.node.env.mono();
             match next {
@@ -265,7 +283,7 @@ impl Quorum {
         Ok(())
     }
 
-    async fn execute(&mut self, output: raft::Output) -> Result<(), StorageError> {
+    async fn execute(&mut self, output: raft::Output) -> Result<(), Failure> {
         match output {
             raft::Output::Persist(state) => {
                 let file = QuorumStateFile {
@@ -350,7 +368,10 @@ impl Quorum {
                     let _ = done.send(());
                 }
             }
-            raft::Output::Fault(fault) => panic!("{fault}"),
+            raft::Output::Fault(fault) => return Err(Failure::Contradicted(fault.to_string())),
+            raft::Output::RememberDisks(known) => {
+                write_voter_disks(self.node.env.disk(), self.log.dir(), self.raft.config().directory, &known).await?;
+            }
         }
         Ok(())
     }
@@ -443,26 +464,28 @@ impl Quorum {
     }
 
     /// Replays the newly committed batches, publishes the result, and passes them on to the controller.
-    async fn apply(&mut self, high_watermark: Offset) -> Result<(), StorageError> {
+    async fn apply(&mut self, high_watermark: Offset) -> Result<(), Failure> {
         while self.image.end().offset < high_watermark {
             let from = self.image.end().offset;
             let bytes = self.read_bytes(from, COMMIT_READ_BYTES, high_watermark).await?;
             let batches = split_fetched_batches(bytes).map_err(|error| self.corrupt(error.to_string()))?;
             if batches.is_empty() {
-                return Err(self.corrupt(format!("no batch at {from} below {high_watermark}")));
+                return Err(self.corrupt(format!("no batch at {from} below {high_watermark}")).into());
             }
             for batch in batches {
                 let committed = decode(&batch).map_err(|what| self.corrupt(what))?;
                 let end = self.image.end().offset;
                 if committed.base != end {
-                    return Err(self.corrupt(format!("batch at {} instead of {end}", committed.base)));
+                    return Err(self.corrupt(format!("batch at {} instead of {end}", committed.base)).into());
                 }
                 let changes = match self.controller.as_ref().and_then(|controller| controller.after(&committed)) {
                     Some((image, changes)) => {
                         self.image = image.clone();
                         changes.to_vec()
                     }
-                    None => Replay::replay(&mut self.image, &committed),
+                    None => {
+                        self.image.try_replay(&committed).map_err(|error| Failure::Contradicted(error.to_string()))?
+                    }
                 };
                 self.node.replayed(committed.base, changes);
                 if self.controller.is_some() {

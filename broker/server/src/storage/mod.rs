@@ -24,6 +24,7 @@ mod quorum_state_file;
 mod read;
 mod segment;
 mod time_index;
+mod voter_disks_file;
 mod whole_file;
 
 #[cfg(any(test, fuzzing))]
@@ -51,4 +52,5 @@ pub use producer_snapshot::{
 };
 pub use quorum_state_file::{QuorumStateFile, read_quorum_state, write_quorum_state};
 pub use read::{ColdRead, FileSlice, Read, Scan, Space, TimeSearch, TimestampedOffset, read_slices};
+pub(crate) use voter_disks_file::{read_voter_disks, write_voter_disks};
 pub use whole_file::{read_whole, remove_durably, write_whole};

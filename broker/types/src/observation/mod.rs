@@ -22,7 +22,8 @@ pub use coordinator::{
 pub use log::{Appended, Cleaned, HighWatermark, LogDirFailed, LogLoaded, LogStart, SegmentsDeleted, Truncated};
 pub use mark::Mark;
 pub use quorum::{
-    QuorumCandidate, QuorumEpoch, QuorumFollower, QuorumLeader, QuorumProspective, QuorumResigned, QuorumVote,
+    MetadataContradicted, QuorumCandidate, QuorumDiskReplaced, QuorumEpoch, QuorumFollower, QuorumLeader,
+    QuorumProspective, QuorumRejoined, QuorumResigned, QuorumVote,
 };
 pub use replica::{Acknowledged, BecameFollower, BecameLeader, IsrCommitted, IsrProposed, ReplicaRole};
 
@@ -186,6 +187,12 @@ observations! {
 
         /// A feature got another level.
         Info FeatureChanged,
+        /// A voter found that its disk was replaced.
+        Info QuorumDiskReplaced,
+        /// Such a voter votes again.
+        Info QuorumRejoined,
+        /// The node stops because committed metadata was lost.
+        Error MetadataContradicted,
     }
 }
 

@@ -94,3 +94,47 @@ impl fmt::Display for QuorumResigned {
         write!(f, "resigned as leader of quorum epoch {}", self.epoch)
     }
 }
+
+/// A voter with an empty log found that it had another disk before.
+#[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
+pub struct QuorumDiskReplaced {
+    /// The voter that remembers the former disk.
+    pub noticed_by: NodeId,
+}
+
+impl fmt::Display for QuorumDiskReplaced {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(
+            f,
+            "node {} knows this voter with another disk; not voting until the metadata is recovered",
+            self.noticed_by
+        )
+    }
+}
+
+/// A voter with a replaced disk has all committed metadata again.
+#[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
+pub struct QuorumRejoined {
+    /// Exclusive.
+    pub log_end: Offset,
+}
+
+impl fmt::Display for QuorumRejoined {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "recovered the metadata up to offset {}; voting again", self.log_end)
+    }
+}
+
+/// The leader of the quorum lacks metadata that this node has as committed. The node stops.
+#[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
+pub struct MetadataContradicted {
+    /// How the node noticed it.
+    pub evidence: Box<str>,
+}
+
+impl fmt::Display for MetadataContradicted {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "the controllers contradict this node's committed metadata, so it stops: {}. ", self.evidence)?;
+        f.write_str("Restore the controllers' metadata log before you start this node again")
+    }
+}

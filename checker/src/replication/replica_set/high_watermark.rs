@@ -157,9 +157,10 @@ impl ReplicaSet {
         if voters.is_empty() {
             return;
         }
-        let has_all =
-            |voter: &&NodeId| self.replicas.iter().any(|replica| replica.node == **voter && replica.log.end() >= to);
-        let is_safe = |voter: &&NodeId| self.safe_ends.get(voter).is_none_or(|end| *end >= to);
+        let has_all = |voter: &&NodeId| self.log_end_of(**voter) >= to || self.had_on_lost_disk(**voter, to);
+        let is_safe = |voter: &&NodeId| {
+            self.safe_ends.get(voter).is_none_or(|end| *end >= to) || self.had_on_lost_disk(**voter, to)
+        };
         let (holders, safe) = (voters.iter().filter(has_all).count(), voters.iter().filter(is_safe).count());
         if holders * 2 <= voters.len() {
             let wrong = || format!("only {holders} of {} voters had all records below it", voters.len());
