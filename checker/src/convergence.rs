@@ -69,7 +69,8 @@ fn describe(partition: &PartitionEnd, ctx: &Context) -> String {
 fn check_leader(partition: &PartitionEnd, ctx: &Context, out: &mut Findings) {
     let may_lead =
         |replica: &ReplicaEnd| partition.isr.contains(&replica.node) || ctx.rules(partition.partition).unclean_election;
-    if !partition.replicas.iter().any(may_lead) {
+    // An empty ISR waits for an eligible replica, or for the last leader.
+    if !partition.replicas.iter().any(may_lead) && partition.replicas.len() < partition.assigned.len() {
         return;
     }
     out.opportunity(LEADER_EVERYWHERE, 1);
