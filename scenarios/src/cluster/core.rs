@@ -25,11 +25,11 @@ pub fn draw(cluster: &Cluster, spare: usize) -> BTreeSet<NodeId> {
                 && cluster.world.is_up(cluster.hosts[node])
         };
         // Any member that stays is enough. If none does, any member may become the last one, so all are needed.
-        let needed = |isr: &[NodeId]| match isr.iter().copied().filter(stays).collect::<Vec<_>>() {
-            none if none.is_empty() => isr.iter().map(|member| vec![*member]).collect(),
+        let needed = |isr: &[NodeId], eligible: &[NodeId]| match isr.iter().copied().filter(stays).collect::<Vec<_>>() {
+            none if none.is_empty() => isr.iter().chain(eligible).map(|member| vec![*member]).collect(),
             some => vec![some],
         };
-        data.flat_map(|(_, state)| needed(&state.isr)).collect()
+        data.flat_map(|(_, state)| needed(&state.isr, &state.eligible)).collect()
     });
     let mut core: BTreeSet<NodeId> = order.iter().copied().collect();
     let mut brokers = spare;

@@ -30,6 +30,8 @@ pub struct PartitionView {
     pub leader_epoch: LeaderEpoch,
     pub partition_epoch: PartitionEpoch,
     pub isr: Vec<NodeId>,
+    /// The replicas that the controller waits for once the ISR is empty (KIP-966).
+    pub eligible: Vec<NodeId>,
     /// All replicas, in assignment order.
     pub replicas: Vec<NodeId>,
     pub logs: BTreeMap<NodeId, LogView>,
@@ -345,6 +347,7 @@ impl View {
         known.leader_epoch = *leader_epoch;
         known.partition_epoch = *partition_epoch;
         known.isr = isr.to_vec();
+        known.eligible = [&changed.elr[..], &changed.last_known_elr].concat();
         known.replicas = replicas.to_vec();
         if is_new {
             return;

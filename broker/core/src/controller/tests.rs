@@ -73,6 +73,7 @@ fn a_repeated_registration_of_the_same_process_keeps_its_epoch_and_state() {
 #[test]
 fn a_leader_that_registers_again_within_its_session_first_loses_leadership_and_isr() {
     let mut bench = Bench::new(1, 3);
+    bench.set_eligible_leaders(0).unwrap();
     let alone = bench.topic("alone", &[&[1]]);
     let shared = bench.topic("shared", &[&[1, 2]]);
     bench.beat(1, |b| b.want_shutdown = true).unwrap();
@@ -275,6 +276,7 @@ fn only_the_leader_may_change_the_isr_and_only_with_current_epochs() {
 #[test]
 fn the_last_member_of_an_isr_stays_and_is_the_only_one_that_can_be_elected() {
     let mut bench = Bench::new(1, 2);
+    bench.set_eligible_leaders(0).unwrap();
     let topic = bench.topic("orders", &[&[1, 2]]);
     bench.alter(topic, &[1], |_| ()).unwrap();
     bench.let_expire(1);

@@ -26,6 +26,8 @@ pub(super) struct Progress {
     leader_epoch: LeaderEpoch,
     isr: Box<[NodeId]>,
     replicas: Box<[NodeId]>,
+    /// The last leader, while the ISR is empty.
+    last_leader: Option<NodeId>,
     /// When that was.
     registered: SimTime,
     /// The leader's log had this end.
@@ -42,6 +44,7 @@ impl ReplicaSet {
             leader_epoch: fact.leader_epoch,
             isr: fact.isr.clone(),
             replicas: fact.replicas.clone(),
+            last_leader: fact.last_known_elr.first().copied(),
             registered: at,
             appended: None,
             replicated: None,
@@ -53,11 +56,11 @@ impl ReplicaSet {
         self.progress.leader == Some(node)
     }
 
-    /// Whether the controller has replaced `node`, which led in `epoch` and may not know that yet. If it is the only member of the ISR, it
-    /// is elected again, with everything that it has written.
+    /// Whether the controller has replaced `node`, which led in `epoch` and may not know that yet. If it was the last member of the ISR, it
+    /// can be elected again, with everything that it has written.
     pub(crate) fn is_replaced(&self, node: NodeId, epoch: LeaderEpoch) -> bool {
-        let Progress { leader, leader_epoch, isr, .. } = &self.progress;
-        let is_kept = *leader == Some(node) || leader.is_none() && **isr == [node];
+        let Progress { leader, leader_epoch, isr, last_leader, .. } = &self.progress;
+        let is_kept = leader.or(*last_leader) == Some(node) || leader.is_none() && **isr == [node];
         epoch < *leader_epoch && !is_kept
     }
 

@@ -89,11 +89,11 @@ fn a_log_may_start_at_its_end_but_not_after_it() {
 }
 
 #[test]
-fn a_wiped_node_may_vote_again() {
+fn a_wiped_node_may_forget_its_epoch_but_not_vote_again() {
     let again = [Says(103, 1, epoch(1)), Says(103, 1, votes(2, 101))];
     assert_eq!(after(&[&[Down(103)], &again[..]].concat()), ["quorum-vote", "quorum-epoch-monotone"]);
     let wiped = Lost(103, LossKind::DiskWipe);
-    assert_eq!(after(&[&[wiped], &again[..]].concat()), Vec::<String>::new());
+    assert_eq!(after(&[&[wiped], &again[..]].concat()), ["quorum-vote"]);
     // The wipe of another node and a power loss do not allow that.
     assert_eq!(after(&[&[Lost(102, LossKind::DiskWipe)], &again[..]].concat()).len(), 2);
     assert_eq!(after(&[&[Lost(103, LossKind::PowerLoss)], &again[..]].concat()).len(), 2);
