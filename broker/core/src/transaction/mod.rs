@@ -32,6 +32,7 @@
 //! - InitProducerId can be retried after the one that returned the last epoch, and after a failover if a transaction was the last
 //!   thing that changed the epoch.
 //! - A failed append changes nothing, so it uses up no epoch (KAFKA-9666, KAFKA-19367) and leaves nothing pending.
+//! - A marker for `__transaction_state` succeeds without being written.
 //! - Timeouts count on the monotonic clock, so that a jump of the wall clock does not abort transactions.
 
 mod additions;

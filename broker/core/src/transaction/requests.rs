@@ -65,8 +65,12 @@ impl TransactionCoordinator {
         body: &AddPartitionsToTxnTransaction,
         out: &mut Vec<Output>,
     ) -> Result<Vec<TransactionTopicResult>, Refusal> {
-        if !self.all_exist(&body.topics) {
+        let is_from_broker = version >= ADDED_BY_BROKER;
+        // Only coordinators write to internal topics.
+        let is_forbidden = |one: &TransactionPartitions| !is_from_broker && one.topic.is_internal();
+        if body.topics.iter().any(is_forbidden) || !self.all_exist(&body.topics) {
             return Ok(results(&body.topics, |one, partition| match self.exists(&one.topic, partition) {
+                _ if is_forbidden(one) => ErrorCode::TopicAuthorizationFailed,
                 true => ErrorCode::OperationNotAttempted,
                 false => ErrorCode::UnknownTopicOrPartition,
             }));
@@ -81,7 +85,6 @@ impl TransactionCoordinator {
                 Err(error) => results(&body.topics, |_, _| error),
             });
         }
-        let is_from_broker = version >= ADDED_BY_BROKER;
         let client_version = if is_from_broker { EPOCH_PER_TRANSACTION } else { 0 };
         let error = match self.add_partitions(now, name, claimed, &body.topics, client_version, out) {
             Err(ErrorCode::ConcurrentTransactions) if is_from_broker => return Err(Refusal::Busy(name.clone())),

@@ -119,6 +119,13 @@ async fn write_marker(node: &Node, marker: &TxnMarker) -> Vec<ErrorCode> {
                 errors.push(Some(end_offsets(node, marker, *partition).await));
                 continue;
             }
+            if topic.topic.as_str() == CoordinatorKind::Transaction.topic() {
+                // Only its coordinator may append to this log, and it has no transactional records for a marker to end.
+                // An error would keep a stored transaction that lists the partition from ever completing.
+                let found = id.and_then(|topic| image.partition(TopicIdPartition { topic, partition: *partition }));
+                errors.push(Some(found.map_or(ErrorCode::UnknownTopicOrPartition, |_| ErrorCode::None)));
+                continue;
+            }
             let batch = id.ok_or(ErrorCode::UnknownTopicOrPartition).and_then(|_| marker_batch(node, marker));
             match (id, batch) {
                 (Some(topic), Ok(batch)) => {
