@@ -4,6 +4,7 @@ use super::{ask_replicas, max_wait, resolve};
 use crate::mailbox::replicas::{OffsetAnswer, ReplicaMessage};
 use crate::node::Node;
 use crate::protocol::timestamp;
+use broker_core::metadata::TopicConfigs;
 use broker_core::partition::{OffsetQuery, OffsetRequest, ReadLimit};
 use broker_types::{ErrorCode, LeaderEpoch, Offset, TopicIdPartition, TopicName};
 use broker_wire::Response;
@@ -143,16 +144,18 @@ const MAX_PAUSE: Duration = Duration::from_millis(100);
 /// return the deleted records.
 pub(super) async fn delete_records(node: &Arc<Node>, body: DeleteRecordsRequest) -> Response {
     let asked = body.topics.iter().flat_map(|topic| {
-        topic.partitions.iter().map(|partition| Asked {
-            topic: from_topic_name(&topic.name),
+        let name = from_topic_name(&topic.name);
+        let allowed = check_deletable(node, &name);
+        topic.partitions.iter().map(move |partition| Asked {
+            topic: name.clone(),
             partition: partition.partition_index,
             current_leader_epoch: None,
-            query: match (partition.offset, from_offset(partition.offset)) {
+            query: allowed.and(match (partition.offset, from_offset(partition.offset)) {
                 // Everything up to the high watermark.
                 (-1, _) => Ok(OffsetQuery::DeleteRecords { before: None }),
                 (_, before @ Some(_)) => Ok(OffsetQuery::DeleteRecords { before }),
                 (_, None) => Err(ErrorCode::OffsetOutOfRange),
-            },
+            }),
         })
     });
     let mut answers: Vec<OffsetAnswer> = ask(node, asked.collect()).await.collect();
@@ -172,6 +175,18 @@ pub(super) async fn delete_records(node: &Arc<Node>, body: DeleteRecordsRequest)
             .with_partitions(partitions.collect())
     });
     Response::DeleteRecords(DeleteRecordsResponse::default().with_topics(topics.collect()))
+}
+
+/// Refuses topics whose oldest records may hold the current value of a key: internal ones, and those that are only compacted.
+fn check_deletable(node: &Node, topic: &TopicName) -> Result<(), ErrorCode> {
+    if topic.is_internal() {
+        return Err(ErrorCode::InvalidTopicException);
+    }
+    let image = node.image();
+    resolve(&image, topic, None)?;
+    let configs = TopicConfigs::new(&image, topic, node.config.node_id, &node.config.given);
+    let has = |wanted| configs.text("cleanup.policy").split(',').any(|policy| policy.trim() == wanted);
+    if has("compact") && !has("delete") { Err(ErrorCode::PolicyViolation) } else { Ok(()) }
 }
 
 /// Waits for the followers of the partitions whose leaders have deleted the records. Replaces the answers by REQUEST_TIMED_OUT
