@@ -254,6 +254,14 @@ impl Active {
         topic: &TopicImage,
         new: &NewPartitions,
     ) -> Result<Vec<MetadataRecord>, Refusal> {
+        // Kafka allows this, and no longer finds the stored offsets and transactions after its next restart.
+        if topic.name.is_internal() {
+            let message = format!(
+                "{} cannot get more partitions, because their number determines where its records are stored",
+                topic.name
+            );
+            return Err(Refusal::new(ErrorCode::InvalidTopicException, message));
+        }
         let present = topic.partitions.len() as i32;
         if new.count <= present {
             let message = format!("the topic has {present} partitions; {} would not be an increase", new.count);
