@@ -124,6 +124,10 @@ fn check_records(batch: &RecordBatch) {
     }
     let produced = batch.validate_produced().is_ok();
     assert!(!produced || batch.summary().record_count > 0);
+    if let Ok(accepted) = RecordBatch::parse_produced(batch.bytes().clone(), DECOMPRESSED_MAX_BYTES) {
+        assert!(is_good && produced, "{:?}", batch.header());
+        assert_eq!(RecordBatch::parse(accepted.bytes().clone()), Ok(accepted));
+    }
     let again = batch.clone().with_offset(Offset(7), LeaderEpoch(3));
     assert_eq!((again.header().base_offset, again.header().leader_epoch), (7, 3));
 }

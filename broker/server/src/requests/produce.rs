@@ -11,7 +11,7 @@ use broker_wire::messages::convert::{from_optional_uuid, from_topic_name, to_bro
 use broker_wire::messages::produce_request::TopicProduceData;
 use broker_wire::messages::produce_response::{self, BatchIndexAndErrorMessage, PartitionProduceResponse};
 use broker_wire::messages::{ProduceRequest, ProduceResponse, StrBytes};
-use broker_wire::record_batch::{RecordBatch, TimestampType, split_batches};
+use broker_wire::record_batch::{RecordBatch, TimestampType};
 use broker_wire::{RequestHeader, Response};
 use bytes::Bytes;
 use std::sync::Arc;
@@ -156,15 +156,7 @@ fn respond(
 
 /// Checks and returns the batch of one partition. A produce request has exactly one for each (KIP-98).
 fn single_batch(records: Option<Bytes>) -> Result<RecordBatch, ErrorCode> {
-    let mut batches = split_batches(records.unwrap_or_default()).map_err(|error| error.code())?;
-    match (batches.pop(), batches.is_empty()) {
-        (Some(batch), true) => {
-            batch.validate_produced().map_err(|error| error.code())?;
-            batch.validate_deep(DECOMPRESSED_MAX_BYTES).map_err(|error| error.code())?;
-            Ok(batch)
-        }
-        _ => Err(ErrorCode::InvalidRecord),
-    }
+    RecordBatch::parse_produced(records.unwrap_or_default(), DECOMPRESSED_MAX_BYTES).map_err(|error| error.code())
 }
 
 /// The time that a response contains: when the batch was appended, or -1 if the producer set its timestamps.

@@ -23,6 +23,10 @@ pub enum Compression {
 const SNAPPY_JAVA: [u8; 16] = *b"\x82SNAPPY\x00\x00\x00\x00\x01\x00\x00\x00\x01";
 const SNAPPY_JAVA_MAGIC: usize = 8;
 const SNAPPY_BLOCK: usize = 32 * 1024;
+/// An LZ4 frame begins with these bytes, followed by one byte of flags.
+const LZ4_MAGIC: [u8; 4] = [0x04, 0x22, 0x4d, 0x18];
+const LZ4_INDEPENDENT_BLOCKS: u8 = 0x20;
+const LZ4_DICTIONARY: u8 = 0x01;
 /// The default levels of Kafka's producers.
 const ZSTD_LEVEL: i32 = 3;
 const LZ4_LEVEL: u32 = 0;
@@ -93,6 +97,23 @@ impl Compression {
             }
         }
         Ok(())
+    }
+
+    /// Like [`Compression::decompress`], but refuses the LZ4 frames that liblz4 reads and Kafka's Java consumer does not.
+    /// Stored batches may contain such frames, and stay readable.
+    pub(super) fn decompress_produced(self, compressed: &[u8], max_bytes: usize) -> Result<Bytes, BatchError> {
+        if self != Compression::Lz4 {
+            return self.decompress(compressed, max_bytes);
+        }
+        let flags = compressed.strip_prefix(&LZ4_MAGIC).and_then(<[u8]>::first).ok_or(BatchError::Decompression)?;
+        if flags & (LZ4_INDEPENDENT_BLOCKS | LZ4_DICTIONARY) != LZ4_INDEPENDENT_BLOCKS {
+            return Err(BatchError::Forbidden("LZ4 frame with linked blocks or a dictionary"));
+        }
+        let mut decoder = lz4::Decoder::new(compressed).map_err(|_| BatchError::Decompression)?;
+        let records = read_bounded(&mut decoder, max_bytes)?;
+        // Reading does not fail if the end of the frame is missing.
+        decoder.finish().1.map_err(|_| BatchError::Decompression)?;
+        Ok(records)
     }
 
     /// Decompresses at most `max_bytes`.

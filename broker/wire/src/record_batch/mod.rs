@@ -49,6 +49,37 @@ impl RecordBatch {
     /// # Errors
     /// Any [`BatchError`] except `Decompression`, `TooLarge` and `Forbidden`.
     pub fn parse(bytes: Bytes) -> Result<Self, BatchError> {
+        let batch = Self::parse_without_records(bytes)?;
+        if batch.compression() == Compression::None {
+            records::walk(&batch.header, batch.body())?;
+        }
+        Ok(batch)
+    }
+
+    /// Checks the records of one partition in a produce request: exactly one batch that a client may send and that every
+    /// consumer can read, with at most `max_bytes` after decompression.
+    ///
+    /// Like Kafka, sets the maximum timestamp in the header to that of the records. Some clients leave it out, and searches
+    /// by time depend on it.
+    ///
+    /// # Errors
+    /// Any [`BatchError`].
+    pub fn parse_produced(bytes: Bytes, max_bytes: usize) -> Result<Self, BatchError> {
+        let batches = split(bytes, false, Self::parse_without_records)?;
+        let [batch] = <[Self; 1]>::try_from(batches).map_err(|_| BatchError::Forbidden("not exactly one batch"))?;
+        batch.validate_produced()?;
+        let max_timestamp = match batch.compression() {
+            Compression::None => records::walk(&batch.header, batch.body())?,
+            codec => records::walk(&batch.header, &codec.decompress_produced(batch.body(), max_bytes)?)?,
+        };
+        if max_timestamp == batch.header.max_timestamp {
+            return Ok(batch);
+        }
+        builder::finish(BatchHeader { max_timestamp, ..batch.header }, own(batch.bytes))
+    }
+
+    /// Checks the header, the size and the CRC. The caller must check the records.
+    fn parse_without_records(bytes: Bytes) -> Result<Self, BatchError> {
         let header = BatchHeader::parse(&bytes)?;
         match header.size() {
             need if need > bytes.len() => {
@@ -61,9 +92,7 @@ impl RecordBatch {
         if computed != header.crc {
             return Err(BatchError::CrcMismatch { stored: header.crc, computed });
         }
-        if header.compression()? == Compression::None {
-            records::walk(&header, &bytes[HEADER_LEN..])?;
-        }
+        header.compression()?;
         Ok(RecordBatch { header, bytes })
     }
 
@@ -75,7 +104,7 @@ impl RecordBatch {
     pub fn validate_deep(&self, max_bytes: usize) -> Result<(), BatchError> {
         match self.compression() {
             Compression::None => Ok(()),
-            codec => records::walk(&self.header, &codec.decompress(self.body(), max_bytes)?),
+            codec => records::walk(&self.header, &codec.decompress(self.body(), max_bytes)?).map(|_| ()),
         }
     }
 
@@ -238,7 +267,7 @@ impl fmt::Debug for RecordBatch {
 /// # Errors
 /// Any error of [`RecordBatch::parse`]. Bytes that end inside a batch are `Truncated`.
 pub fn split_batches(bytes: Bytes) -> Result<Vec<RecordBatch>, BatchError> {
-    split(bytes, false)
+    split(bytes, false, RecordBatch::parse)
 }
 
 /// Like [`split_batches`], for a fetch response: it may end inside a batch, which is dropped.
@@ -246,10 +275,14 @@ pub fn split_batches(bytes: Bytes) -> Result<Vec<RecordBatch>, BatchError> {
 /// # Errors
 /// Any error of [`RecordBatch::parse`] in a complete batch.
 pub fn split_fetched_batches(bytes: Bytes) -> Result<Vec<RecordBatch>, BatchError> {
-    split(bytes, true)
+    split(bytes, true, RecordBatch::parse)
 }
 
-fn split(mut bytes: Bytes, partial_tail: bool) -> Result<Vec<RecordBatch>, BatchError> {
+fn split(
+    mut bytes: Bytes,
+    partial_tail: bool,
+    parse: impl Fn(Bytes) -> Result<RecordBatch, BatchError>,
+) -> Result<Vec<RecordBatch>, BatchError> {
     let mut batches = Vec::new();
     while !bytes.is_empty() {
         let have = bytes.len();
@@ -262,7 +295,7 @@ fn split(mut bytes: Bytes, partial_tail: bool) -> Result<Vec<RecordBatch>, Batch
             BatchHeader::parse(&bytes)?;
             return Err(BatchError::Truncated { need, have });
         }
-        batches.push(RecordBatch::parse(bytes.split_to(need))?);
+        batches.push(parse(bytes.split_to(need))?);
     }
     Ok(batches)
 }

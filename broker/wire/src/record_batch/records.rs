@@ -86,8 +86,10 @@ impl Iterator for Records {
     }
 }
 
-/// Checks that `body` consists of exactly the records that `header` describes.
-pub(super) fn walk(header: &BatchHeader, body: &[u8]) -> Result<(), BatchError> {
+/// Checks that `body` consists of exactly the records that `header` describes. Returns the latest timestamp that their
+/// producer set, or -1.
+pub(super) fn walk(header: &BatchHeader, body: &[u8]) -> Result<i64, BatchError> {
+    let mut latest = -1;
     let mut reader = Reader { bytes: body, position: 0 };
     let mut last_delta = -1;
     for _ in 0..header.record_count {
@@ -97,9 +99,10 @@ pub(super) fn walk(header: &BatchHeader, body: &[u8]) -> Result<(), BatchError> 
         let raw = read_record(&mut reader)?;
         check_delta(header, raw.offset_delta, last_delta)?;
         last_delta = raw.offset_delta;
+        latest = header.base_timestamp.wrapping_add(raw.timestamp_delta).max(latest);
     }
     match body.len() - reader.position {
-        0 => Ok(()),
+        0 => Ok(latest),
         left => Err(BatchError::Leftover(left)),
     }
 }

@@ -55,6 +55,41 @@ fn around(records: &[u8], attributes: i16, last_offset_delta: i32, record_count:
 }
 
 #[test]
+fn a_produced_batch_gets_the_maximum_timestamp_of_its_records() {
+    for codec in Compression::ALL {
+        for claimed in [-1, 1000, 1007, i64::MAX] {
+            let bytes = forge(&three(codec), MAX_TIMESTAMP_AT, &claimed.to_be_bytes());
+            assert_eq!(RecordBatch::parse_produced(bytes, BOUND), Ok(three(codec)), "{codec:?} {claimed}");
+        }
+    }
+}
+
+#[test]
+fn a_produced_batch_without_the_end_of_its_compressed_stream_is_refused() {
+    for codec in Compression::ALL {
+        let batch = three(codec);
+        for len in 0..batch.body().len() {
+            let bytes = around(&batch.body()[..len], i16::from(codec.id()), 2, 3);
+            let result = RecordBatch::parse_produced(bytes, BOUND).map_err(BatchError::code);
+            assert_eq!(result, Err(ErrorCode::InvalidRecord), "{codec:?} with {len} bytes");
+        }
+    }
+}
+
+#[test]
+fn linked_lz4_blocks_are_refused_from_producers_and_readable_in_logs() {
+    let plain = build(Compression::None, &[(0, None, Some(vec![7; 200_000]), vec![])]);
+    for (mode, is_accepted) in [(lz4::BlockMode::Linked, false), (lz4::BlockMode::Independent, true)] {
+        let checksum = lz4::ContentChecksum::NoChecksum;
+        let mut encoder = lz4::EncoderBuilder::new().block_mode(mode).checksum(checksum).build(Vec::new()).unwrap();
+        std::io::Write::write_all(&mut encoder, plain.body()).unwrap();
+        let bytes = around(&encoder.finish().0, i16::from(Compression::Lz4.id()), 0, 1);
+        assert_eq!(RecordBatch::parse_produced(bytes.clone(), BOUND).is_ok(), is_accepted);
+        assert_eq!(RecordBatch::parse(bytes).unwrap().validate_deep(BOUND), Ok(()));
+    }
+}
+
+#[test]
 fn records_survive_the_round_trip_with_every_codec() {
     for codec in Compression::ALL {
         let batch = RecordBatch::parse(three(codec).into_bytes()).unwrap();
