@@ -31,27 +31,27 @@ pub struct PartitionState {
     pub log_start: Option<Offset>,
 }
 
-/// The sessions of one broker. `W` is what a request wants from one partition.
+/// The sessions of one broker. `W` is what a request wants from one partition, and `K` is how it names the partition.
 #[derive(Clone, PartialEq, Debug)]
-pub struct FetchSessions<W> {
+pub struct FetchSessions<W, K = TopicIdPartition> {
     slots: usize,
     /// Chooses the ids. They are random because clients may still use those that this broker gave out before a restart.
     rng: ChaCha8Rng,
-    sessions: BTreeMap<i32, Session<W>>,
+    sessions: BTreeMap<i32, Session<W, K>>,
     /// The number of partitions in all sessions.
     partitions: usize,
 }
 
 #[derive(Clone, PartialEq, Debug)]
-struct Session<W> {
+struct Session<W, K> {
     /// `None` for a consumer.
     follower: Option<BrokerId>,
     /// The epoch of the last request.
     epoch: i32,
     last_used: MonoTime,
-    partitions: BTreeMap<TopicIdPartition, Partition<W>>,
+    partitions: BTreeMap<K, Partition<W>>,
     /// The last partition whose records were sent. The next response begins after it, because responses have a limited size.
-    served: Option<TopicIdPartition>,
+    served: Option<K>,
 }
 
 #[derive(Clone, PartialEq, Debug)]
@@ -61,7 +61,7 @@ struct Partition<W> {
     sent: Option<PartitionState>,
 }
 
-impl<W: Clone> FetchSessions<W> {
+impl<W: Clone, K: Clone + Ord> FetchSessions<W, K> {
     /// At most `slots` sessions exist at the same time.
     #[must_use]
     pub fn new(slots: usize, rng: ChaCha8Rng) -> Self {
@@ -73,7 +73,7 @@ impl<W: Clone> FetchSessions<W> {
         &mut self,
         now: MonoTime,
         follower: Option<BrokerId>,
-        partitions: impl IntoIterator<Item = (TopicIdPartition, W)>,
+        partitions: impl IntoIterator<Item = (K, W)>,
     ) -> Option<SessionEpoch> {
         let new = |wanted| Partition { wanted, sent: None };
         let partitions: BTreeMap<_, _> = partitions.into_iter().map(|(id, wanted)| (id, new(wanted))).collect();
@@ -105,9 +105,9 @@ impl<W: Clone> FetchSessions<W> {
         now: MonoTime,
         request: SessionEpoch,
         follower: Option<BrokerId>,
-        changed: impl IntoIterator<Item = (TopicIdPartition, W)>,
-        forgotten: impl IntoIterator<Item = TopicIdPartition>,
-    ) -> Result<Vec<(TopicIdPartition, W)>, ErrorCode> {
+        changed: impl IntoIterator<Item = (K, W)>,
+        forgotten: impl IntoIterator<Item = K>,
+    ) -> Result<Vec<(K, W)>, ErrorCode> {
         let session = self.sessions.get_mut(&request.id).filter(|session| session.follower == follower);
         let session = session.ok_or(ErrorCode::FetchSessionIdNotFound)?;
         if request.epoch != next_epoch(session.epoch) {
@@ -126,15 +126,15 @@ impl<W: Clone> FetchSessions<W> {
             self.end(request.id);
             return Err(ErrorCode::FetchSessionIdNotFound);
         }
-        let all = session.partitions.iter().map(|(id, partition)| (*id, partition.wanted.clone()));
+        let all = session.partitions.iter().map(|(id, partition)| (id.clone(), partition.wanted.clone()));
         let mut all: Vec<_> = all.collect();
-        let first = all.partition_point(|(id, _)| Some(*id) <= session.served);
+        let first = all.partition_point(|(id, _)| Some(id) <= session.served.as_ref());
         all.rotate_left(first);
         Ok(all)
     }
 
     /// Begins the response to a request.
-    pub fn respond(&mut self, request: SessionEpoch) -> Responding<'_, W> {
+    pub fn respond(&mut self, request: SessionEpoch) -> Responding<'_, W, K> {
         // The client may have sent another request since, or the session may have ended.
         Responding { session: self.sessions.get_mut(&request.id).filter(|session| session.epoch == request.epoch) }
     }
@@ -145,7 +145,7 @@ impl<W: Clone> FetchSessions<W> {
             return false;
         }
         while self.sessions.len() >= self.slots || self.partitions + partitions > MAX_PARTITIONS {
-            let may_end = |session: &Session<W>| {
+            let may_end = |session: &Session<W, K>| {
                 now.since(session.last_used) >= EVICTION || (is_follower && session.follower.is_none())
             };
             let candidates = self.sessions.iter().filter(|(_, session)| may_end(session));
@@ -170,16 +170,16 @@ pub fn next_epoch(epoch: i32) -> i32 {
 }
 
 /// Decides which partitions a response contains.
-pub struct Responding<'a, W> {
-    session: Option<&'a mut Session<W>>,
+pub struct Responding<'a, W, K = TopicIdPartition> {
+    session: Option<&'a mut Session<W, K>>,
 }
 
-impl<W> Responding<'_, W> {
+impl<W, K: Clone + Ord> Responding<'_, W, K> {
     /// Returns whether the client must get this answer. `state` is `None` for an error, and for anything else that is always news.
-    pub fn includes(&mut self, partition: TopicIdPartition, state: Option<PartitionState>, has_records: bool) -> bool {
+    pub fn includes(&mut self, partition: K, state: Option<PartitionState>, has_records: bool) -> bool {
         let Some(session) = &mut self.session else { return true };
         if has_records {
-            session.served = Some(partition);
+            session.served = Some(partition.clone());
         }
         let Some(known) = session.partitions.get_mut(&partition) else { return true };
         let is_new = state.is_none() || known.sent != state;

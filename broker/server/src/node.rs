@@ -72,7 +72,7 @@ pub(crate) struct Node {
     /// `None` on a node that is only a controller.
     pub(crate) replicas: Option<mpsc::Sender<ReplicaMessage>>,
     pub(crate) forward: mpsc::Sender<Forward>,
-    pub(crate) fetch_sessions: Mutex<FetchSessions<FetchPartition>>,
+    pub(crate) fetch_sessions: Mutex<FetchSessions<FetchPartition, (Option<TopicName>, TopicIdPartition)>>,
     /// Requests to other brokers.
     pub(crate) peers: mpsc::Sender<PeerRequest>,
     /// The group coordinators of this broker.

@@ -21,6 +21,8 @@ use std::sync::Arc;
 const READS_FROM_FOLLOWERS: i16 = 11;
 /// The first version with topic ids instead of names (KIP-516).
 const TOPIC_IDS: i16 = 13;
+/// The longest topic name that a session keeps, which bounds its memory. No topic has a longer one.
+const SESSION_NAME_BYTES: usize = 249;
 /// Pieces of records up to this size are read into memory; larger ones are sent from their file.
 const READ_MAX_BYTES: usize = 16 << 10;
 /// The most that one response reads into memory; after that, small pieces are sent from their file as well.
@@ -83,9 +85,9 @@ pub(super) async fn fetch(node: &Arc<Node>, header: &RequestHeader, body: FetchR
     if let Some(session) = session {
         let mut sessions = node.fetch_sessions.lock().expect("never held across a panic");
         let mut response = sessions.respond(session);
-        partitions.retain(|(_, partition, answer)| {
+        partitions.retain(|(name, partition, answer)| {
             let has_records = answer.records.as_ref().is_some_and(|records| records.size > 0);
-            response.includes(*partition, state(answer), has_records)
+            response.includes((name.clone(), *partition), state(answer), has_records)
         });
     }
     respond(header, ErrorCode::None, session.map_or(0, |session| session.id), by_topic(partitions)).await
@@ -98,7 +100,6 @@ fn in_session(
     follower: Option<BrokerId>,
     body: &FetchRequest,
 ) -> Result<(Option<SessionEpoch>, Vec<Listed>), ErrorCode> {
-    // Older requests get no session, as if there were no room.
     let has_ids = version >= TOPIC_IDS;
     let listed = body.topics.iter().flat_map(|topic| {
         let name = (!has_ids).then(|| from_topic_name(&topic.topic));
@@ -114,28 +115,36 @@ fn in_session(
             (name.clone(), wanted)
         })
     });
-    let keyed = |(_, wanted): Listed| (wanted.partition, wanted);
+    let keyed = |(name, wanted): Listed| ((name, wanted.partition), wanted);
+    let names_fit = body.topics.iter().all(|topic| topic.topic.0.len() <= SESSION_NAME_BYTES);
     let now = node.env.mono();
     let mut sessions = node.fetch_sessions.lock().expect("never held across a panic");
     if body.session_epoch > 0 {
-        if !has_ids {
+        if !names_fit {
+            sessions.end(body.session_id);
             return Err(ErrorCode::FetchSessionIdNotFound);
         }
         let request = SessionEpoch { id: body.session_id, epoch: body.session_epoch };
         let forgotten = body.forgotten_topics_data.iter().flat_map(|topic| {
             let id = from_uuid(topic.topic_id);
-            topic.partitions.iter().map(move |partition| TopicIdPartition { topic: id, partition: *partition })
+            let name = (!has_ids).then(|| from_topic_name(&topic.topic));
+            topic.partitions.iter().map(move |&partition| (name.clone(), TopicIdPartition { topic: id, partition }))
         });
         let all = sessions.update(now, request, follower, listed.map(keyed), forgotten)?;
         if node.config.check_invariants {
             sessions.check_invariants();
         }
-        return Ok((Some(request), all.into_iter().map(|(_, wanted)| (None, wanted)).collect()));
+        // A session uses either names or ids (KIP-516).
+        if all.iter().any(|((name, _), _)| name.is_some() == has_ids) {
+            sessions.end(request.id);
+            return Err(ErrorCode::FetchSessionTopicIdError);
+        }
+        return Ok((Some(request), all.into_iter().map(|((name, _), wanted)| (name, wanted)).collect()));
     }
     // The client does not use its former session anymore.
     sessions.end(body.session_id);
     let all: Vec<_> = listed.collect();
-    let begins = body.session_epoch == 0 && has_ids;
+    let begins = body.session_epoch == 0 && names_fit;
     let session = if begins { sessions.begin(now, follower, all.iter().cloned().map(keyed)) } else { None };
     Ok((session, all))
 }
