@@ -7,8 +7,8 @@ use broker_core::controller::{
 };
 use broker_types::{ErrorCode, LeaderEpoch, PartitionEpoch, TopicIdPartition, TopicPartition};
 use broker_wire::messages::convert::{
-    from_broker_epoch, from_broker_id, from_broker_ids, from_offset, from_topic_name, from_uuid, text, to_broker_id,
-    to_broker_ids, to_topic_name, to_uuid,
+    from_broker_epoch, from_broker_id, from_broker_ids, from_offset, from_topic_name, from_uuid, shortened, text,
+    to_broker_id, to_broker_ids, to_topic_name, to_uuid,
 };
 use broker_wire::messages::elect_leaders_response::{PartitionResult, ReplicaElectionResult};
 use broker_wire::messages::{
@@ -276,7 +276,7 @@ fn config_resource(kind: i8, name: &StrBytes) -> Result<ConfigResource, ErrorCod
 }
 
 fn message(refusal: &Refusal) -> Option<StrBytes> {
-    (!refusal.message.is_empty()).then(|| text(&refusal.message))
+    (!refusal.message.is_empty()).then(|| text(shortened(&refusal.message)))
 }
 
 pub(crate) fn to_response(request: &Request, answer: Result<ControllerResponse, Refusal>) -> Response {
@@ -336,6 +336,7 @@ fn granted(response: ControllerResponse) -> Response {
                             create_topics_response::CreatableTopicResult::default().with_name(to_topic_name(&name));
                         match result {
                             Ok(created) => wire
+                                .with_error_message(None)
                                 .with_topic_id(to_uuid(created.id))
                                 .with_num_partitions(created.partitions)
                                 .with_replication_factor(created.replication_factor)

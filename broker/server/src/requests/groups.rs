@@ -61,7 +61,9 @@ pub(super) async fn find_coordinator(
     let one = found.next().unwrap_or_default();
     let response = FindCoordinatorResponse::default().with_error_code(one.error_code).with_node_id(one.node_id);
     let response = response.with_host(one.host).with_port(one.port);
-    Response::FindCoordinator(if version >= 1 { response.with_error_message(one.error_message) } else { response })
+    // In these versions, Kafka sends the name of the error code on success.
+    let message = if one.error_code == 0 { Some(text("NONE")) } else { one.error_message };
+    Response::FindCoordinator(if version >= 1 { response.with_error_message(message) } else { response })
 }
 
 fn find(

@@ -131,6 +131,12 @@ pub fn text(text: &str) -> StrBytes {
     StrBytes::from_string(text.to_owned())
 }
 
+/// Cuts an error message to the longest string of the protocol. It may quote a client's text, which can have that length itself.
+#[must_use]
+pub fn shortened(message: &str) -> &str {
+    &message[..message.floor_char_boundary(i16::MAX as usize)]
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -27,6 +27,7 @@ pub(crate) use fields::codes;
 pub(crate) use reader::REQUEST_ELEMENTS;
 pub(crate) use reader::Reader;
 
+use crate::messages::convert::shortened;
 use crate::spliced::PutKafka;
 use bytes::{BufMut, Bytes, BytesMut};
 use std::ops::RangeInclusive;
@@ -106,6 +107,7 @@ pub(crate) struct Writer<'a> {
 
 impl Writer<'_> {
     pub(crate) fn string(&mut self, text: Option<&str>) {
+        let text = if self.field.ends_with("error_message") { text.map(shortened) } else { text };
         if text.is_some_and(|text| text.len() > i16::MAX as usize) {
             return self.fail(RecordError::TooLong(self.field));
         }
