@@ -29,3 +29,16 @@ fn a_closed_pipe_changes_nothing() {
         assert!(!stderr.contains("panicked"), "{arguments:?}: {stderr}");
     }
 }
+
+#[test]
+fn a_campaign_writes_its_page_in_every_format_and_keeps_stdout_for_the_format() {
+    for format in ["text", "json", "junit", "github"] {
+        let folder = tempfile::tempdir().expect("a folder");
+        let mut trial = Command::new(env!("CARGO_BIN_EXE_trial"));
+        trial.args(["explore", "idle", "--seeds", "1", "--campaign", "1", "--format", format]);
+        let output = trial.current_dir(&folder).env_remove("GITHUB_STEP_SUMMARY").output().expect("trial runs");
+        let page = "target/trial/campaign-0000000000000001.html";
+        assert!(folder.path().join(page).is_file(), "{format}: {output:?}");
+        assert_eq!(String::from_utf8_lossy(&output.stdout).contains(page), format == "text", "{format}");
+    }
+}

@@ -62,29 +62,29 @@ pub(super) fn explore(args: &ExploreArgs, common: &Common) -> ExitCode {
     let report = summary.report(&folders, signal.is_some());
     match common.format {
         Format::Json => outln!("{:#}", summary.json(&plan, signal.is_some())),
-        Format::Text => {
-            out!("{}", campaign::text(&report));
-            if !common.quiet {
-                save_page(&plan, &report);
-            }
-        }
+        Format::Text => out!("{}", campaign::text(&report)),
         Format::Junit => out!("{}", campaign::junit(&report)),
         Format::Github => {
             out!("{}", campaign::github_annotations(&report));
             summarize_job(&campaign::github_summary(&report));
         }
     }
+    if !common.quiet {
+        save_page(&plan, &report, common.format);
+    }
     ExitCode::from(signal.unwrap_or_else(|| summary.exit_code()))
 }
 
 /// Writes the page of the campaign beside the folders of its runs.
-fn save_page(plan: &Plan, report: &CampaignReport) {
+fn save_page(plan: &Plan, report: &CampaignReport, format: Format) {
     let name = format!("campaign {:016x}", plan.campaign);
     let path = Path::new("target/trial").join(format!("{}.html", name.replace(' ', "-")));
     let saved = std::fs::create_dir_all("target/trial")
         .and_then(|()| std::fs::write(&path, reports::campaign_page(&name, report)));
     match saved {
-        Ok(()) => outln!("Look closer  {}", path.display()),
+        Ok(()) if matches!(format, Format::Text) => outln!("Look closer  {}", path.display()),
+        // A program reads stdout.
+        Ok(()) => eprintln!("Look closer  {}", path.display()),
         Err(error) => eprintln!("trial: {}: {error}", path.display()),
     }
 }
