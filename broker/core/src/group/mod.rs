@@ -421,7 +421,8 @@ impl GroupCoordinator {
         let bits = u128::from(self.rng.next_u64()) << 64 | u128::from(self.rng.next_u64());
         let hex = format!("{bits:032x}");
         let parts = [&hex[..8], &hex[8..12], &hex[12..16], &hex[16..20], &hex[20..]];
-        MemberId(format!("{prefix}-{}", parts.join("-")).into())
+        // A client's id may be as long as a string can be. With all of it, the list of members could not be sent or stored.
+        MemberId(format!("{prefix:.1000}-{}", parts.join("-")).into())
     }
 }
 
