@@ -8,6 +8,8 @@ mod bytes;
 mod configuration;
 #[path = "hostile/disk.rs"]
 mod disk;
+#[path = "hostile/requests/mod.rs"]
+mod requests;
 #[path = "hostile/world.rs"]
 mod world;
 

@@ -10,6 +10,7 @@ use broker_wire::frame::FrameReader;
 use broker_wire::messages::ApiKey;
 use broker_wire::{Request, Response, decode_response, encode_request};
 use bytes::Bytes;
+use futures_util::future::{Either, select};
 use sim::{DiskFault, Fault, FaultId, HostId, World};
 use std::alloc::{GlobalAlloc, Layout, System};
 use std::cell::Cell;
@@ -17,7 +18,7 @@ use std::collections::BTreeMap;
 use std::future::Future;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
-use tokio::sync::{oneshot, watch};
+use tokio::sync::{Notify, oneshot, watch};
 
 pub const CLUSTER: &str = "vPeOCWypqUOSepEvx0cbog";
 /// The client listener.
@@ -59,6 +60,8 @@ pub fn allocated() -> isize {
 pub struct TestWorld {
     pub sim: World,
     broker: Arc<Mutex<Option<Arc<Broker>>>>,
+    /// Starts a controlled shutdown of the node.
+    shutdown: Arc<Notify>,
     clients: Cell<u32>,
 }
 
@@ -78,25 +81,33 @@ where
         sim::Config { time_limit: Some(Duration::from_secs(100_000)), trace_bytes: 64 << 10, ..sim::Config::default() };
     let outcome = sim::run(seed, config, move |world| async move {
         let broker: Arc<Mutex<Option<Arc<Broker>>>> = Arc::default();
-        let slot = broker.clone();
+        let shutdown = Arc::new(Notify::new());
+        let (slot, asked) = (broker.clone(), shutdown.clone());
         let node = world.add_node(
             BROKER.0,
             Arc::new(move |env, _| {
-                let (slot, text) = (slot.clone(), text.clone());
+                let (slot, text, asked) = (slot.clone(), text.clone(), asked.clone());
                 Box::pin(async move {
                     let parsed = Config::from_properties(&parse_properties(&text)).expect("good properties");
                     assert!(parsed.unknown.is_empty(), "{:?}", parsed.unknown);
                     broker_server::format(&env, &parsed.config, CLUSTER).await.expect("the disk works");
-                    let broker = Broker::start(env, Arc::new(Silent), parsed.config).await.expect("it starts");
+                    let config = Config { check_invariants: true, ..parsed.config };
+                    let broker = Broker::start(env, Arc::new(Silent), config).await.expect("it starts");
                     broker.ready().await;
                     let broker = Arc::new(broker);
                     *slot.lock().unwrap() = Some(broker.clone());
-                    assert!(!broker.stopped().await, "the node failed");
+                    if let Either::Left((failed, _)) =
+                        select(Box::pin(broker.stopped()), Box::pin(asked.notified())).await
+                    {
+                        return assert!(!failed, "the node failed");
+                    }
+                    slot.lock().unwrap().take();
+                    Arc::into_inner(broker).expect("the last reference").shutdown().await;
                 })
             }),
         );
         world.start(node);
-        let test_world = TestWorld { sim: world, broker, clients: Cell::new(0) };
+        let test_world = TestWorld { sim: world, broker, shutdown, clients: Cell::new(0) };
         while test_world.broker.lock().unwrap().is_none() {
             test_world.sim.sleep(Duration::from_millis(100)).await;
         }
@@ -158,10 +169,30 @@ impl TestWorld {
         self.broker.lock().unwrap().take();
         self.sim.power_loss(node);
         self.sim.power_on(node);
-        self.sim.start(node);
-        while self.broker.lock().unwrap().is_none() {
-            self.sim.sleep(Duration::from_millis(10)).await;
+        self.start(node).await;
+    }
+
+    /// Ends the node's process by a controlled shutdown or by a crash, starts it again, and waits until it is unfenced.
+    pub async fn restart(&self, is_clean: bool) {
+        let node = self.sim.find(BROKER.0).expect("it runs");
+        if is_clean {
+            self.shutdown.notify_one();
+            self.wait_until("stop", || !self.sim.is_up(node)).await;
+        } else {
+            self.broker.lock().unwrap().take();
+            self.sim.crash(node);
         }
+        self.start(node).await;
+    }
+
+    async fn start(&self, node: HostId) {
+        self.sim.start(node);
+        self.wait_until("start", || self.broker.lock().unwrap().is_some()).await;
+    }
+
+    async fn wait_until(&self, what: &str, condition: impl FnMut() -> bool) {
+        let deadline = self.sim.now() + Duration::from_secs(120);
+        assert!(self.sim.wait_for(deadline, Duration::from_millis(10), condition).await, "the node does not {what}");
     }
 
     pub async fn sleep(&self, seconds: u64) {

@@ -1,0 +1,7 @@
+//! Well-formed requests with unusual values. None may end or block the node.
+
+mod caller;
+mod cases;
+mod layouts;
+mod sequences;
+mod values;
