@@ -480,6 +480,18 @@ impl Active {
 
 /// A request whose records would not fit in one batch is refused before anything is written (KAFKA-14204).
 fn check_batch_size(config: &ControllerConfig, records: &[MetadataRecord]) -> Result<(), Refusal> {
+    // Kafka's limit for a batch. Each record repeats the name of its resource, so a batch can be much larger than its request,
+    // and than the largest response that other nodes read.
+    const MAX_CONFIG_BYTES: usize = 8 << 20;
+    let size = |record: &MetadataRecord| match record {
+        MetadataRecord::Config(r) => r.resource.name.len() + r.key.len() + r.value.as_deref().map_or(0, str::len),
+        _ => 0,
+    };
+    let bytes: usize = records.iter().map(size).sum();
+    if bytes > MAX_CONFIG_BYTES {
+        let message = format!("the request stores {bytes} bytes, more than the {MAX_CONFIG_BYTES} of one batch");
+        return Err(Refusal::new(ErrorCode::PolicyViolation, message));
+    }
     if records.len() <= config.max_batch_records {
         return Ok(());
     }

@@ -2,9 +2,12 @@
 
 use super::caller::{Caller, SETTINGS};
 use super::values::{OFFSETS, TRANSACTIONS};
-use crate::world::in_test_world;
+use crate::world::{BROKER, Raw, in_test_world};
 use broker_types::ErrorCode;
-use broker_wire::{ApiKey, Response};
+use broker_wire::messages::alter_configs_request::{AlterConfigsRequest, AlterConfigsResource, AlterableConfig};
+use broker_wire::messages::convert::text;
+use broker_wire::{ApiKey, Request, Response};
+use std::time::Duration;
 
 /// Sends a request, with the usual fields or with the given ones. Returns the body of its response.
 macro_rules! ask {
@@ -84,7 +87,7 @@ fn records_of_internal_and_compacted_topics_cannot_be_deleted() {
                 1,
                 &format!("[ i8=2 topic [ text=cleanup.policy {change} ] ] bool=0")
             );
-            caller.env.sleep(std::time::Duration::from_secs(1)).await;
+            caller.env.sleep(Duration::from_secs(1)).await;
             let deleted = ask!(caller, DeleteRecords, 2, "[ topic [ partition i64=-1 ] ] i32=1000");
             assert_eq!(deleted.topics[0].partitions[0].error_code, error.code(), "{topic}");
             let earliest = ask!(caller, ListOffsets, 1, "i32=-1 [ topic [ partition i64=-2 ] ]");
@@ -161,5 +164,21 @@ fn the_longest_names_get_responses_and_longer_ones_are_refused() {
         let join = format!("group i32=6000 i32=1000 member text={longest} text=consumer [ text=range subscription ]");
         assert_eq!(ask!(caller, JoinGroup, 5, &join).members.len(), 1);
         ask!(caller, LeaveGroup, 0);
+    });
+}
+
+#[test]
+fn configurations_that_exceed_one_batch_of_metadata_are_refused() {
+    converse(|caller| async move {
+        let configs = [("consumer.session.timeout.ms", "50000"), ("consumer.heartbeat.interval.ms", "6000")]
+            .map(|(key, value)| AlterableConfig::default().with_name(text(key)).with_value(Some(text(value))));
+        let group = AlterConfigsResource::default().with_resource_type(32).with_configs(configs.into());
+        let groups = (0..150).map(|n| group.clone().with_resource_name(text(&format!("{n:03}").repeat(10_000))));
+        let request = Request::AlterConfigs(AlterConfigsRequest::default().with_resources(groups.collect()));
+        let mut raw = Raw::open(&caller.env, BROKER).await.expect("the node takes connections");
+        let Some(Response::AlterConfigs(body)) = raw.ask(2, &request, Duration::from_secs(60)).await else {
+            panic!("no response")
+        };
+        assert_eq!(body.responses[0].error_code, ErrorCode::PolicyViolation.code());
     });
 }
