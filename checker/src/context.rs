@@ -1,10 +1,10 @@
 //! The configuration of a run and the faults in it. Checks need them to decide what is legal.
 //!
 //! The same finding can be a violation or a documented possibility. A record acknowledged with acks=1 may be lost with
-//! its leader. A record acknowledged with acks=all may not, unless `min.insync.replicas` or more members of the ISR
-//! lost power at once.
+//! its leader. A record acknowledged with acks=all may not, unless no replica with it is in sync or eligible.
 
 use crate::history::{SimTime, ValueId};
+use crate::ledger::{LedgerEntry, Reason};
 use broker_types::{CoordinatorKind, NodeId, TopicId, TopicIdPartition};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
@@ -229,7 +229,11 @@ pub struct Context {
     pub allowed: Allowed,
     /// Power losses, disk wipes and so on, in order of time.
     pub losses: Vec<Loss>,
-    /// The coordinators that have loaded a log from which such a loss may have removed records. The white box finds out.
+    /// What the run lost, from [`crate::WhiteBox::ledger`]. Only these entries allow findings. Histories without it, from older
+    /// builds and other clusters, are judged by `excuses`, `losses`, `old_coordinators` and `transaction_version`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub ledger: Option<Vec<LedgerEntry>>,
+    /// The coordinators that have loaded a log from which a loss may have removed records.
     #[serde(skip)]
     pub old_coordinators: BTreeSet<CoordinatorKind>,
     /// The excuses for losses by partition, from [`crate::WhiteBox::excuses`]. `None` if the brokers were not observed,
@@ -279,14 +283,21 @@ impl Context {
     /// The default of `max_batches`: 64 MB at 16 bytes each.
     pub const BATCHES: usize = 4_000_000;
 
-    /// Returns the reason for which the EndTxn of one transaction may have ended another one.
-    pub(crate) fn late_end(&self) -> Option<&'static str> {
-        (self.transaction_version < TransactionVersion(2)).then_some("known:KAFKA-17754")
+    /// Without a ledger: why the EndTxn of any transaction may have ended another one.
+    pub(crate) fn late_end(&self) -> Option<Reason> {
+        (self.ledger.is_none() && self.transaction_version < TransactionVersion(2)).then_some(Reason::LateEndTxn)
     }
 
-    /// Returns the reason for which coordinators may know an old state of their groups or transactions.
-    pub(crate) fn old_state(&self, kind: CoordinatorKind) -> Option<&'static str> {
-        self.old_coordinators.contains(&kind).then_some("loss-beyond-budget")
+    /// Without a ledger: why coordinators may have an old state of any transaction.
+    pub(crate) fn old_transactions(&self) -> Option<Reason> {
+        (self.ledger.is_none() && self.old_coordinators.contains(&CoordinatorKind::Transaction))
+            .then_some(Reason::LossBeyondBudget)
+    }
+
+    /// The coordinator whose state is in this topic.
+    pub(crate) fn coordinator_of(&self, topic: TopicId) -> Option<CoordinatorKind> {
+        let name = self.topics.get(&topic)?;
+        [CoordinatorKind::Group, CoordinatorKind::Transaction].into_iter().find(|kind| kind.topic() == name)
     }
 
     /// Whether a broker may have forgotten a producer whose batches were written at `before` and `after`.

@@ -12,7 +12,7 @@ use crate::registry::{
 use crate::replication::log_model::BatchIdentity;
 use crate::storage;
 use crate::verdict::{CheckResult, about};
-use broker_types::{CoordinatorKind, GroupState, NodeId, TopicIdPartition};
+use broker_types::{GroupState, NodeId, TopicIdPartition};
 use std::collections::BTreeMap;
 
 /// Checks the end of a run.
@@ -250,7 +250,7 @@ fn check_open_transactions(partition: &PartitionEnd, ctx: &Context, out: &mut Fi
         let Some(last_stable) = replica.last_stable else { continue };
         out.opportunity(TRANSACTIONS_DECIDED, 1);
         if last_stable != replica.high_watermark {
-            out.find(TRANSACTIONS_DECIDED, ctx, ctx.old_state(CoordinatorKind::Transaction), None, || {
+            out.find(TRANSACTIONS_DECIDED, ctx, ctx.hanging(partition.partition, last_stable), None, || {
                 let (node, high_watermark) = (ctx.node_name(replica.node), replica.high_watermark);
                 vec![
                     describe(partition, ctx),
@@ -265,7 +265,7 @@ fn check_open_transactions(partition: &PartitionEnd, ctx: &Context, out: &mut Fi
 fn check_readable(Readable { partition, last_stable, end }: Readable, ctx: &Context, out: &mut Findings) {
     out.opportunity(TRANSACTIONS_DECIDED, 1);
     if last_stable < end {
-        out.find(TRANSACTIONS_DECIDED, ctx, ctx.old_state(CoordinatorKind::Transaction), None, || {
+        out.find(TRANSACTIONS_DECIDED, ctx, ctx.hanging(partition, last_stable), None, || {
             let partition = ctx.partition_name(partition);
             vec![format!(
                 "{partition}: consumers with read_committed stop at offset {last_stable}, but it ends at {end}"

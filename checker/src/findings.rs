@@ -2,6 +2,7 @@
 
 use crate::context::{Context, seconds};
 use crate::history::SimTime;
+use crate::ledger::Reason;
 use crate::registry::{CHECKS, CheckInfo, Evidence};
 use crate::verdict::{CheckOutcome, CheckResult, KafkaCheckResult};
 use broker_types::{NodeId, TopicIdPartition};
@@ -72,7 +73,7 @@ impl Findings {
         &mut self,
         check: &'static CheckInfo,
         source: Source<'_>,
-        excuse: Option<&str>,
+        excuse: Option<Reason>,
         proof: impl FnOnce() -> P,
     ) {
         let proof = || Proof { by: Some(source.name()), ..proof().into() };
@@ -84,7 +85,7 @@ impl Findings {
         &mut self,
         check: &'static CheckInfo,
         ctx: &Context,
-        excuse: Option<&str>,
+        excuse: Option<Reason>,
         at: Option<SimTime>,
         proof: impl FnOnce() -> P,
     ) {

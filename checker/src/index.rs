@@ -8,13 +8,14 @@ use sent::{EMPTY, SendTable};
 use std::collections::BTreeMap;
 use transactions::{Fate, Transactions};
 
+mod allowances;
 mod describe;
 mod excuses;
 pub(crate) mod groups;
 mod sent;
 pub(crate) mod transactions;
 
-pub(crate) use excuses::{excuse, lost_by, stale_high_watermark, stale_leader};
+pub(crate) use excuses::{excuse, lost_by, lost_commits, stale_high_watermark, stale_leader};
 
 /// One value that was seen at one offset.
 #[derive(Clone, Copy, Debug)]

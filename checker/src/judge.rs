@@ -5,7 +5,6 @@ use crate::history::{History, OpKind};
 use crate::index::Index;
 use crate::verdict::{CheckResult, KafkaCheckResult};
 use crate::{exactly_once, groups, linearizability, ordering, replication};
-use broker_types::CoordinatorKind;
 
 /// Runs every check that needs only a history. Each returns a result, even without opportunities.
 #[must_use]
@@ -54,7 +53,7 @@ fn unresolved(index: &Index<'_>, ctx: &Context) -> CheckResult {
     for (at, op) in index.ops.iter().enumerate().filter(|(_, op)| op.returned.is_none()) {
         // With an old state, a coordinator can wait for markers that partitions refuse forever.
         let is_init = matches!(op.kind, OpKind::InitProducer(_));
-        let reason = ctx.old_state(CoordinatorKind::Transaction).filter(|_| is_init);
+        let reason = index.lost_epoch(ctx, at as u32).or_else(|| ctx.old_transactions()).filter(|_| is_init);
         result.find(check, ctx, reason, Some(op.invoked.0), || vec![index.describe(ctx, at as u32)]);
     }
     result

@@ -22,6 +22,7 @@ mod isr;
 mod jepsen_kafka;
 mod jsonl;
 mod judge;
+mod ledger;
 mod linearizability;
 mod observed;
 mod ordering;
@@ -54,12 +55,13 @@ pub use history::{
 };
 pub use jsonl::{read_history, read_recording, write_history, write_recording};
 pub use judge::{judge, judge_log};
+pub use ledger::{LedgerEntry, Lost, Reason};
 pub use observed::WhiteBox;
 pub use ordering::lag::{RealtimeLag, realtime_lag};
 pub use recorded::{Judged, Model, Options, judge_text};
 pub use registration::Registration;
 pub use registry::{CHECKS, CheckInfo, Evidence};
-pub use verdict::{CheckOutcome, CheckResult, Progress, Subject, Verdict, Violation, verdict};
+pub use verdict::{AllowedFinding, CheckOutcome, CheckResult, Progress, Subject, Verdict, Violation, verdict};
 
 #[cfg(test)]
 mod tests;

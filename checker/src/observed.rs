@@ -1,15 +1,17 @@
 //! The white box: checks what brokers and controllers report, while the run goes on.
 
 use crate::conditions::{Conditions, Surroundings};
-use crate::context::{Context, Excuse, ExcuseKind, Loss, LossKind};
+use crate::context::{Context, Excuse, Loss, LossKind};
 use crate::end_state::EndState;
 use crate::exchanges::Exchange;
 use crate::findings::{Findings, Source};
 use crate::groups::Groups;
-use crate::history::SimTime;
+use crate::history::{SimTime, ValueId};
 use crate::isr::eligible::EligibleLeaders;
 use crate::isr::proposals::Proposals;
 use crate::isr::registrations::Registrations;
+use crate::ledger::coordinators::CoordinatorLosses;
+use crate::ledger::{LedgerEntry, Lost, Reason};
 use crate::registry::{Evidence, LOG_MATCHING, METADATA_LOG_MATCHING};
 use crate::replication::cleanup;
 use crate::replication::quorum::Quorum;
@@ -19,7 +21,9 @@ use crate::verdict::CheckResult;
 use broker_types::observation::{
     Appended, BecameFollower, BecameLeader, PartitionChanged, QuorumFollower, QuorumLeader,
 };
-use broker_types::{CoordinatorKind, NodeId, Observation, Offset, ReplicaRole, TopicIdPartition};
+use broker_types::{
+    CoordinatorKind, Mark, NodeId, Observation, Offset, ProducerEpoch, ProducerId, ReplicaRole, TopicIdPartition,
+};
 use std::collections::BTreeMap;
 
 /// Checks every observation as it comes. The rules hold for any implementation of Kafka's protocol.
@@ -35,6 +39,8 @@ pub struct WhiteBox {
     groups: Groups,
     transactions: Transactions,
     surroundings: Surroundings,
+    coordinator_losses: CoordinatorLosses,
+    retries: Vec<LedgerEntry>,
     /// The time of the latest observation.
     latest: SimTime,
 }
@@ -64,13 +70,6 @@ impl Partitions {
         &mut self.sets[at]
     }
 
-    /// Whether committed records of a topic may have been lost for an allowed reason.
-    fn may_have_lost_records(&self, ctx: &Context, topic: &str) -> bool {
-        let of_topic = self.sets.iter().filter(|set| ctx.topics.get(&set.id().topic).is_some_and(|name| name == topic));
-        let mut excuses = of_topic.flat_map(|set| set.budget.excuses());
-        excuses.any(|excuse| matches!(excuse.kind, ExcuseKind::LossBeyondBudget | ExcuseKind::UncleanElection))
-    }
-
     /// One more batch is remembered. Forgets all of them if there are more than `most`.
     fn count_batch(&mut self, most: usize) {
         self.batches += 1;
@@ -97,6 +96,8 @@ impl WhiteBox {
             groups: Groups::default(),
             transactions: Transactions::default(),
             surroundings: Surroundings::default(),
+            coordinator_losses: CoordinatorLosses::default(),
+            retries: Vec::new(),
             latest: SimTime::default(),
         }
     }
@@ -115,6 +116,9 @@ impl WhiteBox {
     pub fn observe(&mut self, at: SimTime, node: NodeId, incarnation: u32, fact: &Observation) {
         self.latest = at;
         self.note_fencing(at, fact);
+        if !self.coordinator_losses.observe(at, node, fact) {
+            return;
+        }
         if let Observation::TopicCreated(topic) = fact {
             self.ctx.topics.insert(topic.topic, topic.name.as_str().to_owned());
             return;
@@ -132,7 +136,7 @@ impl WhiteBox {
             }
             Observation::Acknowledged(fact) => {
                 partitions.get(fact.partition).acknowledged(source, out, fact);
-                self.transactions.acknowledged(source, out, fact);
+                self.transactions.acknowledged(source, out, fact, &self.coordinator_losses);
             }
             Observation::LogLoaded(fact) => partitions.get(fact.partition).loaded(source, out, fact),
             Observation::Truncated(fact) => partitions.get(fact.partition).truncated(source, out, fact),
@@ -144,13 +148,16 @@ impl WhiteBox {
 
             Observation::BecameLeader(fact) => {
                 self.registrations.became_leader(source, fact);
-                partitions.get(fact.partition).became_leader(source, out, fact);
-            }
-            Observation::BecameFollower(fact) => {
                 let set = partitions.get(fact.partition);
-                set.became_follower(source, fact);
-                set.close_excuses(source.ctx, at);
+                if let Some((reason, kind)) = set.became_leader(source, out, fact).zip(set.coordinator) {
+                    // The coordinator starts from an older state. All rules hold again from there.
+                    let (losses, home) = (&mut self.coordinator_losses, (kind, fact.partition.partition));
+                    losses.gave_up(at, home, fact.leader_epoch, reason);
+                    losses.groups_in(home).for_each(|group| self.groups.forget(group));
+                    losses.transactions_in(home).for_each(|id| self.transactions.forget(id));
+                }
             }
+            Observation::BecameFollower(fact) => partitions.get(fact.partition).became_follower(source, fact),
             Observation::IsrProposed(fact) => {
                 self.proposals.proposed(source, out, partitions.get(fact.partition), fact);
             }
@@ -196,15 +203,11 @@ impl WhiteBox {
             }
             Observation::QuorumResigned(fact) => {
                 self.quorum.resigned(source, out, fact);
-                partitions.get(TopicIdPartition::METADATA).stopped_leading(node);
+                partitions.get(TopicIdPartition::METADATA).stopped_leading(node, at);
             }
 
-            Observation::CoordinatorLoaded(fact) => {
-                self.groups.coordinator_loaded(source, out, fact);
-                if partitions.may_have_lost_records(&self.ctx, fact.kind.topic()) {
-                    self.ctx.old_coordinators.insert(fact.kind);
-                }
-            }
+            Observation::CoordinatorLoaded(fact) => self.groups.coordinator_loaded(source, out, fact),
+            Observation::Mark(Mark::OffsetExpired) => self.coordinator_losses.offsets_expired(at, node),
             Observation::CoordinatorUnloaded(fact) => self.groups.coordinator_unloaded(source, fact),
             Observation::GroupChanged(fact) => self.groups.group_changed(source, out, fact),
             Observation::MemberChanged(fact) => self.groups.member_changed(source, out, fact),
@@ -212,9 +215,11 @@ impl WhiteBox {
             Observation::OffsetCommitted(fact) => self.groups.offset_committed(source, out, fact),
             Observation::TransactionChanged(fact) => {
                 self.groups.check_active(source, out, CoordinatorKind::Transaction, fact.coordinator_epoch);
-                self.transactions.changed(source, out, fact);
+                self.transactions.changed(source, out, fact, &self.coordinator_losses);
             }
-            Observation::TransactionMarker(fact) => self.transactions.marker_written(source, out, fact),
+            Observation::TransactionMarker(fact) => {
+                self.transactions.marker_written(source, out, fact, &self.coordinator_losses)
+            }
 
             // No check needs the others.
             _ => {}
@@ -227,7 +232,9 @@ impl WhiteBox {
         let is_new = set.appended(source, &mut self.findings, fact);
         set.progressed(&self.ctx, &self.surroundings, at, &mut self.findings);
         match fact.role {
-            ReplicaRole::Leader => self.transactions.appended(source, &mut self.findings, set, fact),
+            ReplicaRole::Leader => {
+                self.transactions.appended(source, &mut self.findings, set, fact, &self.coordinator_losses)
+            }
             ReplicaRole::Follower if is_new => self.transactions.copied(at, fact),
             ReplicaRole::Follower => {}
         }
@@ -243,12 +250,14 @@ impl WhiteBox {
             let set = self.partitions.get(fact.partition);
             self.proposals.partition_changed(source, &mut self.findings, set, &change);
             self.eligible.partition_changed(source, &mut self.findings, set, fact);
-            set.budget.has_eligible_leaders = self.eligible.is_enabled();
+            set.elections.has_eligible_leaders = self.eligible.is_enabled();
             set.partition_changed(source, fact, change.candidate);
             set.check_progress(&self.ctx, &self.surroundings, at, &mut self.findings);
             set.registered(at, fact);
             set.progressed(&self.ctx, &self.surroundings, at, &mut self.findings);
-            set.close_excuses(source.ctx, at);
+            if let Some(kind) = set.coordinator {
+                self.coordinator_losses.partition_exists((kind, fact.partition.partition));
+            }
         }
     }
 
@@ -298,8 +307,7 @@ impl WhiteBox {
     pub fn node_down(&mut self, node: NodeId, at: SimTime) {
         self.groups.node_down(node);
         for set in &mut self.partitions.sets {
-            set.node_down(node);
-            set.close_excuses(&self.ctx, at);
+            set.node_down(node, at);
         }
     }
 
@@ -309,15 +317,15 @@ impl WhiteBox {
         for set in &mut self.partitions.sets {
             let rules = self.ctx.rules(set.id());
             if kind == LossKind::PowerLoss {
-                set.budget.lost_power(node);
+                set.terms.lost_power(node);
             }
             if set.id() == TopicIdPartition::METADATA {
                 // The quorum syncs before it counts a vote or a record, so only the loss of a disk costs it anything.
                 if kind == LossKind::DiskWipe && self.ctx.voters.contains(&node) {
-                    set.voter_wiped(&self.ctx, node, at);
+                    set.voter_wiped(node);
                 }
-            } else if kind != LossKind::PowerLoss || !rules.flush_before_ack {
-                set.budget.lost_bytes(node, at, rules);
+            } else if kind == LossKind::DiskWipe || kind == LossKind::PowerLoss && !rules.flush_before_ack {
+                set.elections.lost_bytes(node);
             }
             set.node_lost(node, kind == LossKind::DiskWipe);
         }
@@ -329,10 +337,35 @@ impl WhiteBox {
         }
     }
 
-    /// The events so far that excuse losses, by partition. The checks of the history need them as [`Context::excuses`].
+    /// A client sent EndTxn.
+    pub fn end_requested(&mut self, producer: ProducerId, epoch: ProducerEpoch, commit: bool) {
+        self.coordinator_losses.end_requested(producer, epoch, commit);
+    }
+
+    /// A producer without idempotence sent the batch with these values again.
+    pub fn batch_repeated(&mut self, at: SimTime, values: Vec<ValueId>) {
+        self.retries.push(LedgerEntry::instant(at, Reason::Retry, Lost::Attempt { values }));
+    }
+
+    /// What was lost so far in ways that Kafka allows, in order of time. The other checks need it as [`Context::ledger`].
+    #[must_use]
+    pub fn ledger(&self) -> Vec<LedgerEntry> {
+        let mut ledger = Vec::new();
+        self.partitions.sets.iter().for_each(|set| set.list_losses(&self.ctx, &mut ledger));
+        self.coordinator_losses.list(&self.partitions.sets, &mut ledger);
+        ledger.extend_from_slice(&self.retries);
+        ledger.sort_by_key(|entry| entry.at);
+        ledger
+    }
+
+    /// The losses of [`Self::ledger`] as periods in which whole partitions are excused, for [`Context::excuses`].
     #[must_use]
     pub fn excuses(&self) -> BTreeMap<TopicIdPartition, Vec<Excuse>> {
-        self.partitions.sets.iter().map(|set| (set.id(), set.budget.excuses().to_vec())).collect()
+        let mut excuses: BTreeMap<_, _> = self.partitions.sets.iter().map(|set| (set.id(), Vec::new())).collect();
+        for (partition, excuse) in self.ledger().iter().filter_map(LedgerEntry::as_excuse) {
+            excuses.entry(partition).or_default().push(excuse);
+        }
+        excuses
     }
 
     /// Ends the run: compares the disks with the observations, and returns the result of every check.

@@ -25,7 +25,7 @@ pub struct CheckInfo {
     pub source: &'static str,
     /// The evidence that the check uses.
     pub evidence: Evidence,
-    /// A finding is a loss of records: with `allowed = "none"`, it is a violation even where Kafka documents it as possible.
+    /// A finding is a loss of records.
     pub is_loss: bool,
 }
 
@@ -467,6 +467,7 @@ pub(crate) fn sort(results: &mut [CheckResult]) {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::ledger::Reason;
     use std::collections::BTreeSet;
 
     const PAGE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../docs/INVARIANTS.md");
@@ -488,9 +489,14 @@ mod tests {
     #[test]
     fn the_page_of_invariants_is_up_to_date() {
         let page = std::fs::read_to_string(PAGE).expect("docs/INVARIANTS.md is readable");
-        let losses: Vec<String> =
-            CHECKS.iter().filter(|check| check.is_loss).map(|check| format!("`{}`", check.id)).collect();
-        let mut expected = replace_part(&page, "losses", &format!("{}.\n", losses.join(", ")));
+        let row =
+            |reason: &Reason| format!("| `{reason}` | {} | {} |\n", reason.rule(), reason.prevention().unwrap_or(""));
+        let rows: String = Reason::ALL.iter().map(row).collect();
+        let mut expected = replace_part(
+            &page,
+            "reasons",
+            &format!("| reason | Kafka's rule | prevented by |\n| --- | --- | --- |\n{rows}"),
+        );
         for (name, evidence) in
             [("history", Evidence::BlackBox), ("observations", Evidence::WhiteBox), ("state", Evidence::End)]
         {

@@ -1,10 +1,11 @@
 //! The verdict on a whole run, and how checks of the registry fill their results.
 
 use crate::context::{Allowed, Context};
+use crate::ledger::Reason;
 use crate::registry::CheckInfo;
 use broker_types::{Offset, TopicIdPartition};
 use checker_histories::Proof;
-pub use checker_histories::{CheckOutcome, CheckResult, Subject, Verdict, Violation};
+pub use checker_histories::{AllowedFinding, CheckOutcome, CheckResult, Subject, Verdict, Violation};
 
 /// Results of the checks in the registry.
 pub(crate) trait KafkaCheckResult {
@@ -17,7 +18,7 @@ pub(crate) trait KafkaCheckResult {
         &mut self,
         check: &CheckInfo,
         ctx: &Context,
-        excuse: Option<&str>,
+        excuse: Option<Reason>,
         at_ns: Option<u64>,
         proof: impl FnOnce() -> P,
     );
@@ -32,12 +33,15 @@ impl KafkaCheckResult for CheckResult {
         &mut self,
         check: &CheckInfo,
         ctx: &Context,
-        excuse: Option<&str>,
+        excuse: Option<Reason>,
         at_ns: Option<u64>,
         proof: impl FnOnce() -> P,
     ) {
         match excuse {
-            Some(reason) if ctx.allowed == Allowed::Counted || !check.is_loss => self.allow(reason),
+            // Histories without a ledger keep their rule: `none` concerns only lost records.
+            Some(reason) if ctx.allowed == Allowed::Counted || ctx.ledger.is_none() && !check.is_loss => {
+                self.allow_with(reason.name(), check.guarantee, || proof().into(), at_ns);
+            }
             Some(reason) => {
                 let mut proof = proof().into();
                 let why = format!("Kafka documents this as possible here ({reason}); this run allows no loss");

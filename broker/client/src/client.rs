@@ -214,6 +214,11 @@ impl Client {
         self.core.exchange_listener.set(Box::new(listener));
     }
 
+    /// Calls `listener` before each further attempt to send a request. It must not use the client. Only the first listener is used.
+    pub fn on_request(&self, listener: impl Fn(&Request) + Send + Sync + 'static) {
+        self.core.exchange_listener.set_for_requests(Box::new(listener));
+    }
+
     /// Requests new metadata, without waiting for it.
     pub fn refresh_metadata(&self) {
         self.core.refresh_soon();

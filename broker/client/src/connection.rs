@@ -326,6 +326,7 @@ impl Link {
     /// Sends a request. After `Ok`, there is exactly one reply, unless it is [`Reply::None`].
     pub(crate) fn send(&self, api: ApiKey, version: i16, request: &Request, reply: Reply) -> Result<(), CallError> {
         let mut state = lock(&self.state);
+        self.config.exchanges.sending(request);
         let State::Up(up) = &mut *state else { return Err(CallError::NotSent) };
         let waiting: usize = up.outbound.iter().map(Bytes::len).sum();
         if up.broken || up.in_flight.len() >= PIPELINE || waiting > OUTBOUND {

@@ -59,13 +59,25 @@ impl Limits {
 
 type Listener = Box<dyn Fn(&Exchange<'_>) + Send + Sync>;
 
-/// The function that receives every exchange of a client, if there is one.
+type RequestListener = Box<dyn Fn(&Request) + Send + Sync>;
+
+/// The functions that receive every exchange and every request of a client, if there are any.
 #[derive(Clone, Default)]
-pub(crate) struct ExchangeListener(Arc<OnceLock<Listener>>);
+pub(crate) struct ExchangeListener(Arc<OnceLock<Listener>>, Arc<OnceLock<RequestListener>>);
 
 impl ExchangeListener {
     pub(crate) fn set(&self, listener: Listener) {
         let _ = self.0.set(listener);
+    }
+
+    pub(crate) fn set_for_requests(&self, listener: RequestListener) {
+        let _ = self.1.set(listener);
+    }
+
+    pub(crate) fn sending(&self, request: &Request) {
+        if let Some(listener) = self.1.get() {
+            listener(request);
+        }
     }
 
     /// The limits in a request. `None` without a listener.

@@ -16,7 +16,7 @@ mod verdict;
 pub use levels::Level;
 pub use model::{Model, judge};
 pub use readers::Outcome;
-pub use verdict::{CheckOutcome, CheckResult, Proof, Subject, Verdict, Violation, verdict};
+pub use verdict::{AllowedFinding, CheckOutcome, CheckResult, Proof, Subject, Verdict, Violation, verdict};
 
 #[cfg(test)]
 mod testing {

@@ -56,6 +56,17 @@ pub struct CheckResult {
     pub violations: Vec<Violation>,
     /// The number of all violations.
     pub violations_in_all: u64,
+    /// The first legal findings of each reason, at most [`CheckResult::KEPT`] of it.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub allowed_findings: Vec<AllowedFinding>,
+}
+
+/// A finding that is legal, with its evidence.
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
+pub struct AllowedFinding {
+    /// A key of [`CheckResult::allowed`].
+    pub reason: String,
+    pub finding: Violation,
 }
 
 /// What a violation is about.
@@ -118,6 +129,7 @@ impl CheckResult {
             allowed: BTreeMap::new(),
             violations: Vec::new(),
             violations_in_all: 0,
+            allowed_findings: Vec::new(),
         }
     }
 
@@ -137,13 +149,24 @@ impl CheckResult {
         *self.allowed.entry(reason.to_owned()).or_default() += 1;
     }
 
+    /// Like [`Self::allow`], and keeps the evidence of the first findings.
+    pub fn allow_with(&mut self, reason: &str, guarantee: &str, proof: impl FnOnce() -> Proof, at_ns: Option<u64>) {
+        self.allow(reason);
+        if self.allowed[reason] <= Self::KEPT as u64 {
+            let finding = self.finding(guarantee, proof(), at_ns);
+            self.allowed_findings.push(AllowedFinding { reason: reason.to_owned(), finding });
+        }
+    }
+
+    fn finding(&self, guarantee: &str, Proof { subject, by, evidence }: Proof, at_ns: Option<u64>) -> Violation {
+        Violation { check: self.id.clone(), guarantee: guarantee.to_owned(), subject, by, evidence, at_ns }
+    }
+
     pub fn violate(&mut self, guarantee: &str, proof: impl Into<Proof>, at_ns: Option<u64>) {
         self.outcome = CheckOutcome::Violation;
         self.violations_in_all += 1;
         if self.violations.len() < Self::KEPT {
-            let (check, guarantee) = (self.id.clone(), guarantee.to_owned());
-            let Proof { subject, by, evidence } = proof.into();
-            self.violations.push(Violation { check, guarantee, subject, by, evidence, at_ns });
+            self.violations.push(self.finding(guarantee, proof.into(), at_ns));
         }
     }
 

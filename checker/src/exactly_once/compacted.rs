@@ -5,7 +5,7 @@ use super::final_reads::committed;
 use crate::context::Context;
 use crate::history::{Outcome, ValueId};
 use crate::index::transactions::Fate;
-use crate::index::{Index, PartitionView, excuse};
+use crate::index::{Index, PartitionView};
 use crate::registry::COMPACTED_LAST_VALUE;
 use crate::verdict::{CheckResult, KafkaCheckResult};
 use broker_types::Offset;
@@ -49,8 +49,7 @@ fn last_values(
         if is_deleted || kept.is_some_and(|kept| kept >= offset) {
             continue;
         }
-        let trimmed = ctx.rules(partition).may_be_trimmed && offset < view.log_start;
-        let reason = if trimmed { Some("trimmed") } else { excuse(ctx, partition, send.acks, op.invoked) };
+        let reason = index.trimmed(ctx, partition, offset).or_else(|| index.lost_send(ctx, *at));
         result.find(COMPACTED_LAST_VALUE, ctx, reason, Some(op.invoked.0), || {
             let what = match kept {
                 Some(kept) => format!("the last record of key {key} in the log is at offset {kept}"),

@@ -6,6 +6,7 @@ use crate::context::Context;
 use crate::history::{Acks, SimTime};
 use crate::index::transactions::Fate;
 use crate::index::{Index, excuse};
+use crate::ledger::Reason;
 use crate::registry::CONSERVATION;
 use crate::verdict::{CheckResult, KafkaCheckResult};
 use broker_types::TopicIdPartition;
@@ -24,11 +25,13 @@ pub(crate) fn check(index: &Index<'_>, ctx: &Context) -> CheckResult {
     let partitions: BTreeSet<TopicIdPartition> = index.balances.iter().map(|at| index.send(*at).1.partition).collect();
     // The last balance of each account, and its send.
     let mut accounts: BTreeMap<Account, (i64, u32)> = BTreeMap::new();
+    let mut readable = BTreeSet::new();
     for partition in &partitions {
         let Some(found) = committed(index, ctx, *partition) else { return result };
         for (_, value) in found {
             let Some((at, _, send)) = index.sender(*partition, value) else { continue };
             if let Some((key, balance)) = send.key.zip(send.balance) {
+                readable.insert(at);
                 accounts.insert((*partition, key), (balance, at));
             }
         }
@@ -40,7 +43,8 @@ pub(crate) fn check(index: &Index<'_>, ctx: &Context) -> CheckResult {
     let sum: i128 = accounts.values().map(|(balance, _)| i128::from(*balance)).sum();
     if sum != i128::from(total) {
         let lost = partitions.iter().find_map(|partition| excuse(ctx, *partition, Acks::All, SimTime(0)));
-        result.find(CONSERVATION, ctx, lost.or_else(|| ctx.late_end()), None, || {
+        let reason = lost.or_else(|| ctx.late_end()).or_else(|| explained(index, ctx, &readable));
+        result.find(CONSERVATION, ctx, reason, None, || {
             let what = format!("the sum of {} accounts is {sum} in the end; it must be {total}", accounts.len());
             let missing = missing(index, &accounts);
             let mut lines = vec![what];
@@ -57,6 +61,21 @@ pub(crate) fn check(index: &Index<'_>, ctx: &Context) -> CheckResult {
         });
     }
     result
+}
+
+/// Why the sum changed, if some transfers are not readable as they were decided, and the ledger explains each of them.
+fn explained(index: &Index<'_>, ctx: &Context, readable: &BTreeSet<u32>) -> Option<Reason> {
+    let is_wrong = |at: &&u32| {
+        let is_expected = index.transactions.of(**at).is_none_or(|transaction| match transaction.fate {
+            Fate::Committed => true,
+            Fate::Aborted => false,
+            Fate::Unknown => transaction.parts.iter().any(|part| readable.contains(part)),
+        });
+        is_expected != readable.contains(at)
+    };
+    let reasons: Option<Vec<Reason>> =
+        index.balances.iter().filter(is_wrong).map(|at| index.wrong_at_the_end(ctx, *at)).collect();
+    reasons?.first().copied()
 }
 
 /// The last committed record of each account, unless it is the one that was read.

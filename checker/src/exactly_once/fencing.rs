@@ -2,8 +2,7 @@
 
 use crate::context::Context;
 use crate::history::{OpKind, Outcome, SessionId, SimTime};
-use crate::index::Index;
-use crate::index::groups::lost_commits;
+use crate::index::{Index, lost_commits};
 use crate::registry::{INITIALISED_EPOCHS, ZOMBIE_WRITE};
 use crate::verdict::{CheckResult, KafkaCheckResult};
 use std::collections::BTreeMap;
@@ -70,7 +69,7 @@ fn zombies(index: &Index<'_>, ctx: &Context, inits: &BTreeMap<&str, Vec<Init>>) 
         }
         result.opportunity(1);
         if op.outcome == Outcome::Ok || is_read {
-            result.find(ZOMBIE_WRITE, ctx, None, Some(op.invoked.0), || {
+            result.find(ZOMBIE_WRITE, ctx, index.lost_epoch(ctx, at), Some(op.invoked.0), || {
                 let what = if is_read { "its record was read" } else { "it succeeded" };
                 let lines = [at, mine.at, successor.at].map(|at| index.describe(ctx, at));
                 lines
@@ -105,10 +104,16 @@ fn epochs(index: &Index<'_>, ctx: &Context, inits: &BTreeMap<&str, Vec<Init>>) -
             let Some((id, epoch)) = producer(&init) else { continue };
             result.opportunity(u64::from(!highest.is_empty()));
             if let Some((known, earlier)) = highest.get(&id).filter(|(known, _)| *known >= epoch) {
-                result.find(INITIALISED_EPOCHS, ctx, lost_commits(ctx), Some(init.invoked.0), || {
-                    let what = format!("producer {id} got epoch {epoch}, but had epoch {known} before");
-                    vec![what, index.describe(ctx, init.at), index.describe(ctx, *earlier)]
-                });
+                result.find(
+                    INITIALISED_EPOCHS,
+                    ctx,
+                    index.lost_epoch(ctx, init.at).or_else(|| lost_commits(ctx)),
+                    Some(init.invoked.0),
+                    || {
+                        let what = format!("producer {id} got epoch {epoch}, but had epoch {known} before");
+                        vec![what, index.describe(ctx, init.at), index.describe(ctx, *earlier)]
+                    },
+                );
             }
         }
     }

@@ -76,7 +76,8 @@ pub(crate) fn check(index: &Index<'_>, ctx: &Context) -> CheckResult {
     let found = cycles::find(&DependencyGraph::new(nodes.len(), &reads), WORK);
     for cycle in &found.cycles {
         let last = cycle.nodes.iter().map(|node| nodes[*node as usize].invoked).max();
-        result.find(TRANSACTION_CYCLE, ctx, ctx.late_end(), last, || {
+        let listed = cycle.nodes.iter().find_map(|node| index.misdecided(ctx, transactions.get(*node as usize)?));
+        result.find(TRANSACTION_CYCLE, ctx, listed.or_else(|| ctx.late_end()), last, || {
             let why = cycle.kinds.iter().map(|kind| match *kind {
                 Kinds::WR => "the next one read its records",
                 _ => "the next one started after it had ended",

@@ -6,10 +6,11 @@
 
 use super::final_reads::committed;
 use crate::context::Context;
-use crate::history::{Acks, Outcome};
-use crate::index::groups::{GroupPosition, GroupView, lost_commits};
+use crate::history::{OpKind, Outcome};
+use crate::index::groups::{GroupPosition, GroupView};
 use crate::index::transactions::Fate;
-use crate::index::{Index, excuse};
+use crate::index::{Index, lost_commits};
+use crate::ledger::Reason;
 use crate::registry::TRANSFORM_ONCE;
 use crate::verdict::{CheckResult, KafkaCheckResult, about};
 use broker_types::{Offset, TopicIdPartition};
@@ -49,7 +50,7 @@ pub(crate) fn check(index: &Index<'_>, ctx: &Context) -> CheckResult {
 struct Transform<'a> {
     index: &'a Index<'a>,
     ctx: &'a Context,
-    name: &'a str,
+    group: &'a GroupView,
     input: TopicIdPartition,
     position: GroupPosition,
     /// The sends of the outputs in the log, by offset of the input.
@@ -92,7 +93,7 @@ impl<'a> Transform<'a> {
             }
             written.push((partition, records));
         }
-        Some(Transform { index, ctx, name: &group.name, input, position, outputs, written, made })
+        Some(Transform { index, ctx, group, input, position, outputs, written, made })
     }
 
     /// No input has two outputs, and no input at or above the group's offset has any.
@@ -100,7 +101,7 @@ impl<'a> Transform<'a> {
         for (offset, sends) in &self.outputs {
             result.opportunity(1);
             if let [first, second, ..] = sends[..] {
-                let reason = self.reason(&[first, second]);
+                let reason = self.repeated(first, second);
                 self.find(result, reason, *offset, &[first, second], "was transformed twice".to_owned());
             }
             // A transaction with an unknown outcome was committed, because its records are readable. Whether its
@@ -115,7 +116,7 @@ impl<'a> Transform<'a> {
                 && let Some(at) = sends.iter().copied().find(counted)
             {
                 let what = format!("was transformed, but the position of the group is {}", self.position.offset);
-                self.find(result, self.reason(&[at]), *offset, &[at, self.position.by], what);
+                self.find(result, self.repeated(at, self.position.by), *offset, &[at, self.position.by], what);
             }
         }
     }
@@ -129,7 +130,7 @@ impl<'a> Transform<'a> {
                 continue;
             };
             result.opportunity(1);
-            let (op, send) = index.send(*at);
+            let send = index.send(*at).1;
             if self.outputs.contains_key(&offset) || index.may_be_compacted(ctx, self.input, send.value, offset) {
                 continue;
             }
@@ -141,9 +142,11 @@ impl<'a> Transform<'a> {
             if of_it.iter().filter(|at| index.acknowledged(**at).is_some()).any(is_compacted) {
                 continue;
             }
-            let trimmed = ctx.rules(self.input).may_be_trimmed && offset < view.log_start;
-            let lost = excuse(ctx, self.input, send.acks, op.invoked);
-            let reason = trimmed.then_some("trimmed").or(lost).or_else(|| self.reason(of_it));
+            let reason = index
+                .wrong_at_the_end(ctx, *at)
+                .or_else(|| index.passed_early(ctx, self.group, self.input, offset))
+                .or_else(|| of_it.iter().find_map(|at| index.wrong_at_the_end(ctx, *at)))
+                .or_else(|| self.wrong_commit(of_it));
             let what = format!("was not transformed, but the position of the group is {}", self.position.offset);
             let sends: Vec<u32> = [*at, self.position.by].into_iter().chain(of_it.iter().copied().take(4)).collect();
             self.find(result, reason, offset, &sends, what);
@@ -157,33 +160,38 @@ impl<'a> Transform<'a> {
             for pair in written.windows(2).filter(|pair| pair[1].0 < pair[0].0) {
                 let [(before, first), (offset, second)] = [pair[0], pair[1]];
                 let what = format!("has an output after that of offset {before}");
-                self.find(result, self.reason(&[first, second]), offset, &[first, second], what);
+                self.find(result, self.repeated(first, second), offset, &[first, second], what);
             }
         }
     }
 
-    /// Returns the allowed reason for which these outputs, or the state of their coordinators, may be lost.
-    fn reason(&self, sends: &[u32]) -> Option<&'static str> {
-        let lost = |at: &u32| {
-            let (op, send) = self.index.send(*at);
-            let trimmed = self.ctx.rules(send.partition).may_be_trimmed.then_some("trimmed");
-            trimmed.or_else(|| excuse(self.ctx, send.partition, Acks::All, op.invoked))
-        };
-        sends.iter().find_map(lost).or_else(|| lost_commits(self.ctx)).or_else(|| self.ctx.late_end())
+    /// Why the group was back before the input of the output `first` by the operation `second`.
+    fn repeated(&self, first: u32, second: u32) -> Option<Reason> {
+        let (index, ctx) = (self.index, self.ctx);
+        let sends: Vec<u32> =
+            [first, second].into_iter().filter(|at| matches!(index.op(*at).kind, OpKind::Send(_))).collect();
+        let input = index.send(first).1.source.as_ref().map(|source| source.1);
+        sends
+            .iter()
+            .find_map(|at| index.wrong_at_the_end(ctx, *at))
+            .or_else(|| self.wrong_commit(&sends))
+            .or_else(|| index.passed_early(ctx, self.group, self.input, input?))
+            .or_else(|| index.reset_between(ctx, self.group, self.input, first, second))
     }
 
-    fn find(
-        &self,
-        result: &mut CheckResult,
-        reason: Option<&'static str>,
-        offset: Offset,
-        operations: &[u32],
-        what: String,
-    ) {
+    /// Why the offsets in the transaction of one of these outputs may have another outcome than the output.
+    fn wrong_commit(&self, sends: &[u32]) -> Option<Reason> {
+        let (index, ctx) = (self.index, self.ctx);
+        let parts = sends.iter().filter_map(|at| index.transactions.of(*at)).flat_map(|transaction| &transaction.parts);
+        let mut commits = parts.filter(|at| matches!(index.op(**at).kind, OpKind::CommitOffsets(_)));
+        commits.find_map(|at| index.doubtful_commit(ctx, *at)).or_else(|| lost_commits(ctx)).or_else(|| ctx.late_end())
+    }
+
+    fn find(&self, result: &mut CheckResult, reason: Option<Reason>, offset: Offset, operations: &[u32], what: String) {
         let time = operations.iter().map(|at| self.index.op(*at).invoked.0).max();
         result.find(TRANSFORM_ONCE, self.ctx, reason, time, || {
             let name = self.ctx.partition_name(self.input);
-            let head = format!("group {}: offset {offset} of {name} {what}", self.name);
+            let head = format!("group {}: offset {offset} of {name} {what}", self.group.name);
             let ends = operations.iter().filter_map(|at| self.index.transactions.of(*at)?.end);
             let ends: BTreeSet<u32> = ends.collect();
             let lines = operations.iter().copied().chain(ends).map(|at| self.index.describe(self.ctx, at));

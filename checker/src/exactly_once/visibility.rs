@@ -9,7 +9,7 @@ use crate::index::transactions::{Fate, Transaction};
 use crate::index::{Index, excuse};
 use crate::registry::{ABORTED_OFFSET, ABORTED_READ, HANGING_TRANSACTION, PRECOMMITTED_READ, TORN_TRANSACTION};
 use crate::verdict::{CheckResult, KafkaCheckResult, about};
-use broker_types::{CoordinatorKind, Offset, TopicIdPartition};
+use broker_types::{Offset, TopicIdPartition};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// `aborted-read`, `precommitted-read`, `torn-transaction`, `hanging-transaction` and `aborted-offset`.
@@ -47,19 +47,20 @@ fn reads(index: &Index<'_>, ctx: &Context) -> Vec<CheckResult> {
                     && transaction.begin < *at
                     && transaction.end.is_none_or(|end| *at < end);
                 let end = transaction.end.map(|end| index.op(end).invoked);
+                let listed = || index.misdecided_record(ctx, sent, read.offset).or_else(|| ctx.late_end());
                 if transaction.fate == Fate::Aborted {
                     // If the marker was lost, the producer's next one commits these records as well.
                     let lost = excuse(ctx, *partition, Acks::All, index.op(sent).invoked);
-                    let reason = lost.or_else(|| ctx.late_end());
+                    let reason = lost.or_else(listed);
                     aborted.find(ABORTED_READ, ctx, reason, Some(returned.0), || {
                         evidence(format!("offset {} was read, but its transaction was not committed", read.offset))
                     });
                 } else if is_inside {
-                    early.find(PRECOMMITTED_READ, ctx, ctx.late_end(), Some(returned.0), || {
+                    early.find(PRECOMMITTED_READ, ctx, listed(), Some(returned.0), || {
                         evidence(format!("offset {} was read within its own transaction", read.offset))
                     });
                 } else if let Some(end) = end.filter(|end| returned < *end) {
-                    early.find(PRECOMMITTED_READ, ctx, ctx.late_end(), Some(returned.0), || {
+                    early.find(PRECOMMITTED_READ, ctx, listed(), Some(returned.0), || {
                         let (read_at, end) = (ctx.time(returned), ctx.time(end));
                         evidence(format!(
                             "offset {} was read by {read_at}, but the commit was not requested before {end}",
@@ -101,11 +102,11 @@ fn torn(index: &Index<'_>, ctx: &Context) -> CheckResult {
             let send = index.send(*at).1;
             send.offset.is_some_and(|offset| index.may_be_compacted(ctx, send.partition, send.value, offset))
         };
-        let Some(missing) = acked.iter().find(|at| !is_readable(at) && !is_compacted(at)) else { continue };
-        let (op, send) = index.send(*missing);
-        let trimmed = ctx.rules(send.partition).may_be_trimmed.then_some("trimmed");
-        let lost = trimmed.or_else(|| excuse(ctx, send.partition, Acks::All, op.invoked));
-        let reason = lost.or_else(|| ctx.late_end());
+        let missing = acked.iter().filter(|at| !is_readable(at) && !is_compacted(at));
+        // After a commit with an unknown outcome, the readable record may be the wrong one.
+        let of_seen = || index.wrong_at_the_end(ctx, *seen).filter(|_| transaction.fate == Fate::Unknown);
+        let reason = |at: u32| index.wrong_at_the_end(ctx, at).or_else(of_seen).or_else(|| ctx.late_end());
+        let Some((reason, missing)) = missing.map(|at| (reason(*at), at)).min() else { continue };
         result.find(TORN_TRANSACTION, ctx, reason, None, || {
             let mut lines =
                 vec!["in the end, the first of these records is readable, and the second is not".to_owned()];
@@ -133,17 +134,10 @@ fn hanging(index: &Index<'_>, ctx: &Context) -> CheckResult {
         }
         result.opportunity(1);
         if stable < end {
-            result.find(
-                HANGING_TRANSACTION,
-                ctx,
-                ctx.old_state(CoordinatorKind::Transaction),
-                op.returned.map(|at| at.0),
-                || {
-                    let what =
-                        format!("offset {stable} belongs to a transaction that is still open at the end of the run");
-                    about(ctx, *partition, stable, vec![what, index.describe_poll(ctx, *last)])
-                },
-            );
+            result.find(HANGING_TRANSACTION, ctx, ctx.hanging(*partition, stable), op.returned.map(|at| at.0), || {
+                let what = format!("offset {stable} belongs to a transaction that is still open at the end of the run");
+                about(ctx, *partition, stable, vec![what, index.describe_poll(ctx, *last)])
+            });
         }
     }
     result
@@ -182,7 +176,7 @@ fn offsets(index: &Index<'_>, ctx: &Context) -> CheckResult {
                 continue;
             }
             let transaction = index.transactions.of(known[0]);
-            let reason = ctx.late_end();
+            let reason = known.iter().find_map(|commit| index.doubtful_commit(ctx, *commit)).or_else(|| ctx.late_end());
             result.find(ABORTED_OFFSET, ctx, reason, op.returned.map(|at| at.0), || {
                 let mut lines = vec![index.describe(ctx, at), index.describe(ctx, known[0])];
                 let end = transaction.and_then(|transaction| transaction.end);

@@ -2,8 +2,9 @@
 
 use crate::context::Context;
 use crate::history::{Assign, GroupProtocol, Isolation, OpKind, Outcome, SessionId, SimTime};
-use crate::index::Index;
-use crate::index::groups::{Effect, GroupView, lost_commits};
+use crate::index::groups::{Effect, GroupView};
+use crate::index::{Index, lost_commits};
+use crate::ledger::Reason;
 use crate::registry::{LOST_OFFSET, STALE_COMMIT};
 use crate::verdict::{CheckResult, KafkaCheckResult};
 use broker_types::{Offset, TopicIdPartition};
@@ -69,7 +70,8 @@ fn check_generations(index: &Index<'_>, ctx: &Context, group: &GroupView, result
         let Some((newest, by)) = highest.max(own).filter(|(newest, _)| *newest > carried) else { continue };
         result.opportunity(1);
         if op.outcome == Outcome::Ok {
-            result.find(STALE_COMMIT, ctx, lost_commits(ctx), Some(op.invoked.0), || {
+            let listed = [by, *at].into_iter().find_map(|at| index.lost_by_group(ctx, &group.name, at));
+            result.find(STALE_COMMIT, ctx, listed.or_else(|| lost_commits(ctx)), Some(op.invoked.0), || {
                 let what =
                     format!("the commit has generation {carried}, which was replaced by {newest}, but it succeeded");
                 vec![index.describe(ctx, by), index.describe(ctx, *at), what]
@@ -162,7 +164,12 @@ fn check_overlaps(
             && other != session
             && range.from < before.to
         {
-            let reason = lost_commits(ctx).or_else(|| ctx.late_end());
+            let reason = [before.at, range.at]
+                .into_iter()
+                .find_map(|at| index.doubtful_commit(ctx, at))
+                .or_else(|| index.reset_between(ctx, group, partition, before.at, range.at))
+                .or_else(|| lost_commits(ctx))
+                .or_else(|| ctx.late_end());
             result.find(STALE_COMMIT, ctx, reason, Some(index.op(range.at).invoked.0), || {
                 let (from, to) = (range.from, before.to.min(range.to));
                 let what =
@@ -208,7 +215,7 @@ fn check_fetches(
         let Some((committed, began, commit)) = before.checked_sub(1).map(|last| done[last]) else { continue };
         let returned = op.returned.unwrap_or(SimTime(u64::MAX));
         let may_be = match offset {
-            None => ctx.may_forget_offset(committed, returned),
+            None => ctx.ledger.is_none() && ctx.may_forget_offset(committed, returned),
             // The history lacks its commit: the group has other members, or the history starts late.
             Some(offset) => by_offset.get(offset).is_none_or(|effects| {
                 effects
@@ -216,10 +223,17 @@ fn check_fetches(
                     .any(|(from, written)| *from <= returned && written.is_none_or(|written| written >= began))
             }),
         };
+        // Without `require_stable`, a fetch does not wait for the markers of a committed transaction.
+        if !may_be && ctx.ledger.is_some() && !fetch.require_stable && index.transactions.of(commit).is_some() {
+            continue;
+        }
         result.opportunity(1);
         if !may_be {
-            let stale = (!fetch.require_stable).then_some("stale-coordinator");
-            let reason = stale.or_else(|| lost_commits(ctx)).or_else(|| ctx.late_end());
+            let stale = (!fetch.require_stable && ctx.ledger.is_none()).then_some(Reason::StaleCoordinator);
+            let reason = stale
+                .or_else(|| index.old_offset(ctx, &commits, *at, *offset))
+                .or_else(|| lost_commits(ctx))
+                .or_else(|| ctx.late_end());
             result.find(LOST_OFFSET, ctx, reason, op.returned.map(|at| at.0), || {
                 let end = index.transactions.of(commit).and_then(|transaction| transaction.end);
                 let lines = [Some(commit), end, Some(*at)].into_iter().flatten();

@@ -5,7 +5,7 @@
 
 use crate::context::{Context, OffsetReset};
 use crate::index::groups::GroupView;
-use crate::index::{Index, PartitionView, excuse};
+use crate::index::{Index, PartitionView};
 use crate::registry::GROUP_DELIVERY;
 use crate::verdict::{CheckResult, KafkaCheckResult, about};
 use broker_types::Offset;
@@ -42,13 +42,16 @@ fn check_delivery(index: &Index<'_>, ctx: &Context, group: &GroupView, view: &Pa
             continue;
         };
         result.opportunity(1);
-        let (op, send) = index.send(*at);
+        let send = index.send(*at).1;
         let anywhere = (send.value, Offset::ZERO)..=(send.value, Offset(i64::MAX));
         if delivered.range(anywhere).next().is_some() || index.may_be_compacted(ctx, partition, send.value, offset) {
             continue;
         }
-        let trimmed = ctx.rules(partition).may_be_trimmed && offset < view.log_start;
-        let reason = if trimmed { Some("trimmed") } else { excuse(ctx, partition, send.acks, op.invoked) };
+        let reason = index
+            .trimmed(ctx, partition, offset)
+            .or_else(|| index.lost_send(ctx, *at))
+            .or_else(|| index.misdecided_record(ctx, *at, offset))
+            .or_else(|| index.passed_early(ctx, group, partition, offset));
         let passed = index.op(position.by);
         let time = passed.returned.unwrap_or(passed.invoked);
         result.find(GROUP_DELIVERY, ctx, reason, Some(time.0), || {

@@ -49,6 +49,11 @@ pub(crate) struct Groups {
 }
 
 impl Groups {
+    /// The coordinator of a group has lost records.
+    pub(crate) fn forget(&mut self, group: &GroupId) {
+        self.groups.remove(group);
+    }
+
     /// The process of `node` ended.
     pub(crate) fn node_down(&mut self, node: NodeId) {
         self.active.retain(|(active, ..), _| *active != node);
@@ -150,7 +155,7 @@ fn violation(
     group: &GroupId,
     what: impl FnOnce() -> String,
 ) {
-    out.unless_excused(check, source, source.ctx.old_state(CoordinatorKind::Group), || {
+    out.violation(check, source, || {
         vec![format!("group {group}: {}", what()), format!("reported by {} at {}", source.name(), source.time())]
     });
 }

@@ -14,8 +14,8 @@
 
 use crate::context::Context;
 use crate::history::{GroupProtocol, OpKind, Outcome, SessionId, SimTime};
-use crate::index::Index;
-use crate::index::groups::{GroupView, lost_commits};
+use crate::index::groups::GroupView;
+use crate::index::{Index, lost_commits};
 use crate::registry::DOUBLE_OWNERSHIP;
 use crate::verdict::{CheckResult, KafkaCheckResult};
 use broker_types::TopicIdPartition;
@@ -227,7 +227,11 @@ impl Owned<'_> {
         also: &[u32],
         what: String,
     ) {
-        result.find(DOUBLE_OWNERSHIP, self.ctx, lost_commits(self.ctx), Some(at.0), || {
+        let listed = [first.first, second.first]
+            .iter()
+            .chain(also)
+            .find_map(|at| self.index.lost_by_group(self.ctx, self.name, *at));
+        result.find(DOUBLE_OWNERSHIP, self.ctx, listed.or_else(|| lost_commits(self.ctx)), Some(at.0), || {
             let operations = [first.last, second.first].into_iter().chain(also.iter().copied());
             let lines = operations.map(|at| self.index.describe(self.ctx, at));
             lines.chain([format!("group {}: {what}", self.name)]).collect::<Vec<_>>()

@@ -1,14 +1,19 @@
-//! Documented reasons for lost records and stale answers.
+//! The rules for histories without a ledger: those of older builds, and of clusters whose brokers were not observed. They
+//! excuse what *may* have been lost. With a ledger, they excuse nothing.
 
 use crate::context::{Context, ExcuseKind};
 use crate::history::{Acks, SimTime};
+use crate::ledger::Reason;
 use broker_types::TopicIdPartition;
 
 /// Returns the allowed reason for which a record may be lost. `at` is when the operation was invoked that sent or read
 /// it; its durability is that of `acks`.
-pub(crate) fn excuse(ctx: &Context, partition: TopicIdPartition, acks: Acks, at: SimTime) -> Option<&'static str> {
+pub(crate) fn excuse(ctx: &Context, partition: TopicIdPartition, acks: Acks, at: SimTime) -> Option<Reason> {
+    if ctx.ledger.is_some() {
+        return None;
+    }
     if acks == Acks::None {
-        return Some("acks-0");
+        return Some(Reason::AcksZero);
     }
     let rules = ctx.rules(partition);
     let Some(all) = &ctx.excuses else {
@@ -17,18 +22,18 @@ pub(crate) fn excuse(ctx: &Context, partition: TopicIdPartition, acks: Acks, at:
         lost.dedup();
         let is_beyond_budget = lost.len() >= rules.min_isr as usize;
         return match acks {
-            _ if rules.unclean_election => Some("unclean-election"),
-            _ if is_beyond_budget => Some("loss-beyond-budget"),
-            Acks::Leader => Some("acks-1"),
+            _ if rules.unclean_election => Some(Reason::UncleanElection),
+            _ if is_beyond_budget => Some(Reason::LossBeyondBudget),
+            Acks::Leader => Some(Reason::AcksOne),
             _ => None,
         };
     };
     let covering = all.get(&partition).into_iter().flatten().filter(|excuse| excuse.until.is_none_or(|end| end >= at));
     let reasons = covering.filter_map(|excuse| match excuse.kind {
-        ExcuseKind::LeaderPowerLoss if acks == Acks::Leader => Some((0, "acks-1-power-loss")),
-        ExcuseKind::LeaderChange if acks == Acks::Leader => Some((1, "acks-1-leader-change")),
-        ExcuseKind::UncleanElection if rules.unclean_election => Some((2, "unclean-election")),
-        ExcuseKind::LossBeyondBudget => Some((3, "loss-beyond-budget")),
+        ExcuseKind::LeaderPowerLoss if acks == Acks::Leader => Some((0, Reason::LeaderPowerLoss)),
+        ExcuseKind::LeaderChange if acks == Acks::Leader => Some((1, Reason::LeaderChange)),
+        ExcuseKind::UncleanElection if rules.unclean_election => Some((2, Reason::UncleanElection)),
+        ExcuseKind::LossBeyondBudget => Some((3, Reason::LossBeyondBudget)),
         _ => None,
     });
     reasons.min().map(|(_, reason)| reason)
@@ -36,13 +41,14 @@ pub(crate) fn excuse(ctx: &Context, partition: TopicIdPartition, acks: Acks, at:
 
 /// Returns the allowed reason for which a record sent at `sent` may be lost at `at`. If a replica that still has the
 /// record is elected later, the record returns.
-pub(crate) fn lost_by(ctx: &Context, partition: TopicIdPartition, sent: SimTime, at: SimTime) -> Option<&'static str> {
+pub(crate) fn lost_by(ctx: &Context, partition: TopicIdPartition, sent: SimTime, at: SimTime) -> Option<Reason> {
     let rules = ctx.rules(partition);
     let all = ctx.excuses.iter().filter_map(|all| all.get(&partition)).flatten();
     let mut between = all.filter(|excuse| excuse.at <= at && excuse.until.is_none_or(|end| end >= sent));
     between.find_map(|excuse| match excuse.kind {
-        ExcuseKind::UncleanElection if rules.unclean_election => Some("unclean-election"),
-        ExcuseKind::LossBeyondBudget => Some("loss-beyond-budget"),
+        _ if ctx.ledger.is_some() => None,
+        ExcuseKind::UncleanElection if rules.unclean_election => Some(Reason::UncleanElection),
+        ExcuseKind::LossBeyondBudget => Some(Reason::LossBeyondBudget),
         _ => None,
     })
 }
@@ -54,11 +60,12 @@ pub(crate) fn stale_leader(
     partition: TopicIdPartition,
     invoked: SimTime,
     returned: SimTime,
-) -> Option<&'static str> {
+) -> Option<Reason> {
     let deposed = |kind| kind != ExcuseKind::HighWatermarkRecovering;
     match &ctx.excuses {
-        Some(_) => lasts(ctx, partition, deposed, invoked, returned).then_some("stale-leader"),
-        None => Some("stale-leader-possible"),
+        _ if ctx.ledger.is_some() => None,
+        Some(_) => lasts(ctx, partition, deposed, invoked, returned).then_some(Reason::StaleLeader),
+        None => Some(Reason::StaleLeaderPossible),
     }
 }
 
@@ -70,10 +77,10 @@ pub(crate) fn stale_high_watermark(
     partition: TopicIdPartition,
     invoked: SimTime,
     returned: SimTime,
-) -> Option<&'static str> {
+) -> Option<Reason> {
     let recovering = |kind| kind == ExcuseKind::HighWatermarkRecovering;
     stale_leader(ctx, partition, invoked, returned)
-        .or_else(|| lasts(ctx, partition, recovering, invoked, returned).then_some("high-watermark-recovering"))
+        .or_else(|| lasts(ctx, partition, recovering, invoked, returned).then_some(Reason::HighWatermarkRecovering))
 }
 
 /// Whether an excuse of this kind applied at some time between `invoked` and `returned`.
@@ -86,5 +93,20 @@ fn lasts(
 ) -> bool {
     let all = ctx.excuses.iter().filter_map(|all| all.get(&partition)).flatten();
     let mut lasting = all.filter(|excuse| excuse.at <= returned && excuse.until.is_none_or(|end| end >= invoked));
-    lasting.any(|excuse| kind(excuse.kind))
+    ctx.ledger.is_none() && lasting.any(|excuse| kind(excuse.kind))
+}
+
+/// Returns the allowed reason for which a coordinator may have lost commits. Its records are in an internal topic, so
+/// losses of any partition count.
+pub(crate) fn lost_commits(ctx: &Context) -> Option<Reason> {
+    let Some(all) = &ctx.excuses else {
+        return excuse(ctx, TopicIdPartition::METADATA, Acks::All, SimTime(0));
+    };
+    let mut kinds = all.values().flatten().map(|excuse| excuse.kind);
+    kinds.find_map(|kind| match kind {
+        _ if ctx.ledger.is_some() => None,
+        ExcuseKind::LossBeyondBudget => Some(Reason::LossBeyondBudget),
+        ExcuseKind::UncleanElection => Some(Reason::UncleanElection),
+        _ => None,
+    })
 }

@@ -1,9 +1,8 @@
 //! The operations of a group in a history, and its position at the end.
 
-use crate::context::{Context, ExcuseKind};
-use crate::history::{Acks, Assign, CommitOffsets, FetchOffsets, OpKind, Outcome, SessionId, SimTime};
+use crate::history::{Assign, CommitOffsets, FetchOffsets, OpKind, Outcome, SessionId, SimTime};
+use crate::index::Index;
 use crate::index::transactions::{Fate, Transaction};
-use crate::index::{Index, excuse};
 use broker_types::{Offset, TopicIdPartition};
 use std::collections::BTreeSet;
 
@@ -141,18 +140,4 @@ impl<'a> Index<'a> {
             }
         }
     }
-}
-
-/// Returns the allowed reason for which a coordinator may have lost commits. Its records are in an internal topic, so
-/// losses of any partition count.
-pub(crate) fn lost_commits(ctx: &Context) -> Option<&'static str> {
-    let Some(all) = &ctx.excuses else {
-        return excuse(ctx, TopicIdPartition::METADATA, Acks::All, SimTime(0));
-    };
-    let mut kinds = all.values().flatten().map(|excuse| excuse.kind);
-    kinds.find_map(|kind| match kind {
-        ExcuseKind::LossBeyondBudget => Some("loss-beyond-budget"),
-        ExcuseKind::UncleanElection => Some("unclean-election"),
-        _ => None,
-    })
 }

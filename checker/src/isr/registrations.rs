@@ -7,6 +7,7 @@ use crate::context::Context;
 use crate::end_state::ImageEnd;
 use crate::findings::{Findings, Source};
 use crate::history::SimTime;
+use crate::ledger::Reason;
 use crate::registration::Registration;
 use crate::registry::{
     BROKER_EPOCHS, CLEAN_ELECTION, ISR_OF_REPLICAS, ISR_UNFENCED, LEADER_IN_ISR, REGISTRATION_AGREEMENT,
@@ -338,7 +339,7 @@ impl Change {
         out.opportunity(CLEAN_ELECTION, 1);
         if self.candidate == Candidate::Other {
             let is_allowed = source.ctx.rules(self.partition).unclean_election;
-            out.unless_excused(CLEAN_ELECTION, source, is_allowed.then_some("unclean-election"), || {
+            out.unless_excused(CLEAN_ELECTION, source, is_allowed.then_some(Reason::UncleanElection), || {
                 let leader = source.ctx.node_name(leader);
                 self.describe(source, &format!("{leader} became leader, but was not in the ISR"))
             });

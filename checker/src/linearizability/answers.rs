@@ -4,6 +4,7 @@
 use crate::context::Context;
 use crate::history::{Acks, ConfigAsk, OpKind, Outcome, SimTime};
 use crate::index::{Index, excuse};
+use crate::ledger::Reason;
 use crate::registry::{CONFIG_ANSWERS, METADATA_ANSWERS};
 use crate::verdict::{CheckResult, KafkaCheckResult};
 use broker_types::{LeaderEpoch, NodeId, TopicId, TopicIdPartition};
@@ -55,7 +56,7 @@ fn pairs<'a, K: Ord + Copy, V: Ord + Copy>(
     pairs
 }
 
-fn check_metadata(index: &Index<'_>, ctx: &Context, excuse: Option<&str>) -> CheckResult {
+fn check_metadata(index: &Index<'_>, ctx: &Context, excuse: Option<Reason>) -> CheckResult {
     let mut result = CheckResult::of(METADATA_ANSWERS);
     let mut epochs: Vec<Answer<(NodeId, TopicIdPartition), LeaderEpoch>> = Vec::new();
     let mut counts: Vec<Answer<(NodeId, TopicId), usize>> = Vec::new();
@@ -119,7 +120,7 @@ fn check_metadata(index: &Index<'_>, ctx: &Context, excuse: Option<&str>) -> Che
 fn check_config(
     index: &Index<'_>,
     ctx: &Context,
-    excuse: Option<&str>,
+    excuse: Option<Reason>,
     name: &str,
     requests: &[u32],
     result: &mut CheckResult,

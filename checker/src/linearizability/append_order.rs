@@ -13,9 +13,10 @@
 use crate::context::Context;
 use crate::history::{Acks, OpKind, Outcome, SimTime};
 use crate::index::{Index, PartitionView, excuse, stale_leader};
+use crate::ledger::Reason;
 use crate::registry::{APPEND_ORDER, END_MONOTONE, END_READS};
 use crate::verdict::{CheckResult, KafkaCheckResult};
-use broker_types::TopicIdPartition;
+use broker_types::{Offset, TopicIdPartition};
 
 /// The kind of an operation on the log.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -43,9 +44,9 @@ pub(crate) struct Interval {
 pub(crate) fn check(index: &Index<'_>, ctx: &Context) -> [CheckResult; 3] {
     let mut results = [APPEND_ORDER, END_READS, END_MONOTONE].map(CheckResult::of);
     for (partition, view) in &index.partitions {
-        let mut intervals = intervals(index, ctx, *partition, view);
+        let mut intervals = intervals(index, ctx, view);
         sweep(&mut intervals, |earlier, later| {
-            let reason = reason(index, ctx, *partition, earlier.op, later.op);
+            let reason = reason(index, ctx, *partition, earlier, later);
             let check = match (earlier.kind, later.kind) {
                 (Kind::TailRead, Kind::TailRead) => END_MONOTONE,
                 (Kind::TailRead, _) | (_, Kind::TailRead) => END_READS,
@@ -67,7 +68,7 @@ pub(crate) fn check(index: &Index<'_>, ctx: &Context) -> [CheckResult; 3] {
     results
 }
 
-fn intervals(index: &Index<'_>, ctx: &Context, partition: TopicIdPartition, view: &PartitionView) -> Vec<Interval> {
+fn intervals(index: &Index<'_>, ctx: &Context, view: &PartitionView) -> Vec<Interval> {
     let mut intervals = Vec::with_capacity(view.sends.len() + view.tail_reads.len());
     for at in &view.sends {
         let (op, send) = index.send(*at);
@@ -86,7 +87,7 @@ fn intervals(index: &Index<'_>, ctx: &Context, partition: TopicIdPartition, view
         // A record that was lost for an allowed reason has no order with the one that replaced it.
         let is_lost =
             || view.final_end().is_some() && !view.sightings(send.value).any(|seen| seen.read_finally.is_some());
-        if send.acks == Acks::Leader && excuse(ctx, partition, send.acks, op.invoked).is_some() && is_lost() {
+        if send.acks == Acks::Leader && is_lost() && index.lost_send(ctx, *at).is_some() {
             continue;
         }
         let kind = if send.acks == Acks::All { Kind::Append } else { Kind::WeakAppend };
@@ -146,25 +147,30 @@ fn reason(
     index: &Index<'_>,
     ctx: &Context,
     partition: TopicIdPartition,
-    earlier: u32,
-    later: u32,
-) -> Option<&'static str> {
-    let (first, second) = (index.op(earlier), index.op(later));
-    let acks = |at: u32| match &index.op(at).kind {
-        OpKind::Send(send) => send.acks,
-        _ => Acks::All,
-    };
-    if let OpKind::TailRead(_) = second.kind {
+    earlier: &Interval,
+    later: &Interval,
+) -> Option<Reason> {
+    let second = index.op(later.op);
+    if let OpKind::TailRead(read) = second.kind {
         // A leader whose high watermark is recovering answers OFFSET_NOT_AVAILABLE (KIP-207). Only a deposed one can be
         // behind.
         let until = second.returned.unwrap_or(SimTime(u64::MAX));
-        if let Some(reason) = stale_leader(ctx, partition, second.invoked, until) {
+        if let Some(reason) = index
+            .deposed(ctx, partition, read.broker, later.op)
+            .or_else(|| stale_leader(ctx, partition, second.invoked, until))
+        {
             return Some(reason);
         }
     }
     // The log may have lost the earlier append before the later one.
-    let lost = excuse(ctx, partition, acks(earlier), first.invoked);
-    lost.or_else(|| excuse(ctx, partition, acks(later), second.invoked))
+    let lost = |one: &Interval| {
+        let last = Offset((one.slot - 1).div_euclid(2));
+        index.replaced_after(ctx, partition, last, one.op).or_else(|| match one.kind {
+            Kind::TailRead => excuse(ctx, partition, Acks::All, index.op(one.op).invoked),
+            Kind::Append | Kind::WeakAppend => index.lost_send(ctx, one.op),
+        })
+    };
+    lost(earlier).or_else(|| lost(later))
 }
 
 #[cfg(test)]

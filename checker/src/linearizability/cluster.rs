@@ -3,8 +3,9 @@
 use super::topic;
 use crate::context::Context;
 use crate::history::{Acks, OpKind, Outcome, SimTime};
-use crate::index::groups::lost_commits;
-use crate::index::{Index, excuse};
+use crate::index::groups::GroupView;
+use crate::index::{Index, excuse, lost_commits};
+use crate::ledger::Reason;
 use crate::registry::{CheckInfo, LINEARIZABLE_OFFSET, LINEARIZABLE_TOPIC, PRODUCER_ID_ONCE};
 use crate::verdict::{CheckOutcome, CheckResult, KafkaCheckResult};
 use broker_types::{Offset, ProducerId, TopicIdPartition};
@@ -19,29 +20,65 @@ const STEPS: u64 = 20_000_000;
 /// `linearizable-offset`, `linearizable-topic` and `producer-id-once`.
 pub(crate) fn check(index: &Index<'_>, ctx: &Context) -> Vec<CheckResult> {
     let metadata_lost = excuse(ctx, TopicIdPartition::METADATA, Acks::All, SimTime(0));
-    let mut registers = Vec::new();
+    let (mut registers, mut allowed) = (Vec::new(), Vec::new());
     for (name, group) in &index.groups {
         for partition in group.partitions(index) {
             let name = format!("group {name}, {}", ctx.partition_name(partition));
-            registers.extend(offset(index, ctx, name, group, partition));
+            // If the register is linearizable without the operations that the ledger concerns, they are the cause.
+            let doubtful = doubtful(index, ctx, group, partition);
+            let rest = offset(index, ctx, name.clone(), group, partition, &doubtful);
+            if let Some(reason) = doubtful.values().next() {
+                allowed
+                    .extend(offset(index, ctx, name, group, partition, &BTreeMap::new()).map(|whole| (whole, *reason)));
+            }
+            registers.extend(rest);
         }
     }
     let topics: Vec<Object<topic::Topic>> = index.topics.iter().map(|(name, at)| one_topic(index, name, at)).collect();
-    vec![
-        judged(LINEARIZABLE_OFFSET, &registers, lost_commits(ctx).or_else(|| ctx.late_end())),
-        judged(LINEARIZABLE_TOPIC, &topics, metadata_lost),
-        producer_ids(index, ctx, metadata_lost),
-    ]
+    let [mut of_offsets, mut of_topics] = [LINEARIZABLE_OFFSET, LINEARIZABLE_TOPIC].map(CheckResult::of);
+    search(&mut of_offsets, LINEARIZABLE_OFFSET, ctx, &registers, lost_commits(ctx).or_else(|| ctx.late_end()));
+    for (whole, reason) in allowed {
+        search(&mut of_offsets, LINEARIZABLE_OFFSET, ctx, &[whole], Some(reason));
+    }
+    search(&mut of_topics, LINEARIZABLE_TOPIC, ctx, &topics, metadata_lost);
+    vec![of_offsets, of_topics, producer_ids(index, ctx, metadata_lost)]
 }
 
-/// The search's result; with an `excuse`, what it found is counted.
-fn judged<M: Model>(check: &CheckInfo, objects: &[Object<M>], excuse: Option<&str>) -> CheckResult {
+/// Adds what the search finds to `result`.
+fn search<M: Model>(
+    result: &mut CheckResult,
+    check: &CheckInfo,
+    ctx: &Context,
+    objects: &[Object<M>],
+    excuse: Option<Reason>,
+) {
     let found = objects::check(check.id, check.guarantee, objects, STEPS);
-    let Some(reason) = excuse.filter(|_| found.outcome == CheckOutcome::Violation) else { return found };
-    let mut counted = CheckResult::of(check);
-    counted.opportunity(found.opportunities);
-    (0..found.violations_in_all).for_each(|_| counted.allow(reason));
-    counted
+    result.opportunity(found.opportunities);
+    if found.outcome == CheckOutcome::Unknown {
+        result.outcome = result.outcome.max(CheckOutcome::Unknown);
+    }
+    let mut kept = found.violations.into_iter();
+    for _ in 0..found.violations_in_all {
+        let evidence = kept.next().map(|violation| violation.evidence).unwrap_or_default();
+        result.find(check, ctx, excuse, None, || evidence);
+    }
+}
+
+/// The commits that may or may not count, the fetches that returned them, and the fetches that may be old.
+fn doubtful(index: &Index<'_>, ctx: &Context, group: &GroupView, partition: TopicIdPartition) -> BTreeMap<u32, Reason> {
+    let (mut operations, mut offsets) = (BTreeMap::new(), BTreeMap::new());
+    for (at, reason) in group.commits.iter().filter_map(|at| Some((*at, index.doubtful_commit(ctx, *at)?))) {
+        operations.insert(at, reason);
+        offsets.extend(index.commit(at).offsets.iter().map(|committed| (*committed, reason)));
+    }
+    let commits: Vec<_> = group.commits_of(index, partition).collect();
+    for at in &group.fetches {
+        let Some((_, offset)) = index.fetch(*at).offsets.iter().find(|(of, _)| *of == partition) else { continue };
+        let of_commit = offset.and_then(|offset| offsets.get(&(partition, offset)).copied());
+        operations
+            .extend(of_commit.or_else(|| index.old_offset(ctx, &commits, *at, *offset)).map(|reason| (*at, reason)));
+    }
+    operations
 }
 
 /// Adds an operation to an object.
@@ -64,10 +101,11 @@ fn offset(
     index: &Index<'_>,
     ctx: &Context,
     name: String,
-    group: &crate::index::groups::GroupView,
+    group: &GroupView,
     partition: TopicIdPartition,
+    without: &BTreeMap<u32, Reason>,
 ) -> Option<Object<Register>> {
-    let commits: Vec<_> = group.commits_of(index, partition).collect();
+    let commits: Vec<_> = group.commits_of(index, partition).filter(|(at, ..)| !without.contains_key(at)).collect();
     let done: BTreeSet<SimTime> = commits.iter().filter_map(|(.., effect)| effect.done).collect();
     let written: BTreeSet<Offset> = commits.iter().map(|(_, offset, _)| *offset).collect();
     let mut values = Values::new();
@@ -85,7 +123,7 @@ fn offset(
     }
     for at in &group.fetches {
         let fetch = index.fetch(*at);
-        if index.op(*at).outcome != Outcome::Ok {
+        if index.op(*at).outcome != Outcome::Ok || without.contains_key(at) {
             continue;
         }
         let response = fetch.offsets.iter().find(|(of, _)| *of == partition).filter(|_| fetch.require_stable);
@@ -96,7 +134,10 @@ fn offset(
         };
         let span = span(index, *at);
         let last = done.range(..SimTime(span.invoked)).next_back();
-        if offset.is_none() && last.is_some_and(|last| ctx.may_forget_offset(*last, SimTime(span.returned))) {
+        if offset.is_none()
+            && ctx.ledger.is_none()
+            && last.is_some_and(|last| ctx.may_forget_offset(*last, SimTime(span.returned)))
+        {
             continue;
         }
         push(&mut object, index, *at, span);
@@ -122,7 +163,7 @@ fn one_topic(index: &Index<'_>, name: &str, requests: &[u32]) -> Object<topic::T
 }
 
 /// A producer id is used once, except that a transactional id keeps its own.
-fn producer_ids(index: &Index<'_>, ctx: &Context, excuse: Option<&str>) -> CheckResult {
+fn producer_ids(index: &Index<'_>, ctx: &Context, excuse: Option<Reason>) -> CheckResult {
     let mut result = CheckResult::of(PRODUCER_ID_ONCE);
     let mut used: BTreeMap<ProducerId, (u32, Option<&str>)> = BTreeMap::new();
     for at in &index.producers {

@@ -40,14 +40,27 @@ pub(crate) fn check(index: &Index<'_>, ctx: &Context) -> CheckResult {
             else {
                 continue;
             };
+            // Only ListOffsets waits until a new leader has the high watermark of its predecessor (KIP-207).
+            if high_watermark <= offset && index.was_recovering(ctx, *partition, poll.broker, at) {
+                continue;
+            }
             result.opportunity(1);
             if high_watermark <= offset {
-                let lost = |send: u32| lost_by(ctx, *partition, index.op(send).invoked, returned);
+                let lost = |send: u32| {
+                    index
+                        .replaced_after(ctx, *partition, index.send(send).1.offset?, send)
+                        .or_else(|| lost_by(ctx, *partition, index.op(send).invoked, returned))
+                };
                 // An election may have lost the highest record for a while, but not the others.
                 let others = acked[..count].iter().filter(|(_, offset, _)| high_watermark <= *offset);
                 let kept = others.filter(|(.., send)| lost(*send).is_none()).max_by_key(|(_, offset, _)| *offset);
                 let (send, reason) = match kept {
-                    Some((.., send)) => (*send, stale_high_watermark(ctx, *partition, op.invoked, returned)),
+                    Some((.., send)) => (
+                        *send,
+                        index
+                            .deposed(ctx, *partition, poll.broker, at)
+                            .or_else(|| stale_high_watermark(ctx, *partition, op.invoked, returned)),
+                    ),
                     None => (send, lost(send)),
                 };
                 result.find(STALE_POLL, ctx, reason, Some(returned.0), || {

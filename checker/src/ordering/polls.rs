@@ -3,6 +3,7 @@
 use crate::context::Context;
 use crate::history::{Acks, Isolation, Poll, Read, SessionId, SimTime};
 use crate::index::{Index, PartitionView, Seen, excuse};
+use crate::ledger::Reason;
 use crate::registry::{CONTIGUITY, ISOLATION_BOUND, NONMONOTONIC_POLL, POLL_SKIP};
 use crate::verdict::{CheckResult, KafkaCheckResult, about};
 use broker_types::Offset;
@@ -72,7 +73,7 @@ fn check_contiguity(index: &Index<'_>, ctx: &Context, view: &PartitionView, at: 
         while returned.next_if(|offset| *offset < seen.offset).is_some() {}
         let is_compacted = || index.may_be_compacted(ctx, partition, seen.value, seen.offset);
         if returned.peek() != Some(&seen.offset) && is_visible(seen, poll) && !is_compacted() {
-            let reason = missing_excuse(ctx, view, seen);
+            let reason = missing_excuse(index, ctx, view, seen, at);
             result.find(CONTIGUITY, ctx, reason, Some(time.0), || {
                 let mut lines = vec![format!("offset {} was not returned", seen.offset), index.describe_poll(ctx, at)];
                 lines.extend(index.describe_seen(ctx, partition, seen));
@@ -87,12 +88,16 @@ fn is_visible(seen: &Seen, poll: &Poll) -> bool {
     seen.read.is_some() && (seen.read_committed || poll.isolation == Isolation::ReadUncommitted)
 }
 
-/// Returns the allowed reason for which a record that was read once may be missing later.
-fn missing_excuse(ctx: &Context, view: &PartitionView, seen: &Seen) -> Option<&'static str> {
-    if ctx.rules(view.id).may_be_trimmed && seen.offset < view.log_start {
-        return Some("trimmed");
-    }
-    excuse(ctx, view.id, Acks::All, SimTime(0))
+/// Returns the allowed reason for which the poll `at` lacks a record that another one returned.
+fn missing_excuse(index: &Index<'_>, ctx: &Context, view: &PartitionView, seen: &Seen, at: u32) -> Option<Reason> {
+    let is_committed_read = index.poll(at).1.isolation == Isolation::ReadCommitted;
+    let sender = index.sender(view.id, seen.value).filter(|_| is_committed_read);
+    index
+        .trimmed(ctx, view.id, seen.offset)
+        .or_else(|| index.lost_sighting(ctx, view.id, seen))
+        .or_else(|| index.replaced_after(ctx, view.id, seen.offset, at))
+        .or_else(|| index.misdecided_record(ctx, sender?.0, seen.offset))
+        .or_else(|| excuse(ctx, view.id, Acks::All, SimTime(0)))
 }
 
 /// The offset after everything that a poll covered.
@@ -109,7 +114,9 @@ fn check_position(index: &Index<'_>, ctx: &Context, before: u32, at: u32, result
     if starts >= ended {
         return false;
     }
-    let reason = excuse(ctx, poll.partition, Acks::All, SimTime(0));
+    let reason = index
+        .replaced_after(ctx, poll.partition, starts, before)
+        .or_else(|| excuse(ctx, poll.partition, Acks::All, SimTime(0)));
     result.find(NONMONOTONIC_POLL, ctx, reason, Some(op.returned.unwrap_or(op.invoked).0), || {
         let what = format!("the session had read up to offset {ended}, and then continued at offset {starts}");
         about(ctx, poll.partition, starts, vec![what, index.describe_poll(ctx, before), index.describe_poll(ctx, at)])
@@ -126,7 +133,7 @@ fn check_skip(index: &Index<'_>, ctx: &Context, view: &PartitionView, before: u3
     };
     let mut between = view.from(covered_end(former)).iter().take_while(|seen| seen.offset < poll.position);
     if let Some(seen) = between.find(is_skipped) {
-        let reason = missing_excuse(ctx, view, seen);
+        let reason = missing_excuse(index, ctx, view, seen, at);
         result.find(POLL_SKIP, ctx, reason, Some(op.returned.unwrap_or(op.invoked).0), || {
             let mut lines = vec![format!("offset {} was skipped", seen.offset)];
             lines.extend([index.describe_poll(ctx, before), index.describe_poll(ctx, at)]);

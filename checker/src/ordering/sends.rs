@@ -1,9 +1,9 @@
 //! The order of one producer's records in the log.
 
 use crate::context::Context;
-use crate::history::{Acks, Outcome, SessionId, SimTime};
+use crate::history::{Acks, Outcome, SessionId};
 use crate::index::{Index, Seen, excuse};
-use crate::ordering::offsets::loss_excuse;
+use crate::ledger::Reason;
 use crate::registry::NONMONOTONIC_SEND;
 use crate::verdict::{CheckResult, KafkaCheckResult, about};
 use std::collections::BTreeMap;
@@ -29,21 +29,23 @@ pub(crate) fn check(index: &Index<'_>, ctx: &Context) -> Vec<CheckResult> {
                 highest.insert(op.session, (*at, *seen));
                 continue;
             }
-            let reason = match send.idempotent && index.send(before).1.idempotent {
-                false => Some("no-idempotence-retry"),
-                true => None,
-            };
+            let (first, sent_first) = index.send(before);
+            // Without idempotence, a record whose answer the producer did not wait for has no order with later ones.
+            if ctx.ledger.is_some() && !sent_first.idempotent && first.outcome == Outcome::Unknown {
+                highest.insert(op.session, (*at, *seen));
+                continue;
+            }
             let lost =
-                || loss_excuse(index, ctx, *partition, &higher).or_else(|| loss_excuse(index, ctx, *partition, seen));
+                || index.lost_sighting(ctx, *partition, &higher).or_else(|| index.lost_sighting(ctx, *partition, seen));
             // A log that lost its records also lost the state of their producer, and accepts any sequence number as the
             // first. Of two requests in flight, the first may then be rejected (NOT_ENOUGH_REPLICAS, while the ISR
             // fills) and the second accepted. The first is sent again with a new producer epoch (KIP-360), and is
             // written after the second.
-            let producer_lost = || excuse(ctx, *partition, Acks::All, index.op(before).invoked);
-            // The same happens if the broker has forgotten the producer while the first request was repeated.
-            let first = index.op(before);
-            let has_expired = ctx.may_forget_producer(first.invoked, first.returned.unwrap_or(SimTime(u64::MAX)));
-            let reason = reason.or_else(lost).or_else(producer_lost).or(has_expired.then_some("producer-expired"));
+            let producer_lost =
+                || index.lost_sequence(ctx, before).or_else(|| excuse(ctx, *partition, Acks::All, first.invoked));
+            let unanswered = (sent_first.acks == Acks::None).then_some(Reason::AcksZero);
+            let reason =
+                index.written_again(ctx, before, higher.offset).or_else(lost).or_else(producer_lost).or(unanswered);
             result.find(NONMONOTONIC_SEND, ctx, reason, Some(op.invoked.0), || {
                 let what = format!("value {} is at offset {}", ctx.value_name(send.value), seen.offset);
                 let earlier = format!(
@@ -67,6 +69,7 @@ pub(crate) fn check(index: &Index<'_>, ctx: &Context) -> Vec<CheckResult> {
 mod tests {
     use super::*;
     use crate::context::{Excuse, ExcuseKind};
+    use crate::history::SimTime;
     use crate::history::{History, Op, OpId, OpKind, Send, ValueId};
     use crate::tests::partition;
     use broker_types::Offset;

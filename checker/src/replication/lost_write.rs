@@ -1,9 +1,10 @@
 //! Records that were acknowledged or read, and are missing later.
 
 use crate::context::Context;
-use crate::history::{Acks, Outcome};
+use crate::history::Outcome;
 use crate::index::transactions::Fate;
-use crate::index::{Index, PartitionView, Seen, excuse};
+use crate::index::{Index, PartitionView};
+use crate::ledger::Reason;
 use crate::registry::{DIRTY_READ, LOST_WRITE, UNSEEN};
 use crate::verdict::{CheckResult, KafkaCheckResult, about};
 use broker_types::{Offset, TopicIdPartition};
@@ -51,7 +52,11 @@ impl Write<'_> {
         let is_found = self.view.sightings(send.value).any(|seen| seen.read_finally.is_some());
         let is_compacted =
             || send.offset.is_some_and(|at| self.index.may_be_compacted(self.ctx, self.partition, send.value, at));
-        let reason = || self.trimmed(send.offset).or_else(|| excuse(self.ctx, self.partition, send.acks, op.invoked));
+        let reason = || {
+            send.offset
+                .and_then(|offset| self.index.trimmed(self.ctx, self.partition, offset))
+                .or_else(|| self.index.lost_send(self.ctx, self.at))
+        };
         // Below the end of the final reads, a missing record is a lost write.
         unseen.opportunity(u64::from(self.reached_end));
         match (send.offset, self.view.final_end()) {
@@ -85,11 +90,6 @@ impl Write<'_> {
         }
     }
 
-    fn trimmed(&self, offset: Option<Offset>) -> Option<&'static str> {
-        let trimmed = self.ctx.rules(self.partition).may_be_trimmed;
-        offset.is_some_and(|offset| trimmed && offset < self.view.log_start).then_some("trimmed")
-    }
-
     /// A poll that was sent after the acknowledgement and read past `offset`, preferably a final one.
     fn reader_past(&self, offset: Offset) -> Option<u32> {
         if let Some(furthest) = self.furthest {
@@ -108,7 +108,7 @@ impl Write<'_> {
     }
 
     /// The record at `offset` is lost. That shows when `reader` passes the offset without it, or else at the end.
-    fn lost(&self, result: &mut CheckResult, reason: Option<&str>, offset: Offset, reader: Option<u32>) {
+    fn lost(&self, result: &mut CheckResult, reason: Option<Reason>, offset: Offset, reader: Option<u32>) {
         let at = reader.and_then(|at| self.index.op(at).returned).map(|at| at.0);
         result.find(LOST_WRITE, self.ctx, reason, at, || {
             about(self.ctx, self.partition, offset, self.evidence(offset, reader))
@@ -135,9 +135,8 @@ fn dirty_reads(
     reached_end: bool,
     result: &mut CheckResult,
 ) {
-    let readers = |seen: &Seen| seen.read.zip(seen.read_last);
     for seen in &view.seen {
-        let Some((first, last)) = readers(seen) else { continue };
+        let Some(first) = seen.read else { continue };
         let is_covered = reached_end || view.finally_covered(seen.offset);
         result.opportunity(u64::from(is_covered));
         let sender = index.sender(partition, seen.value).and_then(|(at, ..)| index.transactions.of(at));
@@ -148,12 +147,7 @@ fn dirty_reads(
         if index.may_be_compacted(ctx, partition, seen.value, seen.offset) {
             continue;
         }
-        let op = index.op(last);
-        let trimmed = ctx.rules(partition).may_be_trimmed && seen.offset < view.log_start;
-        let reason = match trimmed {
-            true => Some("trimmed"),
-            false => excuse(ctx, partition, Acks::All, op.invoked),
-        };
+        let reason = index.trimmed(ctx, partition, seen.offset).or_else(|| index.lost_sighting(ctx, partition, seen));
         result.find(DIRTY_READ, ctx, reason, None, || {
             let what = format!(
                 "{}: value {} was read at offset {}, but is missing in the final reads",

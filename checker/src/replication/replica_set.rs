@@ -5,16 +5,18 @@
 //! allows.
 
 mod disk;
+mod elections;
 mod high_watermark;
 mod log;
-mod loss_budget;
 mod progress;
+mod terms;
 mod voters;
 
 use crate::context::Context;
 use crate::findings::{Findings, Source};
 use crate::history::SimTime;
 use crate::isr::eligible::Candidate;
+use crate::ledger::{LedgerEntry, Reason};
 use crate::registry::{
     COMMIT_PROGRESS, CheckInfo, HIGH_WATERMARK, LEADER_COMPLETENESS, LEADER_PER_EPOCH, LOG_MATCHING,
     METADATA_LEADER_COMPLETENESS, METADATA_LOG_MATCHING, QUORUM_HIGH_WATERMARK, QUORUM_LEADER_PER_EPOCH,
@@ -22,10 +24,11 @@ use crate::registry::{
 use crate::replication::log_model::{Batches, Runs};
 use crate::verdict::about;
 use broker_types::observation::{BecameFollower, BecameLeader, PartitionChanged};
-use broker_types::{LeaderEpoch, NodeId, Offset, TopicIdPartition};
-use loss_budget::LossBudget;
+use broker_types::{CoordinatorKind, LeaderEpoch, NodeId, Offset, TopicIdPartition};
+use elections::Elections;
 use progress::Progress;
 use std::collections::BTreeMap;
+use terms::Terms;
 
 #[derive(Clone, Debug)]
 struct Replica {
@@ -69,8 +72,8 @@ pub(crate) struct ReplicaSet {
     /// `None` once there are more batches than the checker may remember.
     batches: Option<Batches>,
     committed: Runs,
-    /// The last leader epoch that began without committed records, for an allowed reason. Nodes in earlier epochs may still have
-    /// them.
+    /// The last leader epoch that gave up committed records for an allowed reason. Nodes in earlier epochs may still have them, or
+    /// commit more.
     gave_up: Option<LeaderEpoch>,
     /// The highest high watermark that any leader set.
     highest_watermark: Offset,
@@ -85,7 +88,10 @@ pub(crate) struct ReplicaSet {
     appenders: BTreeMap<LeaderEpoch, (NodeId, u32)>,
     newest_appender: Option<(LeaderEpoch, NodeId, u32)>,
     leaders: Vec<ActingLeader>,
-    pub(crate) budget: LossBudget,
+    pub(crate) elections: Elections,
+    pub(crate) terms: Terms,
+    /// The coordinator whose state is in this partition.
+    pub(crate) coordinator: Option<CoordinatorKind>,
     progress: Progress,
     /// Opportunities on the hot path. [`Self::count`] adds them to the findings at the end.
     compared: u64,
@@ -110,7 +116,9 @@ impl ReplicaSet {
             appenders: BTreeMap::new(),
             newest_appender: None,
             leaders: Vec::new(),
-            budget: LossBudget::default(),
+            elections: Elections::default(),
+            terms: Terms::default(),
+            coordinator: None,
             progress: Progress::default(),
             compared: 0,
             led: 0,
@@ -186,13 +194,25 @@ impl ReplicaSet {
 
     // ---- leadership
 
-    pub(crate) fn became_leader(&mut self, source: Source<'_>, out: &mut Findings, fact: &BecameLeader) {
+    /// Returns the allowed reason if this leader gives up committed records.
+    pub(crate) fn became_leader(
+        &mut self,
+        source: Source<'_>,
+        out: &mut Findings,
+        fact: &BecameLeader,
+    ) -> Option<Reason> {
         let &BecameLeader { leader_epoch: epoch, start, ref isr, .. } = fact;
         let at = self.replica(source);
         self.learn_end(at, start);
-        self.stopped_leading(source.node);
+        self.stopped_leading(source.node, source.at);
         self.replicas[at].following = None;
         self.leaders.push(ActingLeader { node: source.node, epoch, isr: isr.clone(), joining: Vec::new(), start });
+        let risk = self.elections.risk(self.terms.before(epoch), epoch);
+        self.terms.began(source, epoch, &self.replicas[at].log);
+        self.elections.became_leader(source.node, epoch);
+        if self.is_outdated(epoch) {
+            return None;
+        }
         // The broker may be late: it need not have what leaders of its own and later epochs committed, even if that was written earlier.
         let must_have = self.committed.end_below(epoch).min(self.watermark_before(epoch));
         let check = self.check_for(LEADER_COMPLETENESS, METADATA_LEADER_COMPLETENESS);
@@ -202,8 +222,9 @@ impl ReplicaSet {
         let differs = replica.log.first_difference(&self.committed, Offset::ZERO, must_have);
         let end = replica.log.end();
         let lacks = (end < must_have).then_some(end);
-        if let Some(offset) = differs.into_iter().chain(lacks).min() {
-            out.unless_excused(check, source, self.excuse(), || {
+        let missing = differs.into_iter().chain(lacks).min();
+        if let Some(offset) = missing {
+            out.unless_excused(check, source, risk, || {
                 let (partition, node, at) = (source.partition(self.id), source.name(), source.time());
                 let instead = match differs {
                     Some(differs) if differs == offset => "it has another record there".to_owned(),
@@ -218,7 +239,6 @@ impl ReplicaSet {
                 ];
                 about(source.ctx, self.id, offset, lines)
             });
-            self.gave_up = self.excuse().map_or(self.gave_up, |_| Some(epoch));
             // This leader's log is the log from now on: each loss is reported once.
             self.committed.truncate(offset);
             for replica in &mut self.replicas {
@@ -226,23 +246,29 @@ impl ReplicaSet {
             }
         }
         self.replicas[at].verified_to = self.replicas[at].verified_to.max(must_have.min(self.committed.end()));
-        self.budget.became_leader(source, fact, &self.leaders);
+        // A deposed leader does not need this one to commit.
+        let reason = risk.filter(|_| missing.is_some() || self.leaders.len() > 1)?;
+        self.gave_up = Some(epoch);
+        Some(reason)
     }
 
     pub(crate) fn became_follower(&mut self, source: Source<'_>, fact: &BecameFollower) {
         let at = self.replica(source);
         self.replicas[at].following = fact.leader.map(|leader| (leader, fact.leader_epoch));
-        self.stopped_leading(source.node);
+        self.stopped_leading(source.node, source.at);
     }
 
-    pub(crate) fn stopped_leading(&mut self, node: NodeId) {
-        self.leaders.retain(|leader| leader.node != node);
+    pub(crate) fn stopped_leading(&mut self, node: NodeId, at: SimTime) {
+        for leader in self.leaders.extract_if(.., |leader| leader.node == node) {
+            self.terms.ended(leader.epoch, at);
+        }
     }
 
     /// The controller committed a new registration.
     pub(crate) fn partition_changed(&mut self, source: Source<'_>, fact: &PartitionChanged, candidate: Candidate) {
         let is_lossy = |node: NodeId| self.replicas.iter().any(|replica| replica.node == node && replica.is_lossy);
-        self.budget.partition_changed(source, fact, candidate, is_lossy);
+        self.coordinator = source.ctx.coordinator_of(self.id.topic);
+        self.elections.partition_changed(source.ctx.rules(self.id), fact, candidate, is_lossy);
     }
 
     /// `node`, as leader, learned that the controller committed `isr`.
@@ -263,8 +289,8 @@ impl ReplicaSet {
     }
 
     /// The process of `node` ended.
-    pub(crate) fn node_down(&mut self, node: NodeId) {
-        self.stopped_leading(node);
+    pub(crate) fn node_down(&mut self, node: NodeId, at: SimTime) {
+        self.stopped_leading(node, at);
         if let Some(replica) = self.replicas.iter_mut().find(|replica| replica.node == node) {
             replica.is_end_known = false;
         }
@@ -306,19 +332,26 @@ impl ReplicaSet {
         Some(led.max(leader.start))
     }
 
-    /// The committed offsets; `None` while some of them may be lost for an allowed reason.
+    /// The committed offsets; `None` between an election that may give some of them up and the start of its leader.
     pub(crate) fn committed(&self) -> Option<&Runs> {
         self.excuse().is_none().then_some(&self.committed)
     }
 
-    /// Ends the excuses that no longer hold at `at`.
-    pub(crate) fn close_excuses(&mut self, ctx: &Context, at: SimTime) {
-        self.budget.close(at, &self.leaders, ctx.rules(self.id));
+    /// Why the elected leader, which has not started yet, may lack committed records.
+    fn excuse(&self) -> Option<Reason> {
+        const ANY: LeaderEpoch = LeaderEpoch(i32::MAX);
+        self.elections.risk(self.terms.before(ANY), ANY)
     }
 
-    /// The allowed reason for which committed records may be lost now.
-    fn excuse(&self) -> Option<&'static str> {
-        self.budget.open_excuse()
+    /// Appends what this partition has lost for allowed reasons. The metadata log has no such reasons.
+    pub(crate) fn list_losses(&self, ctx: &Context, ledger: &mut Vec<LedgerEntry>) {
+        if self.is_metadata() {
+            return;
+        }
+        self.terms.list(self.id, &self.elections, ledger);
+        if let Some(expiration_ms) = ctx.producer_expiration_ms {
+            self.terms.list_expiries(expiration_ms, ledger);
+        }
     }
 
     /// Adds the opportunities of the hot path.

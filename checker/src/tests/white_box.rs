@@ -175,6 +175,7 @@ fn observe(ctx: Context, story: &[Event]) -> WhiteBox {
             Down(node) => judge.node_down(NodeId(*node), at),
             Safe(node, end) => judge.metadata_is_safe(NodeId(*node), Offset(*end)),
             Lost(node, kind) => judge.node_lost(NodeId(*node), at, *kind),
+            Commits(producer) => judge.end_requested(ProducerId(*producer), ProducerEpoch(0), true),
             Fetched(ms, bytes) => judge.exchanged(&fetch(at, *ms, *bytes)),
         }
     }
@@ -231,12 +232,18 @@ fn a_legal_story_has_no_violation_and_an_opportunity_for_every_check() {
 }
 
 #[test]
-fn a_leaders_power_loss_is_an_excuse_until_the_next_leader_acts() {
-    let excuses = observe(ctx(), &story()).excuses();
-    let excuses = &excuses[&data()];
-    let kinds: Vec<_> = excuses.iter().map(|excuse| excuse.kind).collect();
-    assert_eq!(kinds, [ExcuseKind::LeaderPowerLoss, ExcuseKind::HighWatermarkRecovering]);
-    assert!(excuses.iter().all(|excuse| excuse.until.is_some_and(|until| until > excuse.at)), "{excuses:?}");
+fn the_ledger_lists_the_offsets_that_only_the_former_leader_had() {
+    assert_eq!(
+        losses(ctx(), &story()),
+        ["acks-1-power-loss: broker-2 became leader of orders-0 without offsets 2 to 3"]
+    );
+}
+
+/// The ledger after these events, without old high watermarks.
+fn losses(ctx: Context, events: &[Event]) -> Vec<String> {
+    let judge = observe(ctx, events);
+    let entries = judge.ledger().into_iter().filter(|entry| entry.reason != crate::Reason::HighWatermarkRecovering);
+    entries.map(|entry| format!("{}: {}", entry.reason, entry.describe(judge.context()))).collect()
 }
 
 #[test]

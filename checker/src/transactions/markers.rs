@@ -2,16 +2,20 @@
 
 use super::{Key, states::States};
 use crate::findings::{Findings, Source};
+use crate::history::SimTime;
+use crate::ledger::Reason;
+use crate::ledger::coordinators::CoordinatorLosses;
 use crate::registry::{CheckInfo, TRANSACTION_DATA, TRANSACTION_MARKERS};
 use crate::verdict::about;
 use broker_types::observation::{Appended, TransactionChanged, TransactionMarker};
-use broker_types::{CoordinatorKind, Offset, ProducerEpoch, ProducerId, ProducerStamp, TransactionState};
+use broker_types::{Offset, ProducerEpoch, ProducerId, ProducerStamp, TransactionState};
 use checker_histories::Proof;
 use std::collections::BTreeMap;
 
 /// Data of a transaction that has no marker yet.
 #[derive(Clone, Copy, Debug)]
 struct OpenData {
+    at: SimTime,
     last: Offset,
     epoch: ProducerEpoch,
 }
@@ -33,12 +37,11 @@ fn violation(
     out: &mut Findings,
     check: &'static CheckInfo,
     key: Key,
+    excuse: Option<Reason>,
     did: impl FnOnce() -> String,
     wrong: impl FnOnce() -> String,
 ) {
-    out.unless_excused(check, source, source.ctx.old_state(CoordinatorKind::Transaction), || {
-        evidence(source, key, &did(), wrong())
-    });
+    out.unless_excused(check, source, excuse, || evidence(source, key, &did(), wrong()));
 }
 
 fn evidence(source: Source<'_>, key: Key, did: &str, wrong: String) -> Proof {
@@ -47,6 +50,12 @@ fn evidence(source: Source<'_>, key: Key, did: &str, wrong: String) -> Proof {
 }
 
 impl Markers {
+    /// Why the coordinator may not know the producer's open data in this partition, or its current transaction.
+    fn excuse(&self, source: Source<'_>, key: Key, losses: &CoordinatorLosses) -> Option<Reason> {
+        let open = self.latest.get(&key).and_then(|latest| latest.open);
+        losses.forgot(key.1, open.map_or(source.at, |open| open.at))
+    }
+
     /// Transactional data belongs to a transaction that is open at its coordinator and includes the partition. All data of a
     /// transaction has one producer epoch, and the producer writes nothing else there meanwhile.
     ///
@@ -58,15 +67,17 @@ impl Markers {
         batch: &Appended,
         ProducerStamp { id, epoch, .. }: ProducerStamp,
         states: &States,
+        losses: &CoordinatorLosses,
     ) {
         let (key, base) = ((batch.partition, id), batch.base);
+        let excuse = self.excuse(source, key, losses);
         if !batch.is_transactional {
             let Some(latest) = self.latest.get(&key) else { return };
             out.opportunity(TRANSACTION_DATA, 1);
             if latest.open.is_some() {
                 let did = || format!("wrote offset {base} outside a transaction");
                 let wrong = || "its transaction in this partition was still open".to_owned();
-                violation(source, out, TRANSACTION_DATA, key, did, wrong);
+                violation(source, out, TRANSACTION_DATA, key, excuse, did, wrong);
             }
             return;
         }
@@ -75,13 +86,13 @@ impl Markers {
         out.opportunity(TRANSACTION_DATA, 1);
         if let Some(open) = latest.open.filter(|open| open.epoch != epoch) {
             let wrong = || format!("its open transaction has data of epoch {}", open.epoch);
-            violation(source, out, TRANSACTION_DATA, key, did, wrong);
+            violation(source, out, TRANSACTION_DATA, key, excuse, did, wrong);
         }
-        latest.open = Some(OpenData { last: batch.last, epoch });
+        latest.open = Some(OpenData { at: source.at, last: batch.last, epoch });
         let Some(transaction) = states.of(id) else { return };
         // A late EndTxn has just committed the transaction, and the marker is on its way.
-        let late = source.ctx.late_end().filter(|_| transaction.state == TransactionState::PrepareCommit);
-        let excuse = late.or_else(|| source.ctx.old_state(CoordinatorKind::Transaction));
+        let late = losses.ended_late(id).filter(|_| transaction.state == TransactionState::PrepareCommit);
+        let excuse = late.or_else(|| losses.forgot(id, source.at));
         let wrong = match () {
             () if !matches!(transaction.state, TransactionState::Ongoing | TransactionState::PrepareAbort) => {
                 format!("its transaction was not open: the state was {:?}", transaction.state)
@@ -101,14 +112,16 @@ impl Markers {
         out: &mut Findings,
         marker: &TransactionMarker,
         states: &States,
+        losses: &CoordinatorLosses,
     ) {
         let key = (marker.partition, marker.producer);
+        let excuse = self.excuse(source, key, losses);
         out.opportunity(TRANSACTION_MARKERS, 1);
         let latest = self.latest.entry(key).or_default();
         let decided = if marker.commit { "committed" } else { "aborted" };
         let did = || format!("had its transaction {decided} by the marker at offset {}", marker.offset);
         if let Some(former) = latest.marker.filter(|former| marker.coordinator_epoch < former.coordinator_epoch) {
-            violation(source, out, TRANSACTION_MARKERS, key, did, || {
+            violation(source, out, TRANSACTION_MARKERS, key, excuse, did, || {
                 let (epoch, former) = (marker.coordinator_epoch, former.coordinator_epoch);
                 format!("its coordinator epoch is {epoch}; the marker before had {former}")
             });
@@ -122,10 +135,10 @@ impl Markers {
         let is_repeat = latest.open.is_none() && latest.marker.is_some();
         if let Some(state) = state.filter(|state| !is_repeat && !fits(state)) {
             let wrong = || format!("the state of its transaction was {state:?}");
-            violation(source, out, TRANSACTION_MARKERS, key, did, wrong);
+            violation(source, out, TRANSACTION_MARKERS, key, excuse, did, wrong);
         }
         if let Some(open) = latest.open.filter(|open| marker.producer_epoch < open.epoch) {
-            violation(source, out, TRANSACTION_MARKERS, key, did, || {
+            violation(source, out, TRANSACTION_MARKERS, key, excuse, did, || {
                 format!("the marker has producer epoch {}; the data has {}", marker.producer_epoch, open.epoch)
             });
         }
@@ -141,6 +154,7 @@ impl Markers {
         out: &mut Findings,
         fact: &TransactionChanged,
         ended: ProducerId,
+        losses: &CoordinatorLosses,
     ) {
         let commit = match fact.state {
             TransactionState::CompleteCommit => true,
@@ -149,6 +163,7 @@ impl Markers {
         };
         for partition in &fact.partitions {
             let key = (*partition, ended);
+            let excuse = self.excuse(source, key, losses);
             out.opportunity(TRANSACTION_MARKERS, 1);
             let latest = self.latest.get(&key).copied().unwrap_or_default();
             let wrong = match (latest.open, latest.marker) {
@@ -158,7 +173,7 @@ impl Markers {
                 (None, None) => "the partition has no marker".to_owned(),
             };
             let did = || format!("reached transaction state {:?}", fact.state);
-            violation(source, out, TRANSACTION_MARKERS, key, did, || wrong);
+            violation(source, out, TRANSACTION_MARKERS, key, excuse, did, || wrong);
         }
     }
 }

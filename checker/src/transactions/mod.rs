@@ -6,9 +6,10 @@ mod states;
 
 use crate::findings::{Findings, Source};
 use crate::history::SimTime;
+use crate::ledger::coordinators::CoordinatorLosses;
 use crate::replication::replica_set::ReplicaSet;
 use broker_types::observation::{Acknowledged, Appended, TransactionChanged, TransactionMarker};
-use broker_types::{NodeId, Offset, ProducerId, TopicIdPartition};
+use broker_types::{NodeId, Offset, ProducerId, TopicIdPartition, TransactionalId};
 use markers::Markers;
 use sequences::Sequences;
 use states::States;
@@ -30,7 +31,14 @@ pub(crate) struct Transactions {
 
 impl Transactions {
     /// A leader appended a batch.
-    pub(crate) fn appended(&mut self, source: Source<'_>, out: &mut Findings, set: &ReplicaSet, batch: &Appended) {
+    pub(crate) fn appended(
+        &mut self,
+        source: Source<'_>,
+        out: &mut Findings,
+        set: &ReplicaSet,
+        batch: &Appended,
+        losses: &CoordinatorLosses,
+    ) {
         let Some(producer) = batch.producer else { return };
         let sequences = self.sequences.entry(batch.partition).or_default();
         sequences.appended(source, out, set, batch, producer);
@@ -39,8 +47,13 @@ impl Transactions {
                 self.stale_markers.insert((source.node, batch.partition, batch.base), None);
             }
         } else if !batch.is_control {
-            self.markers.data_appended(source, out, batch, producer, &self.states);
+            self.markers.data_appended(source, out, batch, producer, &self.states, losses);
         }
+    }
+
+    /// The coordinator of a transactional id has lost records.
+    pub(crate) fn forget(&mut self, id: &TransactionalId) {
+        self.states.forget(id);
     }
 
     /// A follower copied a batch that no leader was seen to append.
@@ -50,25 +63,43 @@ impl Transactions {
         }
     }
 
-    pub(crate) fn changed(&mut self, source: Source<'_>, out: &mut Findings, fact: &TransactionChanged) {
+    pub(crate) fn changed(
+        &mut self,
+        source: Source<'_>,
+        out: &mut Findings,
+        fact: &TransactionChanged,
+        losses: &CoordinatorLosses,
+    ) {
         let ended = self.states.producer_of(&fact.transactional_id).unwrap_or(fact.producer);
         if self.states.changed(source, out, fact) {
-            self.markers.transaction_changed(source, out, fact, ended);
+            self.markers.transaction_changed(source, out, fact, ended, losses);
         }
     }
 
-    pub(crate) fn marker_written(&mut self, source: Source<'_>, out: &mut Findings, fact: &TransactionMarker) {
+    pub(crate) fn marker_written(
+        &mut self,
+        source: Source<'_>,
+        out: &mut Findings,
+        fact: &TransactionMarker,
+        losses: &CoordinatorLosses,
+    ) {
         match self.stale_markers.get_mut(&(source.node, fact.partition, fact.offset)) {
             Some(stale) => *stale = Some(*fact),
-            None => self.markers.marker_written(source, out, fact, &self.states),
+            None => self.markers.marker_written(source, out, fact, &self.states, losses),
         }
     }
 
     /// A leader acknowledged everything up to `fact.last`.
-    pub(crate) fn acknowledged(&mut self, source: Source<'_>, out: &mut Findings, fact: &Acknowledged) {
+    pub(crate) fn acknowledged(
+        &mut self,
+        source: Source<'_>,
+        out: &mut Findings,
+        fact: &Acknowledged,
+        losses: &CoordinatorLosses,
+    ) {
         let key = (source.node, fact.partition, fact.last);
         if let Some(Some(marker)) = self.stale_markers.remove(&key) {
-            self.markers.marker_written(source, out, &marker, &self.states);
+            self.markers.marker_written(source, out, &marker, &self.states, losses);
         }
     }
 }

@@ -3,7 +3,7 @@
 use crate::findings::{Findings, Source};
 use crate::registry::{CheckInfo, PRODUCER_EPOCHS, TRANSACTION_STATE};
 use broker_types::observation::TransactionChanged;
-use broker_types::{CoordinatorKind, ProducerId, TransactionState, TransactionalId};
+use broker_types::{ProducerId, TransactionState, TransactionalId};
 use std::collections::BTreeMap;
 
 /// The latest state of each transactional id.
@@ -55,6 +55,10 @@ impl States {
         self.latest.get(self.owners.get(&producer)?).filter(|fact| fact.producer == producer)
     }
 
+    pub(super) fn forget(&mut self, id: &TransactionalId) {
+        self.latest.remove(id);
+    }
+
     /// The producer id in the latest state.
     pub(super) fn producer_of(&self, id: &TransactionalId) -> Option<ProducerId> {
         self.latest.get(id).map(|fact| fact.producer)
@@ -67,7 +71,7 @@ impl States {
             format!("{:?} with producer {} in epoch {}", fact.state, fact.producer, fact.producer_epoch)
         };
         let violation = |out: &mut Findings, check: &'static CheckInfo, wrong: String| {
-            out.unless_excused(check, source, source.ctx.old_state(CoordinatorKind::Transaction), || {
+            out.violation(check, source, || {
                 let (node, at) = (source.name(), source.time());
                 vec![format!("{node} moved transactional id {id} to {} at {at}", describe(new)), wrong]
             });
@@ -97,8 +101,11 @@ impl States {
         }
         out.opportunity(TRANSACTION_STATE, 1);
         // A new coordinator may report again what it loaded.
+        // An id that has expired starts again with another producer id.
+        let is_reused =
+            (old.state, new.state) == (TransactionState::Dead, TransactionState::Empty) && new.producer != old.producer;
         let is_repeated = new.state == old.state && new.coordinator_epoch > old.coordinator_epoch;
-        if !is_repeated && !may_follow(old.state, new.state) {
+        if !is_repeated && !is_reused && !may_follow(old.state, new.state) {
             violation(out, TRANSACTION_STATE, format!("it was {} before", describe(&old)));
         }
         let is_still_open = new.state == TransactionState::Ongoing && old.state == TransactionState::Ongoing;

@@ -66,6 +66,7 @@ pub(super) async fn collect(setup: &Setup, recovery: Recovery<'_>) -> Evidence {
     let (faults, without_effect) = recovery.faults.account();
     let judge = scene.shared.take_judge().expect("taken once");
     let context = Context {
+        ledger: Some(judge.ledger()),
         excuses: Some(judge.excuses()),
         final_reads_reached_end: reached_end.into_iter().collect(),
         ..judge.context().clone()

@@ -22,6 +22,7 @@ pub(super) fn context(scenario: &Scenario) -> Context {
             .filter(|limit| longest_run(scenario) > Duration::from_millis(*limit)),
         offsets_retention_ms: Some(60_000 * millis(scenario, "offsets.retention.minutes", 10_080))
             .filter(|limit| longest_run(scenario) > Duration::from_millis(*limit)),
+        ledger: Some(Vec::new()),
         conserved_total: total(scenario),
         transaction_version: transaction_version(scenario),
         ..Context::default()

@@ -8,6 +8,7 @@ mod group_member;
 mod list_append;
 mod produce;
 mod producer_ids;
+mod repeats;
 mod transactional;
 mod transfer;
 mod transform;
@@ -72,6 +73,7 @@ impl Scene {
             let (asked, now) = (consume::asked_at(&env, &scene)(received.asked_at), scene.now());
             scene.recorder.metadata(session, asked, now, received);
         });
+        client.on_request(repeats::listener(self.clone()));
         let scene = self.clone();
         client.on_exchange(move |exchange| {
             let exchange = exchanges::convert(exchange, scene.now());

@@ -25,7 +25,7 @@ impl ReplicaSet {
         self.compared += 1;
         let batch = BatchIdentity::from(batch);
         if let Comparison::Differs(known) = batches.compare(batch) {
-            out.find(self.matching(), ctx, self.excuse(), None, || {
+            out.find(self.matching(), ctx, None, None, || {
                 vec![
                     format!("{}: {} has {batch} on its disk", ctx.partition_name(self.id), ctx.node_name(node)),
                     format!("first reported for these offsets and epoch: {known}"),

@@ -83,17 +83,15 @@ impl ReplicaSet {
             }
         }
         self.replicas[at].led = Some((epoch, to));
-        self.budget.leader_watermark_moved(source, fact);
+        self.terms.watermark_moved(source.at, fact);
         if self.is_metadata() {
             self.check_majority(source, out, fact, former.is_none());
-        } else if self.excuse().is_none() {
+        } else if !self.is_outdated(epoch) {
             self.check_isr(source, out, at, fact, former.unwrap_or_default());
         }
         self.highest_watermark = self.highest_watermark.max(to);
         self.watermark_of_epoch.insert(epoch, to);
-        // While a loss is excused, only the newest leader decides what is committed.
-        let is_newest = self.leaders.iter().all(|leader| leader.epoch <= epoch);
-        if self.is_outdated(epoch) || self.excuse().is_some() && !is_newest {
+        if self.is_outdated(epoch) {
             return;
         }
         self.verify(source, out, at, to);
@@ -118,7 +116,7 @@ impl ReplicaSet {
         }
         for member in leader.isr.iter().chain(&leader.joining).filter(|member| !is_source(**member)) {
             let Some(replica) = self.replicas.iter().find(|replica| replica.node == *member) else { continue };
-            if replica.is_lossy || self.budget.is_lossy(*member) {
+            if replica.is_lossy || self.elections.is_lossy(*member) {
                 continue;
             }
             let name = || {

@@ -96,7 +96,11 @@ impl ReplicaSet {
             });
         }
         self.replicas[at].log.extend(last + 1, Some(epoch));
-        comparison == Some(Comparison::New)
+        let is_new = comparison == Some(Comparison::New);
+        if is_new || role == ReplicaRole::Leader {
+            self.terms.appended(source, fact, self.coordinator.is_some());
+        }
+        is_new
     }
 
     /// Forgets all batches: there are more than the checker may remember.
@@ -112,7 +116,7 @@ impl ReplicaSet {
         offset: Offset,
         evidence: impl FnOnce() -> Vec<String>,
     ) {
-        out.unless_excused(self.matching(), source, self.excuse(), || {
+        out.violation(self.matching(), source, || {
             let mut evidence = evidence();
             evidence[0].insert_str(0, &format!("{}: ", source.partition(self.id)));
             about(source.ctx, self.id, offset, evidence)
@@ -158,7 +162,7 @@ impl ReplicaSet {
         let check = self.check_for(COMMITTED_TRUNCATED, METADATA_TRUNCATED);
         let is_voter = self.is_metadata() && source.ctx.voters.contains(&source.node);
         let log = &self.replicas[at].log;
-        if !(self.budget.in_isr(source.node) || is_voter) || to >= log.end() {
+        if !(self.elections.in_isr(source.node) || is_voter) || to >= log.end() {
             return;
         }
         out.opportunity(check, 1);
@@ -172,7 +176,7 @@ impl ReplicaSet {
                     format!("its log ended at offset {end} before; offsets below {committed} were committed"),
                     match self.is_metadata() {
                         true => format!("{node} is a voter"),
-                        false => format!("{node} was in the ISR [{}]", source.ctx.node_names(self.budget.isr())),
+                        false => format!("{node} was in the ISR [{}]", source.ctx.node_names(self.elections.isr())),
                     },
                 ];
                 about(source.ctx, self.id, to, lines)
@@ -190,7 +194,7 @@ impl ReplicaSet {
         let is_followed = |leader: &&ActingLeader| own.following == Some((leader.node, leader.epoch));
         let leader = self.leaders.iter().find(is_followed);
         let leader = leader.and_then(|leader| self.replicas.iter().find(|replica| replica.node == leader.node));
-        let shared = leader.filter(|leader| !leader.is_lossy && self.excuse().is_none()).and_then(|leader| {
+        let shared = leader.filter(|leader| !leader.is_lossy).and_then(|leader| {
             let epochs = leader.log.epoch_at(to).zip(log.epoch_at(to));
             epochs.filter(|(theirs, own)| theirs == own).map(|(epoch, _)| (leader.node, epoch))
         });

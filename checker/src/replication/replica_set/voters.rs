@@ -1,21 +1,14 @@
 //! Voters of the metadata log that lose their disks.
 
 use super::ReplicaSet;
-use crate::context::Context;
 use crate::findings::{Findings, Source};
-use crate::history::SimTime;
 use crate::registry::METADATA_LEADER_COMPLETENESS;
 use broker_types::observation::MetadataContradicted;
 use broker_types::{NodeId, Offset};
 
 impl ReplicaSet {
-    /// Committed metadata may be lost only if a majority of the voters has lost it.
-    pub(crate) fn voter_wiped(&mut self, ctx: &Context, node: NodeId, at: SimTime) {
+    pub(crate) fn voter_wiped(&mut self, node: NodeId) {
         self.wiped_ends.insert(node, self.log_end_of(node));
-        let lacks = |(voter, end): &(&NodeId, &Offset)| **voter == node || self.log_end_of(**voter) < **end;
-        if self.wiped_ends.iter().filter(lacks).count() * 2 > ctx.voters.len() {
-            self.budget.lost_metadata(at);
-        }
     }
 
     /// Whether a voter had the records below `end` on a disk that it has lost. The leader may still count that.

@@ -142,79 +142,44 @@ fn a_majority_is_more_than_half_of_the_voters() {
     assert_eq!(elected(0, 1), ["quorum-roles"; 0], "the voters are unknown");
 }
 
-/// Whether each excuse for a loss beyond the budget has ended, after the story and `more`.
-fn beyond_budget(more: &[Event]) -> Vec<bool> {
-    let events: Vec<Event> = story().into_iter().chain(more.iter().cloned()).collect();
-    let excuses = observe(ctx(), &events).excuses().remove(&data()).expect("the partition was reported");
-    let beyond = excuses.iter().filter(|excuse| excuse.kind == ExcuseKind::LossBeyondBudget);
-    beyond.map(|excuse| excuse.until.is_some()).collect()
-}
-
 #[test]
-fn fewer_members_than_min_isr_may_lose_data() {
-    let lost = |node: i32| Lost(node, LossKind::PowerLoss);
-    let isr = |isr: &[i32]| Says(102, 0, changed(Some(2), 1, 3, isr));
-    assert_eq!(beyond_budget(&[lost(3)]), [false; 0]);
-    assert_eq!(beyond_budget(&[lost(3), lost(1)]), [false]);
-    // A broker that has left the ISR does not count.
-    assert_eq!(beyond_budget(&[lost(3), isr(&[2, 1]), lost(1)]), [false; 0]);
-    // A member counts until it has left the ISR and joined again.
-    let again = Says(102, 0, changed(Some(2), 1, 4, &[2, 1, 3]));
-    assert_eq!(beyond_budget(&[lost(3), isr(&[2, 1, 3]), lost(1)]), [false]);
-    let restarted = Says(3, 1, loaded(5));
-    assert_eq!(beyond_budget(&[lost(3), isr(&[2, 1]), restarted, again.clone(), lost(1)]), [false; 0]);
-    // The leader may have proposed the broker before it lost its disk.
-    assert_eq!(beyond_budget(&[lost(3), isr(&[2, 1]), again, lost(1)]), [false]);
-    // With fewer members than min.insync.replicas, any loss is one too many.
-    assert_eq!(beyond_budget(&[isr(&[2])]), [false; 0]);
-    assert_eq!(beyond_budget(&[isr(&[2]), lost(3)]), [false; 0]);
-    assert_eq!(beyond_budget(&[isr(&[2]), lost(2)]), [false]);
-}
-
-#[test]
-fn a_loss_beyond_the_budget_is_an_excuse_until_a_leader_has_the_log() {
-    let lost = |node: i32| Lost(node, LossKind::PowerLoss);
-    // The leader lost nothing: the excuse ends when the lossy members have left the ISR.
-    let out = Says(102, 0, changed(Some(2), 1, 3, &[2]));
-    assert_eq!(beyond_budget(&[lost(3), lost(1), out.clone()]), [true]);
-    assert_eq!(beyond_budget(&[lost(3), lost(1), lost(3), out]), [true]);
-    // The leader lost data: the excuse ends when the next one has taken over.
-    let elected = Says(102, 0, changed(Some(1), 2, 3, &[1]));
-    let took_over = Says(1, 1, leads(2, 5, &[1]));
-    assert_eq!(beyond_budget(&[lost(2), lost(3), elected.clone()]), [false]);
-    let goes_on = Lost(2, LossKind::SyncError);
-    assert_eq!(beyond_budget(&[goes_on, lost(3), elected.clone()]), [false], "the former leader still acts");
-    assert_eq!(beyond_budget(&[lost(2), lost(3), elected.clone(), took_over.clone()]), [true]);
-    assert_eq!(beyond_budget(&[lost(3), lost(2), elected, took_over]), [true]);
+fn a_loss_is_listed_only_if_the_last_candidate_leads_without_records() {
+    let after_election = |lossy: i32, isr: &[i32], end: i64| {
+        let mut events = story();
+        events.extend([
+            Lost(lossy, LossKind::PowerLoss),
+            Down(2),
+            Says(102, 0, changed(Some(2), 2, 3, isr)),
+            Says(2, 1, loaded(end)),
+            Says(2, 1, leads(2, end, isr)),
+        ]);
+        let fails = fired(&judge(&events)).contains(&"leader-completeness");
+        (losses(ctx(), &events).into_iter().find(|loss| loss.starts_with("loss-beyond-budget")), fails)
+    };
+    let listed = "loss-beyond-budget: broker-2 became leader of orders-0 without offsets 1 to 3";
+    assert_eq!(after_election(2, &[2], 1), (Some(listed.to_owned()), false));
+    assert_eq!(after_election(2, &[2], 5), (None, false), "nothing was lost");
+    assert_eq!(after_election(3, &[2], 1), (None, true), "another broker lost power");
+    assert_eq!(after_election(2, &[2, 3], 1), (None, true), "broker 3 has the records");
 }
 
 #[test]
 fn a_leader_that_was_deposed_before_it_started_is_stale_until_it_learns_of_it() {
-    use ExcuseKind::{HighWatermarkRecovering, LeaderChange, LossBeyondBudget};
-    let open = |events: &[Event]| {
-        let excuses = observe(ctx(), events).excuses().remove(&data()).expect("the partition was reported");
-        excuses.iter().filter(|excuse| excuse.until.is_none()).map(|excuse| excuse.kind).collect::<Vec<_>>()
+    let is_stale = |events: &[Event]| {
+        let ledger = observe(ctx(), events).ledger();
+        ledger.iter().any(|entry| entry.reason == crate::Reason::StaleLeader && entry.until == crate::ledger::NEVER)
     };
-    // Independently of other excuses.
-    for lossy in [&[][..], &[1, 3]] {
-        let mut events = story();
-        events.extend(lossy.iter().map(|node| Lost(*node, LossKind::SyncError)));
-        events.extend([
-            Says(102, 0, changed(Some(3), 2, 3, &[2, 3, 1])),
-            Says(102, 0, changed(Some(2), 3, 4, &[2, 3, 1])),
-            Says(2, 0, leads(3, 5, &[2, 3, 1])),
-        ]);
-        let with = |kinds: &[ExcuseKind]| -> Vec<ExcuseKind> {
-            let beyond = lossy.first().map(|_| LossBeyondBudget);
-            beyond.into_iter().chain(kinds.iter().copied()).collect()
-        };
-        // Broker 2 has not set its high watermark yet.
-        assert_eq!(open(&events), with(&[HighWatermarkRecovering]));
-        events.push(Says(3, 0, leads(2, 5, &[2, 3, 1])));
-        assert_eq!(open(&events), with(&[LeaderChange, HighWatermarkRecovering]));
-        events.push(Says(3, 0, follows(3, 2)));
-        assert_eq!(open(&events), with(&[HighWatermarkRecovering]));
-    }
+    let mut events = story();
+    events.extend([
+        Says(102, 0, changed(Some(3), 2, 3, &[2, 3, 1])),
+        Says(102, 0, changed(Some(2), 3, 4, &[2, 3, 1])),
+        Says(2, 0, leads(3, 5, &[2, 3, 1])),
+    ]);
+    assert!(!is_stale(&events));
+    events.push(Says(3, 0, leads(2, 5, &[2, 3, 1])));
+    assert!(is_stale(&events));
+    events.push(Says(3, 0, follows(3, 2)));
+    assert!(!is_stale(&events));
 }
 
 #[test]

@@ -20,8 +20,10 @@ pub(super) enum Event {
     Safe(i32, i64),
     /// A client fetched from broker 2: how many milliseconds that took, and how many bytes it returned.
     Fetched(u64, u64),
+    /// The client with this producer id sent EndTxn.
+    Commits(i64),
 }
-pub(super) use Event::{Down, Fetched, Lost, Safe, Says};
+pub(super) use Event::{Commits, Down, Fetched, Lost, Safe, Says};
 
 pub(super) fn data() -> TopicIdPartition {
     partition(0)

@@ -67,8 +67,7 @@ fn a_power_loss_of_one_member_excuses_nothing() {
 }
 
 #[test]
-fn an_excuse_ends_when_the_member_has_rejoined() {
-    // With min.insync.replicas = 1, any loss of a member is one too many.
+fn the_power_loss_of_a_follower_loses_nothing() {
     let mut story = story();
     story.extend([
         Lost(3, LossKind::PowerLoss),
@@ -78,9 +77,7 @@ fn an_excuse_ends_when_the_member_has_rejoined() {
     ]);
     let mut lone = ctx();
     lone.defaults.min_isr = 1;
-    let excuses = &observe(lone, &story).excuses()[&data()];
-    let beyond: Vec<_> = excuses.iter().filter(|excuse| excuse.kind == ExcuseKind::LossBeyondBudget).collect();
-    assert!(!beyond.is_empty() && beyond.iter().all(|excuse| excuse.until.is_some()), "{excuses:?}");
+    assert_eq!(losses(lone, &story), losses(ctx(), &super::story()));
 }
 
 /// Broker 2 leads and writes offset 5, but crashes before it reports that. As leader again, it continues with sequence

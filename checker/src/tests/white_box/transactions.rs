@@ -2,11 +2,11 @@
 
 use super::super::fired;
 use super::{
-    Event, Says, acknowledged, changed, ctx, disk, judge, marker, observe, partition, replace, stamp, stamped, story,
-    transaction, transactions,
+    Commits, Down, Event, Lost, Says, acknowledged, changed, ctx, data, disk, judge, leads, loaded, marker, observe,
+    partition, replace, stamp, stamped, story, transaction,
 };
-use crate::context::{Context, TransactionVersion};
-use broker_types::observation::Observation;
+use crate::context::{Context, LossKind};
+use broker_types::observation::{CoordinatorLoaded, Observation};
 use broker_types::{CoordinatorKind, LeaderEpoch, Offset, TransactionState};
 
 /// Returns the violated checks when `more` follows the story.
@@ -39,23 +39,25 @@ fn data_may_follow_a_prepared_abort_until_its_marker() {
 
 /// Before transaction version 2, a late EndTxn can commit the next transaction while its producer still writes (KAFKA-17754).
 #[test]
-fn only_an_old_client_may_write_between_a_commit_and_its_marker() {
+fn only_a_late_end_lets_a_producer_write_between_a_commit_and_its_marker() {
     let state = |state| transaction("transfer", 50, 0, state, &[1]);
     let data = stamped(8, stamp(50, 0, Some(4)), true);
-    let after = |version, events: &[Event]| {
-        let story: Vec<Event> = story().into_iter().chain(events.iter().cloned()).collect();
-        let ctx = Context { transaction_version: TransactionVersion(version), ..ctx() };
-        let results = observe(ctx, &story).finish(&disk());
+    let after = |requests: &[i64], events: &[Event]| {
+        let earlier = requests.iter().map(|producer| Commits(*producer));
+        let story: Vec<Event> = story().into_iter().chain(earlier).chain(events.iter().cloned()).collect();
+        let results = observe(ctx(), &story).finish(&disk());
         let result =
             results.into_iter().find(|result| result.id == "transaction-data").expect("every check has a result");
         (result.violations_in_all, result.allowed_in_all())
     };
     let committing = [state(TransactionState::Ongoing), state(TransactionState::PrepareCommit), data.clone()];
-    assert_eq!(after(2, &committing), (1, 0));
-    assert_eq!(after(1, &committing), (0, 1));
+    assert_eq!(after(&[], &committing), (1, 0));
+    assert_eq!(after(&[8], &committing), (1, 0), "the request of another producer");
+    assert_eq!(after(&[50], &[&committing[..1], &[Commits(50)], &committing[1..]].concat()), (1, 0), "its own commit");
+    assert_eq!(after(&[50], &committing), (0, 1));
     let marked = [stamped(8, stamp(50, 0, None), true), marker(8, 6, true), state(TransactionState::CompleteCommit)];
     let too_late = stamped(9, stamp(50, 0, Some(4)), true);
-    assert_eq!(after(1, &[&committing[..2], &marked, &[too_late]].concat()), (1, 0));
+    assert_eq!(after(&[50], &[&committing[..2], &marked, &[too_late]].concat()), (1, 0));
 }
 
 #[test]
@@ -136,13 +138,29 @@ fn the_last_member_of_the_isr_keeps_its_markers_although_the_controller_has_give
 
 #[test]
 fn a_coordinator_that_has_lost_records_may_continue_from_an_old_state() {
-    let events = [transactions(), vec![transaction("transfer", 50, 0, TransactionState::PrepareCommit, &[1])]].concat();
-    let fired_with = |old: &[CoordinatorKind]| {
-        let ctx = Context { old_coordinators: old.iter().copied().collect(), ..ctx() };
+    let fires = |kind: CoordinatorKind, end: i64, then: TransactionState| {
+        let mut events = story();
+        events.extend([
+            Down(2),
+            Lost(3, LossKind::PowerLoss),
+            Says(102, 0, changed(Some(3), 2, 3, &[3])),
+            Says(3, 1, loaded(end)),
+            Says(3, 1, leads(2, end, &[3])),
+        ]);
+        let coordinator =
+            CoordinatorLoaded { kind: CoordinatorKind::Transaction, partition: 0, leader_epoch: LeaderEpoch(6) };
+        events.push(Says(3, 1, coordinator.into()));
+        events.extend([TransactionState::PrepareCommit, then].map(|state| transaction("transfer", 50, 0, state, &[1])));
+        let ctx = Context { topics: [(data().topic, kind.topic().to_owned())].into(), ..ctx() };
         fired(&observe(ctx, &events).finish(&disk())).contains(&"transaction-state")
     };
-    assert!(fired_with(&[CoordinatorKind::Group]));
-    assert!(!fired_with(&[CoordinatorKind::Transaction]));
+    assert!(!fires(CoordinatorKind::Transaction, 1, TransactionState::CompleteCommit));
+    assert!(fires(CoordinatorKind::Transaction, 5, TransactionState::CompleteCommit), "it has lost nothing");
+    assert!(fires(CoordinatorKind::Group, 1, TransactionState::CompleteCommit), "another coordinator has");
+    assert!(
+        fires(CoordinatorKind::Transaction, 1, TransactionState::CompleteAbort),
+        "the rules hold from the old state on"
+    );
 }
 
 #[test]

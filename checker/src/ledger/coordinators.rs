@@ -1,0 +1,258 @@
+//! What groups and transactions lose with the records of their coordinators, through expiry, and through late requests.
+
+use super::{LedgerEntry, Lost, NEVER, Reason};
+use crate::history::SimTime;
+use crate::replication::replica_set::ReplicaSet;
+use broker_types::observation::{CoordinatorLoaded, TransactionChanged};
+use broker_types::{
+    CoordinatorKind, GroupId, GroupState, LeaderEpoch, NodeId, Observation, ProducerEpoch, ProducerId,
+    TransactionState, TransactionalId,
+};
+use std::collections::BTreeMap;
+
+/// A partition of a coordinators' topic.
+type Home = (CoordinatorKind, i32);
+
+#[derive(Clone, Debug, Default)]
+pub(crate) struct CoordinatorLosses {
+    /// The number of partitions of each topic.
+    partitions: BTreeMap<CoordinatorKind, i32>,
+    /// The last leader epoch that gave up committed records.
+    gave_up: BTreeMap<Home, LeaderEpoch>,
+    /// The epoch in which a node last loaded a partition.
+    loaded: BTreeMap<(NodeId, Home), LeaderEpoch>,
+    groups: BTreeMap<GroupId, Group>,
+    transactions: BTreeMap<TransactionalId, Transactional>,
+    owners: BTreeMap<ProducerId, TransactionalId>,
+    /// Expiries and late requests.
+    events: Vec<LedgerEntry>,
+}
+
+#[derive(Clone, Debug, Default)]
+struct Group {
+    has_members: bool,
+    /// When a coordinator reported something about it, ascending.
+    reports: Vec<SimTime>,
+}
+
+#[derive(Clone, Debug, Default)]
+struct Transactional {
+    /// When a coordinator reported something about it, ascending.
+    reports: Vec<SimTime>,
+    /// The highest epoch of each of its producer ids.
+    epochs: BTreeMap<ProducerId, ProducerEpoch>,
+    /// The times in which its coordinator may have been behind the partitions.
+    setbacks: Vec<Setback>,
+    is_open: bool,
+    /// EndTxn requests that have not decided a transaction.
+    requests: Vec<EndRequest>,
+    /// A late EndTxn has decided the current transaction.
+    was_ended_late: bool,
+}
+
+#[derive(Clone, Debug)]
+struct Setback {
+    reason: Reason,
+    at: SimTime,
+    /// When the id first got an epoch that no partition can have seen.
+    until: SimTime,
+}
+
+#[derive(Clone, Copy, Debug)]
+struct EndRequest {
+    ask: (ProducerId, ProducerEpoch, bool),
+    /// It was sent for an earlier transaction.
+    is_late: bool,
+}
+
+fn any_between(times: &[SimTime], from: SimTime, to: SimTime) -> bool {
+    times.get(times.partition_point(|at| *at < from)).is_some_and(|at| *at <= to)
+}
+
+/// Kafka's rule: the absolute value of Java's `String.hashCode`, modulo the number of partitions.
+fn partition_for(name: &str, partitions: i32) -> i32 {
+    let hash = name.encode_utf16().fold(0i32, |hash, unit| hash.wrapping_mul(31).wrapping_add(unit.into()));
+    hash.checked_abs().unwrap_or(0) % partitions
+}
+
+impl CoordinatorLosses {
+    fn home(&self, kind: CoordinatorKind, name: &str) -> Home {
+        (kind, partition_for(name, self.partitions.get(&kind).copied().unwrap_or(1)))
+    }
+
+    pub(crate) fn partition_exists(&mut self, (kind, partition): Home) {
+        let count = self.partitions.entry(kind).or_insert(1);
+        *count = (partition + 1).max(*count);
+    }
+
+    pub(crate) fn groups_in(&self, home: Home) -> impl Iterator<Item = &GroupId> {
+        self.groups.keys().filter(move |group| self.home(CoordinatorKind::Group, group.as_str()) == home)
+    }
+
+    pub(crate) fn transactions_in(&self, home: Home) -> impl Iterator<Item = &TransactionalId> {
+        self.transactions.keys().filter(move |id| self.home(CoordinatorKind::Transaction, id.as_str()) == home)
+    }
+
+    /// The leader of `epoch` gives up committed records of a coordinator.
+    pub(crate) fn gave_up(&mut self, at: SimTime, home: Home, epoch: LeaderEpoch, reason: Reason) {
+        self.gave_up.insert(home, epoch);
+        for id in self.transactions_in(home).cloned().collect::<Vec<_>>() {
+            self.transactions.entry(id).or_default().setbacks.push(Setback { reason, at, until: NEVER });
+        }
+    }
+
+    /// Returns false for the report of a coordinator whose records were given up. No later state follows from it.
+    pub(crate) fn observe(&mut self, at: SimTime, node: NodeId, fact: &Observation) -> bool {
+        let group = match fact {
+            &Observation::CoordinatorLoaded(CoordinatorLoaded { kind, partition, leader_epoch }) => {
+                self.loaded.insert((node, (kind, partition)), leader_epoch);
+                return true;
+            }
+            Observation::TransactionChanged(fact) => {
+                self.transaction_changed(at, fact);
+                return self.is_current(node, self.home(CoordinatorKind::Transaction, fact.transactional_id.as_str()));
+            }
+            Observation::GroupChanged(fact) => {
+                self.groups.entry(fact.group.clone()).or_default().has_members =
+                    !matches!(fact.state, GroupState::Empty | GroupState::Dead);
+                &fact.group
+            }
+            Observation::MemberChanged(fact) => &fact.group,
+            Observation::MemberGone(fact) => &fact.group,
+            Observation::OffsetCommitted(fact) => &fact.group,
+            _ => return true,
+        };
+        self.groups.entry(group.clone()).or_default().reports.push(at);
+        self.is_current(node, self.home(CoordinatorKind::Group, group.as_str()))
+    }
+
+    fn is_current(&self, node: NodeId, home: Home) -> bool {
+        self.loaded.get(&(node, home)) >= self.gave_up.get(&home)
+    }
+
+    /// `node` deleted old offsets. That is allowed only for those of its groups that have no members.
+    pub(crate) fn offsets_expired(&mut self, at: SimTime, node: NodeId) {
+        for (name, _) in self.groups.iter().filter(|(_, group)| !group.has_members) {
+            if self.loaded.contains_key(&(node, self.home(CoordinatorKind::Group, name.as_str()))) {
+                let lost = Lost::GroupOffsets { group: name.as_str().to_owned() };
+                self.events.push(LedgerEntry::instant(at, Reason::OffsetsExpired, lost));
+            }
+        }
+    }
+
+    pub(crate) fn end_requested(&mut self, producer: ProducerId, epoch: ProducerEpoch, commit: bool) {
+        if let Some(known) = self.owners.get(&producer).and_then(|id| self.transactions.get_mut(id)) {
+            known.requests.retain(|request| (request.ask.0, request.ask.1) == (producer, epoch));
+            known.requests.push(EndRequest { ask: (producer, epoch, commit), is_late: false });
+        }
+    }
+
+    fn transaction_changed(&mut self, at: SimTime, fact: &TransactionChanged) {
+        use TransactionState::{CompleteAbort, CompleteCommit, Empty, Ongoing, PrepareAbort, PrepareCommit};
+        let &TransactionChanged { transactional_id: ref id, producer, producer_epoch, state, .. } = fact;
+        self.owners.entry(producer).or_insert_with(|| id.clone());
+        let known = self.transactions.entry(id.clone()).or_default();
+        known.reports.push(at);
+        let is_new_epoch = known.epochs.get(&producer).is_none_or(|highest| *highest < producer_epoch);
+        let is_behind = known.setbacks.last().is_some_and(|setback| setback.until == NEVER);
+        // Behind the partitions, a new epoch counts only once its markers are written.
+        if is_new_epoch && (!is_behind || matches!(state, Empty | CompleteCommit | CompleteAbort)) {
+            known.epochs.insert(producer, producer_epoch);
+            known.setbacks.iter_mut().for_each(|setback| setback.until = setback.until.min(at));
+        }
+        match (std::mem::replace(&mut known.is_open, state == Ongoing), state) {
+            (false, Ongoing) => {
+                known.was_ended_late = false;
+                known.requests.iter_mut().for_each(|request| request.is_late = true);
+            }
+            (true, PrepareCommit | PrepareAbort) => {
+                // With transaction version 2, the decision has a higher epoch than any request.
+                let ask = (producer, producer_epoch, state == PrepareCommit);
+                let request = known.requests.iter().rposition(|request| request.ask == ask);
+                known.was_ended_late = request.is_some_and(|at| known.requests.remove(at).is_late);
+                if known.was_ended_late {
+                    let lost = Lost::TransactionEnd { id: id.as_str().to_owned() };
+                    self.events.push(LedgerEntry::instant(at, Reason::LateEndTxn, lost));
+                }
+            }
+            _ => {}
+        }
+    }
+
+    fn of_producer(&self, producer: ProducerId) -> Option<&Transactional> {
+        self.transactions.get(self.owners.get(&producer)?)
+    }
+
+    /// Why the coordinator of a producer may not know what the producer wrote at `at`.
+    pub(crate) fn forgot(&self, producer: ProducerId, at: SimTime) -> Option<Reason> {
+        self.of_producer(producer)?.setbacks.last().filter(|setback| at <= setback.until).map(|setback| setback.reason)
+    }
+
+    /// Why the current transaction of a producer was decided without its client.
+    pub(crate) fn ended_late(&self, producer: ProducerId) -> Option<Reason> {
+        self.of_producer(producer)?.was_ended_late.then_some(Reason::LateEndTxn)
+    }
+
+    /// Appends what follows from the losses of partitions, which `ledger` has already.
+    pub(crate) fn list(&self, sets: &[ReplicaSet], ledger: &mut Vec<LedgerEntry>) {
+        let homes: BTreeMap<_, Home> =
+            sets.iter().filter_map(|set| Some((set.id(), (set.coordinator?, set.id().partition)))).collect();
+        for entry in ledger.clone() {
+            match entry.lost {
+                Lost::Records { partition, .. } | Lost::Marker { partition, .. } if entry.reason.loses_committed() => {
+                    homes.get(&partition).into_iter().for_each(|home| self.list_states(*home, &entry, ledger));
+                }
+                Lost::Leadership { partition, node } => {
+                    for group in homes.get(&partition).into_iter().flat_map(|home| self.groups_in(*home)) {
+                        let lost = Lost::Coordinator { group: group.as_str().to_owned(), node };
+                        ledger.push(LedgerEntry { reason: Reason::StaleCoordinator, lost, ..entry });
+                    }
+                }
+                _ => {}
+            }
+        }
+        if ledger.iter().any(|entry| entry.reason.loses_committed()) {
+            sets.iter().for_each(|set| self.list_hanging(set, ledger));
+        }
+        ledger.extend_from_slice(&self.events);
+    }
+
+    /// The groups and transactional ids that had records among the lost ones.
+    fn list_states(&self, home: Home, loss: &LedgerEntry, ledger: &mut Vec<LedgerEntry>) {
+        for group in
+            self.groups_in(home).filter(|group| any_between(&self.groups[*group].reports, loss.since, loss.until))
+        {
+            ledger.push(LedgerEntry { lost: Lost::GroupState { group: group.as_str().to_owned() }, ..*loss });
+        }
+        for id in self.transactions_in(home) {
+            let Transactional { reports, setbacks, .. } = &self.transactions[id];
+            let last = reports.iter().rfind(|at| (loss.since..=loss.until).contains(*at));
+            if let Some((since, setback)) = last.zip(setbacks.iter().find(|setback| setback.at == loss.at)) {
+                let lost = Lost::TransactionState { id: id.as_str().to_owned() };
+                ledger.push(LedgerEntry { lost, since: loss.at.min(*since), until: setback.until, ..*loss });
+            }
+        }
+    }
+
+    /// The transactions of a partition that stay open because their marker, or their coordinator's record of them, is lost.
+    fn list_hanging(&self, set: &ReplicaSet, ledger: &mut Vec<LedgerEntry>) {
+        for (producer, open) in set.terms.undecided_at_the_end() {
+            let owner = self.owners.get(&producer).map(TransactionalId::as_str);
+            let cause = ledger.iter().find(|entry| match &entry.lost {
+                Lost::Marker { partition, offsets, .. } => {
+                    (*partition, offsets.start) == (set.id(), open.offsets.start)
+                }
+                Lost::TransactionState { id } => owner == Some(id) && open.since <= entry.until,
+                _ => false,
+            });
+            let Some(cause) = cause.cloned() else { continue };
+            if let Lost::TransactionState { .. } = cause.lost {
+                let lost = Lost::Marker { partition: set.id(), producer, offsets: open.offsets };
+                ledger.push(LedgerEntry { lost, since: open.since, ..cause });
+            }
+            for group in set.coordinator.into_iter().flat_map(|kind| self.groups_in((kind, set.id().partition))) {
+                ledger.push(LedgerEntry { lost: Lost::GroupMarker { group: group.as_str().to_owned() }, ..cause });
+            }
+        }
+    }
+}

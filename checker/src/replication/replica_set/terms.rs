@@ -1,0 +1,203 @@
+//! The leaders of a partition, one after the other. What a leader had and its successor did not is lost.
+
+use super::elections::Elections;
+use crate::findings::Source;
+use crate::history::SimTime;
+use crate::ledger::{LedgerEntry, Lost, NEVER, Reason};
+use crate::replication::log_model::Runs;
+use broker_types::observation::{Appended, HighWatermark};
+use broker_types::{LeaderEpoch, NodeId, Offset, ProducerId, TopicIdPartition};
+use std::collections::BTreeMap;
+use std::ops::Range;
+
+/// The time in which one broker acted as leader of one epoch.
+#[derive(Clone, Debug)]
+struct Term {
+    node: NodeId,
+    began: SimTime,
+    ended: SimTime,
+    has_lost_power: bool,
+    /// Its log, with everything that it appended.
+    log: Runs,
+    /// Where its epoch starts.
+    start: Offset,
+    high_watermark: Offset,
+    /// When the high watermark reached `start`.
+    recovered: SimTime,
+}
+
+/// The records of a transaction that has no marker in some log.
+#[derive(Clone, Debug)]
+pub(crate) struct Undecided {
+    pub(crate) offsets: Range<Offset>,
+    /// When the first one was appended.
+    pub(crate) since: SimTime,
+}
+
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Terms {
+    terms: BTreeMap<LeaderEpoch, Term>,
+    /// The batches of transactions, of coordinators, and of producers that can expire, each with the time of its first report.
+    batches: Vec<(SimTime, Appended)>,
+}
+
+impl Term {
+    fn has(&self, batch: &Appended) -> bool {
+        batch.base < self.log.end() && self.log.epoch_at(batch.base).is_none_or(|epoch| epoch == batch.leader_epoch)
+    }
+}
+
+impl Terms {
+    /// The newest epoch below `epoch` in which a leader acted.
+    pub(super) fn before(&self, epoch: LeaderEpoch) -> Option<LeaderEpoch> {
+        self.terms.range(..epoch).next_back().map(|(epoch, _)| *epoch)
+    }
+
+    pub(super) fn began(&mut self, source: Source<'_>, epoch: LeaderEpoch, log: &Runs) {
+        let (node, began, start) = (source.node, source.at, log.end());
+        let recovered = if start == Offset::ZERO { began } else { NEVER };
+        let term = Term {
+            node,
+            began,
+            ended: NEVER,
+            has_lost_power: false,
+            log: log.clone(),
+            start,
+            high_watermark: Offset::ZERO,
+            recovered,
+        };
+        self.terms.entry(epoch).or_insert(term).ended = NEVER;
+    }
+
+    pub(super) fn ended(&mut self, epoch: LeaderEpoch, at: SimTime) {
+        self.terms.entry(epoch).and_modify(|term| term.ended = at);
+    }
+
+    pub(crate) fn lost_power(&mut self, node: NodeId) {
+        if let Some(term) = self.terms.values_mut().next_back().filter(|term| term.node == node) {
+            term.has_lost_power = true;
+        }
+    }
+
+    /// Takes the first report of a batch.
+    pub(super) fn appended(&mut self, source: Source<'_>, batch: &Appended, is_of_coordinator: bool) {
+        if let Some(term) = self.terms.get_mut(&batch.leader_epoch) {
+            term.log.extend(batch.last + 1, Some(batch.leader_epoch));
+        }
+        if batch.is_transactional || is_of_coordinator || source.ctx.producer_expiration_ms.is_some() {
+            self.batches.push((source.at, *batch));
+        }
+    }
+
+    pub(super) fn watermark_moved(&mut self, at: SimTime, fact: &HighWatermark) {
+        let Some(term) = self.terms.get_mut(&fact.leader_epoch) else { return };
+        term.high_watermark = fact.high_watermark;
+        if fact.high_watermark >= term.start {
+            term.recovered = term.recovered.min(at);
+        }
+    }
+
+    /// The transactions that have no marker in the newest leader's log.
+    pub(crate) fn undecided_at_the_end(&self) -> BTreeMap<ProducerId, Undecided> {
+        self.terms.values().next_back().map(|term| self.undecided(term, term.log.end())).unwrap_or_default()
+    }
+
+    fn undecided(&self, term: &Term, end: Offset) -> BTreeMap<ProducerId, Undecided> {
+        let mut batches: Vec<_> = self
+            .batches
+            .iter()
+            .filter(|(_, batch)| batch.is_transactional && batch.base < end && term.has(batch))
+            .collect();
+        batches.sort_by_key(|(_, batch)| batch.base);
+        let mut open: BTreeMap<ProducerId, Undecided> = BTreeMap::new();
+        for (at, batch) in batches {
+            let Some(producer) = batch.producer else { continue };
+            if batch.is_control {
+                open.remove(&producer.id);
+            } else {
+                open.entry(producer.id)
+                    .or_insert(Undecided { offsets: batch.base..batch.base, since: *at })
+                    .offsets
+                    .end = batch.last + 1;
+            }
+        }
+        open
+    }
+
+    /// Appends the losses of this partition.
+    pub(super) fn list(&self, partition: TopicIdPartition, elections: &Elections, ledger: &mut Vec<LedgerEntry>) {
+        let mut committed = Offset::ZERO;
+        for (epoch, term) in &self.terms {
+            let node = term.node;
+            let mut period = |reason, lost, since: SimTime, until: SimTime| {
+                ledger.extend((since < until).then_some(LedgerEntry { at: since, reason, lost, since, until }));
+            };
+            period(
+                Reason::HighWatermarkRecovering,
+                Lost::HighWatermark { partition, node },
+                term.began,
+                term.recovered.min(term.ended),
+            );
+            let later = self.terms.range(epoch.next()..);
+            let deposed = later.clone().map(|(_, next)| next.began).min().unwrap_or(NEVER);
+            period(Reason::StaleLeader, Lost::Leadership { partition, node }, deposed, term.ended);
+
+            let Some((next_epoch, next)) = later.clone().next() else { break };
+            committed = committed.max(term.high_watermark);
+            let shared = next
+                .log
+                .first_difference(&term.log, Offset::ZERO, next.start)
+                .unwrap_or(next.start)
+                .min(term.log.end());
+            let records = |reason, offsets: Range<Offset>| {
+                let lost = Lost::Records { partition, offsets: offsets.clone(), leader: next.node };
+                (!offsets.is_empty()).then_some(LedgerEntry {
+                    at: next.began,
+                    reason,
+                    lost,
+                    since: SimTime(0),
+                    until: term.ended,
+                })
+            };
+            let reason = if term.has_lost_power { Reason::LeaderPowerLoss } else { Reason::LeaderChange };
+            ledger.extend(records(reason, shared.max(committed)..term.log.end()));
+            if let Some(loss) =
+                elections.risk(Some(*epoch), *next_epoch).and_then(|reason| records(reason, shared..committed))
+            {
+                self.list_committed(loss, (term, next), ledger);
+            }
+            committed = committed.min(shared);
+        }
+    }
+
+    /// Appends a loss of committed records, and of the markers among them.
+    fn list_committed(&self, mut loss: LedgerEntry, (former, next): (&Term, &Term), ledger: &mut Vec<LedgerEntry>) {
+        let Lost::Records { partition, offsets, .. } = loss.lost.clone() else { return };
+        let lost: Vec<_> =
+            self.batches.iter().filter(|(_, batch)| offsets.contains(&batch.base) && former.has(batch)).collect();
+        if let Some((at, _)) = lost.first().filter(|(_, first)| first.base == offsets.start) {
+            loss.since = *at;
+        }
+        ledger.push(loss.clone());
+        for (producer, Undecided { offsets, since }) in self.undecided(next, next.start) {
+            if lost.iter().any(|(_, batch)| batch.is_control && batch.producer.is_some_and(|of| of.id == producer)) {
+                ledger.push(LedgerEntry { lost: Lost::Marker { partition, producer, offsets }, since, ..loss });
+            }
+        }
+    }
+
+    /// Appends an entry for each batch whose leader had nothing of its producer for `expiration_ms`.
+    pub(super) fn list_expiries(&self, expiration_ms: u64, ledger: &mut Vec<LedgerEntry>) {
+        let mut earlier: BTreeMap<ProducerId, Vec<&(SimTime, Appended)>> = BTreeMap::new();
+        for written @ (at, batch) in &self.batches {
+            let Some((stamp, term)) = batch.producer.zip(self.terms.get(&batch.leader_epoch)) else { continue };
+            let earlier = earlier.entry(stamp.id).or_default();
+            let last = earlier.iter().rev().find(|(_, last)| term.has(last));
+            if last.is_some_and(|(last, _)| at.0.saturating_sub(last.0) / 1_000_000 >= expiration_ms) {
+                let lost = Lost::ProducerState { partition: batch.partition, producer: stamp.id, offset: batch.base };
+                ledger.push(LedgerEntry::instant(*at, Reason::ProducerExpired, lost));
+            }
+            earlier.push(written);
+        }
+    }
+}

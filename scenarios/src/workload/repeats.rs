@@ -1,0 +1,47 @@
+//! The requests that Kafka cannot recognize when a client sends them again. The judge lists them in its ledger.
+
+use super::Scene;
+use crate::recorder::value_id;
+use broker_wire::Request;
+use broker_wire::record_batch::split_fetched_batches;
+use bytes::Bytes;
+use checker::ValueId;
+use std::collections::BTreeSet;
+use std::sync::Mutex;
+
+/// The most bytes that one batch may have without compression.
+const MAX_BATCH_BYTES: usize = 1 << 30;
+
+/// Returns a listener for the requests of one client.
+pub(super) fn listener(scene: Scene) -> impl Fn(&Request) + Send + Sync {
+    // The first value of each batch so far.
+    let sent = Mutex::new(BTreeSet::new());
+    move |request| match request {
+        Request::EndTxn(end) => {
+            scene.shared.judge(|judge| judge.end_requested(end.producer_id, end.producer_epoch, end.commit));
+        }
+        Request::Produce(produce) => {
+            let batches = produce
+                .topic_data
+                .iter()
+                .flat_map(|topic| &topic.partition_data)
+                .filter_map(|one| one.records.as_ref());
+            for values in batches.filter_map(values_without_idempotence) {
+                if !sent.lock().expect("a world has one thread").insert(values.first().copied()) {
+                    let now = scene.now();
+                    scene.shared.judge(|judge| judge.batch_repeated(now, values));
+                }
+            }
+        }
+        _ => {}
+    }
+}
+
+fn values_without_idempotence(bytes: &Bytes) -> Option<Vec<ValueId>> {
+    // The producer id in the header. Most batches have one, and need not be decoded.
+    if bytes.get(43..51)? != (-1i64).to_be_bytes() {
+        return None;
+    }
+    let batch = split_fetched_batches(bytes.clone()).ok()?.pop()?;
+    Some(batch.records(MAX_BATCH_BYTES).ok()?.filter_map(|record| value_id(record.ok()?.value.as_deref())).collect())
+}
