@@ -3,7 +3,7 @@
 use super::super::fired;
 use super::{
     Commits, Down, Event, Lost, Says, acknowledged, changed, ctx, data, disk, judge, leads, loaded, marker, observe,
-    partition, replace, stamp, stamped, story, transaction,
+    partition, replace, stamp, stamped, story, transaction, transactions,
 };
 use crate::context::{Context, LossKind};
 use broker_types::observation::{CoordinatorLoaded, Observation};
