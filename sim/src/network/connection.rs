@@ -27,6 +27,8 @@ pub(crate) enum Kernel {
 pub(crate) struct Packet {
     /// The time of the first transmission.
     pub(crate) sent: SimTime,
+    /// When its last byte leaves the sender. Until then, it waits for bandwidth.
+    leaves: SimTime,
     /// The time of arrival, never before that of the previous packet. `NEVER` while the link is blocked.
     pub(crate) at: SimTime,
     pub(crate) bytes: Bytes,
@@ -192,13 +194,14 @@ impl Net {
             conn.ends[other(to)].unacked_since = Some(now);
             self.rearm(now, conn, other(to), wakes);
         }
+        let leaves = self.link(from_host, to_host).map_or(now, |link| link.busy_until);
         let end = &mut conn.ends[to];
         if at != SimTime::NEVER {
             end.last_arrival = at;
         }
         for (bytes, fin) in packets {
             end.unread += bytes.len();
-            end.inbox.push_back(Packet { sent: now, at, bytes, fin });
+            end.inbox.push_back(Packet { sent: now, leaves, at, bytes, fin });
         }
         if let Some(front) = end.inbox.front().map(|packet| packet.at) {
             end.wake_reader_at(front, now, wakes);
@@ -305,6 +308,40 @@ impl Net {
         }
     }
 
+    /// If a link has become faster than `before`, in bytes per second, sends what still waits at the new rate.
+    pub(crate) fn speed_up(&mut self, now: SimTime, (from, to): (HostId, HostId), before: u64, wakes: &mut Wakes) {
+        let Some(link) = self.link(from, to) else { return };
+        let (rate, busy_until) = (link.rate().unwrap_or(u64::MAX), link.busy_until);
+        if rate <= before {
+            return;
+        }
+        let gain = |leaves: SimTime| {
+            let wait = leaves.0.saturating_sub(now.0);
+            wait - (u128::from(wait) * u128::from(before) / u128::from(rate)) as u64
+        };
+        link.busy_until.0 -= gain(busy_until);
+        let is_in_flight = |at: SimTime| now < at && at != SimTime::NEVER;
+        for slot in 0..self.conns.len() {
+            let Some(mut conn) = self.conns[slot].take() else { continue };
+            if let Some(side) = (0..2).find(|side| (conn.ends[other(*side)].host, conn.ends[*side].host) == (from, to))
+            {
+                let end = &mut conn.ends[side];
+                end.last_arrival = end.last_arrival.min(now);
+                for packet in end.inbox.iter_mut().filter(|packet| is_in_flight(packet.at)) {
+                    let gain = gain(packet.leaves);
+                    packet.leaves.0 -= gain;
+                    packet.at = SimTime(packet.at.0 - gain).max(end.last_arrival);
+                    end.last_arrival = packet.at;
+                }
+                if let Some(reset) = end.reset.as_mut().filter(|reset| is_in_flight(reset.at)) {
+                    reset.at = SimTime(reset.at.0 - gain(reset.at.min(busy_until))).max(end.last_arrival);
+                }
+                self.rearm(now, &mut conn, side, wakes);
+            }
+            self.conns[slot] = Some(conn);
+        }
+    }
+
     /// Stops all packets in flight to `side`.
     fn hold_back(&mut self, now: SimTime, conn: &mut Conn, side: usize) {
         let (from, to) = (conn.ends[other(side)].host, conn.ends[side].host);
@@ -331,7 +368,7 @@ impl Net {
         for packet in inbox.iter_mut().filter(|packet| packet.at == SimTime::NEVER) {
             let from_when = resent.unwrap_or_else(|| next_retransmission(packet.sent, rto, now));
             let (left, arrive) = self.transit_later(from_when, from, to, packet.bytes.len());
-            (resent, packet.at) = (Some(left), arrive.max(last));
+            (resent, packet.leaves, packet.at) = (Some(left), left, arrive.max(last));
             last = packet.at;
         }
         conn.ends[side].inbox = inbox;

@@ -18,7 +18,11 @@ pub(crate) struct Link {
     rng: ChaCha8Rng,
     pub(crate) config: LinkConfig,
     /// The link is busy with earlier data until this time.
-    busy_until: SimTime,
+    pub(crate) busy_until: SimTime,
+    /// Nanoseconds that grow while the link is busy and shrink while it is idle: how far it is behind its senders.
+    load: u64,
+    /// The most nanoseconds that load and packet loss have added to the latency while the link had no fault.
+    pub(crate) longest_delay: u64,
     /// Whether any of the following lists is not empty.
     faulty: bool,
     blocked: Vec<FaultId>,
@@ -42,6 +46,8 @@ impl Link {
             rng: seed.stream(&format!("network/link/{from}/{to}")),
             config,
             busy_until: SimTime(0),
+            load: 0,
+            longest_delay: 0,
             faulty: false,
             blocked: Vec::new(),
             slow: Vec::new(),
@@ -90,6 +96,9 @@ impl Link {
         let mut sent = now;
         if let Some(wire) = wire {
             sent = SimTime(now.max(self.busy_until).0 + wire);
+            if !self.faulty {
+                self.load = self.load.saturating_sub(now.0.saturating_sub(self.busy_until.0)) + wire;
+            }
             self.busy_until = sent;
         }
         self.arrival(sent, len, rto, effects)
@@ -111,16 +120,17 @@ impl Link {
         (sent, self.arrival(sent, len, rto, effects))
     }
 
+    /// The current bandwidth in bytes per second. `None` if it is unlimited.
+    pub(crate) fn rate(&self) -> Option<u64> {
+        self.throttled.iter().map(|(_, limit)| *limit).chain(self.config.bytes_per_second).min()
+    }
+
     /// How long `len` bytes occupy the link. `None` if its bandwidth is unlimited.
     fn wire_nanos(&self, len: usize, effects: &Mutex<EffectCounters>) -> Option<u64> {
-        let mut rate = self.config.bytes_per_second;
-        if self.faulty {
-            for &(id, limit) in &self.throttled {
-                lock(effects).count(id, "bytes-delayed", len as u64);
-                rate = Some(rate.map_or(limit, |rate| rate.min(limit)));
-            }
+        for (id, _) in &self.throttled {
+            lock(effects).count(*id, "bytes-delayed", len as u64);
         }
-        rate.map(|rate| (len as u128 * 1_000_000_000 / u128::from(rate.max(1))) as u64)
+        self.rate().map(|rate| (len as u128 * 1_000_000_000 / u128::from(rate.max(1))) as u64)
     }
 
     /// The arrival time of bytes that leave at `sent`.
@@ -132,10 +142,11 @@ impl Link {
                 lock(effects).count(*id, "bytes-delayed", len as u64);
             }
         }
-        if self.config.loss_ppm > 0 || self.faulty {
-            arrive += self.losses(len, rto, effects);
+        let lost = if self.config.loss_ppm > 0 || self.faulty { self.losses(len, rto, effects) } else { 0 };
+        if !self.faulty {
+            self.longest_delay = self.longest_delay.max(self.load + lost);
         }
-        SimTime(arrive)
+        SimTime(arrive + lost)
     }
 
     /// The delay caused by packet loss, in nanoseconds. The intervals between retransmissions double.

@@ -149,6 +149,9 @@ pub(crate) struct Net {
     pub(crate) next_connection: u64,
     pub(crate) next_listener: u64,
     pub(crate) tap: Option<Box<dyn NetworkTap>>,
+    /// The highest [`Link::longest_delay`] that `on_delay` was called with.
+    longest_delay: u64,
+    pub(crate) on_delay: Option<Box<dyn Fn(Duration) + Send>>,
     pub(crate) effects: Arc<Mutex<EffectCounters>>,
 }
 
@@ -172,6 +175,8 @@ impl NetworkCore {
             next_connection: 0,
             next_listener: 0,
             tap: None,
+            longest_delay: 0,
+            on_delay: None,
             effects,
         };
         Arc::new(NetworkCore { alarm, events, state: Mutex::new(net) })
@@ -260,9 +265,9 @@ impl NetworkCore {
     pub(crate) fn clear(&self) {
         let mut net = self.lock();
         let rest: Vec<_> = net.hosts.iter_mut().map(|host| std::mem::take(&mut host.listeners)).collect();
-        let tap = net.tap.take();
+        let (tap, on_delay) = (net.tap.take(), net.on_delay.take());
         drop(net);
-        drop((rest, tap));
+        drop((rest, tap, on_delay));
     }
 }
 
@@ -320,7 +325,9 @@ impl Net {
             return SimTime(now.0 + loopback.draw_nanos(&mut self.hosts[from.index()].loopback));
         }
         let rto = self.config.retransmission_timeout;
-        self.links[from.index()][to.index()].transit(now, len, rto, &self.effects)
+        let arrival = self.links[from.index()][to.index()].transit(now, len, rto, &self.effects);
+        self.report_delay(from, to);
+        arrival
     }
 
     /// Like `transit`, for bytes that are sent at a later time `then`. Returns the times of departure and arrival.
@@ -329,7 +336,18 @@ impl Net {
             return (then, self.transit(then, from, to, len));
         }
         let rto = self.config.retransmission_timeout;
-        self.links[from.index()][to.index()].transit_later(then, len, rto, &self.effects)
+        let times = self.links[from.index()][to.index()].transit_later(then, len, rto, &self.effects);
+        self.report_delay(from, to);
+        times
+    }
+
+    fn report_delay(&mut self, from: HostId, to: HostId) {
+        let Some(listener) = &self.on_delay else { return };
+        let delay = self.links[from.index()][to.index()].longest_delay;
+        if delay > self.longest_delay {
+            self.longest_delay = delay;
+            listener(Duration::from_nanos(delay));
+        }
     }
 
     fn apply_faults(&mut self) {
@@ -348,7 +366,14 @@ impl Net {
     fn faults_changed(&mut self, now: SimTime, wakes: &mut Wakes) {
         // Apply timeouts that have already passed before the faults change.
         self.give_up_due(now);
+        let rates: Vec<Option<u64>> = self.links.iter().flatten().map(Link::rate).collect();
         self.apply_faults();
+        let hosts = self.hosts.len() as u32;
+        for (index, before) in (0..).zip(rates) {
+            if let Some(before) = before {
+                self.speed_up(now, (HostId(index / hosts), HostId(index % hosts)), before, wakes);
+            }
+        }
         self.sweep(now, wakes);
     }
 

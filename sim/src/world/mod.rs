@@ -292,6 +292,12 @@ impl World {
         lock(&self.0.effects).of(fault)
     }
 
+    /// Calls `listener` whenever the packet loss and bandwidth of a link without faults delay data for longer than ever
+    /// before. The call happens when the data is sent, and must not use the network.
+    pub fn on_longest_delay(&self, listener: impl Fn(Duration) + Send + 'static) {
+        self.0.network.lock().on_delay = Some(Box::new(listener));
+    }
+
     /// Reconfigures one direction between two hosts.
     pub fn set_link(&self, from: HostId, to: HostId, link: LinkConfig) {
         self.0.network.set_link(from, to, link);
