@@ -7,9 +7,9 @@ use broker_wire::record_batch::split_fetched_batches;
 use sim::{HostId, World};
 use std::collections::BTreeMap;
 
-/// Where the synced part of each voter's log ended when it was last read: the position in the file, and the offset.
+/// Where the synced part of each voter's log ended when it was last read: the segment, the position in it, and the offset.
 #[derive(Default)]
-pub(super) struct MetadataDisks(BTreeMap<NodeId, (u64, Offset)>);
+pub(super) struct MetadataDisks(BTreeMap<NodeId, (Offset, u64, Offset)>);
 
 impl MetadataDisks {
     /// The log of a node may have other batches than before.
@@ -17,7 +17,7 @@ impl MetadataDisks {
         let is_changed = match fact {
             Observation::LogLoaded(fact) => fact.partition == TopicIdPartition::METADATA,
             Observation::Appended(Appended { partition: TopicIdPartition::METADATA, base, .. }) => {
-                self.0.get(&node).is_some_and(|(_, end)| base < end)
+                self.0.get(&node).is_some_and(|(_, _, end)| base < end)
             }
             _ => false,
         };
@@ -31,15 +31,24 @@ impl MetadataDisks {
         self.0.remove(&node);
     }
 
-    /// Up to which offset, exclusive, a power loss would leave the log as it is. The log has one segment.
+    /// Up to which offset, exclusive, a power loss would leave the log as it is.
     pub(super) fn safe_end(&mut self, world: &World, node: NodeId, host: HostId) -> Offset {
-        let (position, end) = self.0.entry(node).or_default();
-        let path = format!("{DATA}/__cluster_metadata-0/{:020}.log", 0);
-        let synced = world.synced_from(host, path, *position);
-        for batch in split_fetched_batches(synced).unwrap_or_default() {
-            *position += batch.size() as u64;
-            *end = batch.summary().end_offset();
+        let (segment, position, end) = self.0.entry(node).or_default();
+        let read = |segment: Offset, position| {
+            world.synced_from(host, format!("{DATA}/__cluster_metadata-0/{:020}.log", segment.0), position)
+        };
+        let mut synced = read(*segment, *position);
+        loop {
+            for batch in split_fetched_batches(synced).unwrap_or_default() {
+                *position += batch.size() as u64;
+                *end = batch.summary().end_offset();
+            }
+            // The next segment is named after the end of this one.
+            synced = read(*end, 0);
+            if segment == end || synced.is_empty() {
+                return *end;
+            }
+            (*segment, *position) = (*end, 0);
         }
-        *end
     }
 }
