@@ -144,6 +144,12 @@ impl TransactionalProducer {
         self.session
     }
 
+    /// The error after which this producer cannot continue, and the application has to create a new one.
+    #[must_use]
+    pub fn fatal_error(&self) -> Option<ErrorCode> {
+        if let State::Failed(code) = self.state { Some(code) } else { None }
+    }
+
     /// Begins a transaction. First ends one that was left open.
     ///
     /// # Errors
