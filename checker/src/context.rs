@@ -242,6 +242,12 @@ pub struct Context {
     pub excuses: Option<BTreeMap<TopicIdPartition, Vec<Excuse>>>,
     /// Partitions whose final reads reached the end of the log.
     pub final_reads_reached_end: BTreeSet<TopicIdPartition>,
+    /// Topics that the cluster no longer had at the end, although nobody deleted them.
+    #[serde(skip_serializing_if = "BTreeSet::is_empty")]
+    pub vanished_topics: BTreeSet<String>,
+    /// Why the history lacks a part of its evidence, such as final reads. It can then fail, but not pass.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub incomplete: Option<String>,
     /// Names of topics, for evidence.
     #[serde(with = "crate::jsonl::pairs")]
     pub topics: BTreeMap<TopicId, String>,

@@ -1,12 +1,13 @@
 //! Liveness: what a cluster must look like some time after the last fault ended.
 
+use crate::clients;
 use crate::context::{Context, seconds};
 use crate::end_state::{BatchEnd, ControllerEnd, Convergence, EndState, PartitionEnd, Readable, ReplicaEnd};
 use crate::findings::Findings;
 use crate::history::SimTime;
 use crate::registration::Registration;
 use crate::registry::{
-    BROKERS_UNFENCED, CANARIES, CONVERGES, Evidence, GROUPS_STABLE, HIGH_WATERMARK_AT_END, ISR_FULL, LEADER_EVERYWHERE,
+    BROKERS_UNFENCED, CONVERGES, Evidence, GROUPS_STABLE, HIGH_WATERMARK_AT_END, ISR_FULL, LEADER_EVERYWHERE,
     METADATA_EVERYWHERE, ONE_CONTROLLER, REPLICAS_EQUAL, TRANSACTIONS_DECIDED,
 };
 use crate::replication::log_model::BatchIdentity;
@@ -46,16 +47,11 @@ pub fn converged(end: &EndState, ctx: &Context) -> Vec<CheckResult> {
     for readable in &end.readable {
         check_readable(*readable, ctx, &mut out);
     }
-    for canary in &end.canaries {
-        out.opportunity(CANARIES, 1);
-        if let Some(error) = &canary.error {
-            out.find(CANARIES, ctx, None, None, || vec![format!("{} failed: {error}", canary.what)]);
-        }
-    }
+    clients::check(end, ctx, &mut out);
     out.into_results()
 }
 
-fn describe(partition: &PartitionEnd, ctx: &Context) -> String {
+pub(crate) fn describe(partition: &PartitionEnd, ctx: &Context) -> String {
     format!(
         "{}: leader {}, ISR [{}], replicas [{}]",
         ctx.partition_name(partition.partition),
@@ -220,13 +216,19 @@ fn check_duration(end: &EndState, ctx: &Context, out: &mut Findings) {
     if took_ns.is_none_or(|took| took > within_ns) {
         out.find(CONVERGES, ctx, None, None, || {
             let within = seconds(SimTime(within_ns));
-            vec![match took_ns {
+            let mut evidence = vec![match took_ns {
                 Some(took) => {
                     let took = seconds(SimTime(took));
                     format!("the cluster recovered {took} after the last fault; the limit is {within}")
                 }
                 None => format!("the cluster did not recover within {within} after the last fault"),
-            }]
+            }];
+            let Some(missing) = &end.unrecovered else { return evidence.into() };
+            evidence.insert(0, format!("{within} after the last fault, {}", missing.what));
+            match missing.partition {
+                Some(partition) => about(ctx, partition, None, evidence),
+                None => evidence.into(),
+            }
         });
     }
 }
@@ -239,7 +241,7 @@ fn check_groups(end: &EndState, ctx: &Context, out: &mut Findings) {
                 let mut evidence = vec![format!("group {} is {:?}", group.group, group.state)];
                 let unowned = group.unowned.iter();
                 evidence.extend(unowned.map(|id| format!("no member reads {}", ctx.partition_name(*id))));
-                evidence
+                clients::about_group(end, &group.group, evidence)
             });
         }
     }

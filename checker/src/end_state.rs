@@ -4,6 +4,7 @@ mod files;
 
 pub use files::{LastBatch, OffsetEntry, ProducerRow, SegmentEnd, SnapshotEnd, TimeEntry};
 
+use crate::clients::ClientFailure;
 use crate::registration::Registration;
 use broker_types::{GroupId, GroupState, LeaderEpoch, NodeId, Offset, ProducerStamp, TopicIdPartition};
 use std::collections::BTreeMap;
@@ -25,6 +26,12 @@ pub struct EndState {
     pub groups: Vec<GroupEnd>,
     /// How long the cluster took to recover.
     pub convergence: Option<Convergence>,
+    /// What was missing when the time for that was over.
+    pub unrecovered: Option<Unrecovered>,
+    /// The number of clients that report fatal errors: members of groups and transactional producers.
+    pub clients: u64,
+    /// Their fatal errors, in order of time.
+    pub client_failures: Vec<ClientFailure>,
     /// Partitions with transactions, before the canaries.
     pub readable: Vec<Readable>,
     /// Requests sent at the end to test that the cluster serves.
@@ -171,4 +178,26 @@ pub struct Canary {
     pub what: String,
     /// The error; `None` if the request succeeded.
     pub error: Option<String>,
+    pub awaited: Awaited,
+}
+
+/// What a canary waited for.
+#[derive(Clone, PartialEq, Eq, Debug, Default)]
+pub struct Awaited {
+    pub group: Option<GroupId>,
+    /// The partition to write to, or for the group to read.
+    pub partition: Option<TopicIdPartition>,
+    /// The group's committed offset there, and the end of the log. `None` if the offset could not be fetched.
+    pub offsets: Option<(Offset, Offset)>,
+    /// The transactional ids of members that were absent because they got no producer.
+    pub producers: Vec<String>,
+}
+
+/// The first thing that a cluster lacks to be in sync.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub struct Unrecovered {
+    /// `None` if it concerns a whole node.
+    pub partition: Option<TopicIdPartition>,
+    /// A sentence without its full stop: `broker-2 was fenced`.
+    pub what: String,
 }

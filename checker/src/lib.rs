@@ -7,6 +7,7 @@
 //!
 //! Each returns one [`CheckResult`] per check of [`CHECKS`]. [`verdict`] combines them.
 
+mod clients;
 mod conditions;
 mod context;
 mod convergence;
@@ -35,6 +36,7 @@ mod transactions;
 mod verdict;
 
 pub use checker_histories::Level;
+pub use clients::{ClientFailure, ClientRole};
 pub use conditions::Conditions;
 pub use context::{
     Allowed, Cleanup, Compaction, Context, Excuse, ExcuseKind, Loss, LossKind, OffsetReset, PartitionRules, Patience,
@@ -42,8 +44,8 @@ pub use context::{
 };
 pub use convergence::converged;
 pub use end_state::{
-    BatchEnd, BrokerEnd, Canary, ControllerEnd, Convergence, EndState, GroupEnd, Idle, ImageEnd, LastBatch,
-    OffsetEntry, PartitionEnd, ProducerRow, Readable, ReplicaEnd, SegmentEnd, SnapshotEnd, TimeEntry,
+    Awaited, BatchEnd, BrokerEnd, Canary, ControllerEnd, Convergence, EndState, GroupEnd, Idle, ImageEnd, LastBatch,
+    OffsetEntry, PartitionEnd, ProducerRow, Readable, ReplicaEnd, SegmentEnd, SnapshotEnd, TimeEntry, Unrecovered,
 };
 pub use examples::{Example, example};
 pub use exchanges::{Exchange, Fetched};

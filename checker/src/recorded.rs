@@ -148,7 +148,12 @@ fn judge_json(text: &str, options: &Options) -> Result<Judged, String> {
         _ => return Err(format!("JSON lines contain operations of Kafka; model {model} needs EDN or Jepsen's log")),
     };
     let (lag, groups) = (crate::realtime_lag(&history), crate::group_gaps(&history, &context));
-    Ok(Judged { lag, groups, ..Judged::of(Some(model), history.ops.len(), checks) })
+    let mut judged = Judged { lag, groups, ..Judged::of(Some(model), history.ops.len(), checks) };
+    if let Some(why) = context.incomplete.filter(|_| judged.verdict != Verdict::Violation) {
+        judged.verdict = Verdict::Inconclusive;
+        judged.reasons.push(why);
+    }
+    Ok(judged)
 }
 
 /// Returns the model of the first operation that belongs to only one.

@@ -453,6 +453,10 @@ checks! {
         "A transaction never ended",
         "After traffic ends and timeouts have passed, no transaction is open: the last stable offset is the high watermark.",
         "KIP-98, KIP-890";
+    FATAL_ERROR = End "fatal-error",
+        "A client failed without a cause",
+        "A group member or a transactional producer gets a fatal error only after a fault or a timeout that explains it.",
+        "KIP-98, KIP-345, KIP-848";
     CANARIES = End "canaries",
         "A request failed after all faults had ended",
         "After faults end, the cluster serves new requests.",

@@ -166,6 +166,7 @@ fn event(event: &Event, timeline: &Timeline) -> Vec<Line> {
                 })
                 .collect()
         }
+        What::ClientFailed(failure) => one(Importance::Turn, failure.to_string()),
         What::Observed(fact) => match fact {
             Observation::Truncated(fact) => {
                 let offsets = match fact.from - fact.to {

@@ -76,6 +76,8 @@ pub enum What {
     IsrChanged { from: Vec<NodeId>, to: Vec<NodeId> },
     /// Something that the node observed about itself.
     Observed(Observation),
+    /// A client got a fatal error. No node reported this event.
+    ClientFailed(checker::ClientFailure),
 }
 
 /// A fault and its effects.

@@ -30,10 +30,18 @@ fn a_condition_that_does_not_hold_at_its_time_is_a_violation() {
 fn replicas_may_get_in_sync_after_the_clients_have_sent_what_they_buffered() {
     let text = "name = \"slow\"\n[network]\nbandwidth = \"20KB/s\"\n[[topic]]\nname = \"orders\"\npartitions = 3\n\
                 [[workload]]\nproduce = { topic = \"orders\", clients = 3, rate = \"100/s\", value-bytes = \"1KB\" }\n\
-                [run]\nduration = \"20s\"\n[expect]\nconverges-within = \"20s\"\n";
+                [run]\nduration = \"20s\"\n";
     let scenario = file::parse("test", text).unwrap_or_else(|errors| panic!("{errors}"));
     let report = run(&scenario, 7, &Options::default());
     assert_eq!(report.verdict, Verdict::Pass, "{:?}", report.reasons);
+
+    // A limit in the file counts from the end of the faults.
+    let strict = file::parse("test", &format!("{text}[expect]\nconverges-within = '5s'")).unwrap();
+    let report = run(&strict, 7, &Options::default());
+    let [late] = &report.violations[..] else { panic!("{:?}", report.violations) };
+    assert!(late.subject.as_ref().is_some_and(|subject| subject.log.starts_with("orders-")), "{late:?}");
+    assert!(late.evidence[0].starts_with("5.000s after the last fault, broker-"), "{late:?}");
+    assert!(late.evidence[1].starts_with("the cluster recovered "), "{late:?}");
 }
 
 #[test]
@@ -51,4 +59,58 @@ fn a_cluster_that_recovers_too_late_is_a_violation() {
 fn a_node_that_is_shutting_down_when_the_faults_end_starts_again() {
     let report = run_with("[[step]]\nat = \"10s\"\nshutdown = { node = \"leader(orders-0)\", down = \"5s\" }\n");
     assert_eq!(report.verdict, Verdict::Pass, "{:?}", report.reasons);
+}
+
+#[test]
+fn a_run_whose_nemeses_never_fire_is_inconclusive() {
+    let report = run_with(
+        "[cluster]\ncontrollers = 1\n[[nemesis]]\ncrash = { nodes = 'any controller', every = '2s', down = '1s' }",
+    );
+    assert_eq!(report.verdict, Verdict::Inconclusive);
+    assert!(report.reasons[0].contains("no nemesis fired"), "{:?}", report.reasons);
+}
+
+#[test]
+fn an_internal_topic_with_too_many_replicas_is_named() {
+    let report = run_with(
+        "[cluster]\nconfig = { 'offsets.topic.replication.factor' = 4 }\n\
+         [[workload]]\nconsume = { topic = 'orders', group = 'g' }",
+    );
+    assert_eq!(report.verdict, Verdict::Inconclusive);
+    let cause = "offsets.topic.replication.factor is 4, but the cluster has only 3 brokers";
+    assert!(report.reasons[0].ends_with(cause), "{:?}", report.reasons);
+}
+
+#[test]
+fn a_group_whose_members_all_fail_does_not_pass() {
+    let report = run_with(
+        "[cluster]\nconfig = { 'group.min.session.timeout.ms' = 20000 }\n\
+         [[workload]]\nconsume = { topic = 'orders', group = 'g', max-poll-interval = '10s' }",
+    );
+    let error = "member-1 gets the fatal error INVALID_SESSION_TIMEOUT";
+    for check in ["fatal-error", "canaries"] {
+        let violation = report.violations.iter().find(|violation| violation.check == check).expect(check);
+        assert_eq!(violation.subject.as_ref().unwrap().log, "group g");
+        assert!(violation.evidence.iter().any(|line| line.contains(error)), "{violation:?}");
+    }
+}
+
+#[test]
+fn a_condition_on_a_partition_shows_its_isr() {
+    let report = run_with(
+        "[cluster]\nconfig = { 'min.insync.replicas' = 3 }\n[[step]]\nat = '1s'\nshutdown = { node = 'broker-1' }\n\
+         [expect]\nby = { 9s = 'orders-0.acked >= 800' }",
+    );
+    let violation = &report.violations[0];
+    assert_eq!(violation.subject.as_ref().unwrap().log, "orders-0");
+    assert!(violation.evidence[1].ends_with("below min.insync.replicas=3"), "{violation:?}");
+}
+
+#[test]
+fn progress_is_checked_with_packet_loss_and_limited_bandwidth() {
+    let report = run_with("[network]\nloss = '0.1%'\nbandwidth = '10MB/s'");
+    assert_eq!(report.verdict, Verdict::Pass, "{:?}", report.reasons);
+    for id in ["commit-progress", "answer-in-time"] {
+        assert!(report.checks.iter().any(|check| check.id == id && check.opportunities > 10), "{id}");
+    }
 }

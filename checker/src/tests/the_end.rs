@@ -1,6 +1,7 @@
 //! The end of a run: a cluster that recovered, and illegal changes to its state.
 
 mod cleanup;
+mod clients;
 mod files;
 
 use super::reference::partition;
@@ -74,7 +75,14 @@ fn well() -> EndState {
         groups: vec![GroupEnd { group: "billing".into(), state: GroupState::Stable, unowned: Vec::new() }],
         convergence: Some(Convergence { within_ns: 30_000_000_000, took_ns: Some(1_000_000_000) }),
         readable: vec![Readable { partition: partition(0), last_stable: Offset(10), end: Offset(10) }],
-        canaries: vec![Canary { what: "produce to orders-0".to_owned(), error: None }],
+        canaries: vec![Canary {
+            what: "produce to orders-0".to_owned(),
+            error: None,
+            awaited: crate::Awaited::default(),
+        }],
+        unrecovered: None,
+        clients: 1,
+        client_failures: Vec::new(),
         idle: Some(cleanup::IDLE),
     }
 }
@@ -147,6 +155,7 @@ const CHANGES: &[(&str, &str, Change)] = &[
         end.partitions[0].replicas[0].last_stable = Some(Offset(3));
     }),
     ("transactions-decided", "a leader waits for another record", |end| end.readable[0].last_stable = Offset(3)),
+    ("fatal-error", "a member is fenced without any fault", |end| end.client_failures.push(clients::fenced())),
     ("canaries", "a new request fails", |end| end.canaries[0].error = Some("REQUEST_TIMED_OUT".to_owned())),
 ];
 

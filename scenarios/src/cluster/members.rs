@@ -43,6 +43,8 @@ struct Consumer {
     /// When its process last began to stand still.
     paused_at: SimTime,
     has_finished: bool,
+    /// Its transactional id, while it waits for a producer.
+    awaited_producer: Option<String>,
 }
 
 /// The consumers of a scenario, each with the index of its workload: first the members, then those that join later.
@@ -74,7 +76,15 @@ impl Members {
     pub(crate) fn add(&self, group: &str, order: Order) -> usize {
         let mut all = self.lock();
         let (group, order) = (group.to_owned(), watch::Sender::new(order));
-        all.push(Consumer { group, order, turn: 0, session: None, paused_at: SimTime(0), has_finished: false });
+        all.push(Consumer {
+            group,
+            order,
+            turn: 0,
+            session: None,
+            paused_at: SimTime(0),
+            has_finished: false,
+            awaited_producer: None,
+        });
         all.len() - 1
     }
 
@@ -103,6 +113,15 @@ impl Members {
     pub fn session(&self, name: &str) -> Option<SessionId> {
         let all = self.lock();
         all.iter().enumerate().find(|(number, _)| Members::name(*number) == name)?.1.session
+    }
+
+    pub(crate) fn set_awaited_producer(&self, number: usize, id: Option<&str>) {
+        self.lock()[number].awaited_producer = id.map(str::to_owned);
+    }
+
+    /// The transactional ids of the consumers that cannot join the group until they have a producer.
+    pub(crate) fn awaited_producers(&self, group: &str) -> Vec<String> {
+        self.lock().iter().filter(|one| one.group == group).filter_map(|one| one.awaited_producer.clone()).collect()
     }
 
     pub(crate) fn finished(&self, number: usize) {

@@ -21,7 +21,7 @@ use crate::file::{GroupProtocol, Scenario};
 use broker_server::{Broker, Config, MetadataView};
 use broker_types::observation::HighWatermark;
 use broker_types::{ErrorCode, Mark, NodeId, Observation, Observer, Offset, ReplicaRole, TopicIdPartition, Uuid};
-use checker::{LossKind, WhiteBox};
+use checker::{ClientFailure, Conditions, LossKind, WhiteBox};
 use futures_util::FutureExt;
 use members::Members;
 use metadata_disks::MetadataDisks;
@@ -47,6 +47,7 @@ struct Inner {
     view: View,
     judge: Option<WhiteBox>,
     clients_done: u32,
+    client_failures: Vec<ClientFailure>,
     refused: BTreeMap<&'static str, u64>,
     /// Requests a controlled shutdown of each running node.
     stoppers: BTreeMap<NodeId, oneshot::Sender<()>>,
@@ -68,6 +69,7 @@ impl Shared {
                 view: View::default(),
                 judge: Some(judge),
                 clients_done: 0,
+                client_failures: Vec::new(),
                 refused: BTreeMap::new(),
                 stoppers: BTreeMap::new(),
                 metadata_views: BTreeMap::new(),
@@ -120,6 +122,23 @@ impl Shared {
 
     pub fn mark(&self, mark: Mark) {
         self.with(|inner| inner.view.mark(mark));
+    }
+
+    /// Records a fatal error. The timeline leaves out the repetitions of a client that starts again and again.
+    pub(crate) fn client_failed(&self, failure: ClientFailure) {
+        const REPEATED_NS: u64 = 5_000_000_000;
+        self.with(|inner| {
+            let last = inner.client_failures.iter().rfind(|last| last.client == failure.client);
+            if last.is_none_or(|last| last.code != failure.code || last.at.0 + REPEATED_NS < failure.at.0) {
+                let at = sim::SimTime(crate::recorder::START.0 + failure.at.0);
+                inner.view.keep(at, Conditions::CLIENTS, None, reports::What::ClientFailed(failure.clone()));
+            }
+            inner.client_failures.push(failure);
+        });
+    }
+
+    pub(crate) fn client_failures(&self) -> Vec<ClientFailure> {
+        self.with(|inner| inner.client_failures.clone())
     }
 
     /// Counts a client that has stopped and has no request outstanding.

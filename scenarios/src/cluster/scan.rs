@@ -9,7 +9,7 @@ use checker::{
 use sim::DiskSnapshot;
 use std::collections::BTreeMap;
 
-/// The state of every partition and broker, as the controller last reported it and as it is on disk. The caller fills in `groups` and `idle`.
+/// The state of every partition and broker, as the controller last reported it and as it is on disk. The caller fills in the rest.
 #[must_use]
 pub fn end_state(cluster: &Cluster, canaries: Vec<Canary>, convergence: Convergence) -> EndState {
     let running = cluster.hosts.iter().filter(|(node, _)| is_up(cluster, **node));
@@ -49,11 +49,9 @@ pub fn end_state(cluster: &Cluster, canaries: Vec<Canary>, convergence: Converge
         controllers: controllers(cluster),
         images: images(cluster),
         brokers: brokers.collect(),
-        groups: Vec::new(),
         convergence: Some(convergence),
-        readable: Vec::new(),
         canaries,
-        idle: None,
+        ..EndState::default()
     }
 }
 

@@ -178,7 +178,7 @@ impl View {
     }
 
     /// Keeps an event for the timeline, which starts with the traffic.
-    fn keep(&mut self, at: SimTime, node: NodeId, partition: Option<TopicIdPartition>, what: What) {
+    pub(super) fn keep(&mut self, at: SimTime, node: NodeId, partition: Option<TopicIdPartition>, what: What) {
         if at < START {
             return;
         }

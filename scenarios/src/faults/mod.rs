@@ -547,6 +547,11 @@ impl<'a> Faults<'a> {
         self.end_after(record, step.lasts);
     }
 
+    /// The number of faults that have started.
+    pub(crate) fn started(&self) -> usize {
+        self.records.len()
+    }
+
     /// Every fault in the order of their start, and a reason for each required step that never fired or had no effect.
     #[must_use]
     pub fn account(&self) -> (Vec<FaultLine>, Vec<String>) {

@@ -104,6 +104,18 @@ impl Recorder {
         let _ = self.push(session, invoked, Some(returned), Outcome::Ok, OpKind::FetchOffsets(fetch));
     }
 
+    /// The recording ends at `at`, although clients still work. Ends the operations that have been open for less than
+    /// `timeout`. Their effects are unknown.
+    pub(crate) fn cut_off(&self, at: SimTime, timeout: std::time::Duration) {
+        self.with(|inner| {
+            for op in &mut inner.history.ops {
+                if u128::from(at.0.saturating_sub(op.invoked.0)) < timeout.as_nanos() {
+                    op.returned.get_or_insert(at.max(op.invoked));
+                }
+            }
+        });
+    }
+
     /// Ends the operations of a client whose process has crashed. Their effects are unknown.
     pub fn abandon(&self, session: SessionId, at: SimTime) {
         self.with(|inner| {

@@ -1,23 +1,26 @@
 //! The first phase: nodes start and topics are created.
 
+use super::evidence::Notes;
+use super::failed_boot::NotReady;
 use super::options::{Options, Phase, Status};
 use super::rules;
-use super::time_limits::BOOT;
+use super::time_limits::{self, BOOT};
 use crate::cluster::capture::address;
-use crate::cluster::{Cluster, Shared, bootstrap};
+use crate::cluster::{Cluster, bootstrap};
+use crate::faults::Faults;
 use crate::file::{self, Scenario, Workload};
-use crate::recorder::{Recorder, START, moment};
+use crate::recorder::{START, moment};
 use crate::workload::{self, Scene};
 use broker_client::{NewTopic, ProducerConfig, TransactionalConfig, TransactionalProducer};
 use broker_env::{SharedEnv, watch};
 use broker_types::observation::{CoordinatorKind, FeatureChanged};
 use broker_types::{ErrorCode, GroupId, TopicId, TopicIdPartition, TopicName};
-use checker::{PartitionRules, TopicAsk, WhiteBox};
+use checker::{PartitionRules, TopicAsk};
 use sim::{HostId, World};
 use std::collections::BTreeMap;
 use std::path::Path;
-use std::sync::Arc;
 use std::sync::atomic::Ordering;
+use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::Duration;
 
 /// What all phases use.
@@ -32,9 +35,18 @@ pub(super) struct Setup {
     /// The runner's own client host. No fault affects it.
     pub(super) admin: SharedEnv,
     pub(super) status: Arc<Status>,
+    notes: Arc<Mutex<Notes>>,
 }
 
 impl Setup {
+    pub(super) fn notes(&self) -> MutexGuard<'_, Notes> {
+        self.notes.lock().expect("a world has one thread")
+    }
+
+    pub(super) fn note_faults(&self, faults: &Faults<'_>) {
+        self.notes().faults = faults.account().0;
+    }
+
     pub(super) fn report_progress(&self) {
         let (acked, read) = self.scene.recorder.counts();
         self.status.simulated_ms.store(self.scene.now().0 / 1_000_000, Ordering::Relaxed);
@@ -68,13 +80,19 @@ pub(super) fn world_config(scenario: &Scenario) -> sim::Config {
 }
 
 /// Starts the cluster's nodes and adds the hosts of the clients, which start later.
-pub(super) fn start_nodes(world: World, scenario: Scenario, options: &Options) -> Setup {
-    let shared = Shared::new(WhiteBox::new(rules::context(&scenario)));
+pub(super) fn start_nodes(world: World, scenario: Scenario, options: &Options, notes: Arc<Mutex<Notes>>) -> Setup {
+    let Notes { shared, recorder, .. } = notes.lock().expect("a world has one thread").clone();
+    if scenario.network.loss.ppm > 0 || scenario.network.bandwidth.is_some() {
+        let (shared, scenario) = (shared.clone(), scenario.clone());
+        world.on_longest_delay(move |delay| {
+            shared.judge(|judge| judge.context_mut().patience = time_limits::patience(&scenario, delay));
+        });
+    }
     let cluster = Cluster::build(world.clone(), &scenario, shared.clone());
     let (stop, stopping) = watch::channel(false);
     let scene = Scene {
         clock: workload::simulated_clock(&world),
-        recorder: Recorder::default(),
+        recorder,
         shared,
         stop: stopping,
         bootstrap: bootstrap(&scenario),
@@ -90,7 +108,7 @@ pub(super) fn start_nodes(world: World, scenario: Scenario, options: &Options) -
     }
     world.start(admin);
     let admin = world.env(admin).expect("just started");
-    Setup { scenario, cluster, scene, clients, stop, admin, status: options.status.clone() }
+    Setup { scenario, cluster, scene, clients, stop, admin, status: options.status.clone(), notes }
 }
 
 /// Writes the names of all hosts beside a capture of the network.
@@ -110,26 +128,26 @@ fn name_hosts<'a>(
 ///
 /// # Errors
 /// Why the cluster is not ready.
-pub(super) async fn create_topics(setup: &Setup) -> Result<(), String> {
+pub(super) async fn create_topics(setup: &Setup) -> Result<(), NotReady> {
     let Setup { scenario, cluster, scene, .. } = setup;
     let (world, shared) = (&cluster.world, &scene.shared);
     let deadline = world.now() + BOOT;
     let brokers = scenario.cluster.brokers as usize;
     let unfenced = || shared.view(|view| view.unfenced.values().filter(|unfenced| **unfenced).count());
     if !world.wait_for(deadline, Duration::from_millis(5), || unfenced() >= brokers).await {
-        return Err(format!("only {} of {brokers} brokers were unfenced after {} s", unfenced(), BOOT.as_secs()));
+        return Err(NotReady::late(cluster));
     }
     let client = scene.client(setup.admin.clone(), "admin");
     let version = scenario.cluster.transaction_version;
     if version != file::Cluster::default().transaction_version
         && let Err(error) = client.admin().update_feature("transaction.version", i16::from(version)).await
     {
-        return Err(format!("transaction.version could not be set: {} {}", error.code, error.detail));
+        return Err(NotReady::refused("transaction.version could not be set", &error));
     }
     if !scenario.cluster.eligible_leaders
         && let Err(error) = client.admin().update_feature(FeatureChanged::ELIGIBLE_LEADERS, 0).await
     {
-        return Err(format!("eligible leader replicas could not be turned off: {} {}", error.code, error.detail));
+        return Err(NotReady::refused("eligible leader replicas could not be turned off", &error));
     }
     let session = scene.recorder.session();
     for topic in &scenario.topics {
@@ -149,7 +167,7 @@ pub(super) async fn create_topics(setup: &Setup) -> Result<(), String> {
             // The first request created it, but the response was lost or late. Nobody else creates topics yet.
             Err(error) if error.code == ErrorCode::TopicAlreadyExists => shared.view(|view| view.topic_id(&topic.name)),
             Err(error) => {
-                return Err(format!("topic {} could not be created: {} {}", topic.name, error.code, error.detail));
+                return Err(NotReady::refused(&format!("topic {} could not be created", topic.name), &error));
             }
         };
         if let Some(id) = id {
@@ -163,7 +181,7 @@ pub(super) async fn create_topics(setup: &Setup) -> Result<(), String> {
         match client.admin().describe_group(&group).await {
             Ok(_) => {}
             Err(error) if error.code == ErrorCode::GroupIdNotFound => {}
-            Err(error) => return Err(format!("group {group} has no coordinator: {} {}", error.code, error.detail)),
+            Err(error) => return Err(NotReady::without_coordinator(group, &error)),
         }
         partitions += set_coordinators_rules(setup, CoordinatorKind::Group);
     }
@@ -176,7 +194,7 @@ pub(super) async fn create_topics(setup: &Setup) -> Result<(), String> {
             producer: ProducerConfig::default(),
         };
         if let Err(error) = TransactionalProducer::new(&client, config).await {
-            return Err(format!("transactions have no coordinator: {} {}", error.code, error.detail));
+            return Err(NotReady::refused("transactions have no coordinator", &error));
         }
         partitions += set_coordinators_rules(setup, CoordinatorKind::Transaction);
     }
@@ -191,7 +209,7 @@ pub(super) async fn create_topics(setup: &Setup) -> Result<(), String> {
         })
     };
     if !world.wait_for(deadline, Duration::from_millis(5), all_led).await {
-        return Err(format!("some partitions had no leader after {} s", BOOT.as_secs()));
+        return Err(NotReady::late(cluster));
     }
     world.sleep_until(START).await;
     setup.status.enter(Phase::Traffic);

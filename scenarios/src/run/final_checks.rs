@@ -13,7 +13,7 @@ use crate::recorder::{Sending, digest, moment, outcome, value_bytes};
 use crate::workload::{self, LONGEST_READ, ProducerIds};
 use broker_client::{Acks, Producer, ProducerConfig, Record};
 use broker_types::{TopicIdPartition, TopicName, TopicPartition, WallTime};
-use checker::{Canary, Context, Convergence, EndState, Idle, Outcome};
+use checker::{Awaited, Canary, Convergence, EndState, Idle, Outcome};
 use std::time::Duration;
 
 /// Collects the evidence that a run ends with.
@@ -62,27 +62,20 @@ pub(super) async fn collect(setup: &Setup, recovery: Recovery<'_>) -> Evidence {
         within_ns: nanos(recovery.deadline.since(recovery.began)),
         took_ns: recovery.in_sync.map(|at| nanos(at.since(recovery.began))),
     };
-    let state = EndState { groups, idle, readable: readable.results(), ..end_state(cluster, canaries, convergence) };
-    let (faults, without_effect) = recovery.faults.account();
-    let judge = scene.shared.take_judge().expect("taken once");
-    let context = Context {
-        ledger: Some(judge.ledger()),
-        excuses: Some(judge.excuses()),
-        final_reads_reached_end: reached_end.into_iter().collect(),
-        ..judge.context().clone()
+    let unrecovered = recovery.unrecovered;
+    let state = EndState {
+        groups,
+        idle,
+        unrecovered,
+        readable: readable.results(),
+        ..end_state(cluster, canaries, convergence)
     };
-    let mut checks = judge.finish(&state);
-    checks.extend(checker::converged(&state, &context));
-    Evidence {
-        recorder: scene.recorder.clone(),
-        shared: scene.shared.clone(),
-        context,
-        checks,
-        faults,
-        without_effect,
-        in_sync: recovery.in_sync.map(moment),
-        stuck: None,
-    }
+    let (faults, without_effect) = recovery.faults.account();
+    setup.notes().faults = faults;
+    let evidence = setup.notes().evidence(scenario, state, reached_end.into_iter().collect());
+    let partitions = scenario.topics.iter().flat_map(|topic| groups::partitions(setup, &topic.name));
+    let unread = workload::unread(&evidence.context, partitions.map(|(_, id)| id));
+    Evidence { without_effect, in_sync: recovery.in_sync.map(moment), ..evidence.lacking(unread) }
 }
 
 /// Sends one record with acks=all to each of these partitions, to show that the cluster works.
@@ -125,18 +118,19 @@ async fn send_canaries(setup: &Setup, is_wanted: impl Fn(&TopicPartition) -> boo
                 headers: Vec::new(),
             });
             let what = format!("produce to {}-{partition}", topic.name);
+            let awaited = Awaited { partition: Some(sending.partition), ..Awaited::default() };
             let delivered = delivery.await;
             ids.update(scene, &producer);
             match delivered {
                 Ok(metadata) => {
                     scene.recorder.sent(op, now(), Outcome::Ok, metadata.offset, None);
                     scene.shared.acked(sending.partition);
-                    canaries.push(Canary { what, error: None });
+                    canaries.push(Canary { what, error: None, awaited });
                 }
                 Err(error) => {
                     let code = error.code.name().to_owned();
                     scene.recorder.sent(op, now(), outcome(error.outcome), None, Some(code.clone()));
-                    canaries.push(Canary { what, error: Some(code) });
+                    canaries.push(Canary { what, error: Some(code), awaited });
                 }
             }
         }

@@ -2,11 +2,13 @@
 
 use super::boot::Setup;
 use super::time_limits;
+use super::wait::Wait;
 use crate::recorder::moment;
 use broker_client::{Admin, GroupDescription};
 use broker_types::observation::GroupState;
-use broker_types::{GroupId, Offset, TopicIdPartition, TopicPartition};
-use checker::{Canary, GroupEnd, SessionId};
+use broker_types::{ErrorCode, GroupId, Offset, TopicIdPartition, TopicPartition};
+use checker::{Awaited, Canary, GroupEnd, SessionId};
+use reports::text::counted;
 use sim::SimTime;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -48,19 +50,17 @@ pub(super) async fn finish(setup: &Setup) -> GroupResults {
     let groups = groups(setup);
     for group in &groups {
         let deadline = world.now() + limit;
-        let end = group.until(deadline, |end| end.state == GroupState::Stable && end.unowned.is_empty()).await;
-        // Its members may have left during the run.
-        if end.as_ref().is_ok_and(has_no_members) {
+        // The scenario may have told all members to leave.
+        if members.expected(group.id.as_str()) == 0 {
+            let _ = group.until(deadline, has_no_members).await;
             continue;
         }
-        let error = group.has_all_members(deadline).await;
-        results.canaries.push(Canary { what: format!("join group {} with every consumer", group.id), error });
-        let error = match &end {
-            Ok(_) => group.read_everything(deadline).await,
-            Err(error) => Some(error.clone()),
-        };
-        results.canaries.push(Canary { what: format!("read everything in group {}", group.id), error });
-        results.ends.extend(end);
+        let end = group.until(deadline, |end| end.state == GroupState::Stable && end.unowned.is_empty()).await;
+        let joined = group.has_all_members(deadline).await;
+        // If that canary has failed, it says more about a group without members.
+        results.ends.extend(end.ok().filter(|end| joined.error.is_none() || !has_no_members(end)));
+        results.canaries.push(joined);
+        results.canaries.extend(group.read_everything(limit).await);
     }
     members.finish();
     let _ = world.wait_for(world.now() + limit, POLL, || members.have_finished()).await;
@@ -73,7 +73,7 @@ pub(super) async fn finish(setup: &Setup) -> GroupResults {
             Ok(end) => Some(format!("it is {:?}", end.state)),
             Err(error) => Some(error),
         };
-        results.canaries.push(Canary { what: format!("leave group {}", group.id), error });
+        results.canaries.push(Canary { what: format!("leave group {}", group.id), error, awaited: group.awaited() });
         let _ = group.committed().await;
     }
     results
@@ -98,7 +98,7 @@ fn groups(setup: &Setup) -> Vec<Group<'_>> {
     groups.collect()
 }
 
-fn partitions(setup: &Setup, topic: &str) -> Vec<(TopicPartition, TopicIdPartition)> {
+pub(super) fn partitions(setup: &Setup, topic: &str) -> Vec<(TopicPartition, TopicIdPartition)> {
     setup.scene.shared.view(|view| {
         let Some(id) = view.topic_id(topic) else { return Vec::new() };
         let all = view.partitions.keys().filter(|partition| partition.topic == id);
@@ -117,6 +117,9 @@ impl Group<'_> {
         loop {
             let end = match self.admin.describe_group(&self.id).await {
                 Ok(described) => self.end(&described),
+                Err(error) if error.code == ErrorCode::GroupIdNotFound => {
+                    Ok(GroupEnd { group: self.id.clone(), state: GroupState::Dead, unowned: Vec::new() })
+                }
                 Err(error) => Err(error.to_string()),
             };
             if end.as_ref().is_ok_and(&is_expected) || world.now() >= deadline {
@@ -144,64 +147,80 @@ impl Group<'_> {
 
     /// Waits until the members are exactly the consumers that should work. If one is stuck, the others do its work, and only their
     /// number shows it.
-    async fn has_all_members(&self, deadline: SimTime) -> Option<String> {
-        let world = &self.setup.cluster.world;
-        let expected = self.setup.scene.shared.members.expected(self.id.as_str());
-        loop {
-            let missing = match self.admin.describe_group(&self.id).await {
-                Ok(described) if described.members.len() == expected => return None,
-                Ok(described) => format!("it has {} members instead of {expected}", described.members.len()),
-                Err(error) => error.to_string(),
+    async fn has_all_members(&self, deadline: SimTime) -> Canary {
+        let (world, members) = (&self.setup.cluster.world, &self.setup.scene.shared.members);
+        let expected = members.expected(self.id.as_str());
+        let found = loop {
+            let found = match self.admin.describe_group(&self.id).await {
+                Err(error) if error.code == ErrorCode::GroupIdNotFound => Ok(0),
+                described => described.map(|described| described.members.len()),
             };
-            if world.now() >= deadline {
-                return Some(missing);
+            if found == Ok(expected) || world.now() >= deadline {
+                break found;
             }
             world.sleep(POLL).await;
+        };
+        let (mut awaited, producers) = (self.awaited(), members.awaited_producers(self.id.as_str()));
+        if found.as_ref().is_ok_and(|found| found + producers.len() == expected) {
+            awaited.producers = producers;
         }
+        let error = match found {
+            Ok(found) => {
+                (found != expected).then(|| format!("it has {} instead of {expected}", counted(found as u64, "member")))
+            }
+            Err(error) => Some(error.to_string()),
+        };
+        Canary { what: format!("join group {} with every consumer", self.id), error, awaited }
     }
 
-    /// Waits until the group has committed the end of each partition. Returns what is missing at the deadline, or somewhat later if the
-    /// network is slow and the group still has much to read.
-    async fn read_everything(&self, deadline: SimTime) -> Option<String> {
+    fn awaited(&self) -> Awaited {
+        Awaited { group: Some(self.id.clone()), ..Awaited::default() }
+    }
+
+    /// Waits until the group has committed the end of each partition, or nothing new for `patience`. Returns one canary for
+    /// each partition.
+    async fn read_everything(&self, patience: Duration) -> Vec<Canary> {
         let world = &self.setup.cluster.world;
-        let mut backlog = None;
+        let mut wait = Wait::new(world.now(), patience);
         loop {
-            let missing = match self.committed().await {
-                Ok(committed) => {
-                    backlog.get_or_insert_with(|| time_limits::backlog(&self.setup.scenario, self.left(&committed)));
-                    self.missing(&committed)
+            let committed = self.committed().await;
+            let mut canaries = Vec::new();
+            for (name, id) in &self.partitions {
+                let position = committed.as_ref().map(|all| all.get(name).copied().unwrap_or(Offset::ZERO));
+                let canary = self.has_read(name, *id, position);
+                if let (Ok(position), Some(_)) = (position, &canary.error) {
+                    wait.observe(world.now(), id, position);
                 }
-                Err(error) => Some(error),
-            };
-            if missing.is_none() || world.now() >= deadline + backlog.unwrap_or_default() {
-                return missing;
+                canaries.push(canary);
+            }
+            if canaries.iter().all(|canary| canary.error.is_none()) || world.now() >= wait.deadline {
+                return canaries;
             }
             world.sleep(POLL).await;
         }
     }
 
-    /// The number of records that the group has not read yet.
-    fn left(&self, committed: &BTreeMap<TopicPartition, Offset>) -> u64 {
-        self.setup.scene.shared.view(|view| {
-            let left = self.partitions.iter().filter_map(|(name, id)| {
-                let state = view.partitions.get(id)?;
-                let end = state.logs.get(&state.leader?)?.high_watermark;
-                u64::try_from(end - committed.get(name).copied().unwrap_or(Offset::ZERO)).ok()
-            });
-            left.sum()
-        })
-    }
-
-    fn missing(&self, committed: &BTreeMap<TopicPartition, Offset>) -> Option<String> {
-        self.setup.scene.shared.view(|view| {
-            self.partitions.iter().find_map(|(name, id)| {
-                let state = view.partitions.get(id)?;
-                let end = state.logs.get(&state.leader?)?.high_watermark;
-                let position = committed.get(name).copied().unwrap_or(Offset::ZERO);
-                // After records were lost, the position is beyond the end until a member notices.
-                (position != end).then(|| format!("its position in {name} is {position}, but the log ends at {end}"))
-            })
-        })
+    fn has_read(&self, name: &TopicPartition, id: TopicIdPartition, position: Result<Offset, &String>) -> Canary {
+        let shared = &self.setup.scene.shared;
+        let end = shared.view(|view| {
+            let state = view.partitions.get(&id)?;
+            Some(state.logs.get(&state.leader?)?.high_watermark)
+        });
+        let error = match (position, end) {
+            (Err(error), _) => Some(format!("its position in {name} cannot be fetched: {error}")),
+            (_, None) => Some(format!("{name} has no leader")),
+            // After records were lost, the position is beyond the end until a member notices.
+            (Ok(at), Some(end)) => {
+                (at != end).then(|| format!("its position in {name} stays at {at}, but the log ends at {end}"))
+            }
+        };
+        let mut awaited = Awaited { partition: Some(id), offsets: position.ok().zip(end), ..self.awaited() };
+        // The other members take over from one without a producer, unless its transaction holds back the offsets.
+        let producers = shared.members.awaited_producers(self.id.as_str());
+        if position.is_err() || producers.len() >= shared.members.expected(self.id.as_str()) {
+            awaited.producers = producers;
+        }
+        Canary { what: format!("read everything in group {}", self.id), error, awaited }
     }
 
     /// Reads the committed offsets, and adds them to the history.

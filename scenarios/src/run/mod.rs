@@ -6,25 +6,33 @@
 //! [`outcome`] judges the evidence that they return.
 
 mod boot;
+mod evidence;
+mod failed_boot;
 mod final_checks;
 mod groups;
 mod heal;
 mod options;
 mod outcome;
 mod readable;
+mod replicas;
 mod rules;
+#[cfg(test)]
+mod tests;
 mod time_limits;
 mod traffic;
+mod wait;
 
 pub(crate) use options::MUSEUM;
 pub use options::{Options, Phase, Status};
 
 use crate::file::Scenario;
-use crate::nemesis::{Schedule, resolve};
+use crate::nemesis::{Origin, Schedule, resolve};
+use boot::Setup;
+use evidence::Notes;
 use outcome::Evidence;
 use reports::RunReport;
-use sim::World;
 use sim::trace::Checkpoint;
+use std::sync::{Arc, Mutex, PoisonError};
 
 #[must_use]
 pub fn run(scenario: &Scenario, seed: u64, options: &Options) -> RunReport {
@@ -40,26 +48,32 @@ pub fn run_traced(scenario: &Scenario, seed: u64, options: &Options) -> (RunRepo
     }
     let schedule = resolve(&scenario, |name| sim::Seed(seed).stream(&format!("nemesis/{name}")));
     let (run_scenario, run_options) = (scenario.clone(), options.clone());
+    let notes = Arc::new(Mutex::new(Notes::new(rules::context(&scenario, &schedule))));
+    let run_notes = notes.clone();
     let ended = sim::run(seed, boot::world_config(&scenario), move |world| async move {
         // The world runs on a thread of its own, which ends with it: bug and logger affect no other run.
         #[cfg(feature = "planted-bugs")]
         broker_types::planted::plant(run_options.bug);
         let _logger = run_options.log.as_ref().and_then(|(filter, dir)| crate::logs::start(filter, dir, &world));
-        phases(world, run_scenario, schedule, &run_options).await
+        phases(&boot::start_nodes(world, run_scenario, &run_options, run_notes), schedule).await
     });
     options.status.enter(Phase::Judge);
     let checkpoints = outcome::checkpoints(&ended.trace);
-    (outcome::report(&scenario, seed, options, ended), checkpoints)
+    let notes = notes.lock().unwrap_or_else(PoisonError::into_inner);
+    (outcome::report(&scenario, seed, options, ended, &notes), checkpoints)
 }
 
-async fn phases(world: World, scenario: Scenario, schedule: Schedule, options: &Options) -> Evidence {
-    let setup = boot::start_nodes(world, scenario, options);
-    if let Err(why) = boot::create_topics(&setup).await {
-        return Evidence::of_failed_boot(&setup, why);
+async fn phases(setup: &Setup, schedule: Schedule) -> Evidence {
+    if let Err(not_ready) = boot::create_topics(setup).await {
+        return not_ready.evidence(setup);
     }
-    let (faults, expected_by) = traffic::run(&setup, schedule).await;
-    let recovery = heal::heal(&setup, faults).await;
-    let mut evidence = final_checks::collect(&setup, recovery).await;
-    evidence.checks.extend((expected_by.opportunities > 0).then_some(expected_by));
+    let has_draws = schedule.steps.iter().any(|step| matches!(step.origin, Origin::Nemesis { .. }));
+    let faults = traffic::run(setup, schedule).await;
+    let recovery = heal::heal(setup, faults).await;
+    let mut evidence = final_checks::collect(setup, recovery).await;
+    if !has_draws && !setup.scenario.nemesis.is_empty() {
+        let why = "no nemesis fired: the run is shorter than `every`, or `budget` in `[run]` allows none of the faults";
+        evidence.without_effect.push(why.to_owned());
+    }
     evidence
 }

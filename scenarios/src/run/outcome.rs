@@ -1,8 +1,7 @@
 //! The last phase: the judge's verdict on the evidence, as a report.
 
-use super::boot::Setup;
+use super::evidence::Notes;
 use super::options::{MUSEUM, Options};
-use super::rules;
 use crate::cluster::Shared;
 use crate::file::{ExpectedVerdict, Scenario, Workload};
 use crate::planted_bugs;
@@ -25,26 +24,10 @@ pub(super) struct Evidence {
     pub(super) faults: Vec<FaultLine>,
     /// Required faults that did not start or had no effect.
     pub(super) without_effect: Vec<String>,
-    /// When all replicas were in sync after the faults; `None` if not in time.
+    /// When all replicas were in sync after the faults; `None` if never.
     pub(super) in_sync: Option<SimTime>,
-    /// Why the cluster did not boot.
+    /// Why a part of the evidence is missing.
     pub(super) stuck: Option<String>,
-}
-
-impl Evidence {
-    /// The evidence of a run that ended before its traffic started.
-    pub(super) fn of_failed_boot(setup: &Setup, why: String) -> Self {
-        Evidence {
-            recorder: setup.scene.recorder.clone(),
-            shared: setup.scene.shared.clone(),
-            context: rules::context(&setup.scenario),
-            checks: Vec::new(),
-            faults: Vec::new(),
-            without_effect: Vec::new(),
-            in_sync: None,
-            stuck: Some(why),
-        }
-    }
 }
 
 /// The checkpoints of a trace, and its end.
@@ -54,7 +37,13 @@ pub(super) fn checkpoints(trace: &TraceRecord) -> Vec<Checkpoint> {
 }
 
 /// Judges a run and writes the files that its options name.
-pub(super) fn report(scenario: &Scenario, seed: u64, options: &Options, run: RunOutcome<Evidence>) -> RunReport {
+pub(super) fn report(
+    scenario: &Scenario,
+    seed: u64,
+    options: &Options,
+    mut run: RunOutcome<Evidence>,
+    notes: &Notes,
+) -> RunReport {
     if let Some(file) = &options.events
         && let Err(error) = std::fs::write(file, events_text(&run.trace))
     {
@@ -63,18 +52,22 @@ pub(super) fn report(scenario: &Scenario, seed: u64, options: &Options, run: Run
     let mut report = empty(scenario, seed, options);
     (report.fingerprint, report.events) = (run.trace.fingerprint, run.trace.events);
     report.simulated_ms = run.simulated.as_millis();
-    let why = match run.end {
-        RunEnd::Finished(evidence) => {
-            judge(&mut report, scenario, options, evidence, &run.panics);
-            return report;
-        }
-        RunEnd::DriverPanicked { message, location } => format!("the runner panicked at {location}: {message}"),
-        RunEnd::TimeLimit => "the run exceeded its limit of simulated time".to_owned(),
-        RunEnd::PollLimit => "tasks ran without end while simulated time stood still".to_owned(),
-        RunEnd::Stuck => "all tasks waited for each other".to_owned(),
+    let cut_off = |notes: &Notes, why: &str| {
+        notes.cut_off(scenario, moment(run.simulated), checker::EndState::default(), why.to_owned())
     };
-    report.reasons.push(why);
-    report.reasons.extend(run.panics.iter().map(|panic| format!("{} panicked: {}", panic.name, panic.message)));
+    let evidence = match run.end {
+        RunEnd::Finished(evidence) => evidence,
+        RunEnd::DriverPanicked { message, location } => {
+            let (name, host, incarnation) = ("the runner".to_owned(), sim::HostId(u32::MAX), sim::Incarnation(1));
+            run.panics.push(NodePanic { host, name, incarnation, at: run.simulated, message, location });
+            // The panic may have left the notes half changed.
+            cut_off(&Notes::new(Context::default()), "the runner panicked")
+        }
+        RunEnd::TimeLimit => cut_off(notes, "the run exceeded its limit of simulated time"),
+        RunEnd::PollLimit => cut_off(notes, "tasks ran without end while simulated time stood still"),
+        RunEnd::Stuck => cut_off(notes, "all tasks waited for each other"),
+    };
+    judge(&mut report, scenario, options, evidence, &run.panics);
     report
 }
 

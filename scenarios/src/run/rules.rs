@@ -3,12 +3,14 @@
 use super::time_limits::{self, millis};
 use crate::cluster::node_name;
 use crate::file::{Action, Allowed as FileAllowed, ConfigValue, Scenario, Topic, Workload};
+use crate::nemesis::Schedule;
 use broker_types::observation::CoordinatorKind;
 use checker::{Allowed, Cleanup, Compaction, Context, PartitionRules, TransactionVersion};
 use std::time::Duration;
 
 /// The context in which the run is judged, without its topics: they get their ids later.
-pub(super) fn context(scenario: &Scenario) -> Context {
+pub(super) fn context(scenario: &Scenario, schedule: &Schedule) -> Context {
+    let retention_ms = millis(scenario, "offsets.retention.minutes", 10_080).saturating_mul(60_000);
     Context {
         defaults: partition(scenario, None),
         allowed: match scenario.expect.allowed {
@@ -17,16 +19,34 @@ pub(super) fn context(scenario: &Scenario) -> Context {
         },
         nodes: scenario.cluster.node_ids().map(|node| (node, node_name(node))).collect(),
         voters: scenario.cluster.controller_ids().collect(),
-        patience: time_limits::patience(scenario),
+        patience: time_limits::patience(scenario, Duration::ZERO),
         producer_expiration_ms: Some(millis(scenario, "producer.id.expiration.ms", 86_400_000))
             .filter(|limit| longest_run(scenario) > Duration::from_millis(*limit)),
-        offsets_retention_ms: Some(60_000 * millis(scenario, "offsets.retention.minutes", 10_080))
+        offsets_retention_ms: Some(retention_ms.saturating_sub(clock_jumps_ms(schedule)))
             .filter(|limit| longest_run(scenario) > Duration::from_millis(*limit)),
         ledger: Some(Vec::new()),
         conserved_total: total(scenario),
         transaction_version: transaction_version(scenario),
         ..Context::default()
     }
+}
+
+/// How much older than it is a timestamp can appear. After one clock was set back, the others are ahead of it.
+fn clock_jumps_ms(schedule: &Schedule) -> u64 {
+    let jumps = schedule.steps.iter().map(|step| match &step.action {
+        Action::ClockStep(fault) => fault.by.nanos,
+        Action::ClockSkew(fault) => fault.by.nanos,
+        _ => 0,
+    });
+    jumps.map(|nanos| nanos.unsigned_abs() / 1_000_000).fold(0, u64::saturating_add)
+}
+
+/// The coordinators that the workloads need.
+pub(super) fn coordinators(scenario: &Scenario) -> impl Iterator<Item = CoordinatorKind> {
+    let groups = scenario.memberships().next().map(|_| CoordinatorKind::Group);
+    let transactions =
+        scenario.workloads.iter().find_map(Workload::transactional).map(|_| CoordinatorKind::Transaction);
+    groups.into_iter().chain(transactions)
 }
 
 /// The lowest `transaction.version` that the cluster or a client has in this run.
@@ -90,10 +110,11 @@ pub(super) fn coordinators_topic(scenario: &Scenario, kind: CoordinatorKind) -> 
         CoordinatorKind::Group => rules,
         // The broker configures this topic with `transaction.state.log.*`, not with the cluster's defaults.
         CoordinatorKind::Transaction => {
-            let min_isr =
-                cluster.config.get("transaction.state.log.min.isr").and_then(|value| value.to_string().parse().ok());
-            let min_isr = min_isr.unwrap_or(cluster.offsets_replicas().min(2));
-            PartitionRules { min_isr, unclean_election: false, ..rules }
+            let number = |key: &str| cluster.config.get(key).and_then(|value| value.to_string().parse().ok());
+            let min_isr = number("transaction.state.log.min.isr").unwrap_or(cluster.offsets_replicas().min(2));
+            let replication_factor =
+                number("transaction.state.log.replication.factor").unwrap_or(rules.replication_factor);
+            PartitionRules { min_isr, replication_factor, unclean_election: false, ..rules }
         }
     }
 }

@@ -1,6 +1,6 @@
 //! How long the phases of a run may take, in simulated time.
 
-use crate::file::{ConfigValue, Scenario, Workload};
+use crate::file::{ConfigValue, Scenario};
 use checker::Patience;
 use std::time::Duration;
 
@@ -10,12 +10,10 @@ pub(super) const BOOT: Duration = Duration::from_secs(60);
 pub(super) const STOPPING: Duration = Duration::from_secs(60);
 /// For clients to finish their requests after the last fault: `delivery.timeout.ms` and a margin.
 pub(super) const CLIENTS: Duration = Duration::from_secs(150);
-/// The most time for a group to read what is left.
-const LONGEST_BACKLOG: Duration = Duration::from_secs(6 * 3600);
-/// A transaction takes fewer round trips and syncs than this.
-const ROUND_TRIPS: u32 = 40;
-/// For a round trip and a sync in an ordinary network. Groups need no additional time there, so a group that hangs is found.
-const ORDINARY: Duration = Duration::from_millis(20);
+/// From the end of the faults to the end of the final reads, however much progress there is.
+pub(super) const AFTER_FAULTS: Duration = Duration::from_secs(6 * 3600);
+/// If packet loss or bandwidth delay data for longer, requests time out and sessions end, so progress has no limit.
+const LONGEST_DELAY: Duration = Duration::from_secs(3);
 /// Rounds of retention and compaction that brokers get at the end. The first may be too early for some segments.
 const CLEANUP_ROUNDS: u64 = 3;
 /// The most time for these rounds. With longer intervals, cleanup is not checked.
@@ -23,12 +21,10 @@ const LONGEST_CLEANUP: Duration = Duration::from_secs(24 * 3600);
 
 /// For the whole run except the cleanup at its end.
 pub(super) fn without_cleanup(scenario: &Scenario) -> Duration {
-    let groups = groups(scenario);
-    let backlog = if groups.is_zero() { Duration::ZERO } else { LONGEST_BACKLOG };
-    BOOT + scenario.run.duration.0 + STOPPING + recovery(scenario) + CLIENTS * 3 + groups * 4 + backlog
+    BOOT + scenario.run.duration.0 + AFTER_FAULTS
 }
 
-/// For a group to become stable and read everything, or to lose all members. Zero without groups.
+/// For a group to become stable, to commit further offsets, or to lose all members. Zero without groups.
 pub(super) fn groups(scenario: &Scenario) -> Duration {
     let limits = scenario.memberships().map(|(_, group)| {
         // A member that has just joined may have to wait for others, which may work on their records for that long.
@@ -37,20 +33,8 @@ pub(super) fn groups(scenario: &Scenario) -> Duration {
     limits.max().unwrap_or_default()
 }
 
-/// For a group to read `records` records over slow links, in addition to [`groups`]. Copiers need a transaction for each batch.
-pub(super) fn backlog(scenario: &Scenario, records: u64) -> Duration {
-    let batches = scenario.workloads.iter().filter_map(|workload| match workload {
-        Workload::Transform(transform) => Some(u64::from(transform.batch)),
-        _ => None,
-    });
-    let transactions = records / batches.min().unwrap_or(100).max(1) + 1;
-    let round_trip = (scenario.network.latency.max.0 * 2 + scenario.disk.sync_latency.max.0).saturating_sub(ORDINARY);
-    let transactions = u32::try_from(transactions).unwrap_or(u32::MAX);
-    (round_trip * ROUND_TRIPS).saturating_mul(transactions).min(LONGEST_BACKLOG)
-}
-
-/// For all replicas to get in sync after the last fault. By default three times the sum of the timers involved: election,
-/// fetch, backoff, session, replica lag and fetch wait.
+/// How long replicas may make no progress after the last fault. By default three times the sum of the timers involved:
+/// election, fetch, backoff, session, replica lag and fetch wait.
 pub(super) fn recovery(scenario: &Scenario) -> Duration {
     if let Some(within) = scenario.expect.converges_within {
         return within.0;
@@ -67,15 +51,15 @@ pub(super) fn recovery(scenario: &Scenario) -> Duration {
     Duration::from_millis(3 * timers.iter().map(|(key, default)| millis(scenario, key, *default)).sum::<u64>())
 }
 
-/// For records to be committed. `None` if there is no limit, because packets can be lost or wait for others.
-pub(super) fn patience(scenario: &Scenario) -> Option<Patience> {
+/// For records to be committed, if packet loss and bandwidth add at most `delay` to the latency. `None` if there is no limit.
+pub(super) fn patience(scenario: &Scenario, delay: Duration) -> Option<Patience> {
     let network = &scenario.network;
-    if network.loss.ppm > 0 || network.bandwidth.is_some() {
+    if delay > LONGEST_DELAY {
         return None;
     }
     let time = |key, default| Duration::from_millis(millis(scenario, key, default));
     // A few requests, one after the other: to the leader, to the controller, and the fetches of records and metadata.
-    let requests = (network.latency.max.0 * 2 + scenario.disk.sync_latency.max.0) * 10;
+    let requests = ((network.latency.max.0 + delay) * 2 + scenario.disk.sync_latency.max.0) * 10;
     let high_watermark = time("replica.fetch.wait.max.ms", 500) + requests;
     let commit = high_watermark + time("replica.fetch.backoff.ms", 1000);
     Some(Patience {

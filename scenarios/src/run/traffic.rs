@@ -1,8 +1,10 @@
 //! The second phase: clients work while faults happen.
 
 use super::boot::Setup;
+use super::rules;
+use crate::cluster::node_name;
 use crate::faults::Faults;
-use crate::file::Predicate;
+use crate::file::{Predicate, Subject};
 use crate::nemesis::Schedule;
 use crate::recorder::START;
 use checker::CheckResult;
@@ -13,8 +15,8 @@ const PROGRESS: Duration = Duration::from_millis(250);
 
 /// Starts the clients and executes the schedule until the scenario's duration is over. Clients and faults go on after that.
 ///
-/// Also returns whether the conditions of `[expect] by` held at their times.
-pub(super) async fn run(setup: &Setup, schedule: Schedule) -> (Faults<'_>, CheckResult) {
+/// Also checks the conditions of `[expect] by` at their times.
+pub(super) async fn run(setup: &Setup, schedule: Schedule) -> Faults<'_> {
     let world = &setup.cluster.world;
     let start = world.now().max(START);
     for host in &setup.clients {
@@ -22,20 +24,22 @@ pub(super) async fn run(setup: &Setup, schedule: Schedule) -> (Faults<'_>, Check
     }
     let mut faults =
         Faults::new(&setup.cluster, &setup.scene, setup.admin.clone(), schedule, start, setup.clients.clone());
-    let mut expected_by = CheckResult::new("expected-by");
     let mut conditions = setup.scenario.expect.by.iter().peekable();
     let end = start + setup.scenario.run.duration.0;
     loop {
         let now = world.now();
         while let Some((_, condition)) = conditions.next_if(|(time, _)| start + time.0 <= now) {
-            check(&mut expected_by, setup, condition);
+            check(setup.notes().expected_by.get_or_insert_with(|| CheckResult::new("expected-by")), setup, condition);
         }
         if now >= end {
-            return (faults, expected_by);
+            return faults;
         }
         let next = conditions.peek().map_or(end, |(time, _)| start + time.0);
         faults.run_until((now + PROGRESS).min(next).min(end)).await;
         setup.report_progress();
+        if faults.started() > setup.notes().faults.len() {
+            setup.note_faults(&faults);
+        }
     }
 }
 
@@ -47,10 +51,28 @@ fn check(result: &mut CheckResult, setup: &Setup, condition: &Predicate) {
         let at = setup.scene.now().0;
         let time = reports::text::moment(Duration::from_nanos(at));
         let was = reading.map_or("had no value".to_owned(), |reading| format!("was {reading}"));
-        result.violate(
-            "The conditions in `[expect] by` hold at their times.",
-            vec![format!("{time}: {} {was}, but the scenario expects {condition}", condition.subject)],
-            Some(at),
-        );
+        let mut evidence = vec![format!("{time}: {} {was}, but the scenario expects {condition}", condition.subject)];
+        let log = match &condition.subject {
+            Subject::Partition { partition, .. } => {
+                evidence.extend(isr(setup, partition.topic.as_str(), partition.partition));
+                Some(partition.to_string())
+            }
+            Subject::GroupGeneration(group) => Some(format!("group {group}")),
+            _ => None,
+        };
+        let index = result.violations.len();
+        result.violate("The conditions in `[expect] by` hold at their times.", evidence, Some(at));
+        if let Some(violation) = result.violations.get_mut(index) {
+            violation.subject = log.map(|log| checker::Subject { log, offset: None });
+        }
     }
+}
+
+/// The ISR of a partition, next to its minimum.
+fn isr(setup: &Setup, topic: &str, index: i32) -> Option<String> {
+    let isr = setup.scene.shared.view(|view| Some(view.partition(topic, index)?.isr.clone()))?;
+    let min = rules::partition(&setup.scenario, setup.scenario.topics.iter().find(|one| one.name == topic)).min_isr;
+    let relation = if isr.len() < min as usize { "below" } else { "with" };
+    let names: Vec<String> = isr.into_iter().map(node_name).collect();
+    Some(format!("the ISR of {topic}-{index} was [{}], {relation} min.insync.replicas={min}", names.join(", ")))
 }

@@ -8,13 +8,15 @@ use broker_client::{
 };
 use broker_env::{SharedEnv, Task};
 use broker_types::{MonoTime, Offset, TopicIdPartition, TopicName, TopicPartition};
-use checker::TailRead;
+use checker::{Context, TailRead};
 use std::collections::BTreeMap;
 use std::time::Duration;
 
 const POLL: Duration = Duration::from_millis(500);
-/// The most time in which a topic is read to its end. Open transactions may have to time out first.
+/// How long the reader of a whole topic waits for more records. Open transactions may have to time out first.
 pub const LONGEST_READ: Duration = Duration::from_secs(120);
+/// `max.partition.fetch.bytes` of such a reader. Responses have to arrive in time even over narrow links.
+const PORTION: i32 = 64 << 10;
 
 pub(super) fn config(isolation: Isolation) -> ConsumerConfig {
     ConsumerConfig {
@@ -61,7 +63,7 @@ pub fn consume(env: SharedEnv, scene: Scene, workload: Consume, number: u32) -> 
     Box::pin(async move {
         let client = scene.client(env.clone(), &format!("consumer-{number}"));
         let topic = TopicName::from(workload.topic.as_str());
-        let Ok(described) = client.topic(&topic).await else { return };
+        let Ok(described) = super::find_topic(&client, &topic).await else { return };
         let partitions: Vec<TopicPartition> = described
             .partitions
             .keys()
@@ -86,7 +88,8 @@ pub fn consume(env: SharedEnv, scene: Scene, workload: Consume, number: u32) -> 
 }
 
 /// Reads a topic from the beginning to the current end of each partition. Returns the partitions that were read before the deadline as far
-/// as consumers can read them: with read_committed, to the first open transaction.
+/// as consumers can read them: with read_committed, to the first open transaction. Each record moves the deadline by the time
+/// since the one before.
 pub async fn read_to_end(
     env: SharedEnv,
     scene: Scene,
@@ -111,6 +114,16 @@ pub async fn read_to_end(
         }
     }
     complete
+}
+
+/// Names those of `partitions` that the final reads did not finish, as a reason for an inconclusive verdict.
+pub(crate) fn unread(context: &Context, partitions: impl Iterator<Item = TopicIdPartition>) -> Option<String> {
+    let mut unread = partitions.filter(|partition| !context.final_reads_reached_end.contains(partition));
+    let first = context.partition_name(unread.next()?);
+    Some(match unread.count() {
+        0 => format!("{first} could not be read to its end"),
+        more => format!("{} partitions could not be read to their ends, among them {first}", more + 1),
+    })
 }
 
 /// Whether the last stable offset is before the end of the log.
@@ -138,7 +151,7 @@ pub(super) async fn read_all(
     mut take: impl FnMut(&ConsumedRecord),
 ) -> Vec<TopicIdPartition> {
     let Reading { topic, isolation, deadline, is_final } = reading;
-    let deadline = *deadline;
+    let (mut deadline, patience) = (*deadline, deadline.since(env.mono()));
     let Some(Ok(described)) = env.until(deadline, client.topic(topic)).await else { return Vec::new() };
     let Some(topic_id) = described.id else { return Vec::new() };
     let admin = client.admin();
@@ -160,13 +173,15 @@ pub(super) async fn read_all(
         scene.recorder.tail(session, invoked, returned, tail);
         ends.insert(partition, end);
     }
-    let mut consumer = Consumer::new(client, config(*isolation));
+    let mut consumer =
+        Consumer::new(client, ConsumerConfig { max_partition_fetch_bytes: PORTION, ..config(*isolation) });
     let partitions: Vec<TopicPartition> = ends.keys().cloned().collect();
     consumer.assign(&partitions);
     let session = scene.recorder.session();
     let at_end = |consumer: &Consumer, partition: &TopicPartition, end: Offset| {
         end == Offset::ZERO || consumer.position(partition).is_some_and(|position| position >= end)
     };
+    let mut furthest = 0;
     while env.mono() < deadline && !ends.iter().all(|(partition, end)| at_end(&consumer, partition, *end)) {
         let polled = consumer.poll(POLL).await;
         let returned = scene.now();
@@ -175,6 +190,11 @@ pub(super) async fn read_all(
             scene.recorder.polled(session, invoked, returned, poll);
         }
         polled.records.iter().for_each(&mut take);
+        let read: i64 =
+            ends.iter().filter_map(|(partition, end)| Some(consumer.position(partition)?.min(*end).0)).sum();
+        if read > furthest {
+            (furthest, deadline) = (read, env.mono() + patience);
+        }
     }
     ends.iter()
         .filter(|(partition, end)| at_end(&consumer, partition, **end))

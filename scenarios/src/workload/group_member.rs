@@ -7,13 +7,15 @@ use crate::file::{CommitMode, Consume, DurationRange, GroupMembership, GroupProt
 use crate::recorder::polls_of;
 use broker_client::{Assignor, ClientConfig, ConsumedRecord, GroupConfig, GroupConsumer, GroupEvent, OwnedPartition};
 use broker_env::{SharedEnv, Task};
-use broker_types::{GroupId, MonoTime, TopicPartition};
-use checker::{SessionId, SimTime};
+use broker_types::{ErrorCode, GroupId, MonoTime, TopicPartition};
+use checker::{ClientFailure, ClientRole, SessionId, SimTime};
 use rand_chacha::ChaCha8Rng;
 use rand_core::Rng;
 use std::time::Duration;
 
 const POLL: Duration = Duration::from_millis(500);
+/// The pause before a consumer that has failed is replaced.
+const RESTART: Duration = Duration::from_secs(1);
 /// After so many commits, a member reads the committed offsets. This shows whether the group still has them.
 const COMMITS_PER_LOOKUP: u32 = 8;
 /// `metadata.max.age.ms`. With Kafka's 5 minutes, a run would end before a group notices new partitions.
@@ -34,7 +36,7 @@ pub(super) fn run(env: SharedEnv, scene: Scene, workload: Consume, group: GroupM
                 scene.recorder.abandon(former, scene.now());
             }
             let consumer = GroupConsumer::new(&client, config_of(&workload, &group, &name));
-            let member = Member::new(&env, &scene, session, consumer);
+            let member = Member::new(&env, &scene, session, consumer, &name, &group);
             member.work(&workload, &group, &mut rng, || *orders.borrow() == order).await;
         }
         members.finished(number);
@@ -74,14 +76,43 @@ pub(super) struct Member<'a> {
     /// The next poll gives these partitions up.
     revoking: Vec<OwnedPartition>,
     commits: u32,
+    name: &'a str,
+    created: SimTime,
+    max_poll_interval: Duration,
+    polled_at: MonoTime,
+    /// It has exceeded `max_poll_interval` at least once.
+    was_slow: bool,
+    /// It got a fatal error, and has to be replaced.
+    pub(super) has_failed: bool,
 }
 
 impl<'a> Member<'a> {
-    pub(super) fn new(env: &'a SharedEnv, scene: &'a Scene, session: SessionId, consumer: GroupConsumer) -> Self {
-        Member { env, scene, session, consumer, unread: Vec::new(), revoking: Vec::new(), commits: 0 }
+    pub(super) fn new(
+        env: &'a SharedEnv,
+        scene: &'a Scene,
+        session: SessionId,
+        consumer: GroupConsumer,
+        name: &'a str,
+        group: &GroupMembership,
+    ) -> Self {
+        Member {
+            env,
+            scene,
+            session,
+            consumer,
+            unread: Vec::new(),
+            revoking: Vec::new(),
+            commits: 0,
+            name,
+            created: scene.now(),
+            max_poll_interval: group.max_poll_interval.0,
+            polled_at: env.mono(),
+            was_slow: false,
+            has_failed: false,
+        }
     }
 
-    /// Polls, processes and commits until `goes_on` returns false. Then leaves the group.
+    /// Polls, processes and commits until the consumer fails or `goes_on` returns false. Then leaves the group.
     async fn work(
         mut self,
         workload: &Consume,
@@ -91,7 +122,7 @@ impl<'a> Member<'a> {
     ) {
         let id = GroupId::from(group.group.as_str());
         self.consumer.subscribe(&[workload.topic.as_str().into()]);
-        while goes_on() {
+        while goes_on() && !self.has_failed {
             let records = self.poll(&id).await.len();
             let time: Duration = (0..records).map(|_| draw(rng, group.processing)).sum();
             // Once the traffic has ended, members only read what is left. One that needs longer than max.poll.interval.ms for that
@@ -107,19 +138,24 @@ impl<'a> Member<'a> {
     }
 
     pub(super) async fn leave(self, group: &GroupId) {
-        let Member { env, scene, session, consumer, .. } = self;
+        let Member { env, scene, session, consumer, has_failed, .. } = self;
         let owned = consumer.assignment().into_iter().map(|partition| OwnedPartition { partition, topic_id: None });
         let now = scene.now();
         scene.recorder.revoked(session, now, now, group, &owned.collect::<Vec<_>>());
         for event in consumer.close().await {
             record(env, scene, session, &event);
         }
+        if has_failed {
+            env.sleep(RESTART).await;
+        }
     }
 
     pub(super) async fn poll(&mut self, group: &GroupId) -> Vec<ConsumedRecord> {
         let now = self.scene.now();
         self.scene.recorder.revoked(self.session, now, now, group, &std::mem::take(&mut self.revoking));
+        self.was_slow |= self.env.mono().since(self.polled_at) >= self.max_poll_interval;
         let polled = self.consumer.poll(POLL).await;
+        self.polled_at = self.env.mono();
         for event in &polled.events {
             record(self.env, self.scene, self.session, event);
             match event {
@@ -128,6 +164,7 @@ impl<'a> Member<'a> {
                         .extend(rebalance.partitions.iter().map(|owned| (owned.partition.clone(), rebalance.at)));
                 }
                 GroupEvent::Revoking(rebalance) => self.revoking.clone_from(&rebalance.partitions),
+                GroupEvent::Failed(error) if is_fatal(error.code) => self.fail(group, error.code),
                 _ => {}
             }
         }
@@ -144,6 +181,18 @@ impl<'a> Member<'a> {
             fetched.facts.iter().all(|facts| facts.partition != *partition || facts.asked_at < *since)
         });
         polled.fetched.records
+    }
+
+    fn fail(&mut self, group: &GroupId, code: ErrorCode) {
+        self.has_failed = true;
+        self.scene.shared.client_failed(ClientFailure {
+            client: self.name.to_owned(),
+            role: ClientRole::Member(group.clone()),
+            code,
+            since: self.created,
+            at: self.scene.now(),
+            was_disturbed: self.was_slow,
+        });
     }
 
     /// Goes back to the committed offsets.
@@ -176,6 +225,11 @@ impl<'a> Member<'a> {
             }
         }
     }
+}
+
+/// Whether a consumer has to be replaced. After other errors, it repeats its lookup of offsets or joins again by itself.
+fn is_fatal(code: ErrorCode) -> bool {
+    !code.is_retriable() && !matches!(code, ErrorCode::UnknownMemberId | ErrorCode::StaleMemberEpoch)
 }
 
 /// Adds an event of a group to the history.

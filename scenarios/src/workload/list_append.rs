@@ -26,7 +26,8 @@ pub(super) fn run(env: SharedEnv, scene: Scene, workload: ListAppend, number: u3
         }
         let id = format!("{}-{}", workload.transactional_id, number + 1).as_str().into();
         let (timeout, version) = (workload.timeout.0, workload.transaction_version);
-        let producers = Producers { env: &env, scene: &scene, client: &client, id, timeout, version };
+        let producers =
+            Producers { env: &env, scene: &scene, client: &client, id, timeout, version, worked_at: 0.into() };
         let mut rng = env.entropy(&format!("workload/{name}"));
         let partition = |topic: &Output, partition| TopicPartition { topic: topic.name.clone(), partition };
         let partitions: Vec<TopicPartition> =
@@ -38,7 +39,7 @@ pub(super) fn run(env: SharedEnv, scene: Scene, workload: ListAppend, number: u3
             let mut consumer = Consumer::new(&client, consume::config(Isolation::ReadCommitted));
             consumer.assign(&partitions);
             while !*stop.borrow_and_update() {
-                let Some(mut open) = Recorded::begin(&env, &scene, session, &mut producer).await else { break };
+                let Some(mut open) = Recorded::begin(&producers, session, &mut producer).await else { break };
                 for _ in 0..workload.ops_per_transaction {
                     if rng.next_u32().is_multiple_of(2) {
                         let key = rng.next_u32() % workload.keys;
@@ -59,6 +60,7 @@ pub(super) fn run(env: SharedEnv, scene: Scene, workload: ListAppend, number: u3
                 }
                 env.sleep(interval).await;
             }
+            producers.retire(&name, producer);
         }
         scene.shared.client_done();
         std::future::pending::<()>().await;

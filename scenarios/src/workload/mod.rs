@@ -13,6 +13,7 @@ mod transactional;
 mod transfer;
 mod transform;
 
+pub(crate) use consume::unread;
 pub use consume::{LONGEST_READ, read_to_end};
 pub use custom::{CustomClient, SendAs, Session};
 pub use producer_ids::ProducerIds;
@@ -21,8 +22,9 @@ use crate::cluster::Shared;
 use crate::cluster::members::planned;
 use crate::file::{Scenario, Workload};
 use crate::recorder::Recorder;
-use broker_client::{Client, ClientConfig};
+use broker_client::{Client, ClientConfig, ClientError, TopicMetadata};
 use broker_env::{SharedEnv, Task, watch};
+use broker_types::TopicName;
 use checker::SimTime;
 use sim::{HostId, World};
 use std::collections::BTreeMap;
@@ -94,6 +96,16 @@ impl Scene {
             allow_auto_create_topics: false,
             check_invariants: true,
             ..ClientConfig::default()
+        }
+    }
+}
+
+/// Looks a topic up, however long the cluster is unavailable.
+async fn find_topic(client: &Client, name: &TopicName) -> Result<TopicMetadata, ClientError> {
+    loop {
+        match client.topic(name).await {
+            Err(error) if error.code.is_retriable() => {}
+            result => return result,
         }
     }
 }

@@ -28,7 +28,7 @@ pub fn produce(env: SharedEnv, scene: Scene, workload: Produce, number: u32) -> 
         let client = scene.client(env.clone(), &name);
         let producer = Producer::new(&client, config(&workload));
         let topic = TopicName::from(workload.topic.as_str());
-        let Ok(described) = client.topic(&topic).await else { return };
+        let Ok(described) = super::find_topic(&client, &topic).await else { return };
         let (Some(topic_id), partitions) = (described.id, described.partitions.len()) else { return };
         let partitions = i32::try_from(partitions).unwrap_or(1).max(1);
         let mut rng = env.entropy(&format!("workload/{name}"));

@@ -9,7 +9,8 @@ use broker_client::{
 use broker_env::SharedEnv;
 use broker_types::{ErrorCode, GroupId, Mark, TopicId, TopicIdPartition, TopicName, TransactionalId};
 use bytes::Bytes;
-use checker::{EndTransaction, InitProducer, OpId, OpKind, Outcome, SessionId};
+use checker::{ClientFailure, ClientRole, EndTransaction, InitProducer, OpId, OpKind, Outcome, SessionId, SimTime};
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 /// The pause before a producer is created again.
@@ -33,10 +34,10 @@ pub(super) struct Output {
 }
 
 impl Output {
-    /// Looks the topic up. `None` if it does not exist.
+    /// Looks the topic up. `None` if the cluster refuses that.
     pub(super) async fn find(client: &Client, name: &str) -> Option<Output> {
         let name = TopicName::from(name);
-        let found = client.topic(&name).await.ok()?;
+        let found = super::find_topic(client, &name).await.ok()?;
         Some(Output { name, id: found.id?, partitions: i32::try_from(found.partitions.len()).unwrap_or(1).max(1) })
     }
 }
@@ -50,6 +51,8 @@ pub(super) struct Producers<'a> {
     pub(super) timeout: Duration,
     /// The highest `transaction.version` that the clients use.
     pub(super) version: u8,
+    /// The time for [`ClientFailure::since`], in nanoseconds.
+    pub(super) worked_at: AtomicU64,
 }
 
 impl Producers<'_> {
@@ -58,6 +61,7 @@ impl Producers<'_> {
     pub(super) async fn next(&self) -> (SessionId, TransactionalProducer) {
         loop {
             let session = self.scene.recorder.session();
+            self.worked_at.store(self.scene.now().0, Ordering::Relaxed);
             let config = TransactionalConfig {
                 transactional_id: self.id.clone(),
                 timeout: self.timeout,
@@ -75,6 +79,20 @@ impl Producers<'_> {
             }
         }
     }
+
+    /// Drops a producer of the client `name`, and reports its fatal error if it has one.
+    pub(super) fn retire(&self, name: &str, producer: TransactionalProducer) {
+        let Some(code) = producer.fatal_error() else { return };
+        let (since, at) = (SimTime(self.worked_at.load(Ordering::Relaxed)), self.scene.now());
+        self.scene.shared.client_failed(ClientFailure {
+            client: name.to_owned(),
+            role: ClientRole::Producer(self.id.as_str().to_owned()),
+            code,
+            since,
+            at,
+            was_disturbed: Duration::from_nanos(at.0 - since.0) >= self.timeout,
+        });
+    }
 }
 
 /// An open transaction.
@@ -83,20 +101,22 @@ pub(super) struct Recorded<'a> {
     scene: &'a Scene,
     session: SessionId,
     transaction: Transaction<'a>,
+    began: SimTime,
+    worked_at: &'a AtomicU64,
     sent: Vec<(OpId, TopicIdPartition, Delivery)>,
 }
 
 impl<'a> Recorded<'a> {
     /// Begins a transaction. `None` if the producer cannot be used any more.
     pub(super) async fn begin(
-        env: &'a SharedEnv,
-        scene: &'a Scene,
+        producers: &'a Producers<'a>,
         session: SessionId,
         producer: &'a mut TransactionalProducer,
     ) -> Option<Self> {
+        let Producers { env, scene, worked_at, .. } = producers;
         let transaction = producer.begin().await.ok()?;
         scene.recorder.done(session, scene.now(), OpKind::Begin);
-        Some(Recorded { env, scene, session, transaction, sent: Vec::new() })
+        Some(Recorded { env, scene, session, transaction, began: scene.now(), worked_at, sent: Vec::new() })
     }
 
     /// Sends a record with a unique value.
@@ -138,11 +158,13 @@ impl<'a> Recorded<'a> {
     /// Waits for all records, then commits or aborts. Returns whether that succeeded.
     pub(super) async fn end(self, commit: bool) -> bool {
         let (scene, recorder) = (self.scene, &self.scene.recorder);
+        let mut has_written = false;
         for (op, partition, delivery) in self.sent {
             match delivery.await {
                 Ok(metadata) => {
                     recorder.sent(op, scene.now(), Outcome::Ok, metadata.offset, None);
                     scene.shared.acked(partition);
+                    has_written = true;
                 }
                 Err(error) => {
                     let name = Some(error.code.name().to_owned());
@@ -158,6 +180,9 @@ impl<'a> Recorded<'a> {
             scene.shared.mark(Mark::ProducerFenced);
         }
         recorder.answered(op, scene.now(), result.as_ref().map(drop), None);
+        if has_written && result.is_ok() {
+            self.worked_at.store(self.began.0, Ordering::Relaxed);
+        }
         result.is_ok()
     }
 }

@@ -25,7 +25,8 @@ pub(super) fn run(env: SharedEnv, scene: Scene, workload: Transfer, number: u32)
         let Some(topic) = Output::find(&client, &workload.topic).await else { return };
         let id = format!("{}-{}", workload.transactional_id, number + 1).as_str().into();
         let (timeout, version) = (workload.timeout.0, workload.transaction_version);
-        let producers = Producers { env: &env, scene: &scene, client: &client, id, timeout, version };
+        let producers =
+            Producers { env: &env, scene: &scene, client: &client, id, timeout, version, worked_at: 0.into() };
         let mut rng = env.entropy(&format!("workload/{name}"));
         let first = u64::from(number) * u64::from(workload.accounts);
         let accounts = first..first + u64::from(workload.accounts);
@@ -42,7 +43,7 @@ pub(super) fn run(env: SharedEnv, scene: Scene, workload: Transfer, number: u32)
                     true => accounts.clone().map(|account| (account, Transfer::OPENING)).collect(),
                     false => transfer(&balances, &mut rng),
                 };
-                let Some(mut open) = Recorded::begin(&env, &scene, session, &mut producer).await else { break };
+                let Some(mut open) = Recorded::begin(&producers, session, &mut producer).await else { break };
                 for (account, balance) in &changes {
                     let key = Some(format!("account-{account}").into());
                     let partition = i32::try_from(*account).unwrap_or(0) % topic.partitions;
@@ -57,6 +58,7 @@ pub(super) fn run(env: SharedEnv, scene: Scene, workload: Transfer, number: u32)
                 }
                 env.sleep(interval).await;
             }
+            producers.retire(&name, producer);
         }
         scene.shared.client_done();
         std::future::pending::<()>().await;

@@ -33,12 +33,23 @@ pub(super) fn run(env: SharedEnv, scene: Scene, workload: Transform, id: String,
             id: id.as_str().into(),
             timeout: workload.timeout.0,
             version: workload.transaction_version,
+            worked_at: 0.into(),
         };
         let mut rng = env.entropy(&format!("workload/{name}"));
-        let transformer = Transformer { env: &env, scene: &scene, client: &client, workload: &workload, input, output };
+        let transformer = Transformer {
+            env: &env,
+            scene: &scene,
+            client: &client,
+            workload: &workload,
+            producers: &producers,
+            input,
+            output,
+        };
         while let Some(order) = next_membership(&mut orders).await {
             // Another producer may have fenced the last one. With a new one, a new consumer continues from the group's offsets.
+            members.set_awaited_producer(number, Some(&id));
             let (session, producer) = producers.next().await;
+            members.set_awaited_producer(number, None);
             if let Some(former) = members.set_session(number, session) {
                 scene.recorder.abandon(former, scene.now());
             }
@@ -54,12 +65,13 @@ struct Transformer<'a> {
     scene: &'a Scene,
     client: &'a Client,
     workload: &'a Transform,
+    producers: &'a Producers<'a>,
     input: Output,
     output: Output,
 }
 
 impl Transformer<'_> {
-    /// Copies records until the producer fails or `goes_on` returns false.
+    /// Copies records until the producer or the consumer fails, or `goes_on` returns false.
     async fn work(
         &self,
         session: SessionId,
@@ -68,18 +80,22 @@ impl Transformer<'_> {
         rng: &mut ChaCha8Rng,
         goes_on: impl Fn() -> bool,
     ) {
-        let mut member = Member::new(self.env, self.scene, session, self.consumer(name));
+        let mut member =
+            Member::new(self.env, self.scene, session, self.consumer(name), name, &self.workload.membership());
         let group = GroupId::from(self.workload.group.as_str());
         member.consumer.subscribe(&[self.workload.from.as_str().into()]);
         let mut committed = Vec::new();
         while goes_on() {
             let records = member.poll(&group).await;
+            if member.has_failed {
+                break;
+            }
             let positions = member.consumer.positions();
             // The positions also move past the markers of transactions in the input.
             if records.is_empty() && positions.offsets() == committed {
                 continue;
             }
-            let Some(mut open) = Recorded::begin(self.env, self.scene, session, &mut producer).await else { break };
+            let Some(mut open) = Recorded::begin(self.producers, session, &mut producer).await else { break };
             self.copy(&records, &mut open);
             open.send_offsets(&group, &positions).await;
             let commit = !self.workload.abort.draw(rng);
@@ -91,6 +107,7 @@ impl Transformer<'_> {
                 self.env.sleep(PAUSE).await;
             }
         }
+        self.producers.retire(name, producer);
         member.leave(&group).await;
     }
 

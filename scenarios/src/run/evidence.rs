@@ -1,0 +1,86 @@
+//! Gathers the evidence of a run, however far it came.
+
+use super::outcome::Evidence;
+use super::time_limits;
+use crate::cluster::Shared;
+use crate::file::{Scenario, Workload};
+use crate::recorder::Recorder;
+use broker_types::{ErrorCode, TopicIdPartition};
+use checker::{CheckResult, ClientFailure, Context, EndState, SimTime, WhiteBox};
+use reports::FaultLine;
+use std::collections::BTreeSet;
+use std::sync::Arc;
+use std::time::Duration;
+
+/// What the phases have recorded so far. It outlives the simulated world.
+#[derive(Clone)]
+pub(super) struct Notes {
+    pub(super) recorder: Recorder,
+    pub(super) shared: Arc<Shared>,
+    pub(super) faults: Vec<FaultLine>,
+    pub(super) expected_by: Option<CheckResult>,
+}
+
+impl Notes {
+    pub(super) fn new(context: Context) -> Self {
+        let shared = Shared::new(WhiteBox::new(context));
+        Notes { recorder: Recorder::default(), shared, faults: Vec::new(), expected_by: None }
+    }
+
+    /// Ends the checks of observations, and checks `end`. `read` are the partitions that the final reads have finished.
+    pub(super) fn evidence(
+        &self,
+        scenario: &Scenario,
+        mut end: EndState,
+        read: BTreeSet<TopicIdPartition>,
+    ) -> Evidence {
+        let Notes { recorder, shared, faults, expected_by } = self.clone();
+        let producers = scenario.workloads.iter().map(|workload| match workload {
+            Workload::Transfer(workload) => u64::from(workload.clients),
+            Workload::ListAppend(workload) => u64::from(workload.clients),
+            _ => 0,
+        });
+        end.clients = shared.members.len() as u64 + producers.sum::<u64>();
+        end.client_failures = shared.client_failures();
+        for failure in &mut end.client_failures {
+            failure.was_disturbed |= is_disturbed(scenario, &faults, failure);
+        }
+        let judge = shared.take_judge().expect("taken once");
+        let context = Context {
+            ledger: Some(judge.ledger()),
+            excuses: Some(judge.excuses()),
+            final_reads_reached_end: read,
+            ..judge.context().clone()
+        };
+        let mut checks = judge.finish(&end);
+        checks.extend(checker::converged(&end, &context));
+        checks.extend(expected_by);
+        Evidence { recorder, shared, context, checks, faults, without_effect: Vec::new(), in_sync: None, stuck: None }
+    }
+
+    /// The evidence of a run that ended at `at`, before its final checks.
+    pub(super) fn cut_off(&self, scenario: &Scenario, at: SimTime, end: EndState, why: String) -> Evidence {
+        self.recorder.cut_off(at, time_limits::CLIENTS);
+        self.evidence(scenario, end, BTreeSet::new()).lacking(Some(why))
+    }
+}
+
+impl Evidence {
+    /// With a reason, neither the run nor its history can pass.
+    pub(super) fn lacking(mut self, why: Option<String>) -> Self {
+        self.context.incomplete.clone_from(&why);
+        Evidence { stuck: why, ..self }
+    }
+}
+
+/// Whether a client can have lost its place through a fault, a lost packet, or the expiry of its transactional id.
+fn is_disturbed(scenario: &Scenario, faults: &[FaultLine], failure: &ClientFailure) -> bool {
+    let (since, at) = (Duration::from_nanos(failure.since.0), Duration::from_nanos(failure.at.0));
+    // By then, the requests and sessions from the time of a fault have ended.
+    let aftermath = time_limits::CLIENTS.max(time_limits::groups(scenario));
+    let expiration =
+        Duration::from_millis(time_limits::millis(scenario, "transactional.id.expiration.ms", 604_800_000));
+    faults.iter().any(|fault| fault.from <= at && fault.to.is_none_or(|to| at <= to + aftermath))
+        || scenario.network.loss.ppm > 0
+        || failure.code == ErrorCode::InvalidProducerIdMapping && since + expiration <= at
+}

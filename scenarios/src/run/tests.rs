@@ -1,0 +1,61 @@
+//! Runs that end before their final checks.
+
+use super::*;
+use checker::Verdict;
+use std::time::Duration;
+
+/// Runs for at most `limit` seconds, of which the boot takes ten. `prepare` runs before the boot.
+fn cut_off(limit: u64, more: &str, prepare: fn(&Setup)) -> RunReport {
+    let text = format!("name = 'cut'\n[[topic]]\nname = 't'\n[[workload]]\nproduce = {{ topic = 't' }}\n{more}");
+    let scenario = crate::file::parse("test", &text).unwrap();
+    let config = sim::Config { time_limit: Some(Duration::from_secs(limit)), ..boot::world_config(&scenario) };
+    let notes = Arc::new(Mutex::new(Notes::new(rules::context(&scenario, &Schedule::default()))));
+    let (run_scenario, run_notes) = (scenario.clone(), notes.clone());
+    let ended = sim::run(1, config, move |world| async move {
+        let setup = boot::start_nodes(world, run_scenario, &Options::default(), run_notes);
+        prepare(&setup);
+        phases(&setup, Schedule::default()).await
+    });
+    outcome::report(&scenario, 1, &Options::default(), ended, &notes.lock().unwrap())
+}
+
+fn failed(report: &RunReport) -> Vec<&str> {
+    assert_eq!(report.verdict, Verdict::Violation, "{:?}", report.reasons);
+    report.violations.iter().map(|violation| violation.check.as_str()).collect()
+}
+
+#[test]
+fn the_evidence_up_to_the_time_limit_is_judged() {
+    let report = cut_off(12, "", |_| {});
+    assert_eq!(report.verdict, Verdict::Inconclusive, "{:?}", report.reasons);
+    assert!(report.timeline.clients.sends.ok > 0);
+    assert_eq!(failed(&cut_off(12, "[expect]\nby = { 1s = 't-0.acked >= 1000' }", |_| {})), ["expected-by"]);
+}
+
+#[test]
+fn a_panic_fails_a_run_that_does_not_finish() {
+    let of_node = cut_off(12, "", |setup| {
+        let world = &setup.cluster.world;
+        world.start(world.add_node("bad", Arc::new(|_, _| Box::pin(async { panic!("in a node") }))));
+    });
+    assert_eq!(failed(&of_node), ["no-panic"]);
+    assert_eq!(failed(&cut_off(12, "", |_| panic!("in the runner"))), ["no-panic"]);
+}
+
+#[test]
+fn a_cluster_that_does_not_boot_fails() {
+    let report =
+        cut_off(100, "", |setup| assert!(setup.cluster.world.crash(setup.cluster.hosts[&broker_types::NodeId(2)])));
+    assert_eq!(failed(&report), ["canaries"]);
+    assert_eq!(report.violations[0].evidence, ["the start of the cluster failed: after 60 s, broker-2 was down"]);
+}
+
+#[test]
+fn a_clock_step_counts_towards_the_retention_of_offsets() {
+    let retention = |by: &str| {
+        let text = format!("name = 'clock'\n[[step]]\nat = '1s'\nclock-step = {{ node = 'all', by = '{by}' }}");
+        let scenario = crate::file::parse("test", &text).unwrap();
+        rules::context(&scenario, &resolve(&scenario, |name| sim::Seed(1).stream(name))).offsets_retention_ms
+    };
+    assert_eq!(["1h", "167h", "169h"].map(retention), [None, Some(3_600_000), Some(0)]);
+}

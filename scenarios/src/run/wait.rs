@@ -1,0 +1,41 @@
+//! Waiting for as long as there is progress. Only the time limit of the whole run ends a wait that still has some.
+
+use broker_types::Offset;
+use sim::SimTime;
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+/// A deadline that moves whenever one of several offsets gets further than it ever was.
+pub(super) struct Wait<K> {
+    patience: Duration,
+    pub(super) deadline: SimTime,
+    furthest: BTreeMap<K, Offset>,
+}
+
+impl<K: Ord> Wait<K> {
+    /// `patience` is the longest time without progress.
+    pub(super) fn new(now: SimTime, patience: Duration) -> Self {
+        Wait { patience, deadline: now + patience, furthest: BTreeMap::new() }
+    }
+
+    pub(super) fn observe(&mut self, now: SimTime, key: K, offset: Offset) {
+        let furthest = self.furthest.entry(key).or_insert(offset);
+        if offset > *furthest && now <= self.deadline {
+            (*furthest, self.deadline) = (offset, now + self.patience);
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_a_new_highest_offset_before_the_deadline_is_progress() {
+        let mut wait = Wait::new(SimTime(0), Duration::from_secs(10));
+        for (now, offset, deadline) in [(1, 5, 10), (2, 6, 12), (3, 0, 12), (4, 6, 12), (11, 7, 21), (22, 8, 21)] {
+            wait.observe(SimTime::from_secs(now), (), Offset(offset));
+            assert_eq!(wait.deadline, SimTime::from_secs(deadline), "at {now} s");
+        }
+    }
+}
