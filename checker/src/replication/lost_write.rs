@@ -27,6 +27,10 @@ pub(crate) fn check(index: &Index<'_>, ctx: &Context) -> Vec<CheckResult> {
         }
         dirty_reads(index, ctx, *partition, view, reached_end, &mut dirty);
     }
+    for topic in &ctx.vanished_topics {
+        unseen.opportunity(1);
+        unseen.find(UNSEEN, ctx, None, None, || vec![format!("topic {topic} has vanished with all its records")]);
+    }
     vec![lost, unseen, dirty]
 }
 

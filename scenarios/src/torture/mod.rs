@@ -3,6 +3,8 @@
 //! The clients are those of simulated runs. Only their environment differs: real sockets, and the clock of this machine. All of them
 //! run on one thread, so that the history needs no other clock.
 
+#[cfg(test)]
+mod tests;
 mod workloads;
 
 pub use workloads::Kind;
@@ -13,7 +15,7 @@ use crate::recorder::Recorder;
 use crate::workload::{self, LONGEST_READ, Scene};
 use broker_client::{Client, NewTopic};
 use broker_env::{SharedEnv, TokioEnv, watch};
-use broker_types::TopicName;
+use broker_types::{ErrorCode, TopicId, TopicIdPartition, TopicName};
 use checker::{Context, History, PartitionRules, SimTime, TransactionVersion, WhiteBox};
 use rand_core::Rng;
 use std::collections::{BTreeMap, BTreeSet};
@@ -70,19 +72,21 @@ pub fn run(plan: &Plan, watch: Watch<'_>) -> Result<Recording, String> {
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
     let runtime = runtime.map_err(|error: io::Error| format!("no runtime: {error}"))?;
     let env: SharedEnv = TokioEnv::new(runtime.handle().clone());
-    runtime.block_on(async {
-        let prefix = format!("trial-{:08x}-", env.entropy("torture").next_u32());
-        let mut torture = Torture::connect(plan, env, watch, &prefix).await?;
-        let created = torture.create_topics().await;
-        if created.is_ok() {
-            torture.work(plan.time).await;
-            torture.read_everything().await;
-        }
-        if !plan.keep_topics {
-            torture.clean_up().await;
-        }
-        created.map(|()| torture.recording())
-    })
+    runtime.block_on(run_in(env, plan, watch))
+}
+
+async fn run_in(env: SharedEnv, plan: &Plan, watch: Watch<'_>) -> Result<Recording, String> {
+    let prefix = format!("trial-{:08x}-", env.entropy("torture").next_u32());
+    let mut torture = Torture::connect(plan, env, watch, &prefix).await?;
+    let created = torture.create_topics().await;
+    if created.is_ok() {
+        torture.work(plan.time).await;
+        torture.read_everything().await;
+    }
+    if !plan.keep_topics {
+        torture.clean_up().await;
+    }
+    created.map(|()| torture.recording())
 }
 
 struct Torture<'a> {
@@ -158,7 +162,7 @@ impl<'a> Torture<'a> {
     }
 
     /// Starts the clients, and ends them after `time` or when the user asks for it.
-    async fn work(&self, time: Duration) {
+    async fn work(&mut self, time: Duration) {
         let clients = workload::clients(&self.scenario, &self.scene);
         let members = &self.scene.shared.members;
         let others = u32::try_from(clients.len() - members.len()).unwrap_or(u32::MAX);
@@ -172,6 +176,14 @@ impl<'a> Torture<'a> {
             self.wait("waiting for the groups", LAST_READS, |_| false).await;
             members.finish();
             self.wait("waiting for the groups", FINISH, |_| members.have_finished()).await;
+        }
+        for failure in self.scene.shared.client_failures() {
+            eprintln!("trial: {}: {failure}", reports::text::moment(Duration::from_nanos(failure.at.0)));
+        }
+        if self.scene.recorder.counts().0 == 0 {
+            self.context.incomplete = Some("no record was acknowledged".to_owned());
+        } else if self.scene.shared.clients_done() < others || !members.have_finished() {
+            self.context.incomplete = Some(format!("some clients did not finish within {} s", FINISH.as_secs()));
         }
     }
 
@@ -212,8 +224,27 @@ impl<'a> Torture<'a> {
                 let committed = read(Isolation::ReadCommitted).await;
                 complete.retain(|partition| committed.contains(partition));
             }
-            debug_assert!(complete.iter().all(|partition| partition.topic == *id));
+            if complete.iter().all(|partition| partition.topic != *id) && self.has_vanished(*id, name).await {
+                self.context.vanished_topics.insert(name.clone());
+            }
             self.context.final_reads_reached_end.extend(complete);
+        }
+        let of_topic = |topic| {
+            (0..).take(workloads::PARTITIONS as usize).map(move |partition| TopicIdPartition { topic, partition })
+        };
+        if let Some(why) = workload::unread(&self.context, topics.into_keys().flat_map(of_topic)) {
+            self.context.incomplete = Some(why);
+        }
+    }
+
+    /// Whether the cluster answers that it has no topic of this name, or another one.
+    async fn has_vanished(&self, id: TopicId, name: &str) -> bool {
+        // A new client has no metadata from earlier times.
+        let client = self.scene.client(self.env.clone(), "final-reader");
+        match self.env.until(self.env.mono() + CONNECT, client.admin().describe_topic(&name.into())).await {
+            Some(Ok(found)) => found.metadata.id != Some(id),
+            Some(Err(error)) => error.code == ErrorCode::UnknownTopicOrPartition,
+            None => false,
         }
     }
 
@@ -233,6 +264,7 @@ impl<'a> Torture<'a> {
     }
 
     fn recording(self) -> Recording {
+        self.scene.recorder.cut_off(self.scene.now(), FINISH);
         Recording { context: self.context, history: self.scene.recorder.take() }
     }
 }

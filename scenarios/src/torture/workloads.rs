@@ -6,7 +6,7 @@ use crate::file::{
 use clap::ValueEnum;
 
 /// The number of partitions of each topic.
-const PARTITIONS: u32 = 6;
+pub(super) const PARTITIONS: u32 = 6;
 
 /// A kind of workload, with topics of its own.
 #[derive(ValueEnum, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]

@@ -1,0 +1,56 @@
+//! The verdict on a cluster that fails while the clients work. It is simulated, because they wait for minutes.
+
+use super::*;
+use crate::cluster::{Cluster, bootstrap};
+use checker::{Judged, Verdict};
+use sim::{HostId, World};
+
+fn judged_after(fault: fn(&World, HostId)) -> Judged {
+    let run = sim::run(1, sim::Config::default(), move |world| async move {
+        let mut scenario = Scenario::default();
+        (scenario.cluster.brokers, scenario.cluster.controllers) = (1, 0);
+        let cluster = Cluster::build(world.clone(), &scenario, Shared::new(WhiteBox::new(Context::default())));
+        cluster.start_all();
+        let host = world.add_node("clients", Arc::new(|_, _| Box::pin(std::future::pending())));
+        world.start(host);
+        world.sleep(Duration::from_secs(10)).await;
+        let plan = Plan {
+            bootstrap: bootstrap(&scenario),
+            workloads: vec![Kind::Produce],
+            time: Duration::from_secs(2),
+            replication_factor: None,
+            keep_topics: true,
+        };
+        let fail = async {
+            world.sleep(Duration::from_millis(1_500)).await;
+            cluster.hosts.values().for_each(|host| fault(&world, *host));
+        };
+        futures_util::future::join(run_in(world.env(host).unwrap(), &plan, &|_| false), fail).await.0
+    });
+    let Recording { context, history } = run.expect_clean().unwrap();
+    checker::judge_text(&checker::write_recording(&context, &history), &checker::Options::default()).unwrap()
+}
+
+#[test]
+fn a_cluster_that_works_passes() {
+    let judged = judged_after(|_, _| {});
+    assert_eq!(judged.verdict, Verdict::Pass, "{:?}", judged.reasons);
+}
+
+#[test]
+fn a_cluster_that_was_wiped_fails() {
+    let judged = judged_after(|world, host| {
+        world.wipe_disk(host);
+        world.start(host);
+    });
+    assert_eq!(judged.verdict, Verdict::Violation, "{:?}", judged.reasons);
+    let mut violations = judged.checks.iter().flat_map(|check| &check.violations);
+    assert!(violations.any(|violation| violation.evidence[0].contains("has vanished")), "{:?}", judged.reasons);
+}
+
+#[test]
+fn a_cluster_that_stays_down_is_inconclusive() {
+    let judged = judged_after(|world, host| assert!(world.crash(host)));
+    assert_eq!(judged.verdict, Verdict::Inconclusive, "{:?}", judged.reasons);
+    assert!(judged.reasons[0].starts_with("6 partitions could not be read"), "{:?}", judged.reasons);
+}
