@@ -3,7 +3,7 @@
 //! The same finding can be a violation or a documented possibility. A record acknowledged with acks=1 may be lost with
 //! its leader. A record acknowledged with acks=all may not, unless no replica with it is in sync or eligible.
 
-use crate::history::{SimTime, ValueId};
+use crate::history::{SessionId, SimTime, ValueId};
 use crate::ledger::{LedgerEntry, Reason};
 use broker_types::{CoordinatorKind, NodeId, TopicId, TopicIdPartition};
 use serde::{Deserialize, Serialize};
@@ -215,7 +215,7 @@ impl Patience {
 }
 
 /// Everything that checks need besides the history.
-#[derive(Clone, PartialEq, Debug, Default, Serialize, Deserialize)]
+#[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
 #[serde(default, rename_all = "kebab-case")]
 pub struct Context {
     /// The configuration of partitions that are not in `partitions`.
@@ -254,6 +254,9 @@ pub struct Context {
     /// Names of nodes, for evidence.
     #[serde(with = "crate::jsonl::pairs")]
     pub nodes: BTreeMap<NodeId, String>,
+    /// Names of the clients behind sessions, for evidence.
+    #[serde(with = "crate::jsonl::pairs", skip_serializing_if = "BTreeMap::is_empty")]
+    pub sessions: BTreeMap<SessionId, String>,
     /// The voters of the metadata quorum. If empty, rules that need them are skipped.
     pub voters: Vec<NodeId>,
     /// Where groups start.
@@ -341,6 +344,12 @@ impl Context {
     #[must_use]
     pub fn node_name(&self, node: NodeId) -> String {
         self.nodes.get(&node).cloned().unwrap_or_else(|| format!("node {node}"))
+    }
+
+    /// `member-2`, or `session 9` if its name is unknown.
+    #[must_use]
+    pub fn session_name(&self, session: SessionId) -> String {
+        self.sessions.get(&session).cloned().unwrap_or_else(|| format!("session {}", session.0))
     }
 
     /// The number of a value, or its text in a converted history.

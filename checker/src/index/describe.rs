@@ -17,18 +17,18 @@ fn list<T>(items: &[T], describe: impl Fn(&T) -> String) -> String {
 impl Index<'_> {
     pub(crate) fn describe(&self, ctx: &Context, at: u32) -> String {
         let op = self.op(at);
-        let session = op.session.0;
+        let session = ctx.session_name(op.session);
         match &op.kind {
             OpKind::Send(_) => self.describe_send(ctx, at),
             OpKind::Poll(_) => self.describe_poll(ctx, at),
             // The whole answer would fill a page. The check that found something names the partition.
             OpKind::Metadata(read) => {
-                format!("session {session} asked {} for metadata at {}", ctx.node_name(read.broker), span(ctx, op))
+                format!("{session} asked {} for metadata at {}", ctx.node_name(read.broker), span(ctx, op))
             }
             OpKind::TailRead(read) => {
                 let (partition, broker) = (ctx.partition_name(read.partition), ctx.node_name(read.broker));
                 let (span, end) = (span(ctx, op), read.end);
-                format!("{partition}: session {session} asked {broker} for the log end at {span}, which was {end}")
+                format!("{partition}: {session} asked {broker} for the log end at {span}, which was {end}")
             }
             kind => {
                 let (what, error) = describe_request(ctx, kind);
@@ -38,7 +38,7 @@ impl Index<'_> {
                     Outcome::Fail => ", rejected",
                     Outcome::Unknown => ", outcome unknown",
                 };
-                format!("session {session} {what} at {}{outcome}{error}", span(ctx, op))
+                format!("{session} {what} at {}{outcome}{error}", span(ctx, op))
             }
         }
     }
@@ -66,9 +66,9 @@ impl Index<'_> {
             }
         };
         let (partition, session, value) =
-            (ctx.partition_name(send.partition), op.session.0, ctx.value_name(send.value));
+            (ctx.partition_name(send.partition), ctx.session_name(op.session), ctx.value_name(send.value));
         let sent = ctx.time(op.invoked);
-        format!("{partition}: session {session} sent value {value} at {sent} with acks={acks}{idempotent}, {outcome}")
+        format!("{partition}: {session} sent value {value} at {sent} with acks={acks}{idempotent}, {outcome}")
     }
 
     /// Describes a poll and the offsets that it covered.
@@ -77,9 +77,9 @@ impl Index<'_> {
         let polled = if poll.is_final { "made a final read from" } else { "polled" };
         let bound = |name: &str, offset: Option<Offset>| offset.map_or(String::new(), |at| format!(", {name} {at}"));
         format!(
-            "{}: session {} {polled} {} at {}, offset {} to {}: {}{}{}",
+            "{}: {} {polled} {} at {}, offset {} to {}: {}{}{}",
             ctx.partition_name(poll.partition),
-            op.session.0,
+            ctx.session_name(op.session),
             ctx.node_name(poll.broker),
             span(ctx, op),
             poll.position,

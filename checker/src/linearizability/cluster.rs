@@ -34,7 +34,8 @@ pub(crate) fn check(index: &Index<'_>, ctx: &Context) -> Vec<CheckResult> {
             registers.extend(rest);
         }
     }
-    let topics: Vec<Object<topic::Topic>> = index.topics.iter().map(|(name, at)| one_topic(index, name, at)).collect();
+    let topics: Vec<Object<topic::Topic>> =
+        index.topics.iter().map(|(name, at)| one_topic(index, ctx, name, at)).collect();
     let [mut of_offsets, mut of_topics] = [LINEARIZABLE_OFFSET, LINEARIZABLE_TOPIC].map(CheckResult::of);
     search(&mut of_offsets, LINEARIZABLE_OFFSET, ctx, &registers, lost_commits(ctx).or_else(|| ctx.late_end()));
     for (whole, reason) in allowed {
@@ -82,9 +83,10 @@ fn doubtful(index: &Index<'_>, ctx: &Context, group: &GroupView, partition: Topi
 }
 
 /// Adds an operation to an object.
-fn push<M>(object: &mut Object<M>, index: &Index<'_>, at: u32, span: Span) {
+fn push<M>(object: &mut Object<M>, index: &Index<'_>, ctx: &Context, at: u32, span: Span) {
     let op = index.op(at);
     object.spans.push(span);
+    object.clients.entry(i64::from(op.session.0)).or_insert_with(|| ctx.session_name(op.session));
     object.ids.push((i64::from(op.session.0), u32::try_from(op.id.0).unwrap_or(u32::MAX)));
 }
 
@@ -118,7 +120,7 @@ fn offset(
         let is_overtaken = done.range(sent..).find(|other| **other > sent).is_some_and(|other| *other <= effect.from);
         let from = if is_overtaken { sent } else { effect.from };
         let span = Span { invoked: from.0, returned: effect.done.map_or(u64::MAX, |at| at.0) };
-        push(&mut object, index, at, span);
+        push(&mut object, index, ctx, at, span);
         object.model.accesses.push(register::Access::Write(values.number(offset.to_string())));
     }
     for at in &group.fetches {
@@ -140,7 +142,7 @@ fn offset(
         {
             continue;
         }
-        push(&mut object, index, *at, span);
+        push(&mut object, index, ctx, *at, span);
         let value = offset.map_or("nil".to_owned(), |offset| offset.to_string());
         object.model.accesses.push(register::Access::Read(values.number(value)));
     }
@@ -149,13 +151,13 @@ fn offset(
     is_read.then_some(object)
 }
 
-fn one_topic(index: &Index<'_>, name: &str, requests: &[u32]) -> Object<topic::Topic> {
+fn one_topic(index: &Index<'_>, ctx: &Context, name: &str, requests: &[u32]) -> Object<topic::Topic> {
     let model = topic::Topic { accesses: Vec::new() };
     let mut object = Object::new(format!("topic {name}"), Labels::SESSION_AND_OPERATION, model);
     for at in requests {
         let OpKind::Topic(request) = &index.op(*at).kind else { continue };
         if let Some(access) = topic::access(index.op(*at), request) {
-            push(&mut object, index, *at, span(index, *at));
+            push(&mut object, index, ctx, *at, span(index, *at));
             object.model.accesses.push(access);
         }
     }

@@ -17,6 +17,8 @@ pub struct Object<M> {
     /// The client and the number of each operation.
     pub ids: Vec<(i64, u32)>,
     pub labels: Labels,
+    /// The names of clients. Others are shown with their number.
+    pub clients: BTreeMap<i64, String>,
 }
 
 /// The words for clients and for the numbers of operations.
@@ -36,7 +38,7 @@ impl Labels {
 impl<M> Object<M> {
     /// An object without operations.
     pub fn new(name: String, labels: Labels, model: M) -> Self {
-        Object { name, model, spans: Vec::new(), ids: Vec::new(), labels }
+        Object { name, model, spans: Vec::new(), ids: Vec::new(), labels, clients: BTreeMap::new() }
     }
 }
 
@@ -70,6 +72,7 @@ impl<'a, T> ByKey<'a, T> {
             spans,
             ids,
             labels: Labels::PROCESS_AND_LINE,
+            clients: BTreeMap::new(),
         });
         objects.collect()
     }
@@ -113,10 +116,14 @@ impl<M: Model> Object<M> {
         if self.name.is_empty() { String::new() } else { format!("{}: ", self.name) }
     }
 
+    fn client(&self, id: i64) -> String {
+        self.clients.get(&id).cloned().unwrap_or_else(|| format!("{} {id}", self.labels.client))
+    }
+
     /// `process 3, read → 2 (line 17)`.
     fn describe(&self, op: u32) -> String {
         let ((client, number), labels) = (self.ids[op as usize], self.labels);
-        format!("{} {client}, {} ({} {number})", labels.client, self.model.describe(op as usize), labels.number)
+        format!("{}, {} ({} {number})", self.client(client), self.model.describe(op as usize), labels.number)
     }
 }
 
@@ -134,7 +141,7 @@ fn counterexample<M: Model>(object: &Object<M>, stuck: u32, shrinking: &mut Budg
     let bars: Vec<Bar> = ops
         .iter()
         .map(|op| Bar {
-            row: format!("{} {}", object.labels.client, object.ids[*op as usize].0),
+            row: object.client(object.ids[*op as usize].0),
             label: object.model.describe(*op as usize),
             invoked: object.spans[*op as usize].invoked,
             returned: object.spans[*op as usize].returned,
