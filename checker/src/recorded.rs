@@ -3,6 +3,7 @@
 use crate::verdict::{CheckResult, Progress, Verdict, verdict};
 use checker_histories::readers::{Form, Operation, Operations, read_operations};
 use checker_histories::{Level, Model as General};
+use std::collections::BTreeMap;
 use std::fmt;
 use std::str::FromStr;
 
@@ -82,7 +83,7 @@ pub struct Judged {
     /// `None` if the history has no operations to choose a model by.
     pub model: Option<Model>,
     pub verdict: Verdict,
-    /// The reasons, if the verdict is not a pass.
+    /// The reasons, if the verdict is not a pass, or is better than that of the recorded run.
     pub reasons: Vec<String>,
     pub checks: Vec<CheckResult>,
     /// The number of operations.
@@ -91,6 +92,10 @@ pub struct Judged {
     pub lag: Option<crate::RealtimeLag>,
     /// When partitions of groups had no consumer. Also only for JSON lines.
     pub groups: Vec<crate::GroupGaps>,
+    /// The rules, names and losses that the history was recorded with.
+    pub context: crate::Context,
+    /// The checks that were turned off in the run of the history, each with the reason.
+    pub turned_off: BTreeMap<String, String>,
 }
 
 impl Judged {
@@ -99,7 +104,17 @@ impl Judged {
         if operations == 0 {
             reasons = vec!["the history has no operations".to_owned()];
         }
-        Judged { model, verdict, reasons, checks, operations, lag: None, groups: Vec::new() }
+        Judged {
+            model,
+            verdict,
+            reasons,
+            checks,
+            operations,
+            lag: None,
+            groups: Vec::new(),
+            context: crate::Context::default(),
+            turned_off: BTreeMap::new(),
+        }
     }
 }
 
@@ -149,11 +164,11 @@ fn judge_json(text: &str, options: &Options) -> Result<Judged, String> {
     };
     let (lag, groups) = (crate::realtime_lag(&history), crate::group_gaps(&history, &context));
     let mut judged = Judged { lag, groups, ..Judged::of(Some(model), history.ops.len(), checks) };
-    if let Some(why) = context.incomplete.filter(|_| judged.verdict != Verdict::Violation) {
+    if let Some(why) = context.incomplete.clone().filter(|_| judged.verdict != Verdict::Violation) {
         judged.verdict = Verdict::Inconclusive;
         judged.reasons.push(why);
     }
-    Ok(judged)
+    Ok(Judged { context, ..judged })
 }
 
 /// Returns the model of the first operation that belongs to only one.

@@ -1,71 +1,140 @@
-//! What a passing run has shown: the answer to its scenario's question.
+//! What a passing run has shown: the answer to its scenario's question. Each claim is computed from the checks behind it.
 
-use crate::RunReport;
+use crate::allowed::{Allowance, Harm, MISSING, allowances};
 use crate::text::{counted, number};
-use checker::{CheckOutcome, Verdict};
-use std::collections::BTreeSet;
+use crate::{CheckLine, ClientResults, RunReport};
+use checker::Verdict;
 
-/// The checker's reason for allowing what a late EndTxn of an old client causes.
-const LATE_END: &str = "known:KAFKA-17754";
-const TORN: &str =
-    "A late EndTxn of an old client ended a later transaction, which Kafka before 4.0 allows (KAFKA-17754)";
+/// Besides missing records, a finding of these checks refutes that each transaction took effect as a whole.
+const ATOMICITY: [&str; 6] =
+    ["torn-transaction", "aborted-read", "precommitted-read", "hanging-transaction", "aborted-offset", "conservation"];
 
 /// `Yes: 4,555 records were acknowledged, and none was lost.` Returns `None` unless the run passed.
 pub(crate) fn answer(report: &RunReport) -> Option<String> {
-    if report.verdict != Verdict::Pass {
-        return None;
-    }
-    let late_ends = report.checks.iter().filter_map(|check| check.allowed.get(LATE_END)).sum::<u64>();
-    let facts = facts(report, late_ends == 0);
-    if late_ends > 0 {
-        return Some(format!("Not all: {facts}. {TORN}."));
-    }
-    let answer = report.answer.trim_end_matches('.');
-    Some(match (answer.is_empty(), facts.is_empty()) {
-        (_, true) => format!("{answer}."),
-        (true, false) => format!("{facts}."),
-        (false, false) => format!("{answer}: {facts}."),
-    })
+    (report.verdict == Verdict::Pass).then(|| sentence(&report.answer, &report.timeline.clients, &report.checks))
 }
 
-/// `are_whole`: every transaction was atomic.
-fn facts(report: &RunReport, are_whole: bool) -> String {
-    let clients = &report.timeline.clients;
+fn sentence(intended: &str, clients: &ClientResults, checks: &[CheckLine]) -> String {
+    let allowed = allowances(checks);
+    let (facts, had_cases) = facts(clients, checks, &allowed);
+    let intended = intended.trim_end_matches('.');
+    let answer = match allowed.first().map(Allowance::harm) {
+        Some(Harm::Damage) => "Not every guarantee held".to_owned(),
+        _ if intended.is_empty() => String::new(),
+        _ if !had_cases => "Not shown".to_owned(),
+        Some(Harm::Stale) => format!("{intended}, apart from stale reads"),
+        Some(Harm::Deleted) => format!("{intended}, apart from deleted records"),
+        None => intended.to_owned(),
+    };
+    match (answer.is_empty(), facts.is_empty()) {
+        (true, true) => "No check found a violation.".to_owned(),
+        (false, false) => format!("{answer}: {facts}."),
+        _ => format!("{answer}{facts}."),
+    }
+}
+
+/// What clients got done, and whether the checks of that had any cases.
+fn facts(clients: &ClientResults, checks: &[CheckLine], allowed: &[Allowance<'_>]) -> (String, bool) {
+    let any = |ids: &[&str], has: fn(&CheckLine) -> bool| {
+        checks.iter().any(|check| ids.contains(&check.id.as_str()) && has(check))
+    };
+    let had_cases = |ids: &[&str]| any(ids, |check| check.opportunities > 0);
+    let found = |ids: &[&str]| any(ids, |check| !check.allowed.is_empty());
+    let missing = |harm| allowed.iter().filter(|one| one.harm() == harm).map(Allowance::missing).sum::<u64>();
+    let were = |count: u64| if count == 1 { "was" } else { "were" };
+    let records = |count, noun| format!("{} {}", counted(count, noun), were(count));
+    let (lost, deleted) = (missing(Harm::Damage), missing(Harm::Deleted));
+    let loss = if lost > 0 { format!("; {} lost", records(lost, "acknowledged record")) } else { String::new() };
+    let is_whole = !found(&ATOMICITY) && !found(&MISSING);
+    let committed = counted(clients.committed, "transaction");
     if clients.copied > 0 {
-        let (copied, committed) = (counted(clients.copied, "record"), counted(clients.committed, "transaction"));
+        let is_checked = had_cases(&["transform-once"]);
+        let is_once = is_checked && is_whole && !found(&["transform-once", "duplicate", "group-delivery"]);
+        let once = if is_once { ", each exactly once," } else { "" };
         let aborted = match clients.aborted {
             0 => String::new(),
-            some => format!("; {} more were aborted", number(some)),
+            some => format!("; {} more {} aborted", number(some), were(some)),
         };
-        let once = if are_whole { ", each exactly once," } else { "" };
-        return format!("{copied} were copied{once} in {committed}{aborted}");
+        return (
+            format!("{} copied{once} in {committed}{aborted}{loss}", records(clients.copied, "record")),
+            is_checked,
+        );
     }
     if clients.committed > 0 {
-        let committed = counted(clients.committed, "transaction");
-        let whole = if are_whole { ", each as a whole" } else { "" };
-        return format!("{committed} committed, {} aborted{whole}", number(clients.aborted));
+        let is_checked = had_cases(&["torn-transaction"]);
+        let whole = if is_checked && is_whole { ", each as a whole" } else { "" };
+        // A transaction of one record cannot be torn.
+        let is_read = is_checked || had_cases(&MISSING);
+        return (format!("{committed} committed, {} aborted{whole}{loss}", number(clients.aborted)), is_read);
     }
     if clients.sends.ok == 0 {
-        return String::new();
+        return (String::new(), true);
     }
-    let acknowledged = counted(clients.sends.ok, "record");
-    let were = if clients.sends.ok == 1 { "was" } else { "were" };
-    format!("{acknowledged} {were} acknowledged, {}", losses(report))
+    let fate = match (lost, deleted) {
+        (0, 0) if had_cases(&MISSING) => "and none was lost".to_owned(),
+        (0, 0) => "but none was checked for loss".to_owned(),
+        (0, _) => format!("and only {} below the log start {} missing", number(deleted), were(deleted)),
+        _ => format!("and {} of them {} lost", number(lost), were(lost)),
+    };
+    // The records of aborted transactions cannot be lost.
+    let is_checked = had_cases(&MISSING) || had_cases(&["aborted-read"]);
+    (format!("{} acknowledged, {fate}", records(clients.sends.ok, "record")), is_checked)
 }
 
-/// Records are lost only for reasons that Kafka documents; otherwise the run does not pass.
-fn losses(report: &RunReport) -> String {
-    let checks = || report.checks.iter().filter(|check| matches!(check.id.as_str(), "lost-write" | "unseen"));
-    let allowed = checks().flat_map(|check| &check.allowed);
-    // What retention deletes is not lost.
-    let allowed: Vec<(&str, u64)> =
-        allowed.filter(|(reason, _)| *reason != "trimmed").map(|(reason, count)| (reason.as_str(), *count)).collect();
-    if !allowed.is_empty() {
-        let reasons: BTreeSet<&str> = allowed.iter().map(|(reason, _)| *reason).collect();
-        let reasons = reasons.into_iter().collect::<Vec<_>>().join(", ");
-        let lost = number(allowed.iter().map(|(_, count)| count).sum());
-        return format!("and {lost} of them were lost, as Kafka documents it ({reasons})");
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::Outcomes;
+    use checker::{CHECKS, CheckResult};
+
+    /// The answers for a producer, a bank and a copier, if each check had `cases`, and `found` allowed one finding.
+    fn answers(cases: u64, found: &str, reason: &str) -> [String; 3] {
+        let line = |id| {
+            let mut result = CheckResult::new(id);
+            result.opportunity(cases);
+            if id == found {
+                result.allow(reason);
+            }
+            CheckLine::from(&result)
+        };
+        let checks: Vec<CheckLine> = CHECKS.iter().map(|check| line(check.id)).collect();
+        let sends = Outcomes { ok: 9, ..Outcomes::default() };
+        [(0, 0), (3, 0), (3, 4)].map(|(committed, copied)| {
+            sentence("Yes", &ClientResults { sends, committed, copied, ..ClientResults::default() }, &checks)
+        })
     }
-    let has_read = checks().any(|check| check.outcome == CheckOutcome::Pass);
-    if has_read { "and none was lost".to_owned() } else { "and nothing was read".to_owned() }
+
+    const CLAIMS: [&str; 3] = ["none was lost", "as a whole", "exactly once"];
+
+    #[test]
+    fn a_claim_needs_cases() {
+        for ((with, without), claim) in answers(1, "", "").iter().zip(answers(0, "", "")).zip(CLAIMS) {
+            assert!(with.starts_with("Yes: ") && with.contains(claim), "{with}");
+            assert!(without.starts_with("Not shown: ") && !without.contains(claim), "{without}");
+        }
+    }
+
+    #[test]
+    fn no_check_with_an_allowed_loss_leaves_a_yes() {
+        for answer in CHECKS.iter().flat_map(|check| answers(1, check.id, "unclean-election")) {
+            assert!(answer.starts_with("Not every guarantee held: "), "{answer}");
+        }
+    }
+
+    #[test]
+    fn an_allowed_finding_removes_the_claims_that_it_refutes() {
+        for (check, first_refuted) in
+            MISSING.map(|id| (id, 0)).into_iter().chain(ATOMICITY.map(|id| (id, 1))).chain([("transform-once", 2)])
+        {
+            for (index, answer) in answers(1, check, "loss-beyond-budget").iter().enumerate() {
+                assert_eq!(answer.contains(CLAIMS[index]), index < first_refuted, "{check}: {answer}");
+            }
+        }
+    }
+
+    #[test]
+    fn a_stale_read_is_not_a_loss() {
+        let [answer, ..] = answers(1, "stale-poll", "stale-leader");
+        assert_eq!(answer, "Yes, apart from stale reads: 9 records were acknowledged, and none was lost.");
+    }
 }

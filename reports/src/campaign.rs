@@ -1,7 +1,8 @@
 //! The results of many runs, for people and for CI.
 
+use crate::allowed::{Allowance, rule};
 use crate::text::{counted, number, wrapped};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write;
 use std::time::Duration;
 
@@ -9,6 +10,8 @@ use std::time::Duration;
 const DESCRIBED: usize = 5;
 /// At most this many other failures are named.
 const NAMED: usize = 5;
+/// Notes are left out of a summary that would have more lines.
+const LINES: usize = 30;
 
 /// A finished or interrupted campaign.
 #[derive(Clone, Debug, Default)]
@@ -28,6 +31,48 @@ pub struct CampaignReport {
     pub repeated: (u64, u64),
     /// What else the reader must know: an interruption, or runs that could not be repeated.
     pub remarks: Vec<String>,
+    /// The number of runs that passed with allowed findings.
+    pub passed_with_findings: u64,
+    /// The allowed findings by reason.
+    pub allowed: BTreeMap<String, AllowedRuns>,
+    /// Why checks were turned off, by scenario and check.
+    pub turned_off: BTreeMap<(String, String), String>,
+}
+
+/// All runs with findings that are allowed for one reason.
+#[derive(Clone, PartialEq, Eq, Debug, Default)]
+pub struct AllowedRuns {
+    pub runs: u64,
+    /// The number of findings by scenario and check.
+    pub findings: BTreeMap<(String, String), u64>,
+}
+
+impl AllowedRuns {
+    /// What was found in which runs, Kafka's rule, and the setting that prevents it.
+    #[must_use]
+    pub fn summary(&self, reason: &str) -> String {
+        let mut allowance = Allowance { reason, findings: BTreeMap::new() };
+        for ((_, check), count) in &self.findings {
+            *allowance.findings.entry(check).or_default() += count;
+        }
+        let (runs, scenarios) = (counted(self.runs, "run"), scenarios(self.findings.keys()));
+        format!("{} In {runs} of {scenarios}. {}", allowance.summary(), rule(reason))
+    }
+}
+
+/// The names of the scenarios in these keys, or their number if there are many.
+fn scenarios<'a>(keys: impl Iterator<Item = &'a (String, String)>) -> String {
+    let names: BTreeSet<&str> = keys.map(|(scenario, _)| scenario.as_str()).collect();
+    if names.len() > NAMED { counted(names.len() as u64, "scenario") } else { Vec::from_iter(names).join(", ") }
+}
+
+/// What the verdicts do not show: checks that were turned off, and allowed findings.
+pub(crate) fn notes(report: &CampaignReport) -> Vec<String> {
+    let checks: BTreeSet<&str> = report.turned_off.keys().map(|(_, check)| check.as_str()).collect();
+    let off = (!checks.is_empty()).then(|| {
+        format!("Turned off in {}: {}.", scenarios(report.turned_off.keys()), Vec::from_iter(checks).join(", "))
+    });
+    off.into_iter().chain(report.allowed.iter().map(|(reason, runs)| runs.summary(reason))).collect()
 }
 
 /// All runs that failed in the same way.
@@ -96,6 +141,13 @@ pub fn text(report: &CampaignReport) -> String {
     let repeated = counted(repeated, "run");
     let _ = writeln!(text, "{repeated} repeated in another process, {different} with another fingerprint");
     report.remarks.iter().for_each(|remark| text.push_str(&format!("{remark}\n")));
+    for note in notes(report).iter().map(|note| wrapped(note, 0)) {
+        if text.lines().count() + note.lines().count() >= LINES {
+            text.push_str("… and more; --format json lists all allowed findings and all checks that were turned off\n");
+            break;
+        }
+        let _ = writeln!(text, "{note}");
+    }
     text
 }
 
@@ -108,7 +160,11 @@ pub(crate) fn result(report: &CampaignReport) -> String {
         0 => String::new(),
         some => format!("; {}", counted(some as u64, "different failure")),
     };
-    format!("{}{verdicts}{failures}", counted(report.runs, "run"))
+    let allowed = match report.passed_with_findings {
+        0 => String::new(),
+        some => format!("; {} passed with allowed findings", number(some)),
+    };
+    format!("{}{verdicts}{allowed}{failures}", counted(report.runs, "run"))
 }
 
 /// One guarantee of a scenario, as a test case.
@@ -126,6 +182,9 @@ pub fn junit(report: &CampaignReport) -> String {
     for ((scenario, check), guarantee) in &report.guarantees {
         let failure = report.failures.iter().find(|failure| (&failure.scenario, &failure.check) == (scenario, check));
         suites.entry(scenario).or_default().push(Case { check, guarantee: *guarantee, failure });
+    }
+    for (scenario, check) in report.turned_off.keys().filter(|key| !report.guarantees.contains_key(key)) {
+        suites.entry(scenario).or_default().push(Case { check, guarantee: Guarantee::default(), failure: None });
     }
     // Panics, inconclusive runs and the like have no check.
     for failure in &report.failures {
@@ -154,13 +213,29 @@ pub fn junit(report: &CampaignReport) -> String {
                     let message = format!("{seen}, after another violation");
                     writeln!(xml, "    {case}><failure message=\"{message}\"/></testcase>")
                 }
-                None => writeln!(xml, "    {case}/>"),
+                None => match caveat(report, &(scenario.to_owned(), check.to_owned())) {
+                    Some(element) => writeln!(xml, "    {case}>{element}</testcase>"),
+                    None => writeln!(xml, "    {case}/>"),
+                },
             };
         }
         let _ = writeln!(xml, "  </testsuite>");
     }
     xml.push_str("</testsuites>\n");
     xml
+}
+
+/// The element for a case that did not fail, but was turned off or had allowed findings.
+fn caveat(report: &CampaignReport, case: &(String, String)) -> Option<String> {
+    if let Some(why) = report.turned_off.get(case) {
+        return Some(format!("<skipped message=\"turned off: {}\"/>", escaped(why)));
+    }
+    let lines = report.allowed.iter().filter_map(|(reason, runs)| {
+        let allowance = Allowance { reason, findings: [(case.1.as_str(), *runs.findings.get(case)?)].into() };
+        Some(format!("{} {}", allowance.summary(), rule(reason)))
+    });
+    let text = lines.collect::<Vec<_>>().join("\n");
+    (!text.is_empty()).then(|| format!("<system-out>{}</system-out>", escaped(&text)))
 }
 
 /// Replaces the characters that XML reserves, and those that it cannot contain.
@@ -202,10 +277,13 @@ pub fn github_annotations(report: &CampaignReport) -> String {
 #[must_use]
 pub fn github_summary(report: &CampaignReport) -> String {
     let mut text = format!("### trial explore\n\n{}\n", result(report));
+    let cell = |text: &str| text.replace('|', "\\|").replace(['\n', '\r'], " ").replace('<', "&lt;");
+    for note in notes(report) {
+        let _ = writeln!(text, "\n{}", cell(&note));
+    }
     if !report.failures.is_empty() {
         text.push_str("\n| scenario | first violation | runs | what broke | run it again |\n|---|---|---|---|---|\n");
     }
-    let cell = |text: &str| text.replace('|', "\\|").replace(['\n', '\r'], " ").replace('<', "&lt;");
     for (at, failure) in report.failures.iter().enumerate() {
         let FailureReport { scenario, check, count, what, reproduce, .. } = failure;
         let (scenario, check, what) = (cell(scenario), cell(check), cell(what));
@@ -257,6 +335,21 @@ mod tests {
         let long = text(&report(1000));
         assert!(long.lines().count() <= 30, "{long}");
         assert!(long.contains("and 990 more failures") && long.contains("1,000 different failures"), "{long}");
+    }
+
+    #[test]
+    fn every_format_names_allowed_losses_and_checks_that_were_off() {
+        let case = |check: &str| ("scenario-0".to_owned(), check.to_owned());
+        let mut report = report(0);
+        let runs = AllowedRuns { runs: 2, findings: [(case("duplicate"), 7)].into() };
+        report.allowed.insert("no-idempotence-retry".to_owned(), runs);
+        report.turned_off.insert(case("cleanup-progress"), "too slow".to_owned());
+        for text in [text(&report), junit(&report), github_summary(&report), crate::campaign_page("", &report)] {
+            for part in ["written twice (7 times)", "enable.idempotence=true", "cleanup-progress"] {
+                assert!(text.contains(part), "{part}: {text}");
+            }
+        }
+        assert!(junit(&report).contains("<skipped message=\"turned off: too slow\"/>"));
     }
 
     #[test]

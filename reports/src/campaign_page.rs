@@ -1,6 +1,6 @@
 //! A campaign as one HTML file, without scripts.
 
-use crate::campaign::{CampaignReport, FailureReport, ScenarioRuns};
+use crate::campaign::{CampaignReport, FailureReport, ScenarioRuns, notes};
 use crate::html::{Text, fill};
 use crate::text::{counted, number};
 use broker_types::Mark;
@@ -15,7 +15,10 @@ pub fn campaign_page(title: &str, report: &CampaignReport) -> String {
     let parts: BTreeMap<&str, String> = [
         ("title", Text(title).to_string()),
         ("result", Text(&crate::campaign::result(report)).to_string()),
-        ("remarks", report.remarks.iter().map(|remark| format!("<p>{}</p>\n", Text(remark))).collect()),
+        (
+            "remarks",
+            report.remarks.iter().chain(&notes(report)).map(|remark| format!("<p>{}</p>\n", Text(remark))).collect(),
+        ),
         ("failures", failures(report)),
         ("scenarios", scenarios(report)),
         ("reached", reached(report)),

@@ -2,10 +2,11 @@
 
 use crate::fault::{merged, phrase};
 use crate::life::{Step, life};
-use crate::text::counted;
+use crate::story::{Concern, Replicas};
+use crate::text::{counted, moment};
 use crate::{RunReport, Timeline, story};
 use broker_types::{Offset, TopicIdPartition};
-use checker::{CHECKS, CheckInfo, Evidence, Subject, Violation};
+use checker::{CHECKS, CheckInfo, Evidence, Lost, Reason, Subject, Violation};
 use std::collections::BTreeSet;
 use std::time::Duration;
 
@@ -73,19 +74,53 @@ pub(crate) fn cause(report: &RunReport, verbose: bool) -> Option<Cause> {
         lines.extend(line_of(first));
         shows_violation = true;
     }
+    let mut state = None;
     if !shows_violation {
-        lines = before(report, first);
+        let concern = Concern::of(&report.timeline, first);
+        lines = before(report, first, &concern);
+        state = concern.partitions.first().and_then(|partition| state_at(&report.timeline, *partition, first));
     }
     if !verbose {
         shorten(&mut lines);
     }
     let mut evidence = if shows_violation && !verbose { Vec::new() } else { first.evidence.clone() };
-    if speaks_for_itself(first) && !evidence.is_empty() {
-        return Some(Cause { sentence: capitalized(&evidence.remove(0)), lines, evidence });
-    }
+    let sentence = match speaks_for_itself(first) && !evidence.is_empty() {
+        true => capitalized(&evidence.remove(0)),
+        false => sentence(report, first),
+    };
+    evidence.extend(state);
     let mut seen = BTreeSet::new();
     evidence.retain(|line| seen.insert(line.clone()));
-    Some(Cause { sentence: sentence(report, first), lines, evidence })
+    Some(Cause { sentence, lines, evidence })
+}
+
+/// The replicas of a partition at the time of a violation.
+fn state_at(timeline: &Timeline, partition: TopicIdPartition, violation: &Violation) -> Option<String> {
+    let at = violation.at_ns.map(Duration::from_nanos);
+    let state = Replicas::of(timeline).state(partition, at.unwrap_or(Duration::MAX))?;
+    Some(format!("{} at {}: {state}", timeline.partition_name(partition), at.map_or("the end".to_owned(), moment)))
+}
+
+/// Whether almost any bug can fail this check, so that its name does not point to a cause.
+#[must_use]
+pub fn is_general(check: &str) -> bool {
+    CheckInfo::find(check).is_none() || matches!(check, "canaries" | "converges" | "unresolved-op" | "groups-stable")
+}
+
+/// The limit of Kafka that a violation of this run shows, in a sentence.
+#[must_use]
+pub fn known_limit(report: &RunReport) -> Option<&'static str> {
+    let hangs = |partition, offset: Offset| {
+        let subject = Some(Subject { log: report.timeline.partition_name(partition), offset: Some(offset.0) });
+        report.violations.iter().any(|one| one.check == "hanging-transaction" && one.subject == subject)
+    };
+    let ledger = report.timeline.context.ledger.iter().flatten();
+    ledger.filter(|entry| entry.reason == Reason::UncleanElection).find_map(|entry| match &entry.lost {
+        Lost::Marker { partition, offsets, .. } if hangs(*partition, offsets.start) => {
+            Some(crate::allowed::REMOVED_MARKER)
+        }
+        _ => None,
+    })
 }
 
 /// Whether the first fact of a violation says more than the name of its check: a panic, an expectation of the scenario, or a
@@ -100,9 +135,13 @@ fn capitalized(text: &str) -> String {
     format!("{first}{}.", chars.as_str().trim_end_matches('.'))
 }
 
-/// Nodes see a violation before clients do, and the end of a run shows what was left of it.
-fn rank(violation: &Violation) -> (u64, Option<Evidence>) {
-    (violation.at_ns.unwrap_or(u64::MAX), CheckInfo::find(&violation.check).map(|check| check.evidence))
+/// Nodes see a violation before clients do, and the end of a run shows what was left of it. Specific checks come first.
+fn rank(violation: &Violation) -> (u64, Option<Evidence>, bool) {
+    (
+        violation.at_ns.unwrap_or(u64::MAX),
+        CheckInfo::find(&violation.check).map(|check| check.evidence),
+        is_general(&violation.check),
+    )
 }
 
 /// What the first violation means for clients, if another check shows that for the same record; otherwise what it is.
@@ -202,11 +241,10 @@ fn fault_number(index: usize, of: usize) -> String {
     format!("fault {} of {of}", index + 1)
 }
 
-/// The faults, and the elections of the partition, before a violation that no record explains.
-fn before(report: &RunReport, first: &Violation) -> Vec<Line> {
+/// The faults, and the events and losses of what is concerned, before a violation that no record explains.
+fn before(report: &RunReport, first: &Violation, concern: &Concern<'_>) -> Vec<Line> {
     let timeline = &report.timeline;
     let end = first.at_ns.map_or(Duration::MAX, Duration::from_nanos);
-    let about = first.subject.as_ref().and_then(|subject| partition(timeline, &subject.log));
     let all = merged(&timeline.faults);
     let faults = all.iter().enumerate().filter(|(_, fault)| fault.from <= end);
     let mut lines: Vec<Line> = faults
@@ -217,7 +255,8 @@ fn before(report: &RunReport, first: &Violation) -> Vec<Line> {
             is_violation: false,
         })
         .collect();
-    let events = story::events(timeline, about).into_iter().filter(|(at, _)| *at <= end);
+    let events = [story::events(timeline, concern), concern.losses(), concern.transactions(end)];
+    let events = events.into_iter().flatten().filter(|(at, _)| *at <= end);
     lines.extend(events.map(|(at, text)| Line { at: Some(at), text, note: String::new(), is_violation: false }));
     lines.sort_by_key(|line| line.at);
     lines.extend(line_of(first).filter(|_| !speaks_for_itself(first)));

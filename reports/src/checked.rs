@@ -1,7 +1,8 @@
 //! `trial check`: judged histories, and their JSON. The schema is `schemas/check.v1.json`.
 
-use crate::groups;
-use checker::{CheckResult, Judged, Verdict, Violation};
+use crate::json::{allowed, check, finding};
+use crate::{CheckLine, groups};
+use checker::{CheckResult, Judged, Verdict};
 use serde_json::{Value, json};
 
 /// One history and its judgement.
@@ -35,6 +36,7 @@ pub fn check_json(histories: &[Checked]) -> Value {
 fn one(checked: &Checked) -> Value {
     let judged = checked.judged.as_ref().ok();
     let checks = judged.map_or(&[][..], |judged| &judged.checks);
+    let lines = judged.map(lines).unwrap_or_default();
     json!({
         "history": checked.history,
         "verdict": judged.map_or_else(|| "invalid".to_owned(), |judged| judged.verdict.to_string()),
@@ -44,28 +46,14 @@ fn one(checked: &Checked) -> Value {
         "realtime_lag_ms": judged.and_then(|judged| judged.lag).map(|lag| lag.ns() / 1_000_000),
         "groups": groups::groups_json(judged.map_or(&[], |judged| &judged.groups)),
         "reasons": judged.map_or(&[][..], |judged| &judged.reasons),
-        "checks": checks.iter().map(check).collect::<Vec<_>>(),
-        "violations": checks.iter().flat_map(|check| &check.violations).map(violation).collect::<Vec<_>>(),
+        "checks": lines.iter().map(check).collect::<Vec<_>>(),
+        "violations": checks.iter().flat_map(|check| &check.violations).map(finding).collect::<Vec<_>>(),
+        "allowed": judged.map_or(json!([]), |judged| allowed(&lines, &judged.context)),
     })
 }
 
-fn check(result: &CheckResult) -> Value {
-    json!({
-        "id": result.id,
-        "outcome": result.outcome,
-        "opportunities": result.opportunities,
-        "allowed": result.allowed_in_all(),
-        "allowed_reasons": result.allowed,
-        "violations": result.violations_in_all,
-    })
-}
-
-fn violation(violation: &Violation) -> Value {
-    json!({
-        "check": violation.check,
-        "guarantee": violation.guarantee,
-            "subject": violation.subject.as_ref().map(ToString::to_string),
-        "evidence": violation.evidence,
-        "at_ms": violation.at_ns.map(|ns| ns / 1_000_000),
-    })
+pub(crate) fn lines(judged: &Judged) -> Vec<CheckLine> {
+    let line =
+        |result: &CheckResult| CheckLine { turned_off: judged.turned_off.get(&result.id).cloned(), ..result.into() };
+    judged.checks.iter().map(line).collect()
 }

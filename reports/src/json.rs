@@ -1,7 +1,9 @@
 //! `trial run --format json`. The schema is `schemas/run.v1.json`. Times are milliseconds of simulated time.
 
+use crate::allowed::{Harm, allowances};
 use crate::terminal::SHORT_STORY;
-use crate::{RunReport, answer, cause, groups, outages, story};
+use crate::{CheckLine, RunReport, answer, cause, groups, outages, story};
+use checker::{Context, Reason, Violation};
 use serde_json::{Value, json};
 use std::time::Duration;
 
@@ -48,20 +50,52 @@ pub fn run_json(report: &RunReport) -> Value {
             "effects": fault.effects,
             "required": fault.required,
         })).collect::<Vec<_>>(),
-        "checks": report.checks.iter().map(|check| json!({
-            "id": check.id,
-            "outcome": check.outcome,
-            "opportunities": check.opportunities,
-            "allowed": check.allowed.values().sum::<u64>(),
-            "allowed_reasons": check.allowed,
-            "violations": check.violations,
-        })).collect::<Vec<_>>(),
-        "violations": report.violations.iter().map(|violation| json!({
-            "check": violation.check,
-            "guarantee": violation.guarantee,
-            "subject": violation.subject.as_ref().map(ToString::to_string),
-            "evidence": violation.evidence,
-            "at_ms": violation.at_ns.map(|ns| ns / 1_000_000),
-        })).collect::<Vec<_>>(),
+        "checks": report.checks.iter().map(check).collect::<Vec<_>>(),
+        "violations": report.violations.iter().map(finding).collect::<Vec<_>>(),
+        "allowed": allowed(&report.checks, &timeline.context),
     })
+}
+
+pub(crate) fn check(check: &CheckLine) -> Value {
+    json!({
+        "id": check.id,
+        "outcome": check.outcome,
+        "opportunities": check.opportunities,
+        "allowed": check.allowed.values().sum::<u64>(),
+        "allowed_reasons": check.allowed,
+        "violations": check.violations,
+        "turned_off": check.turned_off,
+    })
+}
+
+pub(crate) fn finding(violation: &Violation) -> Value {
+    json!({
+        "check": violation.check,
+        "guarantee": violation.guarantee,
+        "subject": violation.subject.as_ref().map(ToString::to_string),
+        "evidence": violation.evidence,
+        "at_ms": violation.at_ns.map(|ns| ns / 1_000_000),
+    })
+}
+
+/// The allowed findings by reason.
+pub(crate) fn allowed(checks: &[CheckLine], context: &Context) -> Value {
+    let all = allowances(checks).into_iter().map(|allowance| {
+        let reason = Reason::find(allowance.reason);
+        let found = checks.iter().flat_map(|check| &check.allowed_findings);
+        let found = found.filter(|one| one.reason == allowance.reason).map(|one| finding(&one.finding));
+        json!({
+            "reason": allowance.reason,
+            "summary": allowance.summary(),
+            "harmless": allowance.harm() != Harm::Damage,
+            "rule": reason.map(Reason::rule),
+            "prevention": reason.and_then(Reason::prevention),
+            "losses": allowance.losses(context).iter().map(|entry| json!({
+                "at_ms": entry.at.0 / 1_000_000,
+                "what": entry.describe(context),
+            })).collect::<Vec<_>>(),
+            "findings": found.collect::<Vec<_>>(),
+        })
+    });
+    all.collect()
 }

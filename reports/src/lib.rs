@@ -3,6 +3,7 @@
 //! [`RunReport`] holds everything about a run, [`Checked`] everything about a history. What happened in a run is data, its
 //! [`Timeline`]; every text is generated from there.
 
+mod allowed;
 mod answer;
 pub mod campaign;
 mod campaign_page;
@@ -18,19 +19,21 @@ pub mod lessons;
 mod life;
 mod observations;
 mod outages;
+mod recorded_run;
 mod run_report;
 mod story;
 pub mod terminal;
 pub mod text;
 mod timeline;
 
-pub use campaign::{CampaignReport, FailureReport, Guarantee, ScenarioRuns};
+pub use campaign::{AllowedRuns, CampaignReport, FailureReport, Guarantee, ScenarioRuns};
 pub use campaign_page::campaign_page;
-pub use cause::{failure, first_check, first_record, life_of};
+pub use cause::{failure, first_check, first_record, is_general, known_limit, life_of};
 pub use checked::{Checked, check_json};
 pub use html::page;
 pub use json::run_json;
 pub use life::{Step, life};
 pub use observations::Observations;
+pub use recorded_run::add_recorded_run;
 pub use run_report::{CheckLine, RunReport};
 pub use timeline::{ClientResults, Event, FaultLine, Lag, Observed, Outcomes, ProcessChange, Timeline, What};

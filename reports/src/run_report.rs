@@ -1,7 +1,8 @@
 //! Everything that is reported about one run.
 
 use crate::Timeline;
-use checker::{CheckOutcome, CheckResult, Verdict, Violation};
+use crate::text::{counted, number};
+use checker::{AllowedFinding, CheckOutcome, CheckResult, Verdict, Violation};
 use std::collections::BTreeMap;
 
 /// A finished run. Two runs of the same build and seed have equal reports.
@@ -49,6 +50,54 @@ pub struct CheckLine {
     pub allowed: BTreeMap<String, u64>,
     /// The number of violations, those without evidence included.
     pub violations: u64,
+    /// The first allowed findings of each reason, with their evidence.
+    pub allowed_findings: Vec<AllowedFinding>,
+    /// Why the check could not fail in this run; `None` if it was on.
+    pub turned_off: Option<String>,
+}
+
+/// How a check counts in a summary.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum Standing {
+    Failed,
+    Passed,
+    Allowed,
+    Undecided,
+    Off,
+    Idle,
+}
+
+impl CheckLine {
+    pub(crate) fn standing(&self) -> Standing {
+        match self.outcome {
+            CheckOutcome::Violation => Standing::Failed,
+            CheckOutcome::Unknown => Standing::Undecided,
+            _ if !self.allowed.is_empty() => Standing::Allowed,
+            _ if self.turned_off.is_some() => Standing::Off,
+            CheckOutcome::Pass => Standing::Passed,
+            CheckOutcome::Vacuous => Standing::Idle,
+        }
+    }
+}
+
+/// `62 checks passed, 3 had allowed findings, 2 turned off, 38 had nothing to check`
+pub(crate) fn tally(checks: &[CheckLine]) -> String {
+    let mut counts: BTreeMap<Standing, u64> = BTreeMap::new();
+    for check in checks {
+        *counts.entry(check.standing()).or_default() += 1;
+    }
+    let parts = counts.into_iter().enumerate().map(|(index, (standing, count))| {
+        let what = match standing {
+            Standing::Failed => "failed",
+            Standing::Passed => "passed",
+            Standing::Allowed => "had allowed findings",
+            Standing::Undecided => "not decided",
+            Standing::Off => "turned off",
+            Standing::Idle => "had nothing to check",
+        };
+        format!("{} {what}", if index == 0 { counted(count, "check") } else { number(count) })
+    });
+    parts.collect::<Vec<_>>().join(", ")
 }
 
 impl From<&CheckResult> for CheckLine {
@@ -59,6 +108,8 @@ impl From<&CheckResult> for CheckLine {
             opportunities: result.opportunities,
             allowed: result.allowed.clone(),
             violations: result.violations_in_all,
+            allowed_findings: result.allowed_findings.clone(),
+            turned_off: None,
         }
     }
 }

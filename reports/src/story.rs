@@ -2,11 +2,18 @@
 //!
 //! A line states what a node reported, and no cause of it: causes need proof, which the evidence of the checks has.
 
+mod concern;
+mod replicas;
+
+pub(crate) use concern::Concern;
+pub(crate) use replicas::Replicas;
+
 use crate::fault::{merged, phrase};
 use crate::text::{counted, list, moment, number, seconds};
 use crate::{Event, FaultLine, Outcomes, Timeline, What};
 use broker_types::observation::{GroupChanged, GroupState};
 use broker_types::{NodeId, Observation, Offset, TopicIdPartition};
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 /// Equal events of several partitions become one line if they are this close.
@@ -62,13 +69,29 @@ pub fn story(timeline: &Timeline, max_lines: usize) -> Vec<String> {
     story
 }
 
-/// The important events that concern a partition or whole nodes, faults excluded.
-pub(crate) fn events(timeline: &Timeline, partition: Option<TopicIdPartition>) -> Vec<(Duration, String)> {
-    let lines = timeline.events.iter().flat_map(|event| self::event(event, timeline));
-    let is_near =
-        |line: &Line| line.partitions.is_empty() || partition.is_some_and(|one| line.partitions.contains(&one));
-    let important = lines.filter(|line| line.importance <= Importance::IsrShrink && is_near(line));
-    important.map(|line| (line.at, text(&line, timeline))).collect()
+/// The events of what is concerned, and the important ones of whole nodes, faults excluded.
+pub(crate) fn events(timeline: &Timeline, concern: &Concern<'_>) -> Vec<(Duration, String)> {
+    let replicas = Replicas::of(timeline);
+    let concerned = timeline.events.iter().filter(|event| concern.includes(event) == Some(true));
+    let times: BTreeSet<Duration> = concerned.map(|event| event.at).collect();
+    let lines = causes_first(timeline).into_iter().flat_map(|event| {
+        let is_cause = is_fencing(event) && times.contains(&event.at);
+        let is_shown = concern.includes(event).or(is_cause.then_some(true));
+        let lines = self::event(event, timeline, &replicas).into_iter();
+        lines.filter(move |line| is_shown.unwrap_or(line.importance <= Importance::IsrShrink))
+    });
+    lines.map(|line| (line.at, text(&line, timeline))).collect()
+}
+
+/// The events in order of time. The controller records a fencing after the changes that follow from it.
+fn causes_first(timeline: &Timeline) -> Vec<&Event> {
+    let mut events: Vec<&Event> = timeline.events.iter().collect();
+    events.sort_by_key(|event| (event.at, !is_fencing(event)));
+    events
+}
+
+fn is_fencing(event: &Event) -> bool {
+    matches!(event.what, What::Observed(Observation::BrokerFenced(_)))
 }
 
 fn text(line: &Line, timeline: &Timeline) -> String {
@@ -83,7 +106,8 @@ fn text(line: &Line, timeline: &Timeline) -> String {
 fn lines(timeline: &Timeline) -> Vec<Line> {
     let faults = merged(&timeline.faults);
     let faults = faults.iter().map(|one| fault(one, timeline));
-    let events = timeline.events.iter().flat_map(|event| self::event(event, timeline));
+    let replicas = Replicas::of(timeline);
+    let events = causes_first(timeline).into_iter().flat_map(|event| self::event(event, timeline, &replicas));
     let mut all: Vec<Line> = faults.chain(events).collect();
     // The sort is stable: of a fault and an event at the same time, the fault comes first.
     all.sort_by_key(|line| line.at);
@@ -109,7 +133,7 @@ fn joinable<'a>(lines: &'a mut [Line], line: &Line) -> Option<&'a mut Line> {
         if earlier.before == line.before && earlier.after == line.after {
             return Some(earlier);
         }
-        if earlier.at < line.at {
+        if earlier.at < line.at || line.partitions.iter().any(|one| earlier.partitions.contains(one)) {
             return None;
         }
     }
@@ -130,7 +154,7 @@ fn fault(fault: &FaultLine, timeline: &Timeline) -> Line {
     }
 }
 
-fn event(event: &Event, timeline: &Timeline) -> Vec<Line> {
+fn event(event: &Event, timeline: &Timeline, replicas: &Replicas<'_>) -> Vec<Line> {
     let names = |nodes: &[NodeId]| list(&nodes.iter().map(|node| timeline.node_name(*node)).collect::<Vec<_>>());
     let node = timeline.node_name(event.node);
     let line = |importance, before: String, after: String| Line {
@@ -145,8 +169,18 @@ fn event(event: &Event, timeline: &Timeline) -> Vec<Line> {
     match &event.what {
         What::LeaderChanged { to: None, .. } => one(Importance::Danger, "no leader is left for ".to_owned()),
         What::LeaderChanged { to: Some(leader), leader_epoch, unclean, .. } => {
+            let former = event.partition.and_then(|partition| replicas.before(partition, event.at, *leader_epoch));
             let (importance, unclean) = match unclean {
-                true => (Importance::Danger, ", from outside the ISR"),
+                true if former.is_some_and(|former| {
+                    former.last_known_elr.contains(leader) && former.elr.iter().all(|node| node == leader)
+                }) =>
+                {
+                    (Importance::Danger, ", as its last known leader")
+                }
+                false if former.is_some_and(|former| former.elr.contains(leader)) => {
+                    (Importance::Turn, ", as an eligible replica")
+                }
+                true => (Importance::Danger, ", in an unclean election"),
                 false => (Importance::Turn, ""),
             };
             let before = format!("{} becomes leader of ", timeline.node_name(*leader));
@@ -157,12 +191,14 @@ fn event(event: &Event, timeline: &Timeline) -> Vec<Line> {
                 all.iter().filter(|node| !others.contains(node)).copied().collect()
             };
             let (left, joined) = (without(from, to), without(to, from));
-            let changes = [(Importance::IsrShrink, left, "leave"), (Importance::Membership, joined, "join")];
-            let changes = changes.into_iter().filter(|(_, nodes, _)| !nodes.is_empty());
+            let shortage = event.partition.and_then(|partition| replicas.shortage(partition, event.at, to));
+            let shrink = if shortage.is_some() { Importance::Change } else { Importance::IsrShrink };
+            let changes = [(shrink, left, "leave", shortage), (Importance::Membership, joined, "join", None)];
+            let changes = changes.into_iter().filter(|(_, nodes, ..)| !nodes.is_empty());
             changes
-                .map(|(importance, nodes, verb)| {
+                .map(|(importance, nodes, verb, after)| {
                     let s = if nodes.len() == 1 { "s" } else { "" };
-                    line(importance, format!("{} {verb}{s} the ISR of ", names(&nodes)), String::new())
+                    line(importance, format!("{} {verb}{s} the ISR of ", names(&nodes)), after.unwrap_or_default())
                 })
                 .collect()
         }
@@ -173,7 +209,11 @@ fn event(event: &Event, timeline: &Timeline) -> Vec<Line> {
                     1 => format!("offset {}", fact.to),
                     _ => format!("offsets {} to {}", fact.to, Offset(fact.from.0 - 1)),
                 };
-                one(Importance::Change, format!("{node} removes {offsets} from its log of "))
+                let (importance, markers) = match replicas.removed_markers(event.node, event.at, fact) {
+                    0 => (Importance::Change, String::new()),
+                    some => (Importance::Turn, format!(", with {}", counted(some, "transaction marker"))),
+                };
+                vec![line(importance, format!("{node} removes {offsets} from its log of "), markers)]
             }
             Observation::LogLoaded(_) => {
                 one(Importance::Routine, format!("{node} removes the torn end of its log of "))

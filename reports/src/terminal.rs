@@ -1,10 +1,12 @@
 //! The report for a terminal: the verdict, the evidence, what happened, and the command that runs it again.
 
+use crate::allowed::allowances;
 use crate::cause::Cause;
 use crate::fault::merged;
+use crate::run_report::{Standing, tally};
 use crate::text::{counted, labeled, moment, number, seconds, wrapped};
 use crate::{CheckLine, Checked, FaultLine, RunReport, Timeline, answer, cause, groups, outages, story};
-use checker::{CheckOutcome, Verdict, Violation};
+use checker::{Context, Verdict, Violation};
 use owo_colors::{OwoColorize, Style};
 use std::fmt::Write;
 use std::time::Duration;
@@ -23,15 +25,21 @@ pub fn render(report: &RunReport, color: bool, verbose: bool) -> String {
     let mut text = String::new();
     headline(&mut text, report, &paint);
     match cause::cause(report, verbose) {
-        Some(cause) => self::cause(&mut text, &cause, &paint),
+        Some(cause) => {
+            self::cause(&mut text, &cause, &paint);
+            allowed_summary(&mut text, &report.checks, &timeline.context, &paint, verbose);
+        }
         None => {
-            let _ = writeln!(text, "  {}", paint.dim(&report.question));
+            if !report.question.is_empty() {
+                let _ = writeln!(text, "  {}", paint.dim(&report.question));
+            }
             if let Some(answer) = answer::answer(report) {
                 let _ = writeln!(text, "{}", wrapped(&answer, 2));
             }
             for reason in &report.reasons {
                 let _ = writeln!(text, "{}", wrapped(reason, 2));
             }
+            allowed_summary(&mut text, &report.checks, &timeline.context, &paint, verbose);
             events(&mut text, timeline, if verbose { usize::MAX } else { SHORT_STORY });
         }
     }
@@ -71,7 +79,7 @@ fn events(text: &mut String, timeline: &Timeline, max_lines: usize) {
 
 /// What broke, and how it came to that.
 fn cause(text: &mut String, cause: &Cause, paint: &Paint) {
-    let _ = writeln!(text, "  {}", paint.head(&cause.sentence));
+    let _ = writeln!(text, "{}", paint.head(&wrapped(&cause.sentence, 2)));
     for line in &cause.lines {
         let at = line.at.map_or_else(|| "…".to_owned(), moment);
         let sign = if line.is_violation { paint.bad("✗") } else { " ".to_owned() };
@@ -81,41 +89,56 @@ fn cause(text: &mut String, cause: &Cause, paint: &Paint) {
             (false, true) => format!("{:padding$}  {}", "", paint.bad(&line.note)),
             (false, false) => format!("{:padding$}  {}", "", paint.dim(&line.note)),
         };
-        let _ = writeln!(text, "  {sign} {at:>9}  {}{note}", line.text);
+        let what = labeled(&" ".repeat(15), &line.text, 17);
+        let _ = writeln!(text, "  {sign} {at:>9}  {}{note}", what.trim_start());
     }
     for line in &cause.evidence {
         let _ = writeln!(text, "{}", wrapped(line, 4));
     }
 }
 
+/// What Kafka allows of the findings, and why.
+fn allowed_summary(text: &mut String, checks: &[CheckLine], context: &Context, paint: &Paint, verbose: bool) {
+    for allowance in allowances(checks) {
+        let _ = writeln!(text, "{}", paint.warn(&wrapped(&allowance.summary(), 2)));
+        for line in allowance.explanation(context, verbose) {
+            let _ = writeln!(text, "{}", wrapped(&line, 4));
+        }
+    }
+}
+
+fn allowed_evidence(text: &mut String, checks: &[CheckLine], paint: &Paint) {
+    for one in checks.iter().flat_map(|check| &check.allowed_findings) {
+        let _ = writeln!(text, "\n{}  allowed ({})", paint.warn(&one.finding.check), one.reason);
+        for line in &one.finding.evidence {
+            let _ = writeln!(text, "    {line}");
+        }
+    }
+}
+
+/// The end of the headline of a pass, which is all that `--quiet` prints.
+fn caveat(verdict: Verdict, checks: &[CheckLine]) -> &'static str {
+    let has_findings = checks.iter().any(|check| !check.allowed.is_empty());
+    if verdict == Verdict::Pass && has_findings { " · with allowed findings" } else { "" }
+}
+
 /// One line about all checks.
 fn summary(text: &mut String, checks: &[CheckLine]) {
-    let of = |outcome: CheckOutcome| checks.iter().filter(move |check| check.outcome == outcome);
-    let count = |outcome: CheckOutcome| of(outcome).count() as u64;
-    let (failed, all) = (count(CheckOutcome::Violation), checks.len() as u64);
-    let idle = match count(CheckOutcome::Vacuous) {
-        0 => String::new(),
-        idle => format!(", {idle} had nothing to check"),
+    let failed = checks.iter().filter(|check| check.standing() == Standing::Failed);
+    let names: Vec<&str> = failed.map(|check| check.id.as_str()).collect();
+    let line = match (names.len(), checks.len()) {
+        (_, 0) => return,
+        (0, _) => tally(checks),
+        (failed, all) => format!("{failed} of {all} checks failed: {}", names.join(", ")),
     };
-    let unknown = match count(CheckOutcome::Unknown) {
-        0 => String::new(),
-        unknown => format!(", {unknown} not decided"),
-    };
-    let _ = match failed {
-        0 if all == 0 => Ok(()),
-        0 => writeln!(text, "  {} passed{unknown}{idle}; -v lists all.", counted(count(CheckOutcome::Pass), "check")),
-        _ => {
-            let names: Vec<&str> = of(CheckOutcome::Violation).map(|check| check.id.as_str()).collect();
-            let line = format!("{} of {all} checks failed: {}; -v lists all.", number(failed), names.join(", "));
-            writeln!(text, "{}", wrapped(&line, 2))
-        }
-    };
+    let _ = writeln!(text, "{}", wrapped(&format!("{line}; -v lists all."), 2));
 }
 
 /// What only `-v` shows: all violations, the whole story, the traffic, faults with their effects, and every check.
 fn details(text: &mut String, report: &RunReport, paint: &Paint) {
     let timeline = &report.timeline;
     violations(text, &report.violations, &report.checks, paint, true);
+    allowed_evidence(text, &report.checks, paint);
     if !report.violations.is_empty() {
         let _ = writeln!(text, "\n{}", paint.head("What happened"));
         for line in story::story(timeline, usize::MAX) {
@@ -149,7 +172,10 @@ pub fn render_checked(checked: &Checked, color: bool, verbose: bool) -> String {
     };
     let model = judged.model.map(|model| format!(" · model {model}")).unwrap_or_default();
     let operations = counted(judged.operations as u64, "operation");
-    let _ = writeln!(text, "{}  {name}{model} · {operations}", word(judged.verdict, &paint));
+    let lines = crate::checked::lines(judged);
+    let caveat = caveat(judged.verdict, &lines);
+    let _ = writeln!(text, "{}  {name}{model} · {operations}{caveat}", word(judged.verdict, &paint));
+    allowed_summary(&mut text, &lines, &judged.context, &paint, verbose);
     if let Some(lag) = judged.lag {
         let _ = writeln!(text, "  Consumers were up to {} behind.", seconds(Duration::from_nanos(lag.ns())));
     }
@@ -160,10 +186,10 @@ pub fn render_checked(checked: &Checked, color: bool, verbose: bool) -> String {
     for reason in judged.reasons.iter().filter(|_| judged.verdict != Verdict::Violation) {
         let _ = writeln!(text, "  {reason}");
     }
-    let lines: Vec<CheckLine> = judged.checks.iter().map(CheckLine::from).collect();
     let found: Vec<Violation> = judged.checks.iter().flat_map(|check| check.violations.clone()).collect();
     violations(&mut text, &found, &lines, &paint, verbose);
     if verbose && !lines.is_empty() {
+        allowed_evidence(&mut text, &lines, &paint);
         let _ = writeln!(text, "\n{}", paint.head("Checks"));
         checks(&mut text, &lines, &paint);
     } else {
@@ -208,7 +234,7 @@ impl Paint {
 
 fn headline(text: &mut String, report: &RunReport, paint: &Paint) {
     let word = word(report.verdict, paint);
-    let what = format!("{} · seed {}", report.scenario, report.seed_text());
+    let what = format!("{} · seed {}{}", report.scenario, report.seed_text(), caveat(report.verdict, &report.checks));
     let expected = match (report.verdict == report.expected, report.expected) {
         (true, Verdict::Pass) => format!("{} simulated", seconds(Duration::from_millis(report.simulated_ms))),
         (true, _) => "as expected".to_owned(),
@@ -256,14 +282,16 @@ fn fault_line(fault: &FaultLine) -> String {
 fn checks(text: &mut String, lines: &[CheckLine], paint: &Paint) {
     for check in lines {
         let cases = counted(check.opportunities, "case");
-        let (sign, result) = match check.outcome {
-            CheckOutcome::Pass => (paint.good("ok  "), format!("{cases}{}", allowed(check))),
-            CheckOutcome::Violation => {
+        let (sign, result) = match check.standing() {
+            Standing::Passed => (paint.good("ok  "), cases),
+            Standing::Allowed => (paint.warn("!   "), format!("{cases}{}", allowed(check))),
+            Standing::Off => (paint.warn("off "), check.turned_off.clone().unwrap_or_default()),
+            Standing::Failed => {
                 let violations = counted(check.violations, "violation");
                 (paint.bad("FAIL"), format!("{violations} in {cases}{}", allowed(check)))
             }
-            CheckOutcome::Unknown => (paint.warn("??  "), "not decided: the search exceeded its budget".to_owned()),
-            CheckOutcome::Vacuous => (paint.dim("--  "), "nothing to check".to_owned()),
+            Standing::Undecided => (paint.warn("??  "), "not decided: the search exceeded its budget".to_owned()),
+            Standing::Idle => (paint.dim("--  "), "nothing to check".to_owned()),
         };
         let _ = writeln!(text, "  {sign} {:<24} {result}", check.id);
     }
@@ -283,9 +311,10 @@ mod tests {
     use crate::{ClientResults, Event, Lag, Observed, Outcomes, Timeline, What};
     use broker_types::observation::LogStart;
     use broker_types::{LeaderEpoch, NodeId, Offset, TopicIdPartition, Uuid};
+    use checker::{CheckOutcome, CheckResult};
 
     fn check(id: &str, outcome: CheckOutcome, opportunities: u64) -> CheckLine {
-        CheckLine { id: id.to_owned(), outcome, opportunities, allowed: [].into(), violations: 0 }
+        CheckLine { outcome, opportunities, ..CheckLine::from(&CheckResult::new(id)) }
     }
 
     fn timeline() -> Timeline {
@@ -400,6 +429,18 @@ mod tests {
     #[test]
     fn verbose_lists_all_checks_and_violations() {
         insta::assert_snapshot!(render(&violated(), false, true));
+    }
+
+    #[test]
+    fn checks_that_were_off_or_had_findings_do_not_count_as_passed() {
+        let mut report = passed();
+        report.checks[1].allowed = [("stale-leader".to_owned(), 2)].into();
+        report.checks[2].turned_off = Some("it has no limit".to_owned());
+        for text in [render(&report, false, true), crate::page(&report).expect("a page")] {
+            for part in ["1 check passed, 1 had allowed findings, 1 turned off", "it has no limit", "lost nothing"] {
+                assert!(text.contains(part), "{part}: {text}");
+            }
+        }
     }
 
     #[test]

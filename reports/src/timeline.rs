@@ -1,7 +1,7 @@
 //! What happened in a run, as data. Every text about a run is generated from its [`Timeline`].
 
-use broker_types::{LeaderEpoch, NodeId, Observation, TopicId, TopicIdPartition};
-use checker::{GroupGaps, History};
+use broker_types::{CoordinatorKind, LeaderEpoch, NodeId, Observation, TopicId, TopicIdPartition};
+use checker::{Context, GroupGaps, History};
 use std::collections::BTreeMap;
 use std::time::Duration;
 
@@ -32,6 +32,10 @@ pub struct Timeline {
     pub nodes: BTreeMap<NodeId, String>,
     /// The names of topics, deleted ones included.
     pub topics: BTreeMap<TopicId, String>,
+    /// The partition that holds the state of each group and transactional id.
+    pub coordinated: BTreeMap<(CoordinatorKind, String), TopicIdPartition>,
+    /// The rules of partitions, the names of clients, and the ledger of losses.
+    pub context: Context,
 }
 
 /// One observation of a node.

@@ -14,9 +14,9 @@ use crate::run::Options;
 use broker_types::planted::Bug;
 use checker::Verdict;
 use reports::text::counted;
-use reports::{CampaignReport, FailureReport, Guarantee, RunReport, ScenarioRuns};
+use reports::{AllowedRuns, CampaignReport, FailureReport, Guarantee, RunReport, ScenarioRuns};
 use serde_json::{Value, json};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
@@ -222,6 +222,12 @@ pub struct Summary {
     pub violations: u64,
     /// Runs in which the runner panicked.
     pub panics: u64,
+    /// The number of runs that passed with allowed findings.
+    pub passed_with_findings: u64,
+    /// The allowed findings by reason.
+    pub allowed: BTreeMap<String, AllowedRuns>,
+    /// Why checks were turned off, by scenario and check.
+    pub turned_off: BTreeMap<(String, String), String>,
 }
 
 impl Summary {
@@ -245,10 +251,15 @@ impl Summary {
             None => {}
         }
         if let Ending::Judged(report) = &done.ending {
+            self.take_caveats(report);
             for (name, count) in &report.marks {
                 *self.marks.entry(name.clone()).or_default() += count;
             }
-            for check in report.checks.iter().filter(|check| check.opportunities > 0 || check.violations > 0) {
+            for check in report
+                .checks
+                .iter()
+                .filter(|check| check.opportunities > 0 || check.violations > 0 || !check.allowed.is_empty())
+            {
                 let guarantee = self.guarantees.entry((done.scenario.clone(), check.id.clone())).or_default();
                 guarantee.runs += 1;
                 // A violation that the scenario expects is what its run is for.
@@ -292,6 +303,21 @@ impl Summary {
         if (witness.events, witness.k) < (failure.witness.events, failure.witness.k) {
             failure.witness = witness;
         }
+    }
+
+    /// Counts the allowed findings of a run, and its checks that were turned off.
+    fn take_caveats(&mut self, report: &RunReport) {
+        let mut reasons = BTreeSet::new();
+        for check in &report.checks {
+            let case = || (report.scenario.clone(), check.id.clone());
+            self.turned_off.extend(check.turned_off.clone().map(|why| (case(), why)));
+            for (reason, count) in &check.allowed {
+                let allowed = self.allowed.entry(reason.clone()).or_default();
+                allowed.runs += u64::from(reasons.insert(reason));
+                *allowed.findings.entry(case()).or_default() += count;
+            }
+        }
+        self.passed_with_findings += u64::from(report.verdict == Verdict::Pass && !reasons.is_empty());
     }
 
     /// The exit code of `trial explore`.
@@ -341,6 +367,9 @@ impl Summary {
             marks: self.marks.clone(),
             repeated: (self.compared_equal + self.different, self.different),
             remarks,
+            passed_with_findings: self.passed_with_findings,
+            allowed: self.allowed.clone(),
+            turned_off: self.turned_off.clone(),
         }
     }
 
@@ -372,6 +401,17 @@ impl Summary {
             "runs": self.runs,
             "verdicts": self.verdicts,
             "failures": failures.collect::<Vec<_>>(),
+            "passed_with_findings": self.passed_with_findings,
+            "allowed": self.allowed.iter().map(|(reason, allowed)| json!({
+                "reason": reason,
+                "runs": allowed.runs,
+                "summary": allowed.summary(reason),
+            })).collect::<Vec<_>>(),
+            "turned_off": self.turned_off.iter().map(|((scenario, check), why)| json!({
+                "scenario": scenario,
+                "check": check,
+                "why": why,
+            })).collect::<Vec<_>>(),
             "marks": self.marks,
             "compared": { "equal": self.compared_equal, "different": self.different, "failed": self.not_compared.0 },
             "interrupted": interrupted,

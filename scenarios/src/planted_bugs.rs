@@ -43,7 +43,9 @@ pub fn known(bug: Option<Bug>, is_intended: bool, violations: &[Violation]) -> S
     if is_intended {
         return "Yes, this scenario fails on purpose. Its file explains why.".to_owned();
     }
-    let is_similar = |planted: &&PlantedBug| violations.iter().any(|violation| violation.check == planted.check);
+    let is_similar = |planted: &&PlantedBug| {
+        !reports::is_general(planted.check) && violations.iter().any(|violation| violation.check == planted.check)
+    };
     let similar: Vec<&str> =
         PLANTED_BUGS.iter().filter(is_similar).map(|planted| planted.bug.id()).take(SIMILAR).collect();
     match similar.first() {
@@ -464,7 +466,9 @@ mod tests {
                 at_ns: None,
             }]
         };
-        assert_eq!(known(None, false, &of("converges")), "No.");
+        for general in ["converges", "canaries", "no-panic", "expected-by"] {
+            assert_eq!(known(None, false, &of(general)), "No.");
+        }
         let similar = known(None, false, &of("lost-write"));
         assert!(similar.starts_with("No. Old bugs with the same consequence: R01"), "{similar}");
         assert!(known(None, true, &of("lost-write")).starts_with("Yes, this scenario fails on purpose"));

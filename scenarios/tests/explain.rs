@@ -1,5 +1,7 @@
 //! The commands that read the folder of a run.
 
+mod first_screen;
+
 use std::path::Path;
 use std::process::Command;
 

@@ -31,7 +31,7 @@ pub(super) fn data(report: &RunReport, shown: &Shown<'_>, lost: &[LostRecord]) -
     let us = |time: Duration| u64::try_from(time.as_micros()).unwrap_or(u64::MAX);
     let head = json!({
         "nodes": timeline.nodes.iter().map(|(id, name)| json!({ "id": id, "name": name })).collect::<Vec<_>>(),
-        "sessions": actors.sessions.keys().collect::<Vec<_>>(),
+        "sessions": actors.sessions.keys().map(|id| timeline.context.session_name(*id)).collect::<Vec<_>>(),
         "topics": topics,
         "columns": columns,
         "faults": timeline.faults.iter().map(|fault| json!({

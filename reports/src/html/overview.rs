@@ -3,10 +3,12 @@
 use super::escape::{Linked, Text};
 use super::lost::LostRecord;
 use super::shown::Shown;
+use crate::allowed::{MISSING, allowances};
 use crate::answer::answer;
+use crate::run_report::{Standing, tally};
 use crate::text::{counted, moment, number, seconds};
-use crate::{CheckLine, RunReport, story};
-use checker::{CheckOutcome, Verdict, Violation};
+use crate::{RunReport, story};
+use checker::{Verdict, Violation};
 use std::fmt::Write;
 use std::time::Duration;
 
@@ -16,7 +18,9 @@ const STORY: usize = 60;
 /// The verdict with its color, and the sentence that explains it.
 pub(super) fn verdict(report: &RunReport, lost: &[LostRecord]) -> String {
     let is_expected = report.verdict == report.expected;
+    let allowed = allowances(&report.checks);
     let (class, word) = match report.verdict {
+        Verdict::Pass if is_expected && !allowed.is_empty() => ("unsure", "Pass, with allowed findings"),
         Verdict::Pass if is_expected => ("good", "✓ Pass"),
         Verdict::Pass => ("unsure", "Passed unexpectedly"),
         Verdict::Violation if is_expected => ("good", "✓ Failed as expected"),
@@ -29,9 +33,19 @@ pub(super) fn verdict(report: &RunReport, lost: &[LostRecord]) -> String {
         Text(&report.scenario),
         Text(&report.question)
     );
-    let reason = lost_records(report, lost).or_else(|| crate::failure(report)).or_else(|| answer(report));
+    // If the losses are allowed, they are not why the run failed.
+    let is_loss = report.violations.iter().any(|violation| MISSING.contains(&violation.check.as_str()));
+    let loss = lost_records(report, lost).filter(|_| is_loss && allowed.iter().all(|one| one.missing() == 0));
+    let reason = loss.or_else(|| crate::failure(report)).or_else(|| answer(report));
     if let Some(reason) = reason.as_ref().or(report.reasons.first()) {
         let _ = write!(html, "<p class=\"reason\">{}</p>", Linked(reason));
+    }
+    for allowance in allowed {
+        let _ = write!(html, "<p class=\"notice allowed\"><strong>{}</strong>", Text(&allowance.summary()));
+        for line in allowance.explanation(&report.timeline.context, false) {
+            let _ = write!(html, "<br>{}", Linked(&line));
+        }
+        html.push_str("</p>");
     }
     html
 }
@@ -118,7 +132,7 @@ pub(super) fn story(report: &RunReport) -> String {
     html
 }
 
-/// Each failed check with the evidence of its first violation.
+/// The evidence of the first violation and the first allowed finding of each check.
 pub(super) fn violations(report: &RunReport) -> String {
     let mut first: Vec<&Violation> = Vec::new();
     for violation in &report.violations {
@@ -140,34 +154,36 @@ pub(super) fn violations(report: &RunReport) -> String {
         }
         html.push_str("</ul></details>");
     }
+    for one in report.checks.iter().filter_map(|check| check.allowed_findings.first()) {
+        let (check, reason) = (Text(&one.finding.check), Text(&one.reason));
+        let _ = write!(html, "<details><summary><code>{check}</code> Allowed ({reason})</summary><ul>");
+        for line in &one.finding.evidence {
+            let _ = write!(html, "<li>{}</li>", Linked(line));
+        }
+        html.push_str("</ul></details>");
+    }
     html
 }
 
 /// How many checks passed, and all of them on request.
 pub(super) fn checks(report: &RunReport) -> String {
-    let count = |outcome| report.checks.iter().filter(|check| check.outcome == outcome).count() as u64;
-    let summary = [
-        (count(CheckOutcome::Violation), "failed"),
-        (count(CheckOutcome::Unknown), "not decided"),
-        (count(CheckOutcome::Pass), "passed"),
-        (count(CheckOutcome::Vacuous), "had nothing to check"),
-    ];
-    let parts =
-        summary.iter().filter(|(count, _)| *count > 0).map(|(count, what)| format!("{} {what}", number(*count)));
-    let mut html = format!("<details><summary>Checks: {}</summary><table>", parts.collect::<Vec<_>>().join(", "));
+    let summary = if report.checks.is_empty() { "No check ran".to_owned() } else { tally(&report.checks) };
+    let mut html = format!("<details><summary>{summary}</summary><table>");
     html.push_str("<tr><th>check</th><th>result</th><th>cases</th></tr>");
-    for CheckLine { id, outcome, opportunities, violations, .. } in &report.checks {
-        let result = match outcome {
-            CheckOutcome::Pass => "passed".to_owned(),
-            CheckOutcome::Violation => counted(*violations, "violation"),
-            CheckOutcome::Unknown => "not decided".to_owned(),
-            CheckOutcome::Vacuous => "nothing to check".to_owned(),
+    for check in &report.checks {
+        let result = match check.standing() {
+            Standing::Passed => "passed".to_owned(),
+            Standing::Failed => counted(check.violations, "violation"),
+            Standing::Allowed => counted(check.allowed.values().sum(), "allowed finding"),
+            Standing::Undecided => "not decided".to_owned(),
+            Standing::Off => format!("turned off: {}", Text(check.turned_off.as_deref().unwrap_or_default())),
+            Standing::Idle => "nothing to check".to_owned(),
         };
         let _ = write!(
             html,
             "<tr><td><code>{}</code></td><td>{result}</td><td>{}</td></tr>",
-            Text(id),
-            number(*opportunities)
+            Text(&check.id),
+            number(check.opportunities)
         );
     }
     html.push_str("</table></details>");

@@ -174,6 +174,8 @@ fn report(topic: &str) -> RunReport {
             opportunities: 3,
             allowed: [].into(),
             violations: 1,
+            allowed_findings: Vec::new(),
+            turned_off: None,
         }],
         violations: vec![Violation {
             check: "lost-write".to_owned(),

@@ -53,8 +53,8 @@ fn fault(kind: &str, from: u64, to: u64) -> FaultLine {
 fn paused() -> Timeline {
     let fenced = What::Observed(BrokerFenced { broker: NodeId(3), broker_epoch: BrokerEpoch(1) }.into());
     let mut events = vec![
-        event(10_508, 0, elected(3, 2)),
         event(10_508, 0, isr(&[1, 2, 3], &[1, 2])),
+        event(10_508, 0, elected(3, 2)),
         event(10_508, 1, isr(&[1, 2, 3], &[1, 2])),
         Event { partition: None, ..event(10_508, 0, fenced) },
         event(17_785, 0, truncated(0, 103, 100)),

@@ -155,6 +155,19 @@ impl View {
         self.partition(topic, partition)?.leader
     }
 
+    /// The partition that holds the state of each group and transactional id.
+    pub(crate) fn coordinated(&self) -> BTreeMap<(CoordinatorKind, String), TopicIdPartition> {
+        let groups = self.groups.keys().map(|group| (CoordinatorKind::Group, group.as_str()));
+        let ids = self.producers.keys().map(|id| (CoordinatorKind::Transaction, id.as_str()));
+        let all = groups.chain(ids).filter_map(|(kind, name)| {
+            let topic = self.topic_id(kind.topic())?;
+            let partitions = i32::try_from(self.partition_count(kind.topic())).ok()?;
+            let partition = broker_core::coordinator::partition_of(name, partitions);
+            Some(((kind, name.to_owned()), TopicIdPartition { topic, partition }))
+        });
+        all.collect()
+    }
+
     /// Counts a record that was acknowledged to its producer.
     pub fn acked(&mut self, partition: TopicIdPartition) {
         self.partitions.entry(partition).or_default().acked += 1;
@@ -355,6 +368,10 @@ impl View {
         if *leader_epoch > old_epoch {
             self.mark(Mark::EpochBumped);
         }
+        // A leader is replaced because it has left the ISR, so that comes first.
+        if isr[..] != old_isr[..] {
+            self.keep(at, node, Some(*partition), What::IsrChanged { from: old_isr.clone(), to: isr.to_vec() });
+        }
         if *leader != old_leader {
             if leader.is_some() {
                 self.mark(Mark::LeaderElected);
@@ -371,9 +388,6 @@ impl View {
             self.mark(Mark::IsrShrunk);
         } else if isr.len() > old_isr.len() {
             self.mark(Mark::IsrExpanded);
-        }
-        if isr[..] != old_isr[..] {
-            self.keep(at, node, Some(*partition), What::IsrChanged { from: old_isr, to: isr.to_vec() });
         }
     }
 }

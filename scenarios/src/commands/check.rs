@@ -1,8 +1,9 @@
 //! `trial check`.
 
 use super::color;
+use super::recorded::RESULTS;
 use crate::cli::{CheckArgs, Common, Format};
-use checker::{Judged, Options, judge_text};
+use checker::{Judged, Model, Options, Verdict, judge_text};
 use reports::Checked;
 use std::io::Write;
 use std::path::Path;
@@ -16,7 +17,7 @@ pub(super) fn check(args: &CheckArgs, common: &Common) -> ExitCode {
     let colored = color(common);
     let mut histories = Vec::with_capacity(args.histories.len());
     for path in &args.histories {
-        let judged = read(path).and_then(|text| judge_text(&text, &options));
+        let judged = judge(path, &options);
         let checked = Checked { history: path.display().to_string(), judged };
         if common.format == Format::Text {
             print(&checked, common, colored, histories.is_empty());
@@ -33,6 +34,18 @@ pub(super) fn check(args: &CheckArgs, common: &Common) -> ExitCode {
     let worst =
         [super::INVALID_FILE, super::VIOLATED, super::INCONCLUSIVE].into_iter().find(|code| codes.contains(code));
     worst.map_or(ExitCode::SUCCESS, ExitCode::from)
+}
+
+/// Judges a history. For the folder of a run, adds the results that its history cannot repeat.
+fn judge(path: &Path, options: &Options) -> Result<Judged, String> {
+    let mut judged = judge_text(&read(path)?, options)?;
+    let results = path.join(RESULTS);
+    if results.exists() && options.model.is_none_or(|model| model == Model::Kafka) {
+        let json = std::fs::read_to_string(results).map_err(|error| error.to_string());
+        json.and_then(|json| reports::add_recorded_run(&mut judged, &json))
+            .map_err(|error| format!("{RESULTS}: {error}; name {HISTORY} to judge only the history"))?;
+    }
+    Ok(judged)
 }
 
 /// Reads a history. `path` is the file, or the folder of a run.
@@ -57,7 +70,12 @@ fn read(path: &Path) -> Result<String, String> {
 
 fn print(checked: &Checked, common: &Common, colored: bool, is_first: bool) {
     let text = reports::terminal::render_checked(checked, colored, common.verbose);
-    let is_plain = matches!(&checked.judged, Ok(Judged { verdict: checker::Verdict::Pass, .. }));
+    let is_plain = checked.judged.as_ref().is_ok_and(|judged| {
+        judged.verdict == Verdict::Pass
+            && judged.reasons.is_empty()
+            && judged.turned_off.is_empty()
+            && judged.checks.iter().all(|check| check.allowed.is_empty())
+    });
     if common.quiet || (is_plain && !common.verbose) {
         outln!("{}", text.lines().next().unwrap_or_default());
         return;

@@ -96,6 +96,11 @@ fn record(folder: &Path, record: Option<&str>, common: &Common) -> Result<(), Ex
         return Ok(());
     }
     let first = reports::first_record(&report).map(ToString::to_string);
+    if record.is_none() && first.is_none() && !report.reasons.is_empty() {
+        // The result is not about a record, so the report has all that is known.
+        super::run::print(&report, common, super::color(common));
+        return Ok(());
+    }
     let Some(name) = record.map(str::to_owned).or(first) else {
         eprintln!("trial: name a record of this run: `trial explain {} orders-0@199`", folder.display());
         return Err(ExitCode::from(USAGE));

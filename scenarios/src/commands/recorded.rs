@@ -18,7 +18,7 @@ use std::time::Duration;
 /// The scenario as it ran.
 const SCENARIO: &str = "scenario.toml";
 /// The results as data.
-const RESULTS: &str = "run.json";
+pub(super) const RESULTS: &str = "run.json";
 /// The checkpoints of the trace. They show where another build starts to differ.
 const CHECKPOINTS: &str = "checkpoints.txt";
 

@@ -1,6 +1,7 @@
 //! Records what clients do and get, as a history for the judge.
 
 mod groups;
+mod names;
 mod polls;
 mod value;
 
@@ -17,13 +18,18 @@ use std::sync::{Arc, Mutex};
 
 /// The history of a run. Clones write to the same history.
 #[derive(Clone, Default)]
-pub struct Recorder(Arc<Mutex<Inner>>);
+pub struct Recorder {
+    inner: Arc<Mutex<Inner>>,
+    /// The client that new sessions belong to; `None` for the runner.
+    client: Option<Arc<str>>,
+}
 
 #[derive(Default)]
 struct Inner {
     history: History,
     repeated: polls::Repeated,
     sessions: u32,
+    clients: BTreeMap<SessionId, Arc<str>>,
     values: u64,
     acked: u64,
     read: u64,
@@ -57,7 +63,7 @@ pub enum Meaning {
 
 impl Recorder {
     fn with<T>(&self, act: impl FnOnce(&mut Inner) -> T) -> T {
-        act(&mut self.0.lock().expect("one thread per world"))
+        act(&mut self.inner.lock().expect("one thread per world"))
     }
 
     /// Starts a session: the operations of one client, one after the other.
@@ -65,7 +71,9 @@ impl Recorder {
     pub fn session(&self) -> SessionId {
         self.with(|inner| {
             inner.sessions += 1;
-            SessionId(inner.sessions)
+            let session = SessionId(inner.sessions);
+            inner.clients.extend(self.client.clone().map(|client| (session, client)));
+            session
         })
     }
 

@@ -2,6 +2,7 @@
 
 use super::evidence::Notes;
 use super::options::{MUSEUM, Options};
+use super::rules;
 use crate::cluster::Shared;
 use crate::file::{ExpectedVerdict, Scenario, Workload};
 use crate::planted_bugs;
@@ -116,8 +117,9 @@ fn empty(scenario: &Scenario, seed: u64, options: &Options) -> RunReport {
     }
 }
 
-fn judge(report: &mut RunReport, scenario: &Scenario, options: &Options, evidence: Evidence, panics: &[NodePanic]) {
+fn judge(report: &mut RunReport, scenario: &Scenario, options: &Options, mut evidence: Evidence, panics: &[NodePanic]) {
     let history = evidence.recorder.take();
+    evidence.context.sessions = evidence.recorder.names(&history);
     if let Some(file) = &options.history {
         let folder = file.parent().map_or(Ok(()), std::fs::create_dir_all);
         let write = |()| std::fs::write(file, checker::write_recording(&evidence.context, &history));
@@ -147,7 +149,10 @@ fn judge(report: &mut RunReport, scenario: &Scenario, options: &Options, evidenc
     };
     (report.verdict, report.reasons) = checker::verdict(&checks, &progress);
     report.violations = checks.iter().flat_map(|check| check.violations.clone()).collect();
-    report.checks = checks.iter().map(CheckLine::from).collect();
+    report.checks = checks
+        .iter()
+        .map(|check| CheckLine { turned_off: turned_off(check, scenario, &evidence.context), ..check.into() })
+        .collect();
     if report.verdict == Verdict::Violation {
         let is_intended = scenario.tags.iter().any(|tag| tag == "fails-on-purpose");
         report.known = planted_bugs::known(options.bug, is_intended, &report.violations);
@@ -155,6 +160,7 @@ fn judge(report: &mut RunReport, scenario: &Scenario, options: &Options, evidenc
     let clients = client_results(&history, &evidence.context, evidence.shared.refusals());
     let view = evidence.shared.take_view();
     report.timeline = Timeline {
+        coordinated: view.coordinated(),
         events: view.events,
         events_dropped: view.events_dropped,
         observed: view.observed.kept,
@@ -165,9 +171,27 @@ fn judge(report: &mut RunReport, scenario: &Scenario, options: &Options, evidenc
         faults: evidence.faults,
         in_sync: evidence.in_sync.map(since_start),
         clients,
-        nodes: evidence.context.nodes,
+        nodes: evidence.context.nodes.clone(),
+        context: evidence.context,
         topics: view.names,
     };
+    if let Some(limit) = reports::known_limit(report).filter(|_| options.bug.is_none()) {
+        report.known = format!("The hanging transaction is known. {limit}");
+    }
+}
+
+/// Why a check could not fail in this run; `None` if it was on.
+fn turned_off(check: &CheckResult, scenario: &Scenario, context: &Context) -> Option<String> {
+    let needs_cleanup = || context.partitions.values().any(|rules| rules.cleanup != checker::Cleanup::default());
+    let why = match check.id.as_str() {
+        _ if check.outcome != checker::CheckOutcome::Vacuous => return None,
+        "commit-progress" | "answer-in-time" if context.patience.is_none() => "this network has no limit on delays",
+        "cleanup-progress" if needs_cleanup() && rules::time_for_cleanup(scenario).is_none() => {
+            "brokers clean up too rarely for the run to wait"
+        }
+        _ => return None,
+    };
+    Some(why.to_owned())
 }
 
 fn since_start(at: SimTime) -> Duration {

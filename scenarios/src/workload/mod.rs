@@ -120,7 +120,7 @@ pub(crate) fn add_hosts(world: &World, scenario: &Scenario, custom: &[CustomClie
         (name, Box::new(move |env, scene| client.process(env, scene)) as ClientMain)
     });
     let add = |(name, main): (String, ClientMain)| {
-        let scene = scene.clone();
+        let scene = Scene { recorder: scene.recorder.of_client(&name), ..scene.clone() };
         world.add_node(&name, Arc::new(move |env, _| main(env, scene.clone())))
     };
     clients(scenario, scene).into_iter().chain(custom).map(add).collect()

@@ -19,7 +19,7 @@ class Run {
     const next = new Uint32Array(this.tables.length);
     for (let i = 0; i < count; i++) this.row[i] = next[this.kind[i]]++;
     this.end = count ? this.at[count - 1] : 0;
-    this.actors = [...this.nodes.map((node) => node.name), ...this.sessions.map((session) => `session ${session}`)];
+    this.actors = [...this.nodes.map((node) => node.name), ...this.sessions];
     this.nodeIndex = new Map(this.nodes.map((node, index) => [node.id, index]));
     this.#findPartitions();
   }

@@ -1,0 +1,103 @@
+//! Reads from the JSON of a run what its history cannot show: the checks of nodes and of the end state, and missing progress.
+
+use checker::{AllowedFinding, CheckOutcome, CheckResult, Judged, Progress, Subject, Verdict, Violation};
+use serde::Deserialize;
+use std::collections::BTreeMap;
+
+#[derive(Deserialize)]
+struct Run {
+    verdict: Verdict,
+    reasons: Vec<String>,
+    checks: Vec<Check>,
+    violations: Vec<Finding>,
+    /// Older builds did not write it.
+    allowed: Option<Vec<Allowed>>,
+}
+
+#[derive(Deserialize)]
+struct Check {
+    id: String,
+    outcome: CheckOutcome,
+    opportunities: u64,
+    #[serde(default)]
+    allowed_reasons: BTreeMap<String, u64>,
+    #[serde(default)]
+    violations: u64,
+    turned_off: Option<String>,
+}
+
+#[derive(Deserialize)]
+struct Allowed {
+    reason: String,
+    findings: Vec<Finding>,
+}
+
+#[derive(Deserialize)]
+struct Finding {
+    check: String,
+    guarantee: String,
+    subject: Option<String>,
+    evidence: Vec<String>,
+    at_ms: Option<u64>,
+}
+
+/// The findings of one check.
+fn findings(all: &[Finding], check: &str) -> Vec<Violation> {
+    let subject = |text: &str| {
+        let (log, offset) = text.rsplit_once('@').unwrap_or((text, ""));
+        Subject { log: log.to_owned(), offset: offset.parse().ok() }
+    };
+    let violation = |one: &Finding| Violation {
+        check: one.check.clone(),
+        guarantee: one.guarantee.clone(),
+        subject: one.subject.as_deref().map(subject),
+        by: None,
+        evidence: one.evidence.clone(),
+        at_ns: one.at_ms.map(|ms| ms.saturating_mul(1_000_000)),
+    };
+    all.iter().filter(|one| one.check == check).map(violation).collect()
+}
+
+/// Adds the recorded results of a run to the judgement of its history. Checks of the history keep their new results.
+///
+/// # Errors
+/// `json` is not what [`crate::run_json`] writes.
+pub fn add_recorded_run(judged: &mut Judged, json: &str) -> Result<(), String> {
+    let run: Run = serde_json::from_str(json).map_err(|error| error.to_string())?;
+    // The folder of an older build keeps the verdict that it always had: that of its history.
+    if run.allowed.is_none() {
+        if run.verdict > judged.verdict {
+            judged
+                .reasons
+                .push(format!("only the history of this older run was judged; the run's verdict was: {}", run.verdict));
+        }
+        return Ok(());
+    }
+    for check in run.checks {
+        if judged.checks.iter().any(|repeated| repeated.id == check.id) {
+            continue;
+        }
+        let allowed = run.allowed.iter().flatten().flat_map(|allowed| {
+            let found = findings(&allowed.findings, &check.id).into_iter();
+            found.map(|finding| AllowedFinding { reason: allowed.reason.clone(), finding })
+        });
+        judged.turned_off.extend(check.turned_off.map(|why| (check.id.clone(), why)));
+        judged.checks.push(CheckResult {
+            outcome: check.outcome,
+            opportunities: check.opportunities,
+            allowed: check.allowed_reasons,
+            allowed_findings: allowed.collect(),
+            violations: findings(&run.violations, &check.id),
+            violations_in_all: check.violations,
+            ..CheckResult::new(&check.id)
+        });
+    }
+    judged.checks.sort_by(|a, b| a.id.cmp(&b.id));
+    let of_checks = checker::verdict(&judged.checks, &Progress::default());
+    if of_checks.0 != Verdict::Violation && run.verdict == Verdict::Inconclusive {
+        (judged.verdict, judged.reasons) = (run.verdict, run.reasons);
+    } else if of_checks.0 >= judged.verdict {
+        (judged.verdict, judged.reasons) = of_checks;
+    }
+    Ok(())
+}

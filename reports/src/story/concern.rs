@@ -1,0 +1,105 @@
+//! The partitions, groups and transactional ids that a violation concerns. Its story leaves out the events of others.
+
+use crate::{Event, Timeline, What};
+use broker_types::{CoordinatorKind, Observation, TopicIdPartition};
+use checker::{Lost, Violation};
+use std::collections::BTreeSet;
+use std::time::Duration;
+
+/// A story shows this many of the last states of a transactional id.
+const STATES: usize = 3;
+
+pub(crate) struct Concern<'a> {
+    timeline: &'a Timeline,
+    /// The subject first, and the partitions of coordinators last.
+    pub(crate) partitions: Vec<TopicIdPartition>,
+    coordinated: Vec<(CoordinatorKind, &'a str)>,
+}
+
+impl<'a> Concern<'a> {
+    /// The subject of the violation, and whatever its evidence names.
+    pub(crate) fn of(timeline: &'a Timeline, violation: &Violation) -> Self {
+        let is_named = |name: &str| violation.evidence.iter().any(|line| mentions(line, name));
+        let mut partitions: Vec<TopicIdPartition> = match &violation.subject {
+            Some(subject) => crate::cause::partition(timeline, &subject.log).into_iter().collect(),
+            None => {
+                let all: BTreeSet<_> = timeline.observed.iter().filter_map(|one| one.fact.partition()).collect();
+                all.into_iter().filter(|partition| is_named(&timeline.partition_name(*partition))).collect()
+            }
+        };
+        let mut coordinated = Vec::new();
+        for ((kind, name), partition) in &timeline.coordinated {
+            let noun = if *kind == CoordinatorKind::Group { "group " } else { "" };
+            if is_named(&format!("{noun}{name}")) {
+                coordinated.push((*kind, name.as_str()));
+                partitions.push(*partition);
+            }
+        }
+        Concern { timeline, partitions, coordinated }
+    }
+
+    fn has(&self, kind: CoordinatorKind, name: &str) -> bool {
+        self.coordinated.iter().any(|(other_kind, other)| *other_kind == kind && *other == name)
+    }
+
+    /// Whether the event is about something that is concerned. `None` if it is about a whole node.
+    pub(super) fn includes(&self, event: &Event) -> Option<bool> {
+        match &event.what {
+            What::Observed(Observation::GroupChanged(fact)) => {
+                Some(self.has(CoordinatorKind::Group, fact.group.as_str()))
+            }
+            What::Observed(Observation::CoordinatorLoaded(fact)) if !self.partitions.is_empty() => {
+                let name = format!("{}-{}", fact.kind.topic(), fact.partition);
+                Some(self.partitions.iter().any(|partition| self.timeline.partition_name(*partition) == name))
+            }
+            _ => event.partition.map(|partition| self.partitions.contains(&partition)),
+        }
+    }
+
+    /// The entries of the ledger about anything that is concerned.
+    pub(crate) fn losses(&self) -> Vec<(Duration, String)> {
+        let context = &self.timeline.context;
+        let entries = context.ledger.iter().flatten().filter(|entry| match &entry.lost {
+            Lost::Records { partition, .. }
+            | Lost::Marker { partition, .. }
+            | Lost::ProducerState { partition, .. } => self.partitions.contains(partition),
+            Lost::GroupState { group, .. } | Lost::GroupMarker { group, .. } | Lost::GroupOffsets { group, .. } => {
+                self.has(CoordinatorKind::Group, group)
+            }
+            Lost::TransactionState { id, .. } | Lost::TransactionEnd { id, .. } => {
+                self.has(CoordinatorKind::Transaction, id)
+            }
+            _ => false,
+        });
+        entries
+            .map(|entry| (Duration::from_nanos(entry.at.0), format!("{} ({})", entry.describe(context), entry.reason)))
+            .collect()
+    }
+
+    /// The last states of the transactional ids up to `end`, in order of time.
+    pub(crate) fn transactions(&self, end: Duration) -> Vec<(Duration, String)> {
+        let states =
+            self.timeline.observed.iter().rev().filter(|one| one.at <= end).filter_map(|one| match &one.fact {
+                Observation::TransactionChanged(fact)
+                    if self.has(CoordinatorKind::Transaction, fact.transactional_id.as_str()) =>
+                {
+                    let (id, node) = (&fact.transactional_id, self.timeline.node_name(one.node));
+                    Some((
+                        one.at,
+                        format!("transaction {id} is {:?} on {node}, epoch {}", fact.state, fact.producer_epoch),
+                    ))
+                }
+                _ => None,
+            });
+        let mut states: Vec<_> = states.take(STATES).collect();
+        states.reverse();
+        states
+    }
+}
+
+/// Whether `name` is in the line, and not just as a part of a longer name.
+fn mentions(line: &str, name: &str) -> bool {
+    let continues = |c: char| c.is_alphanumeric() || c == '-' || c == '_';
+    line.match_indices(name)
+        .any(|(at, _)| !line[..at].ends_with(continues) && !line[at + name.len()..].starts_with(continues))
+}
