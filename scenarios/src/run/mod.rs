@@ -11,6 +11,7 @@ mod failed_boot;
 mod final_checks;
 mod groups;
 mod heal;
+mod judge;
 mod options;
 mod outcome;
 mod readable;

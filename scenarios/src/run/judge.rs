@@ -1,0 +1,171 @@
+//! Runs the checks of the history, and fills a report with the verdict and the timeline.
+
+use super::options::Options;
+use super::outcome::Evidence;
+use super::rules;
+use crate::file::{Scenario, Workload};
+use crate::planted_bugs;
+use crate::recorder::moment;
+use checker::{
+    CheckOutcome, CheckResult, Cleanup, Context, History, Isolation, OpKind, Outcome, Progress, Read, SimTime, Verdict,
+};
+use reports::{CheckLine, ClientResults, Lag, RunReport, Timeline};
+use sim::NodePanic;
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+pub(super) fn judge(
+    report: &mut RunReport,
+    scenario: &Scenario,
+    options: &Options,
+    mut evidence: Evidence,
+    panics: &[NodePanic],
+) {
+    let history = evidence.recorder.take();
+    evidence.context.sessions = evidence.recorder.names(&history);
+    if let Some(file) = &options.history {
+        let folder = file.parent().map_or(Ok(()), std::fs::create_dir_all);
+        let write = |()| std::fs::write(file, checker::write_recording(&evidence.context, &history));
+        if let Err(error) = folder.and_then(write) {
+            eprintln!("trial: {}: {error}", file.display());
+        }
+    }
+    let mut checks = evidence.checks;
+    checks.extend(checker::judge(&history, &evidence.context));
+    checks.push(no_panic(panics));
+    checks.sort_by(|a, b| a.id.cmp(&b.id));
+    let (acked, read) = evidence.recorder.counts();
+    report.marks =
+        evidence.shared.view(|view| view.marks.iter().map(|(name, count)| (name.to_string(), *count)).collect());
+    let missing = scenario.expect.marks.iter().map(ToString::to_string).filter(|mark| !report.marks.contains_key(mark));
+    let has = |kind: fn(&Workload) -> bool| scenario.workloads.iter().any(kind);
+    let progress = Progress {
+        acked,
+        read,
+        // A custom workload may only produce or only consume.
+        produces: has(|workload| matches!(workload, Workload::Produce(_)) || workload.transactional().is_some())
+            || (!options.workloads.is_empty() && read == 0),
+        consumes: has(|workload| matches!(workload, Workload::Consume(_)) || workload.transactional().is_some()),
+        stuck: evidence.stuck,
+        missing_marks: missing.collect(),
+        faults_without_effect: evidence.without_effect,
+    };
+    (report.verdict, report.reasons) = checker::verdict(&checks, &progress);
+    report.violations = checks.iter().flat_map(|check| check.violations.clone()).collect();
+    report.checks = checks
+        .iter()
+        .map(|check| CheckLine { turned_off: turned_off(check, scenario, &evidence.context), ..check.into() })
+        .collect();
+    if report.verdict == Verdict::Violation {
+        let is_intended = scenario.tags.iter().any(|tag| tag == "fails-on-purpose");
+        report.known = planted_bugs::known(options.bug, is_intended, &report.violations);
+    }
+    let clients = client_results(&history, &evidence.context, evidence.shared.refusals());
+    let view = evidence.shared.take_view();
+    report.timeline = Timeline {
+        coordinated: view.coordinated(),
+        events: view.events,
+        events_dropped: view.events_dropped,
+        observed: view.observed.kept,
+        observed_dropped: view.observed.dropped,
+        resolution: view.observed.resolution,
+        processes: view.processes,
+        history,
+        faults: evidence.faults,
+        in_sync: evidence.in_sync.map(since_start),
+        clients,
+        nodes: evidence.context.nodes.clone(),
+        context: evidence.context,
+        topics: view.names,
+    };
+    if let Some(limit) = reports::known_limit(report).filter(|_| options.bug.is_none()) {
+        report.known = format!("The hanging transaction is known. {limit}");
+    }
+}
+
+/// Why a check could not fail in this run; `None` if it was on.
+fn turned_off(check: &CheckResult, scenario: &Scenario, context: &Context) -> Option<String> {
+    let needs_cleanup = || context.partitions.values().any(|rules| rules.cleanup != Cleanup::default());
+    let why = match check.id.as_str() {
+        _ if check.outcome != CheckOutcome::Vacuous => return None,
+        "commit-progress" | "answer-in-time" if context.patience.is_none() => {
+            "this network can delay messages for too long"
+        }
+        "cleanup-progress" if needs_cleanup() && rules::time_for_cleanup(scenario).is_none() => {
+            "brokers clean up too rarely for the run to wait"
+        }
+        _ => return None,
+    };
+    Some(why.to_owned())
+}
+
+fn since_start(at: SimTime) -> Duration {
+    Duration::from_nanos(at.0)
+}
+
+fn client_results(history: &History, context: &Context, errors: BTreeMap<&'static str, u64>) -> ClientResults {
+    let mut results = ClientResults::default();
+    // Records that were made from others.
+    let mut copies = BTreeSet::new();
+    for op in &history.ops {
+        let outcomes = match &op.kind {
+            OpKind::Send(send) => {
+                copies.extend(send.source.is_some().then_some(send.value));
+                &mut results.sends
+            }
+            // The runner creates its topics before the traffic starts.
+            OpKind::Topic(_) if op.invoked.0 > 0 => &mut results.topic_requests,
+            OpKind::Poll(poll) => {
+                results.read += poll.records.len() as u64;
+                if poll.is_final && poll.isolation == Isolation::ReadCommitted {
+                    let is_copy = |read: &&Read| read.value.is_some_and(|value| copies.contains(&value));
+                    results.copied += poll.records.iter().filter(is_copy).count() as u64;
+                }
+                continue;
+            }
+            OpKind::EndTransaction(end) if op.outcome == Outcome::Ok => {
+                *if end.commit { &mut results.committed } else { &mut results.aborted } += 1;
+                continue;
+            }
+            _ => continue,
+        };
+        let count = match op.outcome {
+            Outcome::Ok => &mut outcomes.ok,
+            Outcome::Fail => &mut outcomes.failed,
+            Outcome::Unknown => &mut outcomes.unknown,
+        };
+        *count += 1;
+    }
+    results.errors = errors.into_iter().map(|(name, count)| (name.to_owned(), count)).collect();
+    results.lag = checker::realtime_lag(history).map(|lag| Lag {
+        behind: Duration::from_nanos(lag.ns()),
+        partition: lag.partition,
+        at: since_start(lag.polled),
+    });
+    results.groups = checker::group_gaps(history, context);
+    results
+}
+
+/// A panic in a node is a crash of that node and a violation.
+fn no_panic(panics: &[NodePanic]) -> CheckResult {
+    let mut check = CheckResult::new("no-panic");
+    check.opportunity(1);
+    for panic in panics {
+        let at = moment(panic.at);
+        check.violate(
+            "A node does not panic.",
+            vec![
+                format!(
+                    "{} panicked in its process {} at {}: {}",
+                    panic.name,
+                    panic.incarnation,
+                    reports::text::moment(since_start(at)),
+                    panic.message
+                ),
+                format!("at {}", panic.location),
+            ],
+            Some(at.0),
+        );
+    }
+    check
+}
