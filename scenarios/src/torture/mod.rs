@@ -166,8 +166,9 @@ impl<'a> Torture<'a> {
         let clients = workload::clients(&self.scenario, &self.scene);
         let members = &self.scene.shared.members;
         let others = u32::try_from(clients.len() - members.len()).unwrap_or(u32::MAX);
-        for (_, main) in clients {
-            self.env.spawn("client", main(self.env.clone(), self.scene.clone()));
+        for (name, main) in clients {
+            let scene = Scene { recorder: self.scene.recorder.of_client(&name), ..self.scene.clone() };
+            self.env.spawn("client", main(self.env.clone(), scene));
         }
         self.wait("working", time, |stop| stop).await;
         self.stop.send(true);
@@ -265,6 +266,7 @@ impl<'a> Torture<'a> {
 
     fn recording(self) -> Recording {
         self.scene.recorder.cut_off(self.scene.now(), FINISH);
-        Recording { context: self.context, history: self.scene.recorder.take() }
+        let history = self.scene.recorder.take();
+        Recording { context: Context { sessions: self.scene.recorder.names(&history), ..self.context }, history }
     }
 }
