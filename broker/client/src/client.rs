@@ -3,7 +3,7 @@
 use crate::backoff::Backoff;
 use crate::connection::{CallError, Inbox, Lane, LinkConfig};
 use crate::error::ClientError;
-use crate::exchange::{Exchange, ExchangeListener};
+use crate::exchange::{Exchange, ExchangeListener, ResponseListener};
 use crate::features::Features;
 use crate::metadata_cache::{MetadataAnswer, MetadataCache, NodeAddress, PartitionMetadata, TopicMetadata};
 use crate::signal::{Alarm, Signal, lock};
@@ -217,6 +217,12 @@ impl Client {
     /// Calls `listener` before each further attempt to send a request. It must not use the client. Only the first listener is used.
     pub fn on_request(&self, listener: impl Fn(&Request) + Send + Sync + 'static) {
         self.core.exchange_listener.set_for_requests(Box::new(listener));
+    }
+
+    /// Calls `listener` with each further request that is sent and expects a response. What it returns receives that response. It
+    /// must not use the client. Only the first listener is used.
+    pub fn on_call(&self, listener: impl Fn(NodeId, &Request) -> Option<ResponseListener> + Send + Sync + 'static) {
+        self.core.exchange_listener.set_for_calls(Box::new(listener));
     }
 
     /// Requests new metadata, without waiting for it.

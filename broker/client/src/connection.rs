@@ -11,7 +11,7 @@
 //! because later responses would only be later still.
 
 use crate::backoff::Backoff;
-use crate::exchange::{Exchange, ExchangeListener, Limits};
+use crate::exchange::{Exchange, ExchangeListener, Limits, ResponseListener};
 use crate::features::Features;
 use crate::metadata_cache::NodeAddress;
 use crate::signal::{Alarm, Signal, lock};
@@ -209,6 +209,11 @@ impl Lane {
 impl Lane {
     /// Closes all connections. Requests in flight fail. The next request opens a new connection.
     pub(crate) fn disconnect(&self) {
+        lock(&self.links).values().for_each(|link| link.report_abandoned());
+        self.close();
+    }
+
+    fn close(&self) {
         let links = std::mem::take(&mut *lock(&self.links));
         links.values().for_each(|link| link.close());
     }
@@ -216,7 +221,7 @@ impl Lane {
 
 impl Drop for Lane {
     fn drop(&mut self) {
-        self.disconnect();
+        self.close();
     }
 }
 
@@ -265,6 +270,7 @@ struct InFlight {
     reply: Reply,
     /// For the listener.
     limits: Option<Limits>,
+    listener: Option<ResponseListener>,
 }
 
 /// Whether a link can be used.
@@ -353,11 +359,19 @@ impl Link {
             if up.in_flight.is_empty() {
                 up.oldest_since = now;
             }
-            up.in_flight.push_back(InFlight { correlation_id, api, version, deadline, reply, limits });
+            let listener = self.config.exchanges.calling(self.node, request);
+            up.in_flight.push_back(InFlight { correlation_id, api, version, deadline, reply, limits, listener });
         }
         up.outbound.extend(buffers);
         up.flush();
         Ok(())
+    }
+
+    /// Reports to their listeners that the requests in flight get no response.
+    fn report_abandoned(&self) {
+        if let State::Up(up) = &mut *lock(&self.state) {
+            up.in_flight.iter_mut().filter_map(|waiting| waiting.listener.take()).for_each(|listener| listener(None));
+        }
     }
 
     /// Ends the connection for good.
@@ -420,6 +434,9 @@ impl Link {
             for waiting in up.in_flight {
                 let overdue = error == CallError::TimedOut && waiting.deadline <= now;
                 let why = if overdue { CallError::TimedOut } else { CallError::Lost };
+                if let Some(listener) = waiting.listener {
+                    listener(None);
+                }
                 self.answer(waiting.reply, Err(why));
             }
         }
@@ -538,6 +555,9 @@ impl Link {
             Ok((correlation_id, response)) if correlation_id == asked.correlation_id => {
                 if let Some(limits) = asked.limits {
                     self.report(limits, Some(&response), took);
+                }
+                if let Some(listener) = asked.listener {
+                    listener(Some(&response));
                 }
                 self.answer(asked.reply, Ok(response));
                 Ok(())

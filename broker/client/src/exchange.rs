@@ -61,9 +61,18 @@ type Listener = Box<dyn Fn(&Exchange<'_>) + Send + Sync>;
 
 type RequestListener = Box<dyn Fn(&Request) + Send + Sync>;
 
+/// Receives the response to one request, or `None` if the client gave up or the connection failed. It must not use the client.
+pub type ResponseListener = Box<dyn FnOnce(Option<&Response>) + Send>;
+
+type CallListener = Box<dyn Fn(NodeId, &Request) -> Option<ResponseListener> + Send + Sync>;
+
 /// The functions that receive every exchange and every request of a client, if there are any.
 #[derive(Clone, Default)]
-pub(crate) struct ExchangeListener(Arc<OnceLock<Listener>>, Arc<OnceLock<RequestListener>>);
+pub(crate) struct ExchangeListener(
+    Arc<OnceLock<Listener>>,
+    Arc<OnceLock<RequestListener>>,
+    Arc<OnceLock<CallListener>>,
+);
 
 impl ExchangeListener {
     pub(crate) fn set(&self, listener: Listener) {
@@ -72,6 +81,14 @@ impl ExchangeListener {
 
     pub(crate) fn set_for_requests(&self, listener: RequestListener) {
         let _ = self.1.set(listener);
+    }
+
+    pub(crate) fn set_for_calls(&self, listener: CallListener) {
+        let _ = self.2.set(listener);
+    }
+
+    pub(crate) fn calling(&self, node: NodeId, request: &Request) -> Option<ResponseListener> {
+        self.2.get()?(node, request)
     }
 
     pub(crate) fn sending(&self, request: &Request) {

@@ -44,7 +44,7 @@ pub use consumer::{
     IsolationLevel, Polled,
 };
 pub use error::{ClientError, Outcome};
-pub use exchange::{Exchange, Limits};
+pub use exchange::{Exchange, Limits, ResponseListener};
 pub use group_admin::{GroupDescription, GroupListing, MemberDescription};
 pub use metadata_cache::{NodeAddress, PartitionMetadata, TopicMetadata};
 pub use producer::{
