@@ -5,6 +5,7 @@
 
 use crate::history::{SessionId, SimTime, ValueId};
 use crate::ledger::{LedgerEntry, Reason};
+use crate::timeouts::CoordinatorTimers;
 use broker_types::{CoordinatorKind, NodeId, TopicId, TopicIdPartition};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
@@ -279,6 +280,9 @@ pub struct Context {
     /// How long replication may take. `None` if that has no limit, for example because packets are lost.
     #[serde(skip)]
     pub patience: Option<Patience>,
+    /// `None` if they are unknown. Then the timeouts of groups and transactions are not checked.
+    #[serde(skip)]
+    pub coordinator_timers: Option<CoordinatorTimers>,
     /// Consumers start at the beginning of each partition, so every record must be read by one of them. Then an acknowledged
     /// record is lost if only later ones were read.
     #[serde(skip)]

@@ -7,6 +7,7 @@
 //!
 //! Each returns one [`CheckResult`] per check of [`CHECKS`]. [`verdict`] combines them.
 
+mod calls;
 mod clients;
 mod conditions;
 mod context;
@@ -31,10 +32,13 @@ mod recorded;
 mod registration;
 mod registry;
 mod replication;
+mod stability;
 mod storage;
+mod timeouts;
 mod transactions;
 mod verdict;
 
+pub use calls::{Call, FetchedPartition, Received, Sent};
 pub use checker_histories::Level;
 pub use clients::{ClientFailure, ClientRole};
 pub use conditions::Conditions;
@@ -63,6 +67,7 @@ pub use ordering::lag::{RealtimeLag, realtime_lag};
 pub use recorded::{Judged, Model, Options, judge_text};
 pub use registration::Registration;
 pub use registry::{CHECKS, CheckInfo, Evidence};
+pub use timeouts::CoordinatorTimers;
 pub use verdict::{AllowedFinding, CheckOutcome, CheckResult, Progress, Subject, Verdict, Violation, verdict};
 
 #[cfg(test)]

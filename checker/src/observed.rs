@@ -1,5 +1,6 @@
 //! The white box: checks what brokers and controllers report, while the run goes on.
 
+use crate::calls::{Call, Received, Sent};
 use crate::conditions::{Conditions, Surroundings};
 use crate::context::{Context, Excuse, Loss, LossKind};
 use crate::end_state::EndState;
@@ -16,6 +17,8 @@ use crate::registry::{Evidence, LOG_MATCHING, METADATA_LOG_MATCHING};
 use crate::replication::cleanup;
 use crate::replication::quorum::Quorum;
 use crate::replication::replica_set::ReplicaSet;
+use crate::stability::Stability;
+use crate::timeouts::{Timeouts, find_home};
 use crate::transactions::Transactions;
 use crate::verdict::CheckResult;
 use broker_types::observation::{
@@ -38,6 +41,8 @@ pub struct WhiteBox {
     quorum: Quorum,
     groups: Groups,
     transactions: Transactions,
+    stability: Stability,
+    timeouts: Timeouts,
     surroundings: Surroundings,
     coordinator_losses: CoordinatorLosses,
     retries: Vec<LedgerEntry>,
@@ -95,6 +100,8 @@ impl WhiteBox {
             quorum: Quorum::default(),
             groups: Groups::default(),
             transactions: Transactions::default(),
+            stability: Stability::default(),
+            timeouts: Timeouts::default(),
             surroundings: Surroundings::default(),
             coordinator_losses: CoordinatorLosses::default(),
             retries: Vec::new(),
@@ -115,6 +122,7 @@ impl WhiteBox {
     /// Checks what `node` reported. Its `incarnation` increases with every start.
     pub fn observe(&mut self, at: SimTime, node: NodeId, incarnation: u32, fact: &Observation) {
         self.latest = at;
+        self.timeouts.check(&self.ctx, &self.surroundings, &self.partitions.sets, at, &mut self.findings);
         self.note_fencing(at, fact);
         if !self.coordinator_losses.observe(at, node, fact) {
             return;
@@ -125,6 +133,8 @@ impl WhiteBox {
         }
         let source = Source { ctx: &self.ctx, at, node, incarnation };
         let (out, partitions) = (&mut self.findings, &mut self.partitions);
+        self.stability.observe(source, fact);
+        self.timeouts.observe(source, &partitions.sets, &self.coordinator_losses, fact);
         match fact {
             Observation::Appended(fact) => self.appended(at, node, incarnation, fact),
             Observation::HighWatermark(fact) => {
@@ -290,6 +300,29 @@ impl WhiteBox {
     /// A client received a response, or gave up waiting for one.
     pub fn exchanged(&mut self, exchange: &Exchange) {
         crate::exchanges::check(&self.ctx, &self.surroundings, &mut self.findings, exchange);
+    }
+
+    /// A client sent a request.
+    pub fn sent(&mut self, at: SimTime, request: Sent) {
+        self.timeouts.sent(at, request);
+    }
+
+    /// Checks what a client received.
+    pub fn received(&mut self, call: Call, received: &Received) {
+        let (ctx, out) = (&self.ctx, &mut self.findings);
+        let home =
+            |group: &str| find_home(&self.partitions.sets, self.coordinator_losses.home(CoordinatorKind::Group, group));
+        match received {
+            Received::Records(fetched) => self.stability.fetched(ctx, out, call, fetched),
+            Received::PendingOffset { group, .. } | Received::StableOffset { group, .. } => {
+                let Some(home) = home(group.as_str()) else { return };
+                self.stability.coordinator_answered(ctx, out, call, home, received);
+            }
+            Received::Heartbeat { group, .. } | Received::RebalancePhase { group, .. } => {
+                let Some(home) = home(group.as_str()) else { return };
+                self.timeouts.coordinator_answered(ctx, &self.surroundings, out, call, home, received);
+            }
+        }
     }
 
     fn check_progress(&mut self, at: SimTime) {

@@ -388,6 +388,30 @@ checks! {
         "A record was written outside its transaction",
         "A producer writes transactional data only to partitions of its open transaction and in one epoch, and writes nothing else there meanwhile.",
         "KIP-890";
+    SESSION_TIMEOUT = WhiteBox "session-timeout",
+        "A silent member stayed in its group",
+        "A coordinator that works removes a member that has sent nothing for its session timeout.",
+        "session.timeout.ms, group.consumer.session.timeout.ms; KIP-62, KIP-848";
+    REBALANCE_TIMEOUT = WhiteBox "rebalance-timeout",
+        "A rebalance waited too long for a member",
+        "A coordinator that works waits no longer than the rebalance timeout for a member to join, to assign or to revoke partitions.",
+        "max.poll.interval.ms; KIP-62, KIP-848";
+    TRANSACTION_TIMEOUT = WhiteBox "transaction-timeout",
+        "A transaction stayed open after its timeout",
+        "A coordinator that works aborts a transaction at its first search after the transaction's timeout.",
+        "transaction.timeout.ms, transaction.abort.timed.out.transaction.cleanup.interval.ms; KIP-98";
+    LAST_STABLE_OFFSET = WhiteBox "last-stable-offset",
+        "A fetch returned a wrong last stable offset",
+        "The last stable offset is the start of the first transaction without a marker below the high watermark, or else the high watermark.",
+        "Fetch API; KIP-98";
+    ABORTED_TRANSACTIONS = WhiteBox "aborted-transactions",
+        "A fetch returned a wrong list of aborted transactions",
+        "With read_committed, a fetch lists every aborted transaction whose records it returns, and none that is open, committed or ended before its position.",
+        "Fetch API; KIP-98";
+    UNSTABLE_OFFSETS = WhiteBox "unstable-offsets",
+        "A fetch of stable offsets was answered or refused wrongly",
+        "With require_stable, an offset fetch is refused while an open transaction has an offset for the partition, and not while no transaction is open.",
+        "OffsetFetch; KIP-447 (UNSTABLE_OFFSET_COMMIT)";
     COMMITTED_ON_DISK = WhiteBox "committed-on-disk" loss,
         "No disk has a committed record any more",
         "In the end, at least one replica has every committed record on its disk.",

@@ -76,7 +76,7 @@ fn partition_for(name: &str, partitions: i32) -> i32 {
 }
 
 impl CoordinatorLosses {
-    fn home(&self, kind: CoordinatorKind, name: &str) -> Home {
+    pub(crate) fn home(&self, kind: CoordinatorKind, name: &str) -> Home {
         (kind, partition_for(name, self.partitions.get(&kind).copied().unwrap_or(1)))
     }
 

@@ -8,6 +8,7 @@ mod groups;
 mod losses;
 mod mutations;
 mod progress;
+mod promises;
 mod transactions;
 
 use super::reference::partition;
@@ -156,6 +157,11 @@ fn ctx() -> Context {
         topics: [(data().topic, "orders".to_owned())].into(),
         nodes: [1, 2, 3].map(|id| (NodeId(id), format!("broker-{id}"))).into(),
         voters: nodes(&[101, 102, 103]).into(),
+        coordinator_timers: Some(crate::CoordinatorTimers {
+            consumer_session: Duration::from_secs(45),
+            initial_rebalance_delay: Duration::from_secs(3),
+            transaction_check: Duration::from_secs(10),
+        }),
         patience: Some(Patience {
             high_watermark: Duration::from_secs(2),
             commit: Duration::from_secs(5),
@@ -168,9 +174,22 @@ fn ctx() -> Context {
 
 fn observe(ctx: Context, story: &[Event]) -> WhiteBox {
     let mut judge = WhiteBox::new(ctx);
-    for (at, event) in (1u64..).zip(story) {
-        let at = SimTime(at * 50_000_000);
+    let mut at = SimTime(0);
+    for event in story {
+        at.0 += 50_000_000;
         match event {
+            Event::Waits(seconds) => {
+                for _ in 0..*seconds {
+                    at.0 += 1_000_000_000;
+                    judge.observe(at, NodeId(103), 0, &epoch(0));
+                }
+            }
+            Event::Under(conditions) => judge.conditions_changed(at, conditions),
+            Event::Sends(request) => judge.sent(at, request.clone()),
+            Event::Gets(ms, received) => {
+                let call = crate::Call { broker: NodeId(2), sent: SimTime(at.0 - ms * 1_000_000), ended: at };
+                judge.received(call, received);
+            }
             Says(node, incarnation, fact) => judge.observe(at, NodeId(*node), *incarnation, fact),
             Down(node) => judge.node_down(NodeId(*node), at),
             Safe(node, end) => judge.metadata_is_safe(NodeId(*node), Offset(*end)),
@@ -225,8 +244,10 @@ fn a_legal_story_has_no_violation_and_an_opportunity_for_every_check() {
     let results = judge(&story());
     assert_eq!(fired(&results), Vec::<&str>::new(), "{}", evidence(&results));
     assert_eq!(results.len(), CHECKS.iter().filter(|check| check.evidence == Evidence::WhiteBox).count());
-    for result in &results {
-        assert!(result.opportunities > 0, "{} had no opportunity", result.id);
+    let others = promises::judge(&promises::story());
+    assert_eq!(fired(&others), Vec::<&str>::new(), "{}", evidence(&others));
+    for (result, other) in results.iter().zip(&others) {
+        assert!(result.opportunities + other.opportunities > 0, "{} had no opportunity", result.id);
         assert!(result.allowed.is_empty(), "{}: {:?}", result.id, result.allowed);
     }
 }
@@ -266,13 +287,16 @@ fn a_new_leader_may_be_behind_until_its_high_watermark_reaches_the_start_of_its_
 }
 
 fn all_changes() -> impl Iterator<Item = &'static (&'static str, &'static str, Change)> {
-    CHANGES.iter().chain(changes::CHANGES)
+    CHANGES.iter().chain(changes::CHANGES).chain(promises::CHANGES)
 }
 
 #[test]
 fn every_change_is_found_by_its_check() {
     let mut examples = String::new();
     for (check, what, change) in all_changes() {
+        let is_promise = promises::CHANGES.iter().any(|(id, ..)| id == check);
+        let story = if is_promise { promises::story } else { story };
+        let judge = if is_promise { promises::judge } else { judge };
         let mut changed = story();
         change(&mut changed);
         assert_ne!(changed, story(), "{what}: changed nothing");

@@ -64,6 +64,26 @@ impl ReplicaSet {
         epoch < *leader_epoch && !is_kept
     }
 
+    /// Since when `node` has led undisturbed in `epoch`, and how long it may take to commit a record. `None` if it may take forever.
+    pub(crate) fn commits_within(
+        &self,
+        ctx: &Context,
+        around: &Surroundings,
+        node: NodeId,
+        epoch: LeaderEpoch,
+    ) -> Option<(SimTime, Duration)> {
+        let Progress { leader_epoch, isr, replicas, registered, .. } = &self.progress;
+        let leader = self.leaders.iter().find(|leader| (leader.node, leader.epoch) == (node, epoch))?;
+        let (commit, _) = around.patience(ctx, ctx.rules(self.id), node, isr, replicas)?;
+        let has_isr = leader.isr.len() == isr.len() && isr.iter().all(|member| leader.isr.contains(member));
+        (epoch == *leader_epoch && has_isr).then_some((around.calm_since().max(*registered), commit))
+    }
+
+    /// Whether `node` leads with an ISR below `min.insync.replicas`.
+    pub(crate) fn is_below_min_isr(&self, ctx: &Context, node: NodeId) -> bool {
+        self.leaders.iter().any(|leader| leader.node == node && leader.isr.len() < ctx.rules(self.id).min_isr as usize)
+    }
+
     /// The partition was deleted.
     pub(crate) fn deleted(&mut self) {
         self.progress = Progress::default();

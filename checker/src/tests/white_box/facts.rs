@@ -20,6 +20,12 @@ pub(super) enum Event {
     Safe(i32, i64),
     /// A client fetched from broker 2: how many milliseconds that took, and how many bytes it returned.
     Fetched(u64, u64),
+    /// This many seconds pass.
+    Waits(u64),
+    Under(crate::Conditions),
+    Sends(crate::Sent),
+    /// Broker 2 answered a request after this many milliseconds.
+    Gets(u64, crate::Received),
     /// The client with this producer id sent EndTxn.
     Commits(i64),
 }

@@ -1,0 +1,56 @@
+//! What clients sent to coordinators, and what brokers answered. Clients report it, so a broken broker cannot bend it.
+
+use crate::history::SimTime;
+use broker_types::{GroupId, MemberId, NodeId, Offset, ProducerId, TopicIdPartition, TopicPartition, TransactionalId};
+use std::time::Duration;
+
+/// A request that sets or restarts a timeout.
+#[derive(Clone, PartialEq, Eq, Debug)]
+#[non_exhaustive]
+pub enum Sent {
+    /// JoinGroup, or a ConsumerGroupHeartbeat that joins or leaves. Each has the timeouts of its protocol.
+    Join { group: GroupId, member: MemberId, session: Option<Duration>, rebalance: Option<Duration> },
+    /// Any other request that may extend a session.
+    Contact { group: GroupId, member: MemberId },
+    /// InitProducerId.
+    InitProducer { id: TransactionalId, timeout: Duration },
+}
+
+/// Where a request went, and when.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub struct Call {
+    pub broker: NodeId,
+    pub sent: SimTime,
+    /// When the response arrived, or the client gave up.
+    pub ended: SimTime,
+}
+
+/// How a request ended.
+#[derive(Clone, PartialEq, Eq, Debug)]
+#[non_exhaustive]
+pub enum Received {
+    /// One partition of a fetch response, without an error.
+    Records(FetchedPartition),
+    /// A classic heartbeat had no error: this generation still has all of its members.
+    Heartbeat { group: GroupId, generation: i32 },
+    /// A client that ran all the time has stopped waiting for JoinGroup or SyncGroup.
+    RebalancePhase { group: GroupId, api: &'static str },
+    /// TxnOffsetCommit succeeded for a partition.
+    PendingOffset { group: GroupId, partition: TopicPartition, producer: ProducerId },
+    /// OffsetFetch with `require_stable` succeeded for a partition, or was refused with UNSTABLE_OFFSET_COMMIT.
+    StableOffset { group: GroupId, partition: TopicPartition, is_refused: bool },
+}
+
+/// What a fetch response contains about the transactions of one partition.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub struct FetchedPartition {
+    pub partition: TopicIdPartition,
+    pub fetch_offset: Offset,
+    pub log_start: Offset,
+    pub last_stable: Offset,
+    pub high_watermark: Offset,
+    /// With `read_committed`: the producer and the last offset of each transactional batch of data.
+    pub batches: Vec<(ProducerId, Offset)>,
+    /// The producer and the first offset of each transaction that is listed as aborted.
+    pub aborted: Vec<(ProducerId, Offset)>,
+}

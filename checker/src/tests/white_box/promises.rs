@@ -1,0 +1,229 @@
+//! The timeouts of coordinators, and what transactions hide from clients.
+
+use super::*;
+use crate::{Conditions, FetchedPartition, Received, Sent};
+use Event::{Gets, Sends, Under, Waits};
+use TransactionState::{CompleteAbort, CompleteCommit, Ongoing, PrepareAbort, PrepareCommit};
+use broker_types::observation::TopicCreated;
+use broker_types::{TopicPartition, Uuid};
+
+const OFFSETS: TopicIdPartition = TopicIdPartition { topic: Uuid(901), partition: 0 };
+const STATES: TopicIdPartition = TopicIdPartition { topic: Uuid(902), partition: 0 };
+const TIMEOUT: Duration = Duration::from_secs(9);
+
+/// The same fact about another partition.
+fn of(partition: TopicIdPartition, mut event: Event) -> Event {
+    match &mut event {
+        Says(.., Observation::PartitionChanged(fact)) => fact.partition = partition,
+        Says(.., Observation::BecameLeader(fact)) => fact.partition = partition,
+        Says(.., Observation::IsrCommitted(fact)) => fact.partition = partition,
+        Says(.., Observation::LogLoaded(fact)) => fact.partition = partition,
+        Says(.., Observation::Appended(fact)) => fact.partition = partition,
+        other => panic!("{other:?}"),
+    }
+    event
+}
+
+fn elected(kind: CoordinatorKind, node: i32, epoch: i32) -> Vec<Event> {
+    let home = if kind == CoordinatorKind::Group { OFFSETS } else { STATES };
+    vec![
+        Says(101, 0, TopicCreated { topic: home.topic, name: kind.topic().into() }.into()),
+        of(home, Says(101, 0, changed(Some(node), epoch, epoch, &[1, 2, 3]))),
+        of(home, Says(node, 0, leads(epoch, 0, &[1, 2, 3]))),
+        Says(node, 0, coordinates(kind, epoch)),
+        Waits(1),
+    ]
+}
+
+fn joins(member: &str) -> Event {
+    Sends(Sent::Join {
+        group: "billing".into(),
+        member: member.into(),
+        session: Some(TIMEOUT),
+        rebalance: Some(TIMEOUT),
+    })
+}
+
+fn records(last_stable: i64, high_watermark: i64, aborted: &[i64]) -> FetchedPartition {
+    let of_producer = |offset: &i64| (ProducerId(50), Offset(*offset));
+    FetchedPartition {
+        partition: partition(1),
+        fetch_offset: Offset(0),
+        log_start: Offset(0),
+        last_stable: Offset(last_stable),
+        high_watermark: Offset(high_watermark),
+        batches: [0, 2].iter().filter(|offset| **offset < last_stable).map(of_producer).collect(),
+        aborted: aborted.iter().map(of_producer).collect(),
+    }
+}
+
+fn fetches(last_stable: i64, high_watermark: i64, aborted: &[i64]) -> Event {
+    Gets(1, Received::Records(records(last_stable, high_watermark, aborted)))
+}
+
+fn stable_offset(is_refused: bool) -> Received {
+    Received::StableOffset { group: "billing".into(), partition: TopicPartition::new("orders", 0), is_refused }
+}
+
+/// A member revokes a partition and falls silent. Offset 0 is committed, offset 2 is aborted, and an offset of the group stays pending.
+pub(super) fn story() -> Vec<Event> {
+    let mut story = [elected(CoordinatorKind::Group, 2, 5), elected(CoordinatorKind::Transaction, 3, 6)].concat();
+    story.extend([
+        joins("a"),
+        group("billing", 2, GroupState::Reconciling),
+        member("a", 1, [&[0], &[1], &[0]]),
+        Waits(9),
+        Sends(Sent::Contact { group: "billing".into(), member: "a".into() }),
+        member("a", 2, [&[0], &[], &[0]]),
+        Waits(58),
+        gone("a"),
+        Sends(Sent::InitProducer { id: "transfer".into(), timeout: TIMEOUT }),
+        transaction("transfer", 50, 0, Ongoing, &[1]),
+        stamped(0, stamp(50, 0, Some(0)), true),
+        transaction("transfer", 50, 0, PrepareCommit, &[1]),
+        stamped(1, stamp(50, 0, None), true),
+        marker(1, 6, true),
+        transaction("transfer", 50, 0, CompleteCommit, &[1]),
+        transaction("transfer", 50, 0, Ongoing, &[1]),
+        stamped(2, stamp(50, 0, Some(1)), true),
+        Waits(29),
+        transaction("transfer", 50, 0, PrepareAbort, &[1]),
+        stamped(3, stamp(50, 0, None), true),
+        marker(3, 6, false),
+        fetches(2, 3, &[]),
+        fetches(4, 4, &[2]),
+        transaction("transfer", 50, 0, CompleteAbort, &[1]),
+    ]);
+    let mut opened = transaction("transfer", 50, 0, Ongoing, &[]);
+    if let Says(.., Observation::TransactionChanged(fact)) = &mut opened {
+        fact.partitions = [OFFSETS].into();
+    }
+    let (group, partition) = ("billing".into(), TopicPartition::new("orders", 0));
+    story.extend([
+        Gets(2, stable_offset(false)),
+        opened,
+        of(OFFSETS, stamped(0, stamp(50, 0, Some(0)), true)),
+        Gets(60, Received::PendingOffset { group, partition, producer: ProducerId(50) }),
+        Gets(1, stable_offset(true)),
+    ]);
+    story
+}
+
+pub(super) fn judge(story: &[Event]) -> Vec<CheckResult> {
+    observe(ctx(), story).finish(&EndState::default())
+}
+
+pub(super) const CHANGES: &[(&str, &str, Change)] = &[
+    ("session-timeout", "a silent member is removed too late", |story| replace(story, &Waits(58), &[Waits(61)])),
+    ("rebalance-timeout", "a member keeps a partition that it must revoke", |story| {
+        replace(story, &Waits(9), &[Waits(21)])
+    }),
+    ("transaction-timeout", "a transaction is aborted too late", |story| replace(story, &Waits(29), &[Waits(32)])),
+    ("last-stable-offset", "a transaction is readable before its marker is committed", |story| {
+        replace(story, &fetches(2, 3, &[]), &[fetches(3, 3, &[2])]);
+    }),
+    ("last-stable-offset", "an ended transaction holds readers back", |story| story.push(fetches(2, 4, &[]))),
+    ("aborted-transactions", "a fetch leaves out an aborted transaction", |story| story.push(fetches(4, 4, &[]))),
+    ("aborted-transactions", "a fetch lists a committed transaction", |story| story.push(fetches(4, 4, &[0, 2]))),
+    ("aborted-transactions", "a fetch lists a transaction that ended before its position", |story| {
+        let fetched = FetchedPartition { fetch_offset: Offset(4), batches: Vec::new(), ..records(4, 4, &[2]) };
+        story.push(Gets(1, Received::Records(fetched)));
+    }),
+    ("unstable-offsets", "a coordinator ignores a pending offset", |story| story.push(Gets(1, stable_offset(false)))),
+    ("unstable-offsets", "a coordinator refuses without an open transaction", |story| {
+        replace(story, &Gets(2, stable_offset(false)), &[Gets(2, stable_offset(true))]);
+    }),
+];
+
+/// The checks of this file that fail if `more` follows `story`.
+fn failed(story: &[Event], more: &[Event]) -> String {
+    let results = judge(&[story, more].concat());
+    let own = fired(&results).into_iter().filter(|id| CHANGES.iter().any(|(check, ..)| check == id));
+    own.collect::<Vec<_>>().join(" ")
+}
+
+fn classic_group() -> Vec<Event> {
+    let mut story = elected(CoordinatorKind::Group, 2, 5);
+    story.extend([joins("a"), member("a", 1, [&[0], &[], &[0]]), group("billing", 1, GroupState::Stable)]);
+    for event in &mut story {
+        match event {
+            Says(.., Observation::MemberChanged(fact)) => fact.is_classic = true,
+            Says(.., Observation::GroupChanged(fact)) => fact.is_classic = true,
+            _ => {}
+        }
+    }
+    story
+}
+
+#[test]
+fn a_classic_generation_ends_with_the_session_of_a_member() {
+    let (story, beat) =
+        (classic_group(), |ms, generation| Gets(ms, Received::Heartbeat { group: "billing".into(), generation }));
+    assert_eq!(failed(&story, &[Waits(19), beat(1, 1)]), "");
+    assert_eq!(failed(&story, &[Waits(21), beat(1, 1)]), "session-timeout");
+    assert_eq!(failed(&story, &[Waits(21), beat(5000, 1)]), "", "only the response is late");
+    assert_eq!(failed(&story, &[Waits(21), beat(1, 2)]), "", "the next generation is not recorded yet");
+}
+
+#[test]
+fn a_silent_classic_group_becomes_empty_unless_its_record_may_be_refused() {
+    let isr = |isr| of(OFFSETS, Says(2, 0, isr_committed(5, isr)));
+    assert_eq!(failed(&classic_group(), &[Waits(39)]), "");
+    assert_eq!(failed(&classic_group(), &[Waits(41)]), "session-timeout");
+    assert_eq!(failed(&classic_group(), &[isr(&[2]), isr(&[1, 2, 3]), Waits(99)]), "");
+}
+
+#[test]
+fn a_classic_member_waits_no_longer_than_the_rebalance_timeout() {
+    let joined = |ms| Gets(ms, Received::RebalancePhase { group: "billing".into(), api: "JoinGroup" });
+    assert_eq!(failed(&classic_group(), &[Waits(25), joined(19_000)]), "");
+    assert_eq!(failed(&classic_group(), &[Waits(25), joined(21_000)]), "rebalance-timeout");
+}
+
+#[test]
+fn timeouts_count_only_while_the_coordinator_can_commit() {
+    let down = |ids: &[i32]| Under(Conditions { down: nodes(ids).into_iter().collect(), ..Conditions::default() });
+    assert_eq!(failed(&story(), &[down(&[3]), Waits(99), down(&[]), Waits(29)]), "");
+    assert_eq!(failed(&story(), &[down(&[3]), Waits(99), down(&[]), Waits(33)]), "transaction-timeout");
+    assert_eq!(failed(&story(), &[down(&[1, 2]), Waits(99)]), "");
+    assert_eq!(failed(&story(), &[down(&[1]), Waits(99)]), "transaction-timeout");
+    let cut = Under(Conditions { cut: [(Conditions::CLIENTS, NodeId(2))].into(), ..Conditions::default() });
+    assert_eq!(failed(&classic_group(), &[cut, Waits(99)]), "");
+}
+
+#[test]
+fn a_new_coordinator_answers_for_what_it_has_loaded() {
+    let moved = [story(), vec![Waits(20)], elected(CoordinatorKind::Transaction, 1, 7)].concat();
+    let Says(.., open) = transaction("transfer", 50, 0, Ongoing, &[1]) else { unreachable!() };
+    assert_eq!(failed(&moved, &[Says(1, 0, open.clone()), Waits(29)]), "");
+    assert_eq!(failed(&moved, &[Says(1, 0, open.clone()), Waits(33)]), "transaction-timeout");
+    assert_eq!(failed(&moved, &[Says(3, 0, open), Waits(99)]), "", "only the deposed one has it");
+}
+
+#[test]
+fn a_truncated_marker_opens_its_transaction_again() {
+    let story =
+        [story(), vec![Says(2, 0, truncated(partition(1), 4, 3)), stamped(3, stamp(8, 0, Some(0)), false)]].concat();
+    assert_eq!(failed(&story, &[fetches(2, 4, &[])]), "");
+    assert_eq!(failed(&story, &[fetches(4, 4, &[2])]), "last-stable-offset aborted-transactions");
+    assert_eq!(failed(&story, &[Gets(200, Received::Records(records(4, 4, &[2])))]), "", "it was read before");
+}
+
+#[test]
+fn an_unreported_batch_may_end_or_begin_a_transaction() {
+    let story =
+        [story(), vec![stamped(4, stamp(50, 0, Some(2)), true), of(partition(1), Says(2, 1, loaded(7)))]].concat();
+    for last_stable in 4..=7 {
+        assert_eq!(failed(&story, &[fetches(last_stable, 7, &[2, 4])]), "");
+    }
+    assert_eq!(failed(&story, &[fetches(2, 7, &[])]), "last-stable-offset");
+    assert_eq!(failed(&story, &[fetches(7, 7, &[])]), "aborted-transactions");
+}
+
+#[test]
+fn an_offset_is_pending_from_its_acknowledgment_until_its_marker_or_its_loss() {
+    assert_eq!(failed(&story(), &[Gets(200, stable_offset(false))]), "");
+    for end in [of(OFFSETS, stamped(1, stamp(50, 0, None), true)), Says(2, 0, truncated(OFFSETS, 1, 0))] {
+        assert_eq!(failed(&story(), &[end, Gets(1, stable_offset(false))]), "");
+    }
+}
