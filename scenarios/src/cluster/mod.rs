@@ -344,7 +344,7 @@ async fn until_stopped(broker: &Broker, stopping: oneshot::Receiver<()>) -> bool
     .await
 }
 
-fn properties(scenario: &Scenario, node: NodeId) -> BTreeMap<String, String> {
+pub(crate) fn properties(scenario: &Scenario, node: NodeId) -> BTreeMap<String, String> {
     let cluster = &scenario.cluster;
     let is_controller = cluster.controller_ids().any(|id| id == node);
     let is_broker = cluster.broker_ids().any(|id| id == node);

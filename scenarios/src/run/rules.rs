@@ -1,11 +1,11 @@
 //! What the judge expects of a cluster, derived from the scenario's configuration.
 
 use super::time_limits::{self, millis};
-use crate::cluster::node_name;
+use crate::cluster::{node_name, properties};
 use crate::file::{Action, Allowed as FileAllowed, ConfigValue, Scenario, Topic, Workload};
 use crate::nemesis::Schedule;
 use broker_types::observation::CoordinatorKind;
-use checker::{Allowed, Cleanup, Compaction, Context, PartitionRules, TransactionVersion};
+use checker::{Allowed, Cleanup, Compaction, Context, CoordinatorTimers, PartitionRules, TransactionVersion};
 use std::time::Duration;
 
 /// The context in which the run is judged, without its topics: they get their ids later.
@@ -25,6 +25,7 @@ pub(super) fn context(scenario: &Scenario, schedule: &Schedule) -> Context {
         offsets_retention_ms: Some(retention_ms.saturating_sub(clock_jumps_ms(schedule)))
             .filter(|limit| longest_run(scenario) > Duration::from_millis(*limit)),
         ledger: Some(Vec::new()),
+        coordinator_timers: coordinator_timers(scenario),
         conserved_total: total(scenario),
         transaction_version: transaction_version(scenario),
         ..Context::default()
@@ -47,6 +48,19 @@ pub(super) fn coordinators(scenario: &Scenario) -> impl Iterator<Item = Coordina
     let transactions =
         scenario.workloads.iter().find_map(Workload::transactional).map(|_| CoordinatorKind::Transaction);
     groups.into_iter().chain(transactions)
+}
+
+/// From the configuration that the brokers get, or else Kafka's defaults.
+fn coordinator_timers(scenario: &Scenario) -> Option<CoordinatorTimers> {
+    let properties = properties(scenario, scenario.cluster.broker_ids().next()?);
+    let time = |key: &str, default: u64| {
+        properties.get(key).map_or(Some(default), |text| text.parse().ok()).map(Duration::from_millis)
+    };
+    Some(CoordinatorTimers {
+        consumer_session: time("group.consumer.session.timeout.ms", 45_000)?,
+        initial_rebalance_delay: time("group.initial.rebalance.delay.ms", 3000)?,
+        transaction_check: time("transaction.abort.timed.out.transaction.cleanup.interval.ms", 10_000)?,
+    })
 }
 
 /// The lowest `transaction.version` that the cluster or a client has in this run.

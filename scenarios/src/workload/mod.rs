@@ -1,6 +1,7 @@
 //! Clients of a run: loops over our own client library, each on a host of its own, that record what they do and get.
 
 mod admin_churn;
+mod calls;
 mod consume;
 mod custom;
 mod exchanges;
@@ -75,6 +76,7 @@ impl Scene {
             let (asked, now) = (consume::asked_at(&env, &scene)(received.asked_at), scene.now());
             scene.recorder.metadata(session, asked, now, received);
         });
+        client.on_call(calls::listener(self.clone(), client_id.clone()));
         client.on_request(repeats::listener(self.clone()));
         let scene = self.clone();
         client.on_exchange(move |exchange| {

@@ -1,0 +1,192 @@
+//! The requests and responses from which the judge checks timeouts and the isolation of transactions.
+
+use super::Scene;
+use broker_client::ResponseListener;
+use broker_types::{
+    ErrorCode, GroupId, MemberId, NodeId, Offset, ProducerId, TopicIdPartition, TopicName, TopicPartition,
+};
+use broker_wire::messages::convert::from_uuid;
+use broker_wire::messages::groups::{OffsetFetchResponse, TopicRef};
+use broker_wire::messages::{FetchRequest, FetchResponse};
+use broker_wire::record_batch::BatchHeader;
+use broker_wire::{Request, Response};
+use checker::{Call, Context, FetchedPartition, Received, Sent};
+use std::sync::Arc;
+use std::time::Duration;
+
+/// Returns a listener for the calls of one client.
+pub(super) fn listener(
+    scene: Scene,
+    client_id: String,
+) -> impl Fn(NodeId, &Request) -> Option<ResponseListener> + Send + Sync {
+    let client = Arc::new((scene, client_id));
+    move |node, request| {
+        let sent = client.0.now();
+        if let Some(request) = convert(request) {
+            client.0.shared.judge(|judge| judge.sent(sent, request));
+        }
+        let (asked, client) = (Asked::of(request)?, client.clone());
+        Some(Box::new(move |response: Option<&Response>| {
+            let (scene, client_id) = &*client;
+            // A client that stands still gets the response late. This is not the broker's fault.
+            if matches!(asked, Asked::RebalancePhase(..)) && scene.shared.members.has_paused(client_id, sent) {
+                return;
+            }
+            // Clients give bootstrap servers negative ids: -1 is broker 1.
+            let call = Call { broker: NodeId(node.0.abs()), sent, ended: scene.now() };
+            scene.shared.judge(|judge| {
+                for received in asked.answered(judge.context(), response) {
+                    judge.received(call, &received);
+                }
+            });
+        }) as ResponseListener)
+    }
+}
+
+fn convert(request: &Request) -> Option<Sent> {
+    let contact = |group: &GroupId, member: &MemberId| Sent::Contact { group: group.clone(), member: member.clone() };
+    Some(match request {
+        Request::JoinGroup(body) => Sent::Join {
+            group: body.group.clone(),
+            member: body.member.clone(),
+            session: Some(body.session_timeout),
+            rebalance: body.rebalance_timeout.or(Some(body.session_timeout)),
+        },
+        Request::ConsumerGroupHeartbeat(body) if body.member_epoch <= 0 => Sent::Join {
+            group: body.group.clone(),
+            member: body.member.clone(),
+            session: None,
+            rebalance: body.rebalance_timeout,
+        },
+        Request::ConsumerGroupHeartbeat(body) => contact(&body.group, &body.member),
+        Request::Heartbeat(body) => contact(&body.group, &body.member),
+        Request::SyncGroup(body) => contact(&body.group, &body.member),
+        Request::OffsetCommit(body) => contact(&body.group, &body.member),
+        Request::TxnOffsetCommit(body) => contact(&body.group, &body.member),
+        Request::InitProducerId(body) => Sent::InitProducer {
+            id: body.transactional_id.as_ref()?.0.as_str().into(),
+            timeout: Duration::from_millis(u64::try_from(body.transaction_timeout_ms).ok()?),
+        },
+        _ => return None,
+    })
+}
+
+/// The part of a request that its response does not repeat.
+enum Asked {
+    Records { positions: Vec<(TopicIdPartition, Offset)>, read_committed: bool },
+    Heartbeat(GroupId, i32),
+    RebalancePhase(GroupId, &'static str),
+    PendingOffsets(GroupId, ProducerId),
+    StableOffsets,
+}
+
+impl Asked {
+    fn of(request: &Request) -> Option<Asked> {
+        Some(match request {
+            Request::Fetch(body) => {
+                Asked::Records { positions: positions(body), read_committed: body.isolation_level == 1 }
+            }
+            Request::Heartbeat(body) => Asked::Heartbeat(body.group.clone(), body.generation),
+            Request::JoinGroup(body) => Asked::RebalancePhase(body.group.clone(), "JoinGroup"),
+            Request::SyncGroup(body) => Asked::RebalancePhase(body.group.clone(), "SyncGroup"),
+            Request::TxnOffsetCommit(body) => Asked::PendingOffsets(body.group.clone(), body.producer_id),
+            Request::OffsetFetch(body) if body.require_stable => Asked::StableOffsets,
+            _ => return None,
+        })
+    }
+
+    fn answered(self, ctx: &Context, response: Option<&Response>) -> Vec<Received> {
+        match (self, response) {
+            (Asked::Records { positions, read_committed }, Some(Response::Fetch(body))) => {
+                records(&positions, read_committed, body)
+            }
+            (Asked::Heartbeat(group, generation), Some(Response::Heartbeat(body))) if body.error.is_none() => {
+                vec![Received::Heartbeat { group, generation }]
+            }
+            (Asked::RebalancePhase(group, api), _) => vec![Received::RebalancePhase { group, api }],
+            (Asked::PendingOffsets(group, producer), Some(Response::TxnOffsetCommit(body))) => {
+                let partitions = body.topics.iter().flat_map(|topic| {
+                    let accepted = topic.partitions.iter().filter(|one| one.error.is_none());
+                    accepted.map(|one| TopicPartition { topic: topic.topic.clone(), partition: one.partition })
+                });
+                partitions
+                    .map(|partition| Received::PendingOffset { group: group.clone(), partition, producer })
+                    .collect()
+            }
+            (Asked::StableOffsets, Some(Response::OffsetFetch(body))) => stable_offsets(ctx, body),
+            _ => Vec::new(),
+        }
+    }
+}
+
+/// The fetch offset of each partition, sorted.
+fn positions(request: &FetchRequest) -> Vec<(TopicIdPartition, Offset)> {
+    let mut positions = Vec::new();
+    for topic in &request.topics {
+        let id = |partition| TopicIdPartition { topic: from_uuid(topic.topic_id), partition };
+        positions.extend(topic.partitions.iter().map(|one| (id(one.partition), Offset(one.fetch_offset))));
+    }
+    positions.sort_unstable();
+    positions
+}
+
+fn records(positions: &[(TopicIdPartition, Offset)], read_committed: bool, response: &FetchResponse) -> Vec<Received> {
+    let mut received = Vec::new();
+    for topic in &response.responses {
+        for one in topic.partitions.iter().filter(|one| one.error_code == 0) {
+            let partition = TopicIdPartition { topic: from_uuid(topic.topic_id), partition: one.partition_index };
+            let Ok(at) = positions.binary_search_by_key(&partition, |(id, _)| *id) else { continue };
+            let aborted = one.aborted_transactions.iter().flatten();
+            received.push(Received::Records(FetchedPartition {
+                partition,
+                fetch_offset: positions[at].1,
+                log_start: Offset(one.log_start_offset),
+                last_stable: Offset(one.last_stable_offset),
+                high_watermark: Offset(one.high_watermark),
+                batches: one
+                    .records
+                    .as_deref()
+                    .filter(|_| read_committed)
+                    .map(transactional_batches)
+                    .unwrap_or_default(),
+                aborted: aborted.map(|one| (ProducerId(one.producer_id.0), Offset(one.first_offset))).collect(),
+            }));
+        }
+    }
+    received
+}
+
+/// Reads only the headers. The last batch of a response may be incomplete, and then does not count.
+fn transactional_batches(mut bytes: &[u8]) -> Vec<(ProducerId, Offset)> {
+    let mut batches = Vec::new();
+    while let Ok(header) = BatchHeader::parse(bytes)
+        && let Some(rest) = bytes.get(header.size()..)
+    {
+        if header.is_transactional() && !header.is_control() {
+            batches.extend(header.summary().producer.map(|stamp| (stamp.id, Offset(header.end_offset().0 - 1))));
+        }
+        bytes = rest;
+    }
+    batches
+}
+
+fn stable_offsets(ctx: &Context, response: &OffsetFetchResponse) -> Vec<Received> {
+    let mut received = Vec::new();
+    for group in response.groups.0.iter().filter(|group| group.error.is_none()) {
+        for topic in &group.topics {
+            let name = match &topic.topic {
+                TopicRef::Name(name) => Some(name.clone()),
+                TopicRef::Id(id) => ctx.topics.get(id).map(|name| TopicName::from(name.as_str())),
+            };
+            let Some(name) = name else { continue };
+            for one in &topic.partitions {
+                let is_refused = one.error == ErrorCode::UnstableOffsetCommit;
+                if is_refused || one.error.is_none() {
+                    let partition = TopicPartition { topic: name.clone(), partition: one.partition };
+                    received.push(Received::StableOffset { group: group.group.clone(), partition, is_refused });
+                }
+            }
+        }
+    }
+    received
+}
