@@ -110,6 +110,7 @@ const CATALOG: &[(&str, &str)] = embedded![
     "transactions/transaction-coordinator-crashes",
     "transactions/transactions-below-min-isr",
     "transactions/offsets-of-open-transaction",
+    "transactions/successor-waits-for-offsets",
     "transactions/group-coordinator-power-loss",
     "transactions/rebalance-inside-transaction",
     "transactions/paused-producer",
