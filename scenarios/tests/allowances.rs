@@ -1,6 +1,8 @@
 //! A loss that Kafka allows hides no other violation: each edit of such a run's history is found.
 
-use checker::{Acks, Allowed, CheckOutcome, Context, History, Isolation, Lost, Op, OpKind, Outcome, Read, Send, SimTime};
+use checker::{
+    Acks, Allowed, CheckOutcome, Context, History, Isolation, Lost, Op, OpKind, Outcome, Read, Send, SimTime,
+};
 use proptest::prelude::*;
 use proptest::sample::Index;
 use scenarios::run::{Options, run};
@@ -33,7 +35,8 @@ const FAULTS: [&str; 3] = [
     ]"#,
 ];
 
-static RUNS: LazyLock<Vec<(Context, History)>> = LazyLock::new(|| FAULTS.iter().map(|faults| with_losses(faults)).collect());
+static RUNS: LazyLock<Vec<(Context, History)>> =
+    LazyLock::new(|| FAULTS.iter().map(|faults| with_losses(faults)).collect());
 
 /// The first run of these faults that loses acknowledged records.
 #[expect(clippy::disallowed_methods, reason = "the run writes its history to a real file")]
@@ -82,7 +85,9 @@ fn plain_record(context: &Context, history: &History, which: Index) -> Send {
 
 fn edit_final_reads(history: &mut History, edit: impl Fn(&mut Vec<Read>)) {
     for op in &mut history.ops {
-        if let OpKind::Poll(poll) = &mut op.kind && poll.is_final {
+        if let OpKind::Poll(poll) = &mut op.kind
+            && poll.is_final
+        {
             edit(&mut poll.records);
         }
     }
@@ -106,12 +111,22 @@ fn write_a_record_twice(context: &Context, history: &mut History, which: Index) 
 fn abort_a_transaction_that_was_read(context: &Context, history: &mut History, which: Index) -> &'static str {
     const SECOND: u64 = 1_000_000_000;
     let mut sends = kept(history, Isolation::ReadCommitted);
-    for entry in context.ledger.iter().flatten().filter(|entry| matches!(entry.lost, Lost::Marker { .. } | Lost::TransactionState { .. })) {
-        sends.retain(|(op, _)| op.returned.unwrap().0 + 2 * SECOND < entry.since.0 || entry.until.0 + SECOND < op.invoked.0);
+    for entry in context
+        .ledger
+        .iter()
+        .flatten()
+        .filter(|entry| matches!(entry.lost, Lost::Marker { .. } | Lost::TransactionState { .. }))
+    {
+        sends.retain(|(op, _)| {
+            op.returned.unwrap().0 + 2 * SECOND < entry.since.0 || entry.until.0 + SECOND < op.invoked.0
+        });
     }
     let (sent, _) = which.get(&sends);
     let mut later = history.ops.iter_mut().filter(|op| op.session == sent.session && op.id > sent.id);
-    later.find_map(|op| if let OpKind::EndTransaction(end) = &mut op.kind { Some(end) } else { None }).unwrap().commit = false;
+    later
+        .find_map(|op| if let OpKind::EndTransaction(end) = &mut op.kind { Some(end) } else { None })
+        .unwrap()
+        .commit = false;
     "aborted-read"
 }
 
@@ -122,10 +137,16 @@ fn return_an_old_offset(_: &Context, history: &mut History, which: Index) -> &'s
     });
     let commits: Vec<_> = commits.collect();
     let mut backwards = history.ops.iter_mut().rev();
-    let last = backwards.find_map(|op| if let OpKind::FetchOffsets(fetch) = &mut op.kind { Some(fetch) } else { None }).unwrap();
+    let last = backwards
+        .find_map(|op| if let OpKind::FetchOffsets(fetch) = &mut op.kind { Some(fetch) } else { None })
+        .unwrap();
     let is_certain = |offsets: &Vec<_>| !commits.contains(&(Outcome::Unknown, offsets.clone()));
-    let old = commits.iter().filter(|(outcome, offsets)| *outcome == Outcome::Ok && is_certain(offsets)).flat_map(|(_, offsets)| offsets);
-    let old: Vec<_> = old.map(|(_, offset)| Some(*offset)).filter(|old| *old != last.offsets[0].1).chain([None]).collect();
+    let old = commits
+        .iter()
+        .filter(|(outcome, offsets)| *outcome == Outcome::Ok && is_certain(offsets))
+        .flat_map(|(_, offsets)| offsets);
+    let old: Vec<_> =
+        old.map(|(_, offset)| Some(*offset)).filter(|old| *old != last.offsets[0].1).chain([None]).collect();
     last.offsets[0].1 = *which.get(&old);
     "lost-offset"
 }
@@ -153,7 +174,8 @@ proptest! {
 fn every_allowed_finding_needs_the_ledger_and_fails_where_none_is_allowed() {
     for (context, history) in RUNS.iter() {
         let results = checker::judge(history, context).into_iter();
-        let allowed: Vec<String> = results.filter(|result| result.allowed_in_all() > 0).map(|result| result.id).collect();
+        let allowed: Vec<String> =
+            results.filter(|result| result.allowed_in_all() > 0).map(|result| result.id).collect();
         assert_eq!(violated(context, history), [""; 0]);
         assert_eq!(violated(&Context { allowed: Allowed::None, ..context.clone() }, history), allowed);
         let without = violated(&Context { ledger: Some(Vec::new()), ..context.clone() }, history);

@@ -167,6 +167,7 @@ fn check_overlaps(
             let reason = [before.at, range.at]
                 .into_iter()
                 .find_map(|at| index.doubtful_commit(ctx, at))
+                .or_else(|| index.passed_early(ctx, group, partition, range.from))
                 .or_else(|| index.reset_between(ctx, group, partition, before.at, range.at))
                 .or_else(|| lost_commits(ctx))
                 .or_else(|| ctx.late_end());
