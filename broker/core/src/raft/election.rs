@@ -311,11 +311,16 @@ impl Raft {
             Some(ErrorCode::InconsistentVoterSet)
         } else if request.epoch < self.state.epoch() {
             Some(ErrorCode::FencedLeaderEpoch)
-        } else if request.candidate.id == self.config.node {
+        } else if request.candidate.id == self.config.node || self.is_out_of_reach(request.epoch) {
             Some(ErrorCode::InvalidRequest)
         } else {
             self.addressee_error(request.voter)
         }
+    }
+
+    /// Whether no series of elections can have led to `epoch`. One request must not use up the epochs that remain.
+    fn is_out_of_reach(&self, epoch: LeaderEpoch) -> bool {
+        epoch.0 > (i32::MAX / 2).max(self.state.epoch().0.saturating_add(1000))
     }
 
     /// Refuses a request that was meant for another disk than this one (KIP-853).
@@ -473,7 +478,8 @@ impl Raft {
             let led_by_another = current.leader.is_some_and(|known| known != leader);
             let led_by_us = matches!(self.role, Role::Leader(_) | Role::Resigned(_)) || leader == self.config.node;
             let contradicts = epoch == current.epoch && (led_by_another || led_by_us);
-            (contradicts || leader == self.config.node).then_some(ErrorCode::InvalidRequest)
+            (contradicts || leader == self.config.node || self.is_out_of_reach(epoch))
+                .then_some(ErrorCode::InvalidRequest)
         }
     }
 

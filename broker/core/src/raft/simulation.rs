@@ -773,6 +773,22 @@ fn the_quorum_survives_replaced_disks_only_if_it_tracks_them() {
 }
 
 #[test]
+fn a_request_with_the_last_epoch_does_not_end_all_elections() {
+    let mut world = (0..).map(|seed| World::new(seed, Disk::Honest)).find(|world| world.voters == 3).unwrap();
+    world.boot(0).unwrap();
+    let raft = world.nodes[0].raft.as_mut().unwrap();
+    let (leader, epoch, voter) = (NodeId(2), LeaderEpoch(i32::MAX), None);
+    let (candidate, log_end) = (ReplicaKey { id: leader, directory: None }, raft.log().end_and_epoch());
+    for request in [
+        Request::Vote(VoteRequest { candidate, epoch, log_end, pre_vote: false, voter }),
+        Request::BeginQuorumEpoch(BeginQuorumEpochRequest { leader, epoch, voter }),
+    ] {
+        raft.step(MonoTime(1 << 41), Input::Request { id: RequestId(1), request }, &mut Vec::new());
+        assert_eq!(raft.current().epoch, LeaderEpoch(0));
+    }
+}
+
+#[test]
 fn the_same_seed_gives_the_same_history() {
     let run = |seed| format!("{:?}", World::new(seed, Disk::Honest).run());
     for seed in 0..5 {
