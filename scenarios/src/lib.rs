@@ -14,5 +14,6 @@ pub mod planted_bugs;
 pub mod recorder;
 pub mod rerun;
 pub mod run;
+mod shell;
 pub mod torture;
 pub mod workload;
