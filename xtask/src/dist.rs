@@ -1,31 +1,11 @@
 //! `cargo xtask dist`: an archive with the binaries and everything that belongs to them.
 
+mod container;
+
 use crate::run::{cargo, output_of, stage, succeed, target_dir};
 use anyhow::{Context, Result};
 use std::path::Path;
 use std::process::Command;
-
-/// What the archive says about itself.
-const README: &str = "\
-Kafka Trial
-
-  bin/trial run leader-crash --seed 42    a Kafka cluster in a simulated world, and what it did
-  bin/broker dev                          a local Kafka cluster on port 9092
-
-catalog/ has the scenarios of `trial`, completions/ scripts for shells, and man/ the manual pages.
-
-A container with a local cluster, for Docker or Podman:
-  docker build -t kafka-trial . && docker run -p 9092-9094:9092-9094 kafka-trial
-";
-
-const CONTAINERFILE: &str = "\
-# A local Kafka cluster. Clients on the same machine connect to 127.0.0.1:9092.
-FROM debian:stable-slim
-COPY bin/ /usr/local/bin/
-EXPOSE 9092-9094
-ENTRYPOINT [\"broker\"]
-CMD [\"dev\", \"--listen\", \"0.0.0.0\"]
-";
 
 pub(crate) fn dist(root: &Path) -> Result<()> {
     let target = target_dir(root);
@@ -55,8 +35,7 @@ pub(crate) fn dist(root: &Path) -> Result<()> {
     }
     copy_scenarios(&root.join("scenarios/catalog"), &folder.join("catalog"))?;
     std::fs::copy(root.join("LICENSE"), folder.join("LICENSE"))?;
-    std::fs::write(folder.join("README"), README)?;
-    std::fs::write(folder.join("Containerfile"), CONTAINERFILE)?;
+    container::write(&folder, std::env::consts::OS)?;
     let archive = target.join("dist").join(format!("{name}.tar.gz"));
     stage("archive", || {
         let mut tar = Command::new("tar");

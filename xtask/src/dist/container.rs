@@ -1,0 +1,36 @@
+//! The archive's README, and the files that build a container image from it.
+
+use std::path::Path;
+
+const README: &str = "\
+Kafka Trial
+
+  bin/trial run leader-crash --seed 42    a Kafka cluster in a simulated world, and what it did
+  bin/broker dev                          a local Kafka cluster on port 9092
+
+catalog/ has the scenarios of `trial`, completions/ scripts for shells, and man/ the manual pages.
+";
+
+const README_CONTAINER: &str = "
+A container with a local cluster, for Docker or Podman:
+  docker build -t kafka-trial . && docker run -p 9092-9094:9092-9094 kafka-trial
+";
+
+const DOCKERFILE: &str = "\
+# A local Kafka cluster. Clients on the same machine connect to 127.0.0.1:9092.
+FROM debian:stable-slim
+COPY bin/ /usr/local/bin/
+EXPOSE 9092-9094
+ENTRYPOINT [\"broker\"]
+CMD [\"dev\", \"--listen\", \"0.0.0.0\"]
+";
+
+/// Writes the README into `folder`, and the container's files if the binaries are for Linux.
+pub(super) fn write(folder: &Path, os: &str) -> std::io::Result<()> {
+    if os != "linux" {
+        return std::fs::write(folder.join("README"), README);
+    }
+    std::fs::write(folder.join("README"), [README, README_CONTAINER].concat())?;
+    std::fs::write(folder.join("Dockerfile"), DOCKERFILE)?;
+    std::fs::write(folder.join("Containerfile"), DOCKERFILE)
+}
