@@ -65,7 +65,7 @@ impl Cluster {
     }
 
     fn integer(&self, key: &str) -> Option<u32> {
-        self.config.get(key)?.to_string().parse().ok()
+        self.config.get(key)?.to_string().trim().parse().ok()
     }
 
     /// Whether the brokers are the controllers.

@@ -54,7 +54,7 @@ pub(super) fn coordinators(scenario: &Scenario) -> impl Iterator<Item = Coordina
 fn coordinator_timers(scenario: &Scenario) -> Option<CoordinatorTimers> {
     let properties = properties(scenario, scenario.cluster.broker_ids().next()?);
     let time = |key: &str, default: u64| {
-        properties.get(key).map_or(Some(default), |text| text.parse().ok()).map(Duration::from_millis)
+        properties.get(key).map_or(Some(default), |text| text.trim().parse().ok()).map(Duration::from_millis)
     };
     Some(CoordinatorTimers {
         consumer_session: time("group.consumer.session.timeout.ms", 45_000)?,
@@ -98,20 +98,28 @@ pub(super) fn time_for_cleanup(scenario: &Scenario) -> Option<Duration> {
 pub(super) fn partition(scenario: &Scenario, topic: Option<&Topic>) -> PartitionRules {
     let cluster = &scenario.cluster.config;
     let either = |topic_key: &str, cluster_key: &str| {
-        topic.and_then(|topic| topic.config.get(topic_key)).or_else(|| cluster.get(cluster_key)).cloned()
+        topic.and_then(|topic| topic.config.get(topic_key)).or_else(|| cluster.get(cluster_key)).map(normalized)
     };
     let text = |topic_key, cluster_key| either(topic_key, cluster_key).map(|value| value.to_string());
     let cleanup = cleanup(either, time_limits::without_cleanup(scenario));
+    let number = |topic_key, cluster_key| text(topic_key, cluster_key)?.parse::<u32>().ok();
+    let min_isr = number("min.insync.replicas", "min.insync.replicas").unwrap_or(1);
     PartitionRules {
-        min_isr: text("min.insync.replicas", "min.insync.replicas").and_then(|text| text.parse().ok()).unwrap_or(1),
+        // As in Kafka, a partition never needs more replicas in sync than it has.
+        min_isr: topic.map_or(min_isr, |topic| min_isr.min(topic.replication_factor)),
         replication_factor: topic.map_or(1, |topic| topic.replication_factor),
         unclean_election: text("unclean.leader.election.enable", "unclean.leader.election.enable").as_deref()
             == Some("true"),
-        flush_before_ack: text("flush.messages", "log.flush.interval.messages").as_deref() == Some("1"),
+        flush_before_ack: number("flush.messages", "log.flush.interval.messages") == Some(1),
         may_be_trimmed: cleanup.retention_ms.is_some() || cleanup.retention_bytes.is_some(),
         compacted: cleanup.compaction.is_some(),
         cleanup,
     }
+}
+
+/// A value as the broker reads it: ` TRUE ` is `true`.
+fn normalized(value: &ConfigValue) -> ConfigValue {
+    ConfigValue::Text(value.to_string().trim().to_ascii_lowercase())
 }
 
 /// The rules for the partitions of a coordinators' topic.
@@ -124,11 +132,16 @@ pub(super) fn coordinators_topic(scenario: &Scenario, kind: CoordinatorKind) -> 
         CoordinatorKind::Group => rules,
         // The broker configures this topic with `transaction.state.log.*`, not with the cluster's defaults.
         CoordinatorKind::Transaction => {
-            let number = |key: &str| cluster.config.get(key).and_then(|value| value.to_string().parse().ok());
+            let number = |key: &str| cluster.config.get(key).and_then(|value| value.to_string().trim().parse().ok());
             let min_isr = number("transaction.state.log.min.isr").unwrap_or(cluster.offsets_replicas().min(2));
             let replication_factor =
                 number("transaction.state.log.replication.factor").unwrap_or(rules.replication_factor);
-            PartitionRules { min_isr, replication_factor, unclean_election: false, ..rules }
+            PartitionRules {
+                min_isr: u32::min(min_isr, replication_factor),
+                replication_factor,
+                unclean_election: false,
+                ..rules
+            }
         }
     }
 }
@@ -176,6 +189,20 @@ mod tests {
             Some(ConfigValue::Text((*value).to_owned()))
         };
         cleanup(find, Duration::from_secs(600))
+    }
+
+    #[test]
+    fn values_are_read_as_the_broker_reads_them() {
+        let mut scenario = Scenario::default();
+        for (key, value) in [
+            ("unclean.leader.election.enable", " TRUE"),
+            ("min.insync.replicas", "3 "),
+            ("log.flush.interval.messages", "+1"),
+        ] {
+            scenario.cluster.config.insert(key.to_owned(), value.into());
+        }
+        let rules = partition(&scenario, Some(&Topic::new("a", 1, 2)));
+        assert_eq!((rules.unclean_election, rules.min_isr, rules.flush_before_ack), (true, 2, true));
     }
 
     #[test]

@@ -82,7 +82,7 @@ pub(super) fn cleanup_rounds(millis: impl Fn(&str, u64) -> u64) -> Option<Durati
 pub(super) fn millis(scenario: &Scenario, key: &str, default: u64) -> u64 {
     match scenario.cluster.config.get(key) {
         Some(ConfigValue::Integer(ms)) => u64::try_from(*ms).unwrap_or(default),
-        Some(ConfigValue::Text(text)) => text.parse().unwrap_or(default),
+        Some(ConfigValue::Text(text)) => text.trim().parse().unwrap_or(default),
         _ => default,
     }
 }
