@@ -58,6 +58,6 @@ impl JsonSchema for ConfigValue {
     }
 
     fn json_schema(_: &mut SchemaGenerator) -> Schema {
-        json_schema!({ "description": "A number, a boolean, or a string as in server.properties.", "type": ["number", "boolean", "string"] })
+        json_schema!({ "description": "A number, a boolean, or a string as in server.properties; a list; or the rest of a dotted key.", "type": ["number", "boolean", "string", "array", "object"] })
     }
 }

@@ -53,11 +53,6 @@ impl Diagnostic {
         }
         self
     }
-
-    pub(super) fn context(mut self, span: Range<usize>, label: impl Into<String>) -> Self {
-        self.context = Some((span, label.into()));
-        self
-    }
 }
 
 /// Every error of one file. Never empty.

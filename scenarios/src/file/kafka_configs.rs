@@ -4,7 +4,8 @@
 
 use super::config_value::ConfigValue;
 use super::words;
-use broker_server::KafkaKey;
+use broker_core::metadata::TopicKey;
+use broker_server::{KafkaKey, KeyState};
 use std::sync::LazyLock;
 
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug)]
@@ -53,7 +54,7 @@ static KEYS: LazyLock<Vec<ConfigKey>> = LazyLock::new(|| {
 });
 
 /// Keys that the simulated cluster sets itself.
-const SET_AUTOMATICALLY: &[&str] = &[
+pub(super) const SET_AUTOMATICALLY: &[&str] = &[
     "advertised.listeners",
     "broker.id",
     "broker.rack",
@@ -70,6 +71,18 @@ const SET_AUTOMATICALLY: &[&str] = &[
     "process.roles",
 ];
 
+/// Keys of clients, each with its field in a workload.
+const OF_CLIENTS: &[(&str, &str)] = &[
+    ("acks", "acks"),
+    ("enable.idempotence", "idempotence"),
+    ("isolation.level", "isolation"),
+    ("linger.ms", "linger"),
+    ("max.in.flight.requests.per.connection", "max-in-flight"),
+    ("max.poll.interval.ms", "max-poll-interval"),
+    ("session.timeout.ms", "session-timeout"),
+    ("transaction.timeout.ms", "timeout"),
+];
+
 pub fn config_keys(scope: ConfigScope) -> impl Iterator<Item = &'static ConfigKey> {
     KEYS.iter().filter(move |key| key.scope == scope)
 }
@@ -84,6 +97,15 @@ pub(super) fn find(scope: ConfigScope, name: &str) -> Result<&'static ConfigKey,
     }
     if let Some(key) = config_keys(scope).find(|key| key.name == name) {
         return Ok(key);
+    }
+    if let Some(rest) = name.strip_prefix("listener.name.").filter(|_| scope == ConfigScope::Broker) {
+        let ends_with = |key: &&ConfigKey| rest.strip_suffix(key.name).is_some_and(|before| before.ends_with('.'));
+        if let Some(key) = config_keys(scope).filter(ends_with).max_by_key(|key| key.name.len()) {
+            return Ok(key);
+        }
+    }
+    if let Some((_, field)) = OF_CLIENTS.iter().find(|(key, _)| *key == name) {
+        return Err((format!("`{name}` is a client setting"), format!("use `{field}` in a `[[workload]]`")));
     }
     let shown = words::shortened(name);
     let (message, other) = match scope {
@@ -119,7 +141,24 @@ pub(super) fn find(scope: ConfigScope, name: &str) -> Result<&'static ConfigKey,
 }
 
 impl ConfigKey {
-    pub(super) fn check(&self, value: &ConfigValue) -> Result<(), Complaint> {
+    /// Checks a value against Kafka's table. The table does not have every spelling, so words and fractions
+    /// that the broker reads are valid, too.
+    pub(super) fn accepts(&self, value: &ConfigValue) -> Result<(), Complaint> {
+        self.check(value).or_else(|complaint| {
+            let text = value.to_string();
+            let is_read = match self.scope {
+                ConfigScope::Topic => TopicKey::find(self.name).is_some_and(|key| key.check(&text, 1).is_ok()),
+                ConfigScope::Broker => {
+                    KafkaKey::all().iter().any(|key| key.name == self.name && key.state != KeyState::NoEffect)
+                        && broker_server::Config::check_key(self.name, &text).is_ok()
+                }
+            };
+            let is_integer = matches!(self.kind, "INT" | "SHORT" | "LONG");
+            if is_read && !is_integer { Ok(()) } else { Err(complaint) }
+        })
+    }
+
+    fn check(&self, value: &ConfigValue) -> Result<(), Complaint> {
         let text = value.to_string();
         let bad = |allowed: String| {
             Err((format!("invalid `{}`: `{}`", self.name, words::shortened(&text)), format!("expected {allowed}")))

@@ -43,6 +43,7 @@ mod schema;
 mod supported;
 mod table;
 mod target;
+mod units;
 mod words;
 mod workload;
 mod write;

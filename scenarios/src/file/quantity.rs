@@ -3,6 +3,7 @@
 //! Each type prints a form that reads back to the same value. Decimal fractions are converted to whole nanoseconds, bytes or
 //! millionths without floating point.
 
+use super::units;
 use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
 use serde::{Serialize, Serializer};
 use std::borrow::Cow;
@@ -73,16 +74,6 @@ pub(super) fn scaled_decimal(digits: &str, scale: u64) -> Option<u64> {
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Default)]
 pub struct SimDuration(pub Duration);
 
-const DURATION_UNITS: [(&str, u64); 7] = [
-    ("ns", 1),
-    ("us", 1_000),
-    ("µs", 1_000),
-    ("ms", 1_000_000),
-    ("s", 1_000_000_000),
-    ("m", 60_000_000_000),
-    ("h", 3_600_000_000_000),
-];
-
 impl SimDuration {
     /// The longest duration in a scenario file.
     pub const MAX: SimDuration = SimDuration(Duration::from_secs(10 * 24 * 3600));
@@ -113,19 +104,22 @@ impl FromStr for SimDuration {
     type Err = String;
 
     fn from_str(text: &str) -> Result<Self, String> {
-        let shape = || "expected a number and a unit: `250ms`, `1.5s`; units are ns, us, ms, s, m, h".to_string();
-        let (digits, unit) = split_unit(text.trim());
-        if digits.is_empty() {
-            return Err(shape());
-        }
-        let scale = match DURATION_UNITS.iter().find(|(name, _)| *name == unit) {
-            Some((_, scale)) => *scale,
-            None if unit.is_empty() => {
+        let shape = || "expected a number and a unit: `250ms`, `1.5s`; units are ns, us, ms, s, m, h, d".to_string();
+        // `1m30s` has several parts, each with a smaller unit than the one before.
+        let (mut rest, mut nanos, mut previous) = (text.trim(), 0u64, u64::MAX);
+        loop {
+            let (digits, after) = split_unit(rest);
+            let (unit, after) = after.split_at(after.find(|c: char| !c.is_alphabetic()).unwrap_or(after.len()));
+            if !digits.is_empty() && unit.is_empty() && after.is_empty() {
                 return Err(format!("missing unit; write `{digits}ms`, `{digits}s` or `{digits}m`"));
             }
-            None => return Err(shape()),
-        };
-        let nanos = scaled_decimal(digits, scale).ok_or_else(shape)?;
+            let scale = units::nanos_in(unit).filter(|scale| *scale < previous).ok_or_else(shape)?;
+            nanos = nanos.saturating_add(scaled_decimal(digits, scale).ok_or_else(shape)?);
+            (rest, previous) = (after.trim_start(), scale);
+            if rest.is_empty() {
+                break;
+            }
+        }
         let duration = SimDuration::from_nanos(nanos);
         if duration > SimDuration::MAX {
             return Err("the maximum is 240h".to_string());
@@ -161,7 +155,7 @@ impl From<SimDuration> for Duration {
     }
 }
 
-const DURATION: &str = r"\d+(\.\d+)?\s*(ns|us|µs|ms|s|m|h)";
+const DURATION: &str = r"(\d+(\.\d+)?\s*[nuµμmshdNUMSHD][a-zA-Z]*\s*)+";
 
 written_as_text!(SimDuration, format!("^{DURATION}$"), "A length of simulated time: `250ms`, `1.5s`, `2m`.");
 
@@ -305,14 +299,10 @@ impl FromStr for Rate {
 
     fn from_str(text: &str) -> Result<Self, String> {
         let shape = || "expected a whole number per unit of time: `100/s`, `30/m`; units are s, m, h".to_string();
-        let (count, unit) = text.split_once('/').ok_or_else(shape)?;
+        let (count, unit) = text.split_once('/').or_else(|| text.split_once(" per ")).ok_or_else(shape)?;
         let count: u32 = count.trim().parse().map_err(|_| shape())?;
-        let per = match unit.trim() {
-            "s" => SimDuration::from_secs(1),
-            "m" => SimDuration::from_secs(60),
-            "h" => SimDuration::from_secs(3600),
-            _ => return Err(shape()),
-        };
+        let per = units::nanos_in(unit.trim()).map(SimDuration::from_nanos);
+        let per = per.filter(|per| matches!(per.0.as_secs(), 1 | 60 | 3600)).ok_or_else(shape)?;
         if count == 0 || count > 1_000_000 {
             return Err("expected a rate from 1 to 1000000; remove the workload if it should send nothing".to_string());
         }
@@ -331,22 +321,11 @@ impl fmt::Display for Rate {
     }
 }
 
-written_as_text!(Rate, r"^\d+\s*/\s*[smh]$", "A number per second, minute or hour: `100/s`.");
+written_as_text!(Rate, r"^\d+\s*(/|per)\s*[smhSMH][a-zA-Z]*$", "A number per second, minute or hour: `100/s`.");
 
 /// A number of bytes: `512`, `64KiB`, `1GB`.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Default)]
 pub struct Bytes(pub u64);
-
-const BYTE_UNITS: [(&str, u64); 8] = [
-    ("", 1),
-    ("B", 1),
-    ("KB", 1_000),
-    ("MB", 1_000_000),
-    ("GB", 1_000_000_000),
-    ("KiB", 1 << 10),
-    ("MiB", 1 << 20),
-    ("GiB", 1 << 30),
-];
 
 impl FromStr for Bytes {
     type Err = String;
@@ -355,7 +334,7 @@ impl FromStr for Bytes {
         let shape =
             || "expected a number of bytes: `512`, `64KiB`, `1MB`; units are B, KB, MB, GB, KiB, MiB, GiB".to_string();
         let (digits, unit) = split_unit(text.trim());
-        let scale = BYTE_UNITS.iter().find(|(name, _)| *name == unit).ok_or_else(shape)?.1;
+        let scale = units::bytes_in(unit).ok_or_else(shape)?;
         let bytes = scaled_decimal(digits, scale).ok_or_else(shape)?;
         if bytes > 1 << 50 {
             return Err("the maximum is 1048576GiB".to_string());
@@ -375,7 +354,7 @@ impl fmt::Display for Bytes {
     }
 }
 
-const SIZE: &str = r"\d+(\.\d+)?\s*([KMG]i?)?B?";
+const SIZE: &str = r"\d+(\.\d+)?\s*([bkmgtBKMGT][a-zA-Z]*)?";
 
 written_as_text!(Bytes, format!("^{SIZE}$"), "A number of bytes: `512`, `64KiB`, `1GB`.", ["string", "integer"]);
 
@@ -420,16 +399,10 @@ impl FromStr for ByteRate {
 
     fn from_str(text: &str) -> Result<Self, String> {
         let shape = || "expected bytes or bits per second: `10MB/s`, `64KiB/s`, `1Gbit/s`".to_string();
-        let per_second = text.trim().strip_suffix("/s").ok_or_else(shape)?.trim_end();
-        let bytes_per_second = match per_second.strip_suffix("bit") {
-            Some(bits) => {
-                let (digits, unit) = split_unit(bits);
-                let scale = [("", 1), ("k", 1_000), ("M", 1_000_000), ("G", 1_000_000_000u64)];
-                let scale = scale.iter().find(|(name, _)| *name == unit).ok_or_else(shape)?.1;
-                scaled_decimal(digits, scale).ok_or_else(shape)? / 8
-            }
-            None => per_second.parse::<Bytes>().map_err(|_| shape())?.0,
-        };
+        let (digits, unit) = split_unit(text.trim());
+        let scale = units::bits_per_second_in(unit).ok_or_else(shape)?;
+        let bytes_per_second = scaled_decimal(digits, scale).map(|bits| bits / 8);
+        let bytes_per_second = bytes_per_second.filter(|bytes| *bytes <= 1 << 50).ok_or_else(shape)?;
         if bytes_per_second == 0 {
             return Err("the minimum is one byte per second; use a partition to cut a link".to_string());
         }
@@ -445,7 +418,7 @@ impl fmt::Display for ByteRate {
 
 written_as_text!(
     ByteRate,
-    r"^\d+(\.\d+)?\s*(([KMG]i?)?B?|[kMG]?bit)/s$",
+    r"^\d+(\.\d+)?\s*[a-zA-Z]*(ps|\s*/\s*[sS][a-zA-Z]*)$",
     "Bytes or bits per second: `10MB/s`, `1Gbit/s`."
 );
 

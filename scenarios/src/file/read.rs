@@ -99,12 +99,7 @@ fn read_scenario(mut fields: Fields<'_>) -> Scenario {
         let items = value.list("words")?;
         items.iter().map(read_name).collect()
     });
-    let cluster_value = fields.get("cluster");
-    let cluster_config = cluster_value.as_ref().and_then(|value| {
-        let mut cluster = value.table("`[cluster]`".to_string())?;
-        cluster.get("config")
-    });
-    let cluster = cluster_value.as_ref().and_then(read_cluster).unwrap_or_default();
+    let cluster = fields.get("cluster").and_then(|value| read_cluster(&value)).unwrap_or_default();
     let topic_values = fields.get("topic").map(|value| value.tables()).unwrap_or_default();
     let mut topics = Vec::new();
     for value in &topic_values {
@@ -112,7 +107,7 @@ fn read_scenario(mut fields: Fields<'_>) -> Scenario {
             continue;
         };
         if let Some(topic) = read_topic(&mut topic_fields) {
-            check_topic(&topic, &mut topic_fields, &topics, &cluster, cluster_config.as_ref());
+            check_topic(&topic, &mut topic_fields, &topics, &cluster);
             references.topics.borrow_mut().push(topic.clone());
             topics.push(topic);
         }
@@ -202,13 +197,7 @@ fn read_rack(value: &Value<'_>) -> Option<String> {
 }
 
 /// Checks a topic against the cluster and the topics before it.
-fn check_topic(
-    topic: &Topic,
-    fields: &mut Fields<'_>,
-    before: &[Topic],
-    cluster: &Cluster,
-    cluster_config: Option<&Value<'_>>,
-) {
+fn check_topic(topic: &Topic, fields: &mut Fields<'_>, before: &[Topic], cluster: &Cluster) {
     if before.iter().any(|other| other.name == topic.name)
         && let Some(value) = fields.get("name")
     {
@@ -229,36 +218,7 @@ fn check_topic(
                     .help(help),
             ),
         }
-        return;
     }
-    let own = topic.config.get("min.insync.replicas");
-    let Some(setting) = own.or_else(|| cluster.config.get("min.insync.replicas")) else {
-        return;
-    };
-    let Ok(min_isr) = setting.to_string().trim().parse::<u32>() else {
-        return;
-    };
-    if min_isr <= topic.replication_factor {
-        return;
-    }
-    let place = if own.is_some() { fields.get("config") } else { cluster_config.cloned() };
-    let value = place.and_then(|config| {
-        let config = config.table(String::new())?;
-        config.entries().into_iter().find(|entry| entry.name == "min.insync.replicas")
-    });
-    let span = value.map_or_else(|| fields.span(), |value| value.span());
-    let message = format!(
-        "`min.insync.replicas` is {min_isr}, but topic `{}` has {} replica{}: every write with acks=all would fail",
-        topic.name,
-        topic.replication_factor,
-        if topic.replication_factor == 1 { "" } else { "s" }
-    );
-    let mut error = Diagnostic::new(DiagnosticKind::Reference, Some(span), message)
-        .help(format!("choose 1 to {} for this topic", topic.replication_factor));
-    if let Some(replication) = replication {
-        error = error.context(replication.span(), "its replicas");
-    }
-    fields.errors().push(error);
 }
 
 fn read_network(value: &Value<'_>) -> Option<Network> {
@@ -379,7 +339,7 @@ fn read_expect<'a>(value: &Value<'a>, run: &Run, references: &References<'a>) ->
 /// Conditions by the time at which they must hold: `{ "20s" = "orders-0.acked >= 500" }`.
 fn read_by<'a>(value: &Value<'a>, run: &Run, references: &References<'a>) -> Option<BTreeMap<SimDuration, Predicate>> {
     let mut conditions = BTreeMap::new();
-    for entry in value.table("`by`".to_string())?.entries() {
+    for entry in value.table("`by`".to_string())?.dotted_entries() {
         let wrong_time = |kind, message: String, help: String| {
             entry.report(Diagnostic::new(kind, Some(entry.key_span.clone()), message).help(help));
         };

@@ -15,16 +15,13 @@ pub(super) fn read_config(value: &Value<'_>, scope: ConfigScope) -> Config {
     let Some(fields) = value.table(format!("`{}`", value.name)) else {
         return config;
     };
-    for entry in fields.entries() {
+    for entry in fields.dotted_entries() {
+        if fields.errors().is_full() {
+            break;
+        }
         let known = match kafka_configs::find(scope, &entry.name) {
             Ok(known) => known,
             Err((message, help)) => {
-                // `config.min.insync.replicas = 2` without quotes is a table in a table.
-                let help = if matches!(entry.raw(), DeValue::Table(_)) {
-                    "quote Kafka's keys, because they contain dots: `\"min.insync.replicas\" = 2`".to_string()
-                } else {
-                    help
-                };
                 entry.report(Diagnostic::new(DiagnosticKind::Shape, Some(entry.key_span.clone()), message).help(help));
                 continue;
             }
@@ -32,7 +29,10 @@ pub(super) fn read_config(value: &Value<'_>, scope: ConfigScope) -> Config {
         let Some(kafka_value) = read_config_value(&entry) else {
             continue;
         };
-        match known.check(&kafka_value) {
+        match known.accepts(&kafka_value) {
+            Ok(()) if config.contains_key(&entry.name) => {
+                entry.wrong(format!("duplicate key `{}`", words::shortened(&entry.name)), "remove one of them");
+            }
             Ok(()) => {
                 config.insert(entry.name.clone(), kafka_value);
             }
@@ -47,11 +47,15 @@ fn read_config_value(value: &Value<'_>) -> Option<ConfigValue> {
         DeValue::Boolean(boolean) => Some(ConfigValue::Boolean(*boolean)),
         DeValue::Integer(_) => value.integer(i128::from(i64::MIN)..=i128::from(i64::MAX)).map(ConfigValue::Integer),
         DeValue::Float(float) => Some(ConfigValue::Text(float.as_str().to_string())),
-        DeValue::String(text) => Some(ConfigValue::Text(text.to_string())),
+        DeValue::String(text) => Some(ConfigValue::Text(text.trim().to_string())),
+        DeValue::Array(_) => {
+            let items: Option<Vec<_>> = value.list("strings")?.iter().map(Value::text).collect();
+            Some(ConfigValue::Text(items?.join(",")))
+        }
         _ => {
             value.wrong(
-                format!("`{}` must be a number, a boolean or a string", value.name),
-                "write a list as Kafka does: `\"compact,delete\"`",
+                format!("`{}` must be a number, a boolean, a string or a list", value.name),
+                "write the value as in server.properties, in quotes",
             );
             None
         }

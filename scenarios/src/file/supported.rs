@@ -2,7 +2,7 @@
 
 use super::cluster::Config;
 use super::diagnostics::{Diagnostic, DiagnosticKind, Diagnostics};
-use super::kafka_configs::{ConfigScope, config_keys};
+use super::kafka_configs::ConfigScope;
 use super::not_built::{WordKind, missing_for, not_built_yet};
 use super::scenario::Scenario;
 use super::target::Target;
@@ -11,8 +11,8 @@ use std::ops::Range;
 use toml::de::{DeTable, DeValue};
 
 /// One part of a path into a TOML document.
-enum At {
-    Key(&'static str),
+enum At<'a> {
+    Key(&'a str),
     Item(usize),
 }
 
@@ -52,9 +52,9 @@ pub(crate) fn config_warnings(scenario: &Scenario) -> Vec<String> {
     warnings
 }
 
-fn find_unsupported(scenario: &Scenario) -> Vec<(Vec<At>, Diagnostic)> {
-    let mut found = Vec::new();
-    let mut look_up = |kind: WordKind, word: &'static str, path: Vec<At>| {
+fn find_unsupported(scenario: &Scenario) -> Vec<(Vec<At<'_>>, Diagnostic)> {
+    let mut found: Vec<(Vec<At<'_>>, Diagnostic)> = Vec::new();
+    let mut look_up = |kind: WordKind, word: &'static str, path: Vec<At<'static>>| {
         if let Some(needs) = missing_for(kind, word) {
             found.push((path, not_built_yet(word, needs)));
         }
@@ -87,34 +87,44 @@ fn find_unsupported(scenario: &Scenario) -> Vec<(Vec<At>, Diagnostic)> {
 }
 
 /// The keys whose value the broker refuses, or the checks do not understand.
-fn unsupported_configs(scope: ConfigScope, configs: &Config) -> impl Iterator<Item = (&'static str, Diagnostic)> {
-    config_keys(scope).filter_map(move |key| {
-        let value = configs.get(key.name)?.to_string();
-        let checked = match scope {
-            ConfigScope::Topic => TopicKey::find(key.name)?.check(&value, 1),
-            ConfigScope::Broker => broker_server::Config::check_key(key.name, &value).map_err(|error| error.problem),
-        };
-        let problem = match checked {
-            Ok(()) if value == "LogAppendTime" => {
-                "the checks compare records with the producer's timestamps".to_owned()
-            }
-            Ok(()) => return None,
-            Err(problem) => problem,
-        };
-        let message = format!("unsupported value of `{}`", key.name);
-        Some((key.name, Diagnostic::new(DiagnosticKind::Unsupported, None, message).help(problem)))
+fn unsupported_configs(scope: ConfigScope, configs: &Config) -> impl Iterator<Item = (&str, Diagnostic)> {
+    configs.iter().filter_map(move |(name, value)| {
+        let problem = check_value(scope, name, &value.to_string()).err()?;
+        let message = format!("unsupported value of `{name}`");
+        Some((name.as_str(), Diagnostic::new(DiagnosticKind::Unsupported, None, message).help(problem)))
     })
 }
 
+pub(super) fn check_value(scope: ConfigScope, name: &str, value: &str) -> Result<(), String> {
+    match scope {
+        ConfigScope::Topic => TopicKey::find(name).map_or(Ok(()), |key| key.check(value, 1))?,
+        ConfigScope::Broker => broker_server::Config::check_key(name, value).map_err(|error| error.problem)?,
+    }
+    if value.trim() == "LogAppendTime" {
+        return Err("the checks compare records with the producer's timestamps".to_owned());
+    }
+    Ok(())
+}
+
+/// The error of the first node that would not start with its whole configuration.
+pub(crate) fn refused_by_nodes(scenario: &Scenario) -> Option<broker_server::ConfigError> {
+    let error_of = |node| broker_server::Config::from_properties(&crate::cluster::properties(scenario, node)).err();
+    scenario.cluster.node_ids().find_map(error_of)
+}
+
 /// The position of the last key in the path.
-fn locate(document: &DeTable<'_>, path: &[At]) -> Option<Range<usize>> {
+fn locate(document: &DeTable<'_>, path: &[At<'_>]) -> Option<Range<usize>> {
     let mut table = document;
     let mut list = None;
     let mut found = None;
     for step in path {
         match step {
             At::Key(key) => {
-                let (name, value) = table.get_key_value(*key)?;
+                let Some((name, value)) = table.get_key_value(*key) else {
+                    // A dotted key without quotes.
+                    let parts: Vec<_> = key.split('.').map(At::Key).collect();
+                    return if parts.len() > 1 { locate(table, &parts).or(found) } else { found };
+                };
                 found = Some(name.span());
                 match value.get_ref() {
                     DeValue::Table(inner) => table = inner,

@@ -108,6 +108,27 @@ impl<'a> Fields<'a> {
         entries
     }
 
+    /// Like [`Fields::entries`], but `a.b = 1`, which TOML reads as a table in a table, is one entry named `a.b`.
+    pub(super) fn dotted_entries(&self) -> Vec<Value<'a>> {
+        const LONGEST_KEY: usize = 250;
+        let (mut open, mut found) = (self.entries(), Vec::new());
+        while let Some(entry) = open.pop() {
+            match entry.raw() {
+                DeValue::Table(table) if !table.is_empty() && entry.name.len() < LONGEST_KEY => {
+                    open.extend(table.iter().map(|(key, value)| Value {
+                        errors: self.errors,
+                        name: format!("{}.{}", entry.name, key.get_ref()),
+                        key_span: key.span(),
+                        value,
+                    }));
+                }
+                _ => found.push(entry),
+            }
+        }
+        found.sort_by_key(|entry| entry.key_span.start);
+        found
+    }
+
     /// Reports every key that the reader did not ask for.
     pub(super) fn finish(self) {
         let known = &self.asked;

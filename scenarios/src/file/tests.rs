@@ -84,13 +84,13 @@ name = "orders"
 config = { "cleanup.policy" = "compct", "min.cleanable.dirty.ratio" = 1.5, "log.flush.interval.messages" = 1, "max.message.bytes" = 99999999999 }
 [[topic]]
 name = "other"
-config = { min.insync.replicas = 2 }
+config = { min.insync.replicas = 2, "min.insync.replicas" = 3, flush.mesages = 1 }
 "#;
     insta::assert_snapshot!(errors_of(text).render(false));
 }
 
 #[test]
-fn replicas_must_fit_the_cluster_and_min_insync_replicas_the_replicas() {
+fn replicas_must_fit_the_cluster() {
     let text = r#"name = "t"
 [cluster]
 brokers = 2
@@ -112,6 +112,21 @@ name = "d"
 replication-factor = 2
 "#;
     insta::assert_snapshot!(errors_of(text).render(false));
+}
+
+#[test]
+fn kafka_keys_need_no_quotes() {
+    let text = |config: &str| format!("name = 't'\n[cluster.config]\n{config}");
+    let read = |config| text(config).parse::<Scenario>().unwrap();
+    assert_eq!(
+        read(
+            "log.roll.ms = ' 5 '\nlog.cleanup.policy = ['compact', 'delete']\nlistener.name.a.num.network.threads = 1"
+        ),
+        read("'log.roll.ms' = '5'\n'log.cleanup.policy' = 'compact,delete'\n'listener.name.a.num.network.threads' = 1")
+    );
+    let refused = "authorizer.class.name = 'x'";
+    let errors = check_supported("t", &text(refused), &read(refused)).unwrap_err();
+    assert_eq!(errors.line_and_column(&errors.errors[0]), Some((3, 18)));
 }
 
 #[test]
