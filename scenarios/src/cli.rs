@@ -210,6 +210,8 @@ pub struct RunArgs {
     /// Opens the report in a browser. Prints its path if there is none.
     #[arg(long, env = "TRIAL_OPEN")]
     pub open: bool,
+    #[command(flatten)]
+    pub settings: SettingArgs,
     /// Writes no files. For runs whose result another process reads.
     #[arg(long, hide = true, conflicts_with_all = ["out", "log", "open"])]
     pub no_files: bool,
@@ -327,6 +329,23 @@ pub struct ExploreArgs {
     /// Plants this historic bug. Needs the build of `cargo museum`.
     #[arg(long, value_name = "ID", env = "TRIAL_BUG")]
     pub bug: Option<String>,
+    #[command(flatten)]
+    pub settings: SettingArgs,
+}
+
+/// Settings and limits of the runs of a scenario.
+#[derive(Args, Debug, Clone, Default)]
+#[non_exhaustive]
+pub struct SettingArgs {
+    /// Sets one of Kafka's keys on all nodes or all topics: `min.insync.replicas=1`. Can be repeated, and wins over --config.
+    #[arg(long, value_name = "KEY=VALUE")]
+    pub set: Vec<String>,
+    /// Applies a server.properties to all nodes, and lists the keys that are replaced or left out.
+    #[arg(long, value_name = "FILE")]
+    pub config: Option<PathBuf>,
+    /// Refuses a scenario if one run is estimated to need more memory. Default: 4GiB.
+    #[arg(long, value_name = "SIZE", env = "TRIAL_MAX_MEMORY")]
+    pub max_memory: Option<crate::file::Bytes>,
 }
 
 /// `trial scenario`.
@@ -342,6 +361,8 @@ pub enum ScenarioCommand {
     Check {
         #[arg(required = true)]
         files: Vec<PathBuf>,
+        #[command(flatten)]
+        settings: SettingArgs,
     },
     /// Prints the JSON schema of scenario files.
     Schema,
@@ -402,6 +423,10 @@ pub fn parse_seed(text: &str) -> Result<u64, String> {
 /// # Errors
 /// A description of valid times.
 pub fn parse_time(text: &str) -> Result<std::time::Duration, String> {
+    if let Ok(time) = text.parse::<crate::file::SimDuration>() {
+        return Ok(time.0);
+    }
+    // Longer or finer than a scenario allows.
     let digits = text.find(|c: char| !c.is_ascii_digit() && c != '.').unwrap_or(text.len());
     let unit = match &text[digits..] {
         "ms" => 0.001,
@@ -442,7 +467,7 @@ mod tests {
     fn times_have_a_unit() {
         let ms = |text| parse_time(text).map(|time| time.as_millis());
         assert_eq!((ms("500ms"), ms("12.3s"), ms("10m"), ms("1h")), (Ok(500), Ok(12_300), Ok(600_000), Ok(3_600_000)));
-        for invalid in ["", "5", "s", "1.2.3s", "1e400s", "99999999999999999999s", "-1s", "5 s"] {
+        for invalid in ["", "5", "s", "1.2.3s", "1e400s", "99999999999999999999s", "-1s", "5 parsecs"] {
             assert!(parse_time(invalid).is_err(), "{invalid}");
         }
     }

@@ -9,7 +9,7 @@
 
 use crate::bench::real_time;
 use crate::file::Scenario;
-use crate::rerun::{Compared, in_another_process};
+use crate::rerun::{Compared, rerun};
 use crate::run::Options;
 use broker_types::planted::Bug;
 use checker::Verdict;
@@ -44,6 +44,14 @@ pub struct Named {
     pub scenario: Scenario,
     /// The name in the catalog, or the file.
     pub named: String,
+    /// See [`Options::flags`].
+    pub flags: Vec<String>,
+}
+
+impl Named {
+    pub(crate) fn options(&self, bug: Option<Bug>) -> Options {
+        Options { named: self.named.clone(), flags: self.flags.clone(), bug, ..Options::default() }
+    }
 }
 
 /// What a campaign runs.
@@ -485,7 +493,7 @@ pub(crate) fn in_parallel<T: Send + 'static>(
 
 fn one_run(plan: &Plan, k: u64) -> Done {
     let (named, seed) = plan.run(k);
-    let options = Options { named: named.named.clone(), bug: plan.bug, ..Options::default() };
+    let options = named.options(plan.bug);
     let run = || crate::run::run(&named.scenario, seed, &options);
     let begun = real_time();
     let ending = match catch_unwind(AssertUnwindSafe(run)) {
@@ -499,7 +507,7 @@ fn one_run(plan: &Plan, k: u64) -> Done {
         && (!done.is_good() || seed.is_multiple_of(COMPARED_ONE_IN))
     {
         done.compared =
-            Some(in_another_process(&named.named, seed, plan.bug).compare(report.fingerprint, report.events));
+            Some(rerun(&named.named, &named.flags, seed, plan.bug, None).compare(report.fingerprint, report.events));
     }
     done
 }
@@ -515,7 +523,11 @@ mod tests {
     use std::collections::BTreeSet;
 
     fn plan(runs: u64, shard: (u64, u64)) -> Plan {
-        let named = |name: &str| Named { scenario: crate::file::find(name).unwrap().scenario, named: name.to_owned() };
+        let named = |name: &str| Named {
+            scenario: crate::file::find(name).unwrap().scenario,
+            named: name.to_owned(),
+            flags: Vec::new(),
+        };
         let scenarios = vec![named("idle"), named("smoke"), named("leader-crash")];
         Plan { scenarios, campaign: 7, runs: Some(runs), shard, jobs: 2, bug: None, compare: false }
     }

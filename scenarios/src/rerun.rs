@@ -50,23 +50,29 @@ impl OtherRun {
 /// Runs a scenario in a new process of this build. It writes no files.
 #[must_use]
 pub fn in_another_process(named: &str, seed: u64, bug: Option<Bug>) -> OtherRun {
-    rerun(named, seed, bug, None)
+    rerun(named, &[], seed, bug, None)
 }
 
 /// The same, and the checkpoints of the trace are written to `checkpoints`.
 #[must_use]
 pub fn with_checkpoints(named: &str, seed: u64, checkpoints: &Path) -> OtherRun {
-    rerun(named, seed, None, Some(checkpoints))
+    rerun(named, &[], seed, None, Some(checkpoints))
 }
 
-fn rerun(named: &str, seed: u64, bug: Option<Bug>, checkpoints: Option<&Path>) -> OtherRun {
+pub(crate) fn rerun(
+    named: &str,
+    flags: &[String],
+    seed: u64,
+    bug: Option<Bug>,
+    checkpoints: Option<&Path>,
+) -> OtherRun {
     let program = match program() {
         Ok(program) => program,
         Err(error) => return OtherRun::Failed(format!("the path of this program is unknown: {error}")),
     };
     let mut command = Command::new(program);
     command.args(["run", named, "--seed", &format!("{seed:016x}"), "--format", "json", "-q", "--no-files"]);
-    command.args(["--color", "never"]);
+    command.args(["--color", "never"]).args(flags);
     if let Some(bug) = bug {
         command.args(["--bug", bug.id()]);
     }

@@ -1,5 +1,7 @@
 //! `trial` must not panic when the reader of its output goes away, and its exit code must not change.
 
+mod settings;
+
 use std::process::{Command, Stdio};
 
 /// Runs `trial` with a closed pipe as its output. Returns the exit code and the text on stderr.

@@ -96,7 +96,7 @@ fn find(planted: &PlantedBug, seeds: u64, common: &Common) -> Result<ExitCode, E
     let bug = selected_bug(Some(planted.bug.id()))?;
     let loaded = file::find(planted.scenario).expect("a test ensures that the catalog has it");
     let plan = Arc::new(Plan {
-        scenarios: vec![Named { scenario: loaded.scenario, named: planted.scenario.to_owned() }],
+        scenarios: vec![Named { scenario: loaded.scenario, named: planted.scenario.to_owned(), flags: Vec::new() }],
         campaign: 0,
         runs: Some(seeds),
         shard: (0, 1),

@@ -1,6 +1,7 @@
 //! `trial explore`.
 
 use super::selection::{load_scenario, selected_bug};
+use super::settings::Settings;
 use super::{NOTHING_SELECTED, color, progress};
 use crate::cli::{Common, ExploreArgs, Format, Progress};
 use crate::explore::{Campaign, Done, Ending, Named, Plan, Summary};
@@ -29,7 +30,7 @@ pub(super) fn explore(args: &ExploreArgs, common: &Common) -> ExitCode {
         Ok(bug) => bug,
         Err(code) => return code,
     };
-    let scenarios = match select(&args.scenarios, common) {
+    let scenarios = match select_with_settings(args, common) {
         Ok(scenarios) => scenarios,
         Err(code) => return code,
     };
@@ -102,9 +103,19 @@ pub(super) fn select(names: &[String], common: &Common) -> Result<Vec<Named>, Ex
     };
     let named = |name: &String| {
         let loaded = load_scenario(name, color(common))?;
-        Ok(Named { scenario: loaded.scenario, named: name.clone() })
+        Ok(Named { scenario: loaded.scenario, named: name.clone(), flags: Vec::new() })
     };
     names.iter().map(named).collect()
+}
+
+fn select_with_settings(args: &ExploreArgs, common: &Common) -> Result<Vec<Named>, ExitCode> {
+    let settings = Settings::read(&args.settings)?;
+    let mut scenarios = select(&args.scenarios, common)?;
+    for one in &mut scenarios {
+        settings.apply(&one.named, &mut one.scenario, None)?;
+        one.flags.clone_from(&settings.flags);
+    }
+    Ok(scenarios)
 }
 
 /// The requested number of jobs, or the number of cores that this process may use.

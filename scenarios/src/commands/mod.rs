@@ -27,6 +27,7 @@ mod replay;
 mod run;
 mod scenario;
 mod selection;
+mod settings;
 mod torture;
 mod unproven;
 

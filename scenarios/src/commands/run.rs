@@ -2,6 +2,7 @@
 
 use super::recorded;
 use super::selection::{load_scenario, selected_bug};
+use super::settings::Settings;
 use super::{color, progress};
 use crate::cli::{Common, Format, Progress, RunArgs};
 use crate::explore::Named;
@@ -26,10 +27,17 @@ fn random_seed() -> u64 {
 
 pub(super) fn run(args: &RunArgs, common: &Common) -> ExitCode {
     let colored = color(common);
-    let loaded = match load_scenario(&args.scenario, colored) {
+    let mut loaded = match load_scenario(&args.scenario, colored) {
         Ok(loaded) => loaded,
         Err(code) => return code,
     };
+    let settings = match Settings::read(&args.settings) {
+        Ok(settings) => settings,
+        Err(code) => return code,
+    };
+    if let Err(code) = settings.apply(&args.scenario, &mut loaded.scenario, args.until) {
+        return code;
+    }
     let scenario = &loaded.scenario;
     let seed = args.seed.or(scenario.run.seed).unwrap_or_else(random_seed);
     let bug = match selected_bug(args.bug.as_deref()) {
@@ -48,6 +56,7 @@ pub(super) fn run(args: &RunArgs, common: &Common) -> ExitCode {
         events: args.events.clone(),
         history: (!args.no_files).then(|| out.join(super::check::HISTORY)),
         named: args.scenario.clone(),
+        flags: settings.flags,
         log: args.log.clone().map(|filter| (filter, out.join("all.log"))),
         bug,
         ..Options::default()
@@ -98,7 +107,7 @@ pub(super) fn write_files(named: &Named, seed: u64, bug: Option<Bug>) -> std::io
     let out = default_dir(&named.scenario.name, seed);
     let _ = std::fs::remove_dir_all(&out);
     let history = Some(out.join(super::check::HISTORY));
-    let options = Options { history, named: named.named.clone(), bug, ..Options::default() };
+    let options = Options { history, ..named.options(bug) };
     let (report, checkpoints) = crate::run::run_traced(&named.scenario, seed, &options);
     recorded::save(&report, &checkpoints, &named.scenario, None, &out)?;
     Ok(out)

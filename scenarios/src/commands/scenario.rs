@@ -1,5 +1,6 @@
 //! `trial scenario`.
 
+use super::settings::Settings;
 use super::{INVALID_FILE, NOTHING_SELECTED, color};
 use crate::cli::{Common, Format, ScenarioCommand};
 use crate::file;
@@ -24,13 +25,19 @@ pub(super) fn scenario(command: &ScenarioCommand, common: &Common) -> ExitCode {
             out!("{}", file::new_template(name));
             ExitCode::SUCCESS
         }
-        ScenarioCommand::Check { files } => {
+        ScenarioCommand::Check { files, settings } => {
+            let settings = match Settings::read(settings) {
+                Ok(settings) => settings,
+                Err(code) => return code,
+            };
             let mut code = ExitCode::SUCCESS;
             for path in files {
                 match file::check(path) {
-                    Ok(loaded) => {
+                    Ok(mut loaded) => {
                         super::selection::warn(&loaded);
-                        if !common.quiet {
+                        if let Err(refused) = settings.apply(&loaded.file, &mut loaded.scenario, None) {
+                            code = refused;
+                        } else if !common.quiet {
                             outln!("{}: ok, scenario {}", path.display(), loaded.scenario.name);
                         }
                     }

@@ -10,9 +10,10 @@
 //! | action.rs | the table of all faults and operations |
 //! | arguments.rs nemesis_rule.rs | their arguments in a `[[step]]` and in a `[[nemesis]]` |
 //! | scenario.rs cluster.rs run.rs workload.rs config_value.rs | the other types |
-//! | quantity.rs target.rs partition_name.rs predicate.rs marks.rs api.rs | values that are written as strings |
+//! | quantity.rs units.rs target.rs partition_name.rs predicate.rs marks.rs api.rs | values that are written as strings |
 //! | read.rs read_action.rs body.rs read_workload.rs read_values.rs table.rs references.rs words.rs | reading |
 //! | kafka_configs.rs | Kafka's configuration keys and their values |
+//! | overrides.rs | settings from the command line |
 //! | diagnostics.rs not_built.rs supported.rs | errors |
 //! | write.rs schema.rs | writing; the JSON schema |
 //! | catalog.rs | the scenarios that come with the program |
@@ -29,6 +30,7 @@ mod kafka_configs;
 mod marks;
 mod nemesis_rule;
 mod not_built;
+mod overrides;
 mod partition_name;
 mod predicate;
 mod quantity;
@@ -58,6 +60,7 @@ pub use kafka_configs::{ConfigKey, ConfigScope, config_keys};
 pub use marks::NamedMark;
 pub use nemesis_rule::*;
 pub use not_built::{NOT_BUILT, WordKind};
+pub(crate) use overrides::Overrides;
 pub use partition_name::PartitionName;
 pub use predicate::{Comparison, PartitionGauge, Predicate, Subject};
 pub use quantity::{
@@ -68,7 +71,7 @@ pub use run::{Budget, Heal, Run};
 pub use scenario::*;
 pub use schema::schema;
 pub use supported::check_supported;
-pub(crate) use supported::config_warnings;
+pub(crate) use supported::{config_warnings, refused_by_nodes};
 pub use target::{FIRST_CONTROLLER_ID, TARGETS, Target, Targets, broker_id};
 pub use workload::*;
 

@@ -12,6 +12,7 @@ mod final_checks;
 mod groups;
 mod heal;
 mod judge;
+mod needs;
 mod options;
 mod outcome;
 mod readable;
@@ -23,6 +24,7 @@ mod time_limits;
 mod traffic;
 mod wait;
 
+pub(crate) use needs::{MAX_MEMORY, unmet_needs};
 pub(crate) use options::MUSEUM;
 pub use options::{Options, Phase, Status};
 

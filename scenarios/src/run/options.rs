@@ -21,6 +21,8 @@ pub struct Options {
     pub history: Option<PathBuf>,
     /// The scenario's name or file on the command line, for the command that reproduces the run.
     pub named: String,
+    /// Further arguments of that command, such as `--set`. The scenario already has their effect.
+    pub flags: Vec<String>,
     /// A filter for node logs, and their folder.
     pub log: Option<(String, PathBuf)>,
     /// A file for all bytes between hosts, in the format of Wireshark.
@@ -31,6 +33,13 @@ pub struct Options {
     pub bug: Option<Bug>,
     /// Updated while the run goes on.
     pub status: Arc<Status>,
+}
+
+impl Options {
+    /// The flags for a shell, each after a space.
+    pub(crate) fn quoted_flags(&self) -> String {
+        self.flags.iter().fold(String::new(), |line, flag| format!("{line} {}", crate::shell::quote(flag)))
+    }
 }
 
 /// A phase of a run, in order.

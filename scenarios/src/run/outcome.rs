@@ -87,6 +87,7 @@ fn events_text(trace: &TraceRecord) -> String {
 fn empty(scenario: &Scenario, seed: u64, options: &Options) -> RunReport {
     let named = if options.named.is_empty() { &scenario.name } else { &options.named };
     let until = options.until.map(|until| format!(" --until {}ms", until.as_millis())).unwrap_or_default();
+    let flags = options.quoted_flags();
     RunReport {
         scenario: scenario.name.clone(),
         question: scenario.question.clone(),
@@ -109,8 +110,8 @@ fn empty(scenario: &Scenario, seed: u64, options: &Options) -> RunReport {
         bug: options.bug.map(|bug| bug.id().to_owned()),
         known: String::new(),
         reproduce: match options.bug {
-            None => format!("cargo trial run {named} --seed {seed:016x}{until}"),
-            Some(bug) => format!("{MUSEUM} run {named} --seed {seed:016x}{until} --bug {}", bug.id()),
+            None => format!("cargo trial run {named} --seed {seed:016x}{until}{flags}"),
+            Some(bug) => format!("{MUSEUM} run {named} --seed {seed:016x}{until}{flags} --bug {}", bug.id()),
         },
     }
 }

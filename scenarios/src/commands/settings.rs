@@ -1,0 +1,79 @@
+//! `--set`, `--config` and `--max-memory`.
+
+use super::{INVALID_FILE, USAGE};
+use crate::cli::SettingArgs;
+use crate::file::{self, Bytes, MAX_FILE_BYTES, Overrides, Scenario};
+use crate::run::{MAX_MEMORY, unmet_needs};
+use std::io::{Error, Write};
+use std::path::Path;
+use std::process::ExitCode;
+use std::time::Duration;
+
+pub(super) struct Settings {
+    overrides: Overrides,
+    max_memory: Bytes,
+    /// The arguments that give another `trial run` the same settings.
+    pub(super) flags: Vec<String>,
+}
+
+impl Settings {
+    /// # Errors
+    /// The exit code, after the error was printed.
+    pub(super) fn read(args: &SettingArgs) -> Result<Self, ExitCode> {
+        let (mut overrides, mut flags) = (Overrides::default(), Vec::new());
+        for assignment in &args.set {
+            overrides.set(assignment).map_err(|why| refuse("--set", &[why], USAGE))?;
+            flags.extend(["--set".to_owned(), assignment.clone()]);
+        }
+        if let Some(path) = &args.config {
+            let name = path.display().to_string();
+            let text = read_properties(path).map_err(|error| error.to_string());
+            let lines = text.and_then(|text| overrides.add_properties(&text));
+            print("note", &name, &lines.map_err(|why| refuse(&name, &[why], INVALID_FILE))?);
+            flags.extend(["--config".to_owned(), if name.starts_with('-') { format!("./{name}") } else { name }]);
+        }
+        if let Some(limit) = args.max_memory {
+            flags.extend(["--max-memory".to_owned(), limit.to_string()]);
+        }
+        Ok(Settings { overrides, max_memory: args.max_memory.unwrap_or(MAX_MEMORY), flags })
+    }
+
+    /// Changes the scenario, and checks that it can run to its end, or up to `until`.
+    ///
+    /// # Errors
+    /// The exit code, after the error was printed.
+    pub(super) fn apply(&self, named: &str, scenario: &mut Scenario, until: Option<Duration>) -> Result<(), ExitCode> {
+        let earlier = file::config_warnings(scenario);
+        let mut warnings = self.overrides.apply(scenario);
+        warnings.extend(file::config_warnings(scenario).into_iter().filter(|line| !earlier.contains(line)));
+        print("warning", named, &warnings);
+        let mut shortened = scenario.clone();
+        shortened.run.duration.0 = scenario.run.duration.0.min(until.unwrap_or(Duration::MAX));
+        let mut errors = unmet_needs(&shortened, self.max_memory);
+        errors.extend(file::refused_by_nodes(scenario).map(|error| error.to_string()));
+        if errors.is_empty() { Ok(()) } else { Err(refuse(named, &errors, INVALID_FILE)) }
+    }
+}
+
+/// Reads ISO 8859-1, as Kafka does.
+fn read_properties(path: &Path) -> std::io::Result<String> {
+    let metadata = std::fs::metadata(path)?;
+    // A pipe is not enough, because the run in another process reads the file again.
+    if !metadata.is_file() || metadata.len() > MAX_FILE_BYTES as u64 {
+        return Err(Error::other(format!("expected a regular file of at most {MAX_FILE_BYTES} bytes")));
+    }
+    let bytes = std::fs::read(path)?;
+    Ok(bytes.strip_prefix(b"\xef\xbb\xbf").unwrap_or(&bytes).iter().copied().map(char::from).collect())
+}
+
+fn refuse(source: &str, errors: &[String], code: u8) -> ExitCode {
+    print("trial", source, errors);
+    ExitCode::from(code)
+}
+
+fn print(level: &str, source: &str, lines: &[String]) {
+    for line in lines {
+        let line = format!("{level}: {source}: {line}").replace(char::is_control, " ");
+        let _ = writeln!(std::io::stderr(), "{line}");
+    }
+}

@@ -1,0 +1,157 @@
+//! Settings from outside the scenario's file: `--config` and `--set`.
+//!
+//! They change the [`Scenario`] itself, so the nodes, the judge and the stored run all have the same values.
+
+use super::cluster::Config;
+use super::config_value::ConfigValue;
+use super::kafka_configs::{self, Complaint, ConfigScope, SET_AUTOMATICALLY, config_keys};
+use super::scenario::Scenario;
+use super::supported::check_value;
+use super::words;
+use broker_server::{KafkaKey, KeyState};
+use std::collections::BTreeMap;
+
+#[derive(Debug, Default)]
+pub(crate) struct Overrides {
+    nodes: Config,
+    topics: Config,
+    has_file: bool,
+}
+
+impl Overrides {
+    /// Adds one `KEY=VALUE`. A key of brokers applies to all nodes, and a key of topics to all topics.
+    pub(crate) fn set(&mut self, assignment: &str) -> Result<(), String> {
+        let (name, value) = assignment.split_once('=').ok_or("expected KEY=VALUE: min.insync.replicas=2")?;
+        let (name, value) = (name.trim(), typed(value));
+        let is_in = |scope| config_keys(scope).any(|key| key.name == name);
+        let checked = |scope| {
+            kafka_configs::find(scope, name).and_then(|key| key.accepts(&value)).map_err(sentence)?;
+            check_value(scope, name, &value.to_string()).map_err(|why| format!("{name}: {why}"))?;
+            Ok::<_, String>(value.clone())
+        };
+        if is_in(ConfigScope::Topic) {
+            self.topics.insert(name.to_owned(), checked(ConfigScope::Topic)?);
+        }
+        if is_in(ConfigScope::Broker) || !is_in(ConfigScope::Topic) {
+            self.nodes.insert(name.to_owned(), checked(ConfigScope::Broker)?);
+        }
+        Ok(())
+    }
+
+    /// Adds the keys of a server.properties that have an effect and no value yet. Returns lines that name all keys by
+    /// what happened to them. Values that are left out may be passwords, so they are neither printed nor stored.
+    pub(crate) fn add_properties(&mut self, text: &str) -> Result<Vec<String>, String> {
+        let properties = broker_server::parse_properties(text);
+        let known = |name: &str| KafkaKey::all().iter().find(|key| key.name == name);
+        if !properties.keys().any(|name| known(name).is_some()) {
+            return Err("the file has none of Kafka's broker keys; expected a server.properties".to_owned());
+        }
+        self.has_file = true;
+        let mut by_outcome: BTreeMap<&str, Vec<String>> = BTreeMap::new();
+        for (name, text) in &properties {
+            let is_supported = check_value(ConfigScope::Broker, name, text).is_ok();
+            let is_structural = SET_AUTOMATICALLY.contains(&name.as_str()) || name == "cluster.id";
+            let outcome = match known(name).map(|key| key.state) {
+                _ if self.nodes.contains_key(name) => "replaced by --set",
+                _ if is_structural || name.starts_with("listener.name.") => "replaced by the simulated cluster",
+                _ if name.starts_with("config.providers") => UNSUPPORTED,
+                None => "left out, unknown to Kafka 4",
+                Some(KeyState::Works) if text.contains("${") => {
+                    return Err(format!("`{name}` has a variable; give its value with --set {name}=VALUE"));
+                }
+                Some(KeyState::Works) => {
+                    let (key, value) = (kafka_configs::find(ConfigScope::Broker, name), typed(text));
+                    key.and_then(|key| key.accepts(&value)).map_err(sentence)?;
+                    if is_supported {
+                        self.nodes.insert(name.clone(), value);
+                        "applied"
+                    } else {
+                        UNSUPPORTED
+                    }
+                }
+                Some(KeyState::Stored) => "left out, old segments are neither deleted nor compacted yet",
+                Some(KeyState::Refused) if !is_supported => UNSUPPORTED,
+                Some(_) => "left out, no effect here",
+            };
+            by_outcome.entry(outcome).or_default().push(words::shortened(name));
+        }
+        Ok(by_outcome.iter().map(|(outcome, keys)| format!("{outcome}: {}", keys.join(", "))).collect())
+    }
+
+    /// Changes the scenario. Returns lines about its own values that still count, because they can change the answer.
+    pub(crate) fn apply(&self, scenario: &mut Scenario) -> Vec<String> {
+        let mut lines = Vec::new();
+        let own = scenario.cluster.config.iter().filter(|(name, _)| !self.nodes.contains_key(*name));
+        let own: Vec<_> = own.map(|(name, value)| format!("{name}={value}")).collect();
+        if self.has_file && !own.is_empty() {
+            lines.push(format!("the scenario also sets {}; use --set for other values", own.join(", ")));
+        }
+        scenario.cluster.config.extend(self.nodes.clone());
+        for topic in &mut scenario.topics {
+            topic.config.extend(self.topics.clone());
+            for key in config_keys(ConfigScope::Topic).filter(|key| !self.topics.contains_key(key.name)) {
+                if let Some(value) = topic.config.get(key.name)
+                    && key.broker_keys.split(',').any(|name| self.nodes.contains_key(name))
+                {
+                    let (topic, key) = (&topic.name, key.name);
+                    lines.push(format!("topic {topic} keeps its own {key}={value}; change it with --set {key}=VALUE"));
+                }
+            }
+        }
+        if scenario.topics.is_empty() {
+            let unused = self.topics.keys().filter(|name| !self.nodes.contains_key(*name));
+            lines.extend(unused.map(|name| format!("{name} has no effect: the scenario has no `[[topic]]`")));
+        }
+        lines
+    }
+}
+
+const UNSUPPORTED: &str = "left out, not supported in a simulated cluster";
+
+fn sentence((message, help): Complaint) -> String {
+    format!("{message}; {help}")
+}
+
+fn typed(text: &str) -> ConfigValue {
+    let text = text.trim();
+    let boolean = || text.to_ascii_lowercase().parse().map(ConfigValue::Boolean);
+    text.parse().map(ConfigValue::Integer).or_else(|_| boolean()).unwrap_or_else(|_| text.into())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_scenarios_own_values_are_replaced_or_named() {
+        let text = "name = 't'\ncluster.config.num.partitions = 4\n[[topic]]\nname = 'a'\n\
+                    config = { flush.messages = 1, min.insync.replicas = 3 }";
+        let (mut scenario, mut overrides) = (text.parse::<Scenario>().unwrap(), Overrides::default());
+        overrides.set("min.insync.replicas = 1").unwrap();
+        overrides.add_properties("min.insync.replicas=2\nlog.flush.interval.messages=9").unwrap();
+        let lines = overrides.apply(&mut scenario).join("\n");
+        assert!(lines.contains("also sets num.partitions=4") && lines.contains("its own flush.messages=1"), "{lines}");
+        for config in [&scenario.cluster.config, &scenario.topics[0].config] {
+            assert_eq!(config["min.insync.replicas"], ConfigValue::Integer(1));
+        }
+    }
+
+    #[test]
+    fn a_wrong_setting_names_its_cause() {
+        for (assignment, cause) in [
+            ("min.insync.replicas", "KEY=VALUE"),
+            ("min.insync.replica=2", "did you mean"),
+            ("min.insync.replicas=0", "at least 1"),
+            ("node.id=3", "automatically"),
+            ("acks=1", "[[workload]]"),
+            ("authorizer.class.name=x", "not supported"),
+        ] {
+            let error = Overrides::default().set(assignment).unwrap_err();
+            assert!(error.contains(cause), "{error}");
+        }
+        for (text, cause) in [("", "none of"), ("num.partitions=x", "number"), ("num.partitions=${env:N}", "--set")] {
+            let error = Overrides::default().add_properties(text).unwrap_err();
+            assert!(error.contains(cause), "{error}");
+        }
+    }
+}
