@@ -5,10 +5,12 @@
 //! Keys that are defaults for topics are in `broker-core`, in the table of topic keys.
 
 mod kafka_keys;
+mod properties;
 mod security;
 mod warnings;
 
 pub use kafka_keys::{KafkaKey, KeyState};
+pub use properties::{decode_properties, parse_properties};
 
 use broker_core::group::{Assignor, ConsumerGroupConfig, GroupConfig, GroupDefault, MigrationPolicy};
 use broker_core::metadata::TopicKey;
@@ -27,6 +29,12 @@ pub struct ConfigError {
     pub problem: String,
 }
 
+impl ConfigError {
+    pub(crate) fn new(key: &str, problem: impl Into<String>) -> Self {
+        ConfigError { key: key.to_owned(), problem: problem.into() }
+    }
+}
+
 fn refuse(key: &str, value: &str, expected: impl fmt::Display) -> ConfigError {
     ConfigError { key: key.to_owned(), problem: format!("invalid value `{value}`; expected {expected}") }
 }
@@ -39,6 +47,13 @@ pub struct Endpoint {
     pub host: String,
     /// 0 for any free port.
     pub port: u16,
+}
+
+impl Endpoint {
+    /// Kafka ignores the case of listener names.
+    fn is_named(&self, name: &str) -> bool {
+        self.name.eq_ignore_ascii_case(name)
+    }
 }
 
 /// One voter of `controller.quorum.voters`.
@@ -161,13 +176,24 @@ fn parse_int(key: &str, value: &str, min: i64) -> Result<i64, ConfigError> {
     }
 }
 
+/// The entries of a list, without empty ones.
+fn entries(list: &str) -> impl Iterator<Item = &str> {
+    list.split(',').map(str::trim).filter(|entry| !entry.is_empty())
+}
+
 /// Names from a list, separated by commas, in any case.
 fn parse_names(key: &str, value: &str, allowed: &[&str]) -> Result<Vec<String>, ConfigError> {
-    let names: Vec<String> = value.split(',').map(|name| name.trim().to_ascii_lowercase()).collect();
-    if names.iter().all(|name| allowed.contains(&name.as_str())) {
+    let names: Vec<String> = entries(value).map(|name| short_name(name).to_ascii_lowercase()).collect();
+    if !names.is_empty() && names.iter().all(|name| allowed.contains(&name.as_str())) {
         return Ok(names);
     }
     Err(refuse(key, value, format_args!("{}, separated by commas", allowed.join(", "))))
+}
+
+/// Kafka's assignors can also be named by their classes.
+fn short_name(name: &str) -> &str {
+    let class = name.strip_prefix("org.apache.kafka.coordinator.group.assignor.");
+    class.and_then(|class| class.strip_suffix("Assignor")).unwrap_or(name)
 }
 
 keys! {
@@ -228,7 +254,7 @@ keys! {
     max_connections: int = "max.connections", 2_147_483_647, 0;
     /// The largest number of connections from one address.
     max_connections_per_ip: int = "max.connections.per.ip", 2_147_483_647, 0;
-    /// Idle connections are closed after this time.
+    /// Idle connections are closed after this time; a negative value turns that off.
     connections_max_idle: long_ms = "connections.max.idle.ms", 600_000, 1;
     /// The largest number of decoded requests that wait to be processed.
     queued_max_requests: int = "queued.max.requests", 500, 1;
@@ -320,13 +346,17 @@ pub struct Config {
     pub is_broker: bool,
     /// `process.roles` has `controller`.
     pub is_controller: bool,
-    /// From `meta.properties`; 22 characters.
+    /// From `meta.properties`.
     pub cluster_id: String,
-    /// `controller.quorum.voters`, in order of id.
+    /// `controller.quorum.voters`, in order of id. Without that key, it is empty until the node starts.
     pub voters: Vec<VoterEndpoint>,
+    /// The hosts and ports of `controller.quorum.bootstrap.servers`.
+    pub bootstrap_servers: Vec<(String, u16)>,
+    /// The advertised address of this node's first controller listener; `None` on a node that is only a broker.
+    pub own_voter: Option<VoterEndpoint>,
     /// `listeners` that serve clients and brokers.
     pub listeners: Vec<Endpoint>,
-    /// `advertised.listeners`; the same as `listeners` by default.
+    /// `advertised.listeners` without those of the controller; the same as `listeners` by default.
     pub advertised_listeners: Vec<Endpoint>,
     /// `listeners` named in `controller.listener.names`.
     pub controller_listeners: Vec<Endpoint>,
@@ -358,31 +388,16 @@ pub struct Parsed {
     pub stored: Vec<String>,
 }
 
-/// Parses a properties file: `key=value` lines, `#` and `!` comments, and a trailing backslash that continues a line. As in
-/// Java, the last of two equal keys wins.
-#[must_use]
-pub fn parse_properties(text: &str) -> BTreeMap<String, String> {
-    let mut properties = BTreeMap::new();
-    let mut logical = String::new();
-    for line in text.lines() {
-        let line = line.trim_start();
-        if logical.is_empty() && (line.is_empty() || line.starts_with('#') || line.starts_with('!')) {
-            continue;
-        }
-        if let Some(head) = line.strip_suffix('\\') {
-            logical.push_str(head);
-            continue;
-        }
-        logical.push_str(line);
-        let (key, value) = match logical.find(['=', ':']) {
-            Some(at) => (logical[..at].trim(), logical[at + 1..].trim()),
-            None => (logical.trim(), ""),
-        };
-        properties.insert(key.to_owned(), value.to_owned());
-        logical.clear();
-    }
-    properties
-}
+pub(crate) const VOTERS: &str = "controller.quorum.voters";
+pub(crate) const BOOTSTRAP_SERVERS: &str = "controller.quorum.bootstrap.servers";
+
+const ZOOKEEPER_MODE: &str = "this configuration is for ZooKeeper mode, but this broker has only KRaft mode, like Kafka 4. \
+    Remove the zookeeper.* keys and use an empty log.dirs. For a single node, replace broker.id with node.id=1, and set \
+    process.roles=broker,controller, controller.listener.names=CONTROLLER and controller.quorum.voters=1@localhost:9093. \
+    Add CONTROLLER://localhost:9093 to listeners, then run `broker format`";
+
+/// A timeout that is turned off: 100 years.
+const NEVER: Duration = Duration::from_secs(100 * 365 * 86_400);
 
 /// The keys that are not in [`Settings`], with Kafka's defaults.
 const STRUCTURAL: &[(&str, KeyType, Option<&str>)] = &[
@@ -390,6 +405,8 @@ const STRUCTURAL: &[(&str, KeyType, Option<&str>)] = &[
     ("broker.id", KeyType::Int, Some("-1")),
     ("process.roles", KeyType::List, None),
     ("controller.quorum.voters", KeyType::List, Some("")),
+    (BOOTSTRAP_SERVERS, KeyType::List, Some("")),
+    ("config.providers", KeyType::List, Some("")),
     ("listeners", KeyType::List, Some("PLAINTEXT://:9092")),
     ("advertised.listeners", KeyType::List, None),
     ("controller.listener.names", KeyType::List, None),
@@ -421,7 +438,20 @@ impl Settings {
         if key == "replica.selector.class" && !["", LEADER_SELECTOR, RACK_AWARE_SELECTOR].contains(&value) {
             return Err(refuse(key, value, format_args!("{LEADER_SELECTOR} or {RACK_AWARE_SELECTOR}")));
         }
-        self.set(key, value).map(drop)
+        let is_negative = value.trim().parse().is_ok_and(|number: i64| number < 0);
+        match key {
+            // The `broker` program removes this key when it has replaced the variables.
+            "config.providers" if !value.is_empty() => {
+                return Err(ConfigError::new(
+                    key,
+                    "only `broker` replaces variables; remove the key and write the values",
+                ));
+            }
+            "connections.max.idle.ms" if is_negative => self.connections_max_idle = NEVER,
+            "queued.max.request.bytes" if is_negative => self.queued_max_request_bytes = -1,
+            _ => return self.set(key, value).map(drop),
+        }
+        Ok(())
     }
 
     /// The time between two elections of preferred leaders; `None` for never.
@@ -440,21 +470,24 @@ impl Config {
     /// Builds a configuration from properties. Fails on the first missing or invalid key. `cluster.id` is not a key of Kafka's;
     /// normally it comes from `meta.properties`.
     pub fn from_properties(properties: &BTreeMap<String, String>) -> Result<Parsed, ConfigError> {
+        let get = |key: &str| properties.get(key).map(String::as_str).filter(|value| !value.is_empty());
+        if get("zookeeper.connect").is_some() && get("process.roles").is_none() {
+            return Err(ConfigError::new("zookeeper.connect", ZOOKEEPER_MODE));
+        }
         let mut settings = Settings::default();
         for (key, value) in properties {
             settings.apply(key, value)?;
         }
         let unknown = warnings::keys_in_state(properties, None);
         let stored = warnings::keys_in_state(properties, Some(KeyState::Stored));
-        let get = |key: &str| properties.get(key).map(String::as_str).filter(|value| !value.is_empty());
         let require = |key: &str, what: &str| {
             get(key).ok_or_else(|| ConfigError { key: key.to_owned(), problem: format!("missing; expected {what}") })
         };
 
-        let id =
-            get("node.id").or(get("broker.id")).map_or_else(|| require("node.id", "a whole number, 0 or more"), Ok)?;
+        let id_key = if get("node.id").is_none() && get("broker.id").is_some() { "broker.id" } else { "node.id" };
+        let id = require(id_key, "a whole number, 0 or more")?;
         let node_id =
-            NodeId(i32::try_from(parse_int("node.id", id, 0)?).map_err(|_| refuse("node.id", id, "0 to 2147483647"))?);
+            NodeId(i32::try_from(parse_int(id_key, id, 0)?).map_err(|_| refuse(id_key, id, "0 to 2147483647"))?);
         let (mut is_broker, mut is_controller) = (false, false);
         for role in require("process.roles", "broker, controller, or both with a comma")?.split(',') {
             match role.trim() {
@@ -463,12 +496,18 @@ impl Config {
                 other => return Err(refuse("process.roles", other, "broker, controller, or both with a comma")),
             }
         }
-        let voters = parse_voters(require("controller.quorum.voters", "id@host:port, separated by commas")?)?;
+        let voters = get(VOTERS).map(parse_voters).transpose()?.unwrap_or_default();
+        // As in Kafka, a list of voters takes precedence.
+        let bootstrap_servers =
+            parse_servers(get(BOOTSTRAP_SERVERS).filter(|_| voters.is_empty()).unwrap_or_default())?;
+        if voters.is_empty() && bootstrap_servers.is_empty() && !is_controller {
+            return Err(ConfigError::new(VOTERS, format!("missing; set it or {BOOTSTRAP_SERVERS}")));
+        }
         let controller_names: Vec<&str> =
-            require("controller.listener.names", "the controllers' listeners")?.split(',').map(str::trim).collect();
+            entries(require("controller.listener.names", "the controllers' listeners")?).collect();
+        let is_for_controllers = |endpoint: &Endpoint| controller_names.iter().any(|name| endpoint.is_named(name));
         let all = parse_endpoints("listeners", get("listeners").unwrap_or("PLAINTEXT://:9092"))?;
-        let (controller_listeners, listeners): (Vec<_>, Vec<_>) =
-            all.into_iter().partition(|endpoint| controller_names.contains(&endpoint.name.as_str()));
+        let (controller_listeners, listeners): (Vec<_>, Vec<_>) = all.into_iter().partition(is_for_controllers);
         if is_controller && controller_listeners.is_empty() {
             return Err(ConfigError {
                 key: "listeners".to_owned(),
@@ -483,30 +522,46 @@ impl Config {
                 problem: "a broker needs a listener that is not in controller.listener.names".to_owned(),
             });
         }
-        if is_controller && !voters.iter().any(|voter| voter.id == node_id) {
+        if is_controller && !voters.is_empty() && !voters.iter().any(|voter| voter.id == node_id) {
             return Err(ConfigError {
                 key: "controller.quorum.voters".to_owned(),
                 problem: format!("node.id {node_id} is a controller but not a voter"),
             });
         }
-        let advertised_listeners = match get("advertised.listeners") {
-            Some(text) => parse_endpoints("advertised.listeners", text)?,
-            None => listeners.clone(),
-        };
+        let advertised = parse_endpoints("advertised.listeners", get("advertised.listeners").unwrap_or_default())?;
+        let own_voter = controller_names
+            .iter()
+            .find_map(|name| named(&advertised, name).or(named(&controller_listeners, name)))
+            .filter(|_| is_controller)
+            .map(|own| VoterEndpoint { id: node_id, host: own.host.clone(), port: own.port });
+        let mut advertised_listeners: Vec<_> = advertised.into_iter().filter(|one| !is_for_controllers(one)).collect();
+        if advertised_listeners.is_empty() {
+            advertised_listeners.clone_from(&listeners);
+        }
+        for endpoint in &mut advertised_listeners {
+            if let Some(listener) = named(&listeners, &endpoint.name) {
+                endpoint.name.clone_from(&listener.name);
+            }
+        }
         if let Some(wrong) = advertised_listeners.iter().find(|endpoint| endpoint.host == "0.0.0.0") {
             return Err(refuse("advertised.listeners", &wrong.host, "a host that clients can reach, never 0.0.0.0"));
         }
         let inter_broker_listener = match get("inter.broker.listener.name") {
-            Some(name) if !is_broker || listeners.iter().any(|endpoint| endpoint.name == name) => name.to_owned(),
+            Some(name) if !is_broker || named(&listeners, name).is_some() => {
+                named(&listeners, name).map_or(name, |endpoint| &endpoint.name).to_owned()
+            }
             Some(name) => {
                 let names: Vec<_> = listeners.iter().map(|endpoint| endpoint.name.as_str()).collect();
                 return Err(refuse("inter.broker.listener.name", name, names.join(", ")));
             }
-            None => listeners.first().map_or_else(|| "PLAINTEXT".to_owned(), |endpoint| endpoint.name.clone()),
+            None => named(&advertised_listeners, "PLAINTEXT")
+                .or(listeners.first())
+                .map_or_else(|| "PLAINTEXT".to_owned(), |endpoint| endpoint.name.clone()),
         };
         let names = listeners.iter().chain(&advertised_listeners).map(|endpoint| endpoint.name.as_str());
         security::require_plaintext(names.chain(controller_names), get(security::PROTOCOL_MAP))?;
         let log_dirs = get("log.dirs").or(get("log.dir")).unwrap_or("/tmp/kafka-logs");
+        let log_dirs = log_dirs.strip_suffix(',').filter(|dir| !dir.is_empty()).unwrap_or(log_dirs);
         if log_dirs.contains(',') {
             return Err(ConfigError {
                 key: "log.dirs".to_owned(),
@@ -526,6 +581,8 @@ impl Config {
                 is_controller,
                 cluster_id: get("cluster.id").unwrap_or_default().to_owned(),
                 voters,
+                bootstrap_servers,
+                own_voter,
                 listeners,
                 advertised_listeners,
                 controller_listeners,
@@ -627,14 +684,27 @@ impl Config {
     }
 }
 
-fn parse_voters(text: &str) -> Result<Vec<VoterEndpoint>, ConfigError> {
+fn named<'a>(endpoints: &'a [Endpoint], name: &str) -> Option<&'a Endpoint> {
+    endpoints.iter().find(|endpoint| endpoint.is_named(name))
+}
+
+fn parse_servers(text: &str) -> Result<Vec<(String, u16)>, ConfigError> {
+    let server = |entry: &str| {
+        let address = entry.split_once("://").map_or(entry, |(_, address)| address);
+        let parsed = split_host_port(address).filter(|(host, _)| !host.is_empty() && !host.contains('@'));
+        parsed.ok_or_else(|| refuse(BOOTSTRAP_SERVERS, entry, "host:port, separated by commas"))
+    };
+    entries(text).map(server).collect()
+}
+
+pub(crate) fn parse_voters(text: &str) -> Result<Vec<VoterEndpoint>, ConfigError> {
     let key = "controller.quorum.voters";
     let expected = "id@host:port, separated by commas";
     let mut voters = Vec::new();
-    for part in text.split(',') {
+    for part in text.trim_end_matches(',').split(',') {
         let part = part.trim();
         let voter = part.split_once('@').and_then(|(id, address)| {
-            let (host, port) = split_host_port(address)?;
+            let (host, port) = split_host_port(address.split_once("://").map_or(address, |(_, rest)| rest))?;
             Some(VoterEndpoint { id: NodeId(id.parse().ok().filter(|id| *id >= 0)?), host, port })
         });
         voters.push(voter.ok_or_else(|| refuse(key, part, expected))?);
@@ -656,8 +726,7 @@ fn split_host_port(text: &str) -> Option<(String, u16)> {
 fn parse_endpoints(key: &str, text: &str) -> Result<Vec<Endpoint>, ConfigError> {
     let expected = "NAME://host:port, separated by commas";
     let mut endpoints: Vec<Endpoint> = Vec::new();
-    for part in text.split(',') {
-        let part = part.trim();
+    for part in entries(text) {
         let endpoint = part.split_once("://").and_then(|(name, address)| {
             let (host, port) = split_host_port(address)?;
             (!name.is_empty()).then(|| Endpoint { name: name.to_owned(), host, port })
@@ -761,7 +830,8 @@ mod tests {
         );
         assert_eq!(
             of(KeyType::List),
-            "process.roles controller.quorum.voters listeners advertised.listeners controller.listener.names log.dirs \
+            "process.roles controller.quorum.voters controller.quorum.bootstrap.servers config.providers \
+             listeners advertised.listeners controller.listener.names log.dirs \
              log.dir group.coordinator.rebalance.protocols group.consumer.assignors"
         );
     }

@@ -20,14 +20,17 @@ mod race;
 mod requests;
 mod stall;
 pub mod storage;
+mod voters;
 
 pub use config::{
-    Config, ConfigError, Endpoint, KafkaKey, KeyState, Parsed, Settings, VoterEndpoint, parse_properties,
+    Config, ConfigError, Endpoint, KafkaKey, KeyState, Parsed, Settings, VoterEndpoint, decode_properties,
+    parse_properties,
 };
 pub use drivers::local_partitions::LocalPartitions;
 pub use inspect::{Inspector, MetadataView, PartitionCounts};
 pub use mailbox::replicas::ProducerCounts;
 pub use node::Counters;
+pub use voters::find_voters;
 
 use batch_rules::BatchRules;
 use broker_core::controller::{Controller, ControllerConfig};
@@ -98,6 +101,10 @@ pub async fn format(env: &SharedEnv, config: &Config, cluster_id: &str) -> Resul
                 return Err(StartError::WrongDirectory { dir: root, what });
             }
             None => {
+                // First, so that a crash cannot leave a formatted directory without voters.
+                if root == config.metadata_log_dir {
+                    voters::store(env, config).await?;
+                }
                 let directory_id = Uuid(u128::from(ids.next_u64()) << 64 | u128::from(ids.next_u64()));
                 let meta = MetaProperties {
                     cluster_id: cluster_id.to_owned(),
@@ -141,6 +148,9 @@ impl Broker {
             return Err(StartError::WrongDirectory { dir: root, what });
         }
         config.cluster_id = meta.cluster_id.clone();
+        if config.voters.is_empty() {
+            config.voters = find_voters(&env, &config).await?;
+        }
         let directory = meta.directory_id.unwrap_or_default();
         let mut entropy = env.entropy(&format!("node/{}/ids", config.node_id));
         let incarnation = Uuid(u128::from(entropy.next_u64()) << 64 | u128::from(entropy.next_u64()));

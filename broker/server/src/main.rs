@@ -4,6 +4,7 @@
 mod cli;
 
 use clap::Parser;
+use std::io::Write;
 use std::process::ExitCode;
 
 // Features unify across a build: this looks at what is really linked, however it got in.
@@ -19,7 +20,7 @@ fn main() -> ExitCode {
     match cli::run(cli::Cli::parse()) {
         Ok(code) => code,
         Err(error) => {
-            eprintln!("broker: {error:#}");
+            let _ = writeln!(std::io::stderr(), "broker: {error:#}");
             ExitCode::FAILURE
         }
     }

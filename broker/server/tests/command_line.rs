@@ -3,6 +3,8 @@
 
 #[path = "../../../released/mod.rs"]
 mod frozen;
+#[path = "command_line/kafka_files.rs"]
+mod kafka_files;
 #[path = "command_line/operation.rs"]
 mod operation;
 mod ports;

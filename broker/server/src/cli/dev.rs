@@ -3,27 +3,30 @@
 //! Each node runs as with `broker start`, with its own directory and sockets. They share the process and its threads.
 
 use super::life::{Either, Signals, either, exit_on_panic};
-use super::{DevArgs, Format, directory, env, log, properties, random_uuid, runtime};
+use super::{DevArgs, Format, directory, env, log, print_line, properties, random_uuid, runtime};
 use anyhow::{Context, bail};
 use broker_env::SharedEnv;
 use broker_server::{Broker, Config};
 use broker_types::NodeId;
 use std::collections::BTreeMap;
 use std::ffi::OsString;
-use std::net::{Ipv6Addr, SocketAddr, TcpListener};
+use std::net::{Ipv4Addr, Ipv6Addr, SocketAddr, TcpListener};
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
+use tokio::net::TcpSocket;
 
 /// The id of the first controller. Brokers start at 1.
 const FIRST_CONTROLLER: u16 = 3001;
 /// Give up if the cluster is not ready after this time.
 const PATIENCE: Duration = Duration::from_secs(60);
 
-pub(super) fn run(args: &DevArgs) -> anyhow::Result<ExitCode> {
+pub(super) fn run(args: &DevArgs, wanted_id: Option<&str>) -> anyhow::Result<ExitCode> {
     let begun = Instant::now();
-    let ports = ports(args)?;
+    let mut reserved = Vec::new();
+    let ports = ports(args, &mut reserved)?;
+    let controller_ports = reserve_ports(args.controllers, Ipv4Addr::LOCALHOST, &mut reserved)?;
     let temporary = match &args.dir {
         Some(_) => None,
         None => Some(tempfile::Builder::new().prefix("broker-dev-").tempdir()?),
@@ -35,10 +38,13 @@ pub(super) fn run(args: &DevArgs) -> anyhow::Result<ExitCode> {
     };
     std::fs::create_dir_all(&root).with_context(|| format!("cannot create {}", root.display()))?;
     let _lock = directory::lock(&root)?;
-    let configs = plan(args, &ports, &root)?;
+    let configs = plan(args, &ports, controller_ports, &root)?;
     let runtime = runtime()?;
     exit_on_panic();
-    let cluster_id = cluster_id(&root, &configs)?.unwrap_or_else(|| random_uuid(&runtime).to_string());
+    let cluster_id = wanted_id
+        .map(str::to_owned)
+        .or(cluster_id(&root, &configs)?)
+        .unwrap_or_else(|| random_uuid(&runtime).to_string());
     let code = runtime.block_on(async {
         let signals = Signals::listen()?;
         let mut nodes = Vec::new();
@@ -49,6 +55,7 @@ pub(super) fn run(args: &DevArgs) -> anyhow::Result<ExitCode> {
             let started = Broker::start(env, Arc::new(broker_types::Silent), config).await;
             nodes.push((node, started.context("try another --port")?));
         }
+        drop(reserved);
         live(args, &ports, &root, nodes, &signals, begun).await
     });
     // Stop all tasks before their directory is removed.
@@ -92,7 +99,7 @@ async fn live(
     }
     let servers: Vec<_> = ports.iter().map(|port| format!("localhost:{port}")).collect();
     let servers = servers.join(",");
-    describe(args, &servers, root, begun.elapsed());
+    describe(args, &servers, root, begun.elapsed())?;
     let command = async {
         if args.command.is_empty() { std::future::pending().await } else { execute(&args.command, &servers).await }
     };
@@ -108,26 +115,27 @@ async fn live(
         broker.shutdown().await;
     }
     if args.format == Format::Text && args.command.is_empty() {
-        println!("the cluster has shut down");
+        print_line("the cluster has shut down")?;
     }
     Ok(code)
 }
 
 /// Tells people or programs how to use the cluster.
-fn describe(args: &DevArgs, servers: &str, root: &Path, took: Duration) {
+fn describe(args: &DevArgs, servers: &str, root: &Path, took: Duration) -> anyhow::Result<()> {
     let ready_ms = took.as_millis();
     if args.format == Format::Json {
         let data = root.display().to_string();
-        println!("{}", serde_json::json!({ "bootstrap_servers": servers, "ready_ms": ready_ms, "data": data }));
+        print_line(serde_json::json!({ "bootstrap_servers": servers, "ready_ms": ready_ms, "data": data }))?;
     } else if args.command.is_empty() {
-        println!(
+        print_line(format!(
             "{} and {} are ready after {ready_ms} ms; bootstrap servers: {servers}; data in {}{}",
             count(args.brokers, "broker"),
             count(args.controllers, "controller"),
             root.display(),
             if args.dir.is_some() { "" } else { " (removed at exit)" },
-        );
+        ))?;
     }
+    Ok(())
 }
 
 /// Runs a command that uses the cluster. Returns its exit code, or 1 if a signal ended it.
@@ -148,9 +156,9 @@ pub(super) fn topic(text: &str) -> Result<(String, i32), String> {
 }
 
 /// The ports of the brokers, in order.
-fn ports(args: &DevArgs) -> anyhow::Result<Vec<u16>> {
+fn ports(args: &DevArgs, reserved: &mut Vec<TcpSocket>) -> anyhow::Result<Vec<u16>> {
     if args.port == 0 {
-        return free_ports(args.brokers);
+        return reserve_ports(args.brokers, args.listen, reserved);
     }
     if u32::from(args.port) + u32::from(args.brokers) > 65536 {
         bail!("--port {}: {} brokers need consecutive ports from there, none above 65535", args.port, args.brokers);
@@ -176,9 +184,9 @@ async fn first_broken(nodes: &[(NodeId, Broker)]) -> NodeId {
 }
 
 /// Returns the configuration of every node, controllers first.
-fn plan(args: &DevArgs, ports: &[u16], root: &Path) -> anyhow::Result<Vec<Config>> {
+fn plan(args: &DevArgs, ports: &[u16], controller_ports: Vec<u16>, root: &Path) -> anyhow::Result<Vec<Config>> {
     let controllers: Vec<(u16, u16)> =
-        (0..args.controllers).map(|index| FIRST_CONTROLLER + index).zip(free_ports(args.controllers)?).collect();
+        (0..args.controllers).map(|index| FIRST_CONTROLLER + index).zip(controller_ports).collect();
     let voters = controllers.iter().map(|(id, port)| format!("{id}@127.0.0.1:{port}")).collect::<Vec<_>>().join(",");
     let ipv6 = TcpListener::bind(SocketAddr::from((Ipv6Addr::LOCALHOST, 0))).is_ok();
     let replicas = args.brokers.min(3).to_string();
@@ -225,11 +233,22 @@ fn plan(args: &DevArgs, ports: &[u16], root: &Path) -> anyhow::Result<Vec<Config
     Ok(configs)
 }
 
-/// Returns unused ports. They are free when this returns, and the kernel assigns other ones before it reuses them.
-fn free_ports(count: u16) -> anyhow::Result<Vec<u16>> {
-    let bound: Vec<TcpListener> =
-        (0..count).map(|_| TcpListener::bind("127.0.0.1:0")).collect::<Result<_, _>>().context("no free port")?;
-    Ok(bound.iter().map(|listener| listener.local_addr().map(|address| address.port())).collect::<Result<_, _>>()?)
+/// Returns unused ports for listeners on `listen`. The sockets in `reserved` are bound but do not listen: a node can use
+/// their ports, and the kernel assigns them to nobody else.
+fn reserve_ports(count: u16, listen: Ipv4Addr, reserved: &mut Vec<TcpSocket>) -> anyhow::Result<Vec<u16>> {
+    // Only Linux lets two such sockets have exactly the same address.
+    let must_differ = listen.is_unspecified() && !cfg!(target_os = "linux");
+    let address = if must_differ { Ipv4Addr::LOCALHOST } else { Ipv4Addr::UNSPECIFIED };
+    let mut ports = Vec::new();
+    for _ in 0..count {
+        let socket = TcpSocket::new_v4()?;
+        socket.bind((address, 0).into()).context("no free port")?;
+        // Only after the bind, so that two processes cannot reserve the same port.
+        socket.set_reuseaddr(true)?;
+        ports.push(socket.local_addr()?.port());
+        reserved.push(socket);
+    }
+    Ok(ports)
 }
 
 /// Returns the id of the cluster in `root`; `None` for an empty directory.

@@ -33,7 +33,8 @@ impl LogArgs {
         let wanted = self.log.as_deref().filter(|filter| !filter.is_empty()).unwrap_or(default);
         let filter: Targets = wanted.parse().map_err(|error| anyhow::anyhow!("--log {wanted}: {error}"))?;
         let logger = tracing_subscriber::registry().with(filter);
-        let lines = tracing_subscriber::fmt::layer().with_writer(std::io::stderr);
+        // The layer would report a closed stderr on stderr, and panic.
+        let lines = tracing_subscriber::fmt::layer().with_writer(std::io::stderr).log_internal_errors(false);
         match self.log_format {
             LogFormat::Text => logger.with(lines.with_ansi(std::io::stderr().is_terminal())).init(),
             LogFormat::Json => logger.with(lines.json().flatten_event(true)).init(),

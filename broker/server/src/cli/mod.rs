@@ -1,5 +1,6 @@
 //! The command line.
 
+mod container;
 mod dev;
 mod directory;
 mod format;
@@ -8,6 +9,7 @@ mod log;
 mod metrics;
 mod open_files;
 mod properties;
+mod providers;
 mod start;
 
 use broker_env::{SharedEnv, TokioEnv};
@@ -41,6 +43,8 @@ enum Command {
     Start(StartArgs),
     /// Runs a complete local cluster in one process
     Dev(DevArgs),
+    /// Formats and runs the node that KAFKA_* variables describe; without them, runs a local cluster on all interfaces
+    Container(ContainerArgs),
     /// Prints a completion script for a shell
     Completions { shell: clap_complete::Shell },
     /// Prints the manual page
@@ -50,7 +54,7 @@ enum Command {
 #[derive(Args, Debug)]
 struct FormatArgs {
     /// Id of the cluster, the same on all nodes (see `broker random-uuid`)
-    #[arg(short = 't', long)]
+    #[arg(short = 't', long, allow_hyphen_values = true)]
     cluster_id: String,
     /// The node's server.properties
     #[arg(short, long, value_name = "FILE")]
@@ -58,6 +62,41 @@ struct FormatArgs {
     /// Skips directories that are already formatted
     #[arg(short = 'g', long)]
     ignore_formatted: bool,
+    #[command(flatten)]
+    voters: VoterArgs,
+}
+
+#[derive(Args, Debug)]
+#[group(multiple = false)]
+struct VoterArgs {
+    /// Makes this controller the only voter
+    #[arg(short, long)]
+    standalone: bool,
+    /// The voters, separated by commas; the same on all controllers
+    #[arg(short = 'I', long, value_name = "ID@HOST:PORT:DIRECTORY", value_delimiter = ',')]
+    #[arg(value_parser = format::initial_controller)]
+    initial_controllers: Vec<broker_server::VoterEndpoint>,
+    /// Stores no voters; the default for brokers
+    #[arg(short = 'N', long)]
+    no_initial_controllers: bool,
+}
+
+#[derive(Args, Debug)]
+struct ContainerArgs {
+    /// Id of the cluster
+    #[arg(long, env = "CLUSTER_ID", hide_env_values = true)]
+    cluster_id: Option<String>,
+    /// The file that the variables override; by default /mnt/shared/config/server.properties, if it exists
+    #[arg(short, long, value_name = "FILE")]
+    config: Option<PathBuf>,
+    #[command(flatten)]
+    voters: VoterArgs,
+    /// Address for Prometheus metrics
+    #[arg(long, value_name = "HOST:PORT")]
+    metrics: Option<String>,
+    /// Options of `broker dev`, for the local cluster
+    #[arg(last = true)]
+    dev: Vec<String>,
 }
 
 #[derive(Args, Debug)]
@@ -120,6 +159,10 @@ fn print(text: &[u8]) -> anyhow::Result<ExitCode> {
     }
 }
 
+fn print_line(line: impl std::fmt::Display) -> anyhow::Result<()> {
+    print(format!("{line}\n").as_bytes()).map(drop)
+}
+
 /// Executes the command.
 ///
 /// # Errors
@@ -128,7 +171,7 @@ pub(crate) fn run(cli: Cli) -> anyhow::Result<ExitCode> {
     match cli.command {
         Command::RandomUuid => {
             let runtime = runtime()?;
-            println!("{}", random_uuid(&runtime));
+            print_line(random_uuid(&runtime))?;
             Ok(ExitCode::SUCCESS)
         }
         Command::Format(args) => {
@@ -143,8 +186,9 @@ pub(crate) fn run(cli: Cli) -> anyhow::Result<ExitCode> {
         Command::Dev(args) => {
             cli.log.init("warn")?;
             open_files::raise_limit();
-            dev::run(&args)
+            dev::run(&args, None)
         }
+        Command::Container(args) => container::run(&args, &cli.log),
         Command::Completions { shell } => {
             let mut script = Vec::new();
             clap_complete::generate(shell, &mut Cli::command(), "broker", &mut script);

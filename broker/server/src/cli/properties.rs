@@ -1,15 +1,30 @@
 //! Reads server.properties and overrides.
 
+use super::providers;
 use anyhow::{Context, bail};
-use broker_server::{Config, parse_properties};
+use broker_server::{Config, decode_properties};
 use std::collections::BTreeMap;
+use std::io::Read;
 use std::path::Path;
 use std::sync::Once;
 
+pub(super) type Properties = BTreeMap<String, String>;
+
+/// The limit for a file, and for the values of all variables together.
+pub(super) const MAX_BYTES: usize = 1 << 20;
+
+pub(super) fn read_bytes(file: &Path) -> anyhow::Result<Vec<u8>> {
+    let mut bytes = Vec::new();
+    let read = std::fs::File::open(file).and_then(|open| open.take(MAX_BYTES as u64 + 1).read_to_end(&mut bytes));
+    if read.with_context(|| format!("cannot read {}", file.display()))? > MAX_BYTES {
+        bail!("{} is larger than 1 MiB, the limit for a configuration file", file.display());
+    }
+    Ok(bytes)
+}
+
 /// Reads a properties file and applies overrides.
 pub(super) fn read(file: &Path, overrides: &[String]) -> anyhow::Result<BTreeMap<String, String>> {
-    let text = std::fs::read_to_string(file).with_context(|| format!("cannot read {}", file.display()))?;
-    let mut properties = parse_properties(&text);
+    let mut properties = decode_properties(&read_bytes(file)?).with_context(|| file.display().to_string())?;
     apply_overrides(&mut properties, overrides)?;
     Ok(properties)
 }
@@ -26,16 +41,17 @@ pub(super) fn apply_overrides(properties: &mut BTreeMap<String, String>, overrid
     Ok(())
 }
 
-/// Checks properties, and warns about keys that are unknown or have no effect.
-pub(super) fn check(properties: &BTreeMap<String, String>) -> anyhow::Result<Config> {
+/// Replaces variables, checks properties, and warns about keys that are unknown or have no effect.
+pub(super) fn check(written: &Properties) -> anyhow::Result<Config> {
     // The nodes of `broker dev` share their overrides, and would all repeat the same lines.
     static WARNED: Once = Once::new();
-    let parsed = Config::from_properties(properties)?;
+    let properties = providers::resolve(written)?;
+    let parsed = Config::from_properties(&properties).map_err(|error| providers::conceal(error, written))?;
     WARNED.call_once(|| {
         for key in &parsed.unknown {
             tracing::warn!(key, "ignoring an unknown configuration key");
         }
-        for warning in Config::warnings(properties) {
+        for warning in Config::warnings(&properties) {
             tracing::warn!("{warning}");
         }
     });
@@ -49,6 +65,9 @@ pub(super) fn check(properties: &BTreeMap<String, String>) -> anyhow::Result<Con
         if endpoint.host.is_empty() {
             endpoint.host.clone_from(&name);
         }
+    }
+    if let Some(own) = config.own_voter.as_mut().filter(|own| ["", "0.0.0.0", "::"].contains(&own.host.as_str())) {
+        own.host = name;
     }
     Ok(config)
 }

@@ -2,7 +2,7 @@
 
 use super::life::{Either, Signals, either, exit_on_panic};
 use super::metrics::{self, Counted, Metrics};
-use super::{StartArgs, directory, env, properties, runtime};
+use super::{StartArgs, directory, env, print_line, properties, runtime};
 use broker_server::{Broker, Config};
 use broker_types::NodeId;
 use std::process::ExitCode;
@@ -10,18 +10,25 @@ use std::sync::Arc;
 use std::time::Instant;
 
 pub(super) fn run(args: &StartArgs) -> anyhow::Result<ExitCode> {
+    serve(properties::check(&properties::read(&args.config, &args.overrides)?)?, args.metrics.as_deref())
+}
+
+/// Runs a formatted node until a signal arrives or it fails.
+pub(super) fn serve(mut config: Config, metrics_address: Option<&str>) -> anyhow::Result<ExitCode> {
     let begun = Instant::now();
-    let config = properties::check(&properties::read(&args.config, &args.overrides)?)?;
     let _locks = directory::take(&config)?;
     let runtime = runtime()?;
     let env = env(&runtime);
     exit_on_panic();
     runtime.block_on(async {
         let signals = Signals::listen()?;
+        let found = either(broker_server::find_voters(&env, &config), signals.received()).await;
+        let Either::Left(voters) = found else { return Ok(ExitCode::SUCCESS) };
+        config.voters = voters?;
         let node = config.node_id;
         let roles = roles(&config);
         let names = config.listeners.iter().chain(&config.controller_listeners).cloned().collect::<Vec<_>>();
-        let mut broker = match &args.metrics {
+        let mut broker = match metrics_address {
             None => Broker::start(env, Arc::new(broker_types::Silent), config).await?,
             Some(address) => {
                 let listener = metrics::bind(address).await?;
@@ -38,7 +45,7 @@ pub(super) fn run(args: &StartArgs) -> anyhow::Result<ExitCode> {
                 Some(format!("{}://{}:{}", endpoint.name, endpoint.host, ports.get(&endpoint.name)?))
             });
             let listens = listens.collect::<Vec<_>>().join(",");
-            println!("{roles} {node} is ready after {} ms on {listens}", begun.elapsed().as_millis());
+            print_line(format!("{roles} {node} is ready after {} ms on {listens}", begun.elapsed().as_millis()))?;
         }
         end(&mut broker, &signals, node).await
     })
@@ -59,7 +66,7 @@ async fn end(broker: &mut Broker, signals: &Signals, node: NodeId) -> anyhow::Re
         Either::Right(()) => {
             tracing::info!(%node, "controlled shutdown");
             broker.shutdown().await;
-            println!("node {node} has shut down");
+            print_line(format!("node {node} has shut down"))?;
             Ok(ExitCode::SUCCESS)
         }
     }

@@ -1,6 +1,6 @@
 //! Settings that a node accepts, although they have no effect.
 
-use super::{Config, KafkaKey, KeyState};
+use super::{BOOTSTRAP_SERVERS, Config, KafkaKey, KeyState, VOTERS};
 use std::collections::BTreeMap;
 
 const GROUP_PROTOCOLS: &str = "group.coordinator.rebalance.protocols";
@@ -24,6 +24,9 @@ impl Config {
             if !keys.is_empty() {
                 lines.push(format!("{text}: {}", keys.join(", ").escape_debug()));
             }
+        }
+        if [VOTERS, BOOTSTRAP_SERVERS].iter().all(|key| properties.get(*key).is_some_and(|value| !value.is_empty())) {
+            lines.push(format!("{BOOTSTRAP_SERVERS} has no effect, because {VOTERS} is set"));
         }
         if let Some(protocols) = properties.get(GROUP_PROTOCOLS) {
             let has = |name: &str| protocols.split(',').any(|one| one.trim().eq_ignore_ascii_case(name));

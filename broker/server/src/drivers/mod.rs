@@ -1,6 +1,6 @@
 //! Drivers: each waits for messages, completions and timers, steps its state machine, and executes the outputs.
 
-mod channel;
+pub(crate) mod channel;
 mod checkpoints;
 mod checks;
 pub(crate) mod controller_registration;

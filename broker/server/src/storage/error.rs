@@ -33,7 +33,7 @@ impl StorageError {
         }
     }
 
-    pub(super) fn corrupt(path: &Path, what: impl Into<String>) -> Self {
+    pub(crate) fn corrupt(path: &Path, what: impl Into<String>) -> Self {
         StorageError::Corrupt { path: path.to_owned(), what: what.into() }
     }
 }

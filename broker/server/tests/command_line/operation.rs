@@ -15,7 +15,7 @@ use std::time::{Duration, Instant};
 const CLUSTER: &str = "vPeOCWypqUOSepEvx0cbog";
 
 /// A process that is killed when the test ends.
-struct Running(Child);
+pub(super) struct Running(pub(super) Child);
 
 impl Running {
     /// Starts `broker` with a soft limit of 256 open files. Returns its first line.
@@ -35,7 +35,7 @@ impl Drop for Running {
     }
 }
 
-fn ask(address: &str, request: &Request) -> Response {
+pub(super) fn ask(address: &str, request: &Request) -> Response {
     let mut connection = TcpStream::connect(address).unwrap();
     connection.write_all(&encode_request(1, 7, None, request).unwrap()).unwrap();
     let mut length = [0; 4];
