@@ -14,15 +14,17 @@ catalog/ has the scenarios of `trial`, completions/ scripts for shells, and man/
 const README_CONTAINER: &str = "
 A container with a local cluster, for Docker or Podman:
   docker build -t kafka-trial . && docker run -p 9092-9094:9092-9094 kafka-trial
+With CLUSTER_ID and the KAFKA_* variables of the image apache/kafka, it runs the node that they describe.
 ";
 
 const DOCKERFILE: &str = "\
 # A local Kafka cluster. Clients on the same machine connect to 127.0.0.1:9092.
+# With the KAFKA_* variables of the image apache/kafka, it runs the node that they describe.
 FROM debian:stable-slim
 COPY bin/ /usr/local/bin/
 EXPOSE 9092-9094
 ENTRYPOINT [\"broker\"]
-CMD [\"dev\", \"--listen\", \"0.0.0.0\"]
+CMD [\"container\"]
 ";
 
 /// Writes the README into `folder`, and the container's files if the binaries are for Linux.
