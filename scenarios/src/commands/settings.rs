@@ -3,7 +3,7 @@
 use super::{INVALID_FILE, USAGE};
 use crate::cli::SettingArgs;
 use crate::file::{self, Bytes, MAX_FILE_BYTES, Overrides, Scenario};
-use crate::run::{MAX_MEMORY, unmet_needs};
+use crate::run::{MAX_MEMORY, refused_workloads, unmet_needs};
 use std::io::{Error, Write};
 use std::path::Path;
 use std::process::ExitCode;
@@ -51,6 +51,7 @@ impl Settings {
         shortened.run.duration.0 = scenario.run.duration.0.min(until.unwrap_or(Duration::MAX));
         let mut errors = unmet_needs(&shortened, self.max_memory);
         errors.extend(file::refused_by_nodes(scenario).map(|error| error.to_string()));
+        errors.extend(refused_workloads(scenario));
         if errors.is_empty() { Ok(()) } else { Err(refuse(named, &errors, INVALID_FILE)) }
     }
 }

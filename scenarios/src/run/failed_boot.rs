@@ -54,9 +54,9 @@ impl NotReady {
     }
 }
 
-/// What in the scenario can keep a correct cluster from getting ready.
-fn explanation(scenario: &Scenario, code: Option<ErrorCode>) -> Option<String> {
-    for kind in rules::coordinators(scenario).filter(|_| code.is_some()) {
+/// Describes a coordinators' topic that the workloads need, if it has more replicas than there are brokers.
+pub(super) fn too_wide(scenario: &Scenario) -> Option<String> {
+    for kind in rules::coordinators(scenario) {
         let (replicas, brokers) =
             (rules::coordinators_topic(scenario, kind).replication_factor, scenario.cluster.brokers);
         if replicas > brokers {
@@ -64,6 +64,14 @@ fn explanation(scenario: &Scenario, code: Option<ErrorCode>) -> Option<String> {
             let brokers = counted(brokers.into(), "broker");
             return Some(format!("{topic}.replication.factor is {replicas}, but the cluster has only {brokers}"));
         }
+    }
+    None
+}
+
+/// What in the scenario can keep a correct cluster from getting ready.
+fn explanation(scenario: &Scenario, code: Option<ErrorCode>) -> Option<String> {
+    if let Some(cause) = too_wide(scenario).filter(|_| code.is_some()) {
+        return Some(cause);
     }
     if matches!(
         code,

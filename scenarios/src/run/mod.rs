@@ -16,6 +16,7 @@ mod needs;
 mod options;
 mod outcome;
 mod readable;
+mod refusals;
 mod replicas;
 mod rules;
 #[cfg(test)]
@@ -27,6 +28,7 @@ mod wait;
 pub(crate) use needs::{MAX_MEMORY, unmet_needs};
 pub(crate) use options::MUSEUM;
 pub use options::{Options, Phase, Status};
+pub(crate) use refusals::refused_workloads;
 
 use crate::file::Scenario;
 use crate::nemesis::{Origin, Schedule, resolve};

@@ -1,0 +1,81 @@
+//! Workloads that the brokers would refuse with the scenario's configuration.
+
+use super::failed_boot::too_wide;
+use crate::cluster::properties;
+use crate::file::{ExpectedVerdict, GroupProtocol, Scenario, Workload};
+use broker_server::Config;
+use broker_types::NodeId;
+
+/// One line for each cause. Empty if the scenario does not expect a pass, because then the refusal may be its subject.
+pub(crate) fn refused_workloads(scenario: &Scenario) -> Vec<String> {
+    let config = match Config::from_properties(&properties(scenario, NodeId(1))) {
+        Ok(parsed) if scenario.expect.verdict == ExpectedVerdict::Pass => parsed.config,
+        _ => return Vec::new(),
+    };
+    let mut causes = Vec::from_iter(too_wide(scenario));
+    let groups = config.group_config();
+    for (_, one) in scenario.memberships() {
+        let mut refuse = |why: String| causes.push(format!("group {}: {why}", one.group));
+        let is_classic = one.protocol != GroupProtocol::Consumer;
+        let (session, min, max) = (one.session_timeout, groups.min_session_timeout, groups.max_session_timeout);
+        if is_classic && !(min..=max).contains(&session.0) {
+            let (end, limit) = if session.0 < min { ("min", min.as_millis()) } else { ("max", max.as_millis()) };
+            refuse(format!("`session-timeout` is {session}, but group.{end}.session.timeout.ms is {limit}"));
+        }
+        if !is_classic && !groups.consumer.is_enabled {
+            refuse("`protocol` is `consumer`, which is not in group.coordinator.rebalance.protocols".to_owned());
+        }
+        let (key, most) = if is_classic {
+            ("group.max.size", groups.max_size)
+        } else {
+            ("group.consumer.max.size", groups.consumer.max_size)
+        };
+        if one.members as usize > most {
+            refuse(format!("`members` is {}, but {key} is {most}", one.members));
+        }
+    }
+    let longest = config.transaction_config().max_timeout;
+    for one in scenario.workloads.iter().filter_map(Workload::transactional).filter(|one| one.timeout.0 > longest) {
+        let (id, timeout, limit) = (one.id, one.timeout, longest.as_millis());
+        causes
+            .push(format!("transactional id {id}: `timeout` is {timeout}, but transaction.max.timeout.ms is {limit}"));
+    }
+    causes
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::file;
+
+    #[test]
+    fn the_key_that_refuses_a_workload_is_named() {
+        let classic = "consume = { topic = 'a', group = 'g', members = 2 }";
+        let consumer = "consume = { topic = 'a', group = 'g', members = 2, protocol = 'consumer' }";
+        for (key, accepted, refused, workload) in [
+            ("group.min.session.timeout.ms", "10000", "10001", classic),
+            ("group.max.session.timeout.ms", "10000", "9999", classic),
+            ("group.max.size", "2", "1", classic),
+            ("group.consumer.max.size", "2", "1", consumer),
+            ("group.coordinator.rebalance.protocols", "classic,consumer", "classic", consumer),
+            ("offsets.topic.replication.factor", "3", "4", classic),
+            ("transaction.max.timeout.ms", "10000", "9999", "transfer.topic = 'a'"),
+        ] {
+            let causes = |value| {
+                let text = format!("name = 't'\ncluster.config.{key} = '{value}'\n[[topic]]\nname = 'a'\n[[workload]]");
+                refused_workloads(&format!("{text}\n{workload}").parse().unwrap()).concat()
+            };
+            assert_eq!(causes(accepted), "");
+            assert!(causes(refused).contains(key), "{key}");
+        }
+    }
+
+    #[test]
+    fn nothing_in_the_catalog_is_refused() {
+        for entry in file::list_catalog() {
+            let scenario = file::find(&entry.name).unwrap().scenario;
+            assert_eq!(refused_workloads(&scenario).concat(), "", "{}", entry.name);
+            assert!(file::refused_by_nodes(&scenario).is_none(), "{}", entry.name);
+        }
+    }
+}
