@@ -24,6 +24,7 @@ pub fn run_json(report: &RunReport) -> Value {
         "expected": report.expected,
         "reasons": report.reasons,
         "fingerprint": format!("{:032x}", report.fingerprint),
+        "commit": report.commit,
         "events": report.events,
         "simulated_ms": report.simulated_ms,
         "marks": report.marks,

@@ -21,6 +21,8 @@ pub struct RunReport {
     pub reasons: Vec<String>,
     /// The hash of the whole trace.
     pub fingerprint: u128,
+    /// The commit of the build that ran it, or `unknown`. `None` if the program did not set one.
+    pub commit: Option<String>,
     /// The number of events in the trace.
     pub events: u64,
     /// The simulated duration of the run, boot included, in milliseconds.

@@ -55,7 +55,8 @@ pub fn render(report: &RunReport, color: bool, verbose: bool) -> String {
         let _ = writeln!(text, "{}{}", paint.head("Known"), labeled("        ", &report.known, 13));
     }
     let _ = writeln!(text, "{}    {}", paint.head("Run again"), report.reproduce);
-    let _ = writeln!(text, "{}  {:032x}, {events}", paint.head("Fingerprint"), report.fingerprint);
+    let commit = report.commit.as_ref().map(|commit| format!(", commit {commit}")).unwrap_or_default();
+    let _ = writeln!(text, "{}  {:032x}, {events}{commit}", paint.head("Fingerprint"), report.fingerprint);
     text
 }
 
@@ -375,6 +376,7 @@ mod tests {
             verdict: Verdict::Pass,
             expected: Verdict::Pass,
             reasons: Vec::new(),
+            commit: None,
             fingerprint: 0x0123_4567_89ab_cdef_0011_2233_4455_6677,
             events: 104_512,
             simulated_ms: 61_250,

@@ -16,4 +16,5 @@ pub mod rerun;
 pub mod run;
 mod shell;
 pub mod torture;
+pub mod version;
 pub mod workload;

@@ -1,6 +1,7 @@
 //! `trial`: see `trial --help`.
 
-use clap::Parser;
+use clap::{CommandFactory, FromArgMatches};
+use scenarios::cli::Cli;
 use std::process::ExitCode;
 
 /// Runs allocate a lot, and this allocator is faster than that of most systems.
@@ -8,5 +9,7 @@ use std::process::ExitCode;
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
 fn main() -> ExitCode {
-    scenarios::commands::main(scenarios::cli::Cli::parse())
+    scenarios::version::set_commit(commit::id!());
+    let matches = Cli::command().version(commit::version!()).get_matches();
+    scenarios::commands::main(Cli::from_arg_matches(&matches).unwrap_or_else(|error| error.exit()))
 }

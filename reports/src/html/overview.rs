@@ -76,8 +76,9 @@ pub(super) fn reproduce(report: &RunReport) -> String {
         true => String::new(),
         false => format!("<p>Is it known? {}</p>", Text(&report.known)),
     };
+    let commit = report.commit.as_ref().map(|commit| format!(" · commit {}", Text(commit))).unwrap_or_default();
     format!(
-        "{known}<div class=\"command\"><pre id=\"command\">{}</pre></div><p class=\"soft\">Seed {} · {simulated} simulated · {} · fingerprint {:032x}</p>",
+        "{known}<div class=\"command\"><pre id=\"command\">{}</pre></div><p class=\"soft\">Seed {} · {simulated} simulated · {} · fingerprint {:032x}{commit}</p>",
         Text(&report.reproduce),
         report.seed_text(),
         counted(report.events, "event"),

@@ -163,6 +163,7 @@ fn report(topic: &str) -> RunReport {
         verdict: Verdict::Violation,
         expected: Verdict::Pass,
         reasons: vec![format!("lost-write: {guarantee}")],
+        commit: None,
         fingerprint: 0x0123_4567_89ab_cdef_0011_2233_4455_6677,
         events: 8,
         simulated_ms: 10_500,

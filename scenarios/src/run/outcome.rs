@@ -101,6 +101,7 @@ fn empty(scenario: &Scenario, seed: u64, options: &Options) -> RunReport {
         },
         reasons: Vec::new(),
         fingerprint: 0,
+        commit: crate::version::commit().map(str::to_owned),
         events: 0,
         simulated_ms: 0,
         marks: BTreeMap::new(),

@@ -1,0 +1,41 @@
+//! The git commit that a binary is built from.
+//!
+//! With a build script, each commit would recompile a whole package. These macros recompile only the crate that calls them,
+//! so call them in `main.rs`.
+
+use proc_macro::TokenStream;
+use std::path::Path;
+use std::process::Command;
+
+/// The first 12 digits of the commit as a `&'static str`; `unknown` without git or without a repository.
+#[proc_macro]
+pub fn id(_: TokenStream) -> TokenStream {
+    tracked(&head())
+}
+
+/// The text for `--version`: `0.1.0 (commit 0123456789ab)`.
+#[proc_macro]
+pub fn version(_: TokenStream) -> TokenStream {
+    tracked(&format!("{} (commit {})", env!("CARGO_PKG_VERSION"), head()))
+}
+
+fn head() -> String {
+    git(&["rev-parse", "--verify", "HEAD"]).map_or_else(|| "unknown".to_owned(), |id| id.chars().take(12).collect())
+}
+
+/// An expression with the value `text`. It includes the files that change with `HEAD`, so that Cargo watches them.
+fn tracked(text: &str) -> TokenStream {
+    let branch = git(&["symbolic-ref", "HEAD"]);
+    let names = ["HEAD", "logs/HEAD", "reftable/tables.list"].into_iter().chain(branch.as_deref());
+    let files = names.filter_map(|name| git(&["rev-parse", "--git-path", name]));
+    let files = files.filter(|file| Path::new(file).is_file());
+    let includes: Vec<String> = files.map(|file| format!("const _: &[u8] = include_bytes!({file:?});")).collect();
+    format!("{{ {} {text:?} }}", includes.concat()).parse().expect("the block is valid Rust")
+}
+
+fn git(arguments: &[&str]) -> Option<String> {
+    // Without `--git-dir`, a copy of the sources inside another repository would get the commit of that one.
+    let repository = Path::new(env!("CARGO_MANIFEST_DIR")).with_file_name(".git");
+    let output = Command::new("git").arg("--git-dir").arg(repository).args(arguments).output().ok()?;
+    output.status.success().then(|| String::from_utf8_lossy(&output.stdout).trim_end().to_owned())
+}
