@@ -264,7 +264,7 @@ const SUMMARY_BYTES: usize = 64_000;
 #[must_use]
 pub fn github_annotations(report: &CampaignReport) -> String {
     // Newlines and percent signs end or change a command.
-    let escaped = |text: &str| text.replace('%', "%25").replace('\r', "%0D").replace('\n', "%0A");
+    let escaped = |text: &str| crate::printable(text, false).replace('%', "%25").replace('\n', "%0A");
     let title = |text: &str| escaped(text).replace(':', "%3A").replace(',', "%2C");
     let lines = report.failures.iter().take(ANNOTATIONS).map(|failure| {
         let heading = title(&format!("{} / {}", failure.scenario, failure.check));

@@ -3,6 +3,7 @@
 use crate::allowed::allowances;
 use crate::cause::Cause;
 use crate::fault::merged;
+use crate::printable::{printable, printable_line};
 use crate::run_report::{Standing, tally};
 use crate::text::{counted, labeled, moment, number, seconds, wrapped};
 use crate::{CheckLine, Checked, FaultLine, RunReport, Timeline, answer, cause, groups, outages, story};
@@ -31,10 +32,10 @@ pub fn render(report: &RunReport, color: bool, verbose: bool) -> String {
         }
         None => {
             if !report.question.is_empty() {
-                let _ = writeln!(text, "  {}", paint.dim(&report.question));
+                let _ = writeln!(text, "  {}", paint.dim(&printable_line(&report.question)));
             }
             if let Some(answer) = answer::answer(report) {
-                let _ = writeln!(text, "{}", wrapped(&answer, 2));
+                let _ = writeln!(text, "{}", wrapped(&printable_line(&answer), 2));
             }
             for reason in &report.reasons {
                 let _ = writeln!(text, "{}", wrapped(reason, 2));
@@ -57,7 +58,7 @@ pub fn render(report: &RunReport, color: bool, verbose: bool) -> String {
     let _ = writeln!(text, "{}    {}", paint.head("Run again"), report.reproduce);
     let commit = report.commit.as_ref().map(|commit| format!(", commit {commit}")).unwrap_or_default();
     let _ = writeln!(text, "{}  {:032x}, {events}{commit}", paint.head("Fingerprint"), report.fingerprint);
-    text
+    printable(&text, color)
 }
 
 /// The most important events of a run.

@@ -166,7 +166,7 @@ pub enum ExportFormat {
     Perfetto,
     /// Which events caused others, for ShiViz.
     Shiviz,
-    /// All bytes between hosts, for Wireshark and tshark, which decode Kafka's requests.
+    /// All bytes between hosts, for Wireshark and tshark. They must support the request versions of Kafka 4.
     Pcap,
 }
 

@@ -1,5 +1,8 @@
 //! Scenario files, the runner and the command line: the only crate that uses broker, simulator, checker and reports together.
 
+#[macro_use]
+mod output;
+
 pub mod bench;
 pub mod cli;
 pub mod cluster;

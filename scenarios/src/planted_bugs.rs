@@ -51,7 +51,11 @@ pub fn known(bug: Option<Bug>, is_intended: bool, violations: &[Violation]) -> S
     match similar.first() {
         None => "No.".to_owned(),
         Some(first) => {
-            format!("No. Old bugs with the same consequence: {} (`cargo trial bugs show {first}`).", similar.join(", "))
+            format!(
+                "No. Old bugs with the same consequence: {} (`{} bugs show {first}`).",
+                similar.join(", "),
+                crate::shell::program()
+            )
         }
     }
 }

@@ -21,7 +21,8 @@ pub(crate) fn quote(word: &str) -> String {
     if !word.is_empty() && !word.starts_with('=') && word.chars().all(plain) {
         return word.to_owned();
     }
-    if !word.contains(char::is_control) {
+    // `##` starts commands of CI servers, which are escaped when they are printed.
+    if !word.contains(char::is_control) && !word.contains("##") {
         return format!("'{}'", word.replace('\'', r"'\''"));
     }
     let mut quoted = "$'".to_owned();

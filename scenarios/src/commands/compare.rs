@@ -3,6 +3,7 @@
 use super::recorded::{PAGE, Recorded, save_page};
 use super::{USAGE, color};
 use crate::cli::{Common, DiffArgs, ExportArgs, ExportFormat, ReportArgs};
+use crate::shell::quote_path;
 use reports::diff::{Side, diff as compare};
 use reports::export;
 use std::io::Write;
@@ -53,11 +54,12 @@ pub(super) fn export(args: &ExportArgs) -> Result<(), ExitCode> {
             export::shiviz(&report.timeline, from, until).into_bytes()
         }
         ExportFormat::Pcap => {
+            let (packets, hosts) = (quote_path(&out), quote_path(out.with_extension("hosts")));
+            outln!("{}\n  tshark -r {packets} -H {hosts} -d tcp.port==9093,kafka", out.display());
             outln!(
-                "{}\n  tshark -r {0} -H {1} -d tcp.port==9093,kafka",
-                out.display(),
-                out.with_extension("hosts").display()
+                "  Wireshark must support the request versions of Kafka 4. Wireshark 4.0 decodes Fetch only up to v11,"
             );
+            outln!("  and reports later versions as malformed.");
             return Ok(());
         }
     };

@@ -4,6 +4,7 @@ use super::recorded::Recorded;
 use super::{NOTHING_SELECTED, USAGE, unproven};
 use crate::cli::{Common, ExplainArgs, Format};
 use crate::planted_bugs::PLANTED_BUGS;
+use crate::shell::{program, quote_path};
 use broker_types::Mark;
 use checker::{CHECKS, CheckInfo, Evidence, Subject};
 use reports::Step;
@@ -102,7 +103,7 @@ fn record(folder: &Path, record: Option<&str>, common: &Common) -> Result<(), Ex
         return Ok(());
     }
     let Some(name) = record.map(str::to_owned).or(first) else {
-        eprintln!("trial: name a record of this run: `trial explain {} orders-0@199`", folder.display());
+        eprintln!("trial: name a record of this run: `{} explain {} orders-0@199`", program(), quote_path(folder));
         return Err(ExitCode::from(USAGE));
     };
     let steps = subject(&name).and_then(|subject| reports::life_of(&report.timeline, &subject));

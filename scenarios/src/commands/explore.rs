@@ -66,7 +66,8 @@ pub(super) fn explore(args: &ExploreArgs, common: &Common) -> ExitCode {
         Format::Text => out!("{}", campaign::text(&report)),
         Format::Junit => out!("{}", campaign::junit(&report)),
         Format::Github => {
-            out!("{}", campaign::github_annotations(&report));
+            // `out!` would escape these commands.
+            let _ = std::io::stdout().write_all(campaign::github_annotations(&report).as_bytes());
             summarize_job(&campaign::github_summary(&report));
         }
     }

@@ -1,19 +1,5 @@
 //! The commands of `trial`.
 
-/// Prints a line to stdout. Ignores a closed pipe (`| head`): the exit code stays the same.
-macro_rules! outln {
-    ($($arg:tt)*) => {{
-        let _ = writeln!(std::io::stdout(), $($arg)*);
-    }};
-}
-
-/// Prints to stdout as [`outln`] does, without a newline.
-macro_rules! out {
-    ($($arg:tt)*) => {{
-        let _ = write!(std::io::stdout(), $($arg)*);
-    }};
-}
-
 mod bench;
 mod bugs;
 mod check;
@@ -48,6 +34,7 @@ pub(crate) const INVALID_FILE: u8 = 14;
 #[must_use]
 pub fn main(cli: Cli) -> ExitCode {
     let common = cli.common;
+    crate::output::allow_color(color(&common));
     if matches!(common.format, Format::Junit | Format::Github) && !matches!(cli.command, Command::Explore(_)) {
         eprintln!("trial: only `explore` has the formats junit and github; use --format json");
         return ExitCode::from(USAGE);

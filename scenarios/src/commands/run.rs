@@ -78,7 +78,7 @@ pub(super) fn run(args: &RunArgs, common: &Common) -> ExitCode {
         if !common.quiet && common.format == Format::Text {
             outln!("Look closer  {}", page.display());
             if report.verdict == Verdict::Inconclusive {
-                outln!("What to change  cargo trial explain {}", out.display());
+                outln!("What to change  {} explain {}", crate::shell::program(), crate::shell::quote_path(&out));
             }
         }
         if args.open && !open_in_browser(&page) {

@@ -135,7 +135,7 @@ impl Lesson {
         let finished = self.setting.values.iter().map(|value| {
             progress(value.name());
             let mut report = run::run(&self.scenario(value), self.seed, &Options::default());
-            report.reproduce = format!("cargo trial learn {}", self.number);
+            report.reproduce = format!("{} learn {}", crate::shell::program(), self.number);
             let measured = self.measure.of(&report);
             Finished {
                 value: value.name().to_owned(),
