@@ -10,11 +10,12 @@ use crate::registry::{CANARIES, FATAL_ERROR};
 use crate::verdict::Subject;
 use broker_types::{ErrorCode, GroupId};
 use checker_histories::Proof;
+use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::fmt;
 
 /// An error after which an application has to replace its consumer or producer.
-#[derive(Clone, PartialEq, Eq, Debug)]
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub struct ClientFailure {
     /// Its name: `member-2`.
     pub client: String,
@@ -28,7 +29,7 @@ pub struct ClientFailure {
 }
 
 /// What a coordinator knows a client as.
-#[derive(Clone, PartialEq, Eq, Debug)]
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[non_exhaustive]
 pub enum ClientRole {
     /// A member of this group.

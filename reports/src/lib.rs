@@ -22,6 +22,7 @@ mod outages;
 mod printable;
 mod recorded_run;
 mod run_report;
+pub mod stored;
 mod story;
 pub mod terminal;
 pub mod text;

@@ -3,10 +3,11 @@
 use crate::Timeline;
 use crate::text::{counted, number};
 use checker::{AllowedFinding, CheckOutcome, CheckResult, Verdict, Violation};
+use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
 /// A finished run. Two runs of the same build and seed have equal reports.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct RunReport {
     pub scenario: String,
     /// The question that the scenario asks.
@@ -42,7 +43,7 @@ pub struct RunReport {
 }
 
 /// The result of one check.
-#[derive(Clone, PartialEq, Eq, Debug)]
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub struct CheckLine {
     pub id: String,
     pub outcome: CheckOutcome,

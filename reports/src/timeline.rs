@@ -2,11 +2,13 @@
 
 use broker_types::{CoordinatorKind, LeaderEpoch, NodeId, Observation, TopicId, TopicIdPartition};
 use checker::{Context, GroupGaps, History};
+use serde::{Deserialize, Deserializer, Serialize, Serializer};
 use std::collections::BTreeMap;
 use std::time::Duration;
 
 /// The events of a run. Times are simulated and count from the start of the traffic.
-#[derive(Clone, Debug, Default)]
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+#[serde(default)]
 pub struct Timeline {
     /// What nodes reported, in order of time.
     pub events: Vec<Event>,
@@ -33,13 +35,25 @@ pub struct Timeline {
     /// The names of topics, deleted ones included.
     pub topics: BTreeMap<TopicId, String>,
     /// The partition that holds the state of each group and transactional id.
+    #[serde(serialize_with = "to_pairs", deserialize_with = "from_pairs")]
     pub coordinated: BTreeMap<(CoordinatorKind, String), TopicIdPartition>,
     /// The rules of partitions, the names of clients, and the ledger of losses.
     pub context: Context,
 }
 
+/// Writes a map as a list of pairs, because keys of JSON objects must be strings.
+fn to_pairs<S: Serializer>(map: &BTreeMap<impl Serialize, impl Serialize>, to: S) -> Result<S::Ok, S::Error> {
+    to.collect_seq(map)
+}
+
+fn from_pairs<'de, D: Deserializer<'de>, K: Deserialize<'de> + Ord, V: Deserialize<'de>>(
+    from: D,
+) -> Result<BTreeMap<K, V>, D::Error> {
+    Vec::<(K, V)>::deserialize(from).map(BTreeMap::from_iter)
+}
+
 /// One observation of a node.
-#[derive(Clone, PartialEq, Debug)]
+#[derive(Clone, PartialEq, Debug, Serialize, Deserialize)]
 pub struct Observed {
     pub at: Duration,
     pub node: NodeId,
@@ -47,7 +61,7 @@ pub struct Observed {
 }
 
 /// The process of a node started or ended.
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub struct ProcessChange {
     pub at: Duration,
     pub node: NodeId,
@@ -55,7 +69,7 @@ pub struct ProcessChange {
 }
 
 /// One event that a node reported.
-#[derive(Clone, PartialEq, Debug)]
+#[derive(Clone, PartialEq, Debug, Serialize, Deserialize)]
 pub struct Event {
     pub at: Duration,
     /// The node that reported it.
@@ -65,7 +79,7 @@ pub struct Event {
     pub what: What,
 }
 
-#[derive(Clone, PartialEq, Debug)]
+#[derive(Clone, PartialEq, Debug, Serialize, Deserialize)]
 pub enum What {
     /// The controller gave the partition another leader, or none.
     LeaderChanged {
@@ -85,7 +99,7 @@ pub enum What {
 }
 
 /// A fault and its effects.
-#[derive(Clone, PartialEq, Eq, Debug)]
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub struct FaultLine {
     /// Its name in scenario files: `crash`, `partition`, ...
     pub kind: String,
@@ -106,7 +120,8 @@ pub struct FaultLine {
 }
 
 /// What clients requested and got.
-#[derive(Clone, PartialEq, Eq, Debug, Default)]
+#[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
+#[serde(default)]
 pub struct ClientResults {
     /// Records sent, by outcome.
     pub sends: Outcomes,
@@ -129,7 +144,7 @@ pub struct ClientResults {
 }
 
 /// Numbers of requests by outcome.
-#[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
 pub struct Outcomes {
     /// Acknowledged.
     pub ok: u64,
@@ -147,7 +162,7 @@ impl Outcomes {
 }
 
 /// How far a consumer was behind.
-#[derive(Clone, PartialEq, Eq, Debug)]
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub struct Lag {
     /// How long the record that it requested had been acknowledged.
     pub behind: Duration,

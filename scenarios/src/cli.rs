@@ -115,6 +115,14 @@ pub enum Command {
     Man,
 }
 
+/// The limit of the commands that read the timeline of a run.
+#[derive(Args, Debug, Clone, Copy)]
+pub struct TimelineLimit {
+    /// Refuses a stored timeline that is larger when it is unpacked.
+    #[arg(long, value_name = "MIB", default_value_t = 1024)]
+    pub max_timeline_mib: u64,
+}
+
 /// `trial replay`.
 #[derive(Args, Debug, Clone)]
 pub struct ReplayArgs {
@@ -130,6 +138,8 @@ pub struct ReplayArgs {
 pub struct ReportArgs {
     /// The folder of a run: target/trial/<scenario>-<seed>/.
     pub run: PathBuf,
+    #[command(flatten)]
+    pub limit: TimelineLimit,
 }
 
 /// `trial diff`.
@@ -139,6 +149,8 @@ pub struct DiffArgs {
     pub first: PathBuf,
     /// The folder of another run.
     pub second: PathBuf,
+    #[command(flatten)]
+    pub limit: TimelineLimit,
 }
 
 /// `trial export`.
@@ -158,6 +170,8 @@ pub struct ExportArgs {
     /// With `shiviz`: leaves out later events.
     #[arg(long, value_name = "TIME", value_parser = parse_time)]
     pub until: Option<std::time::Duration>,
+    #[command(flatten)]
+    pub limit: TimelineLimit,
 }
 
 #[derive(ValueEnum, Clone, Copy, PartialEq, Eq, Debug)]
@@ -185,6 +199,8 @@ pub struct ExplainArgs {
     pub what: String,
     /// A partition and an offset: `orders-0@199`. Default: the requirements that the run did not meet, or the record that was lost first.
     pub record: Option<String>,
+    #[command(flatten)]
+    pub limit: TimelineLimit,
 }
 
 /// `trial run`.

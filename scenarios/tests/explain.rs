@@ -35,7 +35,8 @@ fn the_life_of_a_lost_record_comes_from_the_files_of_its_run() {
     let text = std::fs::read_to_string(&json).expect("a file");
     let changed = text.replacen("\"fingerprint\": \"", "\"fingerprint\": \"f", 1);
     std::fs::write(&json, changed).expect("the file is writable");
-    let (_, error, code) = trial(folder.path(), &["explain", "run"]);
+    assert_eq!(trial(folder.path(), &["explain", "run"]).0, life);
+    let (_, error, code) = trial(folder.path(), &["export", "run", "--to", "pcap"]);
     assert_eq!((code, error.contains("check out the same commit")), (Some(13), true), "{error}");
 
     let (_, error, code) = trial(folder.path(), &["replay", "run"]);

@@ -7,10 +7,11 @@
 use crate::context::Context;
 use crate::history::{History, OpKind, Outcome, SessionId, SimTime};
 use broker_types::TopicIdPartition;
+use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// The partitions that members of a group have consumed.
-#[derive(Clone, PartialEq, Eq, Debug)]
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub struct GroupGaps {
     /// `group.id`.
     pub group: String,
@@ -19,7 +20,7 @@ pub struct GroupGaps {
 }
 
 /// When a partition had no consumer in one group.
-#[derive(Clone, PartialEq, Eq, Debug)]
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub struct PartitionGaps {
     /// The partition's name: `orders-0`.
     pub partition: String,
@@ -28,7 +29,7 @@ pub struct PartitionGaps {
 }
 
 /// A time without a consumer.
-#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug, Serialize, Deserialize)]
 pub struct Gap {
     /// When the former consumer gave the partition up or showed its last sign of life.
     pub from: SimTime,

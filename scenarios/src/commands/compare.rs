@@ -1,19 +1,21 @@
 //! `trial report`, `trial diff` and `trial export`: recorded runs, rendered again.
 
-use super::recorded::{PAGE, Recorded, save_page};
-use super::{USAGE, color};
+use super::recorded::{PAGE, Recorded, SCENARIO, read_text, save_page};
+use super::{USAGE, color, stored};
 use crate::cli::{Common, DiffArgs, ExportArgs, ExportFormat, ReportArgs};
 use crate::shell::quote_path;
 use reports::diff::{Side, diff as compare};
 use reports::export;
 use std::io::Write;
-use std::path::PathBuf;
 use std::process::ExitCode;
 use std::time::Duration;
 
 /// Prints the report of a run again, and writes its pages again.
 pub(super) fn report(args: &ReportArgs, common: &Common) -> Result<(), ExitCode> {
-    let report = Recorded::load(&args.run)?.run_unchanged(&args.run, None)?;
+    if !stored::has_timeline(&args.run) {
+        return stored::print_as_written(&args.run, common);
+    }
+    let report = stored::load(&args.run, args.limit)?;
     super::run::print(&report, common, color(common));
     save_page(&report, &args.run).map_err(|error| {
         eprintln!("trial: {}: {error}", args.run.join(PAGE).display());
@@ -23,9 +25,8 @@ pub(super) fn report(args: &ReportArgs, common: &Common) -> Result<(), ExitCode>
 
 pub(super) fn diff(args: &DiffArgs) -> Result<(), ExitCode> {
     let [first, second] = [&args.first, &args.second].map(|folder| {
-        let recorded = Recorded::load(folder)?;
-        let report = recorded.run_unchanged(folder, None)?;
-        Ok::<_, ExitCode>((recorded.scenario().to_toml(), report))
+        let report = stored::load(folder, args.limit)?;
+        Ok::<_, ExitCode>((read_text(folder, SCENARIO)?, report))
     });
     let ((first_scenario, first), (second_scenario, second)) = (first?, second?);
     let side = |scenario, report| Side { scenario, report };
@@ -34,7 +35,6 @@ pub(super) fn diff(args: &DiffArgs) -> Result<(), ExitCode> {
 }
 
 pub(super) fn export(args: &ExportArgs) -> Result<(), ExitCode> {
-    let recorded = Recorded::load(&args.run)?;
     let extension = match args.to {
         ExportFormat::Perfetto => "pftrace",
         ExportFormat::Shiviz => "shiviz.log",
@@ -45,15 +45,15 @@ pub(super) fn export(args: &ExportArgs) -> Result<(), ExitCode> {
         eprintln!("trial: only the format shiviz has --from and --until; the other tools can zoom");
         return Err(ExitCode::from(USAGE));
     }
-    let capture: Option<PathBuf> = (args.to == ExportFormat::Pcap).then(|| out.clone());
-    let report = recorded.run_unchanged(&args.run, capture)?;
     let bytes = match args.to {
-        ExportFormat::Perfetto => export::perfetto(&report),
+        ExportFormat::Perfetto => export::perfetto(&stored::load(&args.run, args.limit)?),
         ExportFormat::Shiviz => {
             let (from, until) = (args.from.unwrap_or_default(), args.until.unwrap_or(Duration::MAX));
-            export::shiviz(&report.timeline, from, until).into_bytes()
+            export::shiviz(&stored::load(&args.run, args.limit)?.timeline, from, until).into_bytes()
         }
         ExportFormat::Pcap => {
+            // Packets are not stored.
+            Recorded::load(&args.run)?.run_unchanged(&args.run, Some(out.clone()))?;
             let (packets, hosts) = (quote_path(&out), quote_path(out.with_extension("hosts")));
             outln!("{}\n  tshark -r {packets} -H {hosts} -d tcp.port==9093,kafka", out.display());
             outln!(

@@ -1,7 +1,7 @@
 //! `trial explain`: what a check guarantees, or the life of one record in a run.
 
 use super::recorded::Recorded;
-use super::{NOTHING_SELECTED, USAGE, unproven};
+use super::{NOTHING_SELECTED, USAGE, stored, unproven};
 use crate::cli::{Common, ExplainArgs, Format};
 use crate::planted_bugs::PLANTED_BUGS;
 use crate::shell::{program, quote_path};
@@ -17,7 +17,7 @@ use std::process::ExitCode;
 pub(super) fn explain(args: &ExplainArgs, common: &Common) -> ExitCode {
     let folder = Path::new(&args.what);
     if folder.is_dir() {
-        return record(folder, args.record.as_deref(), common).map_or_else(|code| code, |()| ExitCode::SUCCESS);
+        return record(folder, args, common).map_or_else(|code| code, |()| ExitCode::SUCCESS);
     }
     if let Some(mark) = Mark::ALL.iter().find(|mark| mark.name() == args.what) {
         unproven::explain_mark(*mark);
@@ -84,17 +84,20 @@ fn check(info: &CheckInfo, common: &Common) {
     }
 }
 
-/// Runs the same seed again, and prints the life of a record.
-fn record(folder: &Path, record: Option<&str>, common: &Common) -> Result<(), ExitCode> {
-    let recorded = Recorded::load(folder)?;
-    let report = recorded.run_unchanged(folder, None)?;
-    let missing = unproven::unproven(&recorded, &report);
-    if record.is_none() && !missing.is_empty() {
-        match common.format {
-            Format::Json => outln!("{:#}", json!({ "unproven": unproven::json(&recorded, &missing) })),
-            _ => unproven::print(&recorded, &missing),
+/// Prints the life of a record, or why the run proved nothing.
+fn record(folder: &Path, args: &ExplainArgs, common: &Common) -> Result<(), ExitCode> {
+    let record = args.record.as_deref();
+    let report = stored::load(folder, args.limit)?;
+    if record.is_none() {
+        let recorded = Recorded::load(folder)?;
+        let missing = unproven::unproven(recorded.scenario(), recorded.text(), &report);
+        if !missing.is_empty() {
+            match common.format {
+                Format::Json => outln!("{:#}", json!({ "unproven": unproven::json(&recorded, &missing) })),
+                _ => unproven::print(&recorded, &missing),
+            }
+            return Ok(());
         }
-        return Ok(());
     }
     let first = reports::first_record(&report).map(ToString::to_string);
     if record.is_none() && first.is_none() && !report.reasons.is_empty() {

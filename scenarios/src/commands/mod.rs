@@ -14,6 +14,7 @@ mod run;
 mod scenario;
 mod selection;
 mod settings;
+mod stored;
 mod torture;
 mod unproven;
 

@@ -1,22 +1,23 @@
 //! The folder of a run.
 //!
-//! A run is a function of its scenario and seed, so its folder needs nothing else to show any part of it again.
+//! It has the timeline, which any later build can show, and the scenario and seed, with which the same build runs it again.
 
 use super::selection::{load_scenario, selected_bug};
 use super::{INVALID_FILE, STALE};
 use crate::file::{Loaded, Scenario};
 use crate::rerun::{checkpoints_text, first_difference, read_checkpoints};
 use crate::run::Options;
-use broker_types::planted::Bug;
 use reports::RunReport;
 use serde_json::Value;
 use sim::trace::Checkpoint;
+use std::fs::File;
+use std::io::Read;
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 use std::time::Duration;
 
 /// The scenario as it ran.
-const SCENARIO: &str = "scenario.toml";
+pub(super) const SCENARIO: &str = "scenario.toml";
 /// The results as data.
 pub(super) const RESULTS: &str = "run.json";
 /// The checkpoints of the trace. They show where another build starts to differ.
@@ -24,6 +25,14 @@ const CHECKPOINTS: &str = "checkpoints.txt";
 
 /// The run as a page for a browser.
 pub(super) const PAGE: &str = "report.html";
+
+/// The report for a terminal, with all details.
+pub(super) const TEXT: &str = "report.txt";
+/// The whole run in the format of [`reports::stored`]. Folders of versions 1 and 2 do not have it.
+pub(super) const TIMELINE: &str = "timeline.jsonl.gz";
+
+/// The largest text file of a folder that is read.
+const MAX_TEXT_MIB: u64 = 256;
 
 /// What is needed to run it again.
 pub(super) struct Recorded {
@@ -33,7 +42,10 @@ pub(super) struct Recorded {
     /// What `trial run` calls it: its name in the catalog, or the file in the folder.
     named: String,
     seed: u64,
-    bug: Option<Bug>,
+    /// The id of the planted bug.
+    bug: Option<String>,
+    /// The commit of the build that wrote the folder.
+    commit: String,
     /// In hex.
     fingerprint: String,
     checkpoints: Vec<Checkpoint>,
@@ -53,13 +65,43 @@ pub(super) fn save(
     std::fs::write(out.join(SCENARIO), scenario.to_toml())?;
     std::fs::write(out.join(CHECKPOINTS), checkpoints_text(checkpoints))?;
     std::fs::write(out.join(RESULTS), format!("{:#}\n", reports::run_json(report)))?;
+    reports::stored::write(report, &mut File::create(out.join(TIMELINE))?)?;
     save_page(report, out)
 }
 
 /// Writes the report for a browser and for a terminal.
 pub(super) fn save_page(report: &RunReport, out: &Path) -> std::io::Result<()> {
     std::fs::write(out.join(PAGE), reports::page(report)?)?;
-    std::fs::write(out.join("report.txt"), reports::terminal::render(report, false, true))
+    std::fs::write(out.join(TEXT), reports::terminal::render(report, false, true))
+}
+
+/// Prints why a file of a folder cannot be used, and returns the exit code.
+pub(super) fn invalid(folder: &Path, name: &str, why: impl std::fmt::Display) -> ExitCode {
+    eprintln!("trial: {}: {name}: {why}", folder.display());
+    ExitCode::from(INVALID_FILE)
+}
+
+/// Opens a file of a folder. Devices and pipes are refused, because they may never end.
+pub(super) fn open(folder: &Path, name: &str) -> Result<File, ExitCode> {
+    let path = folder.join(name);
+    if path.exists() && !path.is_file() {
+        return Err(invalid(folder, name, "it is not a regular file"));
+    }
+    File::open(path).map_err(|error| invalid(folder, name, error))
+}
+
+pub(super) fn read_text(folder: &Path, name: &str) -> Result<String, ExitCode> {
+    let mut file = open(folder, name)?.take((MAX_TEXT_MIB << 20) + 1);
+    let text = std::io::read_to_string(&mut file);
+    if file.limit() == 0 {
+        return Err(invalid(folder, name, format!("it has more than {MAX_TEXT_MIB} MiB")));
+    }
+    text.map_err(|error| invalid(folder, name, error))
+}
+
+pub(super) fn read_results(folder: &Path) -> Result<Value, ExitCode> {
+    let text = read_text(folder, RESULTS)?;
+    serde_json::from_str(text.trim_start_matches('\u{feff}')).map_err(|error| invalid(folder, RESULTS, error))
 }
 
 impl Recorded {
@@ -68,19 +110,11 @@ impl Recorded {
     /// # Errors
     /// The exit code, after the error was printed.
     pub(super) fn load(folder: &Path) -> Result<Self, ExitCode> {
-        let invalid = |why: String| {
-            eprintln!("trial: {}: {why}", folder.display());
-            ExitCode::from(INVALID_FILE)
-        };
-        let read = |name: &str| {
-            std::fs::read_to_string(folder.join(name)).map_err(|error| invalid(format!("{name}: {error}")))
-        };
-        let results: Value =
-            serde_json::from_str(&read(RESULTS)?).map_err(|error| invalid(format!("{RESULTS}: {error}")))?;
+        let results = read_results(folder)?;
         let text = |key: &str| results.get(key).and_then(Value::as_str);
         let seed = text("seed").and_then(|seed| u64::from_str_radix(seed, 16).ok());
         let (Some(seed), Some(fingerprint)) = (seed, text("fingerprint")) else {
-            return Err(invalid(format!("{RESULTS} has no seed or no fingerprint")));
+            return Err(invalid(folder, RESULTS, "it has no seed or no fingerprint"));
         };
         let file = folder.join(SCENARIO).to_string_lossy().into_owned();
         let Loaded { scenario, text: source, .. } = load_scenario(&file, false)?;
@@ -90,9 +124,10 @@ impl Recorded {
             source: in_catalog.map_or((file, source), |found| (found.file, found.text)),
             scenario,
             seed,
-            bug: selected_bug(text("bug"))?,
+            bug: text("bug").map(str::to_owned),
+            commit: text("commit").unwrap_or("unknown").to_owned(),
             fingerprint: fingerprint.to_owned(),
-            checkpoints: read_checkpoints(&read(CHECKPOINTS)?),
+            checkpoints: read_checkpoints(&read_text(folder, CHECKPOINTS)?),
         })
     }
 
@@ -105,6 +140,10 @@ impl Recorded {
         &self.source.0
     }
 
+    pub(super) fn commit(&self) -> &str {
+        &self.commit
+    }
+
     /// The text of that file.
     pub(super) fn text(&self) -> &str {
         &self.source.1
@@ -115,22 +154,22 @@ impl Recorded {
     /// # Errors
     /// The exit code, after the error was printed.
     pub(super) fn run_unchanged(&self, folder: &Path, capture: Option<PathBuf>) -> Result<RunReport, ExitCode> {
-        let options = Options { capture, ..self.options() };
+        let options = Options { capture, ..self.options()? };
         let (report, checkpoints) = crate::run::run_traced(&self.scenario, self.seed, &options);
         let Some(how) = self.difference(&report, &checkpoints) else { return Ok(report) };
         eprintln!("trial: this build runs the seed differently than the one that wrote {}: {how}", folder.display());
-        eprintln!("       check out the same commit, or run the seed again: {}", report.reproduce);
+        eprintln!("       check out the same commit ({}), or run the seed again: {}", self.commit, report.reproduce);
         Err(ExitCode::from(STALE))
     }
 
-    fn options(&self) -> Options {
-        Options { named: self.named.clone(), bug: self.bug, ..Options::default() }
+    fn options(&self) -> Result<Options, ExitCode> {
+        Ok(Options { named: self.named.clone(), bug: selected_bug(self.bug.as_deref())?, ..Options::default() })
     }
 
     /// Runs it again, up to `until` if that is earlier.
-    pub(super) fn run(&self, until: Option<Duration>) -> (RunReport, Vec<Checkpoint>) {
-        let options = Options { until, ..self.options() };
-        crate::run::run_traced(&self.scenario, self.seed, &options)
+    pub(super) fn run(&self, until: Option<Duration>) -> Result<(RunReport, Vec<Checkpoint>), ExitCode> {
+        let options = Options { until, ..self.options()? };
+        Ok(crate::run::run_traced(&self.scenario, self.seed, &options))
     }
 
     /// Where the new run starts to differ from the recorded one; `None` if they are the same.

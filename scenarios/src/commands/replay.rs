@@ -15,13 +15,20 @@ pub(super) fn replay(args: &ReplayArgs, common: &Common) -> ExitCode {
         Ok(recorded) => recorded,
         Err(code) => return code,
     };
-    let (report, checkpoints) = recorded.run(until);
+    let (report, checkpoints) = match recorded.run(until) {
+        Ok(run) => run,
+        Err(code) => return code,
+    };
     super::run::print(&report, common, color(common));
     // A shorter run ends differently by definition.
     match recorded.difference(&report, &checkpoints).filter(|_| until.is_none()) {
         Some(how) => {
             eprintln!("trial: this is not the recorded run: {how}");
-            eprintln!("       the seed is only valid for the build that wrote {}", folder.display());
+            eprintln!(
+                "       the seed is only valid for the build that wrote {} (commit {})",
+                folder.display(),
+                recorded.commit()
+            );
             ExitCode::from(STALE)
         }
         None => ExitCode::from(report.exit_code()),

@@ -18,8 +18,7 @@ pub(super) struct Unproven {
 }
 
 /// Returns the requirements of the scenario that the run did not meet.
-pub(super) fn unproven(recorded: &Recorded, report: &RunReport) -> Vec<Unproven> {
-    let (scenario, text) = (recorded.scenario(), recorded.text());
+pub(super) fn unproven(scenario: &Scenario, text: &str, report: &RunReport) -> Vec<Unproven> {
     let steps = lines_of(text, |line| line.trim() == "[[step]]");
     let mut found = Vec::new();
     for (index, step) in scenario.steps.iter().enumerate().filter(|(_, step)| step.required) {
