@@ -20,8 +20,10 @@ impl<'a> Concern<'a> {
     /// The subject of the violation, and whatever its evidence names.
     pub(crate) fn of(timeline: &'a Timeline, violation: &Violation) -> Self {
         let is_named = |name: &str| violation.evidence.iter().any(|line| mentions(line, name));
-        let mut partitions: Vec<TopicIdPartition> = match &violation.subject {
-            Some(subject) => crate::cause::partition(timeline, &subject.log).into_iter().collect(),
+        // The subject can also be a group or a transactional id.
+        let subject = violation.subject.as_ref().and_then(|subject| crate::cause::partition(timeline, &subject.log));
+        let mut partitions: Vec<TopicIdPartition> = match subject {
+            Some(partition) => vec![partition],
             None => {
                 let all: BTreeSet<_> = timeline.observed.iter().filter_map(|one| one.fact.partition()).collect();
                 all.into_iter().filter(|partition| is_named(&timeline.partition_name(*partition))).collect()
