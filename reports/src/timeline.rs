@@ -28,6 +28,8 @@ pub struct Timeline {
     pub faults: Vec<FaultLine>,
     /// When all replicas were in sync at the end, with nothing left to copy; `None` if not in time.
     pub in_sync: Option<Duration>,
+    /// The cluster never got ready, so there was no traffic and no fault.
+    pub boot_failed: bool,
     /// What clients requested and got.
     pub clients: ClientResults,
     /// The names of nodes: `broker-1`.

@@ -77,7 +77,9 @@ pub(super) fn run(args: &RunArgs, common: &Common) -> ExitCode {
         let page = out.join(recorded::PAGE);
         if !common.quiet && common.format == Format::Text {
             outln!("Look closer  {}", page.display());
-            if report.verdict == Verdict::Inconclusive {
+            if report.verdict == Verdict::Inconclusive
+                && !super::unproven::unproven(scenario, &loaded.text, &report).is_empty()
+            {
                 outln!("What to change  {} explain {}", crate::shell::program(), crate::shell::quote_path(&out));
             }
         }

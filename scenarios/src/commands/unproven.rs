@@ -19,6 +19,10 @@ pub(super) struct Unproven {
 
 /// Returns the requirements of the scenario that the run did not meet.
 pub(super) fn unproven(scenario: &Scenario, text: &str, report: &RunReport) -> Vec<Unproven> {
+    if report.timeline.boot_failed {
+        // No change of a step or a mark would help.
+        return Vec::new();
+    }
     let steps = lines_of(text, |line| line.trim() == "[[step]]");
     let mut found = Vec::new();
     for (index, step) in scenario.steps.iter().enumerate().filter(|(_, step)| step.required) {

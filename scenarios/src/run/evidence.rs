@@ -55,7 +55,17 @@ impl Notes {
         let mut checks = judge.finish(&end);
         checks.extend(checker::converged(&end, &context));
         checks.extend(expected_by);
-        Evidence { recorder, shared, context, checks, faults, without_effect: Vec::new(), in_sync: None, stuck: None }
+        Evidence {
+            recorder,
+            shared,
+            context,
+            checks,
+            faults,
+            without_effect: Vec::new(),
+            in_sync: None,
+            boot_failed: false,
+            stuck: None,
+        }
     }
 
     /// The evidence of a run that ended at `at`, before its final checks.

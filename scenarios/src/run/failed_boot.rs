@@ -50,7 +50,7 @@ impl NotReady {
                 awaited,
             }),
         }
-        setup.notes().cut_off(&setup.scenario, setup.scene.now(), end, why)
+        Evidence { boot_failed: true, ..setup.notes().cut_off(&setup.scenario, setup.scene.now(), end, why) }
     }
 }
 

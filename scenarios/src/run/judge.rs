@@ -73,6 +73,7 @@ pub(super) fn judge(
         history,
         faults: evidence.faults,
         in_sync: evidence.in_sync.map(since_start),
+        boot_failed: evidence.boot_failed,
         clients,
         nodes: evidence.context.nodes.clone(),
         context: evidence.context,

@@ -25,6 +25,8 @@ pub(super) struct Evidence {
     pub(super) without_effect: Vec<String>,
     /// When all replicas were in sync after the faults; `None` if never.
     pub(super) in_sync: Option<SimTime>,
+    /// The cluster never got ready.
+    pub(super) boot_failed: bool,
     /// Why a part of the evidence is missing.
     pub(super) stuck: Option<String>,
 }
