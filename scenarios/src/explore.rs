@@ -158,7 +158,12 @@ impl Done {
     pub fn reproduce(&self) -> String {
         match &self.ending {
             Ending::Judged(report) => report.reproduce.clone(),
-            Ending::Panicked(_) => format!("cargo trial run {} --seed {:016x}", self.scenario, self.seed),
+            Ending::Panicked(_) => format!(
+                "{} run {} --seed {:016x}",
+                crate::shell::program(),
+                crate::shell::quote_path(&self.scenario),
+                self.seed
+            ),
         }
     }
 }

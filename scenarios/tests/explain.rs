@@ -1,6 +1,7 @@
 //! The commands that read the folder of a run.
 
 mod first_screen;
+mod stored;
 
 use std::path::Path;
 use std::process::Command;
@@ -8,7 +9,13 @@ use std::process::Command;
 /// Returns what `trial` prints to stdout and stderr, and its exit code.
 fn trial(folder: &Path, words: &[&str]) -> (String, String, Option<i32>) {
     let mut command = Command::new(env!("CARGO_BIN_EXE_trial"));
-    let output = command.args(["--progress", "none"]).args(words).current_dir(folder).output().expect("trial starts");
+    let output = command
+        .env_remove("CARGO_MANIFEST_DIR")
+        .args(["--progress", "none"])
+        .args(words)
+        .current_dir(folder)
+        .output()
+        .expect("trial starts");
     let text = |bytes: &[u8]| String::from_utf8_lossy(bytes).into_owned();
     (text(&output.stdout), text(&output.stderr), output.status.code())
 }

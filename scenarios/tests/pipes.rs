@@ -33,6 +33,19 @@ fn a_closed_pipe_changes_nothing() {
 }
 
 #[test]
+fn a_closed_stderr_changes_nothing() {
+    for (words, wanted) in
+        [("run no-such", 4), ("report no-such", 14), ("run idle --seed 1", 0), ("explore idle --seeds 1", 0)]
+    {
+        let (_, writer) = std::io::pipe().expect("a pipe");
+        let folder = tempfile::tempdir().expect("a folder");
+        let mut trial = Command::new(env!("CARGO_BIN_EXE_trial"));
+        trial.args(words.split(' ')).current_dir(&folder).stdout(Stdio::null()).stderr(writer);
+        assert_eq!(trial.status().expect("trial runs").code(), Some(wanted), "{words}");
+    }
+}
+
+#[test]
 fn a_campaign_writes_its_page_in_every_format_and_keeps_stdout_for_the_format() {
     for format in ["text", "json", "junit", "github"] {
         let folder = tempfile::tempdir().expect("a folder");

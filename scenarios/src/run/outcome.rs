@@ -87,7 +87,7 @@ fn events_text(trace: &TraceRecord) -> String {
 }
 
 fn empty(scenario: &Scenario, seed: u64, options: &Options) -> RunReport {
-    let named = if options.named.is_empty() { &scenario.name } else { &options.named };
+    let named = crate::shell::quote_path(if options.named.is_empty() { &scenario.name } else { &options.named });
     let until = options.until.map(|until| format!(" --until {}ms", until.as_millis())).unwrap_or_default();
     let flags = options.quoted_flags();
     RunReport {
@@ -113,7 +113,7 @@ fn empty(scenario: &Scenario, seed: u64, options: &Options) -> RunReport {
         bug: options.bug.map(|bug| bug.id().to_owned()),
         known: String::new(),
         reproduce: match options.bug {
-            None => format!("cargo trial run {named} --seed {seed:016x}{until}{flags}"),
+            None => format!("{} run {named} --seed {seed:016x}{until}{flags}", crate::shell::program()),
             Some(bug) => format!("{MUSEUM} run {named} --seed {seed:016x}{until}{flags} --bug {}", bug.id()),
         },
     }

@@ -150,6 +150,19 @@ fn the_folder_of_a_run_is_replayed() {
     }
 }
 
+#[test]
+fn the_folder_of_a_run_is_reported() {
+    for dir in unpacked("trial") {
+        let runs = dir.path().join("runs");
+        for name in stems(&runs) {
+            let (words, folder) = (format!("report {name}"), runs.join(&name));
+            let written = std::fs::read_to_string(folder.join("report.txt")).unwrap();
+            assert_eq!(String::from_utf8(trial(&runs, &words, &[0]).stdout).unwrap(), written);
+            assert_eq!(trial_json(&runs, &words, 0), json(&folder.join("run.json")));
+        }
+    }
+}
+
 /// The histories cover 0 and 10.
 #[test]
 fn exit_codes_are_kept() {
