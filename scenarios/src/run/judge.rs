@@ -6,6 +6,7 @@ use super::rules;
 use crate::file::{Scenario, Workload};
 use crate::planted_bugs;
 use crate::recorder::moment;
+use broker_types::CoordinatorKind;
 use checker::{
     CheckOutcome, CheckResult, Cleanup, Context, History, Isolation, OpKind, Outcome, Progress, Read, SimTime, Verdict,
 };
@@ -87,10 +88,18 @@ pub(super) fn judge(
 /// Why a check could not fail in this run; `None` if it was on.
 fn turned_off(check: &CheckResult, scenario: &Scenario, context: &Context) -> Option<String> {
     let needs_cleanup = || context.partitions.values().any(|rules| rules.cleanup != Cleanup::default());
+    let uses = |kind| rules::coordinators(scenario).any(|used| used == kind);
+    let times_a_coordinator = match check.id.as_str() {
+        "session-timeout" | "rebalance-timeout" => uses(CoordinatorKind::Group),
+        "transaction-timeout" => uses(CoordinatorKind::Transaction),
+        _ => false,
+    };
+    let needs_patience = times_a_coordinator || matches!(check.id.as_str(), "commit-progress" | "answer-in-time");
     let why = match check.id.as_str() {
         _ if check.outcome != CheckOutcome::Vacuous => return None,
-        "commit-progress" | "answer-in-time" if context.patience.is_none() => {
-            "this network can delay messages for too long"
+        _ if needs_patience && context.patience.is_none() => "this network can delay messages for too long",
+        _ if times_a_coordinator && context.coordinator_timers.is_none() => {
+            "the timeouts of the coordinators are unknown"
         }
         "cleanup-progress" if needs_cleanup() && rules::time_for_cleanup(scenario).is_none() => {
             "brokers clean up too rarely for the run to wait"
@@ -169,4 +178,16 @@ fn no_panic(panics: &[NodePanic]) -> CheckResult {
         );
     }
     check
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn without_a_limit_on_delays_the_timeouts_of_used_coordinators_are_off() {
+        let scenario = crate::file::find("group-random-faults").unwrap().scenario;
+        let is_off = |id| turned_off(&CheckResult::new(id), &scenario, &Context::default()).is_some();
+        assert_eq!(["session-timeout", "rebalance-timeout", "transaction-timeout"].map(is_off), [true, true, false]);
+    }
 }
