@@ -107,6 +107,8 @@ pub struct Done {
     pub ending: Ending,
     /// The comparison with another process, if there was one.
     pub compared: Option<Compared>,
+    /// The command that runs it again.
+    pub command: String,
     /// The real time that the run took.
     pub took: Duration,
 }
@@ -156,15 +158,7 @@ impl Done {
     /// The command that runs this again.
     #[must_use]
     pub fn reproduce(&self) -> String {
-        match &self.ending {
-            Ending::Judged(report) => report.reproduce.clone(),
-            Ending::Panicked(_) => format!(
-                "{} run {} --seed {:016x}",
-                crate::shell::program(),
-                crate::shell::quote_path(&self.scenario),
-                self.seed
-            ),
-        }
+        self.command.clone()
     }
 }
 
@@ -505,8 +499,15 @@ fn one_run(plan: &Plan, k: u64) -> Done {
         Ok(report) => Ending::Judged(Box::new(report)),
         Err(panic) => Ending::Panicked(panic_text(&*panic)),
     };
-    let mut done =
-        Done { k, scenario: named.scenario.name.clone(), seed, ending, compared: None, took: real_time() - begun };
+    let mut done = Done {
+        k,
+        scenario: named.scenario.name.clone(),
+        seed,
+        ending,
+        compared: None,
+        command: options.command(&named.scenario.name, seed),
+        took: real_time() - begun,
+    };
     if plan.compare
         && let Ending::Judged(report) = &done.ending
         && (!done.is_good() || seed.is_multiple_of(COMPARED_ONE_IN))
@@ -549,6 +550,7 @@ mod tests {
             k,
             scenario: "smoke".to_owned(),
             seed: seed_of(0, k),
+            command: report.reproduce.clone(),
             ending: Ending::Judged(Box::new(report)),
             compared: None,
             took: Duration::ZERO,

@@ -4,7 +4,7 @@ use super::{INVALID_FILE, USAGE};
 use crate::cli::SettingArgs;
 use crate::file::{self, Bytes, MAX_FILE_BYTES, Overrides, Scenario};
 use crate::run::{MAX_MEMORY, refused_workloads, unmet_needs};
-use std::io::{Error, Write};
+use std::io::Error;
 use std::path::Path;
 use std::process::ExitCode;
 use std::time::Duration;
@@ -75,6 +75,6 @@ fn refuse(source: &str, errors: &[String], code: u8) -> ExitCode {
 fn print(level: &str, source: &str, lines: &[String]) {
     for line in lines {
         let line = format!("{level}: {source}: {line}").replace(char::is_control, " ");
-        let _ = writeln!(std::io::stderr(), "{line}");
+        eprintln!("{line}");
     }
 }

@@ -1,5 +1,6 @@
 //! What a caller can set for a run, and see of it while it runs.
 
+use crate::shell::{program, quote, quote_path};
 use crate::workload::CustomClient;
 use broker_types::planted::Bug;
 use std::path::PathBuf;
@@ -36,9 +37,16 @@ pub struct Options {
 }
 
 impl Options {
-    /// The flags for a shell, each after a space.
-    pub(crate) fn quoted_flags(&self) -> String {
-        self.flags.iter().fold(String::new(), |line, flag| format!("{line} {}", crate::shell::quote(flag)))
+    /// The command for a shell that runs a scenario with these options.
+    pub(crate) fn command(&self, scenario: &str, seed: u64) -> String {
+        let named = quote_path(if self.named.is_empty() { scenario } else { &self.named });
+        let until = self.until.map(|until| format!(" --until {}ms", until.as_millis())).unwrap_or_default();
+        let flags = self.flags.iter().fold(String::new(), |line, flag| format!("{line} {}", quote(flag)));
+        let run = format!("run {named} --seed {seed:016x}{until}{flags}");
+        match self.bug {
+            None => format!("{} {run}", program()),
+            Some(bug) => format!("{MUSEUM} {run} --bug {}", bug.id()),
+        }
     }
 }
 

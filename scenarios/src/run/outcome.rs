@@ -2,7 +2,7 @@
 
 use super::evidence::Notes;
 use super::judge::judge;
-use super::options::{MUSEUM, Options};
+use super::options::Options;
 use crate::cluster::Shared;
 use crate::file::{ExpectedVerdict, Scenario};
 use crate::recorder::{Recorder, moment};
@@ -87,9 +87,6 @@ fn events_text(trace: &TraceRecord) -> String {
 }
 
 fn empty(scenario: &Scenario, seed: u64, options: &Options) -> RunReport {
-    let named = crate::shell::quote_path(if options.named.is_empty() { &scenario.name } else { &options.named });
-    let until = options.until.map(|until| format!(" --until {}ms", until.as_millis())).unwrap_or_default();
-    let flags = options.quoted_flags();
     RunReport {
         scenario: scenario.name.clone(),
         question: scenario.question.clone(),
@@ -112,9 +109,6 @@ fn empty(scenario: &Scenario, seed: u64, options: &Options) -> RunReport {
         violations: Vec::new(),
         bug: options.bug.map(|bug| bug.id().to_owned()),
         known: String::new(),
-        reproduce: match options.bug {
-            None => format!("{} run {named} --seed {seed:016x}{until}{flags}", crate::shell::program()),
-            Some(bug) => format!("{MUSEUM} run {named} --seed {seed:016x}{until}{flags} --bug {}", bug.id()),
-        },
+        reproduce: options.command(&scenario.name, seed),
     }
 }
