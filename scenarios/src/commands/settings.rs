@@ -27,8 +27,8 @@ impl Settings {
         }
         if let Some(path) = &args.config {
             let name = path.display().to_string();
-            let text = read_properties(path).map_err(|error| error.to_string());
-            let lines = text.and_then(|text| overrides.add_properties(&text));
+            let bytes = read_properties(path).map_err(|error| error.to_string());
+            let lines = bytes.and_then(|bytes| overrides.add_properties(&bytes));
             print("note", &name, &lines.map_err(|why| refuse(&name, &[why], INVALID_FILE))?);
             flags.extend(["--config".to_owned(), if name.starts_with('-') { format!("./{name}") } else { name }]);
         }
@@ -56,15 +56,13 @@ impl Settings {
     }
 }
 
-/// Reads ISO 8859-1, as Kafka does.
-fn read_properties(path: &Path) -> std::io::Result<String> {
+fn read_properties(path: &Path) -> std::io::Result<Vec<u8>> {
     let metadata = std::fs::metadata(path)?;
     // A pipe is not enough, because the run in another process reads the file again.
     if !metadata.is_file() || metadata.len() > MAX_FILE_BYTES as u64 {
         return Err(Error::other(format!("expected a regular file of at most {MAX_FILE_BYTES} bytes")));
     }
-    let bytes = std::fs::read(path)?;
-    Ok(bytes.strip_prefix(b"\xef\xbb\xbf").unwrap_or(&bytes).iter().copied().map(char::from).collect())
+    std::fs::read(path)
 }
 
 fn refuse(source: &str, errors: &[String], code: u8) -> ExitCode {

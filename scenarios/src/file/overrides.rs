@@ -40,8 +40,8 @@ impl Overrides {
 
     /// Adds the keys of a server.properties that have an effect and no value yet. Returns lines that name all keys by
     /// what happened to them. Values that are left out may be passwords, so they are neither printed nor stored.
-    pub(crate) fn add_properties(&mut self, text: &str) -> Result<Vec<String>, String> {
-        let properties = broker_server::parse_properties(text);
+    pub(crate) fn add_properties(&mut self, bytes: &[u8]) -> Result<Vec<String>, String> {
+        let properties = broker_server::decode_properties(bytes).map_err(|error| error.to_string())?;
         let known = |name: &str| KafkaKey::all().iter().find(|key| key.name == name);
         if !properties.keys().any(|name| known(name).is_some()) {
             return Err("the file has none of Kafka's broker keys; expected a server.properties".to_owned());
@@ -128,7 +128,7 @@ mod tests {
                     config = { flush.messages = 1, min.insync.replicas = 3 }";
         let (mut scenario, mut overrides) = (text.parse::<Scenario>().unwrap(), Overrides::default());
         overrides.set("min.insync.replicas = 1").unwrap();
-        overrides.add_properties("min.insync.replicas=2\nlog.flush.interval.messages=9").unwrap();
+        overrides.add_properties(b"min.insync.replicas=2\nlog.flush.interval.messages=9").unwrap();
         let lines = overrides.apply(&mut scenario).join("\n");
         assert!(lines.contains("also sets num.partitions=4") && lines.contains("its own flush.messages=1"), "{lines}");
         for config in [&scenario.cluster.config, &scenario.topics[0].config] {
@@ -149,8 +149,13 @@ mod tests {
             let error = Overrides::default().set(assignment).unwrap_err();
             assert!(error.contains(cause), "{error}");
         }
-        for (text, cause) in [("", "none of"), ("num.partitions=x", "number"), ("num.partitions=${env:N}", "--set")] {
-            let error = Overrides::default().add_properties(text).unwrap_err();
+        for (text, cause) in [
+            ("", "none of"),
+            ("a\0", "UTF-16"),
+            ("\u{feff}num.partitions=x", "number"),
+            ("num.partitions=${env:N}", "--set"),
+        ] {
+            let error = Overrides::default().add_properties(text.as_bytes()).unwrap_err();
             assert!(error.contains(cause), "{error}");
         }
     }
