@@ -39,7 +39,8 @@ mod transactions;
 mod verdict;
 
 pub use calls::{Call, FetchedPartition, Received, Sent};
-pub use checker_histories::Level;
+pub use checker_histories::readers::decode as decode_history;
+pub use checker_histories::{Conventions, Level};
 pub use clients::{ClientFailure, ClientRole};
 pub use conditions::Conditions;
 pub use context::{

@@ -1,8 +1,9 @@
 //! Judges the text of a recorded history: detects its format, chooses a model, and runs the checks of that model.
 
 use crate::verdict::{CheckResult, Progress, Verdict, verdict};
+use checker_histories::readers::edn::Kind;
 use checker_histories::readers::{Form, Operation, Operations, read_operations};
-use checker_histories::{Level, Model as General};
+use checker_histories::{Conventions, Level, Model as General};
 use std::collections::BTreeMap;
 use std::fmt;
 use std::str::FromStr;
@@ -64,6 +65,7 @@ pub struct Options {
     pub budget: u64,
     /// The isolation level that transactions on lists are checked against.
     pub level: Level,
+    pub conventions: Conventions,
 }
 
 impl Options {
@@ -73,7 +75,7 @@ impl Options {
 
 impl Default for Options {
     fn default() -> Self {
-        Options { model: None, budget: Self::BUDGET, level: Level::default() }
+        Options { model: None, budget: Self::BUDGET, level: Level::default(), conventions: Conventions::default() }
     }
 }
 
@@ -127,10 +129,26 @@ pub fn judge_text(text: &str, options: &Options) -> Result<Judged, String> {
         return Ok(Judged::of(options.model, 0, Vec::new()));
     };
     if form == Form::JsonLines {
-        return judge_json(text, options);
+        options.conventions.validate(None)?;
+        return judge_json(text.trim_start_matches('\u{feff}'), options);
     }
     let operations = read_operations(text, form)?;
     let model = options.model.or_else(|| model_of(&operations));
+    if options.model.is_none() && only_reads_collections(&operations) {
+        return Err(
+            "the model is ambiguous, because the history only reads collections; if they are values of a register, \
+                    pass --model register"
+                .to_owned(),
+        );
+    }
+    if matches!(model, Some(Model::Kafka | Model::Log)) {
+        options.conventions.validate(None)?;
+        if form == Form::JepsenJson {
+            return Err(
+                "JSON loses the types of the keys in Jepsen's Kafka operations; check history.edn instead".to_owned()
+            );
+        }
+    }
     match model {
         None => match operations.iter().next() {
             None => Ok(Judged::of(None, 0, Vec::new())),
@@ -141,7 +159,13 @@ pub fn judge_text(text: &str, options: &Options) -> Result<Judged, String> {
             )),
         },
         Some(Model::General(general)) => {
-            let checks = checker_histories::judge(&operations, general, options.level, options.budget)?;
+            let checks = checker_histories::judge_with(
+                &operations,
+                general,
+                options.level,
+                options.budget,
+                &options.conventions,
+            )?;
             Ok(Judged::of(model, operations.len(), checks))
         }
         Some(Model::Kafka) => {
@@ -177,6 +201,15 @@ fn model_of(operations: &Operations<'_>) -> Option<Model> {
         true => Some(Model::Kafka),
         false => General::of(&operation, operations).map(Model::General),
     })
+}
+
+/// Returns true for reads that may as well be from a set or a bank.
+fn only_reads_collections(operations: &Operations<'_>) -> bool {
+    operations.names().all(|name| name == "read")
+        && operations.iter().any(|read| {
+            read.asked().is_nil()
+                && matches!(read.answered().kind, Kind::Map(_) | Kind::Set(_) | Kind::Vector(_) | Kind::List(_))
+        })
 }
 
 fn is_kafka(operation: &Operation<'_>) -> bool {

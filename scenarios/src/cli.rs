@@ -243,7 +243,7 @@ pub struct RunArgs {
 #[derive(Args, Debug, Clone)]
 #[command(after_help = CHECK_HELP)]
 pub struct CheckArgs {
-    /// Files, or folders that `trial run` wrote.
+    /// Files, or folders that `trial run` or Jepsen wrote.
     #[arg(required = true, value_name = "HISTORY")]
     pub histories: Vec<PathBuf>,
     /// The kind of system that the histories describe. Default: detected for each history.
@@ -255,6 +255,15 @@ pub struct CheckArgs {
     /// The maximum number of search steps for each history. A history that needs more is inconclusive.
     #[arg(long, value_name = "STEPS", default_value_t = checker::Options::BUDGET, env = "TRIAL_BUDGET")]
     pub budget: u64,
+    /// Whether values are `[key value]`, with one register for each key. Default: detected for each history.
+    #[arg(long, value_name = "BOOL", num_args = 0..=1, require_equals = true, default_missing_value = "true")]
+    pub independent: Option<bool>,
+    /// The first value of each register, in EDN. Default: nil.
+    #[arg(long, value_name = "VALUE", allow_negative_numbers = true)]
+    pub initial: Option<String>,
+    /// The maximum size of each history. A history is checked in memory.
+    #[arg(long, value_name = "SIZE", default_value = "1GiB", env = "TRIAL_MAX_SIZE")]
+    pub max_size: crate::file::Bytes,
 }
 
 fn models() -> impl clap::builder::TypedValueParser<Value = checker::Model> {
@@ -266,7 +275,7 @@ fn models() -> impl clap::builder::TypedValueParser<Value = checker::Model> {
 const CHECK_HELP: &str = "Models:
   kafka         what clients of Kafka see: lost writes, duplicates, order, stale reads, ...
   log           each partition as one linearizable log
-  register      :read and :write; the first value is nil
+  register      :read and :write; the first value is nil, or --initial
   cas-register  the same with :cas [from to]
   kv            :get, :put and :append of strings by key; a missing key has an empty string
   list-append   transactions that append to lists and read them
@@ -275,6 +284,8 @@ Formats, detected by content:
   JSON lines    one operation per line, as `trial run` writes them (history.jsonl)
   EDN           {:process 0, :type :invoke, :f :append, :key \"0\", :value \"x\"}, then :ok, :fail or :info
   Jepsen's log  INFO  jepsen.util - 4<TAB>:invoke<TAB>:cas<TAB>[2 4]
+  history.txt   4<TAB>:invoke<TAB>:cas<TAB>[2 4]
+  JSON          the maps of EDN as objects, in an array (elle-cli) or one per line
 
 Examples:
   trial check target/trial/leader-crash-000000000000002a/     the history of a run

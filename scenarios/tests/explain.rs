@@ -1,6 +1,7 @@
 //! The commands that read the folder of a run.
 
 mod first_screen;
+mod histories;
 mod stored;
 
 use std::path::Path;

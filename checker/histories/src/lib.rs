@@ -1,6 +1,6 @@
 //! Judges histories that were recorded anywhere: registers, stores of strings, and transactions that append to lists.
 //!
-//! A history is EDN or Jepsen's log ([`readers`]). [`judge`] checks it against a [`Model`] and returns one [`CheckResult`] per
+//! A history has one of Jepsen's formats ([`readers`]). [`judge`] checks it against a [`Model`] and returns one [`CheckResult`] per
 //! check. The parts are public because Kafka's checks use them, too: the search for a linearization ([`linearizability`]) and
 //! the search for cycles of transactions ([`cycles`]).
 
@@ -14,7 +14,7 @@ pub mod readers;
 mod verdict;
 
 pub use levels::Level;
-pub use model::{Model, judge};
+pub use model::{Conventions, Model, judge, judge_with};
 pub use readers::Outcome;
 pub use verdict::{AllowedFinding, CheckOutcome, CheckResult, Proof, Subject, Verdict, Violation, verdict};
 

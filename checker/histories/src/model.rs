@@ -3,8 +3,9 @@
 use crate::levels::Level;
 use crate::linearizability::{kv, objects, register};
 use crate::list_append;
-use crate::readers::{Operation, Operations};
-use crate::verdict::CheckResult;
+use crate::readers::edn::Reader;
+use crate::readers::{Operation, Operations, independent};
+use crate::verdict::{CheckResult, verdict};
 
 /// The object that a history's operations are about.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -37,14 +38,48 @@ impl Model {
     #[must_use]
     pub fn of(operation: &Operation<'_>, operations: &Operations<'_>) -> Option<Self> {
         let has_cas = || operations.names().any(|name| name == "cas");
+        let steps = operation.asked().items().unwrap_or_default();
+        let mut steps = steps.iter().filter_map(|step| step.items()?.first()?.keyword());
         match operation.name {
+            // Some tests name a transaction after its steps, for example `:read` if it has only reads.
+            name if name != "cas" && steps.any(|step| matches!(step, "append" | "r" | "w")) => Some(Model::ListAppend),
             "get" | "put" | "append" => Some(Model::Kv),
             "read" | "write" | "cas" => Some(if has_cas() { Model::CasRegister } else { Model::Register }),
-            "txn" => {
-                let mut steps = operation.asked().items()?.iter().filter_map(|step| step.items()?.first()?.keyword());
-                steps.any(|name| matches!(name, "append" | "r")).then_some(Model::ListAppend)
-            }
             _ => None,
+        }
+    }
+}
+
+/// What a test assumes, but does not write into its history.
+#[derive(Clone, Default, Debug)]
+pub struct Conventions {
+    /// Whether the values of registers and stores are `[key value]`. `None` detects it.
+    pub independent: Option<bool>,
+    /// The first value of each register, in EDN. `None` is nil.
+    pub initial: Option<String>,
+}
+
+impl Conventions {
+    /// # Errors
+    /// Fails if a convention is set that `model` does not have. `None` is a model of another crate.
+    pub fn validate(&self, model: Option<Model>) -> Result<(), String> {
+        let is_register = matches!(model, Some(Model::Register | Model::CasRegister));
+        if self.initial.is_some() && !is_register {
+            return Err("--initial applies only to the models register and cas-register".to_owned());
+        }
+        if self.independent == Some(true) && !is_register && model != Some(Model::Kv) {
+            return Err("--independent applies only to the models register, cas-register and kv".to_owned());
+        }
+        Ok(())
+    }
+
+    /// The initial value, printed as the values of the history are.
+    fn initial_text(&self) -> Result<String, String> {
+        let text = self.initial.as_deref().unwrap_or("nil");
+        let mut reader = Reader::new(text);
+        match (reader.next(), reader.next()) {
+            (Some(Ok(value)), None) => Ok(value.to_string()),
+            _ => Err(format!("--initial takes one EDN value, such as 0 or \"a\", not `{text}`")),
         }
     }
 }
@@ -55,16 +90,65 @@ impl Model {
 /// # Errors
 /// The line of the first operation that the model does not have.
 pub fn judge(operations: &Operations<'_>, model: Model, level: Level, budget: u64) -> Result<Vec<CheckResult>, String> {
+    judge_with(operations, model, level, budget, &Conventions::default())
+}
+
+/// [`judge`] with the conventions of the test.
+///
+/// # Errors
+/// Also fails if the verdict depends on a convention that is neither given nor evident.
+pub fn judge_with(
+    operations: &Operations<'_>,
+    model: Model,
+    level: Level,
+    budget: u64,
+    conventions: &Conventions,
+) -> Result<Vec<CheckResult>, String> {
+    conventions.validate(Some(model))?;
+    let initial = conventions.initial_text()?;
+    let check = |operations: &Operations<'_>| run_checks(operations, model, level, budget, &initial);
+    if model == Model::ListAppend {
+        return check(operations);
+    }
+    let by_key = || check(&operations.with_independent_keys()?);
+    match conventions.independent.or_else(|| independent::detect(operations)) {
+        Some(true) => by_key(),
+        Some(false) => check(operations),
+        None => match (check(operations)?, by_key()) {
+            (whole, Ok(split)) if verdict(&whole).0 != verdict(&split).0 => Err(
+                "the model is ambiguous, because all values are pairs; pass --independent if they are [key value], or \
+                 --independent=false if they are values of one object"
+                    .to_owned(),
+            ),
+            (whole, _) => Ok(whole),
+        },
+    }
+}
+
+fn run_checks(
+    operations: &Operations<'_>,
+    model: Model,
+    level: Level,
+    budget: u64,
+    initial: &str,
+) -> Result<Vec<CheckResult>, String> {
     match model {
         Model::Register | Model::CasRegister => {
-            let registers = register::registers(operations, model == Model::CasRegister)?;
-            let check = objects::check(
+            let registers = register::registers_from(initial, operations, model == Model::CasRegister)?;
+            let mut check = objects::check(
                 "linearizable-register",
                 "Every operation takes effect at one instant between its invocation and its return: a read gives what was \
-                 written last, and a compare-and-set succeeds exactly when it finds what it expects.",
+                 written last, and a compare-and-set succeeds only when it finds what it expects.",
                 &registers,
                 budget,
             );
+            if let Some(violation) = check.violations.first_mut()
+                && let Some(value) = registers.first().and_then(|register| register.model.unwritten_first_value())
+            {
+                violation
+                    .evidence
+                    .push(format!("registers start with {initial}; if yours start with {value}, set --initial"));
+            }
             Ok(vec![check])
         }
         Model::Kv => {

@@ -1,9 +1,12 @@
 //! `trial check`.
 
+mod input;
+
 use super::color;
 use super::recorded::RESULTS;
 use crate::cli::{CheckArgs, Common, Format};
-use checker::{Judged, Model, Options, Verdict, judge_text};
+use crate::file::Bytes;
+use checker::{Conventions, Judged, Model, Options, Verdict, judge_text};
 use reports::Checked;
 use std::io::Write;
 use std::path::Path;
@@ -13,11 +16,12 @@ use std::process::ExitCode;
 pub(super) const HISTORY: &str = "history.jsonl";
 
 pub(super) fn check(args: &CheckArgs, common: &Common) -> ExitCode {
-    let options = Options { model: args.model, budget: args.budget, level: args.level };
+    let conventions = Conventions { independent: args.independent, initial: args.initial.clone() };
+    let options = Options { model: args.model, budget: args.budget, level: args.level, conventions };
     let colored = color(common);
     let mut histories = Vec::with_capacity(args.histories.len());
     for path in &args.histories {
-        let judged = judge(path, &options);
+        let judged = judge(path, &options, args.max_size);
         let checked = Checked { history: path.display().to_string(), judged };
         if common.format == Format::Text {
             print(&checked, common, colored, histories.is_empty());
@@ -37,35 +41,15 @@ pub(super) fn check(args: &CheckArgs, common: &Common) -> ExitCode {
 }
 
 /// Judges a history. For the folder of a run, adds the results that its history cannot repeat.
-fn judge(path: &Path, options: &Options) -> Result<Judged, String> {
-    let mut judged = judge_text(&read(path)?, options)?;
+fn judge(path: &Path, options: &Options, limit: Bytes) -> Result<Judged, String> {
+    let mut judged = judge_text(&input::history(path, limit)?, options)?;
     let results = path.join(RESULTS);
     if results.exists() && options.model.is_none_or(|model| model == Model::Kafka) {
-        let json = std::fs::read_to_string(results).map_err(|error| error.to_string());
+        let json = input::text(&results, limit);
         json.and_then(|json| reports::add_recorded_run(&mut judged, &json))
             .map_err(|error| format!("{RESULTS}: {error}; name {HISTORY} to judge only the history"))?;
     }
     Ok(judged)
-}
-
-/// Reads a history. `path` is the file, or the folder of a run.
-fn read(path: &Path) -> Result<String, String> {
-    if path == Path::new("-") {
-        return Err("standard input is not supported; name a file".to_owned());
-    }
-    let path = if path.is_dir() { &path.join(HISTORY) } else { path };
-    let bytes = std::fs::read(path).map_err(|error| match error.kind() {
-        std::io::ErrorKind::NotFound if path.ends_with(HISTORY) => {
-            format!("this folder has no {HISTORY}; `trial run SCENARIO --out FOLDER` writes one")
-        }
-        std::io::ErrorKind::NotFound => "file not found; name a history or the folder of a run".to_owned(),
-        _ => error.to_string(),
-    })?;
-    String::from_utf8(bytes).map_err(|error| {
-        let at = error.utf8_error().valid_up_to();
-        let line = 1 + error.as_bytes()[..at].iter().filter(|byte| **byte == b'\n').count();
-        format!("line {line}: byte {at} of the file is not valid UTF-8")
-    })
 }
 
 fn print(checked: &Checked, common: &Common, colored: bool, is_first: bool) {

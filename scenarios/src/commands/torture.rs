@@ -51,7 +51,15 @@ pub(super) fn torture(args: &TortureArgs, common: &Common) -> ExitCode {
         return ExitCode::from(super::INCONCLUSIVE);
     }
     let options = checker::Options::default();
-    let check = CheckArgs { histories: vec![out], model: options.model, level: options.level, budget: options.budget };
+    let check = CheckArgs {
+        histories: vec![out],
+        model: options.model,
+        level: options.level,
+        budget: options.budget,
+        independent: None,
+        initial: None,
+        max_size: crate::file::Bytes(u64::MAX),
+    };
     check::check(&check, common)
 }
 

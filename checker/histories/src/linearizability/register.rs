@@ -1,4 +1,4 @@
-//! A register with read, write and compare-and-set. Its initial value is nil.
+//! A register with read, write and compare-and-set. Its initial value is nil by default.
 
 use crate::Outcome;
 use crate::linearizability::objects::{ByKey, Object};
@@ -26,7 +26,7 @@ pub enum Access {
 /// The operations on one register.
 pub struct Register {
     pub accesses: Vec<Access>,
-    /// The text of each value. Value 0 is nil.
+    /// The text of each value. Value 0 is the initial one.
     pub values: std::rc::Rc<Vec<String>>,
 }
 
@@ -78,14 +78,8 @@ pub fn access(operation: &Operation<'_>, with_cas: bool, values: &mut Values) ->
             };
             check_echo(operation, asked, answered)?;
             let (from, to) = (values.number(from.to_string()), values.number(to.to_string()));
-            Ok(match operation.outcome {
-                Outcome::Ok | Outcome::Unknown => Some(Access::Swap { from, to }),
-                // A failed comparison returns its argument and no error.
-                Outcome::Fail if operation.error().is_none() && operation.answered() == asked => {
-                    Some(Access::Refused { from, to })
-                }
-                Outcome::Fail => None,
-            })
+            // `:fail` only means that the operation had no effect. The comparison may never have run.
+            Ok((operation.outcome != Outcome::Fail).then_some(Access::Swap { from, to }))
         }
         "cas" => Err(format!("line {}: model register does not have :cas; use model cas-register", operation.line())),
         other => {
@@ -105,6 +99,18 @@ fn check_echo(operation: &Operation<'_>, asked: &Value<'_>, answered: Option<&Va
             ))
         }
         _ => Ok(()),
+    }
+}
+
+impl Register {
+    /// Returns the first value that was read, if it is not the initial one and no operation was invoked to write it before.
+    pub(crate) fn unwritten_first_value(&self) -> Option<&str> {
+        let (at, value) = self.accesses.iter().enumerate().find_map(|(at, access)| match access {
+            Access::Read(value) => Some((at, *value)),
+            _ => None,
+        })?;
+        let writes = |access: &Access| matches!(access, Access::Write(to) | Access::Swap { to, .. } if *to == value);
+        (value != 0 && !self.accesses[..at].iter().any(writes)).then(|| self.values[value as usize].as_str())
     }
 }
 
@@ -171,7 +177,17 @@ impl Model for Register {
 /// # Errors
 /// Reports the first operation that a register does not have.
 pub fn registers(operations: &Operations<'_>, with_cas: bool) -> Result<Vec<Object<Register>>, String> {
-    let mut values = Values::new();
+    registers_from("nil", operations, with_cas)
+}
+
+/// [`registers`] whose first value has the text `initial`.
+pub(crate) fn registers_from(
+    initial: &str,
+    operations: &Operations<'_>,
+    with_cas: bool,
+) -> Result<Vec<Object<Register>>, String> {
+    let mut values = Values::default();
+    values.number(initial.to_owned());
     let mut by_key = ByKey::default();
     for operation in operations.iter() {
         if let Some(access) = access(&operation, with_cas, &mut values)? {

@@ -8,7 +8,7 @@
 
 use super::atoms::shortened;
 use super::edn::{Kind, Reader, Source, Value};
-use super::{Form, jepsen_log};
+use super::{Form, independent, jepsen_log, json};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
@@ -28,7 +28,7 @@ pub enum Outcome {
 #[derive(Clone, Debug)]
 pub struct Operation<'a> {
     pub process: i64,
-    /// The function, `:f`.
+    /// The function, `:f`; `txn` if the operation has none.
     pub name: &'a str,
     /// `Unknown` if the operation never returned, or returned `:info`.
     pub outcome: Outcome,
@@ -86,6 +86,7 @@ impl<'a> Operation<'a> {
 }
 
 /// An operation without its values: the positions of its two maps, and the fields that are known after pairing.
+#[derive(Clone)]
 struct Paired<'a> {
     process: i64,
     name: &'a str,
@@ -101,6 +102,8 @@ pub struct Operations<'a> {
     text: &'a str,
     form: Form,
     all: Vec<Paired<'a>>,
+    /// Values are `[key value]`.
+    is_independent: bool,
 }
 
 impl<'a> Operations<'a> {
@@ -119,14 +122,21 @@ impl<'a> Operations<'a> {
         self.all.iter().map(|paired| paired.name)
     }
 
+    /// The same operations, with each `[key value]` split into `:key` and `:value`.
+    pub(crate) fn with_independent_keys(&self) -> Result<Self, String> {
+        self.iter().try_for_each(|operation| independent::validate(&operation))?;
+        Ok(Operations { all: self.all.clone(), is_independent: true, ..*self })
+    }
+
     /// Parses the operations one after the other.
     pub fn iter(&self) -> impl Iterator<Item = Operation<'a>> {
-        let mut reader = Reader::new(self.text);
+        let mut reader = Reader::new(self.text).with_json(self.form == Form::JepsenJson);
         let mut reread = move |source| match self.form {
-            Form::JepsenLog => jepsen_log::reread(self.text, source),
+            Form::JepsenLog | Form::JepsenText => jepsen_log::reread(self.text, self.form, source),
+            Form::JepsenJson => json::with_keywords(reader.reread(source)),
             Form::Edn | Form::JsonLines => reader.reread(source),
         };
-        self.all.iter().map(move |paired| Operation {
+        let operations = self.all.iter().map(move |paired| Operation {
             process: paired.process,
             name: paired.name,
             outcome: paired.outcome,
@@ -134,14 +144,16 @@ impl<'a> Operations<'a> {
             returned: paired.returned.map(|(index, _)| index),
             call: reread(paired.call),
             completion: paired.returned.map(|(_, source)| reread(source)),
-        })
+        });
+        operations.map(|operation| if self.is_independent { independent::split(operation) } else { operation })
     }
 }
 
-/// Returns the maps of an EDN history, which may be inside a vector or a list.
-fn entries(text: &str) -> impl Iterator<Item = Result<(Source, Value<'_>), String>> {
-    let mut reader = Reader::of_operations(text);
+/// Returns the maps of an EDN or JSON history, which may be inside a vector or a list.
+fn entries(text: &str, is_json: bool) -> impl Iterator<Item = Result<(Source, Value<'_>), String>> {
+    let mut reader = Reader::of_operations(text).with_json(is_json);
     std::iter::from_fn(move || reader.next_form().map_err(|error| error.to_string()).transpose())
+        .map(move |entry| entry.map(|(source, map)| (source, if is_json { json::with_keywords(map) } else { map })))
 }
 
 /// The fields of one line.
@@ -168,7 +180,10 @@ fn entry<'a>(map: &Value<'a>) -> Result<Option<Entry<'a>>, String> {
             if !matches!(kind, "invoke" | "ok" | "fail" | "info") {
                 return Err(format!("unknown :type :{kind}; expected :invoke, :ok, :fail or :info"));
             }
-            Ok(Some(Entry { process, kind, name: word("f")? }))
+            // Elle does not need the function of a transaction.
+            let has_steps = || map.get("value").is_none_or(|value| value.is_nil() || value.items().is_some());
+            let name = if map.get("f").is_none_or(Value::is_nil) && has_steps() { "txn" } else { word("f")? };
+            Ok(Some(Entry { process, kind, name }))
         }
         Kind::Keyword(_) => Ok(None),
         _ => Err(format!(":process must be a number, not `{}`", shortened(process))),
@@ -182,23 +197,23 @@ fn entry<'a>(map: &Value<'a>) -> Result<Option<Entry<'a>>, String> {
 /// process is open.
 pub(super) fn read(text: &str, form: Form) -> Result<Operations<'_>, String> {
     let all = match form {
-        Form::JepsenLog => pair(jepsen_log::entries(text))?,
-        Form::Edn | Form::JsonLines => pair(entries(text))?,
+        Form::JepsenLog | Form::JepsenText => pair(jepsen_log::entries(text, form))?,
+        Form::Edn | Form::JsonLines | Form::JepsenJson => pair(entries(text, form == Form::JepsenJson))?,
     };
-    Ok(Operations { text, form, all })
+    Ok(Operations { text, form, all, is_independent: false })
 }
 
 fn pair<'a>(entries: impl Iterator<Item = Result<(Source, Value<'a>), String>>) -> Result<Vec<Paired<'a>>, String> {
     let mut operations: Vec<Paired<'a>> = Vec::new();
     // The open operation of each process, and the key of its invocation.
     let mut open: BTreeMap<i64, (usize, Option<Value<'a>>)> = BTreeMap::new();
-    let mut latest: [Option<i64>; 2] = [None, None];
+    let mut order = Order::default();
     let mut index = 0u32;
     for entry_at in entries {
         let (source, map) = entry_at?;
         let wrong = |what: String| format!("line {}: {what}", map.line);
         let entry = entry(&map).map_err(wrong)?;
-        in_order(&map, &mut latest).map_err(wrong)?;
+        order.check(&map, entry.as_ref()).map_err(wrong)?;
         let Some(Entry { process, kind, name }) = entry else { continue };
         if kind == "invoke" {
             if let Some((other, _)) = open.insert(process, (operations.len(), map.get("key").cloned())) {
@@ -240,23 +255,40 @@ fn pair<'a>(entries: impl Iterator<Item = Result<(Source, Value<'a>), String>>) 
     Ok(operations)
 }
 
-/// Fails unless `:index` increases; without an index, `:time` must not decrease.
-fn in_order(map: &Value<'_>, latest: &mut [Option<i64>; 2]) -> Result<(), String> {
-    let current = ["index", "time"].map(|name| map.get(name).and_then(Value::integer));
-    let is_late = match (current, *latest) {
-        ([Some(index), _], [Some(before), _]) => index <= before,
-        ([None, Some(time)], [None, Some(before)]) => time < before,
-        _ => false,
-    };
-    if is_late {
-        let (name, at) = if current[0].is_some() { ("index", 0) } else { ("time", 1) };
-        let [now, before] = [current[at], latest[at]].map(Option::unwrap_or_default);
-        return Err(format!("out of order: :{name} {now} comes after :{name} {before}"));
+/// Detects lines that are not in the order of time.
+///
+/// Threads read the clock before they write their line, so `:time` may decrease. But an operation cannot return before the
+/// invocation of one that precedes it entirely. That happens if the files of several clients were concatenated.
+#[derive(Default)]
+struct Order {
+    index: Option<i64>,
+    /// The latest time of invocation among the operations that have returned.
+    finished: Option<i64>,
+    /// For each process, the time of its open invocation and the earliest possible time of the return.
+    open: BTreeMap<i64, (i64, i64)>,
+}
+
+impl Order {
+    fn check(&mut self, map: &Value<'_>, entry: Option<&Entry<'_>>) -> Result<(), String> {
+        if let Some(index) = map.get("index").and_then(Value::integer) {
+            return match self.index.replace(index) {
+                Some(before) if index <= before => {
+                    Err(format!("out of order: :index {index} comes after :index {before}"))
+                }
+                _ => Ok(()),
+            };
+        }
+        let (Some(entry), Some(time)) = (entry, map.get("time").and_then(Value::integer)) else { return Ok(()) };
+        if entry.kind == "invoke" {
+            self.open.insert(entry.process, (time, self.finished.unwrap_or(time).max(time)));
+        } else if let Some((invoked, earliest)) = self.open.remove(&entry.process) {
+            if time < earliest {
+                return Err(format!("out of order: :time {time} comes after :time {earliest}"));
+            }
+            self.finished = self.finished.max(Some(invoked));
+        }
+        Ok(())
     }
-    for (latest, current) in latest.iter_mut().zip(current) {
-        *latest = current.or(*latest);
-    }
-    Ok(())
 }
 
 #[cfg(test)]

@@ -97,6 +97,7 @@ pub struct Reader<'a> {
     /// The finished items of all open forms.
     items: Vec<Value<'a>>,
     mode: Mode,
+    pub(super) is_json: bool,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -111,7 +112,7 @@ impl<'a> Reader<'a> {
     pub fn new(text: &'a str) -> Self {
         let at = if text.starts_with('\u{feff}') { '\u{feff}'.len_utf8() } else { 0 };
         let position = Position { at, line: 1, line_start: at };
-        Reader { text, position, open: Vec::new(), items: Vec::new(), mode: Mode::Forms }
+        Reader { text, position, open: Vec::new(), items: Vec::new(), mode: Mode::Forms, is_json: false }
     }
 
     /// A reader for one line of a longer text. `line` is the number used in errors.
@@ -125,6 +126,16 @@ impl<'a> Reader<'a> {
     /// returned map has a collection under `:value`, that collection is empty. Errors are the same as with [`Reader::new`].
     pub fn of_operations(text: &'a str) -> Self {
         Reader { mode: Mode::Operations, ..Reader::new(text) }
+    }
+
+    /// Also reads JSON, which is EDN with `null`, the escape `\/`, and a colon after each key.
+    pub(crate) fn with_json(self, is_json: bool) -> Self {
+        Reader { is_json, ..self }
+    }
+
+    /// The text after the last form that was returned.
+    pub(crate) fn rest(&self) -> &'a str {
+        &self.text[self.position.at..]
     }
 
     /// Returns the next form and its start; `None` at the end of the text.
@@ -184,6 +195,11 @@ impl<'a> Reader<'a> {
                     let rest = &bytes[self.position.at..];
                     self.position.at += rest.iter().position(|byte| *byte == b'\n').unwrap_or(rest.len());
                 }
+                b':' if self.is_json
+                    && self.open.last().is_some_and(|open| matches!(open.what, What::Map) && open.is_odd) =>
+                {
+                    self.position.at += 1;
+                }
                 byte if is_space(byte) => self.position.at += 1,
                 _ => break,
             }
@@ -232,7 +248,13 @@ impl<'a> Reader<'a> {
                 b'"' => (start, Kind::Text(self.string()?)),
                 b'\\' => (start, Kind::Char(self.char()?)),
                 b'#' => (start, Kind::Number(self.word())),
-                _ => (start, self.atom()?),
+                _ => match self.atom()? {
+                    Kind::Symbol("null") if self.is_json => (start, Kind::Nil),
+                    Kind::Symbol(word) if self.is_json => {
+                        return Err(self.error(start, format!("`{word}` is not a JSON value")));
+                    }
+                    kind => (start, kind),
+                },
             };
             if let Some(form) = self.finish(begins, kind) {
                 return Ok(Some(form));

@@ -93,6 +93,7 @@ impl<'a> Reader<'a> {
             Some('b') => Ok('\u{8}'),
             Some('f') => Ok('\u{c}'),
             Some(c @ ('"' | '\\' | '\'')) => Ok(c),
+            Some('/') if self.is_json => Ok('/'),
             Some('u') => {
                 let first = self.hex(start)?;
                 let is_pair = (0xd800..0xdc00).contains(&first) && self.text[self.position.at..].starts_with("\\u");
