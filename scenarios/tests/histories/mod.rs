@@ -133,3 +133,18 @@ fn the_size_of_a_history_is_limited() {
     let (_, stderr, code) = trial(".".as_ref(), &["check", "/dev/zero"]);
     assert!(code == Some(14) && stderr.contains("NUL bytes"), "{stderr}");
 }
+
+#[test]
+fn text_of_a_history_cannot_control_a_terminal_or_a_ci_log() {
+    for (history, code) in [
+        ("[{\"process\": 0, \"type\": \"\u{1b}[2J\n::error::marker\"}]", 14),
+        (r#"{"context": {"incomplete": "\u001b[2J\u009b\n::error::marker"}}"#, 11),
+        (&sequence(&[["read", "nil", "\"\u{1b}[2J ##[error]marker\""]]), 10),
+    ] {
+        for format in ["text", "json"] {
+            let output = check(history, &["--format", format], code, "marker");
+            assert!(!output.contains(['\u{1b}', '\u{9b}']) && !output.contains("##["), "{output:?}");
+            assert!(!output.lines().any(|line| line.trim_start().starts_with("::")), "{output:?}");
+        }
+    }
+}
