@@ -42,8 +42,8 @@
 
 #[cfg(not(madsim))]
 compile_error!(
-    "the simulator needs `--cfg madsim`: build from the workspace root (its .cargo/config.toml sets it), \
-     or add `--cfg madsim` to your own RUSTFLAGS"
+    "the simulator needs `--cfg madsim`: run the command again with RUSTFLAGS=\"--cfg madsim\", or add \
+     `rustflags = [\"--cfg\", \"madsim\"]` under [build] in the .cargo/config.toml of your project"
 );
 
 #[cfg(madsim)]
