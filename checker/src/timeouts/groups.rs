@@ -72,6 +72,13 @@ impl Requests {
         let Some(timeout) = self.all.rebalance else { return };
         let wait = Wait { from: call.sent, to: call.ended, timeout: timeout.max(watch.timers.initial_rebalance_delay) };
         watch.check(ctx, out, REBALANCE_TIMEOUT, wait, || format!("a member of group {group} waited in {api}"));
+        // A phase does not wait for a member whose session has ended. The initial delay can start again after the last request.
+        let Some(session) = self.all.session else { return };
+        let timeout = session.max(watch.timers.initial_rebalance_delay * 2);
+        let wait = Wait { from: call.sent.max(self.all.contact), to: call.ended, timeout };
+        watch.check(ctx, out, SESSION_TIMEOUT, wait, || {
+            format!("group {group} waited in {api} for members that sent nothing")
+        });
     }
 }
 

@@ -177,7 +177,11 @@ fn a_silent_classic_group_becomes_empty_unless_its_record_may_be_refused() {
 fn a_classic_member_waits_no_longer_than_the_rebalance_timeout() {
     let joined = |ms| Gets(ms, Received::RebalancePhase { group: "billing".into(), api: "JoinGroup" });
     assert_eq!(failed(&classic_group(), &[Waits(25), joined(19_000)]), "");
-    assert_eq!(failed(&classic_group(), &[Waits(25), joined(21_000)]), "rebalance-timeout");
+    assert_eq!(failed(&classic_group(), &[Waits(25), joins("late"), joined(21_000)]), "rebalance-timeout");
+    assert!(
+        failed(&classic_group(), &[Waits(25), joined(21_000)]).contains("session-timeout"),
+        "all others were silent"
+    );
 }
 
 #[test]
