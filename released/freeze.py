@@ -77,9 +77,10 @@ def freeze_broker(broker: Path, out: Path) -> None:
     settings = ["offsets.topic.num.partitions", "transaction.state.log.num.partitions"]
     settings += ["transaction.state.log.replication.factor", "transaction.state.log.min.isr"]
     for name, ending in [("stopped", signal.SIGTERM), ("killed", signal.SIGKILL)]:
-        command = [broker, "dev", "--brokers", "1", "--port", "0", "--format", "json", "--dir", out / name]
+        command = [str(broker), "dev", "--brokers", "1", "--port", "0", "--format", "json", "--dir", str(out / name)]
         with subprocess.Popen(command + [f"--override={key}=1" for key in settings], stdout=subprocess.PIPE) as cluster:
             try:
+                assert cluster.stdout is not None
                 ready = json.loads(cluster.stdout.readline())
                 clients = fill(ready["bootstrap_servers"])
             finally:
@@ -118,9 +119,9 @@ def main(commit: str, binaries: Path) -> None:
     release = HERE / commit
     release.mkdir()
     for file in output("git", "ls-tree", "-r", "--name-only", commit).splitlines():
-        if "/src/" not in file and not file.startswith("released/"):
-            if kept := re.search(r"/(examples/.*\.rs|schemas/.*\.json)$", file):
-                write(release / kept[1], output("git", "show", f"{commit}:{file}"))
+        kept = re.search(r"/(examples/.*\.rs|schemas/.*\.json)$", file)
+        if kept and "/src/" not in file and not file.startswith("released/"):
+            write(release / kept[1], output("git", "show", f"{commit}:{file}"))
     for name, freeze in [("trial", freeze_trial), ("broker", freeze_broker)]:
         with tempfile.TemporaryDirectory() as out, tarfile.open(release / f"{name}.tar.gz", "w:gz") as archive:
             write(Path(out, "help.json"), json.dumps(help_texts(binaries / name)))
