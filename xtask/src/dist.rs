@@ -1,17 +1,26 @@
 //! `cargo xtask dist`: an archive with the binaries and everything that belongs to them.
 
 mod container;
+mod wheel;
 
 use crate::run::{cargo, output_of, stage, succeed, target_dir};
 use anyhow::{Context, Result};
 use std::path::Path;
 use std::process::Command;
 
-pub(crate) fn dist(root: &Path) -> Result<()> {
+pub(crate) fn dist(root: &Path, profile: &str) -> Result<()> {
     let target = target_dir(root);
-    stage("build", || {
-        succeed(cargo(root, &["build", "--profile", "dist", "-p", "scenarios", "-p", "broker-server", "--bins"]))
-    })?;
+    let binaries = target.join(if profile == "dev" { "debug" } else { profile });
+    let build =
+        |package| stage(package, || succeed(cargo(root, &["build", "--profile", profile, "-p", package, "--bins"])));
+    build("broker-server")?;
+    match wheel::maturin(root) {
+        Some(maturin) => {
+            stage("wheel", || wheel::build(root, &maturin, profile, &binaries.join("broker"), &target.join("dist")))?
+        }
+        None => eprintln!("    the wheel was NOT built: install maturin, or Python with venv"),
+    }
+    build("scenarios")?;
     let name = format!("kafka-trial-{}-{}-{}", env!("CARGO_PKG_VERSION"), std::env::consts::OS, std::env::consts::ARCH);
     let folder = target.join("dist").join(&name);
     if folder.exists() {
@@ -21,7 +30,7 @@ pub(crate) fn dist(root: &Path) -> Result<()> {
         std::fs::create_dir_all(folder.join(part))?;
     }
     for binary in ["trial", "broker"] {
-        let built = target.join("dist").join(binary);
+        let built = binaries.join(binary);
         std::fs::copy(&built, folder.join("bin").join(binary)).with_context(|| built.display().to_string())?;
         let print = |words: &[&str]| {
             let mut command = Command::new(&built);

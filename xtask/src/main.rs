@@ -28,8 +28,12 @@ enum Task {
     Tidy,
     /// Check that `trial` finds each planted bug, and that the scenario passes without it
     Museum(museum::MuseumArgs),
-    /// Write an archive with `trial`, `broker`, completions, manual pages and the scenarios
-    Dist,
+    /// Write an archive with `trial`, `broker`, completions, manual pages and the scenarios, and a Python wheel
+    Dist {
+        /// The Cargo profile
+        #[arg(long, default_value = "dist")]
+        profile: String,
+    },
 }
 
 fn main() -> ExitCode {
@@ -37,7 +41,7 @@ fn main() -> ExitCode {
         Task::Check(args) => check::check(&root, &args),
         Task::Tidy => tidy::tidy(&root),
         Task::Museum(args) => museum::museum(&root, &args),
-        Task::Dist => dist::dist(&root),
+        Task::Dist { profile } => dist::dist(&root, &profile),
     });
     match result {
         Ok(()) => ExitCode::SUCCESS,

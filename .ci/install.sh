@@ -1,0 +1,61 @@
+#!/usr/bin/env bash
+# Installs the last commit in each way that docs/INSTALL.md describes, outside the checkout, and uses the result.
+#
+#   .ci/install.sh                all parts: flag git dist project
+#   PROFILE=dev .ci/install.sh    with another Cargo profile than users get
+set -euo pipefail
+
+root=$(cd "$(dirname "$(readlink -f "$0")")/.." && pwd)
+CARGO_TARGET_DIR=$(cd "$root" && readlink -m "${CARGO_TARGET_DIR:-target}")
+export CARGO_TARGET_DIR
+commit=$(git -C "$root" rev-parse HEAD)
+work=$(mktemp -d)
+trap 'rm -rf "$work"' EXIT
+cd "$work"
+git clone -q --bare "$root" repository
+url=file://$work/repository
+profile=(${PROFILE:+--profile "$PROFILE"})
+
+# Runs a scenario and its "Run again" line in an empty folder. $1: the folder with the programs.
+use() (
+  PATH=$1:$PATH
+  cd "$(mktemp -d -p "$work")"
+  trial --version | grep -F "${commit:0:7}"
+  broker dev --port 0 -- true
+  trial run leader-crash --seed 42 >first
+  again=$(sed -n 's/^Run again *//p' first)
+  [[ $again == 'trial run '* ]]
+  sh -c "$again" >second
+  grep '^Fingerprint' first
+  diff <(grep '^Fingerprint' first) <(grep '^Fingerprint' second)
+)
+
+[ "$#" -gt 0 ] || set -- flag git dist project
+for part in "$@"; do
+  case $part in
+    flag)
+      RUSTFLAGS='' cargo check --manifest-path "$root/Cargo.toml" -p sim 2>log || true
+      grep -m 1 '^error' log | grep -F 'RUSTFLAGS="--cfg madsim"'
+      ;;
+    git)
+      RUSTFLAGS='--cfg madsim' cargo install --locked --git "$url" scenarios broker-server --root "$work/git" "${profile[@]}"
+      use "$work/git/bin"
+      ;;
+    dist)
+      rm -f "$CARGO_TARGET_DIR"/dist/*.{whl,tar.gz}
+      (cd "$root" && cargo xtask dist "${profile[@]}")
+      tar -xzf "$CARGO_TARGET_DIR"/dist/*.tar.gz
+      use "$work"/kafka-trial-*/bin
+      python3 -m venv venv
+      venv/bin/pip install -q --no-index --disable-pip-version-check "$CARGO_TARGET_DIR"/dist/*.whl
+      use "$work/venv/bin"
+      ;;
+    project)
+      cp -r "$root/scenarios/examples/project" .
+      sed -i "s|{ path = .* }|{ git = \"$url\" }|" project/Cargo.toml
+      (cd project && cargo test)
+      ;;
+    *) echo "install.sh: unknown part $part" >&2; exit 2 ;;
+  esac
+  echo "ok   $part"
+done
