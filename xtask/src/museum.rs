@@ -15,6 +15,9 @@ pub(crate) struct MuseumArgs {
     /// Maximum number of seeds to find a bug, and number of seeds with which each scenario must pass without it
     #[arg(long, default_value_t = 20)]
     seeds: u64,
+    /// Number of seeds with which each scenario must pass without its bug, in place of `--seeds`
+    #[arg(long)]
+    clean_seeds: Option<u64>,
 }
 
 /// The exit code of `trial` for a violated guarantee.
@@ -58,7 +61,7 @@ pub(crate) fn museum(root: &Path, args: &MuseumArgs) -> Result<()> {
     // Several bugs can have the same scenario.
     let scenarios: BTreeSet<&str> = bugs.iter().map(|(_, scenario, _)| *scenario).collect();
     let outcome = stage("the same scenarios without a bug", || {
-        let runs = (args.seeds * scenarios.len() as u64).to_string();
+        let runs = (args.clean_seeds.unwrap_or(args.seeds) * scenarios.len() as u64).to_string();
         let words: Vec<&str> = ["--quiet", "explore", "--seeds", &runs].into_iter().chain(scenarios).collect();
         match code_and_output_of(call(&words))? {
             (0, _) => Ok(()),
