@@ -397,8 +397,8 @@ checks! {
         "A coordinator that works waits no longer than the rebalance timeout for a member to join, to assign or to revoke partitions.",
         "max.poll.interval.ms; KIP-62, KIP-848";
     TRANSACTION_TIMEOUT = WhiteBox "transaction-timeout",
-        "A transaction stayed open after its timeout",
-        "A coordinator that works aborts a transaction at its first search after the transaction's timeout.",
+        "A transaction stayed open for too long",
+        "A coordinator that works aborts a transaction at its first search after the transaction's timeout, and completes a decided one without delay.",
         "transaction.timeout.ms, transaction.abort.timed.out.transaction.cleanup.interval.ms; KIP-98";
     LAST_STABLE_OFFSET = WhiteBox "last-stable-offset",
         "A fetch returned a wrong last stable offset",

@@ -312,7 +312,7 @@ last one completes it.",
 another request, so that the coordinator waited for it forever or wrote the markers again. Correct: \
 a result belongs to exactly one request.",
         scenario: "exactly-once",
-        check: "canaries",
+        check: "transaction-timeout",
     },
     PlantedBug {
         bug: Bug::T16,
@@ -379,7 +379,7 @@ the same records. Correct: check the member's generation when its offsets are wr
 crash, its successor did not know the partition, and the commit left it out. Correct: confirm a \
 partition when the record about it is committed.",
         scenario: "money-transfers",
-        check: "transactions-decided",
+        check: "transaction-data",
     },
     PlantedBug {
         bug: Bug::T30,
@@ -439,7 +439,7 @@ the records twice, the offsets of all later records are shifted, and two replica
 below the high watermark. Correct: a response counts only if it belongs to the outstanding fetch, and a batch is appended \
 only if it has the next offset and an epoch that is not older than the last one in the log.",
         scenario: "late-fetch-response",
-        check: "log-matching",
+        check: "no-panic",
     },
     PlantedBug {
         bug: Bug::Z12,

@@ -18,7 +18,7 @@ use broker_types::{CoordinatorKind, GroupId, LeaderEpoch, NodeId, Observation, T
 use groups::{Group, Requests};
 use std::collections::BTreeMap;
 use std::time::Duration;
-use transactions::OpenTransactions;
+use transactions::{DecidedTransactions, OpenTransactions};
 
 /// The shortest time between two checks of all deadlines.
 const INTERVAL_NS: u64 = 100_000_000;
@@ -54,6 +54,7 @@ struct Coordinator {
     may_lack_records: bool,
     groups: BTreeMap<GroupId, Group>,
     transactions: OpenTransactions,
+    decided: DecidedTransactions,
 }
 
 /// A time in which a coordinator works.
@@ -138,8 +139,8 @@ impl Timeouts {
                 let (home, epoch) = ((fact.kind, fact.partition), fact.leader_epoch);
                 if self.coordinators.get(&home).is_none_or(|known| known.epoch <= epoch) {
                     let may_lack_records = find_home(sets, home).is_none_or(|set| set.is_below_min_isr(ctx, node));
-                    let (groups, transactions) = Default::default();
-                    let new = Coordinator { node, epoch, watch: None, may_lack_records, groups, transactions };
+                    let (groups, transactions, decided) = Default::default();
+                    let new = Coordinator { node, epoch, watch: None, may_lack_records, groups, transactions, decided };
                     self.coordinators.insert(home, new);
                 }
                 return;
@@ -167,7 +168,10 @@ impl Timeouts {
             Observation::GroupChanged(fact) => groups.entry(fact.group.clone()).or_default().changed(at, fact),
             Observation::MemberChanged(fact) => groups.entry(fact.group.clone()).or_default().member_changed(at, fact),
             Observation::MemberGone(fact) => groups.entry(fact.group.clone()).or_default().member_gone(&fact.member),
-            Observation::TransactionChanged(fact) => coordinator.transactions.changed(at, fact),
+            Observation::TransactionChanged(fact) => {
+                coordinator.transactions.changed(at, fact);
+                coordinator.decided.changed(at, fact);
+            }
             _ => {}
         }
     }
@@ -239,6 +243,7 @@ impl Timeouts {
             coordinator.update_watch(ctx, around, home, at);
             let Some(watch) = coordinator.watch else { continue };
             coordinator.transactions.check(ctx, out, &watch, &self.transaction_timeouts, at);
+            coordinator.decided.check(ctx, around, out, &watch, (home, sets), at);
             for (name, group) in &mut coordinator.groups {
                 let Some(requests) = self.requests.get(name) else { continue };
                 if group.generation.is_none() {

@@ -1,12 +1,14 @@
 //! Transactions that stay open for too long.
 
 use super::{Wait, Watch};
+use crate::conditions::{Conditions, Surroundings};
 use crate::context::Context;
 use crate::findings::Findings;
 use crate::history::SimTime;
 use crate::registry::TRANSACTION_TIMEOUT;
+use crate::replication::replica_set::ReplicaSet;
 use broker_types::observation::TransactionChanged;
-use broker_types::{TransactionState, TransactionalId};
+use broker_types::{LeaderEpoch, TopicIdPartition, TransactionState, TransactionalId};
 use std::collections::BTreeMap;
 use std::time::Duration;
 
@@ -46,6 +48,55 @@ impl OpenTransactions {
             let busy = Duration::from_nanos(open.changed.0.saturating_sub(open.began.0));
             let wait = Wait { from: open.began, to: at, timeout: timeout.max(busy) + watch.timers.transaction_check };
             !watch.check(ctx, out, TRANSACTION_TIMEOUT, wait, || format!("a transaction of {id} stayed open"))
+        });
+    }
+}
+
+/// After a disturbance, a request for markers may have to time out (30 s), and a refused marker waits for its retry (10 s).
+const AFTERMATH_NS: u64 = 40_000_000_000;
+
+/// The transactions of one coordinator that wait for their markers: since when, and in which partitions.
+#[derive(Clone, Debug, Default)]
+pub(super) struct DecidedTransactions(BTreeMap<TransactionalId, (SimTime, Box<[TopicIdPartition]>)>);
+
+impl DecidedTransactions {
+    pub(super) fn changed(&mut self, at: SimTime, fact: &TransactionChanged) {
+        if matches!(fact.state, TransactionState::PrepareCommit | TransactionState::PrepareAbort) {
+            self.0.insert(fact.transactional_id.clone(), (at, fact.partitions.clone()));
+        } else {
+            self.0.remove(&fact.transactional_id);
+        }
+    }
+
+    /// Reports each late transaction once. Markers share their requests, so one broken node can delay all of them.
+    pub(super) fn check(
+        &mut self,
+        ctx: &Context,
+        around: &Surroundings,
+        out: &mut Findings,
+        watch: &Watch,
+        (home, sets): (&ReplicaSet, &[ReplicaSet]),
+        at: SimTime,
+    ) {
+        // Partitions refuse the markers of a coordinator that has lost records.
+        if *around.conditions() != Conditions::default() || home.is_outdated(LeaderEpoch(0)) {
+            return;
+        }
+        self.0.retain(|id, (decided, partitions)| {
+            let mut own = sets.iter().filter(|set| partitions.contains(&set.id()));
+            let Some(calm) = own.try_fold(watch.since, |calm, set| Some(calm.max(set.commits_since(ctx, around)?)))
+            else {
+                return true;
+            };
+            // Its markers may wait for the request before them.
+            let wait = Wait {
+                from: SimTime(calm.0.saturating_add(AFTERMATH_NS)).max(*decided),
+                to: at,
+                timeout: watch.commit * 2,
+            };
+            !watch.check(ctx, out, TRANSACTION_TIMEOUT, wait, || {
+                format!("a decided transaction of {id} waited for its markers")
+            })
         });
     }
 }

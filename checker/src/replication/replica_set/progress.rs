@@ -84,6 +84,11 @@ impl ReplicaSet {
         self.leaders.iter().any(|leader| leader.node == node && leader.isr.len() < ctx.rules(self.id).min_isr as usize)
     }
 
+    /// Since when the registered leader can commit records undisturbed.
+    pub(crate) fn commits_since(&self, ctx: &Context, around: &Surroundings) -> Option<SimTime> {
+        Some(self.commits_within(ctx, around, self.progress.leader?, self.progress.leader_epoch)?.0)
+    }
+
     /// The partition was deleted.
     pub(crate) fn deleted(&mut self) {
         self.progress = Progress::default();

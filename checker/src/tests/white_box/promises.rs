@@ -231,3 +231,12 @@ fn an_offset_is_pending_from_its_acknowledgment_until_its_marker_or_its_loss() {
         assert_eq!(failed(&story(), &[end, Gets(1, stable_offset(false))]), "");
     }
 }
+
+#[test]
+fn a_decided_transaction_completes_while_everything_works() {
+    let decided = transaction("transfer", 50, 0, TransactionState::PrepareAbort, &[]);
+    assert_eq!(failed(&story(), &[decided.clone(), Waits(20)]), "");
+    assert_eq!(failed(&story(), &[decided.clone(), Waits(23)]), "transaction-timeout");
+    let down = Under(Conditions { down: [NodeId(1)].into(), ..Conditions::default() });
+    assert_eq!(failed(&story(), &[down, decided, Waits(99)]), "");
+}
