@@ -1,6 +1,7 @@
 //! The white box: checks what brokers and controllers report, while the run goes on.
 
 use crate::calls::{Call, Received, Sent};
+use crate::clients::{ClientFailure, ClientRole};
 use crate::conditions::{Conditions, Surroundings};
 use crate::context::{Context, Excuse, Loss, LossKind};
 use crate::end_state::EndState;
@@ -25,7 +26,8 @@ use broker_types::observation::{
     Appended, BecameFollower, BecameLeader, PartitionChanged, QuorumFollower, QuorumLeader,
 };
 use broker_types::{
-    CoordinatorKind, Mark, NodeId, Observation, Offset, ProducerEpoch, ProducerId, ReplicaRole, TopicIdPartition,
+    CoordinatorKind, ErrorCode, Mark, NodeId, Observation, Offset, ProducerEpoch, ProducerId, ReplicaRole,
+    TopicIdPartition,
 };
 use std::collections::BTreeMap;
 
@@ -228,7 +230,7 @@ impl WhiteBox {
                 self.transactions.changed(source, out, fact, &self.coordinator_losses);
             }
             Observation::TransactionMarker(fact) => {
-                self.transactions.marker_written(source, out, fact, &self.coordinator_losses)
+                self.transactions.marker_written(source, out, fact, &self.coordinator_losses);
             }
 
             // No check needs the others.
@@ -243,7 +245,7 @@ impl WhiteBox {
         set.progressed(&self.ctx, &self.surroundings, at, &mut self.findings);
         match fact.role {
             ReplicaRole::Leader => {
-                self.transactions.appended(source, &mut self.findings, set, fact, &self.coordinator_losses)
+                self.transactions.appended(source, &mut self.findings, set, fact, &self.coordinator_losses);
             }
             ReplicaRole::Follower if is_new => self.transactions.copied(at, fact),
             ReplicaRole::Follower => {}
@@ -367,6 +369,20 @@ impl WhiteBox {
         }
         if matches!(kind, LossKind::PowerLoss | LossKind::DiskWipe) {
             self.node_down(node, at);
+        }
+    }
+
+    /// Whether a fault can be the cause of a client's fatal error. With transaction version 2, the state of a transaction
+    /// contradicts its client only after the coordinator has aborted it.
+    #[must_use]
+    pub fn can_follow_from_fault(&self, failure: &ClientFailure) -> bool {
+        match &failure.role {
+            ClientRole::Producer(id)
+                if failure.code == ErrorCode::InvalidTxnState && self.ctx.transaction_version.0 >= 2 =>
+            {
+                self.coordinator_losses.has_aborted(&id.as_str().into(), failure.since, failure.at)
+            }
+            _ => true,
         }
     }
 

@@ -197,8 +197,8 @@ a transaction can only be aborted.",
         story: "When a producer got no answer to its request to end a transaction, it began the next one. The old \
 transaction could still be open, so the next commit included its records, which the application had \
 sent again. Correct: first find out how the old transaction ended, or get a new epoch.",
-        scenario: "transactions-below-min-isr",
-        check: "canaries",
+        scenario: "unanswered-end",
+        check: "fatal-error",
     },
     PlantedBug {
         bug: Bug::R01,

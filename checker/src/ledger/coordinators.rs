@@ -44,6 +44,8 @@ struct Transactional {
     /// The times in which its coordinator may have been behind the partitions.
     setbacks: Vec<Setback>,
     is_open: bool,
+    /// When it reported an abort, ascending.
+    aborts: Vec<SimTime>,
     /// EndTxn requests that have not decided a transaction.
     requests: Vec<EndRequest>,
     /// A late EndTxn has decided the current transaction.
@@ -153,6 +155,7 @@ impl CoordinatorLosses {
         self.owners.entry(producer).or_insert_with(|| id.clone());
         let known = self.transactions.entry(id.clone()).or_default();
         known.reports.push(at);
+        known.aborts.extend(matches!(state, PrepareAbort | CompleteAbort).then_some(at));
         let is_new_epoch = known.epochs.get(&producer).is_none_or(|highest| *highest < producer_epoch);
         let is_behind = known.setbacks.last().is_some_and(|setback| setback.until == NEVER);
         // Behind the partitions, a new epoch counts only once its markers are written.
@@ -177,6 +180,10 @@ impl CoordinatorLosses {
             }
             _ => {}
         }
+    }
+
+    pub(crate) fn has_aborted(&self, id: &TransactionalId, from: SimTime, to: SimTime) -> bool {
+        self.transactions.get(id).is_some_and(|known| any_between(&known.aborts, from, to))
     }
 
     fn of_producer(&self, producer: ProducerId) -> Option<&Transactional> {

@@ -128,6 +128,7 @@ const CATALOG: &[(&str, &str)] = embedded![
     "transactions/old-and-new-clients",
     "transactions/old-transaction-version",
     "transactions/transaction-version-upgrade",
+    "transactions/unanswered-end",
     "transactions/late-commit-of-old-client",
     "disk/disk-io-error",
     "disk/full-disk",

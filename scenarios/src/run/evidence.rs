@@ -42,10 +42,10 @@ impl Notes {
         });
         end.clients = shared.members.len() as u64 + producers.sum::<u64>();
         end.client_failures = shared.client_failures();
-        for failure in &mut end.client_failures {
-            failure.was_disturbed |= is_disturbed(scenario, &faults, failure);
-        }
         let judge = shared.take_judge().expect("taken once");
+        for failure in &mut end.client_failures {
+            failure.was_disturbed |= is_disturbed(scenario, &faults, failure) && judge.can_follow_from_fault(failure);
+        }
         let context = Context {
             ledger: Some(judge.ledger()),
             excuses: Some(judge.excuses()),
