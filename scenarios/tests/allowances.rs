@@ -39,7 +39,6 @@ static RUNS: LazyLock<Vec<(Context, History)>> =
     LazyLock::new(|| FAULTS.iter().map(|faults| with_losses(faults)).collect());
 
 /// The first run of these faults that loses acknowledged records.
-#[expect(clippy::disallowed_methods, reason = "the run writes its history to a real file")]
 fn with_losses(faults: &str) -> (Context, History) {
     let scenario = scenarios::file::parse("allowances.toml", &format!("{CLUSTER}{faults}")).unwrap();
     let dir = tempfile::tempdir().unwrap();

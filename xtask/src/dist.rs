@@ -16,7 +16,7 @@ pub(crate) fn dist(root: &Path, profile: &str) -> Result<()> {
     build("broker-server")?;
     match wheel::maturin(root) {
         Some(maturin) => {
-            stage("wheel", || wheel::build(root, &maturin, profile, &binaries.join("broker"), &target.join("dist")))?
+            stage("wheel", || wheel::build(root, &maturin, profile, &binaries.join("broker"), &target.join("dist")))?;
         }
         None => eprintln!("    the wheel was NOT built: install maturin, or Python with venv"),
     }

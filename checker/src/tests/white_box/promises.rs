@@ -116,7 +116,7 @@ pub(super) fn judge(story: &[Event]) -> Vec<CheckResult> {
 pub(super) const CHANGES: &[(&str, &str, Change)] = &[
     ("session-timeout", "a silent member is removed too late", |story| replace(story, &Waits(58), &[Waits(61)])),
     ("rebalance-timeout", "a member keeps a partition that it must revoke", |story| {
-        replace(story, &Waits(9), &[Waits(21)])
+        replace(story, &Waits(9), &[Waits(21)]);
     }),
     ("transaction-timeout", "a transaction is aborted too late", |story| replace(story, &Waits(29), &[Waits(32)])),
     ("last-stable-offset", "a transaction is readable before its marker is committed", |story| {
