@@ -3,9 +3,10 @@
 //! The same finding can be a violation or a documented possibility. A record acknowledged with acks=1 may be lost with
 //! its leader. A record acknowledged with acks=all may not, unless no replica with it is in sync or eligible.
 
+mod listed;
+
 use crate::history::{SessionId, SimTime, ValueId};
 use crate::ledger::{LedgerEntry, Reason};
-use crate::timeouts::CoordinatorTimers;
 use broker_types::{CoordinatorKind, NodeId, TopicId, TopicIdPartition};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
@@ -213,6 +214,17 @@ impl Patience {
     pub(crate) fn high_watermark_ns(&self) -> u64 {
         u64::try_from(self.high_watermark.as_nanos()).unwrap_or(u64::MAX)
     }
+}
+
+/// The settings of brokers on which the timeouts of groups and transactions depend.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub struct CoordinatorTimers {
+    /// `group.consumer.session.timeout.ms`
+    pub consumer_session: Duration,
+    /// `group.initial.rebalance.delay.ms`
+    pub initial_rebalance_delay: Duration,
+    /// `transaction.abort.timed.out.transaction.cleanup.interval.ms`
+    pub transaction_check: Duration,
 }
 
 /// Everything that checks need besides the history.

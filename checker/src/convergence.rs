@@ -1,6 +1,7 @@
 //! Liveness: what a cluster must look like some time after the last fault ended.
 
-use crate::clients;
+mod clients;
+
 use crate::context::{Context, seconds};
 use crate::end_state::{BatchEnd, ControllerEnd, Convergence, EndState, PartitionEnd, Readable, ReplicaEnd};
 use crate::findings::Findings;

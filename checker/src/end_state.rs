@@ -1,10 +1,11 @@
 //! The state of a cluster at the end of a run.
 
+mod failures;
 mod files;
 
+pub use failures::{ClientFailure, ClientRole};
 pub use files::{LastBatch, OffsetEntry, ProducerRow, SegmentEnd, SnapshotEnd, TimeEntry};
 
-use crate::clients::ClientFailure;
 use crate::registration::Registration;
 use broker_types::{GroupId, GroupState, LeaderEpoch, NodeId, Offset, ProducerStamp, TopicIdPartition};
 use std::collections::BTreeMap;

@@ -8,10 +8,10 @@
 //! Each returns one [`CheckResult`] per check of [`CHECKS`]. [`verdict`] combines them.
 
 mod calls;
-mod clients;
 mod conditions;
 mod context;
 mod convergence;
+mod coordinator_losses;
 mod end_state;
 mod exactly_once;
 mod examples;
@@ -41,16 +41,16 @@ mod verdict;
 pub use calls::{Call, FetchedPartition, Received, Sent};
 pub use checker_histories::readers::decode as decode_history;
 pub use checker_histories::{Conventions, Level};
-pub use clients::{ClientFailure, ClientRole};
 pub use conditions::Conditions;
 pub use context::{
-    Allowed, Cleanup, Compaction, Context, Excuse, ExcuseKind, Loss, LossKind, OffsetReset, PartitionRules, Patience,
-    SourceNames, TransactionVersion,
+    Allowed, Cleanup, Compaction, Context, CoordinatorTimers, Excuse, ExcuseKind, Loss, LossKind, OffsetReset,
+    PartitionRules, Patience, SourceNames, TransactionVersion,
 };
 pub use convergence::converged;
 pub use end_state::{
-    Awaited, BatchEnd, BrokerEnd, Canary, ControllerEnd, Convergence, EndState, GroupEnd, Idle, ImageEnd, LastBatch,
-    OffsetEntry, PartitionEnd, ProducerRow, Readable, ReplicaEnd, SegmentEnd, SnapshotEnd, TimeEntry, Unrecovered,
+    Awaited, BatchEnd, BrokerEnd, Canary, ClientFailure, ClientRole, ControllerEnd, Convergence, EndState, GroupEnd,
+    Idle, ImageEnd, LastBatch, OffsetEntry, PartitionEnd, ProducerRow, Readable, ReplicaEnd, SegmentEnd, SnapshotEnd,
+    TimeEntry, Unrecovered,
 };
 pub use examples::{Example, example};
 pub use exchanges::{Exchange, Fetched};
@@ -68,7 +68,6 @@ pub use ordering::lag::{RealtimeLag, realtime_lag};
 pub use recorded::{Judged, Model, Options, judge_text};
 pub use registration::Registration;
 pub use registry::{CHECKS, CheckInfo, Evidence};
-pub use timeouts::CoordinatorTimers;
 pub use verdict::{AllowedFinding, CheckOutcome, CheckResult, Progress, Subject, Verdict, Violation, verdict};
 
 #[cfg(test)]

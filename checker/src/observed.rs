@@ -1,10 +1,10 @@
 //! The white box: checks what brokers and controllers report, while the run goes on.
 
 use crate::calls::{Call, Received, Sent};
-use crate::clients::{ClientFailure, ClientRole};
 use crate::conditions::{Conditions, Surroundings};
 use crate::context::{Context, Excuse, Loss, LossKind};
-use crate::end_state::EndState;
+use crate::coordinator_losses::CoordinatorLosses;
+use crate::end_state::{ClientFailure, ClientRole, EndState};
 use crate::exchanges::Exchange;
 use crate::findings::{Findings, Source};
 use crate::groups::Groups;
@@ -12,7 +12,6 @@ use crate::history::{SimTime, ValueId};
 use crate::isr::eligible::EligibleLeaders;
 use crate::isr::proposals::Proposals;
 use crate::isr::registrations::Registrations;
-use crate::ledger::coordinators::CoordinatorLosses;
 use crate::ledger::{LedgerEntry, Lost, Reason};
 use crate::registry::{Evidence, LOG_MATCHING, METADATA_LOG_MATCHING};
 use crate::replication::cleanup;

@@ -41,3 +41,15 @@ impl Registration {
         )
     }
 }
+
+/// Why the leader of a registration was a candidate.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(crate) enum Candidate {
+    /// It was in the ISR. Also if the partition is new or has no leader.
+    InSync,
+    /// It was eligible.
+    Eligible,
+    /// It was the last leader, and all eligible replicas have shut down uncleanly.
+    LastLeader,
+    Other,
+}

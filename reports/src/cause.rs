@@ -4,6 +4,7 @@ use crate::fault::{merged, phrase};
 use crate::life::{Step, life};
 use crate::story::{Concern, Replicas};
 use crate::text::{counted, moment};
+use crate::timeline::partition;
 use crate::{RunReport, Timeline, story};
 use broker_types::{Offset, TopicIdPartition};
 use checker::{CHECKS, CheckInfo, Evidence, Lost, Reason, Subject, Violation};
@@ -166,18 +167,6 @@ fn sentence(report: &RunReport, first: &Violation) -> String {
 
 fn record(timeline: &Timeline, subject: &Subject) -> Option<(TopicIdPartition, Offset)> {
     Some((partition(timeline, &subject.log)?, Offset(subject.offset?)))
-}
-
-/// The partition with that name: `orders-0`.
-pub(crate) fn partition(timeline: &Timeline, name: &str) -> Option<TopicIdPartition> {
-    if name == timeline.partition_name(TopicIdPartition::METADATA) {
-        return Some(TopicIdPartition::METADATA);
-    }
-    // Of partitions with the same name, the last one existed at the end.
-    let mut known = timeline.observed.iter().rev().filter_map(|observed| observed.fact.partition());
-    let (topic, index) = name.rsplit_once('-')?;
-    let index: i32 = index.parse().ok()?;
-    known.find(|known| known.partition == index && timeline.topics.get(&known.topic).is_some_and(|name| name == topic))
 }
 
 /// The life of a record, with the checks that were violated on the way.

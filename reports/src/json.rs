@@ -1,7 +1,7 @@
 //! `trial run --format json`. The schema is `schemas/run.v1.json`. Times are milliseconds of simulated time.
 
 use crate::allowed::{Harm, allowances};
-use crate::terminal::SHORT_STORY;
+use crate::story::SHORT_STORY;
 use crate::{CheckLine, RunReport, answer, cause, groups, outages, story};
 use checker::{Context, Reason, Violation};
 use serde_json::{Value, json};

@@ -16,6 +16,9 @@ use broker_types::{NodeId, Observation, Offset, TopicIdPartition};
 use std::collections::BTreeSet;
 use std::time::Duration;
 
+/// The number of events in a story that is not verbose.
+pub(crate) const SHORT_STORY: usize = 8;
+
 /// Equal events of several partitions become one line if they are this close.
 const CLOSE: Duration = Duration::from_secs(1);
 /// A line names at most this many partitions.

@@ -5,15 +5,13 @@ use crate::cause::Cause;
 use crate::fault::merged;
 use crate::printable::{printable, printable_line};
 use crate::run_report::{Standing, tally};
+use crate::story::SHORT_STORY;
 use crate::text::{counted, labeled, moment, number, seconds, wrapped};
 use crate::{CheckLine, Checked, FaultLine, RunReport, Timeline, answer, cause, groups, outages, story};
 use checker::{Context, Verdict, Violation};
 use owo_colors::{OwoColorize, Style};
 use std::fmt::Write;
 use std::time::Duration;
-
-/// The number of events in a story that is not verbose.
-pub(crate) const SHORT_STORY: usize = 8;
 
 /// Where the notes on the right start.
 const NOTES: usize = 76;

@@ -192,3 +192,15 @@ impl Timeline {
         }
     }
 }
+
+/// The partition with that name: `orders-0`.
+pub(crate) fn partition(timeline: &Timeline, name: &str) -> Option<TopicIdPartition> {
+    if name == timeline.partition_name(TopicIdPartition::METADATA) {
+        return Some(TopicIdPartition::METADATA);
+    }
+    // Of partitions with the same name, the last one existed at the end.
+    let mut known = timeline.observed.iter().rev().filter_map(|observed| observed.fact.partition());
+    let (topic, index) = name.rsplit_once('-')?;
+    let index: i32 = index.parse().ok()?;
+    known.find(|known| known.partition == index && timeline.topics.get(&known.topic).is_some_and(|name| name == topic))
+}

@@ -1,24 +1,13 @@
 //! Eligible leader replicas (KIP-966): which replicas outside the ISR may lead.
 
 use crate::findings::{Findings, Source};
+use crate::registration::Candidate;
 use crate::registry::ELIGIBLE_LEADERS;
 use crate::replication::replica_set::ReplicaSet;
 use crate::verdict::about;
 use broker_types::observation::{FeatureChanged, PartitionChanged};
 use broker_types::{NodeId, TopicIdPartition};
 use std::collections::{BTreeMap, BTreeSet};
-
-/// Why the leader of a registration was a candidate.
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub(crate) enum Candidate {
-    /// It was in the ISR. Also if the partition is new or has no leader.
-    InSync,
-    /// It was eligible.
-    Eligible,
-    /// It was the last leader, and all eligible replicas have shut down uncleanly.
-    LastLeader,
-    Other,
-}
 
 #[derive(Clone, Debug, Default)]
 pub(crate) struct EligibleLeaders {

@@ -2,13 +2,13 @@
 //!
 //! Each change is reported once, by the first node that has replayed it. A second report is a contradiction.
 
-use super::eligible::{Candidate, EligibleLeaders};
+use super::eligible::EligibleLeaders;
 use crate::context::Context;
 use crate::end_state::ImageEnd;
 use crate::findings::{Findings, Source};
 use crate::history::SimTime;
 use crate::ledger::Reason;
-use crate::registration::Registration;
+use crate::registration::{Candidate, Registration};
 use crate::registry::{
     BROKER_EPOCHS, CLEAN_ELECTION, ISR_OF_REPLICAS, ISR_UNFENCED, LEADER_IN_ISR, REGISTRATION_AGREEMENT,
     REGISTRATION_EPOCHS,

@@ -15,8 +15,8 @@ mod voters;
 use crate::context::Context;
 use crate::findings::{Findings, Source};
 use crate::history::SimTime;
-use crate::isr::eligible::Candidate;
 use crate::ledger::{LedgerEntry, Reason};
+use crate::registration::Candidate;
 use crate::registry::{
     COMMIT_PROGRESS, CheckInfo, HIGH_WATERMARK, LEADER_COMPLETENESS, LEADER_PER_EPOCH, LOG_MATCHING,
     METADATA_LEADER_COMPLETENESS, METADATA_LOG_MATCHING, QUORUM_HIGH_WATERMARK, QUORUM_LEADER_PER_EPOCH,

@@ -8,10 +8,10 @@ mod transactions;
 
 use crate::calls::{Call, Received, Sent};
 use crate::conditions::{Conditions, Surroundings};
-use crate::context::{Context, seconds};
+use crate::context::{Context, CoordinatorTimers, seconds};
+use crate::coordinator_losses::CoordinatorLosses;
 use crate::findings::{Findings, Source};
 use crate::history::SimTime;
-use crate::ledger::coordinators::CoordinatorLosses;
 use crate::registry::CheckInfo;
 use crate::replication::replica_set::ReplicaSet;
 use broker_types::{CoordinatorKind, GroupId, LeaderEpoch, NodeId, Observation, TransactionalId};
@@ -22,17 +22,6 @@ use transactions::{DecidedTransactions, OpenTransactions};
 
 /// The shortest time between two checks of all deadlines.
 const INTERVAL_NS: u64 = 100_000_000;
-
-/// The settings of brokers on which the timeouts of groups and transactions depend.
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub struct CoordinatorTimers {
-    /// `group.consumer.session.timeout.ms`
-    pub consumer_session: Duration,
-    /// `group.initial.rebalance.delay.ms`
-    pub initial_rebalance_delay: Duration,
-    /// `transaction.abort.timed.out.transaction.cleanup.interval.ms`
-    pub transaction_check: Duration,
-}
 
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Timeouts {

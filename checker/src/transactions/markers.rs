@@ -1,10 +1,10 @@
 //! Transactional data in partitions, and the markers that end it.
 
 use super::{Key, states::States};
+use crate::coordinator_losses::CoordinatorLosses;
 use crate::findings::{Findings, Source};
 use crate::history::SimTime;
 use crate::ledger::Reason;
-use crate::ledger::coordinators::CoordinatorLosses;
 use crate::registry::{CheckInfo, TRANSACTION_DATA, TRANSACTION_MARKERS};
 use crate::verdict::about;
 use broker_types::observation::{Appended, TransactionChanged, TransactionMarker};

@@ -4,9 +4,9 @@ mod markers;
 mod sequences;
 mod states;
 
+use crate::coordinator_losses::CoordinatorLosses;
 use crate::findings::{Findings, Source};
 use crate::history::SimTime;
-use crate::ledger::coordinators::CoordinatorLosses;
 use crate::replication::replica_set::ReplicaSet;
 use broker_types::observation::{Acknowledged, Appended, TransactionChanged, TransactionMarker};
 use broker_types::{NodeId, Offset, ProducerId, TopicIdPartition, TransactionalId};

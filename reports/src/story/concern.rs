@@ -21,7 +21,7 @@ impl<'a> Concern<'a> {
     pub(crate) fn of(timeline: &'a Timeline, violation: &Violation) -> Self {
         let is_named = |name: &str| violation.evidence.iter().any(|line| mentions(line, name));
         // The subject can also be a group or a transactional id.
-        let subject = violation.subject.as_ref().and_then(|subject| crate::cause::partition(timeline, &subject.log));
+        let subject = violation.subject.as_ref().and_then(|subject| crate::timeline::partition(timeline, &subject.log));
         let mut partitions: Vec<TopicIdPartition> = match subject {
             Some(partition) => vec![partition],
             None => {

@@ -403,6 +403,12 @@ pub(crate) fn properties(scenario: &Scenario, node: NodeId) -> BTreeMap<String, 
     properties
 }
 
+/// The error of the first node that would not start with its whole configuration.
+pub(crate) fn refused_by_nodes(scenario: &Scenario) -> Option<broker_server::ConfigError> {
+    let error_of = |node| Config::from_properties(&properties(scenario, node)).err();
+    scenario.cluster.node_ids().find_map(error_of)
+}
+
 /// `bootstrap.servers` of a scenario.
 #[must_use]
 pub fn bootstrap(scenario: &Scenario) -> Vec<(String, u16)> {

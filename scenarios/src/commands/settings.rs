@@ -50,7 +50,7 @@ impl Settings {
         let mut shortened = scenario.clone();
         shortened.run.duration.0 = scenario.run.duration.0.min(until.unwrap_or(Duration::MAX));
         let mut errors = unmet_needs(&shortened, self.max_memory);
-        errors.extend(file::refused_by_nodes(scenario).map(|error| error.to_string()));
+        errors.extend(crate::cluster::refused_by_nodes(scenario).map(|error| error.to_string()));
         errors.extend(refused_workloads(scenario));
         if errors.is_empty() { Ok(()) } else { Err(refuse(named, &errors, INVALID_FILE)) }
     }

@@ -71,7 +71,7 @@ pub use run::{Budget, Heal, Run};
 pub use scenario::*;
 pub use schema::schema;
 pub use supported::check_supported;
-pub(crate) use supported::{config_warnings, refused_by_nodes};
+pub(crate) use supported::config_warnings;
 pub use target::{FIRST_CONTROLLER_ID, TARGETS, Target, Targets, broker_id};
 pub use workload::*;
 

@@ -106,12 +106,6 @@ pub(super) fn check_value(scope: ConfigScope, name: &str, value: &str) -> Result
     Ok(())
 }
 
-/// The error of the first node that would not start with its whole configuration.
-pub(crate) fn refused_by_nodes(scenario: &Scenario) -> Option<broker_server::ConfigError> {
-    let error_of = |node| broker_server::Config::from_properties(&crate::cluster::properties(scenario, node)).err();
-    scenario.cluster.node_ids().find_map(error_of)
-}
-
 /// The position of the last key in the path.
 fn locate(document: &DeTable<'_>, path: &[At<'_>]) -> Option<Range<usize>> {
     let mut table = document;

@@ -1,6 +1,5 @@
 //! Gathers the evidence of a run, however far it came.
 
-use super::outcome::Evidence;
 use super::time_limits;
 use crate::cluster::Shared;
 use crate::file::{Scenario, Workload};
@@ -11,6 +10,24 @@ use reports::FaultLine;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
+
+/// What a run leaves to the judge.
+pub(super) struct Evidence {
+    pub(super) recorder: Recorder,
+    pub(super) shared: Arc<Shared>,
+    pub(super) context: Context,
+    /// Results of the checks of what nodes reported, and of the end state.
+    pub(super) checks: Vec<CheckResult>,
+    pub(super) faults: Vec<FaultLine>,
+    /// Required faults that did not start or had no effect.
+    pub(super) without_effect: Vec<String>,
+    /// When all replicas were in sync after the faults; `None` if never.
+    pub(super) in_sync: Option<SimTime>,
+    /// The cluster never got ready.
+    pub(super) boot_failed: bool,
+    /// Why a part of the evidence is missing.
+    pub(super) stuck: Option<String>,
+}
 
 /// What the phases have recorded so far. It outlives the simulated world.
 #[derive(Clone)]

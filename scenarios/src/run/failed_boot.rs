@@ -1,7 +1,6 @@
 //! A cluster that does not get ready. No fault has happened yet, so that is a violation unless the scenario explains it.
 
-use super::boot::Setup;
-use super::outcome::Evidence;
+use super::evidence::{Evidence, Notes};
 use super::replicas::CatchUp;
 use super::rules;
 use super::time_limits::BOOT;
@@ -10,7 +9,7 @@ use crate::file::Scenario;
 use broker_client::ClientError;
 use broker_types::observation::CoordinatorKind;
 use broker_types::{ErrorCode, GroupId};
-use checker::{Awaited, Canary, EndState};
+use checker::{Awaited, Canary, EndState, SimTime};
 use reports::text::counted;
 
 /// What the boot waited for.
@@ -39,10 +38,10 @@ impl NotReady {
         NotReady { why, code: None, awaited: Awaited { partition, ..Awaited::default() } }
     }
 
-    pub(super) fn evidence(self, setup: &Setup) -> Evidence {
+    pub(super) fn evidence(self, scenario: &Scenario, notes: &Notes, now: SimTime) -> Evidence {
         let NotReady { mut why, code, awaited } = self;
         let mut end = EndState::default();
-        match explanation(&setup.scenario, code) {
+        match explanation(scenario, code) {
             Some(cause) => why = format!("{why}; {cause}"),
             None => end.canaries.push(Canary {
                 what: "the start of the cluster".to_owned(),
@@ -50,7 +49,7 @@ impl NotReady {
                 awaited,
             }),
         }
-        Evidence { boot_failed: true, ..setup.notes().cut_off(&setup.scenario, setup.scene.now(), end, why) }
+        Evidence { boot_failed: true, ..notes.cut_off(scenario, now, end, why) }
     }
 }
 

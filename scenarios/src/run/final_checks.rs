@@ -1,10 +1,10 @@
 //! The fourth phase: one more record goes to every partition, everything is read again, and the replicas are compared.
 
 use super::boot::Setup;
+use super::evidence::Evidence;
 use super::groups::{self, GroupResults};
 use super::heal::Recovery;
 use super::options::Phase;
-use super::outcome::Evidence;
 use super::readable::{ReadablePartitions, has_transactions};
 use super::rules;
 use crate::cluster::{Cluster, controllers_agree, end_state, metadata_ends};

@@ -1,7 +1,7 @@
 //! Runs the checks of the history, and fills a report with the verdict and the timeline.
 
+use super::evidence::Evidence;
 use super::options::Options;
-use super::outcome::Evidence;
 use super::rules;
 use crate::file::{Scenario, Workload};
 use crate::planted_bugs;

@@ -33,8 +33,8 @@ pub(crate) use refusals::refused_workloads;
 use crate::file::Scenario;
 use crate::nemesis::{Origin, Schedule, resolve};
 use boot::Setup;
+use evidence::Evidence;
 use evidence::Notes;
-use outcome::Evidence;
 use reports::RunReport;
 use sim::trace::Checkpoint;
 use std::sync::{Arc, Mutex, PoisonError};
@@ -70,7 +70,7 @@ pub fn run_traced(scenario: &Scenario, seed: u64, options: &Options) -> (RunRepo
 
 async fn phases(setup: &Setup, schedule: Schedule) -> Evidence {
     if let Err(not_ready) = boot::create_topics(setup).await {
-        return not_ready.evidence(setup);
+        return not_ready.evidence(&setup.scenario, &setup.notes(), setup.scene.now());
     }
     let has_draws = schedule.steps.iter().any(|step| matches!(step.origin, Origin::Nemesis { .. }));
     let faults = traffic::run(setup, schedule).await;

@@ -1,35 +1,15 @@
 //! The last phase: the judge's verdict on the evidence, as a report.
 
-use super::evidence::Notes;
+use super::evidence::{Evidence, Notes};
 use super::judge::judge;
 use super::options::Options;
-use crate::cluster::Shared;
 use crate::file::{ExpectedVerdict, Scenario};
-use crate::recorder::{Recorder, moment};
-use checker::{CheckResult, Context, SimTime, Verdict};
-use reports::{FaultLine, RunReport, Timeline};
+use crate::recorder::moment;
+use checker::{Context, Verdict};
+use reports::{RunReport, Timeline};
 use sim::trace::Checkpoint;
 use sim::{NodePanic, RunEnd, RunOutcome, TraceRecord};
 use std::collections::BTreeMap;
-use std::sync::Arc;
-
-/// What a run leaves to the judge.
-pub(super) struct Evidence {
-    pub(super) recorder: Recorder,
-    pub(super) shared: Arc<Shared>,
-    pub(super) context: Context,
-    /// Results of the checks of what nodes reported, and of the end state.
-    pub(super) checks: Vec<CheckResult>,
-    pub(super) faults: Vec<FaultLine>,
-    /// Required faults that did not start or had no effect.
-    pub(super) without_effect: Vec<String>,
-    /// When all replicas were in sync after the faults; `None` if never.
-    pub(super) in_sync: Option<SimTime>,
-    /// The cluster never got ready.
-    pub(super) boot_failed: bool,
-    /// Why a part of the evidence is missing.
-    pub(super) stuck: Option<String>,
-}
 
 /// The checkpoints of a trace, and its end.
 pub(super) fn checkpoints(trace: &TraceRecord) -> Vec<Checkpoint> {

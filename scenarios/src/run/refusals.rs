@@ -75,7 +75,7 @@ mod tests {
         for entry in file::list_catalog() {
             let scenario = file::find(&entry.name).unwrap().scenario;
             assert_eq!(refused_workloads(&scenario).concat(), "", "{}", entry.name);
-            assert!(file::refused_by_nodes(&scenario).is_none(), "{}", entry.name);
+            assert!(crate::cluster::refused_by_nodes(&scenario).is_none(), "{}", entry.name);
         }
     }
 }

@@ -4,7 +4,6 @@
 //! group, and tombstones of things that never existed.
 
 pub(super) mod consumer_group;
-mod counts;
 mod pending;
 
 use crate::coordinator::{Batch, Replay, Transactional};

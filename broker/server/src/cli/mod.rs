@@ -9,7 +9,6 @@ mod log;
 mod metrics;
 mod open_files;
 mod properties;
-mod providers;
 mod start;
 
 use broker_env::{SharedEnv, TokioEnv};

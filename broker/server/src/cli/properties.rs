@@ -1,6 +1,7 @@
 //! Reads server.properties and overrides.
 
-use super::providers;
+mod providers;
+
 use anyhow::{Context, bail};
 use broker_server::{Config, decode_properties};
 use std::collections::BTreeMap;

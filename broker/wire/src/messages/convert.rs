@@ -4,6 +4,7 @@
 //! wire.
 
 use super::{BrokerId as WireBrokerId, ProducerId as WireProducerId, StrBytes, TopicName as WireTopicName};
+pub use crate::schema::shortened;
 use broker_types::{
     BrokerEpoch, BrokerId, ErrorCode, LeaderEpoch, NodeId, Offset, PartitionEpoch, ProducerEpoch, ProducerId,
     TopicName, Uuid,
@@ -129,12 +130,6 @@ pub fn from_error_code(wire: i16) -> ErrorCode {
 #[must_use]
 pub fn text(text: &str) -> StrBytes {
     StrBytes::from_string(text.to_owned())
-}
-
-/// Cuts an error message to the longest string of the protocol. It may quote a client's text, which can have that length itself.
-#[must_use]
-pub fn shortened(message: &str) -> &str {
-    &message[..message.floor_char_boundary(i16::MAX as usize)]
 }
 
 #[cfg(test)]

@@ -27,7 +27,6 @@ pub(crate) use fields::codes;
 pub(crate) use reader::REQUEST_ELEMENTS;
 pub(crate) use reader::Reader;
 
-use crate::messages::convert::shortened;
 use crate::spliced::PutKafka;
 use bytes::{BufMut, Bytes, BytesMut};
 use std::ops::RangeInclusive;
@@ -332,3 +331,9 @@ macro_rules! field {
 }
 
 pub(crate) use {field, schema};
+
+/// Cuts an error message to the longest string of the protocol. It may quote a client's text, which can have that length itself.
+#[must_use]
+pub fn shortened(message: &str) -> &str {
+    &message[..message.floor_char_boundary(i16::MAX as usize)]
+}

@@ -2,11 +2,11 @@
 
 pub mod atoms;
 pub mod edn;
-pub(crate) mod independent;
 mod jepsen_log;
 mod json;
 mod operations;
 
+pub(crate) use operations::independent;
 pub use operations::{Operation, Operations, Outcome};
 
 /// The format of a history.

@@ -6,9 +6,11 @@
 //! The values of a long history can be very large. Therefore the text is read twice: once to pair the lines, keeping only their
 //! positions, and once more when the operations are iterated.
 
+pub(crate) mod independent;
+
 use super::atoms::shortened;
 use super::edn::{Kind, Reader, Source, Value};
-use super::{Form, independent, jepsen_log, json};
+use super::{Form, jepsen_log, json};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 

@@ -4,8 +4,8 @@
 //! (KIP-966). What such a leader really lacks is in `terms.rs`.
 
 use crate::context::PartitionRules;
-use crate::isr::eligible::Candidate;
 use crate::ledger::Reason;
+use crate::registration::Candidate;
 use broker_types::observation::PartitionChanged;
 use broker_types::{LeaderEpoch, NodeId};
 

@@ -4,7 +4,8 @@
 //! order in which a new coordinator finds them does not matter. What follows from them, such as the owner of a partition, is
 //! computed when it is needed.
 
-use super::counts::Counts;
+mod counts;
+
 use crate::group::assignors::Partitions;
 use broker_types::{GroupState, MemberId, TopicId, TopicIdPartition, TopicName};
 use broker_wire::messages::groups::TopicPartitions;
@@ -13,6 +14,7 @@ use broker_wire::records::groups::{
     ConsumerGroupRegularExpressionValue, ConsumerGroupTargetAssignmentMetadataValue, GroupRecord, MemberState,
     OwnedPartitions,
 };
+use counts::Counts;
 use imbl::OrdMap;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;

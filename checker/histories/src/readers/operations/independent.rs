@@ -1,8 +1,8 @@
 //! Jepsen's independent keys: each value is `[key value]`, and each key is an object of its own.
 
-use super::atoms::shortened;
-use super::edn::{Kind, Value};
-use super::{Operation, Operations, Outcome};
+use crate::readers::atoms::shortened;
+use crate::readers::edn::{Kind, Value};
+use crate::readers::{Operation, Operations, Outcome};
 
 fn pair<'v, 'a>(value: &'v Value<'a>) -> Option<(&'v Value<'a>, &'v Value<'a>)> {
     match value.items()? {

@@ -1,6 +1,6 @@
 //! Totals over the members of a KIP-848 group, so that a request of one member need not visit all others.
 
-use super::consumer_group::{Assignment, MemberMetadata};
+use super::{Assignment, MemberMetadata};
 use broker_types::{MemberId, TopicName};
 use broker_wire::records::groups::MemberState;
 use imbl::OrdMap;

@@ -1,6 +1,6 @@
 //! Kafka's configuration providers (KIP-421): `${NAME:KEY}` and `${NAME:PATH:KEY}` in values.
 
-use super::properties::{self, Properties};
+use super::Properties;
 use anyhow::{Context, bail, ensure};
 use broker_server::ConfigError;
 use regex_automata::hybrid::regex::Regex;
@@ -47,7 +47,7 @@ pub(super) fn resolve(written: &Properties) -> anyhow::Result<Properties> {
         rest.remove(&class_key);
         rest.remove(&allowed_key);
     }
-    let mut bytes_left = properties::MAX_BYTES;
+    let mut bytes_left = super::MAX_BYTES;
     for (key, value) in &mut rest {
         *value = replace(key, value, &providers, &mut bytes_left).with_context(|| key.clone())?;
     }
@@ -88,7 +88,7 @@ impl Provider<'_> {
             (Class::File, false) => {
                 self.check_path(Path::new(path))?;
                 // The parser's error would quote a part of the file.
-                let file = broker_server::decode_properties(&properties::read_bytes(Path::new(path))?).ok();
+                let file = broker_server::decode_properties(&super::read_bytes(Path::new(path))?).ok();
                 Ok(file.with_context(|| format!("{path} is not a valid properties file"))?.remove(key))
             }
             (Class::Directory, false) => {
@@ -97,7 +97,7 @@ impl Provider<'_> {
                     return Ok(None);
                 }
                 self.check_path(&file)?;
-                Ok(Some(String::from_utf8_lossy(&properties::read_bytes(&file)?).into_owned()))
+                Ok(Some(String::from_utf8_lossy(&super::read_bytes(&file)?).into_owned()))
             }
         }
     }
@@ -106,7 +106,7 @@ impl Provider<'_> {
         let Some(pattern) = self.allowed else { return Ok(()) };
         let regex = Regex::builder()
             .syntax(syntax::Config::new().unicode(false).utf8(false))
-            .thompson(thompson::Config::new().nfa_size_limit(Some(properties::MAX_BYTES)))
+            .thompson(thompson::Config::new().nfa_size_limit(Some(super::MAX_BYTES)))
             .build(&format!("^(?:{pattern})$"));
         let regex = regex.ok().context("allowlist.pattern is not a supported regular expression")?;
         ensure!(regex.is_match(&mut regex.create_cache(), variable), "{variable} does not match allowlist.pattern");

@@ -1,7 +1,7 @@
 //! What groups and transactions lose with the records of their coordinators, through expiry, and through late requests.
 
-use super::{LedgerEntry, Lost, NEVER, Reason};
 use crate::history::SimTime;
+use crate::ledger::{LedgerEntry, Lost, NEVER, Reason};
 use crate::replication::replica_set::ReplicaSet;
 use broker_types::observation::{CoordinatorLoaded, TransactionChanged};
 use broker_types::{
