@@ -6,7 +6,7 @@ use super::wait::Wait;
 use crate::recorder::moment;
 use broker_client::{Admin, GroupDescription};
 use broker_types::observation::GroupState;
-use broker_types::{ErrorCode, GroupId, Offset, TopicIdPartition, TopicPartition};
+use broker_types::{CoordinatorKind, ErrorCode, GroupId, Observation, Offset, TopicIdPartition, TopicPartition};
 use checker::{Awaited, Canary, GroupEnd, SessionId};
 use reports::text::counted;
 use sim::SimTime;
@@ -62,6 +62,7 @@ pub(super) async fn finish(setup: &Setup) -> GroupResults {
         results.canaries.push(joined);
         results.canaries.extend(group.read_everything(limit).await);
     }
+    wait_until_coordinators_are_found(setup).await;
     members.finish();
     let _ = world.wait_for(world.now() + limit, POLL, || members.have_finished()).await;
     for group in &groups {
@@ -77,6 +78,20 @@ pub(super) async fn finish(setup: &Setup) -> GroupResults {
         let _ = group.committed().await;
     }
     results
+}
+
+/// As in Kafka, a consumer sends LeaveGroup once, and only to the coordinator that it knows. It has one session to find a new one.
+async fn wait_until_coordinators_are_found(setup: &Setup) {
+    let is_load = |fact: &Observation| matches!(fact, Observation::CoordinatorLoaded(loaded) if loaded.kind == CoordinatorKind::Group);
+    let moved = setup
+        .scene
+        .shared
+        .view(|view| Some(view.observed.kept.iter().rev().find(|observed| is_load(&observed.fact))?.at));
+    let session = setup.scenario.memberships().map(|(_, group)| group.session_timeout.0).max();
+    let now = Duration::from_nanos(setup.scene.now().0);
+    if let Some(rest) = moved.zip(session).and_then(|(moved, session)| (moved + session).checked_sub(now)) {
+        setup.cluster.world.sleep(rest).await;
+    }
 }
 
 fn groups(setup: &Setup) -> Vec<Group<'_>> {
