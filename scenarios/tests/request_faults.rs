@@ -26,6 +26,8 @@ fn change_producers(scenario: &mut Scenario, change: impl Fn(&mut Produce)) {
 fn without_idempotence_a_lost_produce_response_writes_a_record_twice() {
     let mut scenario = scenario("lost-produce-response");
     change_producers(&mut scenario, |produce| produce.idempotence = false);
+    assert_eq!(run_once(&scenario).verdict, Verdict::Violation, "the scenario allows no finding");
+    scenario.expect.allowed = file::Allowed::Counted;
     let report = run_once(&scenario);
     let duplicates = report.checks.iter().find(|check| check.id == "duplicate").expect("the check ran");
     assert_eq!(duplicates.allowed.values().sum::<u64>(), 3, "{duplicates:?}");

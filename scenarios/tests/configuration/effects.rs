@@ -225,7 +225,7 @@ fn keys_govern_leadership() {
 #[test]
 fn keys_govern_the_quorum() {
     shows!("controller.quorum.election.timeout.ms=10000", QUORUM, |c| {
-        c.watch(CONTROLLER_PORT, ApiKey::Vote, Pass, 5000).await.is_empty()
+        c.watch(CONTROLLER_PORT, ApiKey::BeginQuorumEpoch, Pass, 5000).await.is_empty()
     });
     shows!("controller.quorum.fetch.timeout.ms=10000", QUORUM, |c| {
         c.sleep(5000).await;
