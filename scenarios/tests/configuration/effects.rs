@@ -3,9 +3,11 @@
 use super::cluster::{BROKER_PORT, CONTROLLER, CONTROLLER_PORT, Cluster, ONE, QUORUM, TWO};
 use super::requests::{batch, new_member};
 use broker_types::{ErrorCode, ProducerEpoch, ProducerId, ProducerStamp};
-use broker_wire::Request;
+use broker_wire::messages::convert::text;
+use broker_wire::messages::update_features_request::{FeatureUpdateKey, UpdateFeaturesRequest};
 use broker_wire::messages::{ApiKey, ConsumerGroupHeartbeatRequest, FetchRequest};
 use broker_wire::record_batch::{Compression, HEADER_LEN};
+use broker_wire::{Request, Response};
 use sim::TapVerdict::{Pass, Reset, Swallow};
 use std::time::Duration;
 
@@ -366,4 +368,21 @@ fn keys_govern_transactions() {
         ("transactional.id.expiration.ms=1000", "transaction.remove.expired.transaction.cleanup.interval.ms=500");
     shows!(short, ONE.with(often), |c| id_expires(c).await);
     shows!(often, ONE.with(short), |c| id_expires(c).await);
+}
+
+#[test]
+fn three_controllers_can_turn_eligible_leaders_on() {
+    async fn set_level(c: &Cluster, level: i16) -> bool {
+        let update = FeatureUpdateKey::default()
+            .with_feature(text("eligible.leader.replicas.version"))
+            .with_max_version_level(level)
+            .with_allow_downgrade(level == 0);
+        let request = Request::UpdateFeatures(UpdateFeaturesRequest::default().with_feature_updates(vec![update]));
+        let response = c.ask_at(c.controller(CONTROLLER).await, CONTROLLER_PORT, 0, request).await;
+        matches!(response, Response::UpdateFeatures(body) if body.error_code == 0)
+    }
+    assert!(QUORUM.run("", |c| Box::pin(async {
+        c.sleep(5000).await;
+        set_level(c, 0).await && set_level(c, 1).await
+    })));
 }

@@ -87,7 +87,7 @@ const BROKER: [ApiVersionRange; 47] = [
 ];
 
 /// The APIs of a controller's listener, by key.
-const CONTROLLER: [ApiVersionRange; 22] = [
+const CONTROLLER: [ApiVersionRange; 23] = [
     all_versions(ApiKey::Fetch),
     all_versions(ApiKey::ApiVersions),
     all_versions(ApiKey::CreateTopics),
@@ -110,6 +110,7 @@ const CONTROLLER: [ApiVersionRange; 22] = [
     all_versions(ApiKey::BrokerHeartbeat),
     all_versions(ApiKey::UnregisterBroker),
     all_versions(ApiKey::AllocateProducerIds),
+    all_versions(ApiKey::ControllerRegistration),
 ];
 
 /// The APIs that `listener` advertises, in the order of the keys. All of these versions can be decoded, except Produce
