@@ -36,11 +36,11 @@ fn replicas_may_get_in_sync_after_the_clients_have_sent_what_they_buffered() {
     assert_eq!(report.verdict, Verdict::Pass, "{:?}", report.reasons);
 
     // A limit in the file counts from the end of the faults.
-    let strict = file::parse("test", &format!("{text}[expect]\nconverges-within = '5s'")).unwrap();
+    let strict = file::parse("test", &format!("{text}[expect]\nconverges-within = '3s'")).unwrap();
     let report = run(&strict, 7, &Options::default());
     let [late] = &report.violations[..] else { panic!("{:?}", report.violations) };
     assert!(late.subject.as_ref().is_some_and(|subject| subject.log.starts_with("orders-")), "{late:?}");
-    assert!(late.evidence[0].starts_with("5.000s after the last fault, broker-"), "{late:?}");
+    assert!(late.evidence[0].starts_with("3.000s after the last fault, broker-"), "{late:?}");
     assert!(late.evidence[1].starts_with("the cluster recovered "), "{late:?}");
 }
 
