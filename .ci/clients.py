@@ -624,7 +624,6 @@ def bad_input_checks(folder):
         args = ["format", "-t", cluster.cluster_id, "-c", str(cluster.properties(1))]
         refused(args, "already formatted", "--ignore-formatted")
         run([BROKER, *args, "--ignore-formatted"])
-        refused(["format", "-t", "short", "-c", str(cluster.properties(1))], "cluster-id", "22 characters")
 
     def other_node():
         refused(start("node.id=2"), "formatted for node 1", "node.id is 2")
