@@ -50,10 +50,8 @@ impl Follower {
 
     /// The leader resigned. An election starts at `deadline` if that is before the fetch timeout.
     pub(super) fn leader_resigned(&mut self, deadline: MonoTime) {
-        if !self.resigned {
-            self.resigned = true;
-            self.deadline = self.deadline.min(deadline);
-        }
+        self.resigned = true;
+        self.deadline = self.deadline.min(deadline);
     }
 }
 
@@ -242,6 +240,7 @@ impl Raft {
         let pause = retry_backoff(&self.config, 3, &mut self.rng);
         if let Role::Follower(role) = &mut self.role
             && gave_up
+            && !role.resigned
         {
             // Its EndQuorumEpoch may be lost or late. A voter keeps its deadline. An observer asks the voters for the
             // next leader after a pause, because they may still name this one.
