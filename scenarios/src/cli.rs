@@ -206,7 +206,7 @@ pub struct ExplainArgs {
 /// `trial run`.
 #[derive(Args, Debug, Clone)]
 pub struct RunArgs {
-    /// The name of a scenario in the catalog, or a scenario file.
+    /// The name of a scenario in the catalog, a scenario file, or `swarm` for a scenario that is drawn from the seed.
     pub scenario: String,
     /// The seed: 16 hex digits, 0x and hex digits, or a decimal number. Default: the scenario's seed, or a random one.
     #[arg(long, value_parser = parse_seed, env = "TRIAL_SEED")]
@@ -380,8 +380,14 @@ pub struct SettingArgs {
 pub enum ScenarioCommand {
     /// Lists the scenarios of the catalog.
     List,
-    /// Prints the file of a scenario in the catalog.
-    Show { name: String },
+    /// Prints the file of a scenario in the catalog, or of a draw of the swarm.
+    Show {
+        /// A name in the catalog, or `swarm`.
+        name: String,
+        /// With `swarm`: the seed to draw from. Default: a random one.
+        #[arg(long, value_parser = parse_seed)]
+        seed: Option<u64>,
+    },
     /// Prints a small commented scenario as a starting point.
     New { name: String },
     /// Checks scenario files without running them.

@@ -18,16 +18,24 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
 
-fn random_seed() -> u64 {
+pub(super) fn random_seed() -> u64 {
     use std::hash::{BuildHasher, Hasher};
     // The keys of the standard library's hasher are random in each process.
     #[allow(clippy::disallowed_types)]
     std::collections::hash_map::RandomState::new().build_hasher().finish()
 }
 
+/// Like [`load_scenario`], but `swarm` is drawn from the seed. A file with that name wins.
+pub(super) fn load_or_draw(named: &str, seed: Option<u64>, colored: bool) -> Result<crate::file::Loaded, ExitCode> {
+    if named == crate::swarm::NAME && !Path::new(named).is_file() {
+        return Ok(crate::swarm::load(seed.unwrap_or_else(random_seed)));
+    }
+    load_scenario(named, colored)
+}
+
 pub(super) fn run(args: &RunArgs, common: &Common) -> ExitCode {
     let colored = color(common);
-    let mut loaded = match load_scenario(&args.scenario, colored) {
+    let mut loaded = match load_or_draw(&args.scenario, args.seed, colored) {
         Ok(loaded) => loaded,
         Err(code) => return code,
     };

@@ -3,14 +3,22 @@
 use super::settings::Settings;
 use super::{INVALID_FILE, NOTHING_SELECTED, color};
 use crate::cli::{Common, Format, ScenarioCommand};
-use crate::file;
+use crate::{file, swarm};
 use std::io::Write;
 use std::process::ExitCode;
 
 pub(super) fn scenario(command: &ScenarioCommand, common: &Common) -> ExitCode {
     match command {
         ScenarioCommand::List => list(common),
-        ScenarioCommand::Show { name } => match file::find(name) {
+        ScenarioCommand::Show { name, seed } if name == swarm::NAME => {
+            out!("{}", swarm::load(seed.unwrap_or_else(super::run::random_seed)).text);
+            ExitCode::SUCCESS
+        }
+        ScenarioCommand::Show { seed: Some(_), .. } => {
+            eprintln!("trial: only the file of `swarm` depends on a seed; omit --seed");
+            ExitCode::from(super::USAGE)
+        }
+        ScenarioCommand::Show { name, .. } => match file::find(name) {
             Some(loaded) => {
                 out!("{}", loaded.text);
                 ExitCode::SUCCESS

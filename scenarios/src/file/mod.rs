@@ -71,7 +71,7 @@ pub use run::{Budget, Heal, Run};
 pub use scenario::*;
 pub use schema::schema;
 pub use supported::check_supported;
-pub(crate) use supported::config_warnings;
+pub(crate) use supported::{config_warnings, is_usable_setting};
 pub use target::{FIRST_CONTROLLER_ID, TARGETS, Target, Targets, broker_id};
 pub use workload::*;
 

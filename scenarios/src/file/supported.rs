@@ -106,6 +106,13 @@ pub(super) fn check_value(scope: ConfigScope, name: &str, value: &str) -> Result
     Ok(())
 }
 
+/// Whether a scenario file can have this value.
+pub(crate) fn is_usable_setting(key: &super::ConfigKey, value: &super::ConfigValue) -> bool {
+    super::kafka_configs::find(key.scope, key.name).is_ok()
+        && key.accepts(value).is_ok()
+        && check_value(key.scope, key.name, &value.to_string()).is_ok()
+}
+
 /// The position of the last key in the path.
 fn locate(document: &DeTable<'_>, path: &[At<'_>]) -> Option<Range<usize>> {
     let mut table = document;

@@ -51,7 +51,7 @@ pub fn run_traced(scenario: &Scenario, seed: u64, options: &Options) -> (RunRepo
     if let Some(until) = options.until {
         scenario.run.duration.0 = scenario.run.duration.0.min(until);
     }
-    let schedule = resolve(&scenario, |name| sim::Seed(seed).stream(&format!("nemesis/{name}")));
+    let schedule = schedule(&scenario, seed);
     let (run_scenario, run_options) = (scenario.clone(), options.clone());
     let notes = Arc::new(Mutex::new(Notes::new(rules::context(&scenario, &schedule))));
     let run_notes = notes.clone();
@@ -66,6 +66,11 @@ pub fn run_traced(scenario: &Scenario, seed: u64, options: &Options) -> (RunRepo
     let checkpoints = outcome::checkpoints(&ended.trace);
     let notes = notes.lock().unwrap_or_else(PoisonError::into_inner);
     (outcome::report(&scenario, seed, options, ended, &notes), checkpoints)
+}
+
+/// The faults that a run with this seed has.
+pub(crate) fn schedule(scenario: &Scenario, seed: u64) -> Schedule {
+    resolve(scenario, |name| sim::Seed(seed).stream(&format!("nemesis/{name}")))
 }
 
 async fn phases(setup: &Setup, schedule: Schedule) -> Evidence {

@@ -1,0 +1,102 @@
+//! The steps and nemeses of a draw.
+
+use super::dice::Dice;
+use super::grammar::{self, Word};
+use super::safety::{Safety, VICTIM};
+use super::targets;
+use super::values::Values;
+use crate::file::{Scenario, Trigger};
+use crate::nemesis::Origin;
+use broker_types::Mark;
+
+/// How often the faults whose words contain this text are on, in percent. Races need changes of leaders and members most.
+const CHANCES: &[(&str, u64)] = &[
+    ("-client", 25),
+    ("-group", 25),
+    ("crash", 35),
+    ("power-loss", 40),
+    ("pause", 20),
+    ("add-partitions", 8),
+    ("partition", 30),
+    ("isolate", 15),
+    ("shutdown", 15),
+    ("delay-", 30),
+    ("drop-", 20),
+    ("clock-", 4),
+    ("-error", 4),
+];
+const OTHER_CHANCE: u64 = 8;
+
+/// No fault starts in the first second of most runs, so that something is written that could be lost.
+const QUIET_START_MS: u64 = 1000;
+
+pub(super) fn add(scenario: &mut Scenario, dice: &mut Dice, safety: Safety) {
+    let nemeses = grammar::nemeses();
+    for step in grammar::steps() {
+        let chance = CHANCES.iter().find(|(part, _)| step.name.contains(part));
+        if !dice.percent(chance.map_or(OTHER_CHANCE, |(_, chance)| *chance)) {
+            continue;
+        }
+        match nemeses.iter().find(|nemesis| nemesis.name == step.name).filter(|_| dice.percent(50)) {
+            Some(nemesis) => add_fault(scenario, *nemesis, "", dice, safety),
+            None => {
+                for _ in 0..dice.of([1, 1, 2, 3]) {
+                    let head = format!("required = false\n{}", trigger(scenario, dice));
+                    add_fault(scenario, step, &head, dice, safety);
+                }
+            }
+        }
+    }
+    // Otherwise the run would be inconclusive, whatever its steps do.
+    let schedule = crate::run::schedule(scenario, scenario.run.seed.unwrap_or_default());
+    if !schedule.steps.iter().any(|step| matches!(step.origin, Origin::Nemesis { .. })) {
+        scenario.nemesis.clear();
+    }
+}
+
+/// Adds nothing if the scenario has no use for this word, such as a fault of groups without a group.
+fn add_fault(scenario: &mut Scenario, word: Word, head: &str, dice: &mut Dice, safety: Safety) {
+    let permits = |drawn: &Scenario| {
+        let steps = drawn.steps.iter().map(|step| step.action.clone());
+        let draws = drawn.nemesis.iter().map(|rule| {
+            let node = rule.pool().nodes.0.first().cloned();
+            rule.draw(node.unwrap_or(VICTIM), None, &mut |_| 0)
+        });
+        steps.chain(draws).all(|action| safety.permits_action(action, &drawn.cluster))
+    };
+    let drawn = [None, Some(VICTIM)].into_iter().find_map(|node| {
+        let mut values = Values::new(dice, scenario, safety);
+        values.node = node;
+        word.draw(head, &mut values, permits)
+    });
+    if let Some(drawn) = drawn {
+        scenario.steps.extend(drawn.steps);
+        scenario.nemesis.extend(drawn.nemesis);
+    }
+}
+
+/// A line with `at` or `when`.
+fn trigger(scenario: &Scenario, dice: &mut Dice) -> String {
+    if dice.percent(30)
+        && let Some(predicate) = predicate(scenario, dice)
+    {
+        return format!("when = '{predicate}'");
+    }
+    let end = scenario.run.duration.0.as_millis() as u64;
+    // A second fault does most harm while the cluster reacts to the start or the end of the first.
+    let edges = scenario.steps.iter().flat_map(|step| match step.trigger {
+        Trigger::At(at) => vec![at.0, at.0 + step.action.lasts().unwrap_or_default().0],
+        _ => Vec::new(),
+    });
+    let close = dice.pick(edges).map(|edge| edge.as_millis() as u64 + dice.spread(4, 12_000));
+    let at = close.filter(|at| *at < end && dice.percent(50));
+    format!("at = '{}ms'", at.unwrap_or_else(|| dice.between(QUIET_START_MS, end * 3 / 4)))
+}
+
+fn predicate(scenario: &Scenario, dice: &mut Dice) -> Option<String> {
+    Some(match dice.between(1, 4) {
+        1 => format!("{}.acked >= {}", targets::partition(scenario, dice)?, dice.spread(4, 60)),
+        2 => format!("{}.leader-epoch >= {}", targets::partition(scenario, dice)?, dice.spread(1, 3)),
+        _ => format!("mark({}) >= {}", dice.pick(Mark::ALL)?, dice.spread(1, 4)),
+    })
+}

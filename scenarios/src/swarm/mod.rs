@@ -1,0 +1,53 @@
+//! The swarm: a whole scenario, drawn from a seed.
+//!
+//! Each feature is on in some draws and off in the others, because one feature can hide the bugs of another: a broker that
+//! crashes every second never reaches a timeout.
+//!
+//! The swarm has no list of features. Settings come from the tables of broker and topic keys ([`settings`]). Workloads and
+//! faults come from the schema of scenario files ([`grammar`]), with a value for each field by its type ([`values`]). The
+//! parser decides what is valid, so each draw is a file that a user could have written.
+
+mod cluster;
+mod dice;
+mod faults;
+mod grammar;
+mod safety;
+mod settings;
+mod targets;
+#[cfg(test)]
+mod tests;
+mod values;
+mod workloads;
+
+use crate::file::{Allowed, Loaded, Scenario};
+use dice::Dice;
+use safety::Safety;
+
+/// The name of every drawn scenario, also on the command line.
+pub const NAME: &str = "swarm";
+
+/// Returns the scenario of this seed, which is also the seed of its run.
+#[must_use]
+pub fn draw(seed: u64) -> Scenario {
+    let dice = |part| Dice::new(seed, part);
+    let safety = Safety::draw(&mut dice("safety"));
+    let mut scenario = cluster::draw(&mut dice("cluster"), safety);
+    scenario.name = NAME.to_owned();
+    scenario.run.seed = Some(seed);
+    workloads::add(&mut scenario, &mut dice("workloads"), safety);
+    settings::add(&mut scenario, &mut dice("settings"), safety);
+    faults::add(&mut scenario, &mut dice("faults"), safety);
+    let (question, allowed) = match safety {
+        Safety::None => ("Is everything that these faults lose a loss that Kafka documents?", Allowed::Counted),
+        _ => ("Does the cluster keep all of Kafka's guarantees under these faults?", Allowed::None),
+    };
+    (scenario.question, scenario.answer) = (question.to_owned(), "Yes".to_owned());
+    scenario.expect.allowed = allowed;
+    scenario
+}
+
+/// The scenario of this seed with its file.
+pub(crate) fn load(seed: u64) -> Loaded {
+    let scenario = draw(seed);
+    Loaded { text: scenario.to_toml(), file: NAME.to_owned(), scenario }
+}

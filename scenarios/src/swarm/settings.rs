@@ -1,0 +1,135 @@
+//! Values for the broker and topic keys that work.
+//!
+//! A key's type, default and unit give its range. Numbers are drawn below their defaults, so that limits are reached and
+//! periodic work happens within a short run.
+
+use super::dice::Dice;
+use super::safety::Safety;
+use crate::file::{self, Config, ConfigKey, ConfigScope, ConfigValue, Scenario, config_keys};
+use broker_core::metadata::{Support, TopicKey};
+use broker_server::{KafkaKey, KeyState};
+
+/// Ranges for the keys with these endings. Below them, Kafka cannot serve the workloads either, or runs become slow.
+const RANGES: &[(&str, u64, u64)] = &[
+    ("connections.max.idle.ms", 5000, 60_000),
+    ("max.connections", 500, 1000),
+    ("max.connections.per.ip", 100, 1000),
+    ("max.size", 50, 100),
+    ("max.message.bytes", 1 << 16, 1 << 20),
+    ("message.max.bytes", 1 << 16, 1 << 20),
+    ("request.max.bytes", 1 << 20, 1 << 22),
+    ("queued.max.request.bytes", 1 << 22, 1 << 24),
+    ("internal.segment.bytes", 1 << 15, 1 << 16),
+    ("segment.bytes", 1 << 20, 1 << 21),
+    ("index.bytes", 36, 1024),
+    ("index.size.max.bytes", 36, 1024),
+    ("before.max.ms", 3_600_000, 7_200_000),
+    ("after.max.ms", 3_600_000, 7_200_000),
+    ("replica.lag.time.max.ms", 2000, 15_000),
+    ("broker.session.timeout.ms", 4000, 9000),
+    ("retention.minutes", 1, 1),
+];
+
+/// Keys with these endings decide whether Kafka may lose or forget something.
+const DECIDE_SAFETY: &[&str] = &[
+    "unclean.leader.election.enable",
+    "min.insync.replicas",
+    "min.isr",
+    "replication.factor",
+    "flush.messages",
+    "flush.interval.messages",
+    "expiration.ms",
+    "retention.minutes",
+];
+
+/// Keys that only have an effect together, and so are also drawn together: the share of draws in percent, and the keys.
+const TOGETHER: &[(u64, &[&str])] = &[
+    (60, &["broker.session.timeout.ms", "broker.heartbeat.interval.ms", "replica.lag.time.max.ms"]),
+    (40, &["log.roll.ms", "log.index.interval.bytes", "log.flush.offset.checkpoint.interval.ms"]),
+    (30, &["offsets.retention.minutes", "offsets.retention.check.interval.ms"]),
+    (20, &["transactional.id.expiration.ms", "transaction.remove.expired.transaction.cleanup.interval.ms"]),
+    (30, &["unclean.leader.election.enable", "unclean.leader.election.interval.ms"]),
+];
+
+pub(super) fn add(scenario: &mut Scenario, dice: &mut Dice, safety: Safety) {
+    let config = &mut scenario.cluster.config;
+    let min_isr = if safety == Safety::OneVictim { 2 } else { dice.of([1, 1, 2, 2, 2, 2, 3]) };
+    config.insert("min.insync.replicas".to_owned(), ConfigValue::Integer(min_isr));
+    if safety == Safety::Flushed {
+        config.insert("log.flush.interval.messages".to_owned(), ConfigValue::Integer(1));
+    }
+    if !scenario.cluster.racks.is_empty() && dice.percent(70) {
+        let selector = "org.apache.kafka.common.replica.RackAwareReplicaSelector";
+        config.insert("replica.selector.class".to_owned(), selector.into());
+    }
+    let groups = TOGETHER.iter().filter(|(chance, _)| dice.percent(*chance));
+    let together: Vec<&str> = groups.flat_map(|(_, names)| *names).copied().collect();
+    let chance = dice.of([0, 5, 10, 30]);
+    for key in keys(ConfigScope::Broker, safety) {
+        let is_on = together.contains(&key.name) || dice.percent(chance);
+        if is_on && !scenario.cluster.config.contains_key(key.name) {
+            scenario.cluster.config.extend(entry(key, dice));
+            if !can_run(scenario) {
+                scenario.cluster.config.remove(key.name);
+            }
+        }
+    }
+    for topic in &mut scenario.topics {
+        for _ in 0..dice.of([0, 0, 1, 2, 5]) {
+            topic.config.extend(of_topic(dice, safety));
+        }
+    }
+}
+
+/// Whether the nodes start with their settings, and accept the workloads.
+pub(super) fn can_run(scenario: &Scenario) -> bool {
+    crate::cluster::refused_by_nodes(scenario).is_none() && crate::run::refused_workloads(scenario).is_empty()
+}
+
+/// One setting of a topic, or none.
+pub(super) fn of_topic(dice: &mut Dice, safety: Safety) -> Config {
+    dice.pick(keys(ConfigScope::Topic, safety)).and_then(|key| entry(key, dice)).into_iter().collect()
+}
+
+pub(super) fn keys(scope: ConfigScope, safety: Safety) -> impl Iterator<Item = &'static ConfigKey> {
+    config_keys(scope).filter(move |key| {
+        let works = match scope {
+            ConfigScope::Topic => TopicKey::find(key.name).is_some_and(|key| key.support == Support::Used),
+            ConfigScope::Broker => {
+                KafkaKey::all().iter().any(|row| row.state == KeyState::Works && row.name == key.name)
+            }
+        };
+        works && (safety.allows_losses() || !DECIDE_SAFETY.iter().any(|ending| key.name.ends_with(ending)))
+    })
+}
+
+/// `None` if the key takes free text, or a scenario file cannot have the value.
+pub(super) fn entry(key: &ConfigKey, dice: &mut Dice) -> Option<(String, ConfigValue)> {
+    let value = match key.kind {
+        "BOOLEAN" => ConfigValue::Boolean(key.default != "true"),
+        "INT" | "SHORT" | "LONG" => {
+            let (least, most) = range(key);
+            ConfigValue::Integer(dice.spread(least, most).try_into().ok()?)
+        }
+        "DOUBLE" => dice.of(["0.01", "0.1", "0.5", "0.9"]).into(),
+        _ => match key.valid.split_once('[') {
+            Some((_, words)) => dice.pick(words.trim_end_matches(']').split(", "))?.into(),
+            None if key.default.contains(',') => dice.pick(key.default.split(','))?.into(),
+            None => return None,
+        },
+    };
+    file::is_usable_setting(key, &value).then(|| (key.name.to_owned(), value))
+}
+
+fn range(key: &ConfigKey) -> (u64, u64) {
+    if let Some((_, least, most)) = RANGES.iter().find(|(ending, ..)| key.name.ends_with(ending)) {
+        return (*least, *most);
+    }
+    match (key.name.rsplit('.').next(), key.default.parse::<u64>()) {
+        // Short timers depend on each other, but their defaults are at least a factor of four apart.
+        (Some("ms"), Ok(default @ ..=45_000)) => (default / 3, default),
+        (Some("ms"), _) => (1000, 30_000),
+        (Some("bytes"), _) => (64, 1 << 14),
+        _ => (1, 5),
+    }
+}
