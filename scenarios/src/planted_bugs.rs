@@ -4,6 +4,8 @@
 use broker_types::planted::Bug;
 use checker::Violation;
 
+const SWARM: &str = "swarm";
+
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct PlantedBug {
     pub bug: Bug,
@@ -14,9 +16,9 @@ pub struct PlantedBug {
     pub origin: &'static str,
     /// What went wrong, and what is correct.
     pub story: &'static str,
-    /// The scenario of the catalog that finds it.
+    /// The scenario of the catalog that finds it, or `swarm` if none was written for it.
     pub scenario: &'static str,
-    /// The check that shows its consequence for users.
+    /// The check that shows its consequence for users. In the swarm, other checks may find it first.
     pub check: &'static str,
 }
 
@@ -28,6 +30,11 @@ impl PlantedBug {
     #[must_use]
     pub fn of(bug: Bug) -> &'static PlantedBug {
         PLANTED_BUGS.iter().find(|planted| planted.bug == bug).expect("every bug is described")
+    }
+
+    /// Whether the catalog has a scenario in which [`Self::check`] finds it.
+    pub(crate) fn has_scenario(&self) -> bool {
+        self.scenario != SWARM
     }
 }
 
@@ -44,7 +51,9 @@ pub fn known(bug: Option<Bug>, is_intended: bool, violations: &[Violation]) -> S
         return "Yes, this scenario fails on purpose. Its file explains why.".to_owned();
     }
     let is_similar = |planted: &&PlantedBug| {
-        !reports::is_general(planted.check) && violations.iter().any(|violation| violation.check == planted.check)
+        planted.has_scenario()
+            && !reports::is_general(planted.check)
+            && violations.iter().any(|violation| violation.check == planted.check)
     };
     let similar: Vec<&str> =
         PLANTED_BUGS.iter().filter(is_similar).map(|planted| planted.bug.id()).take(SIMILAR).collect();
@@ -62,6 +71,40 @@ pub fn known(bug: Option<Bug>, is_intended: bool, violations: &[Violation]) -> S
 
 /// All planted bugs, ordered by id.
 pub const PLANTED_BUGS: &[PlantedBug] = &[
+    PlantedBug {
+        bug: Bug::C09,
+        section: "controller",
+        title: "A leader keeps an outdated partition epoch",
+        origin: "KAFKA-2729; up to 1.0, fixed in 1.1.0",
+        story: "A leader changes its ISR on the condition that the partition still has the version that the leader \
+knows. After a lost response, or a change by the controller, that version was outdated, and the leader never read the \
+new one. Its ISR could not change again until the next election. Kafka kept the version in ZooKeeper; here it is the \
+partition epoch. Correct: newer metadata replaces the pending change.",
+        scenario: SWARM,
+        check: "isr-full",
+    },
+    PlantedBug {
+        bug: Bug::C11,
+        section: "controller",
+        title: "The log of a deleted topic is taken for a new one",
+        origin: "KAFKA-14616; up to 3.6, fixed in 3.7.0",
+        story: "A topic is deleted and created again while a broker is down. At its start, the broker found a \
+directory with the right name and took it for the new topic. Correct: a directory belongs to a topic id, and one with \
+another id is set aside first.",
+        scenario: SWARM,
+        check: "log-matching",
+    },
+    PlantedBug {
+        bug: Bug::C12,
+        section: "controller",
+        title: "A broker that shuts down continues to lead",
+        origin: "KAFKA-14296; up to 3.3.1, fixed in 3.3.2",
+        story: "In a controlled shutdown, the controller moves a broker's leaderships to other brokers. The broker \
+ignored all changes of partitions once its shutdown had begun. It accepted records that no follower fetched, and its \
+clients waited until their connections closed. Correct: it becomes a follower and refuses their requests.",
+        scenario: SWARM,
+        check: "leader-per-epoch",
+    },
     PlantedBug {
         bug: Bug::G01,
         section: "consumer groups",
@@ -120,6 +163,17 @@ continued. The assignment then named the old id, and no member got its partition
         check: "groups-stable",
     },
     PlantedBug {
+        bug: Bug::K01,
+        section: "metadata quorum",
+        title: "A restarted leader continues in its old epoch",
+        origin: "KAFKA-10527; never released, fixed before 2.7.0",
+        story: "A voter whose file named it as the leader led again after a restart. If it had lost records that were \
+not on its disk, it wrote other records with the same offsets and the same epoch, and followers could not detect the \
+difference. Correct: it starts as a leader that has resigned, and needs a new epoch to lead.",
+        scenario: SWARM,
+        check: "quorum-roles",
+    },
+    PlantedBug {
         bug: Bug::K02,
         section: "metadata quorum",
         title: "Records count as committed before they are on disk",
@@ -132,6 +186,73 @@ watermark goes back, and the next leader writes a different record at the same o
 only up to the end of what is on its disk, and a voter fetches from the end of what is on its own disk.",
         scenario: "quorum-power-loss",
         check: "quorum-high-watermark",
+    },
+    PlantedBug {
+        bug: Bug::K05,
+        section: "metadata quorum",
+        title: "A leader without a majority never resigns",
+        origin: "KAFKA-15489; 2.8 to 3.6, fixed in 3.7.0",
+        story: "A leader that was cut off from the other voters kept its role, although they had elected another one. \
+Brokers that could still reach it followed it, and served outdated metadata. Correct: a leader resigns if no majority \
+has fetched for one and a half fetch timeouts.",
+        scenario: SWARM,
+        check: "quorum-roles",
+    },
+    PlantedBug {
+        bug: Bug::K06,
+        section: "metadata quorum",
+        title: "A voter starts an election without pre-votes",
+        origin: "KIP-996, KAFKA-16164; up to 3.9, fixed in 4.0",
+        story: "A follower that got no response from the leader raised the epoch at once. So one voter with a bad link \
+deposed a healthy leader again and again. Correct: it first asks whether it would be elected, and voters with a live \
+leader refuse.",
+        scenario: SWARM,
+        check: "quorum-roles",
+    },
+    PlantedBug {
+        bug: Bug::L03,
+        section: "logs",
+        title: "A flush does not sync the directory",
+        origin: "KAFKA-3968; up to 2.8, fixed in 3.0.0",
+        story: "A flush synced the file of a new segment, but not the directory with its name. After a power loss, the \
+whole segment could be missing, although its records counted as durable. Correct: the first flush of a new file also \
+syncs its directory.",
+        scenario: SWARM,
+        check: "recovered-log",
+    },
+    PlantedBug {
+        bug: Bug::L04,
+        section: "logs",
+        title: "A checkpoint is renamed before it is synced",
+        origin: "KAFKA-1539; up to 0.8.1, fixed in 0.8.2.0",
+        story: "A checkpoint is written to a temporary file, which then replaces the old one. Without a sync in \
+between, the new name can reach the disk before the content, and a power loss leaves an empty or damaged file. Here \
+one function writes all small files, so the bug also affects the quorum state and meta.properties. Correct: write, \
+sync, rename, and sync the directory.",
+        scenario: SWARM,
+        check: "converges",
+    },
+    PlantedBug {
+        bug: Bug::L10,
+        section: "logs",
+        title: "An open transaction outlives its truncated records",
+        origin: "KAFKA-12153; up to 2.7.0, fixed in 2.7.1",
+        story: "A follower truncates the first records of an open transaction. The log end moved back while the \
+producers still had that transaction, so the first unstable offset was outside the log, and the replica failed. \
+Correct: the state of the producers is truncated first.",
+        scenario: SWARM,
+        check: "no-panic",
+    },
+    PlantedBug {
+        bug: Bug::L14,
+        section: "logs",
+        title: "A log without a topic id stops the broker",
+        origin: "KAFKA-16814; up to 3.7.0, fixed in 3.7.1",
+        story: "The file with a partition's topic id is synced in the background. If the power fails right after a \
+topic is created, the directory can exist without it. The broker then failed at every start. Correct: it sets the \
+directory aside and continues.",
+        scenario: SWARM,
+        check: "converges",
     },
     PlantedBug {
         bug: Bug::N01,
@@ -215,6 +336,106 @@ log, asks the new leader where the last leader epoch of its own log ended, and t
         check: "lost-write",
     },
     PlantedBug {
+        bug: Bug::R03,
+        section: "replication",
+        title: "A leader does not report that it lacks an epoch",
+        origin: "KIP-279, KAFKA-6361; 0.11 to 1.1, fixed in 2.0.0",
+        story: "A follower asks where its last epoch ends in the leader's log. The answer was only an offset, even if \
+the leader never had that epoch. After several quick elections, the follower kept records that no other replica had. \
+Correct: the leader also names its largest epoch that is not above the requested one, and the follower truncates to \
+the end of that epoch.",
+        scenario: SWARM,
+        check: "log-matching",
+    },
+    PlantedBug {
+        bug: Bug::R06,
+        section: "replication",
+        title: "A replica joins the ISR below the start of the epoch",
+        origin: "KAFKA-7128; up to 2.0.0, fixed in 2.0.1",
+        story: "A follower joined the ISR once it had reached the leader's high watermark. But the high watermark of a \
+new leader can be below what the former leader committed. If that follower is elected next, acknowledged records are \
+lost. Correct: it must also have reached the start of the leader's epoch.",
+        scenario: SWARM,
+        check: "isr-complete",
+    },
+    PlantedBug {
+        bug: Bug::R10,
+        section: "replication",
+        title: "A diverging fetch counts as replication",
+        origin: "KAFKA-13141; 2.7.0 to 2.8.0, fixed in 2.8.1",
+        story: "A former leader fetches from the end of records that only it has. The new leader answered that the \
+logs differ, but recorded the offset as that follower's progress, and committed records that the follower did not \
+have. Correct: a fetch counts only if the logs agree up to its offset.",
+        scenario: SWARM,
+        check: "high-watermark",
+    },
+    PlantedBug {
+        bug: Bug::R15,
+        section: "controller",
+        title: "A fenced or stopping broker joins the ISR",
+        origin: "KIP-841, KAFKA-13916; up to 3.2, fixed in 3.3.0",
+        story: "The controller removes a broker from all ISRs when it is fenced or begins to shut down. The broker \
+continued to fetch, so leaders added it again, and waited for it after it had stopped. Correct: leaders propose only \
+active brokers, and the controller refuses all others.",
+        scenario: SWARM,
+        check: "isr-unfenced",
+    },
+    PlantedBug {
+        bug: Bug::R16,
+        section: "controller",
+        title: "A late ISR change adds a broker that has restarted",
+        origin: "KIP-903, KAFKA-14139; up to 3.4, fixed in 3.5.0",
+        story: "A leader proposes to add a follower that has caught up. Before the request reaches the controller, the \
+follower crashes, loses records and registers again. The controller added it, and could then elect it. Correct: the \
+request names the broker epoch that caught up, and the controller refuses an old one.",
+        scenario: SWARM,
+        check: "isr-complete",
+    },
+    PlantedBug {
+        bug: Bug::R18,
+        section: "replication",
+        title: "The high watermark waits for a stopped broker",
+        origin: "KAFKA-15021; up to 3.5, fixed in 3.6.0",
+        story: "The high watermark also waits for replicas that have recently caught up, so that they can join the \
+ISR. That included brokers that were fenced or shutting down, and acks=all stalled for replica.lag.time.max.ms. \
+Correct: it waits only for replicas that may join.",
+        scenario: SWARM,
+        check: "commit-progress",
+    },
+    PlantedBug {
+        bug: Bug::R20,
+        section: "logs",
+        title: "A new segment is readable before it is committed",
+        origin: "KAFKA-9196; never released, fixed before 2.4.0",
+        story: "If a log started a new segment exactly at its high watermark, the position of the high watermark \
+stayed in the old segment. Nothing limited reads of the new one, and consumers got records that were not replicated. \
+Correct: the limit moves to the start of the new segment.",
+        scenario: SWARM,
+        check: "isolation-bound",
+    },
+    PlantedBug {
+        bug: Bug::R22,
+        section: "logs",
+        title: "The high watermark stays below a new log start",
+        origin: "KAFKA-9491; up to 2.4.0, fixed in 2.4.1",
+        story: "A follower that is behind the start of the leader's log removes all its records and continues there. \
+It kept its old high watermark, which was then outside its log, and failed if it was elected. Correct: the high \
+watermark moves to the new start.",
+        scenario: SWARM,
+        check: "no-panic",
+    },
+    PlantedBug {
+        bug: Bug::R23,
+        section: "replication",
+        title: "An epoch without records survives a truncation",
+        origin: "KAFKA-10706; up to 2.6.0, fixed in 2.6.1",
+        story: "A replica led an epoch without writing a record, so the next leader does not have that epoch. The \
+truncation had no records to remove and returned early. The epoch stayed in the cache, and the follower got the same \
+answer forever. Correct: every truncation also removes the epochs that begin at or after the new end.",
+        scenario: SWARM,
+        check: "isr-full",
+    },
+    PlantedBug {
         bug: Bug::R28,
         section: "replication",
         title: "The last replica standing leads without its records",
@@ -225,6 +446,39 @@ records, and removed them to match their leader. Correct: a broker that cannot p
 the controller waits for a replica that is.",
         scenario: "last-replica-standing",
         check: "eligible-leaders",
+    },
+    PlantedBug {
+        bug: Bug::R29,
+        section: "replication",
+        title: "The high watermark moves below min.insync.replicas",
+        origin: "KAFKA-15583; the rule came with KIP-966 in 3.7.0",
+        story: "Replicas that leave an ISR below min.insync.replicas stay eligible as leaders. If the high watermark \
+continues to move, consumers read records that those replicas lack, and a clean election loses them. Correct: the high \
+watermark stands still while the ISR is too small.",
+        scenario: SWARM,
+        check: "high-watermark",
+    },
+    PlantedBug {
+        bug: Bug::R32,
+        section: "replication",
+        title: "A leader acknowledges records when it steps down",
+        origin: "Redpanda PR 3003; fixed in 2021",
+        story: "A leader that lost its role checked whether the records of waiting requests were still in its log, and \
+acknowledged them. They were there only because it had not truncated its log for the new leader. Correct: only \
+committed records are acknowledged.",
+        scenario: SWARM,
+        check: "lost-write",
+    },
+    PlantedBug {
+        bug: Bug::R34,
+        section: "replication",
+        title: "A coordinator starts before its log is committed",
+        origin: "Redpanda issue 5090; fixed in 2022",
+        story: "A new leader has all committed records, but its high watermark can be below the last ones. It served \
+requests as soon as it was elected, from a state without those records. Correct: it loads its state only after the \
+high watermark has reached its own epoch.",
+        scenario: SWARM,
+        check: "lost-offset",
     },
     PlantedBug {
         bug: Bug::S01,
@@ -416,6 +670,17 @@ else. Correct: only replicas read past the high watermark.",
         check: "isolation-bound",
     },
     PlantedBug {
+        bug: Bug::Z03,
+        section: "simple mistakes",
+        title: "A vote is sent before it is on disk",
+        origin: "no version of Kafka",
+        story: "A voter answers while its new epoch and its vote are still being written. If it crashes at that \
+moment, it returns in the old epoch and can vote again, so that one epoch has two leaders. Correct: nothing that \
+depends on an epoch or a vote is sent until both are durable.",
+        scenario: SWARM,
+        check: "quorum-epoch-monotone",
+    },
+    PlantedBug {
         bug: Bug::Z05,
         section: "simple mistakes",
         title: "Former members can still commit offsets",
@@ -426,6 +691,17 @@ Records are processed again, or skipped. Correct: a commit is accepted only from
 generation.",
         scenario: "late-commit",
         check: "commit-fencing",
+    },
+    PlantedBug {
+        bug: Bug::Z07,
+        section: "simple mistakes",
+        title: "A new leader forgets the producers in its log",
+        origin: "no version of Kafka",
+        story: "A producer gets no response and sends its batch again, to a new leader that has already copied it. \
+That leader starts without the sequence numbers of its log, and appends the batch a second time. Correct: every \
+replica derives the state of producers from its log.",
+        scenario: SWARM,
+        check: "duplicate",
     },
     PlantedBug {
         bug: Bug::Z08,
@@ -483,7 +759,12 @@ mod tests {
     fn every_bug_has_a_description_a_scenario_and_a_check() {
         assert_eq!(PLANTED_BUGS.iter().map(|planted| planted.bug).collect::<Vec<_>>(), Bug::ALL);
         for planted in PLANTED_BUGS {
-            assert!(crate::file::find(planted.scenario).is_some(), "{}: {}", planted.bug.id(), planted.scenario);
+            assert!(
+                !planted.has_scenario() || crate::file::find(planted.scenario).is_some(),
+                "{}: {}",
+                planted.bug.id(),
+                planted.scenario
+            );
             // The runner itself adds these two to the judge's checks.
             let is_known = checker::CheckInfo::find(planted.check).is_some();
             let is_known = is_known || ["expected-by", "no-panic"].contains(&planted.check);

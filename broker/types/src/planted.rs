@@ -1,11 +1,14 @@
 //! Historic bugs of Kafka, planted on purpose to test the testbed.
 //!
 //! A planted bug is a wrong branch of two or three lines next to the correct one, behind `if planted(Bug::...)`. It is in
-//! `broker/core`, or in `broker/client` if it is a bug of clients.
+//! `broker/core`, in `broker/server` if it concerns files, or in `broker/client` if it is a bug of clients. Call `planted` last in
+//! a condition, where the wrong branch would differ: a run that never calls it is the same with and without the bug.
 //!
 //! Without the feature `planted-bugs`, that function is a constant `false` and the branch is not compiled. With it,
 //! each run chooses one bug, for its own thread. The feature is enabled only on the command line, and the `broker`
 //! binary does not compile with it.
+
+use std::sync::atomic::{AtomicBool, Ordering};
 
 macro_rules! bugs {
     ($($(#[$summary:meta])* $id:ident,)*) => {
@@ -30,6 +33,12 @@ macro_rules! bugs {
 }
 
 bugs! {
+    /// A leader keeps an outdated partition epoch (KAFKA-2729).
+    C09,
+    /// The log of a deleted topic is taken for a new one (KAFKA-14616).
+    C11,
+    /// A broker that shuts down continues to lead (KAFKA-14296).
+    C12,
     /// When a coordinator loads committed offsets, older ones hide newer ones (KAFKA-5600).
     G01,
     /// Committed offsets expire although the group has members (KIP-211).
@@ -40,8 +49,22 @@ bugs! {
     G07,
     /// A static member that returns during a rebalance joins without a new round (KAFKA-9801).
     G09,
+    /// A restarted leader continues in its old epoch (KAFKA-10527).
+    K01,
     /// Metadata records count as committed before they are on disk (KAFKA-10533).
     K02,
+    /// A leader without a majority never resigns (KAFKA-15489).
+    K05,
+    /// A voter starts an election without pre-votes (KIP-996).
+    K06,
+    /// A flush does not sync the directory (KAFKA-3968).
+    L03,
+    /// A checkpoint is renamed before it is synced (KAFKA-1539).
+    L04,
+    /// An open transaction outlives its truncated records (KAFKA-12153).
+    L10,
+    /// A log without a topic id stops the broker (KAFKA-16814).
+    L14,
     /// A partition that its owner must revoke counts as free (KAFKA-16147).
     N01,
     /// A member does not leave its group while a heartbeat is in flight (KAFKA-16639).
@@ -56,8 +79,32 @@ bugs! {
     P05,
     /// In a new leader epoch, a follower truncates its log to its own high watermark (KIP-101).
     R01,
+    /// A leader does not report that it lacks an epoch (KIP-279).
+    R03,
+    /// A replica joins the ISR below the start of the epoch (KAFKA-7128).
+    R06,
+    /// A diverging fetch counts as replication (KAFKA-13141).
+    R10,
+    /// A fenced or stopping broker joins the ISR (KIP-841).
+    R15,
+    /// A late ISR change adds a broker that has restarted (KIP-903).
+    R16,
+    /// The high watermark waits for a stopped broker (KAFKA-15021).
+    R18,
+    /// A new segment is readable before it is committed (KAFKA-9196).
+    R20,
+    /// The high watermark stays below a new log start (KAFKA-9491).
+    R22,
+    /// An epoch without records survives a truncation (KAFKA-10706).
+    R23,
     /// A broker stays an eligible leader after an unclean shutdown (KIP-966).
     R28,
+    /// The high watermark moves below min.insync.replicas (KAFKA-15583).
+    R29,
+    /// A leader acknowledges records when it steps down (Redpanda PR 3003).
+    R32,
+    /// A coordinator starts before its log is committed (Redpanda issue 5090).
+    R34,
     /// A consumer does not notice that its last records were truncated (KIP-320).
     S01,
     /// A consumer waits forever for a failed search for its coordinator (KAFKA-10793).
@@ -92,8 +139,12 @@ bugs! {
     Z01,
     /// Consumers can read up to the log end, beyond the high watermark.
     Z02,
+    /// A vote is sent before it is on disk.
+    Z03,
     /// Former members of a group can still commit offsets.
     Z05,
+    /// A new leader forgets the producers in its log.
+    Z07,
     /// A follower appends every response, even if it does not continue its log.
     Z08,
     /// An offset commit is answered before it is replicated.
@@ -105,6 +156,23 @@ impl Bug {
     #[must_use]
     pub fn named(id: &str) -> Option<Bug> {
         Bug::ALL.iter().copied().find(|bug| bug.id().eq_ignore_ascii_case(id))
+    }
+}
+
+/// The bugs for which [`planted`] was called, whatever it returned.
+#[derive(Debug)]
+pub struct Reached([AtomicBool; Bug::ALL.len()]);
+
+impl Default for Reached {
+    fn default() -> Self {
+        Reached([const { AtomicBool::new(false) }; Bug::ALL.len()])
+    }
+}
+
+impl Reached {
+    #[must_use]
+    pub fn contains(&self, bug: Bug) -> bool {
+        self.0[bug as usize].load(Ordering::Relaxed)
     }
 }
 
@@ -122,12 +190,14 @@ pub const fn planted(_: Bug) -> bool {
 #[cfg(feature = "planted-bugs")]
 std::thread_local! {
     static PLANTED: std::cell::Cell<Option<Bug>> = const { std::cell::Cell::new(None) };
+    static REACHED: std::cell::RefCell<std::sync::Arc<Reached>> = std::cell::RefCell::default();
 }
 
 /// Whether to take the wrong branch, as chosen for this thread with [`plant`].
 #[cfg(feature = "planted-bugs")]
 #[must_use]
 pub fn planted(bug: Bug) -> bool {
+    REACHED.with_borrow(|reached| reached.0[bug as usize].store(true, Ordering::Relaxed));
     PLANTED.get() == Some(bug)
 }
 
@@ -135,6 +205,12 @@ pub fn planted(bug: Bug) -> bool {
 #[cfg(feature = "planted-bugs")]
 pub fn plant(bug: Option<Bug>) {
     PLANTED.set(bug);
+}
+
+/// Records this thread's further calls of [`planted`] in `reached`.
+#[cfg(feature = "planted-bugs")]
+pub fn record_in(reached: std::sync::Arc<Reached>) {
+    REACHED.set(reached);
 }
 
 #[cfg(test)]
@@ -148,6 +224,15 @@ mod tests {
         }
         assert!(Bug::ALL.is_sorted_by_key(|bug| bug.id()), "the ids are in order");
         assert_eq!(Bug::named("R1"), None);
+    }
+
+    #[test]
+    #[cfg(feature = "planted-bugs")]
+    fn a_branch_is_reached_without_its_bug() {
+        let reached = std::sync::Arc::<Reached>::default();
+        record_in(reached.clone());
+        assert!(!planted(Bug::Z12));
+        assert!(reached.contains(Bug::Z12) && !reached.contains(Bug::K02));
     }
 
     #[test]

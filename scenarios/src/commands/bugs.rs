@@ -4,7 +4,6 @@ use super::selection::{bug_named, selected_bug};
 use super::{VIOLATED, progress};
 use crate::cli::{BugsCommand, Common, Format, Progress};
 use crate::explore::{Campaign, Done, Ending, Named, Plan, Summary};
-use crate::file;
 use crate::planted_bugs::{PLANTED_BUGS, PlantedBug};
 use crate::run::Options;
 use broker_types::planted::BUILT_IN;
@@ -94,7 +93,7 @@ fn wrapped(text: &str, width: usize) -> Vec<String> {
 /// Runs the bug's scenario until its check fails with a seed that passes without the bug.
 fn find(planted: &PlantedBug, seeds: u64, common: &Common) -> Result<ExitCode, ExitCode> {
     let bug = selected_bug(Some(planted.bug.id()))?;
-    let loaded = file::find(planted.scenario).expect("a test ensures that the catalog has it");
+    let loaded = super::selection::load_scenario(planted.scenario, false)?;
     let plan = Arc::new(Plan {
         scenarios: vec![Named { scenario: loaded.scenario, named: planted.scenario.to_owned(), flags: Vec::new() }],
         campaign: 0,

@@ -79,7 +79,7 @@ fn check(info: &CheckInfo, common: &Common) {
         outln!("\nAn example: {}.", example.what);
         example.evidence.iter().for_each(|line| outln!("{}", wrapped(line, 4)));
     }
-    if let Some(planted) = bugs().next() {
+    if let Some(planted) = bugs().find(|planted| planted.has_scenario()) {
         outln!("\nSee it fail: `cargo museum run {}` plants a bug: {}.", planted.bug.id(), planted.title);
     }
 }

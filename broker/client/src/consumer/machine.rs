@@ -284,7 +284,7 @@ impl Machine {
             if let Position::Fetching(cursor) = &mut assigned.position
                 && cursor.leader_epoch != leader.epoch
             {
-                if planted(Bug::S01) {
+                if cursor.record_epoch.is_some() && planted(Bug::S01) {
                     (cursor.leader_epoch, cursor.record_epoch) = (leader.epoch, None);
                 } else if cursor.record_epoch.is_some() && leader.epoch.is_some() && cursor.leader_epoch < leader.epoch
                 {

@@ -124,7 +124,7 @@ impl<T> Partition<T> {
         }
         let numbered = self.queue.iter().any(|batch| batch.stamp.is_some());
         if self.session != Some(current) && !numbered {
-            let first = if planted(Bug::T03) { self.next_sequence } else { 0 };
+            let first = if self.next_sequence != 0 && planted(Bug::T03) { self.next_sequence } else { 0 };
             (self.session, self.next_sequence, self.is_known, self.gap) = (Some(current), first, false, false);
         }
         let session = self.session.expect("a session was adopted");

@@ -383,7 +383,7 @@ impl Transaction<'_> {
     pub async fn commit(self) -> Result<(), ClientError> {
         let owner = self.owner;
         owner.producer.flush().await;
-        let failed_record = if planted(Bug::P03) { None } else { owner.producer.failure() };
+        let failed_record = owner.producer.failure().filter(|_| !planted(Bug::P03));
         if let Some(code) = owner.failure.or(failed_record) {
             owner.end(false).await?;
             return Err(ClientError::definite(code, "the transaction was aborted"));

@@ -10,6 +10,7 @@ use super::{
     ElectionType, Refusal, check_batch_size, elr,
 };
 use crate::metadata::{MetadataImage, PartitionRegistration, TopicConfigs, UNCLEAN_LEADER_ELECTION};
+use broker_types::planted::{Bug, planted};
 use broker_types::{BrokerEpoch, BrokerId, ErrorCode, TopicId, TopicIdPartition, TopicPartition};
 use broker_wire::records::metadata::{LeaderRecoveryState, MetadataRecord, PartitionChangeRecord};
 
@@ -283,7 +284,8 @@ fn check_proposal(
 /// up, crashed and lost its disk has a new broker epoch (KAFKA-14139).
 fn is_eligible(image: &MetadataImage, member: BrokerId, fetched_in: Option<BrokerEpoch>) -> bool {
     image.broker(member).is_some_and(|registration| {
-        registration.is_active() && fetched_in.is_none_or(|epoch| epoch == registration.epoch)
+        (registration.is_active() || planted(Bug::R15))
+            && fetched_in.is_none_or(|epoch| epoch == registration.epoch || planted(Bug::R16))
     })
 }
 

@@ -69,9 +69,10 @@ impl GroupCoordinator {
 
     /// Checks that the sender may commit offsets for the group.
     pub(super) fn check_commit(&self, version: i16, body: &OffsetCommitRequest) -> Result<(), ErrorCode> {
-        if planted(Bug::Z05) {
-            return Ok(());
-        }
+        self.check_sender(version, body).or_else(|error| if planted(Bug::Z05) { Ok(()) } else { Err(error) })
+    }
+
+    fn check_sender(&self, version: i16, body: &OffsetCommitRequest) -> Result<(), ErrorCode> {
         let generation = body.generation_or_member_epoch;
         if let Some(group) = self.consumer_group(&body.group) {
             let partitions = body.topics.iter().flat_map(|topic| {

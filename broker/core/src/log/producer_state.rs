@@ -183,11 +183,11 @@ impl ProducerEntry {
 
     fn duplicate_of(&self, summary: &BatchSummary, stamp: ProducerStamp) -> Option<&BatchRecord> {
         let last_sequence = stamp.last_sequence(summary.last_offset_delta)?;
-        let forgotten = if planted(Bug::T01) { self.batches().len().saturating_sub(1) } else { 0 };
-        self.batches().iter().skip(forgotten).find(|batch| {
+        self.batches().iter().find(|batch| {
             self.epoch == stamp.epoch
                 && Some(batch.first_sequence) == stamp.base_sequence
                 && batch.last_sequence == last_sequence
+                && (self.batches().last() == Some(batch) || !planted(Bug::T01))
         })
     }
 }

@@ -1,6 +1,7 @@
 //! One log's offsets, leader epochs and producers, which change together.
 
 use super::{Ends, LeaderEpochCache, LogOffsets, ProducerState};
+use broker_types::planted::{Bug, planted};
 use broker_types::{BatchSummary, LeaderEpoch, MonoTime, Offset};
 
 /// A log as storage found it on disk.
@@ -164,7 +165,8 @@ impl LogState {
             to >= offsets.log_start && to <= offsets.log_end && offsets.next == offsets.log_end,
             "truncation to {to} of {offsets:?}"
         );
-        let producers_lost = self.producers.reaches(to);
+        let is_late = self.producers.first_unstable_offset().is_some_and(|first| first >= to) && planted(Bug::L10);
+        let producers_lost = self.producers.reaches(to) && !is_late;
         if producers_lost {
             self.producers.clear();
         }
@@ -180,7 +182,10 @@ impl LogState {
     /// whether the epoch cache changed.
     pub(crate) fn truncate_fully_and_start_at(&mut self, offset: Offset) -> bool {
         self.producers.clear();
-        self.offsets = LogOffsets::empty_at(offset);
+        let former = std::mem::replace(&mut self.offsets, LogOffsets::empty_at(offset));
+        if former.high_watermark < offset && planted(Bug::R22) {
+            self.offsets.high_watermark = former.high_watermark;
+        }
         self.epochs.clear()
     }
 

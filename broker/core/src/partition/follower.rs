@@ -61,7 +61,7 @@ impl Replica {
 
     pub(super) fn fetch_response(&mut self, now: MonoTime, response: FetchResponse, out: &mut Vec<Output>) {
         let current = match &mut self.role {
-            Role::Follower(follower) if planted(Bug::Z08) || follower.pending == Some(response.position) => {
+            Role::Follower(follower) if follower.pending == Some(response.position) || planted(Bug::Z08) => {
                 follower.pending = None;
                 true
             }
@@ -123,7 +123,8 @@ impl Replica {
                 // never split.
                 self.restart_log_at(summary.base_offset, out);
             }
-            match self.check_continuity(position, summary) {
+            let unchecked = |reason| summary.leader_epoch.filter(|_| planted(Bug::Z08)).ok_or(reason);
+            match self.check_continuity(position, summary).or_else(unchecked) {
                 Ok(leader_epoch) => self.append_fetched(*batch, summary, leader_epoch, out),
                 Err(reason) => {
                     warn!(
@@ -143,9 +144,6 @@ impl Replica {
     /// later than that of the fetch (KAFKA-18723): the sender of a slow response may have lost its leadership, truncated
     /// its log and appended other records before it read them.
     fn check_continuity(&self, position: &FetchPosition, summary: &BatchSummary) -> Result<LeaderEpoch, &'static str> {
-        if planted(Bug::Z08) {
-            return summary.leader_epoch.ok_or("no leader epoch");
-        }
         let next = self.log.offsets().next;
         if summary.last_offset_delta < 0 {
             return Err("no offsets");
@@ -174,7 +172,7 @@ impl Replica {
         out: &mut Vec<Output>,
     ) {
         let next = self.log.offsets().next;
-        let base = if planted(Bug::Z08) { next.max(summary.base_offset) } else { summary.base_offset };
+        let base = if next > summary.base_offset && planted(Bug::Z08) { next } else { summary.base_offset };
         if self.log.assign_epoch(leader_epoch, base) {
             out.push(Output::CheckpointEpochs);
         }
@@ -226,6 +224,9 @@ impl Replica {
         let offsets = *self.log.offsets();
         if to < offsets.log_start {
             self.restart_log_at(to, out);
+            return;
+        }
+        if to == offsets.log_end && planted(Bug::R23) {
             return;
         }
         if to < offsets.log_end {

@@ -8,6 +8,7 @@ use super::{
 };
 use crate::log::{LogState, SequenceCheck};
 use broker_types::observation::{Acknowledged, Mark};
+use broker_types::planted::{Bug, planted};
 use broker_types::{
     BatchSummary, BrokerEpoch, BrokerId, ErrorCode, LeaderEpoch, MonoTime, Observation, Offset, ProducerStamp,
     ReplicaRole,
@@ -217,6 +218,14 @@ impl Leader {
         queue.insert(queue.len() - behind, parked);
     }
 
+    /// Refuses the waiting requests. Their records are in this log, but the next leader may not have them.
+    pub(super) fn step_down(&mut self, log_start: Offset, out: &mut Vec<Output>) {
+        if !self.committed.is_empty() && planted(Bug::R32) {
+            out.extend(self.committed.drain(..).map(|parked| reply(&parked, ErrorCode::None, log_start)));
+        }
+        self.answer_all(ErrorCode::NotLeaderOrFollower, out);
+    }
+
     pub(super) fn answer_all(&mut self, error: ErrorCode, out: &mut Vec<Output>) {
         for parked in self.local.drain(..).chain(self.committed.drain(..)) {
             out.push(refusal(parked.request, error));
@@ -419,14 +428,15 @@ impl Replica {
         let mut to = self.own_end();
         let Role::Leader(leader) = &self.role else { return };
         let offsets = self.log.offsets();
-        if self.config.hw_needs_min_isr && leader.isr.committed().len() < leader.min_isr {
+        let is_frozen = self.config.hw_needs_min_isr && leader.isr.committed().len() < leader.min_isr;
+        if is_frozen && !(to > offsets.high_watermark && planted(Bug::R29)) {
             return;
         }
         for follower in &leader.followers {
             if follower.log_end.is_none_or(|end| end < to)
                 && (follower.counts
-                    || (follower.may_join()
-                        && follower.is_caught_up(now, offsets.log_end, self.config.replica_lag_time_max)))
+                    || (follower.is_caught_up(now, offsets.log_end, self.config.replica_lag_time_max)
+                        && (follower.may_join() || planted(Bug::R18))))
             {
                 match follower.log_end {
                     Some(end) => to = end,
@@ -453,8 +463,7 @@ impl Replica {
     ) -> Result<Read, ErrorCode> {
         let index = self.check_follower_fetch(fetch)?;
         let read = self.read(fetch.offset, fetch.last_fetched_epoch, ReadLimit::LogEnd)?;
-        // planted: R10 (note the position of a diverging fetch as well)
-        if fetch.waited || matches!(read, Read::Diverging { .. }) {
+        if fetch.waited || matches!(read, Read::Diverging { .. }) && !planted(Bug::R10) {
             return Ok(read);
         }
         let leader_end = self.log.offsets().log_end;
@@ -492,9 +501,9 @@ impl Replica {
         let follower = &leader.followers[index];
         // It needs everything that is committed. A new leader's high watermark may be below what its predecessors
         // committed, but the start of its epoch is not (KAFKA-7128).
-        let committed = self.log.offsets().high_watermark.max(leader.epoch_start);
-        let has_all = follower.log_end.is_some_and(|end| end >= committed);
-        (!follower.counts && follower.may_join() && has_all).then_some(follower)
+        let end = follower.log_end.filter(|end| !follower.counts && *end >= self.log.offsets().high_watermark)?;
+        let may_join = follower.may_join() || follower.eligible.is_none() && planted(Bug::R15);
+        (may_join && (end >= leader.epoch_start || planted(Bug::R06))).then_some(follower)
     }
 
     pub(super) fn wake_leader(&mut self, now: MonoTime, out: &mut Vec<Output>) {

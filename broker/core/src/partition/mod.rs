@@ -245,7 +245,7 @@ impl Replica {
     pub fn leadership(&self) -> Option<Leadership> {
         let Role::Leader(leader) = &self.role else { return None };
         let offsets = self.log.offsets();
-        let is_ready = self.reloading.is_none() && offsets.high_watermark >= leader.epoch_start;
+        let is_ready = self.reloading.is_none() && (offsets.high_watermark >= leader.epoch_start || planted(Bug::R34));
         is_ready.then_some(Leadership {
             epoch: leader.epoch,
             log_start: offsets.log_start,
@@ -285,7 +285,9 @@ impl Replica {
             } else {
                 self.become_follower(&metadata, out);
             }
-        } else if current.is_some_and(|current| received > current) {
+        } else if current.is_some_and(|current| received > current)
+            && !(self.has_conflict(&metadata) && planted(Bug::C09))
+        {
             // The leader epoch did not change: followers, positions and epoch cache stay as they are (KAFKA-13790).
             self.registration = Some(received);
             if let Role::Leader(leader) = &mut self.role {
@@ -308,6 +310,15 @@ impl Replica {
         }
     }
 
+    /// Whether this leader's pending ISR change has failed, or will fail because of this registration.
+    fn has_conflict(&self, metadata: &PartitionMetadata) -> bool {
+        let Role::Leader(leader) = &self.role else { return false };
+        match leader.isr.progress() {
+            Some(isr::Progress::Sent(_)) => leader.isr.proposed() != isr::IsrState::new(&metadata.isr).committed(),
+            progress => progress.is_some(),
+        }
+    }
+
     fn become_leader(&mut self, now: MonoTime, metadata: &PartitionMetadata, out: &mut Vec<Output>) {
         let epoch = metadata.leader_epoch;
         // Appends in flight belong to the log: either they arrive or the log goes offline.
@@ -318,6 +329,9 @@ impl Replica {
             out.push(Output::CheckpointEpochs);
         }
         let former = std::mem::replace(&mut self.role, Role::Unassigned);
+        if !matches!(former, Role::Leader(_)) && !self.log.producers().is_empty() && planted(Bug::Z07) {
+            self.log.restore_producers(crate::log::ProducerState::default());
+        }
         let mut leader = Leader::new(now, &self.config, metadata, start);
         match former {
             // This replica led before and did not follow in between. Its log is complete and waiting requests are still
@@ -339,8 +353,11 @@ impl Replica {
     fn become_follower(&mut self, metadata: &PartitionMetadata, out: &mut Vec<Output>) {
         // A follower's high watermark is one round trip behind the leader's. Records above it may already be
         // acknowledged, so the tail stays until the leader of this epoch reports where the logs differ (KIP-101).
-        if planted(Bug::R01) && self.in_flight.is_empty() {
+        if self.in_flight.is_empty() && self.log.epochs().latest().is_some() && planted(Bug::R01) {
             self.truncate_to(self.log.offsets().high_watermark, out);
+        }
+        if let Role::Leader(leader) = &mut self.role {
+            leader.step_down(self.log.offsets().log_start, out);
         }
         self.fail_waiting(ErrorCode::NotLeaderOrFollower, out);
         out.push(Output::Observe(Observation::BecameFollower(BecameFollower {
@@ -421,7 +438,7 @@ impl Replica {
             }
             if let (Role::Leader(leader), Some(waiter)) = (&mut self.role, append.waiter) {
                 // acks=all waits for the high watermark: until then the record is on this one disk only.
-                let acks = if planted(Bug::Z01) { Acks::Leader } else { waiter.acks };
+                let acks = if waiter.acks == Acks::All && planted(Bug::Z01) { Acks::Leader } else { waiter.acks };
                 leader.park(append.base, last, Waiter { acks, ..waiter });
             }
         }

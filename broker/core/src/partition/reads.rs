@@ -140,9 +140,12 @@ impl Replica {
         let ends = self.log.ends();
         let log_start = offsets.log_start;
         if let Some(theirs) = last_fetched_epoch {
-            let Some(ours) = self.log.epochs().end_offset_for(theirs, offsets.log_end) else {
+            let Some(mut ours) = self.log.epochs().end_offset_for(theirs, offsets.log_end) else {
                 return Err(ErrorCode::OffsetOutOfRange);
             };
+            if ours.epoch < theirs && planted(Bug::R03) {
+                ours.epoch = theirs;
+            }
             if ours.epoch < theirs || ours.offset < from {
                 return Ok(Read::Diverging { epoch: ours.epoch, end_offset: ours.offset, ends, log_start });
             }

@@ -342,7 +342,7 @@ impl Raft {
         match &self.role {
             Role::Leader(_) => false,
             // A follower with a live leader refuses. Otherwise a voter with a broken link could depose the leader again
-            // and again (KIP-996). planted: K06 (pre-votes granted whatever the leader does)
+            // and again (KIP-996).
             Role::Follower(follower) => request.pre_vote && up_to_date && !follower.has_live_leader(now, &self.config),
             Role::Candidate(_) | Role::Resigned(_) => request.pre_vote && up_to_date,
             Role::Unattached(_) | Role::Prospective(_) if request.pre_vote => up_to_date,

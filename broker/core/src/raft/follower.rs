@@ -106,6 +106,9 @@ impl Raft {
         let (leader, deadline, fetch) = (role.leader, role.deadline, role.fetch);
         let is_voter = self.config.is_voter();
         if now >= deadline && is_voter && self.shutdown == Shutdown::No {
+            if planted(Bug::K06) {
+                return self.become_candidate(now, out);
+            }
             self.become_prospective(now, out);
             return;
         }
@@ -327,7 +330,6 @@ impl Raft {
             );
             return Fetched::Failed;
         }
-        // planted: K04 (truncate without this check: committed records are lost silently)
         if to < high_watermark {
             self.fail(Fault::TruncationBelowHighWatermark { leader, epoch, to, high_watermark }, out);
             return Fetched::Over;

@@ -132,7 +132,6 @@ impl Leader {
             self.voters.values().map(|voter| voter.contact.unwrap_or(self.since)).collect();
         contacts.sort_unstable_by(|a, b| b.cmp(a));
         let oldest_needed = contacts.get(needed.checked_sub(1)?)?;
-        // planted: K05 (return None: a leader without followers continues to lead)
         Some(*oldest_needed + config.fetch_timeout * 3 / 2)
     }
 
@@ -218,12 +217,14 @@ impl Raft {
     }
 
     pub(super) fn tick_leader(&mut self, now: MonoTime, out: &mut Vec<Output>) {
-        let Role::Leader(leader) = &self.role else { return };
+        let Role::Leader(leader) = &mut self.role else { return };
         if leader.check_quorum_deadline(&self.config).is_some_and(|deadline| now >= deadline) {
             // A majority may have elected another leader, and clients of this one would see stale metadata
             // (KAFKA-15489).
-            self.resign(now, out);
-            return;
+            if !planted(Bug::K05) {
+                return self.resign(now, out);
+            }
+            leader.voters.values_mut().for_each(|voter| voter.contact = Some(now));
         }
         self.maybe_advance_high_watermark(out);
         self.answer_parked(now, out);
@@ -298,7 +299,6 @@ impl Raft {
         let from = OffsetAndEpoch { offset: request.fetch_offset, epoch: request.last_fetched_epoch };
         let outcome = self.log.read_after(from);
         if let FetchOutcome::Diverging(_) | FetchOutcome::Snapshot(_) = outcome {
-            // planted: R10 (note the progress first: records that differ from the leader's would count as replicated)
             let response = self.fetch_response(None, outcome);
             self.reply(id, response, out);
             return;

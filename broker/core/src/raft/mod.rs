@@ -89,6 +89,7 @@ pub use quorum_state::ElectionState;
 pub use voter_set::{ReplicaKey, VoterSet};
 
 use broker_types::observation::{HighWatermark, QuorumEpoch, QuorumResigned};
+use broker_types::planted::{Bug, planted};
 use broker_types::{
     DirectoryId, ErrorCode, LeaderEpoch, MonoTime, NodeId, Observation, Offset, OffsetAndEpoch, ReplicaRole,
     TopicIdPartition,
@@ -623,7 +624,9 @@ impl Raft {
         }
         out.push(Output::LeaderChanged { current });
         if let Role::Resigned(_) = self.role {
-            // planted: K01 (self.become_leader(now, Vec::new(), out): it leads on in the epoch that its file names)
+            if planted(Bug::K01) {
+                return self.become_leader(now, Vec::new(), out);
+            }
             self.state.emit(Output::Observe(Observation::QuorumResigned(QuorumResigned { epoch: current.epoch })), out);
         }
         if self.config.is_voter() && self.config.voters.len() == 1 {

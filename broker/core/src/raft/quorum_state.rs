@@ -1,6 +1,7 @@
 //! The epoch, vote and leader in memory and on disk, and the outputs that wait until they are durable.
 
 use super::{LeaderAndEpoch, Output, ReplicaKey};
+use broker_types::planted::{Bug, planted};
 use broker_types::{LeaderEpoch, NodeId};
 use std::collections::VecDeque;
 
@@ -89,8 +90,7 @@ impl QuorumState {
 
     /// Outputs at once if the current epoch and vote are durable, otherwise as soon as they are.
     pub(super) fn emit(&mut self, output: Output, out: &mut Vec<Output>) {
-        // planted: Z03 (output at once: a voter that crashes here may vote twice in one epoch)
-        if self.is_durable() {
+        if self.is_durable() || planted(Bug::Z03) {
             out.push(output);
         } else {
             self.delayed.push_back((self.changes, output));

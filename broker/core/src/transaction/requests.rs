@@ -126,7 +126,7 @@ impl TransactionCoordinator {
             return if is_being_added { Ok(()) } else { Err(ErrorCode::ConcurrentTransactions) };
         }
         let old = self.get(name).ok_or(ErrorCode::InvalidProducerIdMapping)?;
-        if planted(Bug::T16) && claimed != identity(&old) {
+        if claimed != identity(&old) && planted(Bug::T16) {
             return Ok(());
         }
         check_identity(&old, claimed)?;
@@ -212,7 +212,7 @@ impl TransactionCoordinator {
             return Err(ErrorCode::ConcurrentTransactions.into());
         }
         let old = self.get(name).ok_or(ErrorCode::InvalidProducerIdMapping)?;
-        let claimed = if planted(Bug::T10) { identity(&old) } else { claimed };
+        let claimed = if claimed != identity(&old) && planted(Bug::T10) { identity(&old) } else { claimed };
         if ended_identity(&old) == Some(claimed) {
             return match (old.state, commit) {
                 (TransactionState::CompleteCommit, true) | (TransactionState::CompleteAbort, false) => {

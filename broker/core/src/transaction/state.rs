@@ -198,7 +198,7 @@ pub(super) fn decided(
     next: Option<ProducerId>,
     now: WallTime,
 ) -> TransactionLogValue {
-    let end = if planted(Bug::T09) && end.is_fence { End { is_fence: false, version: 0, ..end } } else { end };
+    let end = if end.is_fence && planted(Bug::T09) { End { is_fence: false, version: 0, ..end } } else { end };
     let is_open = old.state == TransactionState::Ongoing;
     let has_new_epoch = end.is_fence || end.version >= EPOCH_PER_TRANSACTION;
     TransactionLogValue {

@@ -27,6 +27,7 @@ use broker_core::partition::{
 };
 use broker_core::purgatory::Watch;
 use broker_env::watch;
+use broker_types::planted::{Bug, planted};
 use broker_types::{BrokerEpoch, BrokerId, ErrorCode, MonoTime, Offset, TopicIdPartition, TopicPartition};
 use files::{Done, Files};
 use leaders::Leaders;
@@ -630,9 +631,6 @@ impl Replicas {
         }
         let mut changed: BTreeMap<TopicIdPartition, Arc<PartitionRegistration>> = changes.lead;
         changed.extend(changes.follow);
-        if first {
-            self.partitions.set_strays_aside(|partition| changed.contains_key(&partition));
-        }
         for partition in changed.keys() {
             if !self.partitions.contains(*partition)
                 && !self.partitions.is_away(*partition)
@@ -641,6 +639,9 @@ impl Replicas {
                 let name = TopicPartition { topic: topic.name.clone(), partition: partition.partition };
                 self.partitions.open(*partition, name);
             }
+        }
+        if first {
+            self.partitions.set_strays_aside(|partition| changed.contains_key(&partition));
         }
         // Brokers and configurations concern every partition.
         let all = !delta.brokers.is_empty() || !delta.configs.is_empty();
@@ -657,6 +658,10 @@ impl Replicas {
         else {
             return;
         };
+        let own = self.image.broker(self.node.config.node_id);
+        if own.is_some_and(|own| own.in_controlled_shutdown) && planted(Bug::C12) {
+            return;
+        }
         let metadata = metadata::partition_metadata(&self.image, &self.node.config, topic, registration, epoch);
         if self.partitions.update_metadata(partition, &metadata) {
             self.drive(partition, Input::Metadata(Box::new(metadata)));

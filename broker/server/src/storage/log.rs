@@ -10,6 +10,7 @@ use super::offset_index::relative;
 use super::read::{ColdRead, Limits, Place, Read, Scan, TimeSearch, find, slices};
 use super::segment::{Indexed, Segment, SegmentView};
 use broker_env::{File, SharedEnv};
+use broker_types::planted::{Bug, planted};
 use broker_types::{AbortedTransaction, BatchSummary, Offset};
 use bytes::Bytes;
 use std::collections::VecDeque;
@@ -376,7 +377,8 @@ impl Log {
         if from < self.log_start || from > self.end {
             return Err(StorageError::OutOfRange { offset: from, log_start: self.log_start, log_end: self.end });
         }
-        let up_to = up_to.min(self.end);
+        let is_at_roll = up_to < self.end && self.segments.len() > 1 && up_to == self.active_base();
+        let up_to = if is_at_roll && planted(Bug::R20) { self.end } else { up_to.min(self.end) };
         if from >= up_to {
             return Ok(Read::Ready(Vec::new()));
         }
@@ -669,7 +671,9 @@ impl Flush {
         for (file, path) in &self.files {
             file.sync_data().await.doing("sync", path)?;
         }
-        if let Some(dir) = &self.dir {
+        if let Some(dir) = &self.dir
+            && !planted(Bug::L03)
+        {
             self.env.disk().sync_dir(dir).await.doing("sync", dir)?;
         }
         Ok(self.flushed)

@@ -6,6 +6,7 @@
 
 use super::error::{Doing, StorageError};
 use broker_env::{Disk, OpenMode};
+use broker_types::planted::{Bug, planted};
 use bytes::Bytes;
 use std::io;
 use std::path::{Path, PathBuf};
@@ -23,7 +24,9 @@ pub async fn write_whole(disk: &dyn Disk, path: &Path, bytes: Bytes) -> Result<(
         file.truncate(0).await.doing("truncate", &beside)?;
     }
     file.append(vec![bytes]).await.doing("write", &beside)?;
-    file.sync_data().await.doing("sync", &beside)?;
+    if !planted(Bug::L04) {
+        file.sync_data().await.doing("sync", &beside)?;
+    }
     drop(file);
     disk.rename(&beside, path).await.doing("replace", path)?;
     let dir = parent(path);

@@ -107,7 +107,7 @@ impl GroupCoordinator {
         let owned = body.owned.as_deref().map(partitions_of);
         let mut draft = if joins {
             let mut draft = self.draft_to_join(&body.group)?;
-            if planted(Bug::N07) && draft.group.member_epoch(id) > 0 {
+            if draft.group.member_epoch(id) > 0 && planted(Bug::N07) {
                 return refuse(ErrorCode::FencedMemberEpoch, "The member epoch is not 0.");
             }
             if !self.has_room(&draft.group, id) {

@@ -11,6 +11,7 @@ use crate::drivers::checkpoints::{Checkpoints, OffsetFile};
 use crate::node::Node;
 use crate::storage::{CleanShutdown, Flushed, LogDir, LogDirContents, OpenLog, RemovedSegments, StorageError};
 use broker_core::partition::{Input, Output, ReplicaConfig};
+use broker_types::planted::{Bug, planted};
 use broker_types::{Offset, TopicId, TopicIdPartition, TopicPartition};
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -163,7 +164,6 @@ impl Files {
         };
         let strays = self.found.extract_if(.., |name, found| !id(name, found).is_some_and(&is_here));
         for (name, found) in strays.collect::<Vec<_>>() {
-            tracing::warn!(partition = %name, "renaming the directory of a partition that is not assigned here");
             let tools = self.tools.clone();
             self.jobs.start(&name.clone(), async move { tools.set_aside(&name, found.topic_id).await });
         }
@@ -223,6 +223,9 @@ impl Tools {
         let place = self.opening.acquire().await;
         let (opening, high_watermark, is_new) = match found {
             Some(found) if found.topic_id == Some(partition.topic) => (found.opening, found.high_watermark, false),
+            Some(found) if found.topic_id.is_some() && planted(Bug::C11) => {
+                (found.opening, found.high_watermark, false)
+            }
             found => {
                 if let Some(found) = found {
                     // It belongs to a deleted topic of the same name, or its topic id was never synced (KAFKA-16814).
@@ -296,6 +299,10 @@ impl Tools {
     }
 
     async fn set_aside(&self, name: &TopicPartition, topic_id: Option<TopicId>) -> Result<(), StorageError> {
+        if topic_id.is_none() && planted(Bug::L14) {
+            return Err(StorageError::corrupt(&self.dir.partition_path(name), "no topic id"));
+        }
+        tracing::warn!(partition = %name, "renaming the directory of a partition that is not assigned here");
         self.dir.set_aside_stray(name, self.unique(topic_id.unwrap_or_default())).await?;
         self.checkpoints.forget(name).await
     }
