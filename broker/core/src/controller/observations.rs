@@ -3,11 +3,11 @@
 use crate::coordinator::{Batch, Replay};
 use crate::metadata::{MetadataImage, ReplayError};
 use broker_types::observation::{
-    BrokerFenced, BrokerRegistered, BrokerShuttingDown, BrokerUnfenced, FeatureChanged, PartitionChanged, TopicCreated,
-    TopicDeleted,
+    BrokerFenced, BrokerRegistered, BrokerShuttingDown, BrokerUnfenced, ConfigChanged, FeatureChanged,
+    PartitionChanged, TopicCreated, TopicDeleted,
 };
-use broker_types::{Observation, OffsetAndEpoch, TopicIdPartition};
-use broker_wire::records::metadata::MetadataRecord;
+use broker_types::{NodeId, Observation, OffsetAndEpoch, TopicIdPartition, TopicName};
+use broker_wire::records::metadata::{ConfigResourceType, MetadataRecord};
 
 impl Replay for MetadataImage {
     type Record = MetadataRecord;
@@ -60,6 +60,15 @@ fn observation(before: &MetadataImage, record: &MetadataRecord) -> Option<Observ
             }
         }
         MetadataRecord::FeatureLevel(r) => Some(FeatureChanged { name: (*r.name).into(), level: r.level }.into()),
+        MetadataRecord::Config(r) => {
+            let (topic, broker) = match r.resource.kind {
+                ConfigResourceType::Topic => (Some(TopicName(r.resource.name.clone())), None),
+                ConfigResourceType::Broker if r.resource.name.is_empty() => (None, None),
+                ConfigResourceType::Broker => (None, Some(NodeId(r.resource.name.parse().ok()?))),
+                _ => return None,
+            };
+            Some(ConfigChanged { topic, broker, key: (*r.key).into(), value: r.value.as_deref().map(Box::from) }.into())
+        }
         MetadataRecord::Topic(r) => Some(Observation::TopicCreated(TopicCreated { topic: r.id, name: r.name.clone() })),
         MetadataRecord::RemoveTopic(r) => Some(Observation::TopicDeleted(TopicDeleted { topic: r.topic })),
         MetadataRecord::Partition(r) => Some(Observation::PartitionChanged(PartitionChanged {

@@ -91,6 +91,27 @@ impl fmt::Display for FeatureChanged {
     }
 }
 
+/// A setting of a topic or a broker changed (KIP-226). Without either, it is that of all brokers.
+#[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
+pub struct ConfigChanged {
+    pub topic: Option<TopicName>,
+    pub broker: Option<BrokerId>,
+    pub key: Box<str>,
+    /// `None` if the default applies again.
+    pub value: Option<Box<str>>,
+}
+
+impl fmt::Display for ConfigChanged {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match (&self.topic, self.broker) {
+            (Some(topic), _) => write!(f, "{} of topic {topic}", self.key)?,
+            (None, Some(broker)) => write!(f, "{} of broker {broker}", self.key)?,
+            (None, None) => write!(f, "{} of all brokers", self.key)?,
+        }
+        write!(f, " is {}", self.value.as_deref().unwrap_or("the default").escape_debug())
+    }
+}
+
 /// A topic was created.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 pub struct TopicCreated {

@@ -12,8 +12,8 @@ mod quorum;
 mod replica;
 
 pub use controller::{
-    BrokerFenced, BrokerRegistered, BrokerShuttingDown, BrokerUnfenced, ControllerAnswered, FeatureChanged,
-    PartitionChanged, TopicCreated, TopicDeleted,
+    BrokerFenced, BrokerRegistered, BrokerShuttingDown, BrokerUnfenced, ConfigChanged, ControllerAnswered,
+    FeatureChanged, PartitionChanged, TopicCreated, TopicDeleted,
 };
 pub use coordinator::{
     CoordinatorKind, CoordinatorLoaded, CoordinatorUnloaded, GroupChanged, GroupState, MemberChanged, MemberGone,
@@ -60,6 +60,18 @@ macro_rules! observations {
         }
 
         impl Observation {
+            /// The names of all variants.
+            pub const NAMES: &[&str] = &[$(stringify!($partition_fact),)* $(stringify!($node_fact),)*];
+
+            /// The name of its variant: `LogLoaded`.
+            #[must_use]
+            pub fn name(&self) -> &'static str {
+                match self {
+                    $(Observation::$partition_fact(_) => stringify!($partition_fact),)*
+                    $(Observation::$node_fact(_) => stringify!($node_fact),)*
+                }
+            }
+
             /// The level at which a server logs it.
             #[must_use]
             pub fn level(&self) -> Level {
@@ -193,6 +205,8 @@ observations! {
         Info QuorumRejoined,
         /// The node stops because committed metadata was lost.
         Error MetadataContradicted,
+        /// A setting of a topic, a broker or the cluster changed in the metadata log.
+        Debug ConfigChanged,
     }
 }
 
