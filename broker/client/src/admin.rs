@@ -506,7 +506,7 @@ impl Admin {
         self.client.core.env.mono()
     }
 
-    fn timeout_ms(&self) -> i32 {
+    pub(crate) fn timeout_ms(&self) -> i32 {
         i32::try_from(self.client.core.config.request_timeout.as_millis()).unwrap_or(i32::MAX)
     }
 }

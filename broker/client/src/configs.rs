@@ -1,4 +1,4 @@
-//! Requests for the configuration of topics.
+//! Requests for the configuration of topics and brokers.
 
 use crate::admin::{Admin, Verdict, message};
 use crate::error::ClientError;
@@ -10,6 +10,8 @@ use broker_wire::messages::{ApiKey, DescribeConfigsRequest, IncrementalAlterConf
 
 /// The resource type of topics.
 const TOPIC: i8 = 2;
+/// The resource type of brokers.
+const BROKER: i8 = 4;
 /// The IncrementalAlterConfigs operation that sets a value.
 const SET: i8 = 0;
 /// The IncrementalAlterConfigs operation that restores the default.
@@ -30,14 +32,31 @@ impl Admin {
     /// # Errors
     /// UNKNOWN_TOPIC_OR_PARTITION, INVALID_CONFIG and others. After `default.api.timeout.ms`, the last error.
     pub async fn set_topic_config(&self, name: &TopicName, key: &str, value: Option<&str>) -> Result<(), ClientError> {
+        self.set_config(TOPIC, name.as_str(), key, value).await
+    }
+
+    /// The same for one broker, or without `broker` for all of them (KIP-226).
+    ///
+    /// # Errors
+    /// INVALID_REQUEST if the key cannot change while a broker runs. After `default.api.timeout.ms`, the last error.
+    pub async fn set_broker_config(
+        &self,
+        broker: Option<NodeId>,
+        key: &str,
+        value: Option<&str>,
+    ) -> Result<(), ClientError> {
+        self.set_config(BROKER, &broker.map(|id| id.to_string()).unwrap_or_default(), key, value).await
+    }
+
+    async fn set_config(&self, kind: i8, name: &str, key: &str, value: Option<&str>) -> Result<(), ClientError> {
         let make = |_| {
             let config = AlterableConfig::default()
                 .with_name(text(key))
                 .with_config_operation(if value.is_some() { SET } else { DELETE })
                 .with_value(value.map(text));
             let resource = AlterConfigsResource::default()
-                .with_resource_type(TOPIC)
-                .with_resource_name(text(name.as_str()))
+                .with_resource_type(kind)
+                .with_resource_name(text(name))
                 .with_configs(vec![config]);
             Request::IncrementalAlterConfigs(IncrementalAlterConfigsRequest::default().with_resources(vec![resource]))
         };

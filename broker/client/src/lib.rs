@@ -28,6 +28,7 @@ mod exchange;
 mod features;
 mod group_admin;
 mod metadata_cache;
+mod operations;
 mod producer;
 mod signal;
 mod transactions;
