@@ -274,6 +274,14 @@ impl HostDisk {
         });
         DiskSnapshot(content.collect())
     }
+
+    pub(crate) fn flip_bit(&self, path: &str, bit: u64) {
+        let mut state = lock(&self.state);
+        let found = state.tree.files().into_iter().find(|(other, _)| other == path);
+        if let Some(Ok(file)) = found.map(|(_, inode)| state.tree.file(inode)) {
+            file.data.rot(bit / 8, (bit % 8) as u32);
+        }
+    }
 }
 
 /// Flips durable bits in files whose path contains `part`. Returns the number of flipped bits.

@@ -322,6 +322,12 @@ impl World {
         self.0.host(host).disk.synced_from(path.as_ref(), from)
     }
 
+    /// Flips a bit of a file, on the disk and in the page cache. `bit` counts from the start of the file. Does nothing if the
+    /// file has no such bit.
+    pub fn flip_bit(&self, host: HostId, path: &str, bit: u64) {
+        self.0.host(host).disk.flip_bit(path, bit);
+    }
+
     /// The panics of processes so far.
     #[must_use]
     pub fn panics(&self) -> Vec<NodePanic> {
