@@ -7,7 +7,7 @@ mod listed;
 
 use crate::history::{SessionId, SimTime, ValueId};
 use crate::ledger::{LedgerEntry, Reason};
-use broker_types::{CoordinatorKind, NodeId, TopicId, TopicIdPartition};
+use broker_types::{CoordinatorKind, NodeId, Offset, TopicId, TopicIdPartition};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -236,6 +236,15 @@ pub struct Context {
     /// The configuration of single partitions.
     #[serde(with = "crate::jsonl::pairs")]
     pub partitions: BTreeMap<TopicIdPartition, PartitionRules>,
+    /// The highest offset below which an operator requested the deletion of records.
+    #[serde(with = "crate::jsonl::pairs", skip_serializing_if = "BTreeMap::is_empty")]
+    pub deleted_below: BTreeMap<TopicIdPartition, Offset>,
+    /// Replaced values of `min.insync.replicas` that a broker may still use.
+    #[serde(skip)]
+    pub former_min_isr: BTreeSet<(TopicIdPartition, NodeId, u32)>,
+    /// One entry for each open request for an unclean election.
+    #[serde(skip)]
+    pub requested_elections: Vec<TopicIdPartition>,
     /// `transaction.version` of the cluster.
     pub transaction_version: TransactionVersion,
     /// How to treat losses that Kafka documents as possible.
@@ -339,6 +348,27 @@ impl Context {
     #[must_use]
     pub fn rules(&self, partition: TopicIdPartition) -> PartitionRules {
         self.partitions.get(&partition).copied().unwrap_or(self.defaults)
+    }
+
+    /// The same with the lowest `min.insync.replicas` that `node` may be using.
+    pub(crate) fn laxest_rules(&self, partition: TopicIdPartition, node: NodeId) -> PartitionRules {
+        self.rules_at(partition, node, u32::min)
+    }
+
+    /// The same with the highest one.
+    pub(crate) fn strictest_rules(&self, partition: TopicIdPartition, node: NodeId) -> PartitionRules {
+        self.rules_at(partition, node, u32::max)
+    }
+
+    fn rules_at(&self, partition: TopicIdPartition, node: NodeId, pick: fn(u32, u32) -> u32) -> PartitionRules {
+        let rules = self.rules(partition);
+        let former = self.former_min_isr.range((partition, node, 0)..=(partition, node, u32::MAX));
+        PartitionRules { min_isr: former.map(|(.., min_isr)| *min_isr).fold(rules.min_isr, pick), ..rules }
+    }
+
+    /// Whether retention or an operator may have removed the record at `offset`.
+    pub(crate) fn may_trim(&self, partition: TopicIdPartition, offset: Offset) -> bool {
+        self.rules(partition).may_be_trimmed || self.deleted_below.get(&partition).is_some_and(|limit| offset < *limit)
     }
 
     /// `orders-0`, or the topic's id if its name is unknown.

@@ -1,5 +1,7 @@
 //! The white box: checks what brokers and controllers report, while the run goes on.
 
+mod operations;
+
 use crate::calls::{Call, Received, Sent};
 use crate::conditions::{Conditions, Surroundings};
 use crate::context::{Context, Excuse, Loss, LossKind};
@@ -262,12 +264,15 @@ impl WhiteBox {
             self.proposals.partition_changed(source, &mut self.findings, set, &change);
             self.eligible.partition_changed(source, &mut self.findings, set, fact);
             set.elections.has_eligible_leaders = self.eligible.is_enabled();
-            set.partition_changed(source, fact, change.candidate);
+            set.partition_changed(source, fact, change.candidate, change.may_be_unclean(&self.ctx));
             set.check_progress(&self.ctx, &self.surroundings, at, &mut self.findings);
             set.registered(at, fact);
             set.progressed(&self.ctx, &self.surroundings, at, &mut self.findings);
             if let Some(kind) = set.coordinator {
                 self.coordinator_losses.partition_exists((kind, fact.partition.partition));
+            }
+            if fact.unclean {
+                self.unclean_election_ended(fact.partition);
             }
         }
     }

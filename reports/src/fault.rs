@@ -33,13 +33,13 @@ pub(crate) fn phrase(fault: &FaultLine, timeline: &Timeline) -> String {
     let (target, one) = (&fault.target, nodes.len() <= 1);
     let verb = |singular: &str, plural: &str| format!("{who} {}", if one { singular } else { plural });
     match fault.kind.as_str() {
-        "crash" | "crash-client" => verb("crashes", "crash"),
+        "crash" | "crash-client" | "crash-producer" => verb("crashes", "crash"),
         "power-loss" => verb("loses power", "lose power"),
         "wipe" => verb("loses its disk", "lose their disks"),
         "shutdown" => verb("shuts down", "shut down"),
-        "restart" | "restart-consumer" => verb("restarts", "restart"),
+        "restart" | "restart-consumer" | "restart-producer" => verb("restarts", "restart"),
         "rolling-restart" => verb("restarts", "restart one after the other"),
-        "pause" | "pause-client" => verb("stands still", "stand still"),
+        "pause" | "pause-client" | "pause-producer" => verb("stands still", "stand still"),
         "join-group" => verb("joins", "join"),
         "leave-group" => verb("leaves", "leave"),
         "isolate" => verb("is cut off from all others", "are cut off from all others"),
@@ -60,6 +60,12 @@ pub(crate) fn phrase(fault: &FaultLine, timeline: &Timeline) -> String {
         "drop-response" => format!("a response is lost: {target}"),
         "delay-response" => format!("a response is late: {target}"),
         "set-transaction-version" => format!("the cluster changes to {target}"),
+        "bit-rot" => format!("stored records of {who} are damaged"),
+        "create-topic" => format!("an operator creates topic {target}"),
+        "delete-topic" => format!("an operator deletes topic {target}"),
+        "alter-config" => format!("an operator sets {target}"),
+        "delete-records" => format!("an operator deletes the records of {target}"),
+        "elect-leader" => format!("an operator requests {target}"),
         kind => format!("{kind}: {target}"),
     }
 }

@@ -280,6 +280,12 @@ pub(crate) struct Change {
 }
 
 impl Change {
+    /// Whether the configuration or an operator's request allows any replica to become leader.
+    pub(crate) fn may_be_unclean(&self, ctx: &Context) -> bool {
+        let had_no_leader = self.old.as_ref().is_some_and(|old| old.leader.is_none());
+        ctx.rules(self.partition).unclean_election || had_no_leader && ctx.requested_elections.contains(&self.partition)
+    }
+
     fn describe(&self, source: Source<'_>, what: &str) -> Proof {
         let mut lines = vec![
             format!("{}: {what}, at {}", source.partition(self.partition), source.time()),
@@ -338,7 +344,7 @@ impl Change {
         let Some(leader) = self.new.leader.filter(|_| self.new.leader != old.leader) else { return };
         out.opportunity(CLEAN_ELECTION, 1);
         if self.candidate == Candidate::Other {
-            let is_allowed = source.ctx.rules(self.partition).unclean_election;
+            let is_allowed = self.may_be_unclean(source.ctx);
             out.unless_excused(CLEAN_ELECTION, source, is_allowed.then_some(Reason::UncleanElection), || {
                 let leader = source.ctx.node_name(leader);
                 self.describe(source, &format!("{leader} became leader, but was not in the ISR"))

@@ -47,7 +47,7 @@ pub(crate) fn check(index: &Index<'_>, ctx: &Context) -> CheckResult {
             if start < before {
                 let is_restarted = index.poll(earlier).1.leader_epoch != poll.leader_epoch;
                 let reason =
-                    (is_restarted && ctx.rules(*partition).may_be_trimmed).then_some(Reason::LogStartFromCheckpoint);
+                    (is_restarted && ctx.may_trim(*partition, start)).then_some(Reason::LogStartFromCheckpoint);
                 result.find(LOG_START, ctx, reason, Some(time), || {
                     let what = format!("the log start was {before}, and later {start} on the same broker");
                     vec![what, index.describe_poll(ctx, earlier), index.describe_poll(ctx, *at)]

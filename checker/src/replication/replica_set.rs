@@ -265,10 +265,16 @@ impl ReplicaSet {
     }
 
     /// The controller committed a new registration.
-    pub(crate) fn partition_changed(&mut self, source: Source<'_>, fact: &PartitionChanged, candidate: Candidate) {
+    pub(crate) fn partition_changed(
+        &mut self,
+        source: Source<'_>,
+        fact: &PartitionChanged,
+        candidate: Candidate,
+        may_be_unclean: bool,
+    ) {
         let is_lossy = |node: NodeId| self.replicas.iter().any(|replica| replica.node == node && replica.is_lossy);
         self.coordinator = source.ctx.coordinator_of(self.id.topic);
-        self.elections.partition_changed(source.ctx.rules(self.id), fact, candidate, is_lossy);
+        self.elections.partition_changed(may_be_unclean, fact, candidate, is_lossy);
     }
 
     /// `node`, as leader, learned that the controller committed `isr`.
@@ -304,6 +310,15 @@ impl ReplicaSet {
                 replica.log.reset(Offset::ZERO);
                 replica.verified_to = Offset::ZERO;
             }
+        }
+    }
+
+    /// `node` has lost the offsets from `base` on, and no others.
+    pub(crate) fn damaged(&mut self, node: NodeId, base: Offset) {
+        self.elections.lost_bytes(node);
+        if let Some(replica) = self.replicas.iter_mut().find(|replica| replica.node == node) {
+            replica.log.truncate(base);
+            replica.verified_to = replica.verified_to.min(base);
         }
     }
 

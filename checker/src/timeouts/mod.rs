@@ -152,7 +152,8 @@ impl Timeouts {
         match fact {
             Observation::CoordinatorUnloaded(_) => drop(self.coordinators.remove(&home)),
             Observation::IsrCommitted(fact) => {
-                coordinator.may_lack_records |= fact.isr.len() < ctx.rules(fact.partition).min_isr as usize;
+                coordinator.may_lack_records |=
+                    fact.isr.len() < ctx.strictest_rules(fact.partition, node).min_isr as usize;
             }
             Observation::GroupChanged(fact) => groups.entry(fact.group.clone()).or_default().changed(at, fact),
             Observation::MemberChanged(fact) => groups.entry(fact.group.clone()).or_default().member_changed(at, fact),

@@ -1,9 +1,8 @@
 //! The elections of a partition in which Kafka may give up committed records.
 //!
-//! There are two: an unclean election that the configuration allows, and that of a last candidate that has lost bytes
+//! There are two: an unclean election that is configured or requested, and that of a last candidate that has lost bytes
 //! (KIP-966). What such a leader really lacks is in `terms.rs`.
 
-use crate::context::PartitionRules;
 use crate::ledger::Reason;
 use crate::registration::Candidate;
 use broker_types::observation::PartitionChanged;
@@ -50,7 +49,7 @@ impl Elections {
     /// The controller committed a new registration. `is_lossy` returns whether a node has lost data since it last loaded its log.
     pub(crate) fn partition_changed(
         &mut self,
-        rules: PartitionRules,
+        may_be_unclean: bool,
         fact: &PartitionChanged,
         candidate: Candidate,
         is_lossy: impl Fn(NodeId) -> bool,
@@ -64,7 +63,7 @@ impl Elections {
             candidate == Candidate::LastLeader || candidate == Candidate::InSync && !self.has_eligible_leaders;
         if is_election && is_last && self.isr.iter().all(|member| self.lossy.contains(member)) {
             self.risky.push((fact.leader_epoch, Reason::LossBeyondBudget));
-        } else if candidate == Candidate::Other && rules.unclean_election {
+        } else if candidate == Candidate::Other && may_be_unclean {
             self.risky.push((fact.leader_epoch, Reason::UncleanElection));
         }
     }

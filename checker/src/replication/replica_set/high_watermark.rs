@@ -107,7 +107,7 @@ impl ReplicaSet {
         let Some(leader) = self.leaders.iter().find(|leader| is_source(leader.node) && leader.epoch == epoch) else {
             return;
         };
-        let rules = source.ctx.rules(self.id);
+        let rules = source.ctx.laxest_rules(self.id, source.node);
         let min_isr = rules.min_isr.min(rules.replication_factor.max(1)) as usize;
         if to > former && leader.isr.len() < min_isr {
             let size = leader.isr.len();
@@ -193,7 +193,7 @@ impl ReplicaSet {
     pub(crate) fn acknowledged(&self, source: Source<'_>, out: &mut Findings, fact: &Acknowledged) {
         let &Acknowledged { base, last, high_watermark, isr_size, .. } = fact;
         out.opportunity(ACK_RULE, 1);
-        let rules = source.ctx.rules(self.id);
+        let rules = source.ctx.laxest_rules(self.id, source.node);
         let min_isr = rules.min_isr.min(rules.replication_factor.max(1));
         let wrong = match () {
             () if high_watermark <= last => format!("its high watermark was {high_watermark}"),

@@ -74,14 +74,16 @@ impl ReplicaSet {
     ) -> Option<(SimTime, Duration)> {
         let Progress { leader_epoch, isr, replicas, registered, .. } = &self.progress;
         let leader = self.leaders.iter().find(|leader| (leader.node, leader.epoch) == (node, epoch))?;
-        let (commit, _) = around.patience(ctx, ctx.rules(self.id), node, isr, replicas)?;
+        let (commit, _) = around.patience(ctx, ctx.strictest_rules(self.id, node), node, isr, replicas)?;
         let has_isr = leader.isr.len() == isr.len() && isr.iter().all(|member| leader.isr.contains(member));
         (epoch == *leader_epoch && has_isr).then_some((around.calm_since().max(*registered), commit))
     }
 
     /// Whether `node` leads with an ISR below `min.insync.replicas`.
     pub(crate) fn is_below_min_isr(&self, ctx: &Context, node: NodeId) -> bool {
-        self.leaders.iter().any(|leader| leader.node == node && leader.isr.len() < ctx.rules(self.id).min_isr as usize)
+        self.leaders
+            .iter()
+            .any(|leader| leader.node == node && leader.isr.len() < ctx.strictest_rules(self.id, node).min_isr as usize)
     }
 
     /// Since when the registered leader can commit records undisturbed.
@@ -135,7 +137,11 @@ impl ReplicaSet {
         if !self.leaders.iter().any(knows) && !around.gets_metadata(ctx, leader) {
             return;
         }
-        let Some((commit, all_work)) = around.patience(ctx, ctx.rules(self.id), leader, isr, replicas) else { return };
+        let Some((commit, all_work)) =
+            around.patience(ctx, ctx.strictest_rules(self.id, leader), leader, isr, replicas)
+        else {
+            return;
+        };
         let calm_since = around.calm_since().max(self.progress.registered);
         let late = |goal: Option<Goal>, patience: Duration| {
             let goal = goal?;
