@@ -1,0 +1,21 @@
+//! Campaigns: many seeds over many scenarios. Failures are grouped, each with the smallest run that shows it.
+//!
+//! **Seeds.** Run `k` of a campaign takes scenario `k mod count` and the seed [`seed_of`]`(campaign, k)`. Shard `i` of `n`
+//! takes every `k` with `k mod n = i`. Nothing else decides which runs a campaign has. Therefore shards need no coordinator,
+//! and any part of a campaign is a fair sample of it.
+//!
+//! **Determinism.** Each run has a world and a thread of its own. Every failing run, and one in fifty of the others, is
+//! repeated in another process. If the fingerprints differ, the run was not deterministic and its result is worthless.
+
+mod done;
+mod plan;
+mod running;
+mod summary;
+#[cfg(test)]
+mod tests;
+
+pub use done::{Done, Ending};
+pub use plan::{Named, Plan, seed_of};
+pub use running::Campaign;
+pub(crate) use running::in_parallel;
+pub use summary::{Failure, SCHEMA, Summary, Witness};

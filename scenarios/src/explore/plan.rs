@@ -1,0 +1,65 @@
+//! Which runs a campaign has.
+
+use crate::file::Scenario;
+use crate::run::Options;
+use broker_types::planted::Bug;
+
+/// The seed of run `k`: xxh3 (64 bits) over the campaign and `k`, eight bytes little-endian each.
+#[must_use]
+pub fn seed_of(campaign: u64, k: u64) -> u64 {
+    let mut bytes = [0; 16];
+    bytes[..8].copy_from_slice(&campaign.to_le_bytes());
+    bytes[8..].copy_from_slice(&k.to_le_bytes());
+    xxhash_rust::xxh3::xxh3_64(&bytes)
+}
+
+/// A scenario with its name on the command line.
+#[derive(Clone, Debug)]
+pub struct Named {
+    pub scenario: Scenario,
+    /// The name in the catalog, or the file.
+    pub named: String,
+    /// See [`Options::flags`].
+    pub flags: Vec<String>,
+}
+
+impl Named {
+    pub(crate) fn options(&self, bug: Option<Bug>) -> Options {
+        Options { named: self.named.clone(), flags: self.flags.clone(), bug, ..Options::default() }
+    }
+}
+
+/// What a campaign runs.
+#[derive(Clone, Debug)]
+pub struct Plan {
+    /// Not empty. Runs take them in turn.
+    pub scenarios: Vec<Named>,
+    /// The number from which all seeds are derived.
+    pub campaign: u64,
+    /// The number of runs in all shards together; `None`: until stopped.
+    pub runs: Option<u64>,
+    /// The index of this shard, from 0, and the number of shards.
+    pub shard: (u64, u64),
+    /// How many runs go on at the same time.
+    pub jobs: usize,
+    /// The bug to plant in every run.
+    pub bug: Option<Bug>,
+    /// Whether failing runs, and some passing ones, are repeated in another process.
+    pub compare: bool,
+}
+
+impl Plan {
+    /// The number of runs in this shard.
+    #[must_use]
+    pub fn own_runs(&self) -> Option<u64> {
+        let (shard, of) = self.shard;
+        self.runs.map(|runs| runs.saturating_sub(shard).div_ceil(of))
+    }
+
+    /// The scenario and seed of run `k`.
+    #[must_use]
+    pub fn run(&self, k: u64) -> (&Named, u64) {
+        let at = usize::try_from(k % self.scenarios.len() as u64).unwrap_or(0);
+        (&self.scenarios[at], seed_of(self.campaign, k))
+    }
+}
