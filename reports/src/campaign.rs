@@ -37,6 +37,31 @@ pub struct CampaignReport {
     pub allowed: BTreeMap<String, AllowedRuns>,
     /// Why checks were turned off, by scenario and check.
     pub turned_off: BTreeMap<(String, String), String>,
+    /// Why the campaign cannot pass even without a failure: missing shards, or too little evidence.
+    pub gaps: Vec<String>,
+    /// The number of runs whose scenario the swarm drew.
+    pub drawn: u64,
+    /// The inconclusive ones among them by reason, the most frequent first.
+    pub inconclusive: Vec<FailureReport>,
+    /// The number of cases that each check examined.
+    pub cases: BTreeMap<String, u64>,
+    /// Every kind of fault, also those that no run had.
+    pub faults: BTreeMap<String, FaultRuns>,
+}
+
+impl CampaignReport {
+    pub(crate) fn faults_without_effect(&self) -> Vec<&str> {
+        self.faults.iter().filter(|(_, runs)| runs.took_effect == 0).map(|(kind, _)| kind.as_str()).collect()
+    }
+}
+
+/// One kind of fault in all runs.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Default, serde::Serialize)]
+pub struct FaultRuns {
+    /// The number of runs that had it in their schedule.
+    pub drawn: u64,
+    /// In how many of them it had an effect.
+    pub took_effect: u64,
 }
 
 /// All runs with findings that are allowed for one reason.
@@ -91,6 +116,8 @@ pub struct FailureReport {
     pub reproduce: String,
     /// The folder with the files of that run; `None` if there is none.
     pub folder: Option<String>,
+    /// The file of the shrunk scenario, in that folder.
+    pub smallest: Option<String>,
 }
 
 /// All runs of one scenario.
@@ -115,7 +142,7 @@ pub struct Guarantee {
     pub violated: u64,
 }
 
-/// A summary of at most 30 lines.
+/// A summary of at most 30 lines. The swarm adds its inconclusive runs and its faults.
 #[must_use]
 pub fn text(report: &CampaignReport) -> String {
     let mut text = String::new();
@@ -124,7 +151,7 @@ pub fn text(report: &CampaignReport) -> String {
         let _ = writeln!(text, "FAIL  {} · {} · {runs}", failure.scenario, failure.check);
         let _ = writeln!(text, "{}", wrapped(&failure.what, 6));
         let _ = writeln!(text, "      {}", failure.reproduce);
-        if let Some(folder) = &failure.folder {
+        if let Some(folder) = failure.smallest.as_ref().or(failure.folder.as_ref()) {
             let _ = writeln!(text, "      {folder}");
         }
     }
@@ -140,13 +167,30 @@ pub fn text(report: &CampaignReport) -> String {
     let (repeated, different) = report.repeated;
     let repeated = counted(repeated, "run");
     let _ = writeln!(text, "{repeated} repeated in another process, {different} with another fingerprint");
-    report.remarks.iter().for_each(|remark| text.push_str(&format!("{remark}\n")));
+    report.gaps.iter().chain(&report.remarks).for_each(|remark| text.push_str(&format!("{remark}\n")));
     for note in notes(report).iter().map(|note| wrapped(note, 0)) {
         if text.lines().count() + note.lines().count() >= LINES {
             text.push_str("… and more; --format json lists all allowed findings and all checks that were turned off\n");
             break;
         }
         let _ = writeln!(text, "{note}");
+    }
+    if report.drawn > 0 { swarm_text(report) + &text } else { text }
+}
+
+fn swarm_text(report: &CampaignReport) -> String {
+    let mut text = "Runs in which each fault took effect, of those that drew it:\n".to_owned();
+    let cell =
+        |(kind, runs): (&String, &FaultRuns)| format!("  {kind:<24}{:>5} of {:<5}", runs.took_effect, runs.drawn);
+    for row in report.faults.iter().map(cell).collect::<Vec<_>>().chunks(3) {
+        let _ = writeln!(text, "{}", row.concat().trim_end());
+    }
+    for group in report.inconclusive.iter().take(NAMED) {
+        let _ = writeln!(text, "INCONCLUSIVE  {} · {}", counted(group.count, "run"), group.reproduce);
+        let _ = writeln!(text, "{}", wrapped(&group.what, 6));
+    }
+    if report.inconclusive.len() > NAMED {
+        let _ = writeln!(text, "      and {}", counted((report.inconclusive.len() - NAMED) as u64, "more reason"));
     }
     text
 }
@@ -220,6 +264,12 @@ pub fn junit(report: &CampaignReport) -> String {
             };
         }
         let _ = writeln!(xml, "  </testsuite>");
+    }
+    if !report.gaps.is_empty() {
+        let failure = format!("<failure message=\"{}\"/>", escaped(&report.gaps.join(" ")));
+        xml.push_str("  <testsuite name=\"campaign\" tests=\"1\" failures=\"1\">\n");
+        let _ = writeln!(xml, "    <testcase classname=\"campaign\" name=\"enough-evidence\">{failure}</testcase>");
+        xml.push_str("  </testsuite>\n");
     }
     xml.push_str("</testsuites>\n");
     xml
@@ -295,7 +345,7 @@ pub fn github_summary(report: &CampaignReport) -> String {
         }
         text.push_str(&row);
     }
-    report.remarks.iter().for_each(|remark| text.push_str(&format!("\n{remark}\n")));
+    report.gaps.iter().chain(&report.remarks).for_each(|remark| text.push_str(&format!("\n{remark}\n")));
     text
 }
 
@@ -311,6 +361,7 @@ mod tests {
             what: "An acknowledged record is gone: a<b & \"c\"|d, offset 199.".to_owned(),
             seed: "0cfbaea74a8cc0e5".to_owned(),
             events: 10_014,
+            smallest: None,
             reproduce: format!("cargo trial run scenario-{number} --seed 0cfbaea74a8cc0e5"),
             folder: Some(format!("target/trial/scenario-{number}-0cfbaea74a8cc0e5")),
         }

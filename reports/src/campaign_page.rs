@@ -1,9 +1,10 @@
 //! A campaign as one HTML file, without scripts.
 
-use crate::campaign::{CampaignReport, FailureReport, ScenarioRuns, notes};
+use crate::campaign::{CampaignReport, FailureReport, FaultRuns, ScenarioRuns, notes};
 use crate::html::{Text, fill};
 use crate::text::{counted, number};
 use broker_types::Mark;
+use checker::{CHECKS, CheckInfo};
 use std::collections::BTreeMap;
 use std::time::Duration;
 
@@ -12,14 +13,24 @@ const TEMPLATE: &str = include_str!("campaign.html");
 /// Renders the page. Folders of runs are linked as neighbors of the page.
 #[must_use]
 pub fn campaign_page(title: &str, report: &CampaignReport) -> String {
+    page(title, String::new(), report)
+}
+
+/// The same with the HTML `verdict` below the title.
+pub(crate) fn page(title: &str, verdict: String, report: &CampaignReport) -> String {
+    let paragraphs = |class: &str, lines: &[String]| {
+        lines.iter().map(|line| format!("<p class=\"{class}\">{}</p>\n", Text(line))).collect::<String>()
+    };
+    let notes = notes(report);
     let parts: BTreeMap<&str, String> = [
+        ("verdict", verdict),
         ("title", Text(title).to_string()),
         ("result", Text(&crate::campaign::result(report)).to_string()),
-        (
-            "remarks",
-            report.remarks.iter().chain(&notes(report)).map(|remark| format!("<p>{}</p>\n", Text(remark))).collect(),
-        ),
+        ("remarks", paragraphs("inconclusive", &report.gaps) + &paragraphs("note", &report.remarks)),
         ("failures", failures(report)),
+        ("notes", if notes.is_empty() { "<p>None.</p>".to_owned() } else { paragraphs("note", &notes) }),
+        ("guarantees", guarantees(report).iter().map(GuaranteeLine::row).collect()),
+        ("faults", faults(report)),
         ("scenarios", scenarios(report)),
         ("reached", reached(report)),
         ("never", never_reached(report)),
@@ -29,18 +40,15 @@ pub fn campaign_page(title: &str, report: &CampaignReport) -> String {
 }
 
 fn failures(report: &CampaignReport) -> String {
-    if report.failures.is_empty() {
-        return "<p>No run failed.</p>\n".to_owned();
-    }
-    let card = |failure: &FailureReport| {
+    let card = |class: &str, failure: &FailureReport| {
         let runs = report.scenarios.get(&failure.scenario).map_or(failure.count, |scenario| scenario.runs);
-        let link = failure
-            .folder
-            .as_ref()
-            .and_then(|folder| folder.rsplit('/').next())
-            .map(|folder| format!(" <a href=\"{}/report.html\">See the smallest run</a>", Text(folder)));
+        let link = failure.folder.as_ref().and_then(|folder| folder.rsplit('/').next()).map(|folder| {
+            let link = |file, text| format!(" <a href=\"{}/{file}\">{text}</a>", Text(folder));
+            let shrunk = failure.smallest.as_ref().map(|_| format!(" ·{}", link("smallest.toml", "Shrunk scenario")));
+            link("report.html", "See the smallest run") + &shrunk.unwrap_or_default()
+        });
         format!(
-            "<section class=\"failure\"><h3>{}</h3>\n<p>{} · {}: {}.{}</p>\n<pre>{}</pre></section>\n",
+            "<section class=\"{class}\"><h3>{}</h3>\n<p>{} · {}: {}.{}</p>\n<pre>{}</pre></section>\n",
             Text(&failure.what),
             Text(&failure.scenario),
             Text(&failure.check),
@@ -49,7 +57,75 @@ fn failures(report: &CampaignReport) -> String {
             Text(&failure.reproduce),
         )
     };
-    report.failures.iter().map(card).collect()
+    let mut html = if report.failures.is_empty() { "<p>No run failed.</p>\n".to_owned() } else { String::new() };
+    html.extend(report.failures.iter().map(|failure| card("failure", failure)));
+    if !report.inconclusive.is_empty() {
+        html.push_str("<h2>Inconclusive runs of the swarm</h2>\n");
+        html.extend(report.inconclusive.iter().map(|group| card("inconclusive", group)));
+    }
+    html
+}
+
+/// One check in all runs of all scenarios.
+#[derive(serde::Serialize)]
+pub(crate) struct GuaranteeLine {
+    check: &'static str,
+    guarantee: &'static str,
+    cases: u64,
+    runs: u64,
+    violated_runs: u64,
+    allowed_findings: u64,
+}
+
+/// Every check: first the violated ones, then those without a case.
+pub(crate) fn guarantees(report: &CampaignReport) -> Vec<GuaranteeLine> {
+    let line = |info: &CheckInfo| {
+        let own = || report.guarantees.iter().filter(|((_, check), _)| check == info.id).map(|(_, runs)| runs);
+        let allowed = report.allowed.values().flat_map(|runs| &runs.findings);
+        GuaranteeLine {
+            check: info.id,
+            guarantee: info.guarantee,
+            cases: report.cases.get(info.id).copied().unwrap_or(0),
+            runs: own().map(|own| own.runs).sum(),
+            violated_runs: own().map(|own| own.violated).sum(),
+            allowed_findings: allowed.filter(|((_, check), _)| check == info.id).map(|(_, count)| count).sum(),
+        }
+    };
+    let mut lines: Vec<GuaranteeLine> = CHECKS.iter().map(line).collect();
+    lines.sort_by_key(|line| (line.violated_runs == 0, line.runs > 0));
+    lines
+}
+
+impl GuaranteeLine {
+    fn row(&self) -> String {
+        let class = match self {
+            _ if self.violated_runs > 0 => " class=\"failure\"",
+            _ if self.runs == 0 => " class=\"inconclusive\"",
+            _ => "",
+        };
+        let counts = cells(&[self.cases, self.runs, self.violated_runs, self.allowed_findings]);
+        format!("<tr{class}><td>{}</td><td>{}</td>{counts}</tr>\n", self.check, Text(self.guarantee))
+    }
+}
+
+pub(crate) fn cells(counts: &[u64]) -> String {
+    counts.iter().map(|count| format!("<td class=\"n\">{}</td>", number(*count))).collect()
+}
+
+fn faults(report: &CampaignReport) -> String {
+    let row = |(kind, runs): (&String, &FaultRuns)| {
+        format!("<tr><td>{}</td>{}</tr>\n", Text(kind), cells(&[runs.drawn, runs.took_effect]))
+    };
+    let never = match &report.faults_without_effect()[..] {
+        [] => "Every kind of fault took effect".to_owned(),
+        kinds => kinds.join(", "),
+    };
+    format!(
+        "<p>{}.</p>\n<details><summary>All kinds of fault</summary>\n\
+         <table><tr><th>fault<th>runs that had it<th>runs in which it took effect</tr>\n{}</table></details>",
+        Text(&never),
+        report.faults.iter().map(row).collect::<String>(),
+    )
 }
 
 fn scenarios(report: &CampaignReport) -> String {
@@ -122,6 +198,7 @@ mod tests {
             what: "a & b".to_owned(),
             seed: "07".to_owned(),
             events: 1,
+            smallest: None,
             reproduce: "cargo trial run \"<b>\"".to_owned(),
             folder: Some("target/trial/x-07".to_owned()),
         };

@@ -27,6 +27,7 @@ mod story;
 pub mod terminal;
 pub mod text;
 mod timeline;
+pub mod verify;
 
 pub use campaign::{AllowedRuns, CampaignReport, FailureReport, Guarantee, ScenarioRuns};
 pub use campaign_page::campaign_page;

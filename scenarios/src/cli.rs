@@ -22,7 +22,7 @@ const EXIT_CODES: &str = "Exit codes:
    2  wrong usage                         11  inconclusive: the run does not answer its question
    4  nothing selected                    12  not deterministic: two runs of one seed differ
   13  another build wrote this run       14  a file is invalid
- 101  trial itself panicked
+  75  the machine failed; try again      101  trial itself panicked, or a run crashed or hung
  130  interrupted                        143  terminated";
 
 /// Options of every command.
@@ -51,9 +51,9 @@ pub enum Format {
     Text,
     /// One JSON value.
     Json,
-    /// `explore` only: XML for CI servers. A test case is a guarantee in a scenario.
+    /// `explore` and `merge` only: XML for CI servers. A test case is a guarantee in a scenario.
     Junit,
-    /// `explore` only: annotations for GitHub Actions. The job also gets a summary.
+    /// `explore` and `merge` only: annotations for GitHub Actions. The job also gets a summary.
     Github,
 }
 
@@ -99,6 +99,13 @@ pub enum Command {
     Torture(TortureArgs),
     /// Runs many seeds and groups the failures.
     Explore(ExploreArgs),
+    /// Joins the shards that `explore --out` wrote into the results of one campaign.
+    Merge(MergeArgs),
+    /// Decides whether this build can be released: checks determinism, and runs the regressions, the catalog and the swarm.
+    Verify(VerifyArgs),
+    /// Runs the seeds that a campaign sends to it.
+    #[command(hide = true)]
+    Worker,
     /// Lists, prints and checks scenarios.
     #[command(subcommand)]
     Scenario(ScenarioCommand),
@@ -338,7 +345,16 @@ pub struct ExploreArgs {
     /// Names of scenarios in the catalog, or files. Default: all scenarios of the catalog that should pass, except those
     /// with the tag `slow`.
     pub scenarios: Vec<String>,
-    /// The number of runs, all shards together. Default: ten per scenario, or no limit with --time.
+    /// Draws a new scenario for each seed: cluster, settings, topics, workloads and faults.
+    #[arg(long, conflicts_with = "scenarios", env = "TRIAL_SWARM")]
+    pub swarm: bool,
+    /// Writes each result to this folder as soon as its run ends, for `trial merge`. The same command continues a shard that
+    /// was ended early. The page and the failed runs go there too, instead of target/trial/.
+    #[arg(long, value_name = "DIR", env = "TRIAL_OUT")]
+    pub out: Option<PathBuf>,
+    #[command(flatten)]
+    pub failures: FailureArgs,
+    /// The number of runs, all shards together. Default: ten per scenario, 300 for the swarm, or no limit with --time.
     #[arg(long, env = "TRIAL_SEEDS")]
     pub seeds: Option<u64>,
     /// Starts no more runs after this time: `90s`, `10m`.
@@ -348,7 +364,8 @@ pub struct ExploreArgs {
     #[arg(long, env = "TRIAL_JOBS")]
     pub jobs: Option<NonZeroUsize>,
     /// The index of this shard, from 0, and the number of shards: `0/4`. All shards together do all runs, each once.
-    #[arg(long, value_name = "I/N", value_parser = parse_shard, env = "TRIAL_SHARD")]
+    /// `auto` reads them from Slurm, Kubernetes, GitLab, Buildkite or HyperQueue.
+    #[arg(long, value_name = "I/N|auto", value_parser = parse_shard, env = "TRIAL_SHARD")]
     pub shard: Option<(u64, u64)>,
     /// The number of the campaign. Different campaigns use different seeds.
     #[arg(long, value_parser = parse_seed, default_value = "0", env = "TRIAL_CAMPAIGN")]
@@ -358,6 +375,53 @@ pub struct ExploreArgs {
     pub bug: Option<String>,
     #[command(flatten)]
     pub settings: SettingArgs,
+}
+
+/// What a campaign does with runs that fail.
+#[derive(Args, Debug, Clone)]
+#[non_exhaustive]
+pub struct FailureArgs {
+    /// Does not shrink one run of each kind of failure.
+    #[arg(long, env = "TRIAL_NO_SHRINK")]
+    pub no_shrink: bool,
+    /// Ends and reports a run that makes no progress for this much real time.
+    #[arg(long, value_name = "TIME", default_value = "5m", value_parser = parse_limit, env = "TRIAL_HANG_AFTER")]
+    pub hang_after: std::time::Duration,
+}
+
+/// `trial merge`.
+#[derive(Args, Debug, Clone)]
+#[non_exhaustive]
+pub struct MergeArgs {
+    /// Folders that `explore --out` wrote, or files of shards, in any order.
+    #[arg(required = true, value_name = "DIR")]
+    pub dirs: Vec<PathBuf>,
+    /// The folder for the page and the failed runs. Default: target/trial/.
+    #[arg(long, value_name = "DIR", env = "TRIAL_OUT")]
+    pub out: Option<PathBuf>,
+}
+
+/// `trial verify`.
+#[derive(Args, Debug, Clone)]
+#[non_exhaustive]
+pub struct VerifyArgs {
+    /// Starts no more runs after this time. With too few runs, the verdict is inconclusive.
+    #[arg(long, value_name = "TIME", default_value = "30m", value_parser = parse_limit, env = "TRIAL_TIME")]
+    pub time: std::time::Duration,
+    /// The number of parallel runs. Default: the number of available cores.
+    #[arg(long, env = "TRIAL_JOBS")]
+    pub jobs: Option<NonZeroUsize>,
+    /// The number of the campaign. Different campaigns use different seeds.
+    #[arg(long, value_parser = parse_seed, default_value = "0", env = "TRIAL_CAMPAIGN")]
+    pub campaign: u64,
+    /// The folder for verify.html and the failed runs. Default: target/trial/.
+    #[arg(long, value_name = "DIR", env = "TRIAL_OUT")]
+    pub out: Option<PathBuf>,
+    /// Plants this historic bug. Needs the build of `cargo museum`.
+    #[arg(long, value_name = "ID", env = "TRIAL_BUG")]
+    pub bug: Option<String>,
+    #[command(flatten)]
+    pub failures: FailureArgs,
 }
 
 /// Settings and limits of the runs of a scenario.
@@ -478,11 +542,18 @@ fn parse_server(text: &str) -> Result<(String, u16), String> {
     server.filter(|(host, _)| !host.is_empty()).ok_or_else(|| "expected a host and a port: localhost:9092".to_owned())
 }
 
+fn parse_limit(text: &str) -> Result<std::time::Duration, String> {
+    Some(parse_time(text)?).filter(|time| !time.is_zero()).ok_or_else(|| "expected a time above zero".to_owned())
+}
+
 fn parse_shard(text: &str) -> Result<(u64, u64), String> {
+    if text == "auto" {
+        return crate::explore::engines::detect(|name| Some(std::env::var_os(name)?.to_string_lossy().into_owned()));
+    }
     let shard = text.split_once('/').and_then(|(i, n)| Some((i.parse().ok()?, n.parse().ok()?)));
     match shard {
         Some((i, n)) if i < n => Ok((i, n)),
-        _ => Err("expected i/n with i from 0 to n - 1: 0/4".to_owned()),
+        _ => Err("expected `auto`, or i/n with i from 0 to n - 1: 0/4".to_owned()),
     }
 }
 

@@ -1,13 +1,15 @@
 //! Runs a seed again in another process, to detect runs that are not deterministic.
 
 use broker_types::planted::Bug;
+use serde::{Deserialize, Serialize};
 use serde_json::Value;
 use sim::trace::Checkpoint;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 
 /// The comparison of a run with the same run in another process.
-#[derive(Clone, PartialEq, Eq, Debug)]
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
 pub enum Compared {
     Same,
     /// The runs differ: the build or the machine is not deterministic.
@@ -66,11 +68,10 @@ pub(crate) fn rerun(
     bug: Option<Bug>,
     checkpoints: Option<&Path>,
 ) -> OtherRun {
-    let program = match program() {
-        Ok(program) => program,
+    let mut command = match this_program() {
+        Ok(command) => command,
         Err(error) => return OtherRun::Failed(format!("the path of this program is unknown: {error}")),
     };
-    let mut command = Command::new(program);
     command.args(["run", named, "--seed", &format!("{seed:016x}"), "--format", "json", "-q", "--no-files"]);
     command.args(["--color", "never"]).args(flags);
     if let Some(bug) = bug {
@@ -78,12 +79,6 @@ pub(crate) fn rerun(
     }
     if let Some(checkpoints) = checkpoints {
         command.arg("--checkpoints").arg(checkpoints);
-    }
-    // The user's options for this process do not apply to the other one.
-    for (key, _) in std::env::vars_os() {
-        if key.to_string_lossy().starts_with("TRIAL_") {
-            command.env_remove(key);
-        }
     }
     let output = match command.stdin(Stdio::null()).output() {
         Ok(output) => output,
@@ -103,8 +98,20 @@ pub(crate) fn rerun(
     })
 }
 
+/// Starts this program again, even if a newer build has replaced its file.
+pub(crate) fn this_program() -> std::io::Result<Command> {
+    let mut command = Command::new(program()?);
+    // The user's options for this process do not apply to the other one.
+    for (key, _) in std::env::vars_os() {
+        if key.to_string_lossy().starts_with("TRIAL_") {
+            command.env_remove(key);
+        }
+    }
+    Ok(command)
+}
+
 /// The file of this program, even if a newer build has replaced it.
-fn program() -> std::io::Result<PathBuf> {
+pub(crate) fn program() -> std::io::Result<PathBuf> {
     if cfg!(target_os = "linux") { Ok(PathBuf::from("/proc/self/exe")) } else { std::env::current_exe() }
 }
 

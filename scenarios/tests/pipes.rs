@@ -1,5 +1,6 @@
 //! `trial` must not panic when the reader of its output goes away, and its exit code must not change.
 
+mod campaigns;
 mod settings;
 
 use std::process::{Command, Stdio};

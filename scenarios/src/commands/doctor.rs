@@ -106,7 +106,7 @@ fn compare_all(scenarios: Vec<Named>, args: &DoctorArgs, mut on_pair: impl FnMut
 /// for the next one as well as differences between processes.
 fn pair(named: &Named, seed: u64, dir: &Path, k: u64) -> Pair {
     let options = Options { named: named.named.clone(), ..Options::default() };
-    let (report, own) = run_traced(&named.scenario, seed, &options);
+    let (report, own) = run_traced(&named.for_seed(seed), seed, &options);
     let file = dir.join(k.to_string());
     let other_run = with_checkpoints(&named.named, seed, &file);
     let difference = match other_run.clone().compare(report.fingerprint, report.events) {

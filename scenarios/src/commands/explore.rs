@@ -1,94 +1,118 @@
 //! `trial explore`.
 
+pub(super) mod execute;
+pub(super) mod keep;
+pub(super) mod publish;
+mod status;
+
 use super::selection::{load_scenario, selected_bug};
 use super::settings::Settings;
-use super::{NOTHING_SELECTED, color, progress};
-use crate::cli::{Common, ExploreArgs, Format, Progress};
-use crate::explore::{Campaign, Done, Ending, Named, Plan, Summary};
-use crate::file;
-use crate::rerun::Compared;
-use reports::{CampaignReport, campaign};
-use std::collections::BTreeMap;
-use std::io::Write;
-use std::path::Path;
+use super::{NOTHING_SELECTED, TRY_AGAIN, USAGE, color};
+use crate::cli::{Common, ExploreArgs};
+use crate::explore::shard::Writer;
+use crate::explore::{Named, Plan, Record, Summary, interleaved};
+use crate::{file, swarm};
+use execute::{Execution, signal_code};
+use keep::Keeper;
+use reports::text::counted;
 use std::process::ExitCode;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicUsize, Ordering};
-use std::time::{Duration, Instant};
+use std::sync::atomic::AtomicUsize;
 
 /// The default number of runs for each scenario.
 const RUNS_EACH: u64 = 10;
-/// The files of at most this many failed runs are kept.
-const KEPT: usize = 5;
-/// How often progress is printed if stderr is not a terminal.
-const PLAIN_EVERY: Duration = Duration::from_secs(30);
-/// How long running scenarios may go on after a signal.
-const GRACE: Duration = Duration::from_secs(5);
+/// The default number of runs of the swarm.
+const SWARM_RUNS: u64 = 300;
 
-pub(super) fn explore(args: &ExploreArgs, common: &Common) -> ExitCode {
-    let bug = match selected_bug(args.bug.as_deref()) {
-        Ok(bug) => bug,
-        Err(code) => return code,
-    };
-    let scenarios = match select_with_settings(args, common) {
-        Ok(scenarios) => scenarios,
-        Err(code) => return code,
-    };
-    let runs = match (args.seeds, args.time) {
-        (None, None) => Some(RUNS_EACH * scenarios.len() as u64),
-        (seeds, _) => seeds,
-    };
-    let plan = Arc::new(Plan {
-        scenarios,
-        campaign: args.campaign,
-        runs,
-        shard: args.shard.unwrap_or((0, 1)),
-        jobs: jobs(args.jobs),
-        bug,
-        compare: true,
-    });
-    if plan.own_runs() == Some(0) || args.time.is_some_and(|time| time.is_zero()) {
-        eprintln!("trial: nothing to run: this shard has no runs");
-        return ExitCode::from(NOTHING_SELECTED);
+pub(super) fn explore(args: &ExploreArgs, common: &Common) -> Result<ExitCode, ExitCode> {
+    let plan = Arc::new(plan(args, common)?);
+    let received = signals();
+    let (summary, ended_early) = run(&plan, args, &received, common)?;
+    let dir = publish::folder(args.out.as_deref(), common);
+    let keeper = dir.map(|dir| Keeper { dir, bug: plan.bug, received: &received });
+    let folders = keeper.map(|keeper| keeper.keep(&summary, |witness| plan.run(witness.k).0)).unwrap_or_default();
+    let report = summary.report(&folders, ended_early.is_some());
+    publish::print(&report, &summary.json_of(&plan.identity(), &folders, ended_early.is_some()), common.format);
+    if let Some(dir) = dir {
+        // Shards can share the folder of `--out`.
+        let title = match plan.shard {
+            (shard, of @ 2..) if args.out.is_some() => format!("shard {shard} of {of}"),
+            _ => format!("campaign {:016x}", plan.campaign),
+        };
+        publish::save_page(dir, &title, &reports::campaign_page(&title, &report), common);
     }
-    if !common.quiet {
-        let count = plan.own_runs().map_or_else(|| "runs".to_owned(), |runs| format!("{runs} runs"));
-        let (shard, of) = plan.shard;
-        let shard = if of > 1 { format!(" · shard {shard} of {of}") } else { String::new() };
-        let (scenarios, jobs) = (plan.scenarios.len(), plan.jobs);
-        eprintln!("campaign {:016x}{shard} · {count} over {scenarios} scenarios, {jobs} at a time", plan.campaign);
-    }
-    let (summary, signal) = execute(&plan, args.time, common);
-    let folders = if common.quiet { BTreeMap::new() } else { keep(&plan, &summary) };
-    let report = summary.report(&folders, signal.is_some());
-    match common.format {
-        Format::Json => outln!("{:#}", summary.json(&plan, signal.is_some())),
-        Format::Text => out!("{}", campaign::text(&report)),
-        Format::Junit => out!("{}", campaign::junit(&report)),
-        Format::Github => {
-            // `out!` would escape these commands.
-            let _ = std::io::stdout().write_all(campaign::github_annotations(&report).as_bytes());
-            summarize_job(&campaign::github_summary(&report));
-        }
-    }
-    if !common.quiet {
-        save_page(&plan, &report, common.format);
-    }
-    ExitCode::from(signal.unwrap_or_else(|| summary.exit_code()))
+    Ok(ExitCode::from(ended_early.unwrap_or_else(|| summary.exit_code())))
 }
 
-/// Writes the page of the campaign beside the folders of its runs.
-fn save_page(plan: &Plan, report: &CampaignReport, format: Format) {
-    let name = format!("campaign {:016x}", plan.campaign);
-    let path = Path::new("target/trial").join(format!("{}.html", name.replace(' ', "-")));
-    let saved = std::fs::create_dir_all("target/trial")
-        .and_then(|()| std::fs::write(&path, reports::campaign_page(&name, report)));
-    match saved {
-        Ok(()) if matches!(format, Format::Text) => outln!("Look closer  {}", path.display()),
-        // A program reads stdout.
-        Ok(()) => eprintln!("Look closer  {}", path.display()),
-        Err(error) => eprintln!("trial: {}: {error}", path.display()),
+fn plan(args: &ExploreArgs, common: &Common) -> Result<Plan, ExitCode> {
+    let bug = selected_bug(args.bug.as_deref())?;
+    let scenarios = select_with_settings(args, common)?;
+    let runs = match (args.seeds, args.time) {
+        (None, None) => Some(scenarios.iter().map(|one| if one.is_swarm() { SWARM_RUNS } else { RUNS_EACH }).sum()),
+        (seeds, _) => seeds,
+    };
+    let shard = args.shard.unwrap_or((0, 1));
+    let plan = Plan { scenarios, campaign: args.campaign, runs, shard, jobs: jobs(args.jobs), bug, compare: true };
+    if plan.own_runs() == Some(0) || args.time.is_some_and(|time| time.is_zero()) {
+        eprintln!("trial: nothing to run: this shard has no runs");
+        return Err(ExitCode::from(NOTHING_SELECTED));
     }
+    Ok(plan)
+}
+
+/// Runs the campaign and writes the file of its shard. Also returns an exit code if it ended early.
+fn run(
+    plan: &Arc<Plan>,
+    args: &ExploreArgs,
+    received: &AtomicUsize,
+    common: &Common,
+) -> Result<(Summary, Option<u8>), ExitCode> {
+    let (mut summary, mut execution) = (Summary::default(), Execution::new(plan, args.failures.hang_after));
+    let path = args.out.as_ref().map(|dir| Writer::path(dir, plan)).unwrap_or_default();
+    let in_file = |error| std::io::Error::other(format!("{}: {error}", path.display()));
+    let earlier = |record: Record| {
+        if execution.finished.insert(record.k) {
+            summary.add(&record);
+        }
+    };
+    let mut writer = args.out.as_ref().map(|dir| Writer::open(dir, plan, earlier)).transpose().map_err(|error| {
+        eprintln!("trial: {}", in_file(error));
+        ExitCode::from(USAGE)
+    })?;
+    if !common.quiet {
+        announce(plan, summary.runs);
+    }
+    let store = |record: &Record| writer.as_mut().map_or(Ok(()), |writer| writer.add(record).map_err(in_file));
+    let mut result = execution.run(args.time, received, common, &mut summary, store);
+    let signal = signal_code(received);
+    if let (Ok(()), None, Some(writer)) = (&result, signal, writer) {
+        result = writer.finish().map_err(in_file);
+    }
+    if let Err(error) = result {
+        eprintln!("trial: {error}");
+        return Ok((summary, Some(TRY_AGAIN)));
+    }
+    Ok((summary, signal))
+}
+
+fn announce(plan: &Plan, earlier: u64) {
+    let count = plan.own_runs().map_or_else(|| "runs".to_owned(), |runs| counted(runs, "run"));
+    let (shard, of) = plan.shard;
+    let shard = if of > 1 { format!(" · shard {shard} of {of}") } else { String::new() };
+    let what = match &plan.scenarios[..] {
+        [one] if one.is_swarm() => "of the swarm".to_owned(),
+        all => format!("over {}", counted(all.len() as u64, "scenario")),
+    };
+    let earlier = if earlier > 0 { format!(" · continues after {}", counted(earlier, "run")) } else { String::new() };
+    eprintln!("campaign {:016x}{shard} · {count} {what}, {} at a time{earlier}", plan.campaign, plan.jobs);
+}
+
+/// `trial worker`.
+pub(super) fn worker() -> Result<(), ExitCode> {
+    crate::explore::worker::serve().map_err(|error| {
+        eprintln!("trial: {error}");
+        ExitCode::from(USAGE)
+    })
 }
 
 /// Loads the named scenarios, or all scenarios of the catalog that should pass and are not slow.
@@ -97,12 +121,15 @@ pub(super) fn select(names: &[String], common: &Common) -> Result<Vec<Named>, Ex
     let names = if names.is_empty() {
         let entries = file::list_catalog().into_iter();
         let passing = entries.filter(|entry| entry.is_default() && !entry.fails_on_purpose());
-        catalog = passing.map(|entry| entry.name).collect();
+        catalog = interleaved(passing);
         &catalog
     } else {
         names
     };
     let named = |name: &String| {
+        if name == swarm::NAME {
+            return Ok(Named::swarm());
+        }
         let loaded = load_scenario(name, color(common))?;
         Ok(Named { scenario: loaded.scenario, named: name.clone(), flags: Vec::new() })
     };
@@ -111,8 +138,12 @@ pub(super) fn select(names: &[String], common: &Common) -> Result<Vec<Named>, Ex
 
 fn select_with_settings(args: &ExploreArgs, common: &Common) -> Result<Vec<Named>, ExitCode> {
     let settings = Settings::read(&args.settings)?;
-    let mut scenarios = select(&args.scenarios, common)?;
-    for one in &mut scenarios {
+    let mut scenarios = if args.swarm { vec![Named::swarm()] } else { select(&args.scenarios, common)? };
+    if !settings.flags.is_empty() && scenarios.iter().any(Named::is_swarm) {
+        eprintln!("trial: the swarm draws its own settings and sizes; remove --set, --config and --max-memory");
+        return Err(ExitCode::from(USAGE));
+    }
+    for one in scenarios.iter_mut().filter(|one| !one.is_swarm()) {
         settings.apply(&one.named, &mut one.scenario, None)?;
         one.flags.clone_from(&settings.flags);
     }
@@ -138,179 +169,10 @@ pub(super) fn signals() -> Arc<AtomicUsize> {
     received
 }
 
-/// Runs the campaign until it is complete, its time is over or a signal arrives. Returns the exit code for that signal.
-fn execute(plan: &Arc<Plan>, time: Option<Duration>, common: &Common) -> (Summary, Option<u8>) {
-    let received = signals();
-    let campaign = Campaign::start(plan.clone());
-    let mut summary = Summary::default();
-    let mut status = Status::new(progress(common), plan.own_runs(), time);
-    let (mut signal, mut grace) = (None, None);
-    while let Ok(next) = campaign.next(Duration::from_millis(100)) {
-        if let Some(done) = next {
-            let known = summary.failures.contains_key(&done.signature());
-            summary.take(&done);
-            if !done.is_good() {
-                status.clear();
-                print_failure(&done, known, common);
-            }
-        }
-        if status.is_over() {
-            campaign.stop();
-        }
-        if signal.is_none() && received.load(Ordering::Relaxed) != 0 {
-            signal = u8::try_from(128 + received.load(Ordering::Relaxed)).ok();
-            campaign.stop();
-            grace = Some(GRACE);
-        }
-        if let Some(grace) = grace
-            && status.since_signal() > grace
-        {
-            break;
-        }
-        status.print(&summary);
-    }
-    status.clear();
-    (summary, signal)
-}
-
-/// Prints a failure as soon as it is found. The reasons are omitted if an equal failure is `known`.
-fn print_failure(done: &Done, known: bool, common: &Common) {
-    let (verdict, seed) = (done.verdict().to_uppercase(), done.seed);
-    if common.quiet {
-        return;
-    }
-    eprintln!("{verdict}  {} · seed {seed:016x} · {}", done.scenario, done.check());
-    if !known {
-        match (&done.compared, &done.ending) {
-            (Some(Compared::Different { how }), _) => eprintln!("    {how}"),
-            (_, Ending::Panicked(why)) => eprintln!("    {why}"),
-            (_, Ending::Judged(report)) => match reports::failure(report) {
-                Some(what) => eprintln!("    {what}"),
-                None => report.reasons.iter().take(3).for_each(|reason| eprintln!("    {reason}")),
-            },
-        }
-    }
-    eprintln!("    {}", done.reproduce());
-}
-
-/// Runs the smallest run of the most frequent failures again, and keeps its files. Returns their folders by signature.
-fn keep(plan: &Plan, summary: &Summary) -> BTreeMap<String, String> {
-    let mut failures: Vec<_> = summary.failures.values().filter(|one| one.witness.fingerprint.is_some()).collect();
-    failures.sort_by_key(|failure| std::cmp::Reverse(failure.count));
-    let mut folders = BTreeMap::new();
-    for failure in failures.into_iter().take(KEPT) {
-        let (named, seed) = plan.run(failure.witness.k);
-        match super::run::write_files(named, seed, plan.bug) {
-            Ok(folder) => {
-                folders.insert(failure.signature.clone(), folder.display().to_string());
-            }
-            Err(error) => eprintln!("trial: cannot keep the files of a failed run: {error}"),
-        }
-    }
-    folders
-}
-
-/// Adds the summary to the page of the job. Outside GitHub Actions it goes to stdout.
-fn summarize_job(summary: &str) {
-    let file = std::env::var_os("GITHUB_STEP_SUMMARY").filter(|file| !file.is_empty());
-    let Some(file) = file else {
-        out!("{summary}");
-        return;
-    };
-    let opened = std::fs::OpenOptions::new().create(true).append(true).open(&file);
-    if let Err(error) = opened.and_then(|mut opened| opened.write_all(summary.as_bytes())) {
-        eprintln!("trial: {}: {error}", file.to_string_lossy());
-    }
-}
-
-/// The status line of a campaign. Only this part of a campaign depends on real time.
-struct Status {
-    progress: Progress,
-    runs: Option<u64>,
-    time: Option<Duration>,
-    started: Instant,
-    printed: Duration,
-    signal: Option<Instant>,
-}
-
-#[expect(clippy::disallowed_methods, reason = "status and time limit use real time")]
-impl Status {
-    fn new(progress: Progress, runs: Option<u64>, time: Option<Duration>) -> Self {
-        Status { progress, runs, time, started: Instant::now(), printed: Duration::ZERO, signal: None }
-    }
-
-    fn is_over(&self) -> bool {
-        self.time.is_some_and(|time| self.started.elapsed() >= time)
-    }
-
-    /// The time since the first call, which follows the signal.
-    fn since_signal(&mut self) -> Duration {
-        self.signal.get_or_insert_with(Instant::now).elapsed()
-    }
-
-    fn print(&mut self, summary: &Summary) {
-        let elapsed = self.started.elapsed();
-        let live = match self.progress {
-            Progress::None => return,
-            Progress::Auto => true,
-            Progress::Plain => false,
-        };
-        if elapsed - self.printed < if live { Duration::from_millis(100) } else { PLAIN_EVERY } {
-            return;
-        }
-        self.printed = elapsed;
-        let line = line(summary, self.runs, self.time, elapsed);
-        let mut err = std::io::stderr().lock();
-        let _ = if live { write!(err, "\r\x1b[K{line}") } else { writeln!(err, "{line}") };
-        let _ = err.flush();
-    }
-
-    fn clear(&self) {
-        if self.progress == Progress::Auto {
-            eprint!("\r\x1b[K");
-        }
-    }
-}
-
-fn line(summary: &Summary, runs: Option<u64>, time: Option<Duration>, elapsed: Duration) -> String {
-    let done = summary.runs;
-    let ms = u64::try_from(elapsed.as_millis()).unwrap_or(u64::MAX).max(1);
-    let tenths = done * 10_000 / ms;
-    let of = runs.map(|runs| format!(" of {runs}")).unwrap_or_default();
-    let by_count = runs.filter(|_| done > 0).map(|runs| ms * runs.saturating_sub(done) / done);
-    let by_time = time.map(|time| u64::try_from(time.saturating_sub(elapsed).as_millis()).unwrap_or(u64::MAX));
-    let left = by_count.into_iter().chain(by_time).min().map(|ms| format!(" · {} left", clock(ms))).unwrap_or_default();
-    let failed = summary.failures.values().map(|failure| failure.count).sum::<u64>();
-    let failed = match (failed, summary.failures.len()) {
-        (0, _) => "no failures".to_owned(),
-        (failed, different) => format!("{failed} failed ({different} different)"),
-    };
-    format!("{done}{of} runs · {}.{}/s · {failed}{left}", tenths / 10, tenths % 10)
-}
-
-fn clock(ms: u64) -> String {
-    let s = ms.div_ceil(1000);
-    match s {
-        0..60 => format!("{s} s"),
-        60..3600 => format!("{} min {} s", s / 60, s % 60),
-        _ => format!("{} h {} min", s / 3600, s / 60 % 60),
-    }
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
-
-    #[test]
-    fn the_status_line_has_rate_and_remaining_time() {
-        let summary = Summary { runs: 50, ..Summary::default() };
-        let text = |runs, time| line(&summary, runs, time, Duration::from_secs(10));
-        assert_eq!(text(Some(200), None), "50 of 200 runs · 5.0/s · no failures · 30 s left");
-        assert_eq!(text(None, Some(Duration::from_secs(100))), "50 runs · 5.0/s · no failures · 1 min 30 s left");
-        assert_eq!(text(None, None), "50 runs · 5.0/s · no failures");
-        let none = line(&Summary::default(), Some(9), None, Duration::ZERO);
-        assert_eq!(none, "0 of 9 runs · 0.0/s · no failures");
-    }
+    use crate::cli::{Format, Progress};
 
     #[test]
     fn scenarios_that_should_fail_run_only_if_they_are_named() {

@@ -8,6 +8,7 @@ mod doctor;
 mod explain;
 mod explore;
 mod learn;
+mod merge;
 mod recorded;
 mod replay;
 mod run;
@@ -17,6 +18,7 @@ mod settings;
 mod stored;
 mod torture;
 mod unproven;
+mod verify;
 
 use crate::cli::{Cli, Command, Common, Format, Progress, When};
 use clap::CommandFactory;
@@ -31,13 +33,16 @@ pub(crate) const INCONCLUSIVE: u8 = 11;
 pub(crate) const NOT_DETERMINISTIC: u8 = 12;
 pub(crate) const STALE: u8 = 13;
 pub(crate) const INVALID_FILE: u8 = 14;
+pub(crate) const TRY_AGAIN: u8 = 75;
 
 #[must_use]
 pub fn main(cli: Cli) -> ExitCode {
     let common = cli.common;
     crate::output::allow_color(color(&common));
-    if matches!(common.format, Format::Junit | Format::Github) && !matches!(cli.command, Command::Explore(_)) {
-        eprintln!("trial: only `explore` has the formats junit and github; use --format json");
+    if matches!(common.format, Format::Junit | Format::Github)
+        && !matches!(cli.command, Command::Explore(_) | Command::Merge(_))
+    {
+        eprintln!("trial: only `explore` and `merge` have the formats junit and github; use --format json");
         return ExitCode::from(USAGE);
     }
     match cli.command {
@@ -64,7 +69,10 @@ pub fn main(cli: Cli) -> ExitCode {
         Command::Report(args) => code(compare::report(&args, &common)),
         Command::Diff(args) => code(compare::diff(&args)),
         Command::Export(args) => code(compare::export(&args)),
-        Command::Explore(args) => explore::explore(&args, &common),
+        Command::Explore(args) => explore::explore(&args, &common).unwrap_or_else(|code| code),
+        Command::Merge(args) => merge::merge(&args, &common).unwrap_or_else(|code| code),
+        Command::Verify(args) => verify::verify(&args, &common).unwrap_or_else(|code| code),
+        Command::Worker => code(explore::worker()),
         Command::Bugs(command) => bugs::bugs(&command, &common),
         Command::Doctor(args) => doctor::doctor(&args, &common),
     }

@@ -5,9 +5,7 @@ use super::selection::{load_scenario, selected_bug};
 use super::settings::Settings;
 use super::{color, progress};
 use crate::cli::{Common, Format, Progress, RunArgs};
-use crate::explore::Named;
 use crate::run::{Options, Phase, Status};
-use broker_types::planted::Bug;
 use checker::Verdict;
 use reports::RunReport;
 use reports::text::{number, seconds};
@@ -110,17 +108,6 @@ pub(super) fn print(report: &RunReport, common: &Common, colored: bool) {
             }
         }
     }
-}
-
-/// Runs a scenario again for its files, and returns their folder.
-pub(super) fn write_files(named: &Named, seed: u64, bug: Option<Bug>) -> std::io::Result<PathBuf> {
-    let out = default_dir(&named.scenario.name, seed);
-    let _ = std::fs::remove_dir_all(&out);
-    let history = Some(out.join(super::check::HISTORY));
-    let options = Options { history, ..named.options(bug) };
-    let (report, checkpoints) = crate::run::run_traced(&named.scenario, seed, &options);
-    recorded::save(&report, &checkpoints, &named.scenario, None, &out)?;
-    Ok(out)
 }
 
 fn default_dir(name: &str, seed: u64) -> PathBuf {

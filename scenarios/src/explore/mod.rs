@@ -6,16 +6,25 @@
 //!
 //! **Determinism.** Each run has a world and a thread of its own. Every failing run, and one in fifty of the others, is
 //! repeated in another process. If the fingerprints differ, the run was not deterministic and its result is worthless.
+//!
+//! **Processes.** [`Campaign`] runs on threads. The commands use worker processes instead, which send a `Record` of each run. A
+//! shard's file is a list of these records, and a [`Summary`] is their sum.
 
 mod done;
+pub(crate) mod engines;
 mod plan;
+mod record;
 mod running;
+pub(crate) mod shard;
 mod summary;
 #[cfg(test)]
 mod tests;
+pub(crate) mod worker;
 
 pub use done::{Done, Ending};
+pub(crate) use plan::{Identity, interleaved};
 pub use plan::{Named, Plan, seed_of};
+pub(crate) use record::Record;
 pub use running::Campaign;
-pub(crate) use running::in_parallel;
+pub(crate) use running::{COMPARED_ONE_IN, in_parallel};
 pub use summary::{Failure, SCHEMA, Summary, Witness};

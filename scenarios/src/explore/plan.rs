@@ -1,8 +1,13 @@
 //! Which runs a campaign has.
 
-use crate::file::Scenario;
+use crate::file::{CatalogEntry, Scenario};
 use crate::run::Options;
+use crate::swarm;
 use broker_types::planted::Bug;
+use serde::{Deserialize, Serialize};
+use std::borrow::Cow;
+use std::collections::BTreeMap;
+use std::path::Path;
 
 /// The seed of run `k`: xxh3 (64 bits) over the campaign and `k`, eight bytes little-endian each.
 #[must_use]
@@ -24,6 +29,20 @@ pub struct Named {
 }
 
 impl Named {
+    /// Stands for another scenario with each seed.
+    pub(crate) fn swarm() -> Self {
+        let scenario = Scenario { name: swarm::NAME.to_owned(), ..Scenario::default() };
+        Named { scenario, named: swarm::NAME.to_owned(), flags: Vec::new() }
+    }
+
+    pub(crate) fn is_swarm(&self) -> bool {
+        self.named == swarm::NAME && self.scenario == Named::swarm().scenario
+    }
+
+    pub(crate) fn for_seed(&self, seed: u64) -> Cow<'_, Scenario> {
+        if self.is_swarm() { Cow::Owned(swarm::draw(seed)) } else { Cow::Borrowed(&self.scenario) }
+    }
+
     pub(crate) fn options(&self, bug: Option<Bug>) -> Options {
         Options { named: self.named.clone(), flags: self.flags.clone(), bug, ..Options::default() }
     }
@@ -48,7 +67,27 @@ pub struct Plan {
     pub compare: bool,
 }
 
+/// What the results of a campaign state about its plan.
+#[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Debug, Serialize, Deserialize)]
+pub(crate) struct Identity {
+    pub(crate) campaign: u64,
+    pub(crate) runs: Option<u64>,
+    pub(crate) shard: (u64, u64),
+    pub(crate) bug: Option<String>,
+    pub(crate) scenarios: Vec<String>,
+}
+
 impl Plan {
+    pub(crate) fn identity(&self) -> Identity {
+        Identity {
+            campaign: self.campaign,
+            runs: self.runs,
+            shard: self.shard,
+            bug: self.bug.map(|bug| bug.id().to_owned()),
+            scenarios: self.scenarios.iter().map(|one| one.named.clone()).collect(),
+        }
+    }
+
     /// The number of runs in this shard.
     #[must_use]
     pub fn own_runs(&self) -> Option<u64> {
@@ -62,4 +101,16 @@ impl Plan {
         let at = usize::try_from(k % self.scenarios.len() as u64).unwrap_or(0);
         (&self.scenarios[at], seed_of(self.campaign, k))
     }
+}
+
+/// The names of scenarios, one of each folder in turn, so that a short campaign reaches all families.
+pub(crate) fn interleaved(entries: impl Iterator<Item = CatalogEntry>) -> Vec<String> {
+    let (mut taken, mut names) = (BTreeMap::new(), Vec::new());
+    for entry in entries {
+        let round = taken.entry(Path::new(&entry.path).with_file_name("")).or_insert(0);
+        *round += 1;
+        names.push((*round, entry.name));
+    }
+    names.sort_by_key(|(round, _)| *round);
+    names.into_iter().map(|(_, name)| name).collect()
 }

@@ -1,14 +1,16 @@
 //! Runs a campaign on threads of this process, which can be a test binary.
 
-use super::{Done, Ending, Plan};
+use super::{Done, Ending, Named, Plan};
 use crate::bench::real_time;
+use crate::file::Scenario;
 use crate::rerun::rerun;
+use crate::run::Options;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, mpsc};
 
 /// One in this many passing runs is repeated in another process.
-const COMPARED_ONE_IN: u64 = 50;
+pub(crate) const COMPARED_ONE_IN: u64 = 50;
 
 pub struct Campaign {
     stop: Arc<AtomicBool>,
@@ -73,16 +75,15 @@ pub(crate) fn in_parallel<T: Send + 'static>(
     receiver
 }
 
-fn one_run(plan: &Plan, k: u64) -> Done {
-    let (named, seed) = plan.run(k);
-    let options = named.options(plan.bug);
-    let run = || crate::run::run(&named.scenario, seed, &options);
+/// Runs `scenario`, which is that of `named` for this seed, and catches a panic.
+pub(super) fn caught(named: &Named, scenario: &Scenario, k: u64, seed: u64, options: &Options) -> Done {
+    let run = || crate::run::run(scenario, seed, options);
     let begun = real_time();
     let ending = match catch_unwind(AssertUnwindSafe(run)) {
         Ok(report) => Ending::Judged(Box::new(report)),
         Err(panic) => Ending::Panicked(panic_text(&*panic)),
     };
-    let mut done = Done {
+    Done {
         k,
         scenario: named.scenario.name.clone(),
         seed,
@@ -90,7 +91,12 @@ fn one_run(plan: &Plan, k: u64) -> Done {
         compared: None,
         command: options.command(&named.scenario.name, seed),
         took: real_time() - begun,
-    };
+    }
+}
+
+fn one_run(plan: &Plan, k: u64) -> Done {
+    let (named, seed) = plan.run(k);
+    let mut done = caught(named, &named.for_seed(seed), k, seed, &named.options(plan.bug));
     if plan.compare
         && let Ending::Judged(report) = &done.ending
         && (!done.is_good() || seed.is_multiple_of(COMPARED_ONE_IN))

@@ -1,16 +1,25 @@
 //! The results of many runs, added up.
 
-use super::{Done, Ending, Plan};
+use super::record::Problem;
+use super::{Done, Identity, Plan, Record};
+use crate::file::{ACTIONS, NOT_BUILT, WordKind};
 use crate::rerun::Compared;
-use broker_types::planted::Bug;
 use checker::Verdict;
+use reports::campaign::FaultRuns;
 use reports::text::counted;
-use reports::{AllowedRuns, CampaignReport, FailureReport, Guarantee, RunReport, ScenarioRuns};
+use reports::{AllowedRuns, CampaignReport, FailureReport, Guarantee, ScenarioRuns};
 use serde_json::{Value, json};
 use std::collections::{BTreeMap, BTreeSet};
+use std::path::Path;
+use std::time::Duration;
 
 /// The version of the JSON of a campaign.
 pub const SCHEMA: &str = "kafka-trial/explore/v1";
+
+/// A campaign is inconclusive if this many percent of the swarm's runs are.
+const INCONCLUSIVE_PERCENT: u64 = 5;
+/// The most seeds of inconclusive runs that a summary lists.
+const LISTED_SEEDS: usize = 1000;
 
 /// All failures of one signature.
 #[derive(Clone, Debug)]
@@ -32,7 +41,7 @@ pub struct Witness {
     pub k: u64,
     pub scenario: String,
     pub seed: u64,
-    /// `None` if the runner panicked.
+    /// `None` if the run panicked, crashed or hung.
     pub fingerprint: Option<u128>,
     /// The number of events in its trace.
     pub events: u64,
@@ -40,6 +49,13 @@ pub struct Witness {
     pub why: String,
     /// The command that runs this again.
     pub reproduce: String,
+}
+
+impl Witness {
+    /// The name of the folder with the run's files.
+    pub(crate) fn folder(&self) -> String {
+        format!("{}-{:016x}", self.scenario, self.seed)
+    }
 }
 
 /// The results of a campaign so far. Apart from the times of scenarios, they do not depend on the machine or its speed.
@@ -58,13 +74,13 @@ pub struct Summary {
     pub scenarios: BTreeMap<String, ScenarioRuns>,
     /// Repeated runs that were the same in another process.
     pub compared_equal: u64,
-    /// Runs that could not be repeated, and the first reason.
+    /// Runs that could not be repeated, and one of the reasons.
     pub not_compared: (u64, Option<String>),
     /// Repeated runs that differed in another process.
     pub different: u64,
     /// Unexpected violations.
     pub violations: u64,
-    /// Runs in which the runner panicked.
+    /// Runs in which the runner panicked, crashed or hung.
     pub panics: u64,
     /// The number of runs that passed with allowed findings.
     pub passed_with_findings: u64,
@@ -72,74 +88,106 @@ pub struct Summary {
     pub allowed: BTreeMap<String, AllowedRuns>,
     /// Why checks were turned off, by scenario and check.
     pub turned_off: BTreeMap<(String, String), String>,
+    /// The number of cases that each check examined.
+    pub cases: BTreeMap<String, u64>,
+    /// By kind of fault.
+    pub faults: BTreeMap<String, FaultRuns>,
+    /// The number of runs whose scenario the swarm drew.
+    pub drawn: u64,
+    /// The inconclusive ones among them, by signature.
+    pub inconclusive: BTreeMap<String, Failure>,
+    /// The lowest seeds of those, in hex.
+    pub inconclusive_seeds: BTreeSet<String>,
 }
 
 impl Summary {
     pub fn take(&mut self, done: &Done) {
+        self.add(&done.into());
+    }
+
+    /// Adds a run. The order of runs does not matter.
+    pub(crate) fn add(&mut self, record: &Record) {
         self.runs += 1;
-        *self.verdicts.entry(done.verdict()).or_default() += 1;
-        let scenario = self.scenarios.entry(done.scenario.clone()).or_default();
+        self.drawn += u64::from(record.drawn);
+        *self.verdicts.entry(record.verdict.clone()).or_default() += 1;
+        let scenario = self.scenarios.entry(record.scenario.clone()).or_default();
+        let took = Duration::from_micros(record.took_us);
         scenario.runs += 1;
-        scenario.failed += u64::from(!done.is_good());
-        scenario.total += done.took;
-        if done.took > scenario.longest {
-            (scenario.longest, scenario.slowest_seed) = (done.took, format!("{:016x}", done.seed));
+        scenario.failed += u64::from(record.is_failure());
+        scenario.total = scenario.total.saturating_add(took);
+        if (took, &record.seed) > (scenario.longest, &scenario.slowest_seed) {
+            (scenario.longest, scenario.slowest_seed) = (took, record.seed.clone());
         }
-        match &done.compared {
+        match &record.compared {
             Some(Compared::Same) => self.compared_equal += 1,
             Some(Compared::Different { .. }) => self.different += 1,
             Some(Compared::Failed(why)) => {
                 self.not_compared.0 += 1;
-                self.not_compared.1.get_or_insert_with(|| why.clone());
+                keep_least(self.not_compared.1.get_or_insert_default(), why);
             }
             None => {}
         }
-        if let Ending::Judged(report) = &done.ending {
-            self.take_caveats(report);
-            for (name, count) in &report.marks {
-                *self.marks.entry(name.clone()).or_default() += count;
-            }
-            for check in report
-                .checks
-                .iter()
-                .filter(|check| check.opportunities > 0 || check.violations > 0 || !check.allowed.is_empty())
-            {
-                let guarantee = self.guarantees.entry((done.scenario.clone(), check.id.clone())).or_default();
-                guarantee.runs += 1;
-                // A violation that the scenario expects is what its run is for.
-                guarantee.violated += u64::from(check.violations > 0 && !done.is_good());
+        self.add_evidence(record);
+        if let Some(problem) = &record.problem {
+            self.add_problem(record, problem);
+        }
+    }
+
+    fn add_evidence(&mut self, record: &Record) {
+        let case = |check: &String| (record.scenario.clone(), check.clone());
+        let add = |sum: &mut u64, count: &u64| *sum = sum.saturating_add(*count);
+        for (name, count) in &record.marks {
+            add(self.marks.entry(name.clone()).or_default(), count);
+        }
+        for (kind, took_effect) in &record.faults {
+            let runs = self.faults.entry(kind.clone()).or_default();
+            runs.drawn += 1;
+            runs.took_effect += u64::from(*took_effect);
+        }
+        for (check, count) in &record.cases {
+            add(self.cases.entry(check.clone()).or_default(), count);
+            let guarantee = self.guarantees.entry(case(check)).or_default();
+            guarantee.runs += 1;
+            // A violation that the scenario expects is what its run is for.
+            guarantee.violated += u64::from(record.violated.contains(check) && record.is_failure());
+        }
+        for (check, why) in &record.turned_off {
+            keep_least(self.turned_off.entry(case(check)).or_default(), why);
+        }
+        for (reason, findings) in &record.allowed {
+            let allowed = self.allowed.entry(reason.clone()).or_default();
+            allowed.runs += 1;
+            for (check, count) in findings {
+                add(allowed.findings.entry(case(check)).or_default(), count);
             }
         }
-        if done.is_good() {
-            return;
-        }
-        let (events, fingerprint, why) = match &done.ending {
-            Ending::Judged(report) => {
-                self.violations += u64::from(report.exit_code() == 10);
-                let why = reports::failure(report).or_else(|| report.reasons.first().cloned()).unwrap_or_default();
-                (report.events, Some(report.fingerprint), why)
-            }
-            Ending::Panicked(why) => {
-                self.panics += 1;
-                (0, None, why.clone())
-            }
-        };
-        let why = match &done.compared {
-            Some(Compared::Different { how }) => how.clone(),
-            _ => why,
-        };
+        self.passed_with_findings += u64::from(record.is(Verdict::Pass) && !record.allowed.is_empty());
+    }
+
+    fn add_problem(&mut self, record: &Record, problem: &Problem) {
+        self.violations += u64::from(record.is(Verdict::Violation));
+        self.panics += u64::from(record.fingerprint.is_none());
         let witness = Witness {
-            k: done.k,
-            scenario: done.scenario.clone(),
-            seed: done.seed,
-            fingerprint,
-            events,
-            why,
-            reproduce: done.reproduce(),
+            k: record.k,
+            scenario: record.scenario.clone(),
+            seed: u64::from_str_radix(&record.seed, 16).unwrap_or_default(),
+            fingerprint: record.fingerprint(),
+            events: record.events,
+            why: problem.why.clone(),
+            reproduce: record.reproduce.clone(),
         };
-        let failure = self.failures.entry(done.signature()).or_insert_with(|| Failure {
-            signature: done.signature(),
-            check: done.check(),
+        let groups = if record.is_failure() {
+            &mut self.failures
+        } else {
+            self.inconclusive_seeds.insert(record.seed.clone());
+            if self.inconclusive_seeds.len() > LISTED_SEEDS {
+                self.inconclusive_seeds.pop_last();
+            }
+            &mut self.inconclusive
+        };
+        let failure = groups.entry(record.signature(problem)).or_insert_with_key(|signature| Failure {
+            signature: signature.clone(),
+            check: problem.check.clone(),
             count: 0,
             witness: witness.clone(),
         });
@@ -149,19 +197,27 @@ impl Summary {
         }
     }
 
-    /// Counts the allowed findings of a run, and its checks that were turned off.
-    fn take_caveats(&mut self, report: &RunReport) {
-        let mut reasons = BTreeSet::new();
-        for check in &report.checks {
-            let case = || (report.scenario.clone(), check.id.clone());
-            self.turned_off.extend(check.turned_off.clone().map(|why| (case(), why)));
-            for (reason, count) in &check.allowed {
-                let allowed = self.allowed.entry(reason.clone()).or_default();
-                allowed.runs += u64::from(reasons.insert(reason));
-                *allowed.findings.entry(case()).or_default() += count;
-            }
+    fn inconclusive_runs(&self) -> u64 {
+        self.inconclusive.values().map(|group| group.count).sum()
+    }
+
+    fn inconclusive_share(&self) -> f64 {
+        self.inconclusive_runs() as f64 / self.drawn.max(1) as f64
+    }
+
+    fn has_too_many_inconclusive(&self) -> bool {
+        self.inconclusive_runs() * 100 >= self.drawn.max(1) * INCONCLUSIVE_PERCENT
+    }
+
+    /// Every kind of fault that this build can cause, also those that no run had.
+    fn all_faults(&self) -> BTreeMap<String, FaultRuns> {
+        let is_built = |word| !NOT_BUILT.iter().any(|(kind, other, _)| (*kind, *other) == (WordKind::Action, word));
+        let mut faults = self.faults.clone();
+        for action in ACTIONS.iter().filter(|action| is_built(action.word)) {
+            faults.entry(action.word.to_owned()).or_default();
         }
-        self.passed_with_findings += u64::from(report.verdict == Verdict::Pass && !reasons.is_empty());
+        faults.retain(|word, _| !["heal", "check"].contains(&word.as_str()));
+        faults
     }
 
     /// The exit code of `trial explore`.
@@ -171,7 +227,7 @@ impl Summary {
             _ if self.panics > 0 => 101,
             _ if self.different > 0 => 12,
             _ if self.violations > 0 => 10,
-            _ if !self.failures.is_empty() || self.not_compared.0 > 0 => 11,
+            _ if !self.failures.is_empty() || self.not_compared.0 > 0 || self.has_too_many_inconclusive() => 11,
             _ if self.runs == 0 => 4,
             _ => 0,
         }
@@ -191,11 +247,24 @@ impl Summary {
                 events,
                 reproduce,
                 folder: folders.get(&failure.signature).cloned(),
+                smallest: smallest(folders, failure),
             }
         };
-        let mut failures: Vec<FailureReport> = self.failures.values().map(failure).collect();
-        failures.sort_by_key(|failure| std::cmp::Reverse(failure.count));
-        let mut remarks = Vec::new();
+        let sorted = |groups: &BTreeMap<String, Failure>| {
+            let mut groups: Vec<FailureReport> = groups.values().map(failure).collect();
+            groups.sort_by_key(|group| std::cmp::Reverse(group.count));
+            groups
+        };
+        let (mut remarks, mut gaps) = (Vec::new(), Vec::new());
+        if self.drawn > 0 {
+            let lines = if self.has_too_many_inconclusive() { &mut gaps } else { &mut remarks };
+            lines.push(format!(
+                "Inconclusive: {} of {} of the swarm ({:.1} %); a pass needs under {INCONCLUSIVE_PERCENT} %.",
+                self.inconclusive_runs(),
+                counted(self.drawn, "run"),
+                100.0 * self.inconclusive_share(),
+            ));
+        }
         if interrupted {
             remarks.push("The campaign was interrupted.".to_owned());
         }
@@ -205,7 +274,12 @@ impl Summary {
         CampaignReport {
             runs: self.runs,
             verdicts: self.verdicts.clone(),
-            failures,
+            failures: sorted(&self.failures),
+            inconclusive: sorted(&self.inconclusive),
+            gaps,
+            drawn: self.drawn,
+            cases: self.cases.clone(),
+            faults: self.all_faults(),
             guarantees: self.guarantees.clone(),
             scenarios: self.scenarios.clone(),
             marks: self.marks.clone(),
@@ -220,12 +294,18 @@ impl Summary {
     /// The campaign as JSON.
     #[must_use]
     pub fn json(&self, plan: &Plan, interrupted: bool) -> Value {
-        let failures = self.failures.values().map(|failure| {
+        self.json_of(&plan.identity(), &BTreeMap::new(), interrupted)
+    }
+
+    pub(crate) fn json_of(&self, plan: &Identity, folders: &BTreeMap<String, String>, interrupted: bool) -> Value {
+        let group = |failure: &Failure| {
             let witness = &failure.witness;
             json!({
                 "signature": failure.signature,
                 "check": failure.check,
                 "count": failure.count,
+                "folder": folders.get(&failure.signature),
+                "smallest": smallest(folders, failure),
                 "witness": {
                     "scenario": witness.scenario,
                     "seed": format!("{:016x}", witness.seed),
@@ -235,16 +315,25 @@ impl Summary {
                     "reproduce": witness.reproduce,
                 },
             })
-        });
+        };
         json!({
             "schema": SCHEMA,
             "campaign": format!("{:016x}", plan.campaign),
             "shard": [plan.shard.0, plan.shard.1],
-            "bug": plan.bug.map(Bug::id),
-            "scenarios": plan.scenarios.iter().map(|one| &one.named).collect::<Vec<_>>(),
+            "bug": plan.bug,
+            "scenarios": plan.scenarios,
             "runs": self.runs,
             "verdicts": self.verdicts,
-            "failures": failures.collect::<Vec<_>>(),
+            "failures": self.failures.values().map(group).collect::<Vec<_>>(),
+            "swarm": (self.drawn > 0).then(|| json!({
+                "runs": self.drawn,
+                "inconclusive_runs": self.inconclusive_runs(),
+                "inconclusive_share": self.inconclusive_share(),
+                "inconclusive_seeds": self.inconclusive_seeds,
+                "inconclusive": self.inconclusive.values().map(group).collect::<Vec<_>>(),
+            })),
+            "faults": self.all_faults(),
+            "cases": self.cases,
             "passed_with_findings": self.passed_with_findings,
             "allowed": self.allowed.iter().map(|(reason, allowed)| json!({
                 "reason": reason,
@@ -260,6 +349,20 @@ impl Summary {
             "compared": { "equal": self.compared_equal, "different": self.different, "failed": self.not_compared.0 },
             "interrupted": interrupted,
             "missing_shards": [],
+            "unfinished_shards": [],
         })
+    }
+}
+
+/// The shrunk scenario of a failure, if its folder has one.
+fn smallest(folders: &BTreeMap<String, String>, failure: &Failure) -> Option<String> {
+    let file = Path::new(folders.get(&failure.signature)?).join("smallest.toml");
+    file.is_file().then(|| file.display().to_string())
+}
+
+/// Chooses one of several reasons, the same one in any order.
+fn keep_least(kept: &mut String, reason: &str) {
+    if kept.is_empty() || reason < kept.as_str() {
+        reason.clone_into(kept);
     }
 }

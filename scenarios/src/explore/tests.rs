@@ -100,3 +100,63 @@ fn failures_are_grouped_and_the_shortest_run_is_the_witness() {
 fn a_campaign_without_runs_has_its_own_exit_code() {
     assert_eq!(Summary::default().exit_code(), 4);
 }
+
+#[test]
+fn a_swarm_passes_with_under_five_percent_of_inconclusive_runs() {
+    let stuck = Record { drawn: true, ..Record::from(&done(0, Verdict::Inconclusive, "stuck", 1)) };
+    let pass = Record { drawn: true, verdict: "pass".to_owned(), ..Record::default() };
+    let mut summary = Summary::default();
+    summary.add(&stuck);
+    (0..19).for_each(|_| summary.add(&pass));
+    assert_eq!(summary.exit_code(), 11);
+    assert_eq!(summary.json(&plan(20, (0, 1)), false)["swarm"]["inconclusive_share"], 0.05);
+    summary.add(&pass);
+    assert_eq!(summary.exit_code(), 0);
+    let text = reports::campaign::text(&summary.report(&BTreeMap::new(), false));
+    assert!(text.contains(&stuck.reproduce) && text.contains("1 of 21 runs of the swarm (4.8 %)"), "{text}");
+    let mut hang = pass;
+    hang.fail("hang", String::new());
+    summary.add(&hang);
+    assert_eq!(summary.exit_code(), 101);
+}
+
+#[test]
+fn the_first_runs_reach_every_family_of_the_catalog() {
+    let catalog = crate::file::list_catalog();
+    let family: BTreeMap<_, _> = catalog.iter().map(|entry| (&entry.name, entry.path.rsplit('/').nth(1))).collect();
+    let all: BTreeSet<_> = family.values().collect();
+    let names = interleaved(catalog.iter().cloned());
+    assert_eq!(names[..all.len()].iter().map(|name| &family[name]).collect::<BTreeSet<_>>(), all);
+    assert_eq!(BTreeSet::from_iter(names).len(), catalog.len());
+}
+
+#[test]
+fn the_shard_comes_from_exactly_one_engine() {
+    let detect = |variables: &str| {
+        let variables = variables.replace('*', "SLURM_ARRAY_TASK");
+        engines::detect(|name| {
+            variables.split(' ').find_map(|one| Some(one.strip_prefix(name)?.strip_prefix('=')?.to_owned()))
+        })
+    };
+    for variables in [
+        "*_ID=2 *_COUNT=4",
+        "*_ID=7 *_COUNT=4 *_MIN=5 *_MAX=8 *_STEP=1",
+        "JOB_COMPLETION_INDEX=2 TRIAL_SHARDS=4",
+        "CI_NODE_INDEX=3 CI_NODE_TOTAL=4 BUILDKITE_PARALLEL_JOB=",
+        "BUILDKITE_PARALLEL_JOB=2 BUILDKITE_PARALLEL_JOB_COUNT=4",
+        "HQ_TASK_ID=2 TRIAL_SHARDS=4",
+    ] {
+        assert_eq!(detect(variables), Ok((2, 4)), "{variables}");
+    }
+    for (variables, part) in [
+        ("", "none of"),
+        ("*_ID=1 CI_NODE_INDEX=1", "both"),
+        ("*_ID=1 *_COUNT=3 *_MIN=0 *_MAX=7", "gaps"),
+        ("JOB_COMPLETION_INDEX=2", "not TRIAL_SHARDS"),
+        ("JOB_COMPLETION_INDEX=4 TRIAL_SHARDS=4", "TRIAL_SHARDS is 4"),
+        ("CI_NODE_INDEX=0 CI_NODE_TOTAL=4", "start at 1"),
+        ("CI_NODE_INDEX=-1", "expected a number"),
+    ] {
+        assert!(detect(variables).is_err_and(|why| why.contains(part)), "{variables}");
+    }
+}

@@ -1,0 +1,108 @@
+//! The verdict on a build, as text, JSON and a page.
+
+use crate::CampaignReport;
+use crate::campaign_page::{cells, guarantees, page};
+use crate::html::Text;
+use crate::text::{counted, wrapped};
+use broker_types::Mark;
+use serde::Serialize;
+use serde_json::{Value, json};
+use std::fmt::Write;
+
+/// The result of `trial verify`.
+#[derive(Clone, Debug)]
+pub struct Verification {
+    /// `pass`, `inconclusive`, `violation`, `non-deterministic` or `crash`.
+    pub verdict: &'static str,
+    /// The commit and the hash of the program.
+    pub build: String,
+    pub parts: Vec<PartReport>,
+    /// The runs of all parts together.
+    pub campaign: CampaignReport,
+}
+
+/// One of the campaigns of a verification.
+#[derive(Clone, Debug, Serialize)]
+pub struct PartReport {
+    pub name: &'static str,
+    pub verdict: &'static str,
+    pub runs: u64,
+    /// The fewest runs for a pass.
+    pub needed: u64,
+    pub failed: u64,
+}
+
+impl Verification {
+    /// The verdict and its meaning, in one line.
+    #[must_use]
+    pub fn headline(&self) -> String {
+        let answer = match self.verdict {
+            "pass" => "This build can be released: no run failed, and every guarantee was checked.",
+            "inconclusive" => "There is too little evidence to release this build.",
+            "violation" => "Do not release this build: it violates a guarantee.",
+            "crash" => "Do not release this build: a run crashed or hung.",
+            _ => "Do not release this build: its runs cannot be repeated.",
+        };
+        format!("{} · {answer}", self.verdict.to_uppercase())
+    }
+
+    fn marks_never_reached(&self) -> Vec<&'static str> {
+        Mark::ALL.iter().map(|mark| mark.name()).filter(|name| !self.campaign.marks.contains_key(*name)).collect()
+    }
+
+    #[must_use]
+    pub fn text(&self) -> String {
+        let mut text = format!("{}\n  build        {}\n", self.headline(), self.build);
+        for PartReport { name, verdict, runs, needed, failed } in &self.parts {
+            let _ = writeln!(
+                text,
+                "  {name:<12} {verdict:<13} {} ({needed} needed), {failed} failed",
+                counted(*runs, "run")
+            );
+        }
+        // The tables of the swarm are left to the page.
+        text.push_str(&crate::campaign::text(&CampaignReport { drawn: 0, ..self.campaign.clone() }));
+        let faults = ("Faults that never took effect", self.campaign.faults_without_effect());
+        for (what, names) in [faults, ("Marks that no run reached", self.marks_never_reached())] {
+            if !names.is_empty() {
+                let _ = writeln!(text, "{}", wrapped(&format!("{what}: {}.", names.join(", ")), 0));
+            }
+        }
+        text
+    }
+
+    /// `campaign` has the runs of all parts, in the format of `trial explore`.
+    #[must_use]
+    pub fn json(&self, campaign: &Value) -> Value {
+        json!({
+            "schema": "kafka-trial/verify/v1",
+            "verdict": self.verdict,
+            "build": self.build,
+            "parts": self.parts,
+            "gaps": self.campaign.gaps,
+            "guarantees": guarantees(&self.campaign),
+            "faults_without_effect": self.campaign.faults_without_effect(),
+            "marks_never_reached": self.marks_never_reached(),
+            "campaign": campaign,
+        })
+    }
+
+    #[must_use]
+    pub fn page(&self) -> String {
+        let class = |verdict| if matches!(verdict, "pass" | "inconclusive") { verdict } else { "failure" };
+        let mut html = format!(
+            "<section class=\"{}\"><h2>{}</h2><p>Build <code>{}</code></p></section>\n\
+             <table><tr><th>part<th>verdict<th>runs<th>needed<th>failed</tr>\n",
+            class(self.verdict),
+            Text(&self.headline()),
+            Text(&self.build),
+        );
+        for part in &self.parts {
+            let (name, verdict, counts) =
+                (Text(part.name), Text(part.verdict), cells(&[part.runs, part.needed, part.failed]));
+            let _ =
+                writeln!(html, "<tr class=\"{}\"><td>{name}</td><td>{verdict}</td>{counts}</tr>", class(part.verdict));
+        }
+        page("Can we release this build?", html + "</table>", &self.campaign)
+    }
+}

@@ -1,0 +1,200 @@
+//! `trial verify`: four campaigns, one verdict.
+
+use super::explore::execute::{Execution, signal_code};
+use super::explore::keep::Keeper;
+use super::explore::{jobs, publish, select, signals};
+use super::selection::selected_bug;
+use super::{INCONCLUSIVE, NOT_DETERMINISTIC, NOTHING_SELECTED, TRY_AGAIN, USAGE, VIOLATED};
+use crate::bench::real_time;
+use crate::cli::{Common, Format, VerifyArgs};
+use crate::explore::{Named, Plan, Record, Summary, seed_of, shard};
+use crate::file;
+use checker::CHECKS;
+use reports::text::counted;
+use reports::verify::{PartReport, Verification};
+use std::collections::BTreeMap;
+use std::io::Write;
+use std::process::ExitCode;
+use std::sync::Arc;
+use std::sync::atomic::AtomicUsize;
+
+const DETERMINISM: &str = "determinism";
+const REGRESSIONS: &str = "regressions";
+/// The fewest runs that must be equal in two processes.
+const COMPARED_RUNS: u64 = 10;
+/// The fewest runs of the swarm. They find a failure of one run in a hundred with a probability of 95 %.
+const SWARM_RUNS: u64 = 300;
+
+struct Part {
+    name: &'static str,
+    scenarios: Vec<Named>,
+    /// It starts no more runs after this many percent of the whole time.
+    until_percent: u32,
+    /// Fewer runs are too little evidence.
+    needed: u64,
+}
+
+/// `scenarios`: the catalog, and the swarm.
+fn parts(scenarios: &[Named]) -> [Part; 4] {
+    let entries = file::list_catalog();
+    let is_regression =
+        |one: &Named| entries.iter().any(|entry| entry.name == one.named && entry.path.contains("/regressions/"));
+    let written = || scenarios.iter().filter(|one| !one.is_swarm()).cloned();
+    let (regressions, catalog): (Vec<_>, Vec<_>) = written().partition(is_regression);
+    let mixed = written().flat_map(|one| [one, Named::swarm()]).collect();
+    [
+        Part { name: DETERMINISM, until_percent: 5, needed: COMPARED_RUNS, scenarios: mixed },
+        Part { name: REGRESSIONS, until_percent: 15, needed: regressions.len() as u64, scenarios: regressions },
+        Part { name: "catalog", until_percent: 45, needed: catalog.len() as u64, scenarios: catalog },
+        Part { name: "swarm", until_percent: 100, needed: SWARM_RUNS, scenarios: vec![Named::swarm()] },
+    ]
+}
+
+pub(super) fn verify(args: &VerifyArgs, common: &Common) -> Result<ExitCode, ExitCode> {
+    let bug = selected_bug(args.bug.as_deref())?;
+    let mut scenarios = select(&[], common)?;
+    scenarios.push(Named::swarm());
+    let plan = Plan {
+        scenarios,
+        campaign: args.campaign,
+        runs: None,
+        shard: (0, 1),
+        jobs: jobs(args.jobs),
+        bug,
+        compare: true,
+    };
+    let dir = publish::folder(args.out.as_deref(), common);
+    if let Some(dir) = dir
+        && let Err(error) = std::fs::create_dir_all(dir)
+    {
+        eprintln!("trial: {}: {error}", dir.display());
+        return Err(ExitCode::from(USAGE));
+    }
+    let try_again = |error: std::io::Error| {
+        eprintln!("trial: {error}");
+        ExitCode::from(TRY_AGAIN)
+    };
+    let (build, received) = (shard::build().map_err(try_again)?, signals());
+    let leaks = sim::determinism::canaries().into_iter().filter(|canary| !canary.ok);
+    let leaks: Vec<String> =
+        leaks.map(|canary| format!("Not deterministic: {}: {}", canary.name, canary.detail)).collect();
+    let (summary, mut parts) = run(&plan, args, &received, common).map_err(try_again)?;
+    let signal = signal_code(&received);
+    if !leaks.is_empty() {
+        parts[0].verdict = verdict(NOT_DETERMINISTIC);
+    }
+
+    let by_name: BTreeMap<_, _> = plan.scenarios.iter().map(|one| (&one.scenario.name, one)).collect();
+    let keeper = dir.map(|dir| Keeper { dir, bug, received: &received });
+    let folders = keeper.map(|keeper| keeper.keep(&summary, |witness| by_name[&witness.scenario])).unwrap_or_default();
+    let mut campaign = summary.report(&folders, signal.is_some());
+    campaign.gaps.extend(gaps(&summary, &parts));
+    let enough = campaign.gaps.is_empty() && signal.is_none();
+    let code = if leaks.is_empty() { exit_code(&summary, enough) } else { NOT_DETERMINISTIC };
+    campaign.gaps.extend(leaks);
+    let verification = Verification { verdict: verdict(code), build, parts, campaign };
+    match common.format {
+        Format::Json => {
+            outln!("{:#}", verification.json(&summary.json_of(&plan.identity(), &folders, signal.is_some())))
+        }
+        _ if common.quiet => outln!("{}", verification.headline()),
+        _ => out!("{}", verification.text()),
+    }
+    if let Some(dir) = dir {
+        publish::save_page(dir, "verify", &verification.page(), common);
+    }
+    Ok(ExitCode::from(signal.unwrap_or(code)))
+}
+
+/// Runs the parts one after the other. Returns the sum of all their runs, too.
+fn run(
+    whole: &Plan,
+    args: &VerifyArgs,
+    received: &AtomicUsize,
+    common: &Common,
+) -> std::io::Result<(Summary, Vec<PartReport>)> {
+    let (mut total, mut reports, begun) = (Summary::default(), Vec::new(), real_time());
+    for (index, Part { name, scenarios, until_percent, needed }) in (0..).zip(parts(&whole.scenarios)) {
+        // With seeds of its own for each part, no run counts twice.
+        let plan = Arc::new(Plan { scenarios, campaign: seed_of(whole.campaign, index), ..*whole });
+        let time = (args.time / 100 * until_percent).saturating_sub(real_time() - begun);
+        if !common.quiet {
+            eprintln!("{name} · {} s, {} at a time", time.as_secs(), plan.jobs);
+        }
+        let (mut summary, mut execution) = (Summary::default(), Execution::new(&plan, args.failures.hang_after));
+        (execution.compare_all, execution.own_seeds) = (name == DETERMINISM, name == REGRESSIONS);
+        let store = |record: &Record| {
+            total.add(record);
+            Ok(())
+        };
+        execution.run(Some(time), received, common, &mut summary, store)?;
+        if name == DETERMINISM {
+            // This part has too few draws for a share. They count in the total.
+            summary.inconclusive.clear();
+        }
+        let failed = summary.failures.values().map(|failure| failure.count).sum();
+        let verdict = verdict(exit_code(&summary, summary.runs >= needed));
+        reports.push(PartReport { name, verdict, runs: summary.runs, needed, failed });
+    }
+    Ok((total, reports))
+}
+
+/// The evidence that a pass needs and that the runs did not give.
+fn gaps(summary: &Summary, parts: &[PartReport]) -> Vec<String> {
+    let mut gaps = Vec::new();
+    for PartReport { name, runs, needed, verdict: own, .. } in parts {
+        if runs < needed {
+            gaps.push(format!("Too few runs in `{name}`: {runs} of {needed}. Raise --time or --jobs."));
+        } else if *own == verdict(INCONCLUSIVE) {
+            gaps.push(format!("Too many runs in `{name}` were inconclusive."));
+        }
+    }
+    let idle = CHECKS.iter().map(|check| check.id).filter(|id| !summary.cases.contains_key(*id));
+    let idle: Vec<&str> = idle.collect();
+    if !idle.is_empty() {
+        let names = if idle.len() <= 10 { format!(": {}", idle.join(", ")) } else { String::new() };
+        gaps.push(format!("{} had no case to check{names}.", counted(idle.len() as u64, "guarantee")));
+    }
+    gaps
+}
+
+/// A failure needs no minimum of evidence, but a pass does.
+fn exit_code(summary: &Summary, enough: bool) -> u8 {
+    match summary.exit_code() {
+        0 if enough => 0,
+        0 | NOTHING_SELECTED => INCONCLUSIVE,
+        code => code,
+    }
+}
+
+fn verdict(code: u8) -> &'static str {
+    match code {
+        0 => "pass",
+        VIOLATED => "violation",
+        INCONCLUSIVE => "inconclusive",
+        NOT_DETERMINISTIC => "non-deterministic",
+        _ => "crash",
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_pass_needs_enough_runs_and_a_case_for_each_guarantee() {
+        let cases = CHECKS.iter().map(|check| (check.id.to_owned(), 1)).collect();
+        let mut summary = Summary { runs: 300, cases, ..Summary::default() };
+        let code = |summary: &Summary, runs, verdict| {
+            let part = PartReport { name: "swarm", verdict, runs, needed: 300, failed: 0 };
+            exit_code(summary, gaps(summary, &[part]).is_empty())
+        };
+        assert_eq!(code(&summary, 300, "pass"), 0);
+        assert_eq!(code(&summary, 299, "pass"), 11);
+        assert_eq!(code(&summary, 300, "inconclusive"), 11);
+        summary.cases.remove("lost-write");
+        assert_eq!(gaps(&summary, &[]), ["1 guarantee had no case to check: lost-write."]);
+        summary.violations = 1;
+        assert_eq!(code(&summary, 1, "violation"), 10);
+    }
+}

@@ -1,0 +1,141 @@
+//! What a campaign keeps of a run. Workers send it, and the files of shards store it.
+
+use super::{Done, Ending};
+use crate::file::Scenario;
+use crate::rerun::{Compared, OtherRun};
+use checker::Verdict;
+use reports::RunReport;
+use serde::{Deserialize, Serialize};
+use std::collections::{BTreeMap, BTreeSet};
+
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+pub(crate) struct Record {
+    /// Its number in the campaign.
+    pub(crate) k: u64,
+    pub(crate) scenario: String,
+    /// 16 hex digits, because many readers of JSON round large numbers.
+    pub(crate) seed: String,
+    /// Whether the swarm drew the scenario.
+    pub(crate) drawn: bool,
+    /// [`Done::verdict`], `crash` or `hang`.
+    pub(crate) verdict: String,
+    /// `None` if the run had the expected verdict.
+    pub(crate) problem: Option<Problem>,
+    pub(crate) reproduce: String,
+    /// In hex; `None` if the run did not reach its end.
+    pub(crate) fingerprint: Option<String>,
+    pub(crate) events: u64,
+    pub(crate) took_us: u64,
+    pub(crate) compared: Option<Compared>,
+    /// Whether each kind of fault in the run's schedule had an effect.
+    pub(crate) faults: BTreeMap<String, bool>,
+    pub(crate) marks: BTreeMap<String, u64>,
+    /// The number of cases of each check that had something to check.
+    pub(crate) cases: BTreeMap<String, u64>,
+    pub(crate) violated: BTreeSet<String>,
+    /// The number of allowed findings by reason and check.
+    pub(crate) allowed: BTreeMap<String, BTreeMap<String, u64>>,
+    /// Why checks could not fail.
+    pub(crate) turned_off: BTreeMap<String, String>,
+}
+
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub(crate) struct Problem {
+    /// See [`Done::check`].
+    pub(crate) check: String,
+    pub(crate) why: String,
+}
+
+impl From<&Done> for Record {
+    fn from(done: &Done) -> Self {
+        let why = || match (&done.compared, &done.ending) {
+            (Some(Compared::Different { how: why }), _) | (_, Ending::Panicked(why)) => why.clone(),
+            (_, Ending::Judged(report)) => {
+                reports::failure(report).or_else(|| report.reasons.first().cloned()).unwrap_or_default()
+            }
+        };
+        let mut record = Record {
+            k: done.k,
+            scenario: done.scenario.clone(),
+            seed: format!("{:016x}", done.seed),
+            verdict: done.verdict(),
+            problem: (!done.is_good()).then(|| Problem { check: done.check(), why: why() }),
+            reproduce: done.reproduce(),
+            took_us: u64::try_from(done.took.as_micros()).unwrap_or(u64::MAX),
+            compared: done.compared.clone(),
+            ..Record::default()
+        };
+        if let Ending::Judged(report) = &done.ending {
+            record.add_report(report);
+        }
+        record
+    }
+}
+
+impl Record {
+    fn add_report(&mut self, report: &RunReport) {
+        (self.fingerprint, self.events) = (Some(format!("{:032x}", report.fingerprint)), report.events);
+        self.marks.clone_from(&report.marks);
+        for fault in &report.timeline.faults {
+            *self.faults.entry(fault.kind.clone()).or_default() |= fault.effects.values().any(|count| *count > 0);
+        }
+        for check in &report.checks {
+            if check.opportunities > 0 || check.violations > 0 || !check.allowed.is_empty() {
+                self.cases.insert(check.id.clone(), check.opportunities);
+            }
+            self.violated.extend((check.violations > 0).then(|| check.id.clone()));
+            self.turned_off.extend(check.turned_off.clone().map(|why| (check.id.clone(), why)));
+            for (reason, count) in &check.allowed {
+                self.allowed.entry(reason.clone()).or_default().insert(check.id.clone(), *count);
+            }
+        }
+    }
+
+    /// Adds the faults that never fired, which a report does not have.
+    pub(super) fn add_schedule(&mut self, scenario: &Scenario, seed: u64) {
+        let schedule = crate::nemesis::resolve(scenario, |name| sim::Seed(seed).stream(&format!("nemesis/{name}")));
+        for step in &schedule.steps {
+            self.faults.entry(step.action.word().to_owned()).or_default();
+        }
+    }
+
+    /// Gives it a verdict that does not come from the judge.
+    pub(super) fn fail(&mut self, verdict: &str, why: String) {
+        verdict.clone_into(&mut self.verdict);
+        self.problem = Some(Problem { check: verdict.to_owned(), why });
+    }
+
+    pub(super) fn fingerprint(&self) -> Option<u128> {
+        u128::from_str_radix(self.fingerprint.as_ref()?, 16).ok()
+    }
+
+    /// This run, for [`Record::compare`].
+    pub(crate) fn into_other(self) -> OtherRun {
+        match self.fingerprint {
+            Some(fingerprint) => OtherRun::Finished { fingerprint, events: self.events },
+            None => OtherRun::Failed(self.problem.map(|problem| problem.why).unwrap_or_default()),
+        }
+    }
+
+    /// Adds the comparison with the same run in another process.
+    pub(crate) fn compare(&mut self, other: OtherRun) {
+        self.compared = self.fingerprint().map(|fingerprint| other.compare(fingerprint, self.events));
+        if let Some(Compared::Different { how }) = &self.compared {
+            self.fail(&Verdict::NonDeterministic.to_string(), how.clone());
+        }
+    }
+
+    pub(super) fn is(&self, verdict: Verdict) -> bool {
+        self.verdict == verdict.to_string()
+    }
+
+    /// An inconclusive run of the swarm is not a failure by itself: some random scenarios let no client do anything.
+    pub(crate) fn is_failure(&self) -> bool {
+        self.problem.is_some() && !(self.drawn && self.is(Verdict::Inconclusive))
+    }
+
+    /// See [`Done::signature`].
+    pub(crate) fn signature(&self, problem: &Problem) -> String {
+        format!("{} / {}", self.scenario, problem.check)
+    }
+}

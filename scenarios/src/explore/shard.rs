@@ -1,0 +1,211 @@
+//! The file of a shard, in JSON lines: a header, each run as it finishes, and a checksum at the end.
+//!
+//! A file without the last line belongs to a job that still runs or was ended early. The same command continues it.
+
+use super::{Identity, Plan, Record};
+use serde::{Deserialize, Serialize};
+use std::fs::{File, TryLockError};
+use std::io::{self, BufRead, BufReader, Error, Read, Write};
+use std::path::{Path, PathBuf};
+use xxhash_rust::xxh3::{Xxh3, xxh3_64, xxh3_64_with_seed};
+
+const SCHEMA: &str = "kafka-trial/shard/v1";
+const MAX_SHARDS: u64 = 100_000;
+const MAX_LINE_BYTES: u64 = 16 << 20;
+
+#[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub(crate) struct Header {
+    schema: String,
+    /// The commit and the hash of the program. The commit alone would miss uncommitted changes and other compilers.
+    pub(crate) build: String,
+    pub(crate) plan: Identity,
+    /// The hash of the scenarios with their settings.
+    digest: String,
+}
+
+impl Header {
+    fn of(plan: &Plan) -> io::Result<Self> {
+        let scenarios: String = plan.scenarios.iter().map(|one| one.scenario.to_toml()).collect();
+        let digest = format!("{:016x}", xxh3_64(scenarios.as_bytes()));
+        Ok(Header { schema: SCHEMA.to_owned(), build: build()?, plan: plan.identity(), digest })
+    }
+
+    /// Why two shards do not belong together; `None` if they do.
+    pub(crate) fn difference(&self, other: &Header) -> Option<String> {
+        let parts = |Header { build, plan, digest, .. }: &Header| {
+            [
+                ("the build", build.clone()),
+                ("--campaign", format!("{:016x}", plan.campaign)),
+                ("the number of shards", plan.shard.1.to_string()),
+                ("the hash of scenarios and settings", digest.clone()),
+                ("--seeds", plan.runs.map_or_else(|| "none".to_owned(), |runs| runs.to_string())),
+                ("--bug", plan.bug.clone().unwrap_or_else(|| "none".to_owned())),
+            ]
+        };
+        let ((what, ours), (_, theirs)) = parts(self).into_iter().zip(parts(other)).find(|(a, b)| a != b)?;
+        Some(format!("{what} differs ({ours} and {theirs})"))
+    }
+
+    fn owns(&self, record: &Record) -> bool {
+        let Identity { campaign, runs, shard: (shard, of), .. } = self.plan;
+        record.k % of == shard
+            && runs.is_none_or(|runs| record.k < runs)
+            && record.seed == format!("{:016x}", super::seed_of(campaign, record.k))
+            // The name becomes part of a path.
+            && !record.scenario.contains('/')
+    }
+}
+
+/// Identifies the running program.
+pub(crate) fn build() -> io::Result<String> {
+    let (mut program, mut hash, mut buffer) = (File::open(crate::rerun::program()?)?, Xxh3::new(), vec![0; 1 << 16]);
+    while let read @ 1.. = program.read(&mut buffer)? {
+        hash.update(&buffer[..read]);
+    }
+    Ok(format!("{}-{:016x}", crate::version::commit().unwrap_or("unknown"), hash.digest()))
+}
+
+#[derive(Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+enum Line<R> {
+    Run(R),
+    /// The checksum of all lines before it.
+    End(String),
+}
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum End {
+    Finished,
+    /// The file ends after a run.
+    Unfinished,
+    /// The file ends inside the line with this number.
+    Cut(u64),
+}
+
+pub(crate) fn is_shard(path: &Path) -> bool {
+    path.file_name().is_some_and(|name| name.to_string_lossy().starts_with("shard-"))
+        && path.extension().is_some_and(|extension| extension == "jsonl")
+}
+
+pub(crate) struct Reader {
+    pub(crate) header: Header,
+    file: BufReader<File>,
+    /// The length of the header and of the runs that were read.
+    bytes: u64,
+    /// The checksum of these bytes.
+    checksum: u64,
+}
+
+impl Reader {
+    pub(crate) fn open(path: &Path) -> io::Result<Self> {
+        if !path.metadata()?.is_file() {
+            return Err(Error::other("it is not a regular file"));
+        }
+        let mut file = BufReader::new(File::open(path)?);
+        let line = read_line(&mut file)?;
+        let header = serde_json::from_slice(&line).ok().filter(|header: &Header| {
+            let (shard, of) = header.plan.shard;
+            header.schema == SCHEMA && shard < of && of <= MAX_SHARDS && line.ends_with(b"\n")
+        });
+        let invalid = || Error::other(format!("it does not start with the complete header of a shard ({SCHEMA})"));
+        Ok(Reader {
+            header: header.ok_or_else(invalid)?,
+            file,
+            bytes: line.len() as u64,
+            checksum: xxh3_64_with_seed(&line, 0),
+        })
+    }
+
+    /// Passes each run to `take`, with the hash of its line.
+    pub(crate) fn runs(&mut self, mut take: impl FnMut(Record, u64)) -> io::Result<End> {
+        let mut number = 1;
+        loop {
+            number += 1;
+            let line = read_line(&mut self.file)?;
+            let damaged = |why| {
+                Err(Error::other(format!(
+                    "line {number} {why}; copy the file again, or delete it and run its shard again"
+                )))
+            };
+            match serde_json::from_slice::<Line<Box<Record>>>(&line) {
+                _ if line.is_empty() => return Ok(End::Unfinished),
+                _ if !line.ends_with(b"\n") => return Ok(End::Cut(number)),
+                Err(_) => return damaged("is damaged"),
+                Ok(Line::Run(record)) if self.header.owns(&record) => take(*record, xxh3_64(&line)),
+                Ok(Line::Run(_)) => return damaged("has a run of another shard"),
+                Ok(Line::End(sum)) if sum == format!("{:016x}", self.checksum) && self.file.fill_buf()?.is_empty() => {
+                    return Ok(End::Finished);
+                }
+                Ok(Line::End(_)) => return damaged("has a checksum that does not match the other lines"),
+            }
+            self.bytes += line.len() as u64;
+            self.checksum = xxh3_64_with_seed(&line, self.checksum);
+        }
+    }
+}
+
+fn read_line(file: &mut BufReader<File>) -> io::Result<Vec<u8>> {
+    let mut line = Vec::new();
+    if file.take(MAX_LINE_BYTES).read_until(b'\n', &mut line)? as u64 == MAX_LINE_BYTES {
+        return Err(Error::other(format!("a line has {} MiB or more", MAX_LINE_BYTES >> 20)));
+    }
+    Ok(line)
+}
+
+pub(crate) struct Writer {
+    file: File,
+    checksum: u64,
+}
+
+impl Writer {
+    pub(crate) fn path(dir: &Path, plan: &Plan) -> PathBuf {
+        dir.join(format!("shard-{}-of-{}.jsonl", plan.shard.0, plan.shard.1))
+    }
+
+    /// Starts the shard's file, or continues it and passes its runs to `earlier`.
+    pub(crate) fn open(dir: &Path, plan: &Plan, mut earlier: impl FnMut(Record)) -> io::Result<Self> {
+        if plan.shard.1 > MAX_SHARDS {
+            return Err(Error::other(format!("--out supports at most {MAX_SHARDS} shards")));
+        }
+        let (header, path) = (Header::of(plan)?, Writer::path(dir, plan));
+        std::fs::create_dir_all(dir)?;
+        if path.exists() && !path.is_file() {
+            return Err(Error::other("it is not a regular file"));
+        }
+        let mut writer = Writer { file: File::options().create(true).append(true).open(&path)?, checksum: 0 };
+        // Other errors are ignored, because some network file systems have no locks.
+        if let Err(TryLockError::WouldBlock) = writer.file.try_lock() {
+            return Err(Error::other("another process is writing this shard"));
+        }
+        if writer.file.metadata()?.len() == 0 {
+            writer.write(&header)?;
+            return Ok(writer);
+        }
+        let mut reader = Reader::open(&path)?;
+        let renamed = || (reader.header.plan.shard != plan.shard).then(|| "--shard differs".to_owned());
+        if let Some(how) = reader.header.difference(&header).or_else(renamed) {
+            return Err(Error::other(format!("it cannot be continued, because {how}; choose another --out")));
+        }
+        reader.runs(|record, _| earlier(record))?;
+        writer.file.set_len(reader.bytes)?;
+        writer.checksum = reader.checksum;
+        Ok(writer)
+    }
+
+    pub(crate) fn add(&mut self, record: &Record) -> io::Result<()> {
+        self.write(&Line::Run(record))?;
+        // The page cache outlives a killed job. Failures are worth the wait to outlive the machine, too.
+        if record.is_failure() { self.file.sync_data() } else { Ok(()) }
+    }
+
+    pub(crate) fn finish(mut self) -> io::Result<()> {
+        self.write(&Line::<()>::End(format!("{:016x}", self.checksum)))?;
+        self.file.sync_data()
+    }
+
+    fn write(&mut self, value: &impl Serialize) -> io::Result<()> {
+        let line = serde_json::to_string(value)? + "\n";
+        self.checksum = xxh3_64_with_seed(line.as_bytes(), self.checksum);
+        self.file.write_all(line.as_bytes())
+    }
+}

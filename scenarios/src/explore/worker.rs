@@ -1,0 +1,231 @@
+//! Worker processes: a run that aborts, overflows its stack, is killed or hangs ends only its worker.
+//!
+//! A worker reads one [`Job`] per line, and answers with lines of [`Message`]. It exits when its input closes, also in the
+//! middle of a run. That happens however its parent ends.
+
+use super::{Named, Record};
+use crate::bench::real_time;
+use crate::run::Options;
+use broker_types::planted::Bug;
+use serde::{Deserialize, Serialize};
+use signal_hook::consts::{SIGINT, SIGTERM};
+use std::collections::{BTreeMap, VecDeque};
+use std::io::{self, BufRead, BufReader, Write};
+use std::os::unix::process::{CommandExt, ExitStatusExt};
+use std::process::{Child, Stdio};
+use std::sync::Arc;
+use std::sync::atomic::Ordering;
+use std::sync::mpsc::{self, Receiver, RecvTimeoutError};
+use std::time::Duration;
+
+/// How often a worker looks for progress.
+const TICK: Duration = Duration::from_millis(250);
+/// The report of a crash has this many of the last lines that the worker printed.
+const LAST_LINES: usize = 3;
+
+/// A scenario as text, so that a change of its file does not affect a running campaign.
+#[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub(crate) struct Source {
+    /// `None` for the swarm.
+    toml: Option<String>,
+    named: String,
+    flags: Vec<String>,
+}
+
+impl Source {
+    pub(crate) fn of(named: &Named) -> Self {
+        let toml = (!named.is_swarm()).then(|| named.scenario.to_toml());
+        Source { toml, named: named.named.clone(), flags: named.flags.clone() }
+    }
+
+    fn read(&self) -> io::Result<Named> {
+        let Some(toml) = &self.toml else { return Ok(Named::swarm()) };
+        let scenario = crate::file::parse(&self.named, toml).map_err(|errors| io::Error::other(errors.to_string()))?;
+        Ok(Named { scenario, named: self.named.clone(), flags: self.flags.clone() })
+    }
+}
+
+#[derive(Serialize, Deserialize)]
+pub(crate) struct Job {
+    pub(crate) source: Arc<Source>,
+    pub(crate) k: u64,
+    pub(crate) seed: u64,
+    pub(crate) bug: Option<String>,
+}
+
+impl Job {
+    fn options(&self, named: &Named) -> Options {
+        named.options(self.bug.as_deref().and_then(Bug::named))
+    }
+}
+
+#[derive(Serialize, Deserialize)]
+enum Message {
+    /// The simulated time or the phase has changed.
+    Progress,
+    Finished(Box<Record>),
+}
+
+/// Why a worker did not answer.
+enum Loss {
+    Crash(String),
+    Hang,
+    /// A signal for the whole campaign arrived before the worker began to ignore it.
+    Interrupted,
+}
+
+/// The parent's side. The process starts with the first job, and again after a crash.
+#[derive(Default)]
+pub(crate) struct Worker(Option<Process>);
+
+impl Worker {
+    /// Runs a job for `named`. A run without progress for `hang_after` is ended.
+    ///
+    /// # Errors
+    /// No process could be started.
+    pub(crate) fn run(&mut self, named: &Named, job: &Job, hang_after: Duration) -> io::Result<Record> {
+        let begun = real_time();
+        let (verdict, why) = loop {
+            let mut process = self.0.take().map_or_else(Process::start, Ok)?;
+            process.send(job)?;
+            match process.receive(hang_after) {
+                Ok(record) => {
+                    self.0 = Some(process);
+                    return Ok(record);
+                }
+                Err(Loss::Interrupted) => {}
+                Err(Loss::Crash(how)) => break ("crash", how),
+                Err(Loss::Hang) => {
+                    break ("hang", format!("The run made no progress for {hang_after:?} (--hang-after)."));
+                }
+            }
+        };
+        let mut record = Record {
+            k: job.k,
+            scenario: named.scenario.name.clone(),
+            seed: format!("{:016x}", job.seed),
+            drawn: named.is_swarm(),
+            reproduce: job.options(named).command(&named.scenario.name, job.seed),
+            took_us: u64::try_from((real_time() - begun).as_micros()).unwrap_or(u64::MAX),
+            ..Record::default()
+        };
+        record.fail(verdict, why);
+        Ok(record)
+    }
+}
+
+struct Process {
+    child: Child,
+    /// Its stdout and stderr.
+    lines: Receiver<Vec<u8>>,
+}
+
+impl Process {
+    fn start() -> io::Result<Self> {
+        let (output, writer) = io::pipe()?;
+        let (sender, lines) = mpsc::sync_channel(16);
+        std::thread::Builder::new().spawn(move || {
+            BufReader::new(output).split(b'\n').map_while(Result::ok).try_for_each(|line| sender.send(line))
+        })?;
+        let mut command = crate::rerun::this_program()?;
+        // A backtrace would take the place of the cause in the last lines.
+        command.arg0("trial").arg("worker").env("RUST_BACKTRACE", "0");
+        let child = command.stdin(Stdio::piped()).stdout(writer.try_clone()?).stderr(writer).spawn()?;
+        Ok(Process { child, lines })
+    }
+
+    fn send(&mut self, job: &Job) -> io::Result<()> {
+        let line = serde_json::to_string(job)? + "\n";
+        if let Some(input) = &mut self.child.stdin {
+            // If the process has ended, `receive` reports how.
+            let _ = input.write_all(line.as_bytes());
+        }
+        Ok(())
+    }
+
+    fn receive(&mut self, hang_after: Duration) -> Result<Record, Loss> {
+        let mut printed = VecDeque::new();
+        // This counts ticks and reads no clock, so that a job that was suspended does not look as if it hung.
+        let mut silence = Duration::ZERO;
+        while silence < hang_after {
+            match self.lines.recv_timeout(TICK.min(hang_after)) {
+                Ok(line) => match serde_json::from_slice(&line) {
+                    Ok(Message::Finished(record)) => return Ok(*record),
+                    Ok(Message::Progress) => silence = Duration::ZERO,
+                    Err(_) => {
+                        printed.push_back(String::from_utf8_lossy(&line).chars().take(300).collect::<String>());
+                        printed.drain(..printed.len().saturating_sub(LAST_LINES));
+                    }
+                },
+                Err(RecvTimeoutError::Timeout) => silence += TICK,
+                Err(RecvTimeoutError::Disconnected) => return Err(self.ending(Vec::from(printed).join(" ").trim())),
+            }
+        }
+        let _ = self.child.kill();
+        Err(Loss::Hang)
+    }
+
+    fn ending(&mut self, printed: &str) -> Loss {
+        let how = match self.child.wait() {
+            Ok(status) if matches!(status.signal(), Some(SIGINT | SIGTERM)) => return Loss::Interrupted,
+            Ok(status) => status.to_string(),
+            Err(error) => error.to_string(),
+        };
+        Loss::Crash(format!("The run's process ended with {how}. {printed}").trim_end().to_owned())
+    }
+}
+
+impl Drop for Process {
+    fn drop(&mut self) {
+        // This closes the input first. The worker exits normally, so coverage tools get its counters.
+        let _ = self.child.wait();
+    }
+}
+
+/// The worker's side.
+///
+/// # Errors
+/// A job is invalid, or the parent is gone.
+pub(crate) fn serve() -> io::Result<()> {
+    // Terminals and schedulers signal all processes of a job. The parent decides how long runs may continue.
+    for signal in [SIGINT, SIGTERM] {
+        signal_hook::flag::register(signal, Arc::default())?;
+    }
+    let (sender, jobs) = mpsc::sync_channel(1);
+    std::thread::Builder::new().spawn(move || {
+        let _ = io::stdin().lines().map_while(Result::ok).try_for_each(|line| sender.send(line));
+        std::process::exit(0);
+    })?;
+    let mut scenarios = BTreeMap::new();
+    for line in jobs {
+        let job: Job = serde_json::from_str(&line)?;
+        let named = scenarios.remove(&job.source).map_or_else(|| job.source.read(), Ok)?;
+        work(&named, &job)?;
+        scenarios.insert(job.source, named);
+    }
+    Ok(())
+}
+
+fn work(named: &Named, job: &Job) -> io::Result<()> {
+    let reply = |message: &Message| writeln!(io::stdout(), "{}", serde_json::to_string(message)?);
+    let options = job.options(named);
+    let status = &options.status;
+    let record = std::thread::scope(|scope| {
+        let (_running, ended) = mpsc::sync_channel::<()>(0);
+        scope.spawn(move || {
+            let mut before = None;
+            while ended.recv_timeout(TICK) == Err(RecvTimeoutError::Timeout) {
+                let progress = (status.phase(), status.simulated_ms.load(Ordering::Relaxed));
+                if before.replace(progress) != Some(progress) {
+                    let _ = reply(&Message::Progress);
+                }
+            }
+        });
+        let scenario = named.for_seed(job.seed);
+        let mut record = Record::from(&super::running::caught(named, &scenario, job.k, job.seed, &options));
+        record.drawn = named.is_swarm();
+        record.add_schedule(&scenario, job.seed);
+        record
+    });
+    reply(&Message::Finished(Box::new(record)))
+}
