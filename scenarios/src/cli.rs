@@ -82,6 +82,10 @@ pub enum Command {
     Check(CheckArgs),
     /// Runs a recorded run again, and says where another build starts to differ.
     Replay(ReplayArgs),
+    /// Reduces a failing run to a small scenario in which the same check fails first.
+    ///
+    /// Writes `smallest.toml`, also after Ctrl+C. Exit code 0: written, 4: the run passes, 11: it is inconclusive.
+    Shrink(ShrinkArgs),
     /// Prints the report of a recorded run again, and writes its pages again.
     Report(ReportArgs),
     /// Compares two recorded runs: their scenarios, results and events.
@@ -138,6 +142,32 @@ pub struct ReplayArgs {
     /// Ends clients and faults at this simulated time: `500ms`, `12.3s`.
     #[arg(long, value_name = "TIME", value_parser = parse_time)]
     pub until: Option<std::time::Duration>,
+}
+
+/// `trial shrink`.
+#[derive(Args, Debug, Clone)]
+#[non_exhaustive]
+pub struct ShrinkArgs {
+    /// The name of a scenario in the catalog, a scenario file, or `swarm`.
+    pub scenario: String,
+    /// The seed of the failing run. Default: the scenario's seed.
+    #[arg(long, value_parser = parse_seed, env = "TRIAL_SEED")]
+    pub seed: Option<u64>,
+    /// A folder that has no `smallest.toml`. Default: target/trial/<scenario>-<seed>-shrunk/, where the file is replaced.
+    #[arg(long, value_name = "DIR", env = "TRIAL_OUT")]
+    pub out: Option<PathBuf>,
+    /// The budget: as many simulated events as this many runs of the original have, from 5 to 200.
+    #[arg(long, value_name = "N", default_value_t = crate::shrink::RUNS, env = "TRIAL_RUNS")]
+    #[arg(value_parser = clap::value_parser!(u64).range(5..=crate::shrink::RUNS))]
+    pub runs: u64,
+    /// The number of parallel runs. It does not change the result. Default: the number of available cores.
+    #[arg(long, env = "TRIAL_JOBS")]
+    pub jobs: Option<NonZeroUsize>,
+    /// Plants this historic bug. Needs the build of `cargo museum`.
+    #[arg(long, value_name = "ID", env = "TRIAL_BUG")]
+    pub bug: Option<String>,
+    #[command(flatten)]
+    pub settings: SettingArgs,
 }
 
 /// `trial report`.

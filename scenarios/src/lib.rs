@@ -18,6 +18,7 @@ pub mod recorder;
 pub mod rerun;
 pub mod run;
 mod shell;
+mod shrink;
 pub mod swarm;
 pub mod torture;
 pub mod version;

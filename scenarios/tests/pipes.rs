@@ -2,6 +2,7 @@
 
 mod campaigns;
 mod settings;
+mod shrink;
 
 use std::process::{Command, Stdio};
 

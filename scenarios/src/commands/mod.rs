@@ -15,6 +15,7 @@ mod run;
 mod scenario;
 mod selection;
 mod settings;
+mod shrink;
 mod stored;
 mod torture;
 mod unproven;
@@ -66,6 +67,7 @@ pub fn main(cli: Cli) -> ExitCode {
         Command::Explain(args) => explain::explain(&args, &common),
         Command::Learn(args) => learn::learn(&args, &common),
         Command::Replay(args) => replay::replay(&args, &common),
+        Command::Shrink(args) => code(shrink::shrink(&args, &common)),
         Command::Report(args) => code(compare::report(&args, &common)),
         Command::Diff(args) => code(compare::diff(&args)),
         Command::Export(args) => code(compare::export(&args)),

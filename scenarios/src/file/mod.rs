@@ -15,7 +15,7 @@
 //! | kafka_configs.rs | Kafka's configuration keys and their values |
 //! | overrides.rs | settings from the command line |
 //! | diagnostics.rs not_built.rs supported.rs | errors |
-//! | write.rs schema.rs | writing; the JSON schema |
+//! | write.rs document.rs schema.rs | writing; changing any field; the JSON schema |
 //! | catalog.rs | the scenarios that come with the program |
 
 mod action;
@@ -26,6 +26,7 @@ mod catalog;
 mod cluster;
 mod config_value;
 mod diagnostics;
+mod document;
 mod kafka_configs;
 mod marks;
 mod nemesis_rule;
@@ -56,6 +57,7 @@ pub use catalog::{CatalogEntry, Loaded, check, find, list_catalog, nearest_name,
 pub use cluster::{Cluster, Config, Topic};
 pub use config_value::ConfigValue;
 pub use diagnostics::{Diagnostic, DiagnosticKind, Diagnostics};
+pub(crate) use document::{Field, Node};
 pub use kafka_configs::{ConfigKey, ConfigScope, config_keys};
 pub use marks::NamedMark;
 pub use nemesis_rule::*;

@@ -1,0 +1,94 @@
+//! `trial shrink`.
+
+use super::explore::{jobs, signals};
+use super::run::load_or_draw;
+use super::selection::selected_bug;
+use super::settings::Settings;
+use super::{INCONCLUSIVE, NOTHING_SELECTED, USAGE, color, progress};
+use crate::cli::{Common, Format, Progress, ShrinkArgs};
+use crate::file::Scenario;
+use crate::shrink::{FILE, Job, NotShrunk, Shrunk, Size};
+use std::io::Write;
+use std::path::PathBuf;
+use std::process::ExitCode;
+use std::sync::atomic::Ordering;
+
+/// Without a terminal, the status is printed when the size changes, and otherwise after this many runs.
+const PLAIN_EVERY: u32 = 25;
+
+pub(super) fn shrink(args: &ShrinkArgs, common: &Common) -> Result<(), ExitCode> {
+    let bug = selected_bug(args.bug.as_deref())?;
+    let (scenario, seed) = failing_run(args, common)?;
+    if let Some(file) = args.out.as_ref().map(|dir| dir.join(FILE)).filter(|file| file.exists()) {
+        return Err(refuse(&format!("{} already exists; choose another folder or omit --out", file.display()), USAGE));
+    }
+    let default_dir = || PathBuf::from(format!("target/trial/{}-{seed:016x}-shrunk", scenario.name));
+    let dir = args.out.clone().unwrap_or_else(default_dir);
+    let signal = signals();
+    let mut status = Status { progress: progress(common), printed: None, runs_since: 0 };
+    let mut saved = None;
+    let job = Job { scenario: &scenario, seed, bug, jobs: jobs(args.jobs), runs: args.runs };
+    let result = crate::shrink::shrink(&job, &mut |best| {
+        // Each improvement is saved, because a second signal ends the process at once.
+        if saved.replace(best.scenario.clone()).as_ref() != Some(&best.scenario) && best.save(&dir).is_err() {
+            return false;
+        }
+        status.print(best);
+        signal.load(Ordering::Relaxed) == 0
+    });
+    if status.progress == Progress::Auto {
+        eprint!("\r\x1b[K");
+    }
+    let shrunk = result.map_err(|why| {
+        let code = if why == NotShrunk::Passes { NOTHING_SELECTED } else { INCONCLUSIVE };
+        refuse(&format!("{} with seed {seed:016x}: {why}", scenario.name), code)
+    })?;
+    let file =
+        shrunk.save(&dir).map_err(|error| refuse(&format!("cannot write to {}: {error}", dir.display()), USAGE))?;
+    match common.format {
+        Format::Json => outln!("{:#}", shrunk.json(&file)),
+        _ if common.quiet => outln!("{}", file.display()),
+        _ => outln!("{}", shrunk.text(&file)),
+    }
+    match signal.load(Ordering::Relaxed) {
+        0 => Ok(()),
+        number => Err(u8::try_from(128 + number).map_or(ExitCode::FAILURE, ExitCode::from)),
+    }
+}
+
+/// The scenario with the settings of the command line, and its seed.
+fn failing_run(args: &ShrinkArgs, common: &Common) -> Result<(Scenario, u64), ExitCode> {
+    let no_seed = || refuse("shrinking needs the seed of a failing run; add --seed", USAGE);
+    let mut scenario = load_or_draw(&args.scenario, args.seed, color(common))?.scenario;
+    // Without a seed, the swarm has drawn a random one.
+    let own_seed = scenario.run.seed.filter(|_| args.scenario != crate::swarm::NAME);
+    let seed = args.seed.or(own_seed).ok_or_else(no_seed)?;
+    Settings::read(&args.settings)?.apply(&args.scenario, &mut scenario, None)?;
+    Ok((scenario, seed))
+}
+
+fn refuse(why: &str, code: u8) -> ExitCode {
+    eprintln!("trial: {why}");
+    ExitCode::from(code)
+}
+
+struct Status {
+    progress: Progress,
+    printed: Option<Size>,
+    runs_since: u32,
+}
+
+impl Status {
+    fn print(&mut self, best: &Shrunk) {
+        let line = format!("shrinking · {} · {}", best.size(), best.effort());
+        self.runs_since += 1;
+        match self.progress {
+            Progress::Auto => eprint!("\r\x1b[K{line}"),
+            Progress::Plain if self.printed != Some(best.size()) || self.runs_since >= PLAIN_EVERY => {
+                (self.printed, self.runs_since) = (Some(best.size()), 0);
+                eprintln!("{line}");
+            }
+            Progress::Plain | Progress::None => {}
+        }
+    }
+}
