@@ -147,6 +147,7 @@ const CATALOG: &[(&str, &str)] = embedded![
     "time/clock-step-controller",
     "regressions/core-without-transaction-log",
     "regressions/fenced-only-member",
+    "regressions/full-fetch-waits",
     "regressions/group-after-lost-records",
     "regressions/group-lost-with-power",
     "regressions/hanging-syncs",

@@ -57,7 +57,7 @@ pub(super) async fn fetch(node: &Arc<Node>, header: &RequestHeader, body: FetchR
         read_committed,
         from_follower: version >= READS_FROM_FOLLOWERS,
         rack: Some(body.rack_id.clone()).filter(|rack| node.config.reads_from_followers && !rack.is_empty()),
-        min_bytes: usize::try_from(body.min_bytes).unwrap_or(0),
+        min_bytes: usize::try_from(body.min_bytes).unwrap_or(0).min(max_bytes),
         max_bytes,
         deadline: node.env.mono() + max_wait(node, body.max_wait_ms),
         partitions: requested.iter().filter_map(|one| one.wanted.ok()).collect(),
