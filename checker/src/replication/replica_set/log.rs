@@ -15,7 +15,9 @@ impl ReplicaSet {
     pub(crate) fn loaded(&mut self, source: Source<'_>, out: &mut Findings, fact: &LogLoaded) {
         let at = self.replica(source);
         self.check_recovery(source, out, at, fact);
-        let is_lossy = self.replicas[at].is_lossy && !source.ctx.rules(self.id).flush_before_ack;
+        // The flush settings of topics do not apply to the metadata log: a majority can commit what this voter has not synced.
+        let is_flushed = source.ctx.rules(self.id).flush_before_ack && !self.is_metadata();
+        let is_lossy = self.replicas[at].is_lossy && !is_flushed;
         if !is_lossy && fact.log_end < self.replicas[at].log.end() {
             self.check_truncation(source, out, at, fact.log_end, "restarted without");
         }
