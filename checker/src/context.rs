@@ -301,6 +301,9 @@ pub struct Context {
     /// How long replication may take. `None` if that has no limit, for example because packets are lost.
     #[serde(skip)]
     pub patience: Option<Patience>,
+    /// Whether followers fetch so little at a time that `patience` holds for each batch, not for all that wait.
+    #[serde(skip)]
+    pub has_small_fetches: bool,
     /// `None` if they are unknown. Then the timeouts of groups and transactions are not checked.
     #[serde(skip)]
     pub coordinator_timers: Option<CoordinatorTimers>,

@@ -24,6 +24,7 @@ pub(super) fn context(scenario: &Scenario, schedule: &Schedule) -> Context {
             .filter(|limit| longest_run(scenario) > Duration::from_millis(*limit)),
         offsets_retention_ms: Some(retention_ms.saturating_sub(clock_jumps_ms(schedule)))
             .filter(|limit| longest_run(scenario) > Duration::from_millis(*limit)),
+        has_small_fetches: time_limits::has_small_fetches(scenario),
         ledger: Some(Vec::new()),
         coordinator_timers: coordinator_timers(scenario),
         conserved_total: total(scenario),

@@ -59,9 +59,13 @@ pub(super) fn patience(scenario: &Scenario, delay: Duration) -> Option<Patience>
     }
     let time = |key, default| Duration::from_millis(millis(scenario, key, default));
     // A few requests, one after the other: to the leader, to the controller, and the fetches of records and metadata.
-    let requests = ((network.latency.max.0 + delay) * 2 + scenario.disk.sync_latency.max.0) * 10;
-    let high_watermark = time("replica.fetch.wait.max.ms", 500) + requests;
-    let commit = high_watermark + time("replica.fetch.backoff.ms", 1000);
+    let request = (network.latency.max.0 + delay) * 2 + scenario.disk.sync_latency.max.0;
+    let wait = time("replica.fetch.wait.max.ms", 500);
+    // With a minimum, a fetch waits although it has records. With small fetches, the partitions take turns.
+    let waits = if millis(scenario, "replica.fetch.min.bytes", 1) > 1 { wait } else { Duration::ZERO };
+    let turns = if has_small_fetches(scenario) { partitions(scenario) } else { 0 };
+    let high_watermark = wait + request * 10;
+    let commit = high_watermark + time("replica.fetch.backoff.ms", 1000) + waits + (waits + request) * turns;
     Some(Patience {
         high_watermark,
         commit,
@@ -69,6 +73,16 @@ pub(super) fn patience(scenario: &Scenario, delay: Duration) -> Option<Patience>
         // The leader looks for lagging members twice in this time.
         lag: time("replica.lag.time.max.ms", 30_000) * 3 / 2 + commit,
     })
+}
+
+/// Whether a limit on the fetches of followers is below Kafka's default for one partition.
+pub(super) fn has_small_fetches(scenario: &Scenario) -> bool {
+    let keys = ["replica.fetch.max.bytes", "replica.fetch.response.max.bytes", "fetch.max.bytes"];
+    keys.iter().any(|key| millis(scenario, key, u64::MAX) < 1 << 20)
+}
+
+fn partitions(scenario: &Scenario) -> u32 {
+    scenario.topics.iter().map(|topic| topic.partitions).sum::<u32>() + 2 * scenario.cluster.offsets_partitions()
 }
 
 /// For retention and compaction at the end; `None` if their intervals are too long. `millis` finds a setting or its default.

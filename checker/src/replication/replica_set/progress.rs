@@ -28,8 +28,9 @@ pub(super) struct Progress {
     replicas: Box<[NodeId]>,
     /// The last leader, while the ISR is empty.
     last_leader: Option<NodeId>,
-    /// When that was.
+    /// When that was; or, with small fetches, when a part of the waiting records was last committed.
     registered: SimTime,
+    high_watermark: Offset,
     /// The leader's log had this end.
     appended: Option<Goal>,
     /// The logs of all members of the ISR, and of all replicas that may join it, reached this end.
@@ -46,6 +47,7 @@ impl ReplicaSet {
             replicas: fact.replicas.clone(),
             last_leader: fact.last_known_elr.first().copied(),
             registered: at,
+            high_watermark: self.progress.high_watermark,
             appended: None,
             replicated: None,
         };
@@ -104,6 +106,11 @@ impl ReplicaSet {
             return;
         };
         let (end, high_watermark) = (log.end(), self.high_watermark_of(leader));
+        let has_backlog = self.progress.appended.is_some_and(|goal| goal.offset > high_watermark);
+        if ctx.has_small_fetches && has_backlog && high_watermark > self.progress.high_watermark {
+            self.progress.registered = at;
+        }
+        self.progress.high_watermark = high_watermark;
         // Until a follower has a record of the current epoch, the end of its log may differ from the leader's log.
         let epoch = Some(self.progress.leader_epoch);
         let end_of = |member: NodeId| {

@@ -182,3 +182,22 @@ fn an_answer_is_late_if_the_broker_could_have_given_it() {
     assert_eq!(fired(down(2), 20), ["answer-in-time"], "it had 5 s");
     assert_eq!(fired(cut(&[(-1, 2)]), 25), Vec::<String>::new());
 }
+
+#[test]
+fn with_small_fetches_the_limit_holds_for_each_batch() {
+    let is_late = |has_small_fetches, seconds: u64| {
+        let mut cluster = Cluster::new(Context { has_small_fetches, ..ctx() });
+        for offset in 0..4 {
+            cluster.says(20, 1, appended(data(), offset, 0, 20, Leader));
+        }
+        for offset in 0..4 {
+            let at = 20 + seconds * offset as u64;
+            for follower in 2..=3 {
+                cluster.says(at, follower, appended(data(), offset, 0, 20, Follower));
+            }
+            cluster.says(at, 1, watermark(data(), 0, offset + 1, 4, Leader));
+        }
+        cluster.fired() == ["commit-progress"]
+    };
+    assert_eq!([is_late(false, 4), is_late(true, 4), is_late(true, 6)], [true, false, true]);
+}
