@@ -162,6 +162,11 @@ impl Members {
         all.iter().filter(|consumer| consumer.group == group && is_member(*consumer.order.borrow())).count()
     }
 
+    /// Whether this consumer should be a member of its group.
+    pub(crate) fn is_expected(&self, number: usize) -> bool {
+        is_member(*self.lock()[number].order.borrow())
+    }
+
     /// Asks all consumers to leave their groups for good.
     pub fn finish(&self) {
         self.lock().iter().for_each(|consumer| consumer.order.send(Order::Finish));

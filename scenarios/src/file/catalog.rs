@@ -153,6 +153,7 @@ const CATALOG: &[(&str, &str)] = embedded![
     "regressions/hanging-syncs",
     "regressions/last-replica-standing",
     "regressions/last-static-member-leaves",
+    "regressions/last-subscriber-leaves",
     "regressions/late-fetch-response",
     "regressions/leader-gone-for-good",
     "regressions/one-power-loss",

@@ -3,6 +3,7 @@
 use super::boot::Setup;
 use super::time_limits;
 use super::wait::Wait;
+use crate::cluster::members::planned;
 use crate::recorder::moment;
 use broker_client::{Admin, GroupDescription};
 use broker_types::observation::GroupState;
@@ -96,9 +97,15 @@ async fn wait_until_coordinators_are_found(setup: &Setup) {
 
 fn groups(setup: &Setup) -> Vec<Group<'_>> {
     let mut groups: BTreeMap<String, (BTreeSet<&str>, bool)> = BTreeMap::new();
-    for (topic, group) in setup.scenario.memberships() {
-        let (topics, has_static_members) = groups.entry(group.group).or_default();
-        topics.insert(topic);
+    for (number, (index, _)) in planned(&setup.scenario).into_iter().enumerate() {
+        let workload = &setup.scenario.workloads[index];
+        let Some((topic, group)) = workload.membership() else { continue };
+        let (topics, has_static_members) = groups.entry(group.group.clone()).or_default();
+        // A group stops reading a topic when the last member that subscribes to it has left.
+        let members = &setup.scene.shared.members;
+        if members.is_expected(number) || members.expected(&group.group) == 0 {
+            topics.insert(topic);
+        }
         *has_static_members |= group.static_members;
     }
     let client = setup.scene.client(setup.admin.clone(), "groups");
