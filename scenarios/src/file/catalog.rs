@@ -149,6 +149,7 @@ const CATALOG: &[(&str, &str)] = embedded![
     "regressions/fenced-only-member",
     "regressions/full-fetch-waits",
     "regressions/group-after-lost-records",
+    "regressions/group-behind-last-marker",
     "regressions/group-lost-with-power",
     "regressions/hanging-syncs",
     "regressions/last-replica-standing",

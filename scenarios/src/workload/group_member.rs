@@ -122,6 +122,7 @@ impl<'a> Member<'a> {
     ) {
         let id = GroupId::from(group.group.as_str());
         self.consumer.subscribe(&[workload.topic.as_str().into()]);
+        let mut committed = Vec::new();
         while goes_on() && !self.has_failed {
             let records = self.poll(&id).await.len();
             let time: Duration = (0..records).map(|_| draw(rng, group.processing)).sum();
@@ -130,8 +131,14 @@ impl<'a> Member<'a> {
             if !time.is_zero() && !*self.scene.stop.borrow() {
                 self.env.sleep(time).await;
             }
-            if records > 0 && group.commit == CommitMode::AfterProcessing {
-                self.commit(&id).await;
+            // Markers move a position without records, and a failed commit has to be repeated.
+            if group.commit == CommitMode::AfterProcessing {
+                let positions =
+                    self.consumer.assignment().into_iter().filter_map(|one| Some((self.consumer.position(&one)?, one)));
+                let positions: Vec<_> = positions.collect();
+                if records > 0 || (!positions.is_empty() && positions != committed) {
+                    committed = if self.commit(&id).await { positions } else { Vec::new() };
+                }
             }
         }
         self.leave(&id).await;
@@ -210,8 +217,8 @@ impl<'a> Member<'a> {
         }
     }
 
-    /// Commits everything that was processed, and waits for the result.
-    async fn commit(&mut self, group: &GroupId) {
+    /// Commits everything that was processed, and returns whether that succeeded.
+    async fn commit(&mut self, group: &GroupId) -> bool {
         let now = || self.scene.now();
         let commit = self.consumer.commit();
         let op = self.scene.recorder.commit(self.session, now(), group, commit.offsets());
@@ -224,6 +231,7 @@ impl<'a> Member<'a> {
                 self.scene.recorder.found_offsets(self.session, asked, now(), &found);
             }
         }
+        result.is_ok()
     }
 }
 
