@@ -168,6 +168,7 @@ const CATALOG: &[(&str, &str)] = embedded![
     "regressions/slow-flushed-commits",
     "regressions/slow-replication",
     "regressions/stale-epoch-checkpoint",
+    "regressions/static-leader-misses-partitions",
     "regressions/static-member-restarts",
     "regressions/throttle-outlasts-its-end",
     "regressions/truncated-marker",

@@ -20,7 +20,8 @@ use broker_wire::messages::groups::{
     JoinGroupMember, JoinGroupProtocol, LeavingMember, LeavingMembers, SyncGroupAssignment,
 };
 use broker_wire::messages::{
-    HeartbeatRequest, JoinGroupRequest, JoinGroupResponse, LeaveGroupRequest, Request, Response, SyncGroupRequest,
+    DescribeGroupsRequest, HeartbeatRequest, JoinGroupRequest, JoinGroupResponse, LeaveGroupRequest, Request, Response,
+    SyncGroupRequest,
 };
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -78,6 +79,10 @@ pub(super) struct Classic {
     joins_again: bool,
     /// The topics that this member assigned as the leader.
     assigned: BTreeMap<TopicName, (Option<TopicId>, i32)>,
+    /// This leader took over an assignment that it has not seen (KIP-814).
+    has_unseen_assignment: bool,
+    /// The DescribeGroups in flight that shows it.
+    describing: Option<u64>,
 }
 
 impl Classic {
@@ -96,6 +101,8 @@ impl Classic {
             is_silent: false,
             joins_again: false,
             assigned: BTreeMap::new(),
+            has_unseen_assignment: false,
+            describing: None,
         }
     }
 
@@ -146,6 +153,7 @@ impl Classic {
 
     fn joined(&mut self, context: &mut Context<'_>, response: &JoinGroupResponse) {
         self.failures = 0;
+        (self.has_unseen_assignment, self.describing) = (response.skip_assignment, None);
         self.member = response.member.clone();
         let protocol = response.protocol.0.clone().unwrap_or_else(|| "".into());
         if response.leader != response.member {
@@ -294,6 +302,9 @@ impl Classic {
     fn heartbeat_answered(&mut self, context: &mut Context<'_>, generation: i32, code: ErrorCode) {
         let is_current = self.generation == Some(generation);
         match (&self.state, code) {
+            (State::Stable, ErrorCode::None) if self.has_unseen_assignment && self.describing.is_none() => {
+                self.describe(context)
+            }
             (_, ErrorCode::None) => {}
             (State::Stable, code) if is_current => self.refused(context, code, true),
             // The member already prepares to join. It only must notice when it is no longer one.
@@ -303,6 +314,24 @@ impl Classic {
             // During a join, only the fact that there is a response counts.
             _ => {}
         }
+    }
+
+    /// Only the leader watches for new partitions. If they appeared while a static leader was down, no member would ever get
+    /// them: see docs/findings/static-leader-misses-new-partitions.md.
+    fn describe(&mut self, context: &mut Context<'_>) {
+        let request =
+            DescribeGroupsRequest { groups: vec![self.config.group.clone()], include_authorized_operations: false };
+        self.describing = context.send(Ask::Plain(Request::DescribeGroups(request)));
+    }
+
+    fn described(&mut self, answer: &Answer) {
+        let Ok(Response::DescribeGroups(response)) = answer else { return };
+        let Some(group) = response.groups.first().filter(|group| group.error.is_none()) else { return };
+        let assignments = group.members.iter().filter_map(|member| Assignment::decode(member.assignment.clone()));
+        let owned: usize = assignments.map(|assignment| assignment.partitions.len()).sum();
+        let existing: i32 = self.assigned.values().map(|(_, partitions)| partitions).sum();
+        self.joins_again |= self.state == State::Stable && i32::try_from(owned).is_ok_and(|owned| owned < existing);
+        self.has_unseen_assignment = false;
     }
 
     /// Whether the topics that this member assigned as the leader have changed. A missing topic does not count, because a
@@ -348,6 +377,9 @@ impl Membership for Classic {
     }
 
     fn answered(&mut self, context: &mut Context<'_>, token: u64, answer: &Answer) {
+        if self.describing.take_if(|sent| *sent == token).is_some() {
+            return self.described(answer);
+        }
         let code = error_of(answer);
         if let Some((sent, generation)) = self.heartbeat
             && sent == token

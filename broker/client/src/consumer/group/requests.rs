@@ -215,6 +215,7 @@ pub(super) fn error_of(answer: &Answer) -> ErrorCode {
         Ok(Response::SyncGroup(response)) => response.error,
         Ok(Response::Heartbeat(response)) => response.error,
         Ok(Response::LeaveGroup(response)) => response.error,
+        Ok(Response::DescribeGroups(response)) => first_error(response.groups.iter().map(|group| group.error)),
         Ok(Response::ConsumerGroupHeartbeat(response)) => response.error,
         Ok(Response::OffsetCommit(response)) => {
             let partitions = response.topics.iter().flat_map(|topic| &topic.partitions);
