@@ -5,7 +5,9 @@
 
 use super::dice::Dice;
 use super::safety::Safety;
-use crate::file::{self, Config, ConfigKey, ConfigScope, ConfigValue, Scenario, config_keys};
+use crate::file::{
+    self, Config, ConfigKey, ConfigScope, ConfigValue, GroupMembership, GroupProtocol, Scenario, config_keys,
+};
 use broker_core::metadata::{Support, TopicKey};
 use broker_server::{KafkaKey, KeyState};
 
@@ -83,7 +85,15 @@ pub(super) fn add(scenario: &mut Scenario, dice: &mut Dice, safety: Safety) {
 
 /// Whether the nodes start with their settings, and accept the workloads.
 pub(super) fn can_run(scenario: &Scenario) -> bool {
-    crate::cluster::refused_by_nodes(scenario).is_none() && crate::run::refused_workloads(scenario).is_empty()
+    let is_new = |members: &GroupMembership| members.protocol == GroupProtocol::Consumer;
+    let is_mixed = |one: &GroupMembership| {
+        scenario.memberships().any(|(_, other)| other.group == one.group && is_new(&other) != is_new(one))
+    };
+    let may_refuse_members = scenario.cluster.config.contains_key("group.consumer.migration.policy")
+        && scenario.memberships().any(|(_, one)| is_mixed(&one));
+    !may_refuse_members
+        && crate::cluster::refused_by_nodes(scenario).is_none()
+        && crate::run::refused_workloads(scenario).is_empty()
 }
 
 /// One setting of a topic, or none.
