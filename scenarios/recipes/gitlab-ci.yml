@@ -1,18 +1,32 @@
 # Runs thousands of seeds, in four jobs. Include this file in .gitlab-ci.yml.
 #
 # The results appear in the merge request: a test case is a guarantee in a scenario.
+build-trial:
+  image: rust:1
+  # All shards must run the same program.
+  script: cargo build --release -p scenarios --bin trial
+  artifacts:
+    paths: [target/release/trial]
+
 explore:
   image: rust:1
+  needs: [build-trial]
   parallel: 4
   timeout: 90m
-  script:
-    # GitLab counts from 1, `--shard` from 0. The pipeline's number selects new seeds.
-    - >
-      cargo trial explore --time 45m --shard $((CI_NODE_INDEX - 1))/$CI_NODE_TOTAL --campaign $CI_PIPELINE_IID
-      --format junit > junit.xml
+  # The pipeline's number selects new seeds. Without `--swarm`, the jobs run the catalog.
+  script: target/release/trial explore --swarm --time 45m --shard auto --campaign $CI_PIPELINE_IID --out results
+  # The merge gives the verdict, also on a shard that is missing.
+  allow_failure: true
+  artifacts:
+    when: always
+    paths: [results/]
+
+merge:
+  image: rust:1
+  needs: [build-trial, explore]
+  script: target/release/trial merge results --format junit > junit.xml
   artifacts:
     when: always
     reports:
       junit: junit.xml
-    paths:
-      - target/trial/
+    paths: [target/trial/]

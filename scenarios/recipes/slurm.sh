@@ -1,0 +1,24 @@
+#!/usr/bin/env bash
+# Runs a campaign as a Slurm job array, and merges its shards. The exit code is that of `trial merge`.
+#
+#   slurm.sh SHARDS DIR [ARGUMENTS OF trial explore]
+#   slurm.sh 64 results --swarm --time 45m --campaign 7
+#
+# All nodes must see DIR and the same `trial`. CPUS sets the cores of a shard; SBATCH_PARTITION, SBATCH_TIMELIMIT and Slurm's other
+# variables apply. A requeued job continues its shard, and so does a second call of this script.
+set -euo pipefail
+
+usage='usage: slurm.sh SHARDS DIR [ARGUMENTS OF trial explore]'
+shards=${1:?$usage} out=${2:?$usage} cpus=${CPUS:-4}
+shift 2
+trial=$(command -v trial) || { echo 'slurm.sh: trial is not in PATH' >&2; exit 2; }
+mkdir -p "$out"
+
+# A failed shard must not skip the merge, which gives the verdict.
+sbatch --wait --requeue --job-name trial --array "0-$((shards - 1))" --cpus-per-task "$cpus" --output "$out/job-%a.log" \
+  /dev/stdin "$trial" explore --shard auto --jobs "$cpus" --out "$out" "$@" >&2 <<'JOB' || true
+#!/bin/sh
+exec "$@"
+JOB
+
+exec "$trial" merge "$out" --out "$out"
