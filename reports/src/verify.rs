@@ -37,7 +37,7 @@ impl Verification {
     #[must_use]
     pub fn headline(&self) -> String {
         let answer = match self.verdict {
-            "pass" => "This build can be released: no run failed, and every guarantee was checked.",
+            "pass" => "This build can be released: no run failed, and there is enough evidence.",
             "inconclusive" => "There is too little evidence to release this build.",
             "violation" => "Do not release this build: it violates a guarantee.",
             "crash" => "Do not release this build: a run crashed or hung.",

@@ -259,7 +259,7 @@ impl Summary {
         if self.drawn > 0 {
             let lines = if self.has_too_many_inconclusive() { &mut gaps } else { &mut remarks };
             lines.push(format!(
-                "Inconclusive: {} of {} of the swarm ({:.1} %); a pass needs under {INCONCLUSIVE_PERCENT} %.",
+                "The swarm was inconclusive in {} of {} ({:.1} %); a pass needs under {INCONCLUSIVE_PERCENT} %.",
                 self.inconclusive_runs(),
                 counted(self.drawn, "run"),
                 100.0 * self.inconclusive_share(),

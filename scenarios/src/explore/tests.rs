@@ -113,7 +113,7 @@ fn a_swarm_passes_with_under_five_percent_of_inconclusive_runs() {
     summary.add(&pass);
     assert_eq!(summary.exit_code(), 0);
     let text = reports::campaign::text(&summary.report(&BTreeMap::new(), false));
-    assert!(text.contains(&stuck.reproduce) && text.contains("1 of 21 runs of the swarm (4.8 %)"), "{text}");
+    assert!(text.contains(&stuck.reproduce) && text.contains("1 of 21 runs (4.8 %)"), "{text}");
     let mut hang = pass;
     hang.fail("hang", String::new());
     summary.add(&hang);
