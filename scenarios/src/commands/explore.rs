@@ -29,7 +29,14 @@ pub(super) fn explore(args: &ExploreArgs, common: &Common) -> Result<ExitCode, E
     let received = signals();
     let (summary, ended_early) = run(&plan, args, &received, common)?;
     let dir = publish::folder(args.out.as_deref(), common);
-    let keeper = dir.map(|dir| Keeper { dir, bug: plan.bug, received: &received });
+    let keeper = dir.map(|dir| Keeper {
+        dir,
+        plan: &plan,
+        shrink: !args.failures.no_shrink,
+        time: args.time,
+        quiet: common.quiet,
+        received: &received,
+    });
     let folders = keeper.map(|keeper| keeper.keep(&summary, |witness| plan.run(witness.k).0)).unwrap_or_default();
     let report = summary.report(&folders, ended_early.is_some());
     publish::print(&report, &summary.json_of(&plan.identity(), &folders, ended_early.is_some()), common.format);

@@ -87,7 +87,14 @@ pub(super) fn verify(args: &VerifyArgs, common: &Common) -> Result<ExitCode, Exi
     }
 
     let by_name: BTreeMap<_, _> = plan.scenarios.iter().map(|one| (&one.scenario.name, one)).collect();
-    let keeper = dir.map(|dir| Keeper { dir, bug, received: &received });
+    let keeper = dir.map(|dir| Keeper {
+        dir,
+        plan: &plan,
+        shrink: !args.failures.no_shrink,
+        time: Some(args.time),
+        quiet: common.quiet,
+        received: &received,
+    });
     let folders = keeper.map(|keeper| keeper.keep(&summary, |witness| by_name[&witness.scenario])).unwrap_or_default();
     let mut campaign = summary.report(&folders, signal.is_some());
     campaign.gaps.extend(gaps(&summary, &parts));

@@ -356,7 +356,7 @@ impl Summary {
 
 /// The shrunk scenario of a failure, if its folder has one.
 fn smallest(folders: &BTreeMap<String, String>, failure: &Failure) -> Option<String> {
-    let file = Path::new(folders.get(&failure.signature)?).join("smallest.toml");
+    let file = Path::new(folders.get(&failure.signature)?).join(crate::shrink::FILE);
     file.is_file().then(|| file.display().to_string())
 }
 

@@ -7,6 +7,7 @@ use super::{Named, Record};
 use crate::bench::real_time;
 use crate::run::Options;
 use broker_types::planted::Bug;
+use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use signal_hook::consts::{SIGINT, SIGTERM};
 use std::collections::{BTreeMap, VecDeque};
@@ -51,6 +52,17 @@ pub(crate) struct Job {
     pub(crate) k: u64,
     pub(crate) seed: u64,
     pub(crate) bug: Option<String>,
+    /// `None`: run the seed once.
+    pub(crate) shrink: Option<Shrinking>,
+}
+
+#[derive(Serialize, Deserialize)]
+pub(crate) struct Shrinking {
+    /// The folder for the result.
+    pub(crate) dir: std::ffi::OsString,
+    pub(crate) jobs: usize,
+    /// No more candidates start after this time.
+    pub(crate) time: Duration,
 }
 
 impl Job {
@@ -60,17 +72,17 @@ impl Job {
 }
 
 #[derive(Serialize, Deserialize)]
-enum Message {
+enum Message<T> {
     /// The simulated time or the phase has changed.
     Progress,
-    Finished(Box<Record>),
+    Finished(T),
 }
 
 /// Why a worker did not answer.
 enum Loss {
     Crash(String),
     Hang,
-    /// A signal for the whole campaign arrived before the worker began to ignore it.
+    /// The caller gave up, or a signal for the whole campaign arrived before the worker began to ignore it.
     Interrupted,
 }
 
@@ -88,7 +100,7 @@ impl Worker {
         let (verdict, why) = loop {
             let mut process = self.0.take().map_or_else(Process::start, Ok)?;
             process.send(job)?;
-            match process.receive(hang_after) {
+            match process.receive(hang_after, &|| false) {
                 Ok(record) => {
                     self.0 = Some(process);
                     return Ok(record);
@@ -112,6 +124,20 @@ impl Worker {
         record.fail(verdict, why);
         Ok(record)
     }
+}
+
+/// Does a job with [`Job::shrink`] in a new process, because a candidate can crash or hang like any run. Returns the size of
+/// the result.
+///
+/// # Errors
+/// Why it ended early. The file has the smallest scenario up to then.
+pub(crate) fn shrink(job: &Job, give_up: &dyn Fn() -> bool) -> Result<String, String> {
+    let mut process = Process::start().map_err(|error| error.to_string())?;
+    process.send(job).map_err(|error| error.to_string())?;
+    process.receive(Duration::MAX, give_up).map_err(|loss| match loss {
+        Loss::Crash(how) => how,
+        Loss::Hang | Loss::Interrupted => "it was stopped".to_owned(),
+    })?
 }
 
 struct Process {
@@ -143,14 +169,17 @@ impl Process {
         Ok(())
     }
 
-    fn receive(&mut self, hang_after: Duration) -> Result<Record, Loss> {
+    fn receive<T: DeserializeOwned>(&mut self, hang_after: Duration, give_up: &dyn Fn() -> bool) -> Result<T, Loss> {
         let mut printed = VecDeque::new();
         // This counts ticks and reads no clock, so that a job that was suspended does not look as if it hung.
         let mut silence = Duration::ZERO;
         while silence < hang_after {
+            if give_up() {
+                return Err(Loss::Interrupted);
+            }
             match self.lines.recv_timeout(TICK.min(hang_after)) {
                 Ok(line) => match serde_json::from_slice(&line) {
-                    Ok(Message::Finished(record)) => return Ok(*record),
+                    Ok(Message::Finished(result)) => return Ok(result),
                     Ok(Message::Progress) => silence = Duration::ZERO,
                     Err(_) => {
                         printed.push_back(String::from_utf8_lossy(&line).chars().take(300).collect::<String>());
@@ -200,24 +229,30 @@ pub(crate) fn serve() -> io::Result<()> {
     for line in jobs {
         let job: Job = serde_json::from_str(&line)?;
         let named = scenarios.remove(&job.source).map_or_else(|| job.source.read(), Ok)?;
-        work(&named, &job)?;
+        match &job.shrink {
+            None => reply(&Message::Finished(run_seed(&named, &job)))?,
+            Some(shrinking) => reply(&Message::Finished(shrink_seed(&named, &job, shrinking)))?,
+        }
         scenarios.insert(job.source, named);
     }
     Ok(())
 }
 
-fn work(named: &Named, job: &Job) -> io::Result<()> {
-    let reply = |message: &Message| writeln!(io::stdout(), "{}", serde_json::to_string(message)?);
+fn reply<T: Serialize>(message: &Message<T>) -> io::Result<()> {
+    writeln!(io::stdout(), "{}", serde_json::to_string(message)?)
+}
+
+fn run_seed(named: &Named, job: &Job) -> Record {
     let options = job.options(named);
     let status = &options.status;
-    let record = std::thread::scope(|scope| {
+    std::thread::scope(|scope| {
         let (_running, ended) = mpsc::sync_channel::<()>(0);
         scope.spawn(move || {
             let mut before = None;
             while ended.recv_timeout(TICK) == Err(RecvTimeoutError::Timeout) {
                 let progress = (status.phase(), status.simulated_ms.load(Ordering::Relaxed));
                 if before.replace(progress) != Some(progress) {
-                    let _ = reply(&Message::Progress);
+                    let _ = reply(&Message::<()>::Progress);
                 }
             }
         });
@@ -226,6 +261,16 @@ fn work(named: &Named, job: &Job) -> io::Result<()> {
         record.drawn = named.is_swarm();
         record.add_schedule(&scenario, job.seed);
         record
-    });
-    reply(&Message::Finished(Box::new(record)))
+    })
+}
+
+fn shrink_seed(named: &Named, job: &Job, shrinking: &Shrinking) -> Result<String, String> {
+    let (scenario, dir, begun) = (named.for_seed(job.seed), std::path::Path::new(&shrinking.dir), real_time());
+    let (bug, runs) = (job.options(named).bug, crate::shrink::RUNS);
+    let search = crate::shrink::Job { scenario: &scenario, seed: job.seed, bug, jobs: shrinking.jobs, runs };
+    let shrunk =
+        crate::shrink::shrink(&search, &mut |best| best.save(dir).is_ok() && real_time() - begun < shrinking.time);
+    let shrunk = shrunk.map_err(|why| why.to_string())?;
+    shrunk.save(dir).map_err(|error| format!("{}: {error}", dir.display()))?;
+    Ok(format!("{} ({})", shrunk.size(), shrunk.effort()))
 }

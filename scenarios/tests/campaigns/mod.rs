@@ -74,6 +74,7 @@ fn shards_in_any_order_and_with_retries_equal_the_whole_campaign() {
     let merged = folder.json("merge a b", 10);
     let kept = merged["failures"][0]["folder"].as_str().unwrap();
     assert!(folder.read(&format!("{kept}/report.html")).contains("<html"));
+    assert!(merged["failures"][0]["smallest"].is_null());
     assert_eq!(merged, folder.json("merge retry b a a", 10));
     assert_eq!(merged, folder.json(explore, 10));
     assert_eq!(folder.json("merge a", 10)["missing_shards"], json!([1, 2]), "a violation wins");
@@ -184,4 +185,16 @@ fn a_verification_with_too_little_evidence_is_inconclusive() {
     for part in checker::CHECKS.iter().map(|check| check.id).chain(parts) {
         assert!(page.contains(part), "{part}");
     }
+}
+
+#[test]
+fn one_run_of_each_failure_is_shrunk_and_reaches_the_merge() {
+    let folder = Folder::new();
+    let step = "\n[[step]]\nat = '100ms'\nrequired = false\nclock-freeze.node = 'broker-1'\n";
+    folder.write("bad.toml", &(folder.read("bad.toml") + step));
+    folder.trial("explore bad.toml --seeds 2 --out a", 10);
+    let failure = &folder.json("merge a", 10)["failures"][0];
+    let file = failure["smallest"].as_str().unwrap();
+    assert!(!folder.read(file).contains("clock-freeze"));
+    assert_eq!(folder.json(&format!("run {file} --no-files"), 10)["violations"][0]["check"], failure["check"]);
 }

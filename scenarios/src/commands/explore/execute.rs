@@ -101,7 +101,7 @@ impl Execution {
         let ((named, seed), count) = (self.plan.run(k), self.sources.len() as u64);
         let seed = named.scenario.run.seed.filter(|_| self.own_seeds && k < count).unwrap_or(seed);
         let source = self.sources[usize::try_from(k % count).unwrap_or(0)].clone();
-        let job = Job { source, k, seed, bug: self.plan.bug.map(|bug| bug.id().to_owned()) };
+        let job = Job { source, k, seed, bug: self.plan.bug.map(|bug| bug.id().to_owned()), shrink: None };
         let mut worker = self.idle().pop().unwrap_or_default();
         let mut record = worker.run(named, &job, self.hang_after)?;
         self.idle().push(worker);

@@ -1,22 +1,35 @@
-//! Keeps the files of one run for each kind of failure.
+//! Keeps the files of one run for each kind of failure, and shrinks it.
 
 use super::execute::signal_code;
+use crate::bench::real_time;
 use crate::commands::{check, recorded};
-use crate::explore::{Failure, Named, Summary, Witness};
+use crate::explore::worker::{self, Job, Shrinking, Source};
+use crate::explore::{Failure, Named, Plan, Summary, Witness};
 use crate::run::Options;
-use broker_types::planted::Bug;
+use checker::Verdict;
 use std::collections::BTreeMap;
 use std::path::Path;
 use std::sync::atomic::AtomicUsize;
+use std::time::Duration;
 
 /// The files of at most this many failed runs are kept.
 const KEPT: usize = 20;
 /// The same after a signal, when the user or a scheduler waits for the end.
 const KEPT_AFTER_SIGNAL: usize = 5;
+/// The time for shrinking all failures of a campaign without `--time`.
+const SHRINK_TIME: Duration = Duration::from_secs(600);
+/// With `--time`, shrinking gets a fifth of it in addition, and at least this much.
+const LEAST_SHRINK_TIME: Duration = Duration::from_secs(30);
+/// How long the last candidates may run beyond the time for their failure.
+const OVERTIME: Duration = Duration::from_secs(10);
 
 pub(crate) struct Keeper<'a> {
     pub(crate) dir: &'a Path,
-    pub(crate) bug: Option<Bug>,
+    pub(crate) plan: &'a Plan,
+    pub(crate) shrink: bool,
+    /// The campaign's `--time`.
+    pub(crate) time: Option<Duration>,
+    pub(crate) quiet: bool,
     pub(crate) received: &'a AtomicUsize,
 }
 
@@ -30,27 +43,63 @@ impl Keeper<'_> {
         let mut failures: Vec<&Failure> =
             summary.failures.values().filter(|one| one.witness.fingerprint.is_some()).collect();
         failures.sort_by_key(|failure| std::cmp::Reverse(failure.count));
-        let mut folders = BTreeMap::new();
-        for Failure { signature, witness, .. } in failures.iter().take(KEPT) {
+        let (mut folders, mut violations) = (BTreeMap::new(), Vec::new());
+        for failure @ Failure { signature, witness, .. } in failures.into_iter().take(KEPT) {
             if folders.len() >= KEPT_AFTER_SIGNAL && signal_code(self.received).is_some() {
                 break;
             }
             let folder = self.dir.join(witness.folder());
             match self.write_files(named(witness), witness.seed, &folder) {
-                Ok(()) => {
+                Ok(verdict) => {
+                    violations.extend((verdict == Verdict::Violation).then(|| (failure, named(witness))));
                     folders.insert(signature.clone(), folder.display().to_string());
                 }
                 Err(error) => eprintln!("trial: cannot keep the files of a failed run: {error}"),
             }
         }
+        if self.shrink {
+            self.shrink_all(&violations);
+        }
         folders
     }
 
-    fn write_files(&self, named: &Named, seed: u64, folder: &Path) -> std::io::Result<()> {
+    /// Each failure gets an equal share of the remaining time.
+    fn shrink_all(&self, violations: &[(&Failure, &Named)]) {
+        let end = real_time() + self.time.map_or(SHRINK_TIME, |time| LEAST_SHRINK_TIME.max(time / 5));
+        let is_interrupted = || signal_code(self.received).is_some();
+        for (index, (Failure { signature, witness, .. }, named)) in violations.iter().enumerate() {
+            let time = end.saturating_sub(real_time()) / u32::try_from(violations.len() - index).unwrap_or(1);
+            if time.is_zero() || is_interrupted() {
+                return;
+            }
+            if !self.quiet {
+                eprintln!(
+                    "shrinking {signature} for up to {:.0} s; Ctrl+C or --no-shrink skips this",
+                    time.as_secs_f64()
+                );
+            }
+            let job = Job {
+                source: Source::of(named).into(),
+                k: witness.k,
+                seed: witness.seed,
+                bug: self.plan.bug.map(|bug| bug.id().to_owned()),
+                shrink: Some(Shrinking { dir: self.dir.join(witness.folder()).into(), jobs: self.plan.jobs, time }),
+            };
+            let limit = real_time() + time + OVERTIME;
+            match worker::shrink(&job, &|| is_interrupted() || real_time() > limit) {
+                Ok(_) if self.quiet => {}
+                Ok(size) => eprintln!("    to {size}"),
+                Err(why) => eprintln!("trial: shrinking {signature} ended early: {why}"),
+            }
+        }
+    }
+
+    fn write_files(&self, named: &Named, seed: u64, folder: &Path) -> std::io::Result<Verdict> {
         let _ = std::fs::remove_dir_all(folder);
-        let options = Options { history: Some(folder.join(check::HISTORY)), ..named.options(self.bug) };
+        let options = Options { history: Some(folder.join(check::HISTORY)), ..named.options(self.plan.bug) };
         let scenario = named.for_seed(seed);
         let (report, checkpoints) = crate::run::run_traced(&scenario, seed, &options);
-        recorded::save(&report, &checkpoints, &scenario, None, folder)
+        recorded::save(&report, &checkpoints, &scenario, None, folder)?;
+        Ok(report.verdict)
     }
 }
