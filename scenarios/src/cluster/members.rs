@@ -1,8 +1,9 @@
 //! Which consumers are members of the groups. Faults change this while the run goes on.
 
-use crate::file::Scenario;
+use crate::file::{NemesisRule, Scenario};
 use broker_env::watch;
 use checker::{SessionId, SimTime};
+use std::collections::BTreeMap;
 use std::sync::{Mutex, MutexGuard};
 
 /// What a consumer has to do.
@@ -32,7 +33,11 @@ pub(crate) async fn next_membership(orders: &mut watch::Receiver<Order>) -> Opti
 
 /// All consumers of groups, by their number.
 #[derive(Default)]
-pub struct Members(Mutex<Vec<Consumer>>);
+pub struct Members {
+    consumers: Mutex<Vec<Consumer>>,
+    /// When the process of each client, consumer or not, last began to stand still.
+    pauses: Mutex<BTreeMap<String, SimTime>>,
+}
 
 struct Consumer {
     group: String,
@@ -40,8 +45,6 @@ struct Consumer {
     /// Higher if a fault has hit it later, or if it has joined later.
     turn: u64,
     session: Option<SessionId>,
-    /// When its process last began to stand still.
-    paused_at: SimTime,
     has_finished: bool,
     /// Its transactional id, while it waits for a producer.
     awaited_producer: Option<String>,
@@ -61,30 +64,29 @@ pub fn planned(scenario: &Scenario) -> Vec<(usize, Order)> {
             let joins = |action: &Action| matches!(action, Action::JoinGroup(join) if join.group == group.group);
             let later = scenario.steps.iter().filter(|step| joins(&step.action));
             planned.extend(later.map(|_| (index, Order::StayOutside)));
+            planned.extend((0..spare_consumers(scenario, &group.group)).map(|_| (index, Order::StayOutside)));
             seen.push(group.group);
         }
     }
     planned
 }
 
+/// How many consumers wait outside a group for a nemesis to let them join.
+pub(crate) fn spare_consumers(scenario: &Scenario, group: &str) -> u32 {
+    let joins = |rule: &NemesisRule| matches!(rule, NemesisRule::JoinGroup(rule) if rule.fault.group == group);
+    if scenario.nemesis.iter().any(joins) { 3 } else { 0 }
+}
+
 impl Members {
     fn lock(&self) -> MutexGuard<'_, Vec<Consumer>> {
-        self.0.lock().expect("a world has one thread")
+        self.consumers.lock().expect("a world has one thread")
     }
 
     /// Adds a consumer. Returns its number.
     pub(crate) fn add(&self, group: &str, order: Order) -> usize {
         let mut all = self.lock();
         let (group, order) = (group.to_owned(), watch::Sender::new(order));
-        all.push(Consumer {
-            group,
-            order,
-            turn: 0,
-            session: None,
-            paused_at: SimTime(0),
-            has_finished: false,
-            awaited_producer: None,
-        });
+        all.push(Consumer { group, order, turn: 0, session: None, has_finished: false, awaited_producer: None });
         all.len() - 1
     }
 
@@ -140,19 +142,14 @@ impl Members {
         format!("member-{}", number + 1)
     }
 
-    /// The process of the consumer on the host `name` stands still from now on.
+    /// The process of the client on the host `name` begins to stand still.
     pub fn paused(&self, name: &str, now: SimTime) {
-        let mut all = self.lock();
-        let mut all = all.iter_mut().enumerate();
-        if let Some((_, consumer)) = all.find(|(number, _)| Members::name(*number) == name) {
-            consumer.paused_at = now;
-        }
+        self.pauses.lock().expect("a world has one thread").insert(name.to_owned(), now);
     }
 
-    /// Whether the client `name` is a consumer that began to stand still after this time.
+    /// Whether the client on the host `name` began to stand still after this time.
     pub(crate) fn has_paused(&self, name: &str, since: SimTime) -> bool {
-        let all = self.lock();
-        all.iter().enumerate().any(|(number, consumer)| consumer.paused_at > since && Members::name(number) == name)
+        self.pauses.lock().expect("a world has one thread").get(name).is_some_and(|at| *at > since)
     }
 
     /// The number of consumers that should be members of the group.

@@ -6,6 +6,7 @@
 pub(crate) mod capture;
 pub mod core;
 mod encoding;
+pub(crate) mod events;
 pub(crate) mod members;
 mod metadata_disks;
 mod replica_files;
@@ -87,6 +88,10 @@ impl Shared {
     /// Reads the state of the cluster.
     pub fn view<T>(&self, look: impl FnOnce(&View) -> T) -> T {
         self.with(|inner| look(&inner.view))
+    }
+
+    pub(crate) fn events<T>(&self, act: impl FnOnce(&mut events::Events) -> T) -> T {
+        self.with(|inner| act(&mut inner.view.awaited))
     }
 
     /// Takes the state of the cluster, after the run.
@@ -269,7 +274,7 @@ impl Cluster {
                             inner.metadata_views.insert(node, broker.metadata_view());
                         });
                         if until_stopped(&broker, stopping).await {
-                            shared.mark(Mark::ControlledShutdown);
+                            shared.with(|inner| inner.view.mark_at(node, Mark::ControlledShutdown));
                             let is_registered = broker.ready().now_or_never().is_some();
                             broker.shutdown().await;
                             if is_registered && !broker.stopped().await {
@@ -431,6 +436,11 @@ impl Observer for WorldObserver {
         self.world.metered("trace", || encode(&fact, |payload| self.world.record(self.host, OBSERVATION, payload)));
         self.shared.with(|inner| {
             inner.view.observe(at, self.node, &fact);
+            let events = &mut inner.view.awaited;
+            if events.happened.last().is_some_and(|event| event.node == Some(self.node)) && self.world.pause(self.host)
+            {
+                events.held.push(self.host);
+            }
             inner.disks.observe(self.node, &fact);
             if let Some(judge) = &mut inner.judge {
                 if let Observation::HighWatermark(HighWatermark { partition, role: ReplicaRole::Leader, .. }) = fact

@@ -5,7 +5,7 @@
 //! network, so it cannot be hit.
 
 use super::capture::Capture;
-use crate::file::{Action, Scenario};
+use crate::file::{Action, Api, Scenario};
 use bytes::Bytes;
 use sim::{ConnectionId, HostId, NetworkTap, Sent, SimTime, TapVerdict, World};
 use std::collections::{BTreeMap, VecDeque};
@@ -56,9 +56,9 @@ impl RequestFaults {
     /// that starts in the middle of a message cannot find the next one.
     pub fn watch(world: &World, scenario: &Scenario) -> Self {
         let faults = RequestFaults::default();
-        let is_needed = scenario.steps.iter().any(|step| {
+        let is_needed = scenario.actions().any(|action| {
             matches!(
-                step.action,
+                action,
                 Action::DropRequest(_) | Action::DelayRequest(_) | Action::DropResponse(_) | Action::DelayResponse(_)
             )
         });
@@ -96,11 +96,16 @@ impl RequestFaults {
         }
     }
 
-    /// The hosts that may miss a message at this time.
-    pub fn servers(&self, now: SimTime) -> Vec<HostId> {
+    /// Whether a fault still waits for its message.
+    pub fn is_waiting(&self) -> bool {
+        self.lock().iter().any(|fault| fault.countdown > 0)
+    }
+
+    /// The hosts that have missed a message at or after this time.
+    pub fn servers(&self, since: SimTime) -> Vec<HostId> {
         let faults = self.lock();
         let is_active = |fault: &&RequestFault| {
-            fault.countdown > 0 || fault.hit_at.is_some_and(|hit_at| now <= hit_at + fault.delay.unwrap_or_default())
+            fault.hit_at.is_some_and(|hit_at| since <= hit_at + fault.delay.unwrap_or_default())
         };
         faults.iter().filter(is_active).flat_map(|fault| fault.servers.clone()).collect()
     }
@@ -153,7 +158,8 @@ impl NetworkTap for Watcher {
         for api_key in api_keys {
             for fault in self.faults.lock().iter_mut().filter(|fault| {
                 fault.countdown > 0
-                    && (fault.message, fault.api_key) == (message, api_key)
+                    && fault.message == message
+                    && [api_key, Api::any().key].contains(&fault.api_key)
                     && fault.servers.contains(&server)
             }) {
                 fault.countdown -= 1;

@@ -2,7 +2,8 @@
 //!
 //! Faults find their targets here, steps wait for their conditions, and the timeline gets its events. Nothing is judged here.
 
-use crate::file::{PartitionGauge, Subject};
+use super::events::Events;
+use crate::file::{EventKind, PartitionGauge, Subject};
 use crate::recorder::{START, moment};
 use broker_types::observation::{
     Appended, BrokerFenced, BrokerRegistered, BrokerUnfenced, CoordinatorKind, CoordinatorLoaded, GroupChanged,
@@ -80,6 +81,11 @@ pub struct View {
     /// The last coordinator of each partition of an internal topic.
     coordinators: BTreeMap<(CoordinatorKind, i32), NodeId>,
     groups: BTreeMap<GroupId, GroupView>,
+    /// The committed offset of each partition that a group was ever assigned.
+    positions: BTreeMap<GroupId, BTreeMap<TopicIdPartition, Offset>>,
+    /// The highest log start that a replica of each partition has reported.
+    pub(crate) log_starts: BTreeMap<TopicIdPartition, Offset>,
+    pub(super) awaited: Events,
     /// The newest producer id of each transactional id.
     producers: BTreeMap<TransactionalId, ProducerId>,
     /// Events for the timeline, in order of time.
@@ -143,6 +149,14 @@ impl View {
             Subject::GroupGeneration(group) => {
                 Some(count(i64::from(self.groups.get(&GroupId::from(group.as_str()))?.epoch)))
             }
+            Subject::GroupLag(group) => {
+                let lags = self.positions.get(&GroupId::from(group.as_str()))?.iter().filter_map(|(id, position)| {
+                    let state = self.partitions.get(id).filter(|state| !state.replicas.is_empty())?;
+                    let end = state.logs.values().map(|log| log.high_watermark).max()?;
+                    Some(count(end.0 - self.log_starts.get(id).map_or(position, |start| start.max(position)).0))
+                });
+                Some(lags.sum())
+            }
         }
     }
 
@@ -188,6 +202,13 @@ impl View {
 
     pub fn mark(&mut self, mark: Mark) {
         *self.marks.entry(mark).or_default() += 1;
+        self.awaited.add(EventKind::Mark(mark));
+    }
+
+    pub(super) fn mark_at(&mut self, node: NodeId, mark: Mark) {
+        self.awaited.source = (Some(node), None);
+        self.mark(mark);
+        self.awaited.source = (None, None);
     }
 
     /// Keeps an event for the timeline, which starts with the traffic.
@@ -203,6 +224,13 @@ impl View {
     }
 
     pub fn observe(&mut self, at: SimTime, node: NodeId, fact: &Observation) {
+        self.awaited.source = (Some(node), fact.partition());
+        self.awaited.add(EventKind::Observation(fact.name()));
+        self.apply(at, node, fact);
+        self.awaited.source = (None, None);
+    }
+
+    fn apply(&mut self, at: SimTime, node: NodeId, fact: &Observation) {
         let observed = Observed { at: Duration::from_nanos(moment(at).0), node, fact: fact.clone() };
         self.observed.push(observed, OBSERVATIONS_KEPT);
         let is_kept = match fact {
@@ -288,6 +316,19 @@ impl View {
             Observation::CoordinatorLoaded(loaded) => self.coordinator_loaded(at, node, *loaded),
             Observation::GroupChanged(changed) => self.group_changed(at, node, changed),
             Observation::TransactionChanged(changed) => self.transaction_changed(changed),
+            Observation::MemberChanged(fact) => {
+                let positions = self.positions.entry(fact.group.clone()).or_default();
+                for partition in &fact.assigned {
+                    positions.entry(*partition).or_default();
+                }
+            }
+            Observation::OffsetCommitted(fact) => {
+                self.positions.entry(fact.group.clone()).or_default().insert(fact.partition, fact.offset);
+            }
+            Observation::LogStart(fact) => {
+                let start = self.log_starts.entry(fact.partition).or_default();
+                *start = fact.log_start.max(*start);
+            }
             Observation::Mark(mark) => self.mark(*mark),
             // Only the judge uses the other observations.
             _ => {}

@@ -55,6 +55,10 @@ fn never_fired(scenario: &Scenario, word: &str, trigger: &Trigger) -> (String, S
             format!("{word} never fired: it was planned for {}", moment(at.0)),
             format!("The run ends after {}: choose an earlier time or a longer `duration`.", scenario.run.duration),
         ),
+        Trigger::On(on) => (
+            format!("{word} never fired: event {} of `{}` did not happen", on.nth, on.event),
+            "Choose a lower `nth`, another `node` or `partition`, or add a fault that causes the event.".to_owned(),
+        ),
         Trigger::When(condition) => (
             format!("{word} never fired: `{condition}` was never true"),
             format!(

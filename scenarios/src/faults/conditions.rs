@@ -10,9 +10,10 @@ const MAX_DRIFT_PPM: u64 = 100_000;
 
 impl Faults<'_> {
     /// Reports what works now.
-    pub(super) fn report_conditions(&self) {
+    pub(super) fn report_conditions(&mut self) {
         let at = crate::recorder::moment(self.cluster.world.now());
         let conditions = self.conditions();
+        self.reported = self.cluster.world.now();
         self.cluster.shared.judge(|judge| judge.conditions_changed(at, &conditions));
     }
 
@@ -39,7 +40,7 @@ impl Faults<'_> {
             }
         }
         // Connections to a host without power hang, because nothing resets them.
-        let mut silent = self.cluster.requests.servers(world.now());
+        let mut silent = self.cluster.requests.servers(self.reported);
         silent.extend(nodes.values().copied().filter(|host| world.state(*host) == ProcessState::PowerLost));
         if network.is_empty() && silent.is_empty() {
             return conditions;

@@ -1,29 +1,31 @@
 //! Carries out the schedule of a run, and records what each fault did.
 
+mod clients;
 mod conditions;
-mod consumers;
 mod features;
 mod targets;
 mod topics;
+mod triggers;
 
 use crate::cluster::members::Members;
 use crate::cluster::requests::{self, Message};
 use crate::cluster::{Cluster, node_name};
 use crate::file::{
-    Action, Api, DelayedRequestFault, DurationRange, GroupOnly, RequestFault, SignedDuration, Target, Trigger,
+    Action, Api, DelayedRequestFault, DurationRange, Event, GroupOnly, RequestFault, SignedDuration, Target, Trigger,
 };
 use crate::nemesis::{Origin, Schedule, ScheduledStep};
 use crate::workload::Scene;
 use broker_env::SharedEnv;
 use broker_types::NodeId;
 use checker::LossKind;
+use clients::Client;
 use reports::FaultLine;
 use sim::{ClockFault, DiskFault, Fault, FaultId, HostId, NetworkFault, SimTime};
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::time::Duration;
 use targets::describe;
 
-/// How often the predicates of waiting steps are checked.
+/// How often the predicates of waiting steps, and faults that wait for a message, are checked.
 const POLL: Duration = Duration::from_millis(5);
 
 /// How often to look whether a process that is about to end has ended.
@@ -108,6 +110,12 @@ pub struct Faults<'a> {
     planned: u64,
     /// Steps that wait for a predicate.
     waiting: Vec<usize>,
+    /// Steps that wait for an event. `nth` counts down.
+    listening: Vec<(usize, Event)>,
+    /// The node of the latest event.
+    event_node: Option<NodeId>,
+    /// When the judge last got the conditions.
+    reported: SimTime,
     fired: Vec<bool>,
     records: Vec<Record>,
     clients: Vec<HostId>,
@@ -134,6 +142,9 @@ impl<'a> Faults<'a> {
             due: BTreeMap::new(),
             planned: 0,
             waiting: Vec::new(),
+            listening: Vec::new(),
+            event_node: None,
+            reported: zero,
             records: Vec::new(),
             clients,
             chance: cluster.world.entropy("faults"),
@@ -145,6 +156,7 @@ impl<'a> Faults<'a> {
                     faults.plan(at, Due::Fire(index));
                 }
                 Trigger::When(_) => faults.waiting.push(index),
+                Trigger::On(on) => faults.listening.push((index, on.clone())),
             }
         }
         faults
@@ -159,6 +171,7 @@ impl<'a> Faults<'a> {
     pub async fn run_until(&mut self, end: SimTime) {
         loop {
             let now = self.cluster.world.now();
+            self.check_events();
             while let Some(entry) = self.due.first_entry()
                 && entry.key().0 <= now
             {
@@ -166,27 +179,15 @@ impl<'a> Faults<'a> {
                 self.execute(due);
             }
             self.check_predicates();
+            self.watch_events();
             self.report_conditions();
             if now >= end {
                 return;
             }
             let next = self.due.keys().next().map_or(end, |(at, _)| *at).min(end);
-            let next = if self.waiting.is_empty() { next } else { next.min(now + POLL) };
-            self.cluster.world.sleep_until(next.max(now + Duration::from_nanos(1))).await;
-        }
-    }
-
-    /// Fires the steps whose predicate is true.
-    fn check_predicates(&mut self) {
-        let waiting = std::mem::take(&mut self.waiting);
-        for index in waiting {
-            let Trigger::When(predicate) = &self.steps[index].trigger else { continue };
-            let reading = self.cluster.shared.view(|view| view.reading(&predicate.subject));
-            if reading.is_some_and(|reading| predicate.holds(reading)) {
-                self.fire(index);
-            } else {
-                self.waiting.push(index);
-            }
+            let is_polling = !self.waiting.is_empty() || self.cluster.requests.is_waiting();
+            let next = if is_polling { next.min(now + POLL) } else { next };
+            self.sleep_until(next.max(now + Duration::from_nanos(1))).await;
         }
     }
 
@@ -238,7 +239,9 @@ impl<'a> Faults<'a> {
     pub async fn heal(&mut self, core: &BTreeSet<NodeId>, patience: Duration) {
         self.due.clear();
         self.waiting.clear();
+        self.listening.clear();
         self.end_all();
+        self.watch_events();
         let lost: Vec<NodeId> = self.cluster.hosts.keys().filter(|node| !core.contains(node)).copied().collect();
         for node in lost {
             let record = self.record_of(
@@ -300,6 +303,14 @@ impl<'a> Faults<'a> {
     fn record_on(&mut self, step: &Fired, target: &Target) -> (usize, Vec<NodeId>) {
         let nodes = self.resolve(target);
         (self.record_of(step, describe(target, &nodes), nodes.clone()), nodes)
+    }
+
+    /// A fault that has one record for each node needs one without a node, too. Otherwise the report would leave it out.
+    fn record_miss(&mut self, step: &Fired, target: &Target, nodes: &[NodeId]) {
+        if nodes.is_empty() {
+            let record = self.record(step, describe(target, nodes));
+            self.end(record);
+        }
     }
 
     fn count(&mut self, record: usize, effect: &str) {
@@ -411,8 +422,13 @@ impl<'a> Faults<'a> {
             Action::RestartConsumer(GroupOnly { group }) => {
                 self.change_members(&step, &group, Members::restart, "consumers restarted");
             }
-            Action::PauseClient(fault) => self.pause_member(&step, &fault.group),
-            Action::CrashClient(fault) => self.crash_member(&step, &fault.group),
+            Action::PauseClient(fault) => self.pause_client(&step, Client::Member(&fault.group)),
+            Action::CrashClient(fault) => self.crash_client(&step, Client::Member(&fault.group)),
+            Action::PauseProducer(fault) => self.pause_client(&step, Client::Producer(&fault.topic)),
+            Action::CrashProducer(fault) => self.crash_client(&step, Client::Producer(&fault.topic)),
+            Action::RestartProducer(fault) => {
+                self.crash_client(&Fired { lasts: Some(Duration::ZERO), ..step }, Client::Producer(&fault.topic));
+            }
             // The judge checks the state of the cluster after every event anyway.
             Action::Check(_) => {}
             other => unreachable!("`trial` refuses a scenario with `{}`, which is not built yet", other.word()),
@@ -429,6 +445,7 @@ impl<'a> Faults<'a> {
     fn stop(&mut self, step: &Fired, target: &Target, how: Stop) {
         let nodes = self.resolve(target);
         let now = self.cluster.world.now();
+        self.record_miss(step, target, &nodes);
         for node in nodes.clone() {
             let record = self.record_of(step, describe(target, &nodes), vec![node]);
             let host = self.host(node);
@@ -464,6 +481,7 @@ impl<'a> Faults<'a> {
 
     fn pause(&mut self, step: &Fired, target: &Target) {
         let nodes = self.resolve(target);
+        self.record_miss(step, target, &nodes);
         for node in nodes.clone() {
             let record = self.record_of(step, describe(target, &nodes), vec![node]);
             if self.cluster.world.pause(self.host(node)) {

@@ -56,6 +56,7 @@ impl Faults<'_> {
                 let kind = CoordinatorKind::Transaction;
                 self.cluster.shared.view(|view| view.coordinator(kind, id)).into_iter().collect()
             }
+            Target::EventNode => self.event_node.into_iter().collect(),
             Target::Rest | Target::Clients => Vec::new(),
         };
         nodes.sort();

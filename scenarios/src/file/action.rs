@@ -6,6 +6,7 @@
 use super::arguments::*;
 use super::body::Body;
 use super::cluster::Topic;
+use super::event::Event;
 use super::nemesis_rule::*;
 use super::predicate::Predicate;
 use super::quantity::{DurationRange, SimDuration};
@@ -39,7 +40,7 @@ pub struct ActionInfo {
 pub struct Pool<'a> {
     pub word: &'static str,
     pub cost: Cost,
-    /// Each draw hits one of these.
+    /// Each draw hits one of these. Empty for a fault of clients or partitions.
     pub nodes: &'a Targets,
     /// The time from one draw to the next.
     pub every: DurationRange,
@@ -60,7 +61,7 @@ macro_rules! actions {
         /// One `[[nemesis]]`: a fault that is drawn from the seed again and again, before the run starts.
         #[derive(Clone, PartialEq, Eq, Debug, Serialize, JsonSchema)]
         pub enum NemesisRule {
-            $($(#[doc = $summary] #[serde(rename = $word)] $variant(Draw<$rule>),)?)*
+            $($(#[doc = $summary] #[serde(rename = $word)] $variant($rule),)?)*
         }
 
         /// Every action, in the order of the documentation.
@@ -108,25 +109,26 @@ macro_rules! actions {
                     $($(NemesisRule::$variant(draw) => Pool {
                         word: $word,
                         cost: Cost::$cost,
-                        nodes: &draw.nodes,
+                        nodes: <$rule as Rule>::nodes(draw),
                         every: draw.every,
-                        lasts: <$rule as Drawn>::lasts(&draw.fault),
+                        lasts: draw.fault.lasts(),
                     },)?)*
                 }
             }
 
             /// The action that hits `node` for the drawn time. `below(n)` draws a number from 0 to n, exclusive.
+            /// A fault of clients or partitions ignores `node`.
             pub fn draw(&self, node: Target, lasts: Option<SimDuration>, below: &mut dyn FnMut(u64) -> u64) -> Action {
                 match self {
                     $($(NemesisRule::$variant(draw) => {
-                        Action::$variant(<$rule as Drawn>::draw(&draw.fault, node, lasts, below))
+                        Action::$variant(<<$rule as Rule>::Fault>::draw(&draw.fault, node, lasts, below))
                     })?)*
                 }
             }
 
             pub(super) fn read(word: &str, body: &mut Body<'_, '_>) -> Option<Self> {
                 match word {
-                    $($($word => read_draw::<$rule>(body).map(NemesisRule::$variant),)?)*
+                    $($($word => <$rule as Rule>::read(body).map(NemesisRule::$variant),)?)*
                     _ => None,
                 }
             }
@@ -136,52 +138,55 @@ macro_rules! actions {
 
 // Word, arguments of a step, [arguments of a nemesis], cost, summary.
 actions! {
-    "crash" Crash(NodeDown) [DrawnDown] Nodes "the process ends at once; the page cache is kept";
-    "power-loss" PowerLoss(NodeDown) [DrawnDown] NodesAndPages "the machine loses power; unsynced data is lost, kept or torn";
-    "wipe" Wipe(NodeDown) [DrawnDown] NodesAndPages "the process ends and starts again with an empty disk";
-    "shutdown" Shutdown(NodeDown) [DrawnDown] Nodes "a controlled shutdown";
-    "restart" Restart(NodeOnly) [DrawnRestart] Nodes "a controlled shutdown and a start";
-    "rolling-restart" RollingRestart(RollingRestart) [] Nodes "the nodes restart one after the other";
-    "pause" Pause(NodeFault) [DrawnFault] Nodes "the process stands still, as in a long garbage collection";
-    "partition" Partition(Partition) [DrawnSplit] Nodes "packets between some nodes are lost";
-    "isolate" Isolate(NodeFault) [DrawnFault] Nodes "packets between the node and all others, including clients, are lost";
-    "slow-link" SlowLink(SlowLink) [DrawnSlowLink] Nothing "packets take longer";
-    "lossy-link" LossyLink(LossyLink) [DrawnLossyLink] Nothing "some packets are lost and sent again";
-    "flaky-link" FlakyLink(FlakyLink) [DrawnFlakyLink] Nothing "connections are reset again and again";
-    "throttle" Throttle(Throttle) [DrawnThrottle] Nothing "the bandwidth is limited";
-    "drop-request" DropRequest(RequestFault) [] Nothing "the n-th request to the node is lost, and its connection is reset";
-    "delay-request" DelayRequest(DelayedRequestFault) [] Nothing "the n-th request to the node arrives late";
-    "drop-response" DropResponse(RequestFault) [] Nothing "the n-th response from the node is lost, and its connection is reset";
-    "delay-response" DelayResponse(DelayedRequestFault) [] Nothing "the n-th response from the node arrives late";
-    "slow-disk" SlowDisk(SlowDisk) [DrawnSlowDisk] Nothing "reads and syncs take longer";
-    "stall-disk" StallDisk(NodeFault) [DrawnFault] Nodes "the disk does not answer until the fault ends";
-    "stall-syncs" StallSyncs(NodeFault) [DrawnFault] Nothing "syncs hang until the fault ends, but the page cache works";
-    "full-disk" FullDisk(NodeFault) [DrawnFault] Nodes "writes fail because the disk is full";
-    "read-error" ReadError(NodeFault) [DrawnFault] Nodes "reads fail";
-    "write-error" WriteError(NodeFault) [DrawnFault] Nodes "writes fail";
-    "sync-error" SyncError(NodeFault) [DrawnFault] NodesAndPages "syncs fail and their data is lost, as on Linux";
-    "bit-rot" BitRot(NodeFault) [DrawnFault] Nodes "stored bits flip";
-    "clock-skew" ClockSkew(ClockShift) [DrawnShift] Nothing "the wall clock is wrong by a fixed amount";
-    "clock-step" ClockStep(ClockShift) [DrawnShift] Nothing "the wall clock jumps once";
-    "clock-drift" ClockDrift(ClockDrift) [DrawnDrift] Nothing "the clocks run fast or slow";
-    "clock-freeze" ClockFreeze(NodeFault) [DrawnFault] Nothing "the wall clock stands still";
-    "elect-leader" ElectLeader(ElectLeader) [] Nothing "the preferred replica becomes the leader";
+    "crash" Crash(NodeDown) [Draw<DrawnDown>] Nodes "the process ends at once; the page cache is kept";
+    "power-loss" PowerLoss(NodeDown) [Draw<DrawnDown>] NodesAndPages "the machine loses power; unsynced data is lost, kept or torn";
+    "wipe" Wipe(NodeDown) [Draw<DrawnDown>] NodesAndPages "the process ends and starts again with an empty disk";
+    "shutdown" Shutdown(NodeDown) [Draw<DrawnDown>] Nodes "a controlled shutdown";
+    "restart" Restart(NodeOnly) [Draw<DrawnRestart>] Nodes "a controlled shutdown and a start";
+    "rolling-restart" RollingRestart(RollingRestart) [Draw<DrawnRoll>] Nodes "the nodes restart one after the other";
+    "pause" Pause(NodeFault) [Draw<DrawnFault>] Nodes "the process stands still, as in a long garbage collection";
+    "partition" Partition(Partition) [Draw<DrawnSplit>] Nodes "packets between some nodes are lost";
+    "isolate" Isolate(NodeFault) [Draw<DrawnFault>] Nodes "packets between the node and all others, including clients, are lost";
+    "slow-link" SlowLink(SlowLink) [Draw<DrawnSlowLink>] Nothing "packets take longer";
+    "lossy-link" LossyLink(LossyLink) [Draw<DrawnLossyLink>] Nothing "some packets are lost and sent again";
+    "flaky-link" FlakyLink(FlakyLink) [Draw<DrawnFlakyLink>] Nothing "connections are reset again and again";
+    "throttle" Throttle(Throttle) [Draw<DrawnThrottle>] Nothing "the bandwidth is limited";
+    "drop-request" DropRequest(RequestFault) [Draw<DrawnDrop>] Nothing "the n-th request to the node is lost, and its connection is reset";
+    "delay-request" DelayRequest(DelayedRequestFault) [Draw<DrawnDelay>] Nothing "the n-th request to the node arrives late";
+    "drop-response" DropResponse(RequestFault) [Draw<DrawnDrop>] Nothing "the n-th response from the node is lost, and its connection is reset";
+    "delay-response" DelayResponse(DelayedRequestFault) [Draw<DrawnDelay>] Nothing "the n-th response from the node arrives late";
+    "slow-disk" SlowDisk(SlowDisk) [Draw<DrawnSlowDisk>] Nothing "reads and syncs take longer";
+    "stall-disk" StallDisk(NodeFault) [Draw<DrawnFault>] Nodes "the disk does not answer until the fault ends";
+    "stall-syncs" StallSyncs(NodeFault) [Draw<DrawnFault>] Nothing "syncs hang until the fault ends, but the page cache works";
+    "full-disk" FullDisk(NodeFault) [Draw<DrawnFault>] Nodes "writes fail because the disk is full";
+    "read-error" ReadError(NodeFault) [Draw<DrawnFault>] Nodes "reads fail";
+    "write-error" WriteError(NodeFault) [Draw<DrawnFault>] Nodes "writes fail";
+    "sync-error" SyncError(NodeFault) [Draw<DrawnFault>] NodesAndPages "syncs fail and their data is lost, as on Linux";
+    "bit-rot" BitRot(NodeFault) [Draw<DrawnFault>] Nodes "stored bits flip";
+    "clock-skew" ClockSkew(ClockShift) [Draw<DrawnShift>] Nothing "the wall clock is wrong by a fixed amount";
+    "clock-step" ClockStep(ClockShift) [Draw<DrawnShift>] Nothing "the wall clock jumps once";
+    "clock-drift" ClockDrift(ClockDrift) [Draw<DrawnDrift>] Nothing "the clocks run fast or slow";
+    "clock-freeze" ClockFreeze(NodeFault) [Draw<DrawnFault>] Nothing "the wall clock stands still";
+    "elect-leader" ElectLeader(ElectLeader) [Repeat<DrawnElection>] Nothing "the preferred replica becomes the leader";
     "reassign" Reassign(Reassign) [] Nothing "a partition moves to other brokers";
     "create-topic" CreateTopic(Topic) [] Nothing "a topic is created";
     "delete-topic" DeleteTopic(TopicOnly) [] Nothing "a topic is deleted";
     "add-partitions" AddPartitions(AddPartitions) [] Nothing "a topic gets more partitions";
     "alter-config" AlterConfig(AlterConfig) [] Nothing "the configuration of a topic, a broker or the cluster changes";
     "set-transaction-version" SetTransactionVersion(FeatureLevel) [] Nothing "the feature `transaction.version` gets another level";
-    "delete-records" DeleteRecords(DeleteRecords) [] Nothing "the first records of a partition are deleted";
+    "delete-records" DeleteRecords(DeleteRecords) [Repeat<DrawnDeletion>] Nothing "the first records of a partition are deleted";
     "add-voter" AddVoter(ControllerOnly) [] Nothing "a controller becomes a voter of the metadata quorum";
     "remove-voter" RemoveVoter(ControllerOnly) [] Nothing "a controller stops being a voter";
     "add-broker" AddBroker(BrokerOnly) [] Nothing "a removed broker joins the cluster again";
     "remove-broker" RemoveBroker(BrokerOnly) [] Nothing "a broker is drained, shut down and unregistered";
-    "join-group" JoinGroup(GroupOnly) [] Nothing "one more consumer joins the group";
-    "leave-group" LeaveGroup(GroupOnly) [] Nothing "one consumer leaves the group";
-    "restart-consumer" RestartConsumer(GroupOnly) [] Nothing "one consumer leaves the group and joins again as a new member";
-    "pause-client" PauseClient(GroupPause) [] Nothing "one consumer of the group stands still, as in a long garbage collection";
-    "crash-client" CrashClient(GroupCrash) [] Nothing "the process of one consumer of the group ends at once, without leaving the group";
+    "join-group" JoinGroup(GroupOnly) [Repeat<DrawnGroup>] Nothing "one more consumer joins the group";
+    "leave-group" LeaveGroup(GroupOnly) [Repeat<DrawnGroup>] Nothing "one consumer leaves the group";
+    "restart-consumer" RestartConsumer(GroupOnly) [Repeat<DrawnGroup>] Nothing "one consumer leaves the group and joins again as a new member";
+    "pause-client" PauseClient(GroupPause) [Repeat<DrawnGroupPause>] Nothing "one consumer of the group stands still, as in a long garbage collection";
+    "crash-client" CrashClient(GroupCrash) [Repeat<DrawnGroupCrash>] Nothing "the process of one consumer of the group ends at once, without leaving the group";
+    "restart-producer" RestartProducer(ProducerOnly) [Repeat<DrawnProducer>] Nothing "the process of one producer of the topic ends and starts again at once";
+    "pause-producer" PauseProducer(ProducerPause) [Repeat<DrawnProducerPause>] Nothing "one producer of the topic stands still";
+    "crash-producer" CrashProducer(ProducerCrash) [Repeat<DrawnProducerCrash>] Nothing "the process of one producer of the topic ends at once, without ending its transaction";
     "heal" Heal(NoArguments) [] Nothing "every fault ends now";
     "check" Check(NoArguments) [] Nothing "every check of the cluster's state runs now";
 }
@@ -207,6 +212,8 @@ pub enum Trigger {
     At(SimDuration),
     /// The first time that this is true.
     When(Predicate),
+    /// At the moment of this event.
+    On(Event),
 }
 
 fn yes() -> bool {

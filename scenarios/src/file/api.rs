@@ -16,6 +16,18 @@ pub struct Api {
     pub name: &'static str,
 }
 
+impl Api {
+    /// Stands for all APIs in a fault that does not name one.
+    #[must_use]
+    pub fn any() -> Self {
+        Api { key: -1, name: "any request" }
+    }
+
+    pub(crate) fn is_any(&self) -> bool {
+        *self == Api::any()
+    }
+}
+
 /// Every API that a client or a node can send in Kafka 4.3. Key 4 to 7 went away with ZooKeeper.
 const APIS: &[(i16, &str)] = &[
     (0, "Produce"),

@@ -28,13 +28,17 @@ pub(super) trait Arguments: Sized {
     }
 }
 
-/// Implements [`Arguments`] for a struct whose fields are all read by the method of [`Body`] with the same name.
+/// Implements [`Arguments`] for a struct whose fields are all read by the method of [`Body`] with the same name, or by
+/// the one after `=`.
 macro_rules! arguments {
-    ($type:ident { $($field:ident),* } $(on $target:ident)? $(lasts $lasts:ident)?) => {
+    (@read $body:ident $method:ident $($field:ident)?) => {
+        $body.$method()
+    };
+    ($type:ident { $($field:ident $(= $read:ident)?),* } $(on $target:ident)? $(lasts $lasts:ident)?) => {
         impl Arguments for $type {
             fn read(body: &mut Body<'_, '_>) -> Option<Self> {
                 // Reads every field before it gives up, so that one error does not hide the next.
-                $(let $field = body.$field();)*
+                $(let $field = arguments!(@read body $($read)? $field);)*
                 Some($type { $($field: $field?),* })
             }
 
@@ -70,6 +74,9 @@ arguments!(DeleteRecords { partition, before });
 arguments!(GroupOnly { group });
 arguments!(GroupPause { group, lasts } lasts lasts);
 arguments!(GroupCrash { group, down } lasts down);
+arguments!(ProducerOnly { topic = written_topic });
+arguments!(ProducerPause { topic = written_topic, lasts } lasts lasts);
+arguments!(ProducerCrash { topic = written_topic, down } lasts down);
 
 /// The targets in one field.
 trait HasTargets {
@@ -324,7 +331,9 @@ pub struct Throttle {
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, JsonSchema)]
 #[schemars(deny_unknown_fields)]
 pub struct RequestFault {
-    /// The API of the request.
+    /// The API of the request. Without it, any request.
+    #[serde(skip_serializing_if = "Api::is_any")]
+    #[schemars(default = "Api::any")]
     pub api: Api,
     /// The node that receives the request and sends the response.
     pub node: Target,
@@ -336,7 +345,9 @@ pub struct RequestFault {
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, JsonSchema)]
 #[schemars(deny_unknown_fields)]
 pub struct DelayedRequestFault {
-    /// The API of the request.
+    /// The API of the request. Without it, any request.
+    #[serde(skip_serializing_if = "Api::is_any")]
+    #[schemars(default = "Api::any")]
     pub api: Api,
     /// The node that receives the request and sends the response.
     pub node: Target,
@@ -529,6 +540,33 @@ pub struct GroupCrash {
     pub down: Option<SimDuration>,
 }
 
-fn one() -> u32 {
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, JsonSchema)]
+#[schemars(deny_unknown_fields)]
+pub struct ProducerOnly {
+    /// A topic that the producer writes to.
+    pub topic: String,
+}
+
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, JsonSchema)]
+#[schemars(deny_unknown_fields)]
+pub struct ProducerPause {
+    /// A topic that the producer writes to.
+    pub topic: String,
+    /// How long it lasts. Without it, until a `heal = {}` or the end of the run.
+    #[serde(rename = "for", skip_serializing_if = "Option::is_none")]
+    pub lasts: Option<SimDuration>,
+}
+
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, JsonSchema)]
+#[schemars(deny_unknown_fields)]
+pub struct ProducerCrash {
+    /// A topic that the producer writes to.
+    pub topic: String,
+    /// How long the process stays down. Without it, until a `heal = {}` or the end of the run.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub down: Option<SimDuration>,
+}
+
+pub(super) fn one() -> u32 {
     1
 }

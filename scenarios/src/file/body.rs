@@ -99,11 +99,15 @@ impl<'a> Body<'_, 'a> {
 
     /// The time between repetitions. It has a lower limit, so that a run can still make progress.
     pub(super) fn interval(&mut self, key: &'static str) -> Option<DurationRange> {
+        self.at_least(key, SimDuration::from_millis(10))
+    }
+
+    fn at_least(&mut self, key: &'static str, least: SimDuration) -> Option<DurationRange> {
         let range = self.range(key)?;
-        if range.min < SimDuration::from_millis(10)
+        if range.min < least
             && let Some(value) = self.fields.get(key)
         {
-            value.wrong(format!("`{key}` is too short"), "the minimum is `10ms`");
+            value.wrong(format!("`{key}` is too short"), format!("the minimum is `{least}`"));
             return None;
         }
         Some(range)
@@ -115,7 +119,7 @@ impl<'a> Body<'_, 'a> {
 
     /// The `every` of a nemesis.
     pub(super) fn draws(&mut self) -> Option<DurationRange> {
-        let every = self.interval("every")?;
+        let every = self.at_least("every", SimDuration::from_millis(1))?;
         if every.min >= self.run.duration
             && let Some(value) = self.fields.get("every")
         {
@@ -137,7 +141,7 @@ impl<'a> Body<'_, 'a> {
     }
 
     pub(super) fn api(&mut self) -> Option<Api> {
-        self.fields.need("api", "name the API as Kafka does: `api = \"Produce\"`")?.parse()
+        Some(self.fields.or("api", Api::any(), Value::parse))
     }
 
     pub(super) fn nth(&mut self) -> Option<u32> {
@@ -178,6 +182,13 @@ impl<'a> Body<'_, 'a> {
         let value = self.fields.need("topic", "name a topic")?;
         let name = value.text()?.to_string();
         self.references.note(&value, Reference::Topic(name.clone()));
+        Some(name)
+    }
+
+    /// The `topic` of a fault of producers.
+    pub(super) fn written_topic(&mut self) -> Option<String> {
+        let name = self.topic()?;
+        self.references.note(&self.fields.get("topic")?, Reference::Written(name.clone()));
         Some(name)
     }
 

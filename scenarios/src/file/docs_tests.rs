@@ -39,13 +39,20 @@ fn tables() -> Vec<String> {
         ("controller.epoch", "the highest epoch in which a controller was elected"),
         ("mark(NAME)", "how often the mark was reached so far"),
         ("group(G).generation", "the generation or epoch of a consumer group"),
+        (
+            "group(G).lag",
+            "the offsets between a group's commits and the high watermarks, over all partitions that it was assigned",
+        ),
     ];
     let predicates = gauges.chain(others.map(|(word, meaning)| (word.to_string(), meaning)));
     let predicates =
         predicates.map(|(word, meaning)| vec![quoted(&word), meaning.to_string(), needs(WordKind::Predicate, &word)]);
     let marks = Mark::ALL.iter().map(|mark| vec![quoted(mark.name()), mark.meaning().to_string(), String::new()]);
     let planned = not_built(WordKind::Mark).map(|(mark, needs)| vec![quoted(mark), String::new(), needs.to_string()]);
+    let facts = EventKind::all().filter(|kind| matches!(kind, EventKind::Observation(_)));
+    let facts: Vec<String> = facts.map(|kind| quoted(&kind.to_string())).collect();
     vec![
+        table(&["events besides the marks"], [vec![facts.join(", ")]]),
         table(&["target", "nodes", "not built yet, needs"], targets),
         table(&["action", "arguments", "effect", "not built yet, needs"], actions),
         table(&["value", "meaning", "not built yet, needs"], predicates),

@@ -10,7 +10,7 @@
 //! | action.rs | the table of all faults and operations |
 //! | arguments.rs nemesis_rule.rs | their arguments in a `[[step]]` and in a `[[nemesis]]` |
 //! | scenario.rs cluster.rs run.rs workload.rs config_value.rs | the other types |
-//! | quantity.rs units.rs target.rs partition_name.rs predicate.rs marks.rs api.rs | values that are written as strings |
+//! | quantity.rs units.rs target.rs partition_name.rs predicate.rs marks.rs event.rs api.rs | values that are written as strings |
 //! | read.rs read_action.rs body.rs read_workload.rs read_values.rs table.rs references.rs words.rs | reading |
 //! | kafka_configs.rs | Kafka's configuration keys and their values |
 //! | overrides.rs | settings from the command line |
@@ -27,6 +27,7 @@ mod cluster;
 mod config_value;
 mod diagnostics;
 mod document;
+mod event;
 mod kafka_configs;
 mod marks;
 mod nemesis_rule;
@@ -58,6 +59,7 @@ pub use cluster::{Cluster, Config, Topic};
 pub use config_value::ConfigValue;
 pub use diagnostics::{Diagnostic, DiagnosticKind, Diagnostics};
 pub(crate) use document::{Field, Node};
+pub use event::{Event, EventKind};
 pub use kafka_configs::{ConfigKey, ConfigScope, config_keys};
 pub use marks::NamedMark;
 pub use nemesis_rule::*;

@@ -1,7 +1,9 @@
 //! The arguments of a `[[nemesis]]`: those of a step, with ranges in place of fixed values.
 
+use super::api::Api;
 use super::arguments::*;
 use super::body::Body;
+use super::partition_name::PartitionName;
 use super::quantity::{ByteRate, DurationRange, Proportion, SignedDuration, SignedRange, SimDuration};
 use super::target::{Target, Targets};
 use schemars::{JsonSchema, Schema, SchemaGenerator};
@@ -20,36 +22,86 @@ pub struct Draw<F> {
     pub fault: F,
 }
 
-pub(super) fn read_draw<F: Drawn>(body: &mut Body<'_, '_>) -> Option<Draw<F>> {
-    let (nodes, every, fault) = (body.pool(), body.draws(), F::read(body));
-    Some(Draw { nodes: nodes?, every: every?, fault: fault? })
+/// A fault of clients or partitions that happens again and again.
+#[derive(Clone, PartialEq, Eq, Debug, Serialize)]
+pub struct Repeat<F> {
+    /// The time from one draw to the next.
+    pub every: DurationRange,
+    #[serde(flatten)]
+    pub fault: F,
 }
 
-/// The schema of the fault with `nodes` and `every` added. Draft-07 cannot combine a closed table with another one.
+/// [`Draw`] or [`Repeat`].
+pub(super) trait Rule: Sized {
+    type Fault: Drawn;
+
+    fn read(body: &mut Body<'_, '_>) -> Option<Self>;
+
+    fn nodes(&self) -> &Targets;
+}
+
+impl<F: Drawn> Rule for Draw<F> {
+    type Fault = F;
+
+    fn read(body: &mut Body<'_, '_>) -> Option<Self> {
+        let (nodes, every, fault) = (body.pool(), body.draws(), F::read(body));
+        Some(Draw { nodes: nodes?, every: every?, fault: fault? })
+    }
+
+    fn nodes(&self) -> &Targets {
+        &self.nodes
+    }
+}
+
+impl<F: Drawn> Rule for Repeat<F> {
+    type Fault = F;
+
+    fn read(body: &mut Body<'_, '_>) -> Option<Self> {
+        let (every, fault) = (body.draws(), F::read(body));
+        Some(Repeat { every: every?, fault: fault? })
+    }
+
+    fn nodes(&self) -> &Targets {
+        static NONE: Targets = Targets(Vec::new());
+        &NONE
+    }
+}
+
 impl<F: JsonSchema> JsonSchema for Draw<F> {
     fn schema_name() -> Cow<'static, str> {
         F::schema_name()
     }
 
     fn json_schema(generator: &mut SchemaGenerator) -> Schema {
-        let mut schema = F::json_schema(generator);
-        for (key, mut value, description) in [
-            ("nodes", generator.subschema_for::<Targets>(), "Each draw hits one of these."),
-            ("every", generator.subschema_for::<DurationRange>(), "The time from one draw to the next."),
-        ] {
-            value.insert("description".to_string(), description.into());
-            let object = schema.ensure_object();
-            let properties = object.entry("properties").or_insert_with(|| Value::Object(Default::default()));
-            if let Some(properties) = properties.as_object_mut() {
-                properties.insert(key.to_string(), value.to_value());
-            }
-            let required = object.entry("required").or_insert_with(|| Value::Array(Vec::new()));
-            if let Some(required) = required.as_array_mut() {
-                required.push(key.into());
-            }
-        }
-        schema
+        let schema = Repeat::<F>::json_schema(generator);
+        with_field(schema, "nodes", generator.subschema_for::<Targets>(), "Each draw hits one of these.")
     }
+}
+
+impl<F: JsonSchema> JsonSchema for Repeat<F> {
+    fn schema_name() -> Cow<'static, str> {
+        F::schema_name()
+    }
+
+    fn json_schema(generator: &mut SchemaGenerator) -> Schema {
+        let schema = F::json_schema(generator);
+        with_field(schema, "every", generator.subschema_for::<DurationRange>(), "The time from one draw to the next.")
+    }
+}
+
+/// Adds a required field. Draft-07 cannot combine a closed table with another one.
+fn with_field(mut schema: Schema, key: &str, mut value: Schema, description: &str) -> Schema {
+    value.insert("description".to_string(), description.into());
+    let object = schema.ensure_object();
+    let properties = object.entry("properties").or_insert_with(|| Value::Object(Default::default()));
+    if let Some(properties) = properties.as_object_mut() {
+        properties.insert(key.to_string(), value.to_value());
+    }
+    let required = object.entry("required").or_insert_with(|| Value::Array(Vec::new()));
+    if let Some(required) = required.as_array_mut() {
+        required.push(key.into());
+    }
+    schema
 }
 
 /// The arguments that one kind of fault has besides `nodes` and `every`.
@@ -244,4 +296,124 @@ drawn! {
         let drawn = i64::try_from(below(2 * most + 1)).unwrap_or(0) - i64::from(fault.ppm);
         ClockDrift { node, ppm: i32::try_from(drawn).unwrap_or(0), lasts }
     };
+}
+
+drawn! {
+    DrawnRoll {
+        /// The time between the return of one node and the shutdown of the next.
+        pause: SimDuration = pause()
+    }
+    lasts |_| None;
+    draw RollingRestart = |fault, node, _, _| RollingRestart { nodes: node.into(), pause: fault.pause };
+}
+
+drawn! {
+    DrawnDrop {
+        /// The API of the request. Without it, any request.
+        #[serde(skip_serializing_if = "Api::is_any")]
+        #[schemars(default = "Api::any")]
+        api: Api = api()
+    }
+    lasts |_| None;
+    draw RequestFault = |fault, node, _, _| RequestFault { api: fault.api, node, nth: 1 };
+}
+
+drawn! {
+    DrawnDelay {
+        /// The API of the request. Without it, any request.
+        #[serde(skip_serializing_if = "Api::is_any")]
+        #[schemars(default = "Api::any")]
+        api: Api = api(),
+        /// How much later it arrives, drawn each time.
+        by: DurationRange = by()
+    }
+    lasts |fault| Some(fault.by);
+    draw DelayedRequestFault = |fault, node, by, _| {
+        DelayedRequestFault { api: fault.api, node, nth: 1, by: by.unwrap_or(fault.by.min) }
+    };
+}
+
+drawn! {
+    DrawnElection {
+        /// The partition, as `orders-0`.
+        partition: PartitionName = partition(),
+        /// Whether a replica that is not in sync may lead.
+        #[schemars(default)]
+        unclean: bool = unclean()
+    }
+    lasts |_| None;
+    draw ElectLeader = |fault, _, _, _| ElectLeader { partition: fault.partition.clone(), unclean: fault.unclean };
+}
+
+drawn! {
+    DrawnDeletion {
+        /// The partition, as `orders-0`.
+        partition: PartitionName = partition()
+    }
+    lasts |_| None;
+    draw DeleteRecords = |fault, _, _, _| DeleteRecords { partition: fault.partition.clone(), before: None };
+}
+
+drawn! {
+    DrawnGroup {
+        /// `group.id`.
+        group: String = group()
+    }
+    lasts |_| None;
+    draw GroupOnly = |fault, _, _, _| GroupOnly { group: fault.group.clone() };
+}
+
+drawn! {
+    DrawnGroupPause {
+        /// `group.id`.
+        group: String = group(),
+        /// How long it lasts, drawn each time.
+        #[serde(rename = "for")]
+        lasts: DurationRange = range("for")
+    }
+    lasts |fault| Some(fault.lasts);
+    draw GroupPause = |fault, _, lasts, _| GroupPause { group: fault.group.clone(), lasts };
+}
+
+drawn! {
+    DrawnGroupCrash {
+        /// `group.id`.
+        group: String = group(),
+        /// How long the process stays down, drawn each time.
+        down: DurationRange = range("down")
+    }
+    lasts |fault| Some(fault.down);
+    draw GroupCrash = |fault, _, down, _| GroupCrash { group: fault.group.clone(), down };
+}
+
+drawn! {
+    DrawnProducer {
+        /// A topic that the producer writes to.
+        topic: String = written_topic()
+    }
+    lasts |_| None;
+    draw ProducerOnly = |fault, _, _, _| ProducerOnly { topic: fault.topic.clone() };
+}
+
+drawn! {
+    DrawnProducerPause {
+        /// A topic that the producer writes to.
+        topic: String = written_topic(),
+        /// How long it lasts, drawn each time.
+        #[serde(rename = "for")]
+        lasts: DurationRange = range("for")
+    }
+    lasts |fault| Some(fault.lasts);
+    draw ProducerPause = |fault, _, lasts, _| ProducerPause { topic: fault.topic.clone(), lasts };
+}
+
+drawn! {
+    DrawnProducerCrash {
+        /// A topic that the producer writes to.
+        topic: String = written_topic(),
+        /// How long the process stays down, drawn each time.
+        down: DurationRange = range("down")
+    }
+    lasts |fault| Some(fault.down);
+    draw ProducerCrash = |fault, _, down, _| ProducerCrash { topic: fault.topic.clone(), down };
 }

@@ -22,6 +22,8 @@ pub enum Subject {
     Mark(NamedMark),
     /// `group(G).generation`: the consumer group's generation, or its epoch under the consumer protocol.
     GroupGeneration(String),
+    /// `group(G).lag`: the offsets between the group's commits and the high watermarks, over all its partitions.
+    GroupLag(String),
 }
 
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug)]
@@ -107,12 +109,13 @@ fn read_subject(text: &str) -> Result<Subject, String> {
             Some((group, "generation")) if !group.trim().is_empty() => {
                 Ok(Subject::GroupGeneration(group.trim().to_string()))
             }
-            _ => Err("invalid value of a group; expected `group(NAME).generation`".to_string()),
+            Some((group, "lag")) if !group.trim().is_empty() => Ok(Subject::GroupLag(group.trim().to_string())),
+            _ => Err("invalid value of a group; expected `group(NAME).generation` or `.lag`".to_string()),
         };
     }
     let Some((owner, gauge)) = text.rsplit_once('.') else {
         return Err(format!(
-            "unknown value `{}`; expected one of `T-P.acked`, `.hw`, `.leo`, `.isr-size`, `.leader-epoch`, `controller.epoch`, `mark(NAME)`, `group(G).generation`",
+            "unknown value `{}`; expected one of `T-P.acked`, `.hw`, `.leo`, `.isr-size`, `.leader-epoch`, `controller.epoch`, `mark(NAME)`, `group(G).generation`, `.lag`",
             words::shortened(text)
         ));
     };
@@ -166,6 +169,7 @@ impl fmt::Display for Subject {
             Subject::ControllerEpoch => f.write_str("controller.epoch"),
             Subject::Mark(mark) => write!(f, "mark({mark})"),
             Subject::GroupGeneration(group) => write!(f, "group({group}).generation"),
+            Subject::GroupLag(group) => write!(f, "group({group}).lag"),
         }
     }
 }
@@ -179,7 +183,7 @@ impl fmt::Display for Predicate {
 
 written_as_text!(
     Predicate,
-    r"^(.+-\d+\.(acked|hw|leo|isr-size|leader-epoch)|controller\.epoch|mark\([a-z-]+\)|group\(.+\)\.generation)\s*(>=|>|<=|<|==)\s*\d+$",
+    r"^(.+-\d+\.(acked|hw|leo|isr-size|leader-epoch)|controller\.epoch|mark\([a-z-]+\)|group\(.+\)\.(generation|lag))\s*(>=|>|<=|<|==)\s*\d+$",
     "A condition: `orders-0.acked >= 100`, `mark(isr-shrunk) >= 1`."
 );
 
@@ -198,6 +202,7 @@ mod tests {
             "controller.epoch >= 2",
             "mark(isr-shrunk) >= 1",
             "group(billing).generation >= 3",
+            "group(billing).lag > 30",
         ] {
             assert_eq!(text.parse::<Predicate>().unwrap().to_string(), text);
         }

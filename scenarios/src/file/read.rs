@@ -117,7 +117,7 @@ fn read_scenario(mut fields: Fields<'_>) -> Scenario {
     let disk = fields.get("disk").and_then(|value| read_disk(&value)).unwrap_or_default();
     let run = fields.get("run").and_then(|value| read_run(&value)).unwrap_or_default();
     let workload_values = fields.get("workload").map(|value| value.tables()).unwrap_or_default();
-    let workloads = workload_values.iter().filter_map(|value| read_workload(value, &references)).collect();
+    let workloads: Vec<_> = workload_values.iter().filter_map(|value| read_workload(value, &references)).collect();
     let step_values = fields.get("step").map(|value| value.tables()).unwrap_or_default();
     let steps = step_values.iter().filter_map(|value| read_step(value, &run, &references)).collect::<Vec<_>>();
     let nemesis_values = fields.get("nemesis").map(|value| value.tables()).unwrap_or_default();
@@ -131,7 +131,7 @@ fn read_scenario(mut fields: Fields<'_>) -> Scenario {
             }
         }
     }
-    references.check(&cluster);
+    references.check(&cluster, &workloads);
     fields.finish();
     Scenario {
         name: name.unwrap_or_default(),

@@ -3,11 +3,13 @@
 use super::action::{ACTIONS, Action, NemesisRule, Step, Trigger};
 use super::body::Body;
 use super::diagnostics::{Diagnostic, DiagnosticKind};
+use super::event::Event;
 use super::predicate::{Predicate, Subject};
 use super::quantity::SimDuration;
 use super::references::{Reference, References};
 use super::run::Run;
 use super::table::{Fields, Value};
+use super::target::Target;
 use super::words;
 
 /// Finds the one action of a step or nemesis. Reports an error if there is none or more than one.
@@ -28,7 +30,7 @@ fn one_action<'a>(
     if present.is_empty() {
         // A misspelled action is reported as an unknown key. That is enough.
         let misspelled =
-            fields.entries().iter().any(|entry| !["at", "when", "required"].contains(&entry.name.as_str()));
+            fields.entries().iter().any(|entry| !["at", "when", "on", "required"].contains(&entry.name.as_str()));
         if !misspelled {
             fields.missing(&format!("this {table} has no action"), &words::expected(words));
         }
@@ -44,8 +46,12 @@ pub(super) fn read_step<'a>(item: &Value<'a>, run: &Run, references: &References
     let words = ACTIONS.iter().map(|action| action.word);
     let action = one_action(&mut fields, words, "step").and_then(|(word, value)| {
         let mut body = Body { fields: value.table(format!("`{word}`"))?, references, run };
-        let action = Action::read(word, &mut body);
+        let mut action = Action::read(word, &mut body);
         body.fields.finish();
+        let needs_event = action.iter_mut().flat_map(Action::targets_mut).any(|target| *target == Target::EventNode);
+        if needs_event && matches!(trigger, Some(Trigger::At(_) | Trigger::When(_))) {
+            value.contradicts("`event-node` needs an event", "let the step fire with `on = { event = \"...\" }`");
+        }
         if let Some(Action::CreateTopic(topic)) = &action {
             references.topics.borrow_mut().push(topic.clone());
         }
@@ -56,7 +62,17 @@ pub(super) fn read_step<'a>(item: &Value<'a>, run: &Run, references: &References
 }
 
 fn read_trigger<'a>(fields: &mut Fields<'a>, run: &Run, references: &References<'a>) -> Option<Trigger> {
-    match (fields.get("at"), fields.get("when")) {
+    let (at, when) = (fields.get("at"), fields.get("when"));
+    if let Some(on) = fields.get("on") {
+        if at.is_some() || when.is_some() {
+            on.contradicts("`on` cannot be combined with `at` or `when`", "remove one of them, or write two steps");
+        }
+        let mut body = Body { fields: on.table("`on`".to_string())?, references, run };
+        let event = Event::read(&mut body);
+        body.fields.finish();
+        return event.map(Trigger::On);
+    }
+    match (at, when) {
         (Some(_), Some(when)) => {
             when.contradicts("a step has either `at` or `when`, not both", "remove one of them, or write two steps");
             None
@@ -82,7 +98,9 @@ pub(super) fn read_predicate<'a>(value: &Value<'a>, references: &References<'a>)
     let predicate: Predicate = value.parse()?;
     match &predicate.subject {
         Subject::Partition { partition, .. } => references.note(value, Reference::Partition(partition.clone())),
-        Subject::GroupGeneration(group) => references.note(value, Reference::Group(group.clone())),
+        Subject::GroupGeneration(group) | Subject::GroupLag(group) => {
+            references.note(value, Reference::Group(group.clone()))
+        }
         Subject::ControllerEpoch | Subject::Mark(_) => {}
     }
     Some(predicate)

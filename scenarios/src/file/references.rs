@@ -7,6 +7,7 @@ use super::diagnostics::{Diagnostic, DiagnosticKind};
 use super::table::Value;
 use super::target::Target;
 use super::words;
+use super::workload::Workload;
 use broker_types::TopicPartition;
 use std::cell::RefCell;
 
@@ -30,6 +31,8 @@ pub(super) enum Reference {
     Partition(TopicPartition),
     Topic(String),
     Group(String),
+    /// A topic that needs a producer.
+    Written(String),
 }
 
 /// The names that the file uses, and those that it defines.
@@ -47,13 +50,20 @@ fn internal_topics(cluster: &Cluster) -> [(&'static str, u32); 3] {
     [("__consumer_offsets", cluster.offsets_partitions()), ("__transaction_state", 50), ("__cluster_metadata", 1)]
 }
 
+fn writes(workload: &Workload, topic: &String) -> bool {
+    match workload {
+        Workload::Produce(produce) => produce.topic == *topic,
+        other => other.transactional().is_some_and(|clients| clients.topics.contains(topic)),
+    }
+}
+
 impl<'a> References<'a> {
     pub(super) fn note(&self, value: &Value<'a>, reference: Reference) {
         self.noted.borrow_mut().push((value.clone(), reference));
     }
 
     /// Reports every unknown name.
-    pub(super) fn check(&self, cluster: &Cluster) {
+    pub(super) fn check(&self, cluster: &Cluster, workloads: &[Workload]) {
         for (value, reference) in self.noted.borrow().iter() {
             match reference {
                 Reference::Target(target, place) => self.check_target(value, target, *place, cluster),
@@ -64,6 +74,12 @@ impl<'a> References<'a> {
                     self.check_topic(value, topic, cluster);
                 }
                 Reference::Group(group) => self.check_group(value, group),
+                Reference::Written(topic) => {
+                    if !workloads.iter().any(|workload| writes(workload, topic)) {
+                        let message = format!("no workload writes to topic `{}`", words::shortened(topic));
+                        value.contradicts(message, "name the topic of a producer");
+                    }
+                }
             }
         }
     }
@@ -162,7 +178,10 @@ impl<'a> References<'a> {
         let fits = match place {
             Place::Side => true,
             Place::Node => !matches!(target, Target::Rest | Target::Clients),
-            Place::Pool => !matches!(target, Target::Rest | Target::Clients | Target::Isr(_) | Target::Replicas(_)),
+            Place::Pool => !matches!(
+                target,
+                Target::Rest | Target::Clients | Target::Isr(_) | Target::Replicas(_) | Target::EventNode
+            ),
             Place::Broker => matches!(target, Target::Broker(_)),
             Place::Controller => {
                 matches!(target, Target::Controller(_) | Target::AnyController | Target::ActiveController)

@@ -1,11 +1,12 @@
 //! A scenario as a value. Rust code can build one without a file.
 
-use super::action::{NemesisRule, Step};
+use super::action::{Action, NemesisRule, Step};
 use super::cluster::{Cluster, Topic};
 use super::marks::NamedMark;
 use super::predicate::Predicate;
 use super::quantity::{ByteRate, Bytes, DurationRange, Proportion, SimDuration};
 use super::run::Run;
+use super::target::Target;
 use super::workload::{GroupMembership, Workload};
 use schemars::JsonSchema;
 use serde::Serialize;
@@ -67,6 +68,12 @@ pub(super) fn default_answer(question: &str) -> String {
 }
 
 impl Scenario {
+    /// The action of each step, then one draw of each nemesis.
+    pub(crate) fn actions(&self) -> impl Iterator<Item = Action> {
+        let drawn = self.nemesis.iter().map(|rule| rule.draw(Target::AnyNode, None, &mut |_| 0));
+        self.steps.iter().map(|step| step.action.clone()).chain(drawn)
+    }
+
     /// The groups that workloads have members in, each with the topic that these members read.
     pub fn memberships(&self) -> impl Iterator<Item = (&str, GroupMembership)> {
         self.workloads.iter().filter_map(Workload::membership)

@@ -46,6 +46,8 @@ pub enum Target {
     Rest,
     /// `clients`: every client; only in a partition.
     Clients,
+    /// `event-node`: the node that had the event of a step with `on`.
+    EventNode,
 }
 
 /// Every form of [`Target`] with its meaning, for error messages and documentation.
@@ -66,6 +68,7 @@ pub const TARGETS: &[(&str, &str)] = &[
     ("all", "every broker and controller"),
     ("rest", "in a partition: all nodes that no other group names"),
     ("clients", "in a partition: the clients, which otherwise reach both sides"),
+    ("event-node", "in a step with `on`: the node that had the event"),
 ];
 
 impl Target {
@@ -88,6 +91,7 @@ impl Target {
                 | Target::Isr(_)
                 | Target::Replicas(_)
                 | Target::ActiveController
+                | Target::EventNode
                 | Target::GroupCoordinator(_)
                 | Target::TransactionCoordinator(_)
         )
@@ -162,6 +166,7 @@ impl FromStr for Target {
             "any broker" => return Ok(Target::AnyBroker),
             "any controller" => return Ok(Target::AnyController),
             "any node" => return Ok(Target::AnyNode),
+            "event-node" => return Ok(Target::EventNode),
             "all" => return Ok(Target::All),
             "rest" => return Ok(Target::Rest),
             "clients" => return Ok(Target::Clients),
@@ -218,6 +223,7 @@ impl fmt::Display for Target {
             Target::AnyBroker => f.write_str("any broker"),
             Target::AnyController => f.write_str("any controller"),
             Target::AnyNode => f.write_str("any node"),
+            Target::EventNode => f.write_str("event-node"),
             Target::All => f.write_str("all"),
             Target::Rest => f.write_str("rest"),
             Target::Clients => f.write_str("clients"),
@@ -227,7 +233,7 @@ impl fmt::Display for Target {
 
 const TARGET_PATTERN: &str = concat!(
     r"^(broker-\d+|controller-\d+|leader\(.+-\d+\)|follower\(.+-\d+\s*,\s*\d+\)|isr\(.+-\d+\)|replicas\(.+-\d+\)",
-    r"|active-controller|coordinator\((group|transaction) .+\)|rack\(.+\)|any broker|any controller|any node|all|rest|clients)$"
+    r"|active-controller|coordinator\((group|transaction) .+\)|rack\(.+\)|any broker|any controller|any node|all|rest|clients|event-node)$"
 );
 
 written_as_text!(Target, TARGET_PATTERN, "Nodes by name or by role: `broker-1`, `leader(orders-0)`, `any broker`.");
@@ -298,6 +304,7 @@ mod tests {
             Target::All,
             Target::Rest,
             Target::Clients,
+            Target::EventNode,
         ] {
             assert_eq!(target.to_string().parse::<Target>(), Ok(target.clone()), "{target}");
         }

@@ -8,10 +8,12 @@
 //! - The disk of a controller is never wiped, because it does not vote for an unknown time afterwards.
 //! - Power losses less than 30 s apart count as simultaneous. For that long, a record that every in-sync replica
 //!   acknowledged may exist only in page caches.
+//! - A group keeps one member, unless a nemesis lets consumers join it.
 
-use crate::file::{Budget, Scenario};
+use crate::cluster::members::spare_consumers;
+use crate::file::{Action, Budget, Scenario};
 use broker_types::NodeId;
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 /// After this time the operating system has written a dirty page to the disk.
 const WRITE_BACK_NANOS: u64 = 30_000_000_000;
@@ -52,6 +54,13 @@ pub(super) struct FaultBudget {
     pub wipes: bool,
     unlimited: bool,
     holds: Vec<Hold>,
+    groups: BTreeMap<String, Seats>,
+}
+
+/// How many more consumers the nemeses may take out of a group, and how many they may add.
+struct Seats {
+    taken: u32,
+    free: u32,
 }
 
 impl FaultBudget {
@@ -67,7 +76,16 @@ impl FaultBudget {
         };
         let most = u32::try_from(brokers.len()).unwrap_or(u32::MAX).saturating_sub(1).max(1);
         let broker_limit = scenario.topics.iter().map(spare).min().unwrap_or(1).min(most);
+        let mut groups = BTreeMap::new();
+        for (_, group) in scenario.memberships() {
+            let free = spare_consumers(scenario, &group.group);
+            groups.entry(group.group).or_insert(Seats { taken: 0, free }).taken += group.members;
+        }
+        for seats in groups.values_mut().filter(|seats| seats.free == 0 && scenario.run.budget != Budget::None) {
+            seats.taken = seats.taken.saturating_sub(1);
+        }
         FaultBudget {
+            groups,
             controller_limit: controllers.len().saturating_sub(1) / 2,
             broker_limit: usize::try_from(broker_limit).unwrap_or(usize::MAX),
             wipes: scenario.topics.iter().all(|topic| topic.replication_factor > 1),
@@ -120,6 +138,16 @@ impl FaultBudget {
         let touches_controllers = takes(&self.controllers, own_controllers) || (combined && own_brokers > 0);
         (!touches_brokers || count(&self.brokers, some_brokers) <= self.broker_limit)
             && (!touches_controllers || count(&self.controllers, some_controllers) <= self.controller_limit)
+    }
+
+    /// Counts a consumer that joins or leaves. Returns false if there is none that can.
+    pub fn take_member(&mut self, action: &Action) -> bool {
+        let (Action::JoinGroup(change) | Action::LeaveGroup(change)) = action else { return true };
+        let Some(Seats { taken, free }) = self.groups.get_mut(&change.group) else { return false };
+        let (from, to) = if matches!(action, Action::JoinGroup(_)) { (free, taken) } else { (taken, free) };
+        let Some(left) = from.checked_sub(1) else { return false };
+        (*from, *to) = (left, *to + 1);
+        true
     }
 
     /// Adds a fault, even if it exceeds the budget.

@@ -1,7 +1,7 @@
 //! Turns a scenario and a seed into a schedule. The same seed gives the same schedule on any machine.
 //!
 //! 1. Steps: targets such as `any broker` are drawn. A step at a fixed time takes from the fault budget. A step that waits
-//!    for a predicate does not, because its time is unknown.
+//!    for a predicate or an event does not, because its time is unknown.
 //! 2. Each nemesis draws its moments and durations up to the end of the run.
 //! 3. In order of time, each moment draws one of the nodes that the budget allows. If it allows none, the moment is skipped.
 
@@ -15,8 +15,10 @@ use std::collections::BTreeSet;
 
 /// The limit for one rule in one run.
 const MAX_DRAWS: usize = 1_000;
-/// A fault does not start if the end of the run would cut it shorter than this.
-const SHORTEST_NANOS: u64 = 10_000_000;
+/// The shortest gap between two draws. No fault starts this close to the end of the run.
+const SHORTEST_NANOS: u64 = 1_000_000;
+/// A range is wide if its maximum is at least this many times its minimum.
+const WIDE: u64 = 100;
 /// An estimate of how long a node is away during a controlled shutdown and a start.
 const RESTART_NANOS: u64 = 5_000_000_000;
 
@@ -44,7 +46,7 @@ pub fn resolve(scenario: &Scenario, mut stream: impl FnMut(&str) -> ChaCha8Rng) 
                 }
                 timed.push((at.nanos(), scheduled));
             }
-            Trigger::When(_) => waiting.push(scheduled),
+            Trigger::When(_) | Trigger::On(_) => waiting.push(scheduled),
         }
     }
     let mut rules = Vec::new();
@@ -56,7 +58,7 @@ pub fn resolve(scenario: &Scenario, mut stream: impl FnMut(&str) -> ChaCha8Rng) 
         for draw in 0..MAX_DRAWS {
             at = at.saturating_add(draw_range(&mut rng, every).max(SHORTEST_NANOS));
             let lasts = lasts.map(|range| draw_range(&mut rng, range).min(end.saturating_sub(at)));
-            if at >= end || lasts.is_some_and(|lasts| lasts < SHORTEST_NANOS) {
+            if at.saturating_add(SHORTEST_NANOS) > end {
                 break;
             }
             moments.push((at, index, draw, lasts));
@@ -85,9 +87,19 @@ fn draw_below(rng: &mut ChaCha8Rng, bound: u64) -> u64 {
     u64::try_from((u128::from(rng.next_u64()) * u128::from(bound)) >> 64).unwrap_or(0)
 }
 
+/// Uniform, except in a wide range: there, each doubling is equally likely, or else short times would never be drawn.
 fn draw_range(rng: &mut ChaCha8Rng, range: DurationRange) -> u64 {
     let (min, max) = (range.min.nanos(), range.max.nanos());
-    min + draw_below(rng, max.saturating_sub(min).saturating_add(1))
+    let Some(ratio) = max.checked_div(min).filter(|ratio| *ratio >= WIDE) else {
+        return min + draw_below(rng, max.saturating_sub(min).saturating_add(1));
+    };
+    loop {
+        let low = min << draw_below(rng, u64::from(ratio.ilog2()) + 1);
+        let drawn = low.saturating_add(draw_below(rng, low));
+        if drawn <= max {
+            return drawn;
+        }
+    }
 }
 
 fn draw_one<T: Clone>(rng: &mut ChaCha8Rng, items: &[T]) -> Option<T> {
@@ -217,6 +229,13 @@ impl Moment<'_> {
     /// Draws a node, and takes the fault from the budget. `None` if the budget allows no node.
     fn draw(&self, pool: &[Target], rng: &mut ChaCha8Rng, budget: &mut FaultBudget) -> Option<Action> {
         let lasts = self.lasts.map(SimDuration::from_nanos);
+        if self.rule.pool().nodes.0.is_empty() {
+            let action = self.rule.draw(Target::Clients, lasts, &mut |bound| draw_below(rng, bound));
+            return budget.take_member(&action).then_some(action);
+        }
+        if let NemesisRule::RollingRestart(rule) = self.rule {
+            return self.roll(pool, rule.fault.pause, budget);
+        }
         if self.rule.pool().cost == Cost::Nothing {
             let node = draw_one(rng, pool)?;
             return Some(self.rule.draw(node, lasts, &mut |bound| draw_below(rng, bound)));
@@ -231,6 +250,22 @@ impl Moment<'_> {
         }
         budget.take(self.hold(&hit));
         Some(action)
+    }
+
+    /// Restarts all nodes of the pool. At any time, one of them may be away.
+    fn roll(&self, pool: &[Target], pause: SimDuration, budget: &mut FaultBudget) -> Option<Action> {
+        let action = Action::RollingRestart(RollingRestart { nodes: Targets(pool.to_vec()), pause });
+        let is_controller = |node: &Target| matches!(node, Target::Controller(_) | Target::ActiveController);
+        let away = Away {
+            nodes: BTreeSet::new(),
+            some_brokers: u32::from(!pool.iter().all(is_controller)),
+            some_controllers: u32::from(pool.iter().any(is_controller)),
+        };
+        let hold = Hold { away, ..hold_of_step(&action, self.at, self.end, self.cluster)? };
+        budget.allows(&hold).then(|| {
+            budget.take(hold);
+            action
+        })
     }
 
     fn may_hit(&self, target: &Target, budget: &FaultBudget) -> bool {

@@ -1,13 +1,41 @@
 //! The names of the clients behind sessions.
 
 use super::Recorder;
-use checker::{History, OpKind, SessionId};
-use std::collections::BTreeMap;
+use broker_types::TopicId;
+use checker::{History, OpKind, SessionId, SimTime};
+use std::collections::{BTreeMap, BTreeSet};
 
 impl Recorder {
     /// A recorder for the same history, whose new sessions belong to this client.
     pub(crate) fn of_client(&self, name: &str) -> Recorder {
         Recorder { inner: self.inner.clone(), client: Some(name.into()) }
+    }
+
+    /// The name of this client's host.
+    pub(crate) fn client(&self) -> Option<&str> {
+        self.client.as_deref()
+    }
+
+    /// The clients that have sent a record to one of these topics.
+    pub(crate) fn producers(&self, topics: &[TopicId]) -> BTreeSet<String> {
+        self.with(|inner| {
+            let is_wanted =
+                |kind: &OpKind| matches!(kind, OpKind::Send(send) if topics.contains(&send.partition.topic));
+            let sessions: BTreeSet<_> =
+                inner.history.ops.iter().filter(|op| is_wanted(&op.kind)).map(|op| op.session).collect();
+            sessions.iter().filter_map(|session| Some(inner.clients.get(session)?.to_string())).collect()
+        })
+    }
+
+    /// Ends the open operations of all sessions of a client. Their effects are unknown.
+    pub(crate) fn crashed(&self, name: &str, at: SimTime) {
+        self.with(|inner| {
+            for op in inner.history.ops.iter_mut().filter(|op| op.returned.is_none()) {
+                if inner.clients.get(&op.session).is_some_and(|client| **client == *name) {
+                    op.returned = Some(at);
+                }
+            }
+        });
     }
 
     /// The name of each session in `history`: `member-2`, and `member-2#2` for the instance that replaced it.

@@ -57,7 +57,7 @@ fn check(result: &mut CheckResult, setup: &Setup, condition: &Predicate) {
                 evidence.extend(isr(setup, partition.topic.as_str(), partition.partition));
                 Some(partition.to_string())
             }
-            Subject::GroupGeneration(group) => Some(format!("group {group}")),
+            Subject::GroupGeneration(group) | Subject::GroupLag(group) => Some(format!("group {group}")),
             _ => None,
         };
         let index = result.violations.len();

@@ -82,7 +82,7 @@ impl Scene {
         client.on_exchange(move |exchange| {
             let exchange = exchanges::convert(exchange, scene.now());
             // A client that stands still gets the response late. This is not the broker's fault.
-            if !scene.shared.members.has_paused(&client_id, exchange.began) {
+            if !scene.shared.members.has_paused(scene.recorder.client().unwrap_or(&client_id), exchange.began) {
                 scene.shared.judge(|judge| judge.exchanged(&exchange));
             }
         });

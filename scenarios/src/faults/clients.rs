@@ -1,9 +1,19 @@
-//! Faults of consumers that are members of a group.
+//! Faults of producers, and of consumers that are members of a group.
 
 use super::{Due, Faults, Fired};
 use crate::cluster::members::Members;
 use crate::recorder::moment;
-use sim::HostId;
+use rand_core::Rng;
+use sim::{HostId, ProcessState};
+
+/// The clients of which a fault hits one.
+#[derive(Clone, Copy)]
+pub(super) enum Client<'a> {
+    /// The members of this group, in turn.
+    Member(&'a str),
+    /// Those that have written to this topic, drawn from the seed.
+    Producer(&'a str),
+}
 
 impl Faults<'_> {
     /// One consumer joins, leaves or restarts.
@@ -22,8 +32,8 @@ impl Faults<'_> {
         }
     }
 
-    pub(super) fn pause_member(&mut self, step: &Fired, group: &str) {
-        let Some((record, host)) = self.choose_member(step, group) else { return };
+    pub(super) fn pause_client(&mut self, step: &Fired, client: Client<'_>) {
+        let Some((record, host)) = self.choose(step, client) else { return };
         let now = moment(self.cluster.world.now());
         self.cluster.shared.members.paused(&self.cluster.world.name(host), now);
         if self.cluster.world.pause(host) {
@@ -33,9 +43,10 @@ impl Faults<'_> {
         self.plan_end(step, Due::Resume { record, host });
     }
 
-    pub(super) fn crash_member(&mut self, step: &Fired, group: &str) {
-        let Some((record, host)) = self.choose_member(step, group) else { return };
+    pub(super) fn crash_client(&mut self, step: &Fired, client: Client<'_>) {
+        let Some((record, host)) = self.choose(step, client) else { return };
         if self.cluster.world.crash(host) {
+            self.scene.recorder.crashed(&self.cluster.world.name(host), self.scene.now());
             self.record_stop(host);
             self.count(record, "clients stopped");
         }
@@ -57,10 +68,27 @@ impl Faults<'_> {
         }
     }
 
-    fn choose_member(&mut self, step: &Fired, group: &str) -> Option<(usize, HostId)> {
-        let name = self.cluster.shared.members.choose(group);
-        let record = self.record_member(step, group, name.as_deref());
-        Some((record, self.cluster.world.find(&name?)?))
+    /// Starts the record of a fault, and chooses a client that no other fault has stopped.
+    fn choose(&mut self, step: &Fired, client: Client<'_>) -> Option<(usize, HostId)> {
+        let (world, shared) = (&self.cluster.world, &self.cluster.shared);
+        let runs = |name: &String| world.find(name).is_some_and(|host| world.state(host) == ProcessState::Up);
+        let (record, name) = match client {
+            Client::Member(group) => {
+                let name = (0..shared.members.expected(group)).filter_map(|_| shared.members.choose(group)).find(runs);
+                (self.record_member(step, group, name.as_deref()), name)
+            }
+            Client::Producer(topic) => {
+                let ids: Vec<_> = shared
+                    .view(|view| view.names.iter().filter(|(_, name)| *name == topic).map(|(id, _)| *id).collect());
+                let names: Vec<String> = self.scene.recorder.producers(&ids).into_iter().filter(runs).collect();
+                let name = (self.chance.next_u32() as usize).checked_rem(names.len()).map(|at| names[at].clone());
+                (self.record(step, format!("{} of topic {topic}", name.as_deref().unwrap_or("no producer"))), name)
+            }
+        };
+        if name.is_none() {
+            self.end(record);
+        }
+        Some((record, world.find(&name?)?))
     }
 
     fn record_member(&mut self, step: &Fired, group: &str, name: Option<&str>) -> usize {

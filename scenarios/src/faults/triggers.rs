@@ -1,0 +1,68 @@
+//! Steps that wait for a predicate or an event.
+
+use super::Faults;
+use crate::cluster::events::Happened;
+use crate::file::{Event, Trigger};
+use sim::SimTime;
+use std::task::Poll;
+
+impl Faults<'_> {
+    /// Fires the steps whose predicate is true.
+    pub(super) fn check_predicates(&mut self) {
+        let waiting = std::mem::take(&mut self.waiting);
+        for index in waiting {
+            let Trigger::When(predicate) = &self.steps[index].trigger else { continue };
+            let reading = self.cluster.shared.view(|view| view.reading(&predicate.subject));
+            if reading.is_some_and(|reading| predicate.holds(reading)) {
+                self.fire(index);
+            } else {
+                self.waiting.push(index);
+            }
+        }
+    }
+
+    /// Sleeps until `at`, or until a watched event happens.
+    pub(super) async fn sleep_until(&self, at: SimTime) {
+        let cluster = self.cluster;
+        let mut sleep = std::pin::pin!(cluster.world.sleep_until(at));
+        std::future::poll_fn(|cx| match cluster.shared.events(|events| events.poll(cx)) {
+            Poll::Pending => sleep.as_mut().poll(cx),
+            ready => ready,
+        })
+        .await;
+    }
+
+    pub(super) fn watch_events(&self) {
+        let watched = self.listening.iter().map(|(_, on)| on.event).collect();
+        self.cluster.shared.events(|events| events.watched = watched);
+    }
+
+    /// Counts the new events, and fires the steps whose turn it is.
+    pub(super) fn check_events(&mut self) {
+        let (happened, held) = self
+            .cluster
+            .shared
+            .events(|events| (std::mem::take(&mut events.happened), std::mem::take(&mut events.held)));
+        for host in held {
+            self.cluster.world.resume(host);
+        }
+        for event in happened {
+            self.event_node = event.node;
+            for (index, mut on) in std::mem::take(&mut self.listening) {
+                on.nth -= u32::from(on.nth > 0 && self.is_match(&on, event));
+                if on.nth == 0 { self.fire(index) } else { self.listening.push((index, on)) }
+            }
+        }
+    }
+
+    fn is_match(&mut self, on: &Event, event: Happened) -> bool {
+        let shared = &self.cluster.shared;
+        let name = || event.partition.map(|id| shared.judge(|judge| judge.context().partition_name(id)))?;
+        on.event == event.kind
+            && on.partition.as_ref().is_none_or(|partition| name() == Some(partition.0.to_string()))
+            && on
+                .node
+                .clone()
+                .is_none_or(|target| self.resolve_in_turn(&target.into()).iter().any(|node| event.node == Some(*node)))
+    }
+}

@@ -1,0 +1,110 @@
+//! Events that a step can fire on: `on = { event = "transaction-marker", nth = 3 }`.
+
+use super::body::Body;
+use super::partition_name::PartitionName;
+use super::target::Target;
+use super::words;
+use broker_types::{Mark, Observation};
+use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
+use serde::{Serialize, Serializer};
+use std::borrow::Cow;
+use std::fmt;
+use std::str::FromStr;
+
+/// The n-th time that something happens after the start of the run.
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, JsonSchema)]
+#[schemars(deny_unknown_fields)]
+pub struct Event {
+    /// What happens.
+    pub event: EventKind,
+    /// Only events of this node count. A role is resolved at each event.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub node: Option<Target>,
+    /// Only events of this partition count.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub partition: Option<PartitionName>,
+    /// 1 is the first one.
+    #[schemars(default = "super::arguments::one", range(min = 1, max = 1_000_000))]
+    pub nth: u32,
+}
+
+impl Event {
+    pub(super) fn read(body: &mut Body<'_, '_>) -> Option<Self> {
+        let event = body.fields.need("event", "name a mark or an observation: `event = \"transaction-marker\"`");
+        let event = event.and_then(|value| value.parse());
+        let node = body.fields.get("node").and_then(|value| {
+            let node = body.node()?;
+            if node == Target::EventNode {
+                value.contradicts("`event-node` is not allowed here", "without `node`, the events of all nodes count");
+            }
+            Some(node)
+        });
+        let partition = body.fields.get("partition").and_then(|_| body.partition());
+        let nth = body.nth();
+        Some(Event { event: event?, node, partition, nth: nth? })
+    }
+}
+
+/// A row of the table of marks, or of that of observations.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
+#[non_exhaustive]
+pub enum EventKind {
+    Mark(Mark),
+    /// One of [`Observation::NAMES`].
+    Observation(&'static str),
+}
+
+impl EventKind {
+    /// All marks, then all observations that do not have the name of a mark.
+    pub fn all() -> impl Iterator<Item = EventKind> {
+        let observations = Observation::NAMES.iter().copied().map(EventKind::Observation).filter(|kind| {
+            let word = kind.to_string();
+            word != "mark" && Mark::ALL.iter().all(|mark| mark.name() != word)
+        });
+        Mark::ALL.iter().copied().map(EventKind::Mark).chain(observations)
+    }
+
+    fn words() -> Vec<String> {
+        EventKind::all().map(|kind| kind.to_string()).collect()
+    }
+}
+
+impl fmt::Display for EventKind {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            EventKind::Mark(mark) => mark.fmt(f),
+            EventKind::Observation(name) => name.char_indices().try_for_each(|(at, letter)| {
+                let hyphen = if at > 0 && letter.is_ascii_uppercase() { "-" } else { "" };
+                write!(f, "{hyphen}{}", letter.to_ascii_lowercase())
+            }),
+        }
+    }
+}
+
+impl FromStr for EventKind {
+    type Err = String;
+
+    fn from_str(text: &str) -> Result<Self, String> {
+        EventKind::all().find(|kind| kind.to_string() == text).ok_or_else(|| {
+            let known = EventKind::words();
+            let near = words::did_you_mean(text, known.iter().map(String::as_str));
+            format!("unknown event `{}`; {near}{}", words::shortened(text), words::expected(known))
+        })
+    }
+}
+
+impl Serialize for EventKind {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        serializer.collect_str(self)
+    }
+}
+
+impl JsonSchema for EventKind {
+    fn schema_name() -> Cow<'static, str> {
+        "EventKind".into()
+    }
+
+    fn json_schema(_: &mut SchemaGenerator) -> Schema {
+        json_schema!({ "description": "A mark, or a fact that a node reports.", "enum": EventKind::words() })
+    }
+}
