@@ -1,5 +1,7 @@
 //! Faults of single requests, in whole runs.
 
+mod steps;
+
 use checker::Verdict;
 use reports::RunReport;
 use scenarios::file::{self, Acks, Produce, Scenario, Workload};

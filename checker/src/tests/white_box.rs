@@ -7,6 +7,7 @@ mod facts;
 mod groups;
 mod losses;
 mod mutations;
+mod operations;
 mod progress;
 mod promises;
 mod transactions;

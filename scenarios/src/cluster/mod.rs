@@ -12,6 +12,7 @@ mod metadata_disks;
 mod replica_files;
 pub(crate) mod requests;
 mod scan;
+mod settings;
 pub mod view;
 
 pub use encoding::{OBSERVATION, decode, encode};
@@ -57,6 +58,9 @@ struct Inner {
     /// What the committed batches of the metadata log changed, by their first offsets.
     replayed: BTreeMap<Offset, Vec<Observation>>,
     disks: MetadataDisks,
+    settings: settings::Settings,
+    /// The first offsets of batches that `bit-rot` has damaged.
+    damaged: BTreeSet<(NodeId, TopicIdPartition, Offset)>,
     /// Nodes whose next process cannot prove a clean shutdown of their last registration.
     unclean: BTreeSet<NodeId>,
 }
@@ -76,6 +80,8 @@ impl Shared {
                 metadata_views: BTreeMap::new(),
                 replayed: BTreeMap::new(),
                 disks: MetadataDisks::default(),
+                settings: settings::Settings::default(),
+                damaged: BTreeSet::new(),
                 unclean: BTreeSet::new(),
             }),
         })
@@ -88,6 +94,15 @@ impl Shared {
     /// Reads the state of the cluster.
     pub fn view<T>(&self, look: impl FnOnce(&View) -> T) -> T {
         self.with(|inner| look(&inner.view))
+    }
+
+    pub(crate) fn settings<T>(&self, act: impl FnOnce(&mut settings::Settings) -> T) -> T {
+        self.with(|inner| act(&mut inner.settings))
+    }
+
+    /// Records that the recovery of a log may end it at this batch.
+    pub(crate) fn damaged(&self, node: NodeId, partition: TopicIdPartition, base: Offset) {
+        self.with(|inner| inner.damaged.insert((node, partition, base)));
     }
 
     pub(crate) fn events<T>(&self, act: impl FnOnce(&mut events::Events) -> T) -> T {
@@ -222,6 +237,7 @@ impl Cluster {
     /// Adds the scenario's nodes to the world without starting them.
     #[must_use]
     pub fn build(world: World, scenario: &Scenario, shared: Arc<Shared>) -> Cluster {
+        shared.settings(|settings| settings.scenario = scenario.clone());
         let mut cluster_id = world.entropy("cluster-id");
         use rand_core::Rng;
         let cluster_id = Uuid(u128::from(cluster_id.next_u64()) << 64 | u128::from(cluster_id.next_u64())).to_string();
@@ -452,6 +468,12 @@ impl Observer for WorldObserver {
                 }
                 let incarnation = u32::try_from(self.incarnation.0).unwrap_or(u32::MAX);
                 let at = crate::recorder::moment(at);
+                inner.settings.observe(at, &fact, &inner.view, judge);
+                if let Observation::LogLoaded(log) = &fact
+                    && inner.damaged.remove(&(self.node, log.partition, log.log_end))
+                {
+                    judge.damaged_batch_removed(self.node, log.partition, log.log_end);
+                }
                 self.world.metered("judge", || judge.observe(at, self.node, incarnation, &fact));
             }
         });
@@ -462,6 +484,7 @@ impl Observer for WorldObserver {
     fn replayed(&self, base: Offset, changes: Vec<Observation>) {
         let known = self.shared.with(|inner| inner.replayed.insert(base, changes.clone()));
         if known.as_ref() != Some(&changes) {
+            self.shared.settings(|settings| settings.replayed(base, &changes));
             changes.into_iter().for_each(|fact| self.observe(fact));
         }
     }

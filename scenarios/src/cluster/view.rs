@@ -184,6 +184,9 @@ impl View {
 
     /// Counts a record that was acknowledged to its producer.
     pub fn acked(&mut self, partition: TopicIdPartition) {
+        // A producer keeps the id of a topic that was deleted and created again.
+        let current = self.names.get(&partition.topic).and_then(|name| self.topic_id(name));
+        let partition = TopicIdPartition { topic: current.unwrap_or(partition.topic), ..partition };
         self.partitions.entry(partition).or_default().acked += 1;
     }
 

@@ -84,9 +84,12 @@ fn without_effect(fault: &FaultLine) -> (String, String) {
         "partition" | "isolate" | "slow-link" | "lossy-link" | "flaky-link" | "throttle" => {
             "No message was sent over these links meanwhile. Choose nodes that talk to each other, or let it last longer."
         }
-        "slow-disk" | "stall-disk" | "stall-syncs" | "full-disk" | "read-error" | "write-error" | "sync-error"
-        | "bit-rot" => {
+        "slow-disk" | "stall-disk" | "stall-syncs" | "full-disk" | "read-error" | "write-error" | "sync-error" => {
             "These nodes did not use their disks in that way meanwhile. Choose nodes that are written to, or let it last longer."
+        }
+        "bit-rot" => "These nodes stored no batch of the scenario's topics. Choose a broker that is written to.",
+        "create-topic" | "delete-topic" | "add-partitions" | "alter-config" | "delete-records" | "elect-leader" => {
+            "The cluster refused it, or had nothing to change. Choose another time or other values."
         }
         _ => "Its target was already stopped, or did not exist. Choose another time or target.",
     };

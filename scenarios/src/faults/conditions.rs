@@ -2,22 +2,43 @@
 
 use super::Faults;
 use crate::file::FIRST_CONTROLLER_ID;
+use broker_types::NodeId;
 use checker::Conditions;
 use sim::{ClockFault, DiskFault, Fault, HostId, NetworkFault, ProcessState};
+use std::time::Duration;
 
 /// A clock that is wrong by a larger share makes timeouts too long.
 const MAX_DRIFT_PPM: u64 = 100_000;
+/// How long a working broker may take to pass new metadata on to its replicas.
+const APPLYING: Duration = Duration::from_secs(1);
 
 impl Faults<'_> {
     /// Reports what works now.
     pub(super) fn report_conditions(&mut self) {
         let at = crate::recorder::moment(self.cluster.world.now());
         let conditions = self.conditions();
+        self.report_settings(&conditions);
         self.reported = self.cluster.world.now();
         self.cluster.shared.judge(|judge| judge.conditions_changed(at, &conditions));
     }
 
-    fn conditions(&self) -> Conditions {
+    /// Reports the nodes that have had enough time to use a new `min.insync.replicas`.
+    fn report_settings(&mut self, conditions: &Conditions) {
+        let (now, shared) = (self.cluster.world.now(), &self.cluster.shared);
+        let Some(changed) = shared.settings(|settings| settings.min_isr_changed) else { return };
+        let hindered = [&conditions.down, &conditions.without_disk, &conditions.without_syncs];
+        let works = |node: &NodeId| hindered.iter().all(|nodes| !nodes.contains(node));
+        self.informed.retain(|node, (offset, _)| *offset == changed && works(node));
+        for node in self.cluster.hosts.keys().copied().filter(works) {
+            if shared.metadata_view(node).is_some_and(|view| view.metadata().end().offset > changed)
+                && self.informed.entry(node).or_insert((changed, now)).1 + APPLYING <= now
+            {
+                shared.judge(|judge| judge.rules_applied(crate::recorder::moment(now), node));
+            }
+        }
+    }
+
+    pub(super) fn conditions(&self) -> Conditions {
         let (world, shared, nodes) = (&self.cluster.world, &self.cluster.shared, &self.cluster.hosts);
         let mut conditions = Conditions::default();
         for (node, host) in nodes {
@@ -26,6 +47,7 @@ impl Faults<'_> {
                 conditions.down.insert(*node);
             }
         }
+        conditions.without_disk.extend(self.rotting.iter().map(|rot| rot.node));
         let mut network = Vec::new();
         for (_, fault) in world.faults() {
             let node = |host: HostId| self.cluster.node_of(host);

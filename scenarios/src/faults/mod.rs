@@ -3,8 +3,9 @@
 mod clients;
 mod conditions;
 mod features;
+mod operations;
+mod rot;
 mod targets;
-mod topics;
 mod triggers;
 
 use crate::cluster::members::Members;
@@ -79,12 +80,8 @@ enum Due {
         record: usize,
         host: HostId,
     },
-    /// A topic has the requested number of partitions.
-    Grown {
-        record: usize,
-        topic: String,
-        partitions: i32,
-    },
+    /// Operations may have ended.
+    Operations,
     /// The brokers have the requested `transaction.version`.
     Finalized {
         record: usize,
@@ -116,6 +113,10 @@ pub struct Faults<'a> {
     event_node: Option<NodeId>,
     /// When the judge last got the conditions.
     reported: SimTime,
+    operations: Vec<operations::Operation>,
+    rotting: Vec<rot::Rot>,
+    /// Since when each node has worked with the metadata that changed `min.insync.replicas` at this offset.
+    informed: BTreeMap<NodeId, (broker_types::Offset, SimTime)>,
     fired: Vec<bool>,
     records: Vec<Record>,
     clients: Vec<HostId>,
@@ -133,6 +134,7 @@ impl<'a> Faults<'a> {
         zero: SimTime,
         clients: Vec<HostId>,
     ) -> Self {
+        cluster.shared.settings(|settings| settings.is_followed = true);
         let mut faults = Faults {
             cluster,
             scene,
@@ -145,6 +147,9 @@ impl<'a> Faults<'a> {
             listening: Vec::new(),
             event_node: None,
             reported: zero,
+            operations: Vec::new(),
+            rotting: Vec::new(),
+            informed: BTreeMap::new(),
             records: Vec::new(),
             clients,
             chance: cluster.world.entropy("faults"),
@@ -204,7 +209,7 @@ impl<'a> Faults<'a> {
                 self.cluster.world.start(host);
                 self.records[record].to = Some(self.cluster.world.now());
             }
-            Due::Grown { record, topic, partitions } => self.check_partitions(record, topic, partitions),
+            Due::Operations => self.advance_operations(),
             Due::Finalized { record, level } => self.check_transaction_version(record, level),
             Due::Roll { record, nodes, pause } => self.roll(record, nodes, pause),
         }
@@ -212,6 +217,7 @@ impl<'a> Faults<'a> {
 
     fn end(&mut self, record: usize) {
         let now = self.cluster.world.now();
+        self.repair(record);
         for part in self.records[record].parts.clone() {
             self.cluster.world.remove(part);
         }
@@ -235,9 +241,9 @@ impl<'a> Faults<'a> {
     }
 
     /// Ends every fault and starts every node of the core. All other nodes stop for good. Returns when all nodes of the core
-    /// have started, but at the latest after `patience`.
+    /// have started and all operations have ended, but at the latest after `patience`.
     pub async fn heal(&mut self, core: &BTreeSet<NodeId>, patience: Duration) {
-        self.due.clear();
+        self.due.retain(|_, due| matches!(due, Due::Operations));
         self.waiting.clear();
         self.listening.clear();
         self.end_all();
@@ -411,7 +417,7 @@ impl<'a> Faults<'a> {
                 }
                 self.start_clients();
             }
-            Action::AddPartitions(change) => self.add_partitions(&step, &change),
+            Action::BitRot(fault) => self.rot(&step, &fault.node),
             Action::SetTransactionVersion(change) => self.set_transaction_version(&step, change.level),
             Action::JoinGroup(GroupOnly { group }) => {
                 self.change_members(&step, &group, Members::join, "consumers joined");
@@ -431,7 +437,7 @@ impl<'a> Faults<'a> {
             }
             // The judge checks the state of the cluster after every event anyway.
             Action::Check(_) => {}
-            other => unreachable!("`trial` refuses a scenario with `{}`, which is not built yet", other.word()),
+            operation => self.operate(&step, operation),
         }
     }
 

@@ -2,9 +2,11 @@
 
 use super::Faults;
 use crate::cluster::events::Happened;
-use crate::file::{Event, Trigger};
+use crate::file::{Event, EventKind, Trigger};
 use sim::SimTime;
 use std::task::Poll;
+
+const APPENDED: EventKind = EventKind::Observation("Appended");
 
 impl Faults<'_> {
     /// Fires the steps whose predicate is true.
@@ -33,7 +35,8 @@ impl Faults<'_> {
     }
 
     pub(super) fn watch_events(&self) {
-        let watched = self.listening.iter().map(|(_, on)| on.event).collect();
+        let batches = self.rotting.iter().any(|rot| rot.awaits_batch).then_some(APPENDED);
+        let watched = self.listening.iter().map(|(_, on)| on.event).chain(batches).collect();
         self.cluster.shared.events(|events| events.watched = watched);
     }
 
@@ -47,6 +50,9 @@ impl Faults<'_> {
             self.cluster.world.resume(host);
         }
         for event in happened {
+            if let Happened { kind: APPENDED, node: Some(node), partition: Some(partition) } = event {
+                self.rot_appended(node, partition);
+            }
             self.event_node = event.node;
             for (index, mut on) in std::mem::take(&mut self.listening) {
                 on.nth -= u32::from(on.nth > 0 && self.is_match(&on, event));

@@ -162,12 +162,12 @@ actions! {
     "read-error" ReadError(NodeFault) [Draw<DrawnFault>] Nodes "reads fail";
     "write-error" WriteError(NodeFault) [Draw<DrawnFault>] Nodes "writes fail";
     "sync-error" SyncError(NodeFault) [Draw<DrawnFault>] NodesAndPages "syncs fail and their data is lost, as on Linux";
-    "bit-rot" BitRot(NodeFault) [Draw<DrawnFault>] Nodes "stored bits flip";
+    "bit-rot" BitRot(NodeFault) [Draw<DrawnFault>] NodesAndPages "bits flip in stored batches of the scenario's topics, until the fault ends";
     "clock-skew" ClockSkew(ClockShift) [Draw<DrawnShift>] Nothing "the wall clock is wrong by a fixed amount";
     "clock-step" ClockStep(ClockShift) [Draw<DrawnShift>] Nothing "the wall clock jumps once";
     "clock-drift" ClockDrift(ClockDrift) [Draw<DrawnDrift>] Nothing "the clocks run fast or slow";
     "clock-freeze" ClockFreeze(NodeFault) [Draw<DrawnFault>] Nothing "the wall clock stands still";
-    "elect-leader" ElectLeader(ElectLeader) [Repeat<DrawnElection>] Nothing "the preferred replica becomes the leader";
+    "elect-leader" ElectLeader(ElectLeader) [Repeat<DrawnElection>] Nothing "the preferred replica becomes the leader; with `unclean`, any running replica of a partition without one";
     "reassign" Reassign(Reassign) [] Nothing "a partition moves to other brokers";
     "create-topic" CreateTopic(Topic) [] Nothing "a topic is created";
     "delete-topic" DeleteTopic(TopicOnly) [] Nothing "a topic is deleted";

@@ -14,8 +14,8 @@
 //! | read.rs read_action.rs body.rs read_workload.rs read_values.rs table.rs references.rs words.rs | reading |
 //! | kafka_configs.rs | Kafka's configuration keys and their values |
 //! | overrides.rs | settings from the command line |
-//! | diagnostics.rs not_built.rs supported.rs | errors |
 //! | write.rs document.rs schema.rs | writing; changing any field; the JSON schema |
+//! | diagnostics.rs not_built.rs supported.rs operations.rs | errors |
 //! | catalog.rs | the scenarios that come with the program |
 
 mod action;
@@ -32,6 +32,7 @@ mod kafka_configs;
 mod marks;
 mod nemesis_rule;
 mod not_built;
+mod operations;
 mod overrides;
 mod partition_name;
 mod predicate;

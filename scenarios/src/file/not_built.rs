@@ -14,13 +14,7 @@ pub enum WordKind {
 /// Each word that cannot run yet, and what it needs. Remove the line when that is built: error messages, the JSON schema
 /// and the tables of docs/SCENARIO-FILES.md follow.
 pub const NOT_BUILT: &[(WordKind, &str, &str)] = &[
-    (WordKind::Action, "bit-rot", "corrupted disk blocks"),
-    (WordKind::Action, "elect-leader", "leader elections on request"),
     (WordKind::Action, "reassign", "reassignment of partitions"),
-    (WordKind::Action, "create-topic", "changes to topics during a run"),
-    (WordKind::Action, "delete-topic", "changes to topics during a run"),
-    (WordKind::Action, "alter-config", "changes to the configuration during a run"),
-    (WordKind::Action, "delete-records", "changes to topics during a run"),
     (WordKind::Action, "add-voter", "changes to the metadata quorum"),
     (WordKind::Action, "remove-voter", "changes to the metadata quorum"),
     (WordKind::Action, "add-broker", "changes to the set of brokers"),

@@ -87,7 +87,7 @@ impl<'a> References<'a> {
     /// Returns the replication factor and the number of partitions.
     fn check_topic(&self, value: &Value<'a>, name: &str, cluster: &Cluster) -> Option<(u32, u32)> {
         let topics = self.topics.borrow();
-        if let Some(topic) = topics.iter().find(|topic| topic.name == name) {
+        if let Some(topic) = topics.iter().filter(|topic| topic.name == name).max_by_key(|topic| topic.partitions) {
             return Some((topic.replication_factor, topic.partitions));
         }
         if let Some((_, partitions)) = internal_topics(cluster).into_iter().find(|(internal, _)| *internal == name) {

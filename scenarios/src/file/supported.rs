@@ -75,6 +75,14 @@ fn find_unsupported(scenario: &Scenario) -> Vec<(Vec<At<'_>>, Diagnostic)> {
         let word = rule.pool().word;
         look_up(WordKind::Action, word, vec![At::Key("nemesis"), At::Item(index), At::Key(word)]);
     }
+    let places = (0..scenario.steps.len()).map(|index| ("step", index)).chain((0..).map(|index| ("nemesis", index)));
+    for ((section, index), action) in places.zip(scenario.actions()) {
+        if let Err(why) = super::operations::check(scenario, &action) {
+            let error =
+                Diagnostic::new(DiagnosticKind::Unsupported, None, format!("this `{}` cannot run", action.word()));
+            found.push((vec![At::Key(section), At::Item(index), At::Key(action.word())], error.help(why)));
+        }
+    }
     for (key, problem) in unsupported_configs(ConfigScope::Broker, &scenario.cluster.config) {
         found.push((vec![At::Key("cluster"), At::Key("config"), At::Key(key)], problem));
     }

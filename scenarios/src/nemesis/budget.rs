@@ -65,6 +65,7 @@ struct Seats {
 
 impl FaultBudget {
     pub fn of(scenario: &Scenario) -> FaultBudget {
+        let scenario = &scenario.most_demanding();
         let brokers: BTreeSet<NodeId> = scenario.cluster.broker_ids().collect();
         let controllers: BTreeSet<NodeId> = scenario.cluster.controller_ids().collect();
         let setting =

@@ -158,3 +158,35 @@ fn brokers_take_the_racks_in_turn_and_so_do_controllers() {
     let cluster = scenario("").cluster;
     assert_eq!(cluster.nodes_in_rack("b"), vec![NodeId(2), NodeId(102)]);
 }
+
+#[test]
+fn a_wide_range_gives_each_order_of_magnitude_its_share() {
+    let scenario = scenario("[[nemesis]]\nclock-freeze = { nodes = \"all\", every = \"1ms\", for = \"1ms..100s\" }\n");
+    let mut counts = [0; 5];
+    for step in resolve(&scenario, streams(1)).steps {
+        counts[step.action.lasts().unwrap().0.as_millis().ilog10() as usize] += 1;
+    }
+    assert!(counts.iter().all(|count| (140..260).contains(count)), "{counts:?} of 1,000");
+}
+
+#[test]
+fn nemeses_keep_a_group_between_one_member_and_three_more_than_it_had() {
+    for (word, draws) in [("leave-group", 4), ("join-group", 3)] {
+        let group = "[[workload]]\nconsume = { topic = \"orders\", group = \"g\", members = 5 }";
+        let scenario = scenario(&format!("{group}\n[[nemesis]]\n{word} = {{ group = \"g\", every = \"1s\" }}\n"));
+        assert_eq!(resolve(&scenario, streams(1)).steps.len(), draws, "{word}");
+    }
+}
+
+#[test]
+fn the_budget_uses_the_highest_minimum_that_a_step_sets() {
+    let crashes = |min_isr: u32| {
+        let mut scenario = scenario(&format!(
+            "[[step]]\nat = \"50s\"\nalter-config = {{ topic = \"orders\", config = {{ min.insync.replicas = {min_isr} }} }}\n\
+             [[nemesis]]\ncrash = {{ nodes = \"any broker\", every = \"1s\", down = \"1m\" }}\n"
+        ));
+        scenario.cluster.config.clear();
+        resolve(&scenario, streams(1)).steps.len() - 1
+    };
+    assert_eq!([1, 2].map(crashes), [2, 1]);
+}

@@ -3,6 +3,7 @@
 mod groups;
 mod names;
 mod polls;
+mod recreated;
 mod value;
 
 pub use value::{digest, value_bytes, value_id};
@@ -28,6 +29,7 @@ pub struct Recorder {
 struct Inner {
     history: History,
     repeated: polls::Repeated,
+    attempts: recreated::Attempts,
     sessions: u32,
     clients: BTreeMap<SessionId, Arc<str>>,
     values: u64,
@@ -282,6 +284,7 @@ impl Recorder {
         self.with(|inner| {
             let mut history = std::mem::take(&mut inner.history);
             std::mem::take(&mut inner.repeated).insert_into(&mut history.ops);
+            recreated::assign(&inner.attempts, &mut history.ops);
             history
         })
     }

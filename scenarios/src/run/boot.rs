@@ -43,6 +43,13 @@ impl Setup {
         self.notes.lock().expect("a world has one thread")
     }
 
+    /// The scenario's topics that exist, each once.
+    pub(super) fn topics(&self) -> Vec<&file::Topic> {
+        let mut seen = std::collections::BTreeSet::new();
+        let exists = |name: &str| self.scene.shared.view(|view| view.topic_id(name).is_some());
+        self.scenario.all_topics().filter(|topic| exists(&topic.name) && seen.insert(&topic.name)).collect()
+    }
+
     pub(super) fn note_faults(&self, faults: &Faults<'_>) {
         self.notes().faults = faults.account().0;
     }

@@ -30,7 +30,7 @@ pub(super) async fn collect(setup: &Setup, recovery: Recovery<'_>) -> Evidence {
     readable.wait().await;
     canaries.extend(send_canaries(setup, |partition| late.contains(partition)).await);
     let mut reached_end = Vec::new();
-    for topic in &scenario.topics {
+    for topic in setup.topics() {
         let name = TopicName::from(topic.name.as_str());
         let read = |isolation| {
             let deadline = setup.admin.mono() + LONGEST_READ;
@@ -73,7 +73,7 @@ pub(super) async fn collect(setup: &Setup, recovery: Recovery<'_>) -> Evidence {
     let (faults, without_effect) = recovery.faults.account();
     setup.notes().faults = faults;
     let evidence = setup.notes().evidence(scenario, state, reached_end.into_iter().collect());
-    let partitions = scenario.topics.iter().flat_map(|topic| groups::partitions(setup, &topic.name));
+    let partitions = setup.topics().into_iter().flat_map(|topic| groups::partitions(setup, &topic.name));
     let unread = workload::unread(&evidence.context, partitions.map(|(_, id)| id));
     Evidence { without_effect, in_sync: recovery.in_sync.map(moment), ..evidence.lacking(unread) }
 }
@@ -88,7 +88,7 @@ async fn send_canaries(setup: &Setup, is_wanted: impl Fn(&TopicPartition) -> boo
     let session = scene.recorder.session();
     let mut ids = ProducerIds::new(scene, session);
     let mut canaries = Vec::new();
-    for topic in &setup.scenario.topics {
+    for topic in setup.topics() {
         let name = TopicName::from(topic.name.as_str());
         let Some(topic_id) = scene.shared.view(|view| view.topic_id(&topic.name)) else { continue };
         // A step may have added some.

@@ -93,6 +93,7 @@ fn core(cluster: &Cluster, scenario: &Scenario) -> BTreeSet<NodeId> {
     match scenario.run.heal {
         Heal::All => cluster.hosts.keys().copied().collect(),
         Heal::Core => {
+            let scenario = &scenario.most_demanding();
             let topics = scenario.topics.iter().map(|topic| rules::partition(scenario, Some(topic)));
             let internal = rules::coordinators(scenario).map(|kind| rules::coordinators_topic(scenario, kind));
             let spare = topics.chain(internal).map(|rules| rules.replication_factor.saturating_sub(rules.min_isr));

@@ -18,7 +18,7 @@ mod outcome;
 mod readable;
 mod refusals;
 mod replicas;
-mod rules;
+pub(crate) mod rules;
 #[cfg(test)]
 mod tests;
 mod time_limits;

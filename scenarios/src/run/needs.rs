@@ -93,7 +93,7 @@ pub(crate) fn unmet_needs(scenario: &Scenario, max_memory: Bytes) -> Vec<String>
     let mut traffic = Traffic::of(scenario);
     let mut unmet = Vec::new();
     let (mut memory, mut records, mut bytes, mut replicas) = (PER_RUN + traffic.operations * PER_OPERATION, 0, 0, 0);
-    for topic in &scenario.topics {
+    for topic in scenario.all_topics() {
         let (load, copies) = (*traffic.load(&topic.name), u128::from(topic.replication_factor));
         // Each replica's disk with its page cache, and the final read.
         memory += load.bytes * (4 * copies + 3) / 3 + load.records * (PER_RECORD + load.readers * PER_READ);

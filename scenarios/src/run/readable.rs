@@ -35,7 +35,7 @@ impl<'a> ReadablePartitions<'a> {
         let client = setup.scene.client(setup.admin.clone(), "final-reader");
         let mut asked = ReadablePartitions { setup, client, all: BTreeMap::new() };
         let view = &setup.scene.shared;
-        for topic in setup.scenario.topics.iter().filter(|topic| has_transactions(&setup.scenario, topic)) {
+        for topic in setup.topics().into_iter().filter(|topic| has_transactions(&setup.scenario, topic)) {
             let Some(id) = view.view(|view| view.topic_id(&topic.name)) else { continue };
             for index in 0..view.view(|view| view.partition_count(&topic.name)) {
                 let partition = i32::try_from(index).unwrap_or(0);

@@ -96,7 +96,7 @@ pub(super) fn time_for_cleanup(scenario: &Scenario) -> Option<Duration> {
 }
 
 /// The rules for the partitions of a topic, or the brokers' defaults.
-pub(super) fn partition(scenario: &Scenario, topic: Option<&Topic>) -> PartitionRules {
+pub(crate) fn partition(scenario: &Scenario, topic: Option<&Topic>) -> PartitionRules {
     let cluster = &scenario.cluster.config;
     let either = |topic_key: &str, cluster_key: &str| {
         topic.and_then(|topic| topic.config.get(topic_key)).or_else(|| cluster.get(cluster_key)).map(normalized)
@@ -124,7 +124,7 @@ fn normalized(value: &ConfigValue) -> ConfigValue {
 }
 
 /// The rules for the partitions of a coordinators' topic.
-pub(super) fn coordinators_topic(scenario: &Scenario, kind: CoordinatorKind) -> PartitionRules {
+pub(crate) fn coordinators_topic(scenario: &Scenario, kind: CoordinatorKind) -> PartitionRules {
     let cluster = &scenario.cluster;
     let topic = Topic::new(kind.topic(), cluster.offsets_partitions(), cluster.offsets_replicas());
     // A run is too short to fill a segment, so the cleaner has nothing to do.

@@ -1,12 +1,12 @@
 //! The second phase: clients work while faults happen.
 
 use super::boot::Setup;
-use super::rules;
 use crate::cluster::node_name;
 use crate::faults::Faults;
 use crate::file::{Predicate, Subject};
 use crate::nemesis::Schedule;
 use crate::recorder::START;
+use broker_types::TopicIdPartition;
 use checker::CheckResult;
 use std::time::Duration;
 
@@ -71,7 +71,8 @@ fn check(result: &mut CheckResult, setup: &Setup, condition: &Predicate) {
 /// The ISR of a partition, next to its minimum.
 fn isr(setup: &Setup, topic: &str, index: i32) -> Option<String> {
     let isr = setup.scene.shared.view(|view| Some(view.partition(topic, index)?.isr.clone()))?;
-    let min = rules::partition(&setup.scenario, setup.scenario.topics.iter().find(|one| one.name == topic)).min_isr;
+    let id = TopicIdPartition { topic: setup.scene.shared.view(|view| view.topic_id(topic))?, partition: index };
+    let min = setup.scene.shared.judge(|judge| judge.context().rules(id).min_isr)?;
     let relation = if isr.len() < min as usize { "below" } else { "with" };
     let names: Vec<String> = isr.into_iter().map(node_name).collect();
     Some(format!("the ISR of {topic}-{index} was [{}], {relation} min.insync.replicas={min}", names.join(", ")))

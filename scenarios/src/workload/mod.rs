@@ -157,7 +157,12 @@ pub(crate) fn clients(scenario: &Scenario, scene: &Scene) -> Vec<(String, Client
                 ("consumer", Box::new(main) as ClientMain)
             })),
             Workload::AdminChurn(workload) => clients.extend((0..workload.clients).map(|number| {
-                let topics: Vec<String> = scenario.topics.iter().map(|topic| topic.name.clone()).collect();
+                let topics: Vec<String> = scenario
+                    .topics
+                    .iter()
+                    .map(|topic| topic.name.clone())
+                    .filter(|name| !scenario.deletes(name))
+                    .collect();
                 let main = move |env, scene| admin_churn::admin_churn(env, scene, workload, topics.clone(), number);
                 ("admin", Box::new(main) as ClientMain)
             })),

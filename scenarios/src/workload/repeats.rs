@@ -3,6 +3,7 @@
 use super::Scene;
 use crate::recorder::value_id;
 use broker_wire::Request;
+use broker_wire::messages::convert::from_optional_uuid;
 use broker_wire::record_batch::split_fetched_batches;
 use bytes::Bytes;
 use checker::ValueId;
@@ -16,11 +17,20 @@ const MAX_BATCH_BYTES: usize = 1 << 30;
 pub(super) fn listener(scene: Scene) -> impl Fn(&Request) + Send + Sync {
     // The first value of each batch so far.
     let sent = Mutex::new(BTreeSet::new());
+    let deletes_topics = scene
+        .shared
+        .settings(|settings| settings.scenario.all_topics().any(|topic| settings.scenario.deletes(&topic.name)));
     move |request| match request {
         Request::EndTxn(end) => {
             scene.shared.judge(|judge| judge.end_requested(end.producer_id, end.producer_epoch, end.commit));
         }
         Request::Produce(produce) => {
+            for topic in produce.topic_data.iter().filter(|_| deletes_topics) {
+                let Some(id) = from_optional_uuid(topic.topic_id) else { continue };
+                for values in topic.partition_data.iter().filter_map(|one| values(one.records.as_ref()?)) {
+                    scene.recorder.attempted(id, values);
+                }
+            }
             let batches = produce
                 .topic_data
                 .iter()
@@ -42,6 +52,10 @@ fn values_without_idempotence(bytes: &Bytes) -> Option<Vec<ValueId>> {
     if bytes.get(43..51)? != (-1i64).to_be_bytes() {
         return None;
     }
+    values(bytes)
+}
+
+fn values(bytes: &Bytes) -> Option<Vec<ValueId>> {
     let batch = split_fetched_batches(bytes.clone()).ok()?.pop()?;
     Some(batch.records(MAX_BATCH_BYTES).ok()?.filter_map(|record| value_id(record.ok()?.value.as_deref())).collect())
 }

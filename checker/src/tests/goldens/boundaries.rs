@@ -71,6 +71,16 @@ fn trimmed(mut story: Story, at: i32, log_start: i64) -> (Story, Context) {
 }
 
 #[test]
+fn a_deletion_allows_only_the_loss_that_was_requested() {
+    // The log starts at offset 2, without the record of key 2 at offset 1.
+    let (story, _) = trimmed(compacted(&[(2, 3)]), 2, 2);
+    for (of, before, is_refused) in [(2, 2, false), (2, 1, true), (1, 2, true)] {
+        let ctx = Context { deleted_below: [(partition(of), Offset(before))].into(), ..ctx() };
+        assert_eq!(refuses("compacted-last-value", &story, &ctx), is_refused, "partition {of} below {before}");
+    }
+}
+
+#[test]
 fn records_below_the_log_start_may_be_missing_but_not_the_one_at_it() {
     // The log has no record of key 2, which was at offset 1.
     for (log_start, is_refused) in [(1, true), (2, false)] {

@@ -1,0 +1,103 @@
+//! Follows the topics and settings in the metadata log, and gives the judge the rules that result from them.
+
+use super::View;
+use crate::file::{Config, Scenario, Topic};
+use crate::run::rules;
+use broker_types::observation::ConfigChanged;
+use broker_types::{CoordinatorKind, NodeId, Observation, Offset, TopicIdPartition};
+use checker::{PartitionRules, SimTime, WhiteBox};
+use std::collections::BTreeMap;
+
+#[derive(Default)]
+pub(crate) struct Settings {
+    /// Its cluster has the current defaults of all brokers.
+    pub(crate) scenario: Scenario,
+    topics: BTreeMap<String, Config>,
+    brokers: BTreeMap<NodeId, Config>,
+    /// Until the traffic starts, the judge gets its rules from the scenario alone.
+    pub(crate) is_followed: bool,
+    /// The first offset of the last batch of the metadata log that changed `min.insync.replicas`.
+    pub(crate) min_isr_changed: Option<Offset>,
+}
+
+impl Settings {
+    /// Whether a topic, a broker or else the cluster has all these values.
+    pub(crate) fn has(&mut self, topic: Option<&str>, broker: Option<NodeId>, wanted: &Config) -> bool {
+        let config = self.config(topic, broker);
+        wanted.iter().all(|(key, value)| config.get(key).map(ToString::to_string) == Some(value.to_string()))
+    }
+
+    fn config(&mut self, topic: Option<&str>, broker: Option<NodeId>) -> &mut Config {
+        match (topic, broker) {
+            (Some(topic), _) => self.topics.entry(topic.to_owned()).or_default(),
+            (None, Some(broker)) => self.brokers.entry(broker).or_default(),
+            (None, None) => &mut self.scenario.cluster.config,
+        }
+    }
+
+    pub(super) fn replayed(&mut self, base: Offset, changes: &[Observation]) {
+        let is_min_isr = |fact: &Observation| matches!(fact, Observation::ConfigChanged(fact) if &*fact.key == "min.insync.replicas");
+        if self.is_followed && changes.iter().any(is_min_isr) {
+            self.min_isr_changed = self.min_isr_changed.max(Some(base));
+        }
+    }
+
+    /// Must be called after the view has got the fact, and before the judge does.
+    pub(super) fn observe(&mut self, at: SimTime, fact: &Observation, view: &View, judge: &mut WhiteBox) {
+        match fact {
+            Observation::TopicCreated(fact) => {
+                self.topics.remove(fact.name.as_str());
+            }
+            Observation::TopicDeleted(fact) => {
+                let is_kept = |name: &&String| self.is_own(name) && !self.scenario.deletes(name);
+                judge.context_mut().vanished_topics.extend(view.names.get(&fact.topic).filter(is_kept).cloned());
+            }
+            Observation::ConfigChanged(fact) => self.changed(at, fact, view, judge),
+            Observation::PartitionChanged(fact) if self.is_followed => {
+                if !judge.context().partitions.contains_key(&fact.partition)
+                    && let Some(rules) = self.rules(view, fact.partition)
+                {
+                    judge.rules_changed(at, fact.partition, rules);
+                }
+            }
+            _ => {}
+        }
+    }
+
+    fn changed(&mut self, at: SimTime, fact: &ConfigChanged, view: &View, judge: &mut WhiteBox) {
+        let topic = fact.topic.as_ref().map(|topic| topic.as_str());
+        let config = self.config(topic, fact.broker);
+        match fact.value.as_deref() {
+            Some(value) => config.insert(fact.key.to_string(), value.into()),
+            None => config.remove(&*fact.key),
+        };
+        if !self.is_followed {
+            return;
+        }
+        judge.context_mut().defaults = rules::partition(&self.scenario, None);
+        for id in view.partitions.keys().filter(|id| topic.is_none_or(|topic| view.topic_id(topic) == Some(id.topic))) {
+            if let Some(rules) = self.rules(view, *id).filter(|rules| *rules != judge.context().rules(*id)) {
+                judge.rules_changed(at, *id, rules);
+            }
+        }
+    }
+
+    /// Whether the scenario creates this topic.
+    pub(crate) fn is_own(&self, name: &str) -> bool {
+        self.scenario.all_topics().any(|topic| topic.name == name)
+    }
+
+    /// `None` for a deleted topic, and for one that a client created.
+    fn rules(&self, view: &View, id: TopicIdPartition) -> Option<PartitionRules> {
+        let name = view.names.get(&id.topic).filter(|name| view.topic_id(name) == Some(id.topic))?;
+        if let Some(kind) =
+            [CoordinatorKind::Group, CoordinatorKind::Transaction].into_iter().find(|kind| kind.topic() == name)
+        {
+            return Some(rules::coordinators_topic(&self.scenario, kind));
+        }
+        let replicas = u32::try_from(view.partitions.get(&id)?.replicas.len()).ok()?;
+        let topic =
+            Topic { config: self.topics.get(name).cloned().unwrap_or_default(), ..Topic::new(name, 1, replicas) };
+        self.is_own(name).then(|| rules::partition(&self.scenario, Some(&topic)))
+    }
+}

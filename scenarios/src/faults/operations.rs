@@ -1,0 +1,225 @@
+//! What an operator does to topics and settings during a run. The runner's own client sends the requests.
+//!
+//! An operation has an effect if the nodes report the change, whatever the answer was.
+
+use super::targets::describe;
+use super::{Due, Faults, Fired};
+use crate::cluster::{PartitionView, Shared, node_name};
+use crate::file::{Action, AddPartitions, AlterConfig, DeleteRecords, ElectLeader, FIRST_CONTROLLER_ID, Topic};
+use broker_client::{Admin, Client, ClientConfig, ClientError, NewTopic};
+use broker_env::SharedEnv;
+use broker_types::{NodeId, Offset, TopicId, TopicIdPartition, TopicName, TopicPartition};
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+use tokio::sync::oneshot;
+
+/// How often to look whether an operation has ended.
+const CHANGING: Duration = Duration::from_millis(20);
+/// `request.timeout.ms` of the operator.
+const ATTEMPT: Duration = Duration::from_secs(10);
+/// Changes of topics and settings are repeated until the faults end. Those of partitions get one [`ATTEMPT`].
+const PERSISTENCE: Duration = Duration::from_secs(24 * 3600);
+
+/// The name of the effect, or why there was none.
+type Effect = Result<&'static str, String>;
+
+/// An operation that has not ended.
+pub(super) struct Operation {
+    record: usize,
+    action: Action,
+    /// `None` for settings of brokers.
+    topic: Option<String>,
+    brokers: Vec<NodeId>,
+    /// `None` while it waits for an earlier operation.
+    effect: Option<oneshot::Receiver<Effect>>,
+}
+
+impl Operation {
+    fn is_of_partition(&self) -> bool {
+        matches!(self.action, Action::ElectLeader(_) | Action::DeleteRecords(_))
+    }
+
+    fn waits_for(&self, earlier: &Operation) -> bool {
+        self.topic == earlier.topic && (!earlier.is_of_partition() || matches!(self.action, Action::DeleteTopic(_)))
+    }
+}
+
+impl Faults<'_> {
+    pub(super) fn operate(&mut self, step: &Fired, action: Action) {
+        let mut brokers = Vec::new();
+        let (topic, target) = match &action {
+            Action::CreateTopic(topic) => (Some(topic.name.clone()), topic.name.clone()),
+            Action::DeleteTopic(one) => (Some(one.topic.clone()), one.topic.clone()),
+            Action::AddPartitions(one) => (Some(one.topic.clone()), one.topic.clone()),
+            Action::DeleteRecords(DeleteRecords { partition, before }) => {
+                let limit = before.map_or("the high watermark".to_owned(), |before| format!("offset {before}"));
+                (Some(partition.0.topic.to_string()), format!("{} below {limit}", partition.0))
+            }
+            Action::ElectLeader(ElectLeader { partition, unclean }) => {
+                let kind = if *unclean { "an unclean" } else { "a preferred" };
+                (Some(partition.0.topic.to_string()), format!("{kind} election for {}", partition.0))
+            }
+            Action::AlterConfig(AlterConfig { topic, node, config }) => {
+                brokers.extend(node.iter().flat_map(|node| self.resolve(node)).filter(|id| id.0 < FIRST_CONTROLLER_ID));
+                let owner = topic.clone().or_else(|| Some(describe(node.as_ref()?, &brokers)));
+                let values: Vec<String> = config.iter().map(|(key, value)| format!("{key}={value}")).collect();
+                (topic.clone(), format!("{} for {}", values.join(", "), owner.as_deref().unwrap_or("all brokers")))
+            }
+            other => unreachable!("`trial` refuses a scenario with `{}`, which is not built yet", other.word()),
+        };
+        let record = self.record(step, target);
+        self.operations.push(Operation { record, action, topic, brokers, effect: None });
+        if self.operations.len() == 1 {
+            self.advance_operations();
+        }
+    }
+
+    /// Records the operations that have ended, and starts those whose turn it is.
+    pub(super) fn advance_operations(&mut self) {
+        let now = self.cluster.world.now();
+        for mut operation in std::mem::take(&mut self.operations) {
+            if let Some(Ok(effect)) = operation.effect.as_mut().map(oneshot::Receiver::try_recv) {
+                self.records[operation.record].to = Some(now);
+                match effect {
+                    Ok(effect) => self.count(operation.record, effect),
+                    Err(why) => self.records[operation.record].target += &format!(" ({why})"),
+                }
+                continue;
+            }
+            if operation.effect.is_none() && !self.operations.iter().any(|earlier| operation.waits_for(earlier)) {
+                operation.effect = Some(self.begin(&operation));
+            }
+            self.operations.push(operation);
+        }
+        if !self.operations.is_empty() {
+            self.plan(now + CHANGING, Due::Operations);
+        }
+    }
+
+    fn begin(&self, operation: &Operation) -> oneshot::Receiver<Effect> {
+        let default_api_timeout = if operation.is_of_partition() { ATTEMPT } else { PERSISTENCE };
+        let mut config =
+            ClientConfig { request_timeout: ATTEMPT, default_api_timeout, ..self.scene.client_config("admin") };
+        let down: Vec<String> = self.conditions().down.into_iter().map(node_name).collect();
+        config.bootstrap.sort_by_key(|(host, _)| down.contains(host));
+        let (env, shared) = (self.admin.clone(), self.cluster.shared.clone());
+        let operator = Operator { admin: Client::new(env.clone(), config).admin(), env, shared };
+        let (action, brokers) = (operation.action.clone(), operation.brokers.clone());
+        let (done, effect) = oneshot::channel();
+        self.admin.go("operation", async move {
+            let _ = done.send(match &action {
+                Action::CreateTopic(topic) => operator.create(topic).await,
+                Action::DeleteTopic(one) => operator.delete(&one.topic).await,
+                Action::AddPartitions(change) => operator.grow(change).await,
+                Action::AlterConfig(change) => operator.alter(change, brokers).await,
+                Action::DeleteRecords(deletion) => operator.trim(deletion).await,
+                Action::ElectLeader(election) => operator.elect(election).await,
+                other => unreachable!("`{}` is not an operation", other.word()),
+            });
+        });
+        effect
+    }
+}
+
+struct Operator {
+    admin: Admin,
+    env: SharedEnv,
+    shared: Arc<Shared>,
+}
+
+fn effect(name: &'static str, has_happened: bool, answer: Result<(), ClientError>) -> Effect {
+    match answer {
+        _ if has_happened => Ok(name),
+        Ok(()) => Err("nothing changed".to_owned()),
+        Err(error) => Err(error.code.name().to_owned()),
+    }
+}
+
+impl Operator {
+    fn topic(&self, name: &str) -> Result<TopicId, &'static str> {
+        self.shared.view(|view| view.topic_id(name)).ok_or("no such topic")
+    }
+
+    fn partition(&self, name: &TopicPartition) -> Result<(TopicIdPartition, PartitionView), &'static str> {
+        let id = TopicIdPartition { topic: self.topic(name.topic.as_str())?, partition: name.partition };
+        Ok((id, self.shared.view(|view| view.partitions.get(&id).cloned()).ok_or("no such partition")?))
+    }
+
+    async fn create(&self, topic: &Topic) -> Effect {
+        // Such a request could arrive again after a later step has deleted the topic.
+        if self.topic(&topic.name).is_ok() {
+            return Err("the topic exists".to_owned());
+        }
+        let new_topic = NewTopic {
+            name: TopicName::from(topic.name.as_str()),
+            partitions: i32::try_from(topic.partitions).ok(),
+            replication_factor: i16::try_from(topic.replication_factor).ok(),
+            assignment: BTreeMap::new(),
+            config: topic.config.iter().map(|(key, value)| (key.clone(), value.to_string())).collect(),
+        };
+        let answer = self.admin.create_topic(&new_topic).await.map(drop);
+        let is_configured = self.shared.settings(|settings| settings.has(Some(&topic.name), None, &topic.config));
+        effect("topics created", self.topic(&topic.name).is_ok() && is_configured, answer)
+    }
+
+    async fn delete(&self, name: &str) -> Effect {
+        let id = self.topic(name)?;
+        let answer = self.admin.delete_topic_by_id(id).await;
+        effect("topics deleted", self.topic(name) != Ok(id), answer)
+    }
+
+    async fn grow(&self, change: &AddPartitions) -> Effect {
+        let count = || i32::try_from(self.shared.view(|view| view.partition_count(&change.topic))).unwrap_or(i32::MAX);
+        let after = count().saturating_add_unsigned(change.count);
+        let answer = self.admin.create_partitions(&change.topic.as_str().into(), after).await;
+        effect("topics changed", count() >= after, answer)
+    }
+
+    async fn alter(&self, change: &AlterConfig, brokers: Vec<NodeId>) -> Effect {
+        let topic = change.topic.as_deref();
+        let brokers = if change.node.is_some() { brokers.into_iter().map(Some).collect() } else { vec![None] };
+        let is_set = || {
+            self.shared.settings(|settings| brokers.iter().all(|broker| settings.has(topic, *broker, &change.config)))
+        };
+        let (was_set, mut answer) = (is_set(), Ok(()));
+        for broker in &brokers {
+            for (key, value) in &change.config {
+                let value = value.to_string();
+                answer = answer.and(match topic {
+                    Some(topic) => self.admin.set_topic_config(&topic.into(), key, Some(&value)).await,
+                    None => self.admin.set_broker_config(*broker, key, Some(&value)).await,
+                });
+            }
+        }
+        effect("settings changed", !was_set && is_set(), answer)
+    }
+
+    /// The request always has an offset, so that the judge can tell which records must stay.
+    async fn trim(&self, deletion: &DeleteRecords) -> Effect {
+        let (id, state) = self.partition(&deletion.partition.0)?;
+        let before = match deletion.before {
+            Some(before) => Offset(i64::try_from(before).unwrap_or(i64::MAX)),
+            None => state.leader.and_then(|leader| state.logs.get(&leader)).ok_or("no leader")?.high_watermark,
+        };
+        let start = || self.shared.view(|view| view.log_starts.get(&id).copied().unwrap_or_default());
+        let former = start();
+        self.shared.judge(|judge| judge.deletion_requested(id, before));
+        let answer = self.admin.delete_records(&deletion.partition.0, before).await;
+        effect("logs trimmed", former < before && before <= start(), answer)
+    }
+
+    async fn elect(&self, &ElectLeader { ref partition, unclean }: &ElectLeader) -> Effect {
+        let ((id, former), began) = (self.partition(&partition.0)?, self.env.mono());
+        if unclean {
+            self.shared.judge(|judge| judge.unclean_election_requested(id));
+        }
+        let answer = self.admin.elect_leader(&partition.0, unclean).await;
+        // Otherwise an attempt may have timed out on its way, and can still arrive.
+        if unclean && self.env.mono().since(began) < ATTEMPT / 2 {
+            self.shared.judge(|judge| judge.unclean_election_ended(id));
+        }
+        let (_, state) = self.partition(&partition.0)?;
+        effect("leaders elected", answer.is_ok() && state.leader_epoch > former.leader_epoch, answer)
+    }
+}

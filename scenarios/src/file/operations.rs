@@ -1,0 +1,132 @@
+//! Steps that change topics and settings: which of them a run can carry out and judge.
+
+use super::action::Action;
+use super::arguments::AlterConfig;
+use super::cluster::{Config, Topic};
+use super::kafka_configs::ConfigScope;
+use super::scenario::Scenario;
+use super::supported::check_value;
+use super::workload::{AdminChurn, Workload};
+use broker_core::metadata::{Support, TopicKey, UNCLEAN_LEADER_ELECTION};
+
+const MIN_ISR: &str = "min.insync.replicas";
+const FLUSH_KEYS: [&str; 2] = ["flush.messages", "log.flush.interval.messages"];
+
+impl Scenario {
+    /// Those of `[[topic]]`, then those that steps create. A name can appear more than once.
+    pub(crate) fn all_topics(&self) -> impl Iterator<Item = &Topic> {
+        let created = self.steps.iter().filter_map(|step| match &step.action {
+            Action::CreateTopic(topic) => Some(topic),
+            _ => None,
+        });
+        self.topics.iter().chain(created)
+    }
+
+    /// Whether a step deletes this topic.
+    pub(crate) fn deletes(&self, topic: &str) -> bool {
+        self.steps.iter().any(|step| matches!(&step.action, Action::DeleteTopic(one) if one.topic == topic))
+    }
+
+    /// The scenario with all topics that it ever has, each with the highest `min.insync.replicas` that it ever gets.
+    pub(crate) fn most_demanding(&self) -> Scenario {
+        let raise = |config: &mut Config, topic: Option<&String>, default: Option<i64>| {
+            let changes = self.steps.iter().filter_map(|step| match &step.action {
+                Action::AlterConfig(change) if change.topic.as_ref() == topic => number(&change.config, MIN_ISR),
+                _ => None,
+            });
+            let highest = changes.chain(number(config, MIN_ISR).or(default)).max()?;
+            config.insert(MIN_ISR.to_owned(), highest.to_string().as_str().into());
+            Some(highest)
+        };
+        let mut scenario = Scenario { topics: self.all_topics().cloned().collect(), ..self.clone() };
+        let default = raise(&mut scenario.cluster.config, None, None);
+        for topic in &mut scenario.topics {
+            raise(&mut topic.config, Some(&topic.name), default);
+        }
+        scenario
+    }
+}
+
+fn number(config: &Config, key: &str) -> Option<i64> {
+    config.get(key)?.to_string().trim().parse().ok()
+}
+
+/// Returns why the broker would refuse this action, or why the run could not be judged after it.
+pub(super) fn check(scenario: &Scenario, action: &Action) -> Result<(), String> {
+    let own = |topic: &str| match topic.starts_with("__") {
+        true => Err(format!("`{topic}` is an internal topic")),
+        false => Ok(()),
+    };
+    let unused = |topic: &str, uses: &dyn Fn(&Workload) -> bool| match scenario.workloads.iter().any(uses) {
+        true => Err(format!("the checks of a workload with transactions need the records of `{topic}`")),
+        false => own(topic),
+    };
+    match action {
+        Action::CreateTopic(topic) => check_creation(scenario, topic),
+        Action::DeleteTopic(one) => unused(&one.topic, &|workload| {
+            workload.transactional().is_some_and(|clients| clients.topics.contains(&one.topic))
+                || matches!(workload, Workload::Transform(transform) if transform.from == one.topic)
+        }),
+        Action::DeleteRecords(one) => {
+            let topic = one.partition.0.topic.as_str();
+            unused(topic, &|workload| matches!(workload, Workload::Transfer(bank) if bank.topic == topic))
+        }
+        Action::ElectLeader(one) if one.partition.0.topic.as_str() == "__cluster_metadata" => {
+            Err("the metadata quorum elects its leader by itself".to_owned())
+        }
+        Action::AlterConfig(change) => {
+            change.topic.as_deref().map_or(Ok(()), own)?;
+            change.config.iter().try_for_each(|(key, value)| {
+                check_change(scenario, change, key, &value.to_string()).map_err(|why| format!("`{key}`: {why}"))
+            })
+        }
+        _ => Ok(()),
+    }
+}
+
+fn check_creation(scenario: &Scenario, topic: &Topic) -> Result<(), String> {
+    let (name, brokers) = (&topic.name, scenario.cluster.brokers);
+    if topic.replication_factor > brokers {
+        return Err(format!(
+            "`{name}` needs {} replicas, but there are only {brokers} brokers",
+            topic.replication_factor
+        ));
+    }
+    if scenario.topics.iter().any(|other| other.name == *name) && !scenario.deletes(name) {
+        return Err(format!("`{name}` exists from the start, and no step deletes it"));
+    }
+    let churns = |one: &AdminChurn| (0..one.topics).any(|number| AdminChurn::topic(number) == *name);
+    if scenario.workloads.iter().any(|workload| matches!(workload, Workload::AdminChurn(one) if churns(one))) {
+        return Err(format!("`{name}` belongs to the workload `admin-churn`"));
+    }
+    topic.config.iter().try_for_each(|(key, value)| {
+        check_effect(ConfigScope::Topic, key, &value.to_string()).map_err(|why| format!("`{key}`: {why}"))
+    })
+}
+
+fn check_effect(scope: ConfigScope, key: &str, value: &str) -> Result<(), String> {
+    let known = match scope {
+        ConfigScope::Topic => TopicKey::find(key),
+        ConfigScope::Broker => {
+            TopicKey::of_broker_key(key).map(|(known, _)| known).filter(|known| known.is_dynamic(key))
+        }
+    };
+    match known.map(|known| known.support) {
+        None => Err("it cannot change while a broker runs".to_owned()),
+        Some(Support::Stored) => Err("it has no effect, because retention and compaction are not built".to_owned()),
+        Some(_) => check_value(scope, key, value),
+    }
+}
+
+fn check_change(scenario: &Scenario, change: &AlterConfig, key: &str, value: &str) -> Result<(), String> {
+    check_effect(if change.topic.is_some() { ConfigScope::Topic } else { ConfigScope::Broker }, key, value)?;
+    if change.node.is_some() && [MIN_ISR, UNCLEAN_LEADER_ELECTION].contains(&key) {
+        return Err("all nodes must use the same value; set it for a topic or the cluster".to_owned());
+    }
+    let topics = scenario.all_topics().filter(|topic| Some(&topic.name) == change.topic.as_ref());
+    let mut configs = topics.map(|topic| &topic.config).chain([&scenario.cluster.config, &change.config]);
+    if FLUSH_KEYS.contains(&key) && configs.any(|config| FLUSH_KEYS.iter().any(|key| number(config, key) == Some(1))) {
+        return Err("the checks of durability cannot follow a change to or from 1".to_owned());
+    }
+    Ok(())
+}
