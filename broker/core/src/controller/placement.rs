@@ -43,11 +43,11 @@ impl Rack {
 }
 
 impl Placer {
-    /// Uses every registered broker that is not shutting down.
+    /// Uses every registered broker that is not shutting down. As in Kafka, a shutdown has ended once the broker is fenced.
     pub(super) fn new(image: &MetadataImage, rng: &mut ChaCha8Rng) -> Self {
         let mut racks: BTreeMap<Option<Arc<str>>, Rack> = BTreeMap::new();
         let (mut brokers, mut unfenced) = (0, 0);
-        for registration in image.brokers().values().filter(|r| !r.in_controlled_shutdown) {
+        for registration in image.brokers().values().filter(|r| r.fenced || !r.in_controlled_shutdown) {
             let rack = racks.entry(registration.rack.clone()).or_default();
             brokers += 1;
             unfenced += usize::from(!registration.fenced);
