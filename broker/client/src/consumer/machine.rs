@@ -277,7 +277,12 @@ impl Machine {
                     && let Position::Validating(cursor) | Position::Fetching(cursor) = &mut assigned.position
                 {
                     (cursor.record_epoch, cursor.leader_epoch) = (None, None);
-                    assigned.position = Position::Fetching(*cursor);
+                    // Kafka's client keeps the offset, and so can skip the first records of the new topic.
+                    let reset = self.config.auto_offset_reset;
+                    assigned.position = match reset.timestamp().filter(|_| reset == super::AutoOffsetReset::Earliest) {
+                        Some(timestamp) => Position::Unknown { from: Some(cursor.offset), timestamp },
+                        None => Position::Fetching(*cursor),
+                    };
                 }
                 assigned.topic_id = leader.topic_id;
             }
