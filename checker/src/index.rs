@@ -235,9 +235,13 @@ impl<'a> Index<'a> {
 
     /// The send of `value` to `partition`.
     pub(crate) fn sender(&self, partition: TopicIdPartition, value: ValueId) -> Option<(u32, &'a Op, &'a Send)> {
-        let at = self.sent.find(self.ops, value)?;
-        let (op, send) = self.send(at);
-        (send.partition == partition).then_some((at, op, send))
+        // A record that went to a deleted topic, and then to its successor, has a send for each, one after the other.
+        let mut sends = (self.sent.find(self.ops, value)?..).map_while(|at| {
+            let op = self.ops.get(at as usize)?;
+            let OpKind::Send(send) = &op.kind else { return None };
+            (send.value == value).then_some((at, op, send))
+        });
+        sends.find(|(.., send)| send.partition == partition)
     }
 }
 

@@ -23,7 +23,8 @@ pub(crate) fn check(partition: TopicIdPartition, replicas: &[ReplicaEnd], ctx: &
         };
         report(LOG_READABLE, 1, replica.damage.clone().or_else(|| wrong_order(replica)));
         if let Some(starts) = &replica.epoch_starts {
-            report(EPOCH_CACHE, 1, wrong_epoch_starts(replica, starts));
+            let deleted = ctx.deleted_below.get(&partition).copied().unwrap_or_default();
+            report(EPOCH_CACHE, 1, wrong_epoch_starts(replica, starts, deleted));
         }
         if let Some(segments) = &replica.segments {
             let (checked, wrong) = indexes::check(segments, &replica.batches);
@@ -53,7 +54,8 @@ fn wrong_order(replica: &ReplicaEnd) -> Option<String> {
 }
 
 /// Finds an epoch whose start in the checkpoint is wrong. Epochs without a batch are legal: their leaders wrote nothing.
-fn wrong_epoch_starts(replica: &ReplicaEnd, starts: &[(LeaderEpoch, Offset)]) -> Option<String> {
+/// The checkpoint may leave out the offsets below `deleted`, which stay in their segment.
+fn wrong_epoch_starts(replica: &ReplicaEnd, starts: &[(LeaderEpoch, Offset)], deleted: Offset) -> Option<String> {
     let is_unordered = |pair: &&[(LeaderEpoch, Offset)]| pair[1].0 <= pair[0].0 || pair[1].1 <= pair[0].1;
     if let Some(pair) = starts.windows(2).find(is_unordered) {
         let [(first, from), (second, to)] = pair else { return None };
@@ -62,7 +64,8 @@ fn wrong_epoch_starts(replica: &ReplicaEnd, starts: &[(LeaderEpoch, Offset)]) ->
         ));
     }
     let mut former = None;
-    for batch in &replica.batches {
+    let from = starts.first().map_or(Offset::ZERO, |(_, start)| deleted.min(*start));
+    for batch in replica.batches.iter().filter(|batch| batch.last >= from) {
         if former == Some(batch.leader_epoch) {
             continue;
         }
@@ -70,7 +73,7 @@ fn wrong_epoch_starts(replica: &ReplicaEnd, starts: &[(LeaderEpoch, Offset)]) ->
         former = Some(batch.leader_epoch);
         let cached = starts.iter().find(|(epoch, _)| *epoch == batch.leader_epoch);
         let fits = match cached {
-            Some((_, start)) if is_first => *start <= batch.base,
+            Some((_, start)) if is_first => *start <= batch.base.max(from),
             Some((_, start)) => *start == batch.base,
             None => false,
         };

@@ -48,10 +48,6 @@ impl Settings {
             Observation::TopicCreated(fact) => {
                 self.topics.remove(fact.name.as_str());
             }
-            Observation::TopicDeleted(fact) => {
-                let is_kept = |name: &&String| self.is_own(name) && !self.scenario.deletes(name);
-                judge.context_mut().vanished_topics.extend(view.names.get(&fact.topic).filter(is_kept).cloned());
-            }
             Observation::ConfigChanged(fact) => self.changed(at, fact, view, judge),
             Observation::PartitionChanged(fact) if self.is_followed => {
                 if !judge.context().partitions.contains_key(&fact.partition)
