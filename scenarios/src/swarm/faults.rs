@@ -5,7 +5,7 @@ use super::grammar::{self, Word};
 use super::safety::{Safety, VICTIM};
 use super::targets;
 use super::values::Values;
-use crate::file::{Scenario, Trigger};
+use crate::file::{self, Action, EventKind, Scenario, Step, Target, Trigger};
 use crate::nemesis::Origin;
 use broker_types::Mark;
 
@@ -13,6 +13,9 @@ use broker_types::Mark;
 const CHANCES: &[(&str, u64)] = &[
     ("-client", 25),
     ("-group", 25),
+    ("-producer", 12),
+    ("alter-config", 15),
+    ("delete-", 15),
     ("crash", 35),
     ("power-loss", 40),
     ("pause", 20),
@@ -64,19 +67,43 @@ fn add_fault(scenario: &mut Scenario, word: Word, head: &str, dice: &mut Dice, s
         });
         steps.chain(draws).all(|action| safety.permits_action(action, &drawn.cluster))
     };
-    let drawn = [None, Some(VICTIM)].into_iter().find_map(|node| {
+    let first = (head.contains("\non = ") && dice.percent(70)).then_some(Target::EventNode);
+    let drawn = [first, Some(VICTIM)].into_iter().find_map(|node| {
         let mut values = Values::new(dice, scenario, safety);
         values.node = node;
         word.draw(head, &mut values, permits)
     });
     if let Some(drawn) = drawn {
+        let before = scenario.steps.len();
         scenario.steps.extend(drawn.steps);
         scenario.nemesis.extend(drawn.nemesis);
+        let again = scenario.steps.get(before).and_then(|step| creation_after(scenario, step, dice));
+        scenario.steps.extend(again);
+        // The draw was read without the settings, which a change of one can contradict.
+        if file::check_supported(super::NAME, "", scenario).is_err() {
+            scenario.steps.truncate(before);
+        }
     }
 }
 
-/// A line with `at` or `when`.
+/// Creates a deleted topic again, so that its clients have something to do.
+fn creation_after(scenario: &Scenario, step: &Step, dice: &mut Dice) -> Option<Step> {
+    let Action::DeleteTopic(deleted) = &step.action else { return None };
+    let topic = scenario.topics.iter().find(|topic| topic.name == deleted.topic)?.clone();
+    let mut trigger = step.trigger.clone();
+    if let Trigger::At(at) = &mut trigger {
+        at.0 = scenario.run.duration.0.min(at.0 + std::time::Duration::from_millis(dice.spread(1, 10_000)));
+    }
+    Some(Step { trigger, action: Action::CreateTopic(topic), required: false })
+}
+
+/// A line with `at`, `when` or `on`.
 fn trigger(scenario: &Scenario, dice: &mut Dice) -> String {
+    // Predicates cover the marks.
+    let facts = EventKind::all().filter(|kind| !matches!(kind, EventKind::Mark(_)));
+    if let Some(event) = dice.pick(facts).filter(|_| dice.percent(20)) {
+        return format!("on = {{ event = '{event}', nth = {} }}", dice.spread(1, 12));
+    }
     if dice.percent(30)
         && let Some(predicate) = predicate(scenario, dice)
     {
@@ -94,7 +121,8 @@ fn trigger(scenario: &Scenario, dice: &mut Dice) -> String {
 }
 
 fn predicate(scenario: &Scenario, dice: &mut Dice) -> Option<String> {
-    Some(match dice.between(1, 4) {
+    Some(match dice.between(0, 4) {
+        0 => format!("group({}).lag >= {}", targets::group(scenario, dice)?, dice.spread(1, 30)),
         1 => format!("{}.acked >= {}", targets::partition(scenario, dice)?, dice.spread(4, 60)),
         2 => format!("{}.leader-epoch >= {}", targets::partition(scenario, dice)?, dice.spread(1, 3)),
         _ => format!("mark({}) >= {}", dice.pick(Mark::ALL)?, dice.spread(1, 4)),

@@ -58,7 +58,8 @@ impl Safety {
 
     fn permits_fault(self, word: &str, cost: Cost, target: &Target, cluster: &Cluster) -> bool {
         let is_controller = matches!(target, Target::Controller(_) | Target::AnyController | Target::ActiveController);
-        let is_mixed = cluster.is_combined() || matches!(target, Target::AnyNode | Target::All | Target::Rack(_));
+        let is_mixed = cluster.is_combined()
+            || matches!(target, Target::AnyNode | Target::All | Target::Rack(_) | Target::EventNode);
         let destroys_disk = DESTROY_DISKS.contains(&word);
         // No draw may lose committed metadata, so at most one voter of at least three loses its disk.
         let is_spare_voter = cluster.controller_ids().count() >= 3 && [VICTIM, Target::Controller(1)].contains(target);

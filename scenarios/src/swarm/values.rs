@@ -56,6 +56,9 @@ impl<'a> Values<'a> {
             ("group", "string") => targets::group(scenario, dice)?.into(),
             ("rack", "string") => dice.pick(&scenario.cluster.racks)?.clone().into(),
             ("replication-factor", _) => scenario.cluster.brokers.min(3).into(),
+            ("config", _) if self.safety.allows_losses() && dice.percent(60) => {
+                toml::Table::from_iter([("min.insync.replicas".to_owned(), dice.of([1, 2, 3]).into())]).into()
+            }
             ("config", _) => Value::try_from(settings::of_topic(dice, self.safety)).ok()?,
             ("ppm", _) => (dice.spread(100, 20_000) as i64 * dice.of([1, 1, -1])).into(),
             ("groups", "array") => {
