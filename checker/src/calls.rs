@@ -4,7 +4,7 @@ use crate::history::SimTime;
 use broker_types::{GroupId, MemberId, NodeId, Offset, ProducerId, TopicIdPartition, TopicPartition, TransactionalId};
 use std::time::Duration;
 
-/// A request that sets or restarts a timeout.
+/// A request that sets or restarts a timeout, or can have an effect although its response is lost.
 #[derive(Clone, PartialEq, Eq, Debug)]
 #[non_exhaustive]
 pub enum Sent {
@@ -14,6 +14,10 @@ pub enum Sent {
     Contact { group: GroupId, member: MemberId },
     /// InitProducerId.
     InitProducer { id: TransactionalId, timeout: Duration },
+    /// A static member joins as a new member. `instance` is the name of its client, and `member` is empty in the classic protocol.
+    Instance { group: GroupId, instance: String, member: MemberId },
+    /// TxnOffsetCommit.
+    Offsets { group: GroupId, producer: ProducerId },
 }
 
 /// Where a request went, and when.

@@ -8,7 +8,7 @@ use broker_types::{
     CoordinatorKind, GroupId, GroupState, LeaderEpoch, NodeId, Observation, ProducerEpoch, ProducerId,
     TransactionState, TransactionalId,
 };
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 /// A partition of a coordinators' topic.
 type Home = (CoordinatorKind, i32);
@@ -24,6 +24,8 @@ pub(crate) struct CoordinatorLosses {
     groups: BTreeMap<GroupId, Group>,
     transactions: BTreeMap<TransactionalId, Transactional>,
     owners: BTreeMap<ProducerId, TransactionalId>,
+    /// The groups for which each producer has sent offsets.
+    offsets: BTreeMap<ProducerId, BTreeSet<GroupId>>,
     /// Expiries and late requests.
     events: Vec<LedgerEntry>,
 }
@@ -142,6 +144,10 @@ impl CoordinatorLosses {
         }
     }
 
+    pub(crate) fn offsets_sent(&mut self, producer: ProducerId, group: GroupId) {
+        self.offsets.entry(producer).or_default().insert(group);
+    }
+
     pub(crate) fn end_requested(&mut self, producer: ProducerId, epoch: ProducerEpoch, commit: bool) {
         if let Some(known) = self.owners.get(&producer).and_then(|id| self.transactions.get_mut(id)) {
             known.requests.retain(|request| (request.ask.0, request.ask.1) == (producer, epoch));
@@ -257,7 +263,9 @@ impl CoordinatorLosses {
                 let lost = Lost::Marker { partition: set.id(), producer, offsets: open.offsets };
                 ledger.push(LedgerEntry { lost, since: open.since, ..cause });
             }
-            for group in set.coordinator.into_iter().flat_map(|kind| self.groups_in((kind, set.id().partition))) {
+            // KIP-447: a coordinator withholds only the pending offsets. Its other groups go on.
+            let groups = set.coordinator.into_iter().flat_map(|kind| self.groups_in((kind, set.id().partition)));
+            for group in groups.filter(|group| self.offsets.get(&producer).is_some_and(|own| own.contains(*group))) {
                 ledger.push(LedgerEntry { lost: Lost::GroupMarker { group: group.as_str().to_owned() }, ..cause });
             }
         }

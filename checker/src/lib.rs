@@ -16,6 +16,7 @@ mod end_state;
 mod exactly_once;
 mod examples;
 mod exchanges;
+mod fencing;
 mod findings;
 mod groups;
 mod history;

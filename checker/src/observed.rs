@@ -8,6 +8,7 @@ use crate::context::{Context, Excuse, Loss, LossKind};
 use crate::coordinator_losses::CoordinatorLosses;
 use crate::end_state::{ClientFailure, ClientRole, EndState};
 use crate::exchanges::Exchange;
+use crate::fencing::Fencing;
 use crate::findings::{Findings, Source};
 use crate::groups::Groups;
 use crate::history::{SimTime, ValueId};
@@ -48,6 +49,7 @@ pub struct WhiteBox {
     timeouts: Timeouts,
     surroundings: Surroundings,
     coordinator_losses: CoordinatorLosses,
+    fencing: Fencing,
     retries: Vec<LedgerEntry>,
     /// The time of the latest observation.
     latest: SimTime,
@@ -107,6 +109,7 @@ impl WhiteBox {
             timeouts: Timeouts::default(),
             surroundings: Surroundings::default(),
             coordinator_losses: CoordinatorLosses::default(),
+            fencing: Fencing::default(),
             retries: Vec::new(),
             latest: SimTime::default(),
         }
@@ -127,6 +130,7 @@ impl WhiteBox {
         self.latest = at;
         self.timeouts.check(&self.ctx, &self.surroundings, &self.partitions.sets, at, &mut self.findings);
         self.note_fencing(at, fact);
+        self.fencing.observe(at, fact);
         if !self.coordinator_losses.observe(at, node, fact) {
             return;
         }
@@ -310,7 +314,11 @@ impl WhiteBox {
 
     /// A client sent a request.
     pub fn sent(&mut self, at: SimTime, request: Sent) {
-        self.timeouts.sent(at, request);
+        match request {
+            Sent::Instance { group, instance, member } => self.fencing.claimed(at, group, instance, member),
+            Sent::Offsets { group, producer } => self.coordinator_losses.offsets_sent(producer, group),
+            request => self.timeouts.sent(at, request),
+        }
     }
 
     /// Checks what a client received.
@@ -386,8 +394,24 @@ impl WhiteBox {
             {
                 self.coordinator_losses.has_aborted(&id.as_str().into(), failure.since, failure.at)
             }
-            _ => true,
+            _ => self.fencing.has_displaced(failure) || self.had_unreported_state(failure),
         }
+    }
+
+    /// Whether the error can come from a deposed coordinator, or from a deletion that a crashed one did not report.
+    fn had_unreported_state(&self, failure: &ClientFailure) -> bool {
+        let is_deletion = matches!(failure.code, ErrorCode::GroupIdNotFound | ErrorCode::InvalidProducerIdMapping);
+        let home = match &failure.role {
+            ClientRole::Producer(id) => self.coordinator_losses.home(CoordinatorKind::Transaction, id),
+            ClientRole::Member(group) if is_deletion => {
+                self.coordinator_losses.home(CoordinatorKind::Group, group.as_str())
+            }
+            ClientRole::Member(_) => return false,
+        };
+        find_home(&self.partitions.sets, home).is_some_and(|set| {
+            let (from, to) = (failure.since, failure.at);
+            set.terms.had_deposed_leader(from, to) || is_deletion && set.terms.changed_leader(from, to)
+        })
     }
 
     /// A client sent EndTxn.

@@ -22,7 +22,7 @@ pub(super) fn listener(
     let client = Arc::new((scene, client_id));
     move |node, request| {
         let sent = client.0.now();
-        if let Some(request) = convert(request) {
+        for request in convert(request).into_iter().chain(claim(request)) {
             client.0.shared.judge(|judge| judge.sent(sent, request));
         }
         let (asked, client) = (Asked::of(request)?, client.clone());
@@ -69,6 +69,21 @@ fn convert(request: &Request) -> Option<Sent> {
         },
         _ => return None,
     })
+}
+
+/// What a request can take from other clients: an instance id, or the stable offsets of a group.
+fn claim(request: &Request) -> Option<Sent> {
+    let (group, instance, member) = match request {
+        Request::JoinGroup(body) if body.member.as_str().is_empty() => {
+            (&body.group, &body.group_instance, &body.member)
+        }
+        Request::ConsumerGroupHeartbeat(body) if body.member_epoch == 0 => (&body.group, &body.instance, &body.member),
+        Request::TxnOffsetCommit(body) => {
+            return Some(Sent::Offsets { group: body.group.clone(), producer: body.producer_id });
+        }
+        _ => return None,
+    };
+    Some(Sent::Instance { group: group.clone(), instance: instance.as_deref()?.to_owned(), member: member.clone() })
 }
 
 /// The part of a request that its response does not repeat.

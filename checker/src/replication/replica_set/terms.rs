@@ -102,6 +102,19 @@ impl Terms {
         self.terms.values().next_back().map(|term| self.undecided(term, term.log.end())).unwrap_or_default()
     }
 
+    /// Whether a leader went on after its successor had begun, between these times.
+    pub(crate) fn had_deposed_leader(&self, from: SimTime, to: SimTime) -> bool {
+        self.terms.iter().any(|(epoch, term)| {
+            let mut later = self.terms.range(epoch.next()..);
+            later.any(|(_, next)| next.began.max(from) < term.ended.min(to))
+        })
+    }
+
+    /// Whether a term other than the first began between these times.
+    pub(crate) fn changed_leader(&self, from: SimTime, to: SimTime) -> bool {
+        self.terms.values().skip(1).any(|term| (from..=to).contains(&term.began))
+    }
+
     fn undecided(&self, term: &Term, end: Offset) -> BTreeMap<ProducerId, Undecided> {
         let mut batches: Vec<_> = self
             .batches

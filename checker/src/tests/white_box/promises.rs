@@ -7,12 +7,12 @@ use TransactionState::{CompleteAbort, CompleteCommit, Ongoing, PrepareAbort, Pre
 use broker_types::observation::TopicCreated;
 use broker_types::{TopicPartition, Uuid};
 
-const OFFSETS: TopicIdPartition = TopicIdPartition { topic: Uuid(901), partition: 0 };
+pub(super) const OFFSETS: TopicIdPartition = TopicIdPartition { topic: Uuid(901), partition: 0 };
 const STATES: TopicIdPartition = TopicIdPartition { topic: Uuid(902), partition: 0 };
 const TIMEOUT: Duration = Duration::from_secs(9);
 
 /// The same fact about another partition.
-fn of(partition: TopicIdPartition, mut event: Event) -> Event {
+pub(super) fn of(partition: TopicIdPartition, mut event: Event) -> Event {
     match &mut event {
         Says(.., Observation::PartitionChanged(fact)) => fact.partition = partition,
         Says(.., Observation::BecameLeader(fact)) => fact.partition = partition,
@@ -24,7 +24,7 @@ fn of(partition: TopicIdPartition, mut event: Event) -> Event {
     event
 }
 
-fn elected(kind: CoordinatorKind, node: i32, epoch: i32) -> Vec<Event> {
+pub(super) fn elected(kind: CoordinatorKind, node: i32, epoch: i32) -> Vec<Event> {
     let home = if kind == CoordinatorKind::Group { OFFSETS } else { STATES };
     vec![
         Says(101, 0, TopicCreated { topic: home.topic, name: kind.topic().into() }.into()),

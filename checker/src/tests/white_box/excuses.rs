@@ -1,0 +1,87 @@
+//! What explains a fenced client or a stalled group, and what does not.
+
+use super::promises::{OFFSETS, elected, of};
+use super::*;
+use crate::{Awaited, Canary, ClientFailure, ClientRole, Sent, converged};
+use Event::{Sends, Waits};
+use TransactionState::{CompleteAbort, CompleteCommit, Dead, Empty, Ongoing, PrepareAbort};
+use broker_types::ErrorCode;
+
+/// Whether the error is a violation, although a broker has crashed. The client works between `before` and `after`.
+fn is_violation(role: ClientRole, code: ErrorCode, before: &[Event], after: &[Event]) -> bool {
+    let judge = observe(ctx(), &[before, &[Waits(10), Down(1)], after].concat());
+    let (since, at) = (SimTime(9_000_000_000), SimTime(20_000_000_000));
+    let mut failure = ClientFailure { client: "member-1".to_owned(), role, code, since, at, was_disturbed: false };
+    failure.was_disturbed = judge.can_follow_from_fault(&failure);
+    fired(&converged(&EndState { client_failures: vec![failure], ..EndState::default() }, &ctx())) == ["fatal-error"]
+}
+
+#[test]
+fn a_producer_is_fenced_only_after_its_own_epoch_has_ended() {
+    let own = |state| transaction("transfer", 50, 0, state, &[]);
+    let before = [elected(CoordinatorKind::Transaction, 3, 6), vec![own(CompleteAbort), own(Ongoing)]].concat();
+    let fails = |after: &[Event]| {
+        is_violation(ClientRole::Producer("transfer".to_owned()), ErrorCode::ProducerFenced, &before, after)
+    };
+    for state in [PrepareAbort, Empty, Dead] {
+        assert!(!fails(&[own(state)]), "{state:?}");
+        assert!(fails(&[transaction("other", 51, 0, state, &[])]), "{state:?} of another id");
+        assert!(fails(&[Waits(20), own(state)]), "{state:?} after the error");
+    }
+    assert!(fails(&[own(CompleteCommit)]));
+    let successor = elected(CoordinatorKind::Transaction, 2, 7);
+    assert!(fails(&[&[Down(3)], &successor[..]].concat()), "a new coordinator keeps the epoch");
+    assert!(!fails(&successor), "the deposed coordinator still answers");
+}
+
+#[test]
+fn a_member_is_fenced_only_by_another_one_with_its_instance_id() {
+    let joins = |instance: &str, member: &str| {
+        Sends(Sent::Instance { group: "billing".into(), instance: instance.to_owned(), member: member.into() })
+    };
+    let fails = |first, second| {
+        let role = ClientRole::Member("billing".into());
+        is_violation(role, ErrorCode::FencedInstanceId, &[joins("member-1", first)], &[second])
+    };
+    assert!(!fails("", joins("member-1", "")));
+    assert!(!fails("a", joins("member-1", "b")));
+    assert!(fails("a", joins("member-1", "a")));
+    assert!(fails("", joins("member-2", "")));
+}
+
+#[test]
+fn a_group_is_missing_only_after_it_was_empty() {
+    let fails = |name| {
+        let (before, after) = (group("billing", 1, GroupState::Stable), group(name, 2, GroupState::Empty));
+        is_violation(ClientRole::Member("billing".into()), ErrorCode::GroupIdNotFound, &[before], &[after])
+    };
+    assert_eq!(["billing", "stock"].map(fails), [false, true]);
+}
+
+#[test]
+fn a_lost_marker_blocks_only_the_group_whose_offsets_it_decides() {
+    let mut story = elected(CoordinatorKind::Group, 2, 3);
+    story.extend([
+        group("billing", 1, GroupState::Stable),
+        group("stock", 1, GroupState::Stable),
+        Sends(Sent::Offsets { group: "billing".into(), producer: ProducerId(50) }),
+        Sends(Sent::Offsets { group: "stock".into(), producer: ProducerId(51) }),
+        of(OFFSETS, stamped(0, stamp(50, 0, Some(0)), true)),
+        Says(1, 0, appended(OFFSETS, 0, 3, 0, ReplicaRole::Follower)),
+        of(OFFSETS, Says(101, 0, changed(Some(2), 3, 4, &[2]))),
+        of(OFFSETS, stamped(1, stamp(50, 0, None), true)),
+        Says(2, 0, watermark(OFFSETS, 3, 2, 2, ReplicaRole::Leader)),
+        Down(2),
+        of(OFFSETS, Says(101, 0, changed(Some(1), 4, 5, &[1]))),
+        of(OFFSETS, Says(1, 0, leads(4, 1, &[1]))),
+    ]);
+    let mut unclean = ctx();
+    unclean.defaults = PartitionRules { unclean_election: true, min_isr: 1, ..unclean.defaults };
+    let ctx = Context { ledger: Some(observe(unclean.clone(), &story).ledger()), ..unclean };
+    let may_stall = |name: &str| {
+        let awaited = Awaited { group: Some(name.into()), partition: Some(data()), ..Awaited::default() };
+        let canaries = vec![Canary { what: "read".to_owned(), error: Some("it stopped".to_owned()), awaited }];
+        fired(&converged(&EndState { canaries, ..EndState::default() }, &ctx)).is_empty()
+    };
+    assert_eq!(["billing", "stock"].map(may_stall), [true, false], "{:?}", ctx.ledger);
+}
