@@ -120,6 +120,7 @@ const CATALOG: &[(&str, &str)] = embedded![
     "transactions/group-coordinator-power-loss",
     "transactions/rebalance-inside-transaction",
     "transactions/paused-producer",
+    "transactions/zombie-producers",
     "transactions/crashed-copier",
     "transactions/exhausted-producer-epochs",
     "transactions/expired-record-in-transaction",

@@ -34,14 +34,23 @@ pub(super) fn run(env: SharedEnv, scene: Scene, workload: ListAppend, number: u3
             topics.iter().flat_map(|topic| (0..topic.partitions).map(|number| partition(topic, number))).collect();
         let interval = workload.rate.interval() * workload.clients.max(1);
         let mut stop = scene.stop.clone();
-        while !*stop.borrow_and_update() {
+        'producers: while !*stop.borrow_and_update() {
             let (session, mut producer) = producers.next().await;
             let mut consumer = Consumer::new(&client, consume::config(Isolation::ReadCommitted));
             consumer.assign(&partitions);
             while !*stop.borrow_and_update() {
                 let Some(mut open) = Recorded::begin(&producers, session, &mut producer).await else { break };
-                for _ in 0..workload.ops_per_transaction {
-                    if rng.next_u32().is_multiple_of(2) {
+                let is_zombie = workload.zombies.ppm > 0 && workload.zombies.draw(&mut rng);
+                let fenced_after = is_zombie.then(|| rng.next_u32() % (workload.ops_per_transaction + 1));
+                for done in 0..=workload.ops_per_transaction {
+                    if fenced_after == Some(done) {
+                        drop(producers.next().await);
+                    }
+                    if done == workload.ops_per_transaction {
+                        break;
+                    }
+                    // A zombie always writes, because a client commits an empty transaction without a request.
+                    if (is_zombie && done == 0) || rng.next_u32().is_multiple_of(2) {
                         let key = rng.next_u32() % workload.keys;
                         let topic = &topics[key as usize % topics.len()];
                         let partition = i32::try_from(key as usize / topics.len()).unwrap_or(0) % topic.partitions;
@@ -54,6 +63,12 @@ pub(super) fn run(env: SharedEnv, scene: Scene, workload: ListAppend, number: u3
                     for (invoked, poll) in polls_of(&polled, false, &seeked(&polled.events), asked_at(&env, &scene)) {
                         scene.recorder.polled(session, invoked, returned, poll);
                     }
+                }
+                if is_zombie {
+                    open.end(true).await;
+                    env.sleep(interval).await;
+                    // Its fatal error is expected.
+                    continue 'producers;
                 }
                 if !open.end(!workload.abort.draw(&mut rng)).await {
                     break;

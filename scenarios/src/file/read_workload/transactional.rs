@@ -75,6 +75,7 @@ pub(super) fn read_list_append<'a>(value: &Value<'a>, references: &References<'a
         transaction_version: fields
             .or("transaction-version", defaults.transaction_version, |value| value.integer(0..=2)),
         abort: fields.or("abort", defaults.abort, Value::parse),
+        zombies: fields.or("zombies", defaults.zombies, Value::parse),
         topics: topics?,
     };
     fields.finish();

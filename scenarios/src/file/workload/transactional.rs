@@ -157,6 +157,10 @@ pub struct ListAppend {
     /// The share of transactions that the clients abort.
     #[schemars(default)]
     pub abort: Proportion,
+    /// The share of transactions in which another producer takes over the `transactional.id`. The fenced one goes on
+    /// writing, and tries to commit.
+    #[schemars(default)]
+    pub zombies: Proportion,
 }
 
 impl ListAppend {
@@ -173,6 +177,7 @@ impl ListAppend {
             timeout: default_transaction_timeout(),
             transaction_version: newest_transaction_version(),
             abort: Proportion::default(),
+            zombies: Proportion::default(),
         }
     }
 }
