@@ -84,8 +84,10 @@ pub(super) fn counts(scenario: &Scenario) -> Edits {
 pub(super) fn rates(scenario: &Scenario) -> Edits {
     Edits::replacing(Node::full(scenario), |field| {
         let ("workload", Node::Text(text)) = (field.section, field.value) else { return None };
-        let rate = text.strip_suffix("/s")?.parse::<u64>().ok().filter(|rate| *rate > LOWEST_RATE)?;
-        Some(Node::Text(format!("{}/s", (rate / 5).max(LOWEST_RATE))))
+        let (count, unit) = text.split_once('/')?;
+        let period = format!("1{unit}").parse::<SimDuration>().ok()?;
+        let rate = count.parse::<u64>().ok()?.checked_mul(1_000_000_000)?.checked_div(period.nanos())?;
+        (rate > LOWEST_RATE).then(|| Node::Text(format!("{}/s", (rate / 5).max(LOWEST_RATE))))
     })
 }
 

@@ -11,7 +11,7 @@ const LARGE: &str = r#"
 name = "large"
 cluster = { brokers = 5, config = { "min.insync.replicas" = 2, "replica.lag.time.max.ms" = 9000 } }
 topic = [{ name = "a", partitions = 4 }, { name = "b" }]
-workload = [{ produce = { topic = "a", clients = 3, compression = "lz4" } }, { consume = { topic = "b" } }]
+workload = [{ produce = { topic = "a", clients = 3, rate = "6001/m", compression = "lz4" } }, { consume = { topic = "b" } }]
 step = [{ at = "20s", wipe = { node = "broker-5", down = "1s" } }, { at = "30s", pause = { node = "broker-1", for = "1s" } }]
 nemesis = [{ crash = { nodes = "any broker", every = "5s..9s", down = "1s" } }]
 "#;
