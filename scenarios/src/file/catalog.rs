@@ -154,6 +154,7 @@ const CATALOG: &[(&str, &str)] = embedded![
     "time/clock-drift",
     "time/clock-step-controller",
     "regressions/core-without-transaction-log",
+    "regressions/crash-before-producer-id",
     "regressions/fenced-only-member",
     "regressions/full-fetch-waits",
     "regressions/group-after-lost-records",

@@ -59,3 +59,12 @@ fn a_clock_step_counts_towards_the_retention_of_offsets() {
     };
     assert_eq!(["1h", "167h", "169h"].map(retention), [None, Some(3_600_000), Some(0)]);
 }
+
+#[test]
+fn a_crash_ends_the_request_for_a_producer_id() {
+    let scenario = crate::file::find("crash-before-producer-id").unwrap().scenario;
+    for seed in 1..=2 {
+        let report = super::run(&scenario, seed, &super::Options::default());
+        assert_eq!(report.exit_code(), 0, "{:?}", report.reasons);
+    }
+}

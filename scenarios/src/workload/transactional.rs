@@ -59,8 +59,14 @@ impl Producers<'_> {
     /// Creates a producer, and repeats this until it succeeds. By then, the transaction of the last one has ended. The session is that
     /// of the producer.
     pub(super) async fn next(&self) -> (SessionId, TransactionalProducer) {
+        self.next_with(|_| {}).await
+    }
+
+    /// The same, and passes the session of each attempt to `started` before its first request.
+    pub(super) async fn next_with(&self, started: impl Fn(SessionId)) -> (SessionId, TransactionalProducer) {
         loop {
             let session = self.scene.recorder.session();
+            started(session);
             self.worked_at.store(self.scene.now().0, Ordering::Relaxed);
             let config = TransactionalConfig {
                 transactional_id: self.id.clone(),

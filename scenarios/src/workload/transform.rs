@@ -48,11 +48,14 @@ pub(super) fn run(env: SharedEnv, scene: Scene, workload: Transform, id: String,
         while let Some(order) = next_membership(&mut orders).await {
             // Another producer may have fenced the last one. With a new one, a new consumer continues from the group's offsets.
             members.set_awaited_producer(number, Some(&id));
-            let (session, producer) = producers.next().await;
+            // The process can crash during InitProducerId. Its successor then needs the session to end that request.
+            let replace_session = |session| {
+                if let Some(former) = members.set_session(number, session) {
+                    scene.recorder.abandon(former, scene.now());
+                }
+            };
+            let (session, producer) = producers.next_with(replace_session).await;
             members.set_awaited_producer(number, None);
-            if let Some(former) = members.set_session(number, session) {
-                scene.recorder.abandon(former, scene.now());
-            }
             transformer.work(session, producer, &name, &mut rng, || *orders.borrow() == order).await;
         }
         members.finished(number);
