@@ -93,7 +93,7 @@ impl Record {
 
     /// Adds the faults that never fired, which a report does not have.
     pub(super) fn add_schedule(&mut self, scenario: &Scenario, seed: u64) {
-        let schedule = crate::nemesis::resolve(scenario, |name| sim::Seed(seed).stream(&format!("nemesis/{name}")));
+        let schedule = crate::run::schedule(scenario, seed);
         for step in &schedule.steps {
             self.faults.entry(step.action.word().to_owned()).or_default();
         }
