@@ -272,6 +272,7 @@ pub(super) fn describe_topic_partitions(node: &Node, via: &Via, body: &DescribeT
             continue;
         };
         described.topic_id = to_uuid(topic.id);
+        described.is_internal = name.is_internal();
         let first = from.as_ref().filter(|(first, _)| *first == name).map_or(0, |(_, index)| *index);
         for (index, partition) in topic.partitions.range(first..) {
             if left == 0 {
