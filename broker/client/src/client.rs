@@ -129,6 +129,8 @@ pub(crate) struct Core {
     /// Receives every Metadata response.
     metadata_listener: OnceLock<Listener>,
     exchange_listener: ExchangeListener,
+    /// The names in the last Metadata response, if requests ask for all topics.
+    all_topics: Mutex<Option<Vec<TopicName>>>,
     rng: Mutex<ChaCha8Rng>,
     closed: AtomicBool,
 }
@@ -143,6 +145,7 @@ impl Client {
             features,
             rng: Mutex::new(env.entropy("client/nodes")),
             metadata: Mutex::default(),
+            all_topics: Mutex::default(),
             refresh: Signal::default(),
             changed: watch::Sender::new(0),
             listeners: Mutex::default(),
@@ -223,6 +226,38 @@ impl Client {
     /// must not use the client. Only the first listener is used.
     pub fn on_call(&self, listener: impl Fn(NodeId, &Request) -> Option<ResponseListener> + Send + Sync + 'static) {
         self.core.exchange_listener.set_for_calls(Box::new(listener));
+    }
+
+    /// Asks for all topics in each further Metadata request, as a consumer that matches a pattern itself must.
+    pub fn watch_all_topics(&self) {
+        lock(&self.core.all_topics).get_or_insert_default();
+        self.core.refresh_soon();
+    }
+
+    /// Returns the sorted names of the cluster's topics. Empty before the first response after [`Client::watch_all_topics`].
+    #[must_use]
+    pub fn all_topics(&self) -> Vec<TopicName> {
+        lock(&self.core.all_topics).clone().unwrap_or_default()
+    }
+
+    /// Sends one request to the bootstrap server with this index, in the highest common version up to `max_version`.
+    ///
+    /// # Errors
+    /// If there is no such server, or no response within `request.timeout.ms`. The request is not repeated.
+    pub async fn call(&self, server: u16, max_version: i16, request: Request) -> Result<Response, ClientError> {
+        let (core, api) = (&self.core, request.api_key());
+        let Some((host, port)) = core.config.bootstrap.get(usize::from(server)).cloned() else {
+            return Err(ClientError::definite(ErrorCode::BrokerNotAvailable, format!("no bootstrap server {server}")));
+        };
+        let (node, address) = (NodeId(-1 - i32::from(server)), NodeAddress { host, port, rack: None });
+        let deadline = core.env.mono() + core.config.request_timeout;
+        core.lane.call_up_to(max_version, node, &address, api, deadline, |_| request).await.map_err(|error| {
+            if error.is_definite() {
+                ClientError::definite(error.code(), api.name())
+            } else {
+                ClientError::indeterminate(error.code(), api.name())
+            }
+        })
     }
 
     /// Requests new metadata, without waiting for it.
@@ -316,10 +351,12 @@ impl Core {
         let asked_at = self.env.mono();
         let deadline = asked_at + self.config.request_timeout;
         let create = self.config.allow_auto_create_topics;
+        let wants_all = lock(&self.all_topics).is_some();
         let make = |_| {
             let topics = topics.iter().map(|t| MetadataRequestTopic::default().with_name(Some(to_topic_name(t))));
-            let ask =
-                MetadataRequest::default().with_topics(Some(topics.collect())).with_allow_auto_topic_creation(create);
+            let ask = MetadataRequest::default()
+                .with_topics((!wants_all).then(|| topics.collect()))
+                .with_allow_auto_topic_creation(create);
             Request::Metadata(ask)
         };
         match self.lane.call(node, &address, ApiKey::Metadata, deadline, make).await? {
@@ -328,7 +365,15 @@ impl Core {
                 if !error.is_none() || answer.brokers.is_empty() {
                     return Err(CallError::Malformed);
                 }
-                let answer = read_metadata(&answer);
+                let mut answer = read_metadata(&answer);
+                if wants_all {
+                    let mut names: Vec<_> = answer.topics.iter().map(|(name, _)| name.clone()).collect();
+                    names.sort_unstable();
+                    answer.topics.retain(|(name, _)| topics.contains(name));
+                    let missing = topics.iter().filter(|name| names.binary_search(name).is_err());
+                    answer.topics.extend(missing.map(|name| (name.clone(), Err(ErrorCode::UnknownTopicOrPartition))));
+                    *lock(&self.all_topics) = Some(names);
+                }
                 if let Some(listener) = self.metadata_listener.get() {
                     let topics =
                         answer.topics.iter().filter_map(|(name, topic)| Some((name.clone(), topic.clone().ok()?)));

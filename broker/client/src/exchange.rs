@@ -40,7 +40,8 @@ impl Limits {
             Request::Produce(request) => (request.timeout_ms, 0, 0),
             Request::Fetch(request) => {
                 let partitions = request.topics.iter().flat_map(|topic| &topic.partitions);
-                let largest = partitions.map(|partition| partition.partition_max_bytes).max().unwrap_or(0);
+                // A request of a session may list none, and keeps the earlier limits.
+                let largest = partitions.map(|partition| partition.partition_max_bytes).max().unwrap_or(i32::MAX);
                 (request.max_wait_ms, request.max_bytes, largest)
             }
             Request::CreateTopics(request) => (request.timeout_ms, 0, 0),

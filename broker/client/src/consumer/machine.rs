@@ -33,6 +33,10 @@ pub(super) trait View {
     fn leader(&self, partition: &TopicPartition) -> Option<Leader>;
     /// Whether a request can be sent to `node` now. If not, starts to connect.
     fn is_ready(&mut self, node: NodeId) -> bool;
+    /// Whether `node` has left the cluster, or the last connection to it failed.
+    fn is_down(&mut self, _node: NodeId) -> bool {
+        false
+    }
 }
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -321,7 +325,8 @@ impl Machine {
                     out.push(Output::EpochEnd { token, node, partition: name.clone(), leader_epoch, epoch });
                 }
                 Position::Fetching(cursor) if !assigned.is_paused => {
-                    assigned.preferred = assigned.preferred.filter(|(_, until)| *until > now);
+                    assigned.preferred =
+                        assigned.preferred.filter(|(node, until)| *until > now && !view.is_down(*node));
                     let node = assigned.preferred.map_or(leader.node, |(node, _)| node);
                     let busy = self.fetches.values().any(|asked| asked.node == node);
                     if !busy && view.is_ready(node) {
@@ -412,6 +417,7 @@ impl Machine {
             log_start: response.log_start,
             leader_epoch: part.leader_epoch,
             served_by: asked.node,
+            is_from_follower: assigned.preferred.is_some_and(|(node, _)| node == asked.node),
             asked_at: asked.at,
             records: 0,
             isolation: self.config.isolation,

@@ -7,6 +7,7 @@
 mod fetched;
 pub(crate) mod group;
 mod machine;
+mod session;
 #[cfg(test)]
 mod tests;
 
@@ -20,7 +21,7 @@ use broker_wire::messages::convert::{
     from_broker_id, from_error_code, from_leader_epoch, from_offset, from_uuid, text, to_leader_epoch,
     to_optional_uuid, to_topic_name,
 };
-use broker_wire::messages::fetch_request::{FetchPartition, FetchTopic};
+use broker_wire::messages::fetch_request::{FetchPartition, FetchTopic, ForgottenTopic};
 use broker_wire::messages::list_offsets_request::ListOffsetsPartition;
 use broker_wire::messages::offset_for_leader_epoch_request::{OffsetForLeaderPartition, OffsetForLeaderTopic};
 use broker_wire::messages::{
@@ -32,6 +33,7 @@ use bytes::Bytes;
 use fetched::Aborted;
 use group::{CommittedPartition, OffsetAndMetadata};
 use machine::{FetchAnswer, FetchPart, Leader, Machine, Output, View};
+use session::Session;
 use std::collections::BTreeMap;
 use std::ops::ControlFlow;
 use std::time::Duration;
@@ -77,6 +79,8 @@ pub struct ConsumerConfig {
     pub max_poll_records: usize,
     /// `client.rack`. Empty for none.
     pub client_rack: String,
+    /// Whether fetches list only the partitions that have changed (KIP-227). Unlike in Kafka, it is off by default.
+    pub fetch_sessions: bool,
 }
 
 impl Default for ConsumerConfig {
@@ -90,6 +94,7 @@ impl Default for ConsumerConfig {
             fetch_max_wait: Duration::from_millis(500),
             max_poll_records: 500,
             client_rack: String::new(),
+            fetch_sessions: false,
         }
     }
 }
@@ -139,6 +144,8 @@ pub struct FetchFacts {
     pub leader_epoch: Option<LeaderEpoch>,
     /// The broker that responded.
     pub served_by: NodeId,
+    /// The leader had sent the consumer to that broker, whose high watermark may be behind (KIP-392).
+    pub is_from_follower: bool,
     /// When the request was sent, on this client's monotonic clock. The response is at least as new.
     pub asked_at: MonoTime,
     /// The number of records that this poll returned.
@@ -203,11 +210,14 @@ pub struct Consumer {
     machine: Machine,
     asked: BTreeMap<u64, Asked>,
     alarm: Alarm,
+    sessions: BTreeMap<NodeId, Session>,
+    /// The number of fetches to each node that could not have returned records of all their partitions.
+    turns: BTreeMap<NodeId, usize>,
 }
 
 /// A request in flight, needed to read its response.
 enum Asked {
-    Fetch(Vec<FetchPart>),
+    Fetch(NodeId, Vec<FetchPart>),
     /// With the leader epoch in the request.
     Offset(Option<LeaderEpoch>),
     /// With the leader epoch in the request.
@@ -226,7 +236,16 @@ impl Consumer {
         let lane = core.new_lane(core.config.request_timeout);
         core.listen(&lane.inbox);
         let alarm = Alarm::new(&*core.env);
-        Consumer { client: client.clone(), lane, config, machine, asked: BTreeMap::new(), alarm }
+        Consumer {
+            client: client.clone(),
+            lane,
+            config,
+            machine,
+            asked: BTreeMap::new(),
+            alarm,
+            sessions: BTreeMap::new(),
+            turns: BTreeMap::new(),
+        }
     }
 
     /// Replaces the assigned partitions. Partitions that were already assigned keep their position.
@@ -360,11 +379,16 @@ impl Consumer {
     fn answered(&mut self, now: MonoTime, token: u64, answer: Answer, out: &mut Vec<Output>) {
         match self.asked.remove(&token) {
             None => {}
-            Some(Asked::Fetch(parts)) => {
+            Some(Asked::Fetch(node, parts)) => {
                 let answer = answer.and_then(|response| match response {
-                    Response::Fetch(response) => self.read_fetch(&parts, response),
+                    Response::Fetch(response) => self.read_fetch(node, &parts, response),
                     _ => Err(CallError::Malformed),
                 });
+                if answer.is_err()
+                    && let Some(session) = self.sessions.get_mut(&node)
+                {
+                    session.restart();
+                }
                 self.machine.fetched(now, token, answer, out);
             }
             Some(Asked::Offset(current)) => {
@@ -402,7 +426,7 @@ impl Consumer {
             Output::RefreshMetadata => return Ok(()),
         };
         let asked = match &output {
-            Output::Fetch { parts, .. } => Asked::Fetch(parts.clone()),
+            Output::Fetch { parts, .. } => Asked::Fetch(node, parts.clone()),
             Output::EpochEnd { leader_epoch, .. } => Asked::EpochEnd(*leader_epoch),
             Output::ListOffset { leader_epoch, .. } => Asked::Offset(*leader_epoch),
             Output::RefreshMetadata => return Ok(()),
@@ -412,7 +436,7 @@ impl Consumer {
         let address = address.ok_or((token, CallError::NotSent))?;
         let link = self.lane.link(node, &address);
         let (api, request) = match output {
-            Output::Fetch { parts, .. } => (ApiKey::Fetch, self.fetch_request(&parts)),
+            Output::Fetch { parts, .. } => (ApiKey::Fetch, self.fetch_request(node, parts)),
             Output::ListOffset { partition, timestamp, leader_epoch, .. } => {
                 let part = ListOffsetsPartition {
                     partition: partition.partition,
@@ -447,7 +471,28 @@ impl Consumer {
         link.send(api, version, &request, Reply::Inbox(token)).map_err(failed)
     }
 
-    fn fetch_request(&self, parts: &[FetchPart]) -> Request {
+    fn fetch_request(&mut self, node: NodeId, mut parts: Vec<FetchPart>) -> Request {
+        let mut body = FetchRequest::default();
+        let count = parts.len().max(1);
+        if i64::from(self.config.fetch_max_bytes) / (count as i64) < self.config.max_partition_fetch_bytes.into() {
+            // The first partitions can fill the response, so each comes first in turn (KIP-74).
+            let turn = self.turns.entry(node).or_default();
+            parts.rotate_left(*turn % count);
+            *turn += 1;
+        }
+        if self.config.fetch_sessions && parts.iter().all(|part| part.topic_id.is_some()) {
+            let session = self.sessions.entry(node).or_default();
+            let (changed, forgotten) = session.changes(&parts);
+            let forgotten = forgotten.iter().map(|part| {
+                ForgottenTopic::default()
+                    .with_topic(to_topic_name(&part.partition.topic))
+                    .with_topic_id(to_optional_uuid(part.topic_id))
+                    .with_partitions(vec![part.partition.partition])
+            });
+            (body.session_id, body.session_epoch, body.forgotten_topics_data) =
+                (session.id, session.epoch, forgotten.collect());
+            parts = changed;
+        }
         let mut topics: Vec<FetchTopic> = Vec::new();
         for part in parts {
             let name = to_topic_name(&part.partition.topic);
@@ -457,7 +502,6 @@ impl Consumer {
                 .with_fetch_offset(part.offset.0)
                 .with_partition_max_bytes(self.config.max_partition_fetch_bytes);
             match topics.last_mut() {
-                // The partitions are sorted by topic.
                 Some(topic) if topic.topic == name => topic.partitions.push(partition),
                 _ => topics.push(
                     FetchTopic::default()
@@ -467,8 +511,7 @@ impl Consumer {
                 ),
             }
         }
-        // There is no fetch session (KIP-227), because it saves little with a few partitions.
-        let body = FetchRequest::default()
+        let body = body
             .with_max_wait_ms(i32::try_from(self.config.fetch_max_wait.as_millis()).unwrap_or(i32::MAX))
             .with_min_bytes(self.config.fetch_min_bytes)
             .with_max_bytes(self.config.fetch_max_bytes)
@@ -478,7 +521,12 @@ impl Consumer {
         Request::Fetch(body)
     }
 
-    fn read_fetch(&self, asked: &[FetchPart], response: FetchResponse) -> Result<Vec<FetchAnswer>, CallError> {
+    fn read_fetch(
+        &mut self,
+        node: NodeId,
+        asked: &[FetchPart],
+        response: FetchResponse,
+    ) -> Result<Vec<FetchAnswer>, CallError> {
         if !from_error_code(response.error_code).is_none() {
             return Err(CallError::Malformed);
         }
@@ -527,6 +575,9 @@ impl Consumer {
         if better {
             self.client.core.announce();
         }
+        if let Some(session) = self.sessions.get_mut(&node) {
+            session.complete(response.session_id, &mut answers);
+        }
         Ok(answers)
     }
 }
@@ -545,6 +596,11 @@ impl View for ClusterView<'_> {
         let known = topic.partitions.get(&partition.partition)?;
         let node = known.leader.filter(|node| self.cache.nodes().contains_key(node))?;
         Some(Leader { node, epoch: known.leader_epoch, topic_id: topic.id })
+    }
+
+    fn is_down(&mut self, node: NodeId) -> bool {
+        let link = self.cache.nodes().get(&node).map(|address| self.lane.link(node, address));
+        link.is_none_or(|link| matches!(link.readiness(), Readiness::DownUntil(_)))
     }
 
     fn is_ready(&mut self, node: NodeId) -> bool {
