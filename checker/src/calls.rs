@@ -1,5 +1,6 @@
 //! What clients sent to coordinators, and what brokers answered. Clients report it, so a broken broker cannot bend it.
 
+use crate::answer::Answer;
 use crate::history::SimTime;
 use broker_types::{GroupId, MemberId, NodeId, Offset, ProducerId, TopicIdPartition, TopicPartition, TransactionalId};
 use std::time::Duration;
@@ -43,6 +44,8 @@ pub enum Received {
     PendingOffset { group: GroupId, partition: TopicPartition, producer: ProducerId },
     /// OffsetFetch with `require_stable` succeeded for a partition, or was refused with UNSTABLE_OFFSET_COMMIT.
     StableOffset { group: GroupId, partition: TopicPartition, is_refused: bool },
+    /// The response to a query or to an administrative request.
+    Answer(Answer),
 }
 
 /// What a fetch response contains about the transactions of one partition.

@@ -147,6 +147,9 @@ pub struct Poll {
     pub is_final: bool,
     /// The position was set by a seek, an assignment or an out-of-range reset since the session's last poll of the partition.
     pub after_seek: bool,
+    /// The leader had sent the consumer to this follower, whose high watermark may be behind (KIP-392).
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_from_follower: bool,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]

@@ -7,6 +7,7 @@
 //!
 //! Each returns one [`CheckResult`] per check of [`CHECKS`]. [`verdict`] combines them.
 
+mod answer;
 mod calls;
 mod conditions;
 mod context;
@@ -29,6 +30,7 @@ mod ledger;
 mod linearizability;
 mod observed;
 mod ordering;
+mod queries;
 mod recorded;
 mod registration;
 mod registry;
@@ -39,6 +41,9 @@ mod timeouts;
 mod transactions;
 mod verdict;
 
+pub use answer::{
+    Answer, DescribedGroup, DescribedMember, DescribedPartition, DescribedProducer, Found, LogAnswer, LogQuery,
+};
 pub use calls::{Call, FetchedPartition, Received, Sent};
 pub use checker_histories::readers::decode as decode_history;
 pub use checker_histories::{Conventions, Level};

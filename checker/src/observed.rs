@@ -2,7 +2,8 @@
 
 mod operations;
 
-use crate::calls::{Call, Received, Sent};
+use crate::answer::Answer;
+use crate::calls::{Call, FetchedPartition, Received, Sent};
 use crate::conditions::{Conditions, Surroundings};
 use crate::context::{Context, Excuse, Loss, LossKind};
 use crate::coordinator_losses::CoordinatorLosses;
@@ -16,6 +17,7 @@ use crate::isr::eligible::EligibleLeaders;
 use crate::isr::proposals::Proposals;
 use crate::isr::registrations::Registrations;
 use crate::ledger::{LedgerEntry, Lost, Reason};
+use crate::queries::Queries;
 use crate::registry::{Evidence, LOG_MATCHING, METADATA_LOG_MATCHING};
 use crate::replication::cleanup;
 use crate::replication::quorum::Quorum;
@@ -46,6 +48,7 @@ pub struct WhiteBox {
     groups: Groups,
     transactions: Transactions,
     stability: Stability,
+    queries: Queries,
     timeouts: Timeouts,
     surroundings: Surroundings,
     coordinator_losses: CoordinatorLosses,
@@ -106,6 +109,7 @@ impl WhiteBox {
             groups: Groups::default(),
             transactions: Transactions::default(),
             stability: Stability::default(),
+            queries: Queries::default(),
             timeouts: Timeouts::default(),
             surroundings: Surroundings::default(),
             coordinator_losses: CoordinatorLosses::default(),
@@ -131,6 +135,7 @@ impl WhiteBox {
         self.timeouts.check(&self.ctx, &self.surroundings, &self.partitions.sets, at, &mut self.findings);
         self.note_fencing(at, fact);
         self.fencing.observe(at, fact);
+        self.queries.observe(at, node, &self.coordinator_losses, fact);
         if !self.coordinator_losses.observe(at, node, fact) {
             return;
         }
@@ -327,7 +332,13 @@ impl WhiteBox {
         let home =
             |group: &str| find_home(&self.partitions.sets, self.coordinator_losses.home(CoordinatorKind::Group, group));
         match received {
-            Received::Records(fetched) => self.stability.fetched(ctx, out, call, fetched),
+            Received::Records(fetched) => {
+                self.stability.fetched(ctx, out, call, fetched);
+                let &FetchedPartition { partition, log_start, high_watermark, .. } = fetched;
+                let answer = Answer::Bounds { partition, log_start, high_watermark };
+                self.queries.check(ctx, out, &self.stability, call, &answer);
+            }
+            Received::Answer(answer) => self.queries.check(ctx, out, &self.stability, call, answer),
             Received::PendingOffset { group, .. } | Received::StableOffset { group, .. } => {
                 let Some(home) = home(group.as_str()) else { return };
                 self.stability.coordinator_answered(ctx, out, call, home, received);
@@ -353,6 +364,7 @@ impl WhiteBox {
     /// The process of `node` ended. Its page cache is kept.
     pub fn node_down(&mut self, node: NodeId, at: SimTime) {
         self.groups.node_down(node);
+        self.queries.node_down(at, node);
         for set in &mut self.partitions.sets {
             set.node_down(node, at);
         }

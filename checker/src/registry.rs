@@ -412,6 +412,18 @@ checks! {
         "A fetch of stable offsets was answered or refused wrongly",
         "With require_stable, an offset fetch is refused while an open transaction has an offset for the partition, and not while no transaction is open.",
         "OffsetFetch; KIP-447 (UNSTABLE_OFFSET_COMMIT)";
+    LOG_ANSWERS = WhiteBox "log-answers",
+        "A broker's answer does not follow from its log",
+        "The offsets, epochs and producers that a broker returns follow from its log at some moment of the request, and it refuses exactly the requests for another leader or epoch.",
+        "ListOffsets, OffsetForLeaderEpoch, DescribeProducers, Fetch; KIP-207, KIP-320, KIP-734";
+    DESCRIBED_STATE = WhiteBox "described-state",
+        "A description differs from the committed state",
+        "A description or list of partitions, groups, transactions or the quorum shows a state that was committed.",
+        "Metadata, DescribeTopicPartitions, DescribeGroups, ConsumerGroupDescribe, DescribeTransactions, DescribeQuorum";
+    REQUEST_RULES = WhiteBox "request-rules",
+        "A request got the wrong result",
+        "An invalid or outdated request is refused with Kafka's error code, and a valid one has its effect.",
+        "the error codes of each API; KIP-98, KIP-339, KIP-345, KIP-496, KIP-848";
     COMMITTED_ON_DISK = WhiteBox "committed-on-disk" loss,
         "No disk has a committed record any more",
         "In the end, at least one replica has every committed record on its disk.",

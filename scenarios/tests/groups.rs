@@ -1,5 +1,7 @@
 //! Consumer groups in whole runs.
 
+mod clients;
+
 use checker::{CheckOutcome, Verdict};
 use scenarios::file;
 use scenarios::run::{Options, run};

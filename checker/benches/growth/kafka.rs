@@ -65,6 +65,7 @@ fn polls(sends: u64, history: &mut History) {
                     isolation: Isolation::ReadUncommitted,
                     is_final: reader == 2,
                     after_seek: position == 0,
+                    is_from_follower: false,
                 };
                 let id = history.ops.len() as u64;
                 let (invoked, session) = (SimTime(sends * 1000 + 100_000 + id), SessionId(100 + reader));

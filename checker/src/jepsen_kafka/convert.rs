@@ -294,6 +294,7 @@ impl<'a> Converter<'a> {
                         isolation: Isolation::ReadCommitted,
                         is_final: false,
                         after_seek: false,
+                        is_from_follower: false,
                     }));
                 }
                 Ok(())

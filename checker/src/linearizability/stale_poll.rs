@@ -27,6 +27,7 @@ pub(crate) fn check(index: &Index<'_>, ctx: &Context) -> CheckResult {
         let mut highest: Option<(Offset, SimTime, u32)> = None;
         let mut count = 0;
         let mut polls = view.polls.clone();
+        polls.retain(|at| !index.poll(*at).1.is_from_follower);
         polls.sort_by_key(|at| index.op(*at).invoked);
         for at in polls {
             let (op, poll) = index.poll(at);

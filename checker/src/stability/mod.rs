@@ -11,7 +11,7 @@ use crate::findings::{Findings, Source};
 use crate::registry::{ABORTED_TRANSACTIONS, LAST_STABLE_OFFSET};
 use crate::replication::replica_set::ReplicaSet;
 use crate::verdict::about;
-use broker_types::{NodeId, Observation, TopicIdPartition};
+use broker_types::{NodeId, Observation, Offset, TopicIdPartition};
 use fetches::Decisions;
 use log::TransactionLog;
 use offsets::PendingOffsets;
@@ -79,6 +79,26 @@ impl Stability {
             let what = format!("a wrong list of aborted transactions for a fetch from offset {fetch_offset}");
             report(ABORTED_TRANSACTIONS, fetch_offset, what, wrong);
         }
+    }
+
+    /// The lowest and the highest last stable offset that the broker can have had with these ends of its log. They differ only
+    /// if a part of the log is unknown, or was loaded or truncated.
+    pub(crate) fn last_stable(
+        &self,
+        partition: TopicIdPartition,
+        call: Call,
+        log_start: Offset,
+        high_watermark: Offset,
+    ) -> (Offset, Offset) {
+        let log = self.partitions.get(&partition).and_then(|partition| partition.logs.get(&call.broker));
+        let Some(log) = log.filter(|log| log.rewritten < call.sent) else { return (Offset::ZERO, high_watermark) };
+        let open = || log.open_at(high_watermark);
+        let binding = open().filter(|span| span.first >= log_start && !span.end.is_below(log.settled));
+        let lowest = open().map(|span| span.first).fold(high_watermark, Offset::min);
+        (
+            if log.gaps.is_empty() { lowest } else { Offset::ZERO },
+            binding.map(|span| span.first).fold(high_watermark, Offset::min),
+        )
     }
 
     /// A coordinator answered a request about offsets. `home` has the records of the group.

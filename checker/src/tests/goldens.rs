@@ -63,6 +63,7 @@ impl Story {
             isolation: Isolation::ReadUncommitted,
             is_final,
             after_seek: position == 0,
+            is_from_follower: false,
         };
         self.op(session, Outcome::Ok, OpKind::Poll(poll))
     }

@@ -251,6 +251,7 @@ impl Cluster {
             isolation,
             is_final,
             after_seek,
+            is_from_follower: false,
         };
         self.positions.insert((session, at), (next, false));
         self.op(session, Outcome::Ok, lasts, OpKind::Poll(poll));

@@ -11,6 +11,7 @@ mod mutations;
 mod operations;
 mod progress;
 mod promises;
+mod queries;
 mod transactions;
 
 use super::reference::partition;

@@ -96,6 +96,7 @@ fn final_read(values: &[u64]) -> OpKind {
         isolation: Isolation::ReadUncommitted,
         is_final: true,
         after_seek: false,
+        is_from_follower: false,
     })
 }
 

@@ -418,6 +418,14 @@ pub(crate) fn properties(scenario: &Scenario, node: NodeId) -> BTreeMap<String, 
             properties.entry(key.to_owned()).or_insert(value.to_string());
         }
     }
+    if scenario
+        .workloads
+        .iter()
+        .any(|one| matches!(one, crate::file::Workload::Consume(one) if one.fetching.rack.is_some()))
+    {
+        let selector = "org.apache.kafka.common.replica.RackAwareReplicaSelector";
+        properties.entry("replica.selector.class".to_owned()).or_insert(selector.to_owned());
+    }
     if let Some(rack) = cluster.rack_of(node) {
         properties.insert("broker.rack".to_owned(), rack.to_owned());
     }

@@ -1,5 +1,6 @@
 //! Reading `[[workload]]`.
 
+mod fetching;
 mod transactional;
 
 use super::diagnostics::{Diagnostic, DiagnosticKind};
@@ -11,8 +12,16 @@ use super::words;
 use super::workload::*;
 use toml::de::DeValue;
 
-const WORKLOADS: [&str; 6] =
-    ["produce", "consume", "consume-transform-produce", "transfer", "list-append", "admin-churn"];
+const WORKLOADS: [&str; 8] = [
+    "produce",
+    "consume",
+    "consume-transform-produce",
+    "transfer",
+    "list-append",
+    "admin-churn",
+    "query",
+    "admin-requests",
+];
 
 pub(super) fn read_workload<'a>(item: &Value<'a>, references: &References<'a>) -> Option<Workload> {
     let mut fields = item.table("`[[workload]]`".to_string())?;
@@ -24,6 +33,8 @@ pub(super) fn read_workload<'a>(item: &Value<'a>, references: &References<'a>) -
             "consume-transform-produce" => transactional::read_transform(value, references).map(Workload::Transform),
             "transfer" => transactional::read_transfer(value, references).map(Workload::Transfer),
             "list-append" => transactional::read_list_append(value, references).map(Workload::ListAppend),
+            "query" => read_requests(value).map(Workload::Query),
+            "admin-requests" => read_requests(value).map(Workload::AdminRequests),
             _ => read_admin_churn(value, references).map(Workload::AdminChurn),
         },
         [] => {
@@ -61,6 +72,15 @@ fn read_admin_churn<'a>(value: &Value<'a>, references: &References<'a>) -> Optio
     }
     fields.finish();
     Some(churn)
+}
+
+fn read_requests(value: &Value<'_>) -> Option<Requests> {
+    let mut fields = value.table(format!("`{}`", value.name))?;
+    let defaults = Requests::default();
+    let clients = fields.or("clients", defaults.clients, |value| value.integer(1..=100));
+    let rate = fields.or("rate", defaults.rate, Value::parse);
+    fields.finish();
+    Some(Requests { clients, rate })
 }
 
 fn read_protocol(value: &Value<'_>) -> Option<GroupProtocol> {
@@ -155,8 +175,18 @@ fn read_produce<'a>(value: &Value<'a>, references: &References<'a>) -> Option<Pr
 }
 
 /// The fields of `consume` that need a `group`.
-const GROUP_FIELDS: [&str; 7] =
-    ["members", "protocol", "processing", "commit", "static-members", "session-timeout", "max-poll-interval"];
+const GROUP_FIELDS: [&str; 10] = [
+    "members",
+    "protocol",
+    "processing",
+    "commit",
+    "static-members",
+    "session-timeout",
+    "max-poll-interval",
+    "assignor",
+    "subscription",
+    "revoke-delay",
+];
 
 fn read_membership<'a>(
     value: &Value<'a>,
@@ -169,9 +199,10 @@ fn read_membership<'a>(
     }
     references.groups.borrow_mut().push(group.to_string());
     let defaults = GroupMembership::of(group);
+    let protocol = fields.or("protocol", defaults.protocol, read_protocol);
     Some(GroupMembership {
         members: fields.or("members", defaults.members, |value| value.integer(1..=1000)),
-        protocol: fields.or("protocol", defaults.protocol, read_protocol),
+        protocol,
         processing: fields.or("processing", defaults.processing, Value::parse),
         commit: fields.or("commit", defaults.commit, |value| {
             value.choice(&[("auto", CommitMode::Auto), ("after-processing", CommitMode::AfterProcessing)])
@@ -179,6 +210,16 @@ fn read_membership<'a>(
         static_members: fields.or("static-members", defaults.static_members, Value::boolean),
         session_timeout: fields.or("session-timeout", defaults.session_timeout, Value::parse),
         max_poll_interval: fields.or("max-poll-interval", defaults.max_poll_interval, Value::parse),
+        assignor: fields.get("assignor").and_then(|value| {
+            if protocol == GroupProtocol::Cooperative {
+                value.contradicts("the protocol `cooperative` has only one assignor", "remove `assignor`");
+            }
+            value.choice(&[("range", GroupAssignor::Range), ("uniform", GroupAssignor::Uniform)])
+        }),
+        subscription: fields.or("subscription", defaults.subscription, |value| {
+            value.choice(&[("names", Subscription::Names), ("pattern", Subscription::Pattern)])
+        }),
+        revoke_delay: fields.or("revoke-delay", defaults.revoke_delay, Value::parse),
         group: defaults.group,
     })
 }
@@ -206,6 +247,16 @@ fn read_consume<'a>(value: &Value<'a>, references: &References<'a>) -> Option<Co
         Some(_) => None,
         None => Some(clients.and_then(|value| value.integer(1..=1000)).unwrap_or(1)),
     };
+    let mut other_topics = Vec::new();
+    for value in fields.or("other-topics", Vec::new(), |value| value.list("topics")) {
+        let Some(name) = value.text().map(str::to_owned) else { continue };
+        if topic.iter().chain(&other_topics).any(|known| *known == name) {
+            value.contradicts(format!("topic `{}` is named twice", words::shortened(&name)), "remove it here");
+        }
+        references.note(&value, Reference::Topic(name.clone()));
+        other_topics.push(name);
+    }
+    let fetching = fetching::read_fetching(&mut fields, references);
     fields.finish();
-    Some(Consume { topic: topic?, clients, group: membership, isolation })
+    Some(Consume { topic: topic?, other_topics, fetching, clients, group: membership, isolation })
 }

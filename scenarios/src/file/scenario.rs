@@ -74,9 +74,11 @@ impl Scenario {
         self.steps.iter().map(|step| step.action.clone()).chain(drawn)
     }
 
-    /// The groups that workloads have members in, each with the topic that these members read.
+    /// The groups that workloads have members in, once with each topic that these members read.
     pub fn memberships(&self) -> impl Iterator<Item = (&str, GroupMembership)> {
-        self.workloads.iter().filter_map(Workload::membership)
+        self.workloads.iter().flat_map(|workload| {
+            workload.subscribed().into_iter().filter_map(|topic| Some((topic, workload.membership()?.1)))
+        })
     }
 }
 

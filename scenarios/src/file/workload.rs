@@ -1,7 +1,9 @@
 //! What the clients of a scenario do.
 
+mod fetching;
 mod transactional;
 
+pub use fetching::Fetching;
 pub use transactional::{ListAppend, Transactional, Transfer, Transform};
 
 use super::quantity::{ByteRange, Bytes, DurationRange, Rate, SimDuration};
@@ -26,9 +28,21 @@ pub enum Workload {
     Transfer(Transfer),
     /// Clients that write to several partitions and read them, in the same transactions.
     ListAppend(ListAppend),
+    /// Clients that ask about offsets, metadata, groups, transactions, producers and the quorum.
+    Query(Requests),
+    /// Clients that administer topics, groups and transactional ids of their own, and send requests that must be refused.
+    AdminRequests(Requests),
 }
 
 impl Workload {
+    /// The topics that its members subscribe to. Empty without a group.
+    pub(crate) fn subscribed(&self) -> Vec<&str> {
+        match self {
+            Workload::Consume(consume) if consume.group.is_some() => consume.topics().collect(),
+            other => Vec::from_iter(other.membership().map(|(topic, _)| topic)),
+        }
+    }
+
     /// The group whose members do this, and the topic that they read.
     #[must_use]
     pub fn membership(&self) -> Option<(&str, GroupMembership)> {
@@ -78,6 +92,10 @@ pub struct Produce {
 
 fn one() -> u32 {
     1
+}
+
+fn is_default<T: Default + PartialEq>(value: &T) -> bool {
+    *value == T::default()
 }
 
 fn yes() -> bool {
@@ -167,6 +185,9 @@ pub enum Compression {
 pub struct Consume {
     /// The topic to read.
     pub topic: String,
+    /// More topics that the same consumers read.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub other_topics: Vec<String>,
     /// The number of consumers without a group. Each reads every partition. 1 by default.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub clients: Option<u32>,
@@ -176,13 +197,44 @@ pub struct Consume {
     /// Which records the consumers see.
     #[schemars(default)]
     pub isolation: Isolation,
+    #[serde(flatten)]
+    pub fetching: Fetching,
 }
 
 impl Consume {
     /// Consumers without a group.
     #[must_use]
     pub fn assigned(topic: &str, clients: u32) -> Self {
-        Consume { topic: topic.to_string(), clients: Some(clients), group: None, isolation: Isolation::ReadUncommitted }
+        Consume {
+            topic: topic.to_string(),
+            clients: Some(clients),
+            group: None,
+            isolation: Isolation::ReadUncommitted,
+            other_topics: Vec::new(),
+            fetching: Fetching::default(),
+        }
+    }
+
+    pub(crate) fn topics(&self) -> impl Iterator<Item = &str> {
+        std::iter::once(&self.topic).chain(&self.other_topics).map(String::as_str)
+    }
+}
+
+/// Clients that send requests drawn from the seed, one at a time. The judge checks each answer.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, JsonSchema)]
+#[serde(rename_all = "kebab-case")]
+#[schemars(default, deny_unknown_fields)]
+pub struct Requests {
+    /// The number of clients.
+    #[schemars(range(min = 1, max = 100))]
+    pub clients: u32,
+    /// The rate of requests of all clients together.
+    pub rate: Rate,
+}
+
+impl Default for Requests {
+    fn default() -> Self {
+        Requests { clients: 2, rate: Rate::per_second(20) }
     }
 }
 
@@ -256,6 +308,48 @@ pub struct GroupMembership {
     /// `max.poll.interval.ms`, which also limits rebalances. Shorter than Kafka's default of 5 minutes, for the same reason.
     #[schemars(default = "default_max_poll_interval")]
     pub max_poll_interval: SimDuration,
+    /// The assignor that the members prefer. Not with the protocol `cooperative`, which has only one.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub assignor: Option<GroupAssignor>,
+    /// How the members name their topics.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub subscription: Subscription,
+    /// How long a member takes to give up partitions, drawn each time. None by default.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub revoke_delay: DurationRange,
+}
+
+/// How partitions are distributed among members.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, JsonSchema)]
+#[serde(rename_all = "kebab-case")]
+#[non_exhaustive]
+pub enum GroupAssignor {
+    /// Each topic is divided into contiguous ranges.
+    Range,
+    /// The partitions of all topics are spread evenly. Classic members call it `cooperative-sticky`.
+    Uniform,
+}
+
+impl GroupAssignor {
+    /// Its name in `group.consumer.assignors`.
+    pub(crate) fn name(self) -> &'static str {
+        match self {
+            GroupAssignor::Range => "range",
+            GroupAssignor::Uniform => "uniform",
+        }
+    }
+}
+
+/// How members name their topics.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Default, Serialize, JsonSchema)]
+#[serde(rename_all = "kebab-case")]
+#[non_exhaustive]
+pub enum Subscription {
+    /// With a list of names.
+    #[default]
+    Names,
+    /// With a pattern that matches exactly these topics. With the protocol `consumer`, the coordinator matches it. Otherwise, each member looks through all topics of the cluster.
+    Pattern,
 }
 
 fn default_session_timeout() -> SimDuration {
@@ -279,6 +373,9 @@ impl GroupMembership {
             static_members: false,
             session_timeout: default_session_timeout(),
             max_poll_interval: default_max_poll_interval(),
+            assignor: None,
+            subscription: Subscription::Names,
+            revoke_delay: DurationRange::default(),
         }
     }
 }

@@ -363,6 +363,7 @@ pub fn polls_of(
             isolation: isolation(facts.isolation),
             is_final,
             after_seek: seeked.contains(&facts.partition),
+            is_from_follower: facts.is_from_follower,
         };
         polls.push((asked(facts.asked_at), poll));
     }

@@ -95,6 +95,7 @@ mod tests {
             isolation: Isolation::ReadUncommitted,
             is_final: false,
             after_seek: false,
+            is_from_follower: false,
         }
     }
 

@@ -99,12 +99,12 @@ fn groups(setup: &Setup) -> Vec<Group<'_>> {
     let mut groups: BTreeMap<String, (BTreeSet<&str>, bool)> = BTreeMap::new();
     for (number, (index, _)) in planned(&setup.scenario).into_iter().enumerate() {
         let workload = &setup.scenario.workloads[index];
-        let Some((topic, group)) = workload.membership() else { continue };
+        let Some((_, group)) = workload.membership() else { continue };
         let (topics, has_static_members) = groups.entry(group.group.clone()).or_default();
         // A group stops reading a topic when the last member that subscribes to it has left.
         let members = &setup.scene.shared.members;
         if members.is_expected(number) || members.expected(&group.group) == 0 {
-            topics.insert(topic);
+            topics.extend(workload.subscribed());
         }
         *has_static_members |= group.static_members;
     }

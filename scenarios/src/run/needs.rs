@@ -48,7 +48,14 @@ impl<'a> Traffic<'a> {
                     let size = one.value_bytes.min.0.midpoint(one.value_bytes.max.0);
                     traffic.write(&one.topic, count(one.rate), size.into());
                 }
-                Workload::Consume(one) => traffic.load(&one.topic).readers += u128::from(one.clients.unwrap_or(1)),
+                Workload::Consume(one) => {
+                    for topic in one.topics() {
+                        traffic.load(topic).readers += u128::from(one.clients.unwrap_or(1));
+                    }
+                }
+                Workload::Query(one) | Workload::AdminRequests(one) => {
+                    traffic.operations += in_turn(one.rate, one.clients)
+                }
                 Workload::Transform(one) => traffic.load(&one.from).readers += 1,
                 Workload::AdminChurn(one) => traffic.operations += in_turn(one.rate, one.clients),
                 Workload::Transfer(one) => {

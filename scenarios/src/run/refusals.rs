@@ -25,6 +25,11 @@ pub(crate) fn refused_workloads(scenario: &Scenario) -> Vec<String> {
         if !is_classic && !groups.consumer.is_enabled {
             refuse("`protocol` is `consumer`, which is not in group.coordinator.rebalance.protocols".to_owned());
         }
+        if let Some(name) = one.assignor.filter(|_| !is_classic).map(|assignor| assignor.name())
+            && !groups.consumer.assignors.iter().any(|known| known.name() == name)
+        {
+            refuse(format!("`assignor` is `{name}`, which is not in group.consumer.assignors"));
+        }
         let (key, most) = if is_classic {
             ("group.max.size", groups.max_size)
         } else {
@@ -34,6 +39,7 @@ pub(crate) fn refused_workloads(scenario: &Scenario) -> Vec<String> {
             refuse(format!("`members` is {}, but {key} is {most}", one.members));
         }
     }
+    causes.dedup();
     let longest = config.transaction_config().max_timeout;
     for one in scenario.workloads.iter().filter_map(Workload::transactional).filter(|one| one.timeout.0 > longest) {
         let (id, timeout, limit) = (one.id, one.timeout, longest.as_millis());

@@ -52,6 +52,7 @@ impl<'a> Values<'a> {
         Some(match (field.name, field.kind) {
             ("topic" | "from", "string") => dice.pick(shared)?.into(),
             ("topics", "array") => shared.take(dice.of([1, 2, 3])).collect::<Vec<_>>().into(),
+            ("other-topics", "array") => vec![dice.pick(shared)?].into(),
             ("name", "string") => dice.of(SHARED_TOPICS).into(),
             ("group", "string") => targets::group(scenario, dice)?.into(),
             ("rack", "string") => dice.pick(&scenario.cluster.racks)?.clone().into(),
@@ -118,6 +119,7 @@ impl<'a> Values<'a> {
         let default = field.default.as_str().and_then(|text| text.parse::<DurationRange>().ok());
         let (least, most) = match (field.name, default.map(|range| range.max.0.as_millis() as u64)) {
             ("every", _) => (run / 32, run / 2),
+            ("fetch-max-wait", _) => (100, 3000),
             ("latency" | "resets", _) => (10, 2000),
             ("linger" | "processing", _) => (1, 200),
             (_, Some(0)) => (1, 4000),

@@ -20,6 +20,7 @@ pub(super) fn add(scenario: &mut Scenario, dice: &mut Dice, safety: Safety) {
         let count = match word.name {
             "produce" => dice.of([1, 1, 2, 3]),
             "consume" => dice.of([0, 1, 1, 1, 2, 2, 3]),
+            "query" => dice.of([0, 1]),
             _ => u32::from(dice.percent(25)),
         };
         for number in 0..count {
@@ -50,6 +51,10 @@ fn with_workload(
         fixed.push(("topic", dice.pick(&scenario.topics)?.name.clone().into()));
         // The parser rejects an empty name, which leaves consumers without a group.
         fixed.push(("group", dice.of(["", "", "billing", "billing", "audit"]).into()));
+    }
+    if matches!(word.name, "query" | "admin-requests") {
+        // These requests are cheap, and many must meet the short moments after a change.
+        fixed.push(("rate", format!("{}/min", dice.spread(200, 1200) * 60 / scenario.run.duration.0.as_secs()).into()));
     }
     let mut values = Values::new(dice, &scenario, safety);
     values.fixed = fixed;

@@ -5,13 +5,14 @@ use broker_client::ResponseListener;
 use broker_types::{
     ErrorCode, GroupId, MemberId, NodeId, Offset, ProducerId, TopicIdPartition, TopicName, TopicPartition,
 };
-use broker_wire::messages::convert::from_uuid;
+use broker_wire::messages::convert::{from_broker_id, from_uuid};
 use broker_wire::messages::groups::{OffsetFetchResponse, TopicRef};
 use broker_wire::messages::{FetchRequest, FetchResponse};
 use broker_wire::record_batch::BatchHeader;
 use broker_wire::{Request, Response};
-use checker::{Call, Context, FetchedPartition, Received, Sent};
-use std::sync::Arc;
+use checker::{Answer, Call, Context, FetchedPartition, Received, Sent};
+use std::collections::BTreeMap;
+use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 /// Returns a listener for the calls of one client.
@@ -20,12 +21,23 @@ pub(super) fn listener(
     client_id: String,
 ) -> impl Fn(NodeId, &Request) -> Option<ResponseListener> + Send + Sync {
     let client = Arc::new((scene, client_id));
+    // The positions in the fetch session with each broker.
+    let sessions: Mutex<BTreeMap<NodeId, BTreeMap<_, _>>> = Mutex::default();
     move |node, request| {
         let sent = client.0.now();
         for request in convert(request).into_iter().chain(claim(request)) {
             client.0.shared.judge(|judge| judge.sent(sent, request));
         }
-        let (asked, client) = (Asked::of(request)?, client.clone());
+        let (mut asked, client) = (Asked::of(request)?, client.clone());
+        if let (Request::Fetch(body), Asked::Records { positions, .. }) = (request, &mut asked)
+            && body.session_epoch >= 0
+        {
+            let mut sessions = sessions.lock().expect("a world has one thread");
+            let session = sessions.entry(node).or_default();
+            session.extend(positions.iter().copied());
+            *positions = session.clone().into_iter().collect();
+        }
+        let rack = if let Request::Fetch(body) = request { body.rack_id.to_string() } else { String::new() };
         Some(Box::new(move |response: Option<&Response>| {
             let (scene, client_id) = &*client;
             // A client that stands still gets the response late. This is not the broker's fault.
@@ -34,13 +46,30 @@ pub(super) fn listener(
             }
             // Clients give bootstrap servers negative ids: -1 is broker 1.
             let call = Call { broker: NodeId(node.0.abs()), sent, ended: scene.now() };
+            let nearby = nearby_replicas(scene, &rack, response);
             scene.shared.judge(|judge| {
-                for received in asked.answered(judge.context(), response) {
+                for received in asked.answered(judge.context(), response).into_iter().chain(nearby) {
                     judge.received(call, &received);
                 }
             });
         }) as ResponseListener)
     }
+}
+
+/// A leader may send a consumer only to a replica in the consumer's rack (KIP-392).
+fn nearby_replicas(scene: &Scene, rack: &str, response: Option<&Response>) -> Vec<Received> {
+    let Some(Response::Fetch(body)) = response.filter(|_| !rack.is_empty()) else { return Vec::new() };
+    let named = body
+        .responses
+        .iter()
+        .flat_map(|topic| &topic.partitions)
+        .filter_map(|one| from_broker_id(one.preferred_read_replica));
+    let answers = named.map(|node| Answer::Prescribed {
+        request: format!("the rack of the preferred replica {node}"),
+        expected: rack.to_owned(),
+        found: scene.shared.settings(|settings| settings.scenario.cluster.rack_of(node).unwrap_or("none").to_owned()),
+    });
+    answers.map(Received::Answer).collect()
 }
 
 fn convert(request: &Request) -> Option<Sent> {

@@ -1,7 +1,7 @@
 //! Consumers that read all partitions of a topic, and the final reads of a run.
 
 use super::Scene;
-use crate::file::{Consume, Isolation};
+use crate::file::{Bytes, Consume, Isolation};
 use crate::recorder::polls_of;
 use broker_client::{
     AutoOffsetReset, Client, ConsumedRecord, Consumer, ConsumerConfig, ConsumerEvent, IsolationLevel, OffsetSpec,
@@ -27,6 +27,21 @@ pub(super) fn config(isolation: Isolation) -> ConsumerConfig {
         auto_offset_reset: AutoOffsetReset::Earliest,
         fetch_min_bytes: 1,
         ..ConsumerConfig::default()
+    }
+}
+
+pub(super) fn config_of(workload: &Consume) -> ConsumerConfig {
+    let (own, defaults) = (&workload.fetching, config(workload.isolation));
+    let size = |own: Option<Bytes>, default| own.map_or(default, |size| i32::try_from(size.0).unwrap_or(i32::MAX));
+    ConsumerConfig {
+        client_rack: own.rack.clone().unwrap_or_default(),
+        fetch_sessions: own.fetch_sessions,
+        fetch_min_bytes: size(own.fetch_min_bytes, defaults.fetch_min_bytes),
+        fetch_max_bytes: size(own.fetch_max_bytes, defaults.fetch_max_bytes),
+        max_partition_fetch_bytes: size(own.max_partition_fetch_bytes, defaults.max_partition_fetch_bytes),
+        fetch_max_wait: own.fetch_max_wait.map_or(defaults.fetch_max_wait, |wait| wait.0),
+        max_poll_records: own.max_poll_records.map_or(defaults.max_poll_records, |most| most as usize),
+        ..defaults
     }
 }
 
@@ -62,14 +77,12 @@ pub(super) fn asked_at(env: &SharedEnv, scene: &Scene) -> impl Fn(broker_types::
 pub fn consume(env: SharedEnv, scene: Scene, workload: Consume, number: u32) -> Task {
     Box::pin(async move {
         let client = scene.client(env.clone(), &format!("consumer-{number}"));
-        let topic = TopicName::from(workload.topic.as_str());
-        let Ok(described) = super::find_topic(&client, &topic).await else { return };
-        let partitions: Vec<TopicPartition> = described
-            .partitions
-            .keys()
-            .map(|index| TopicPartition { topic: topic.clone(), partition: *index })
-            .collect();
-        let mut consumer = Consumer::new(&client, config(workload.isolation));
+        let mut partitions = Vec::new();
+        for topic in workload.topics() {
+            let Ok(described) = super::find_topic(&client, &topic.into()).await else { return };
+            partitions.extend(described.partitions.keys().map(|index| TopicPartition::new(topic, *index)));
+        }
+        let mut consumer = Consumer::new(&client, config_of(&workload));
         consumer.assign(&partitions);
         let session = scene.recorder.session();
         let stop = scene.stop.clone();

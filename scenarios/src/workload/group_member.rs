@@ -1,9 +1,10 @@
 //! Consumers that share the partitions of a topic as members of a group.
 
 use super::consume::{asked_at, report_resets, seeked};
+use super::subscription::Subscriber;
 use super::{Scene, consume};
 use crate::cluster::members::{Members, next_membership};
-use crate::file::{CommitMode, Consume, DurationRange, GroupMembership, GroupProtocol};
+use crate::file::{CommitMode, Consume, DurationRange, GroupAssignor, GroupMembership, GroupProtocol};
 use crate::recorder::polls_of;
 use broker_client::{Assignor, ClientConfig, ConsumedRecord, GroupConfig, GroupConsumer, GroupEvent, OwnedPartition};
 use broker_env::{SharedEnv, Task};
@@ -35,9 +36,10 @@ pub(super) fn run(env: SharedEnv, scene: Scene, workload: Consume, group: GroupM
             if let Some(former) = members.set_session(number, session) {
                 scene.recorder.abandon(former, scene.now());
             }
-            let consumer = GroupConsumer::new(&client, config_of(&workload, &group, &name));
+            let mut consumer = GroupConsumer::new(&client, config_of(&workload, &group, &name));
+            let subscriber = Subscriber::new(&client, &mut consumer, &workload, &group);
             let member = Member::new(&env, &scene, session, consumer, &name, &group);
-            member.work(&workload, &group, &mut rng, || *orders.borrow() == order).await;
+            member.work(subscriber, &group, &mut rng, || *orders.borrow() == order).await;
         }
         members.finished(number);
         std::future::pending::<()>().await;
@@ -53,6 +55,7 @@ pub(super) fn config_of(workload: &Consume, group: &GroupMembership, name: &str)
         },
         assignors: match group.protocol {
             GroupProtocol::Cooperative => vec![Assignor::CooperativeSticky],
+            _ if group.assignor == Some(GroupAssignor::Uniform) => vec![Assignor::CooperativeSticky, Assignor::Range],
             _ => vec![Assignor::Range, Assignor::CooperativeSticky],
         },
         session_timeout: group.session_timeout.0,
@@ -60,7 +63,8 @@ pub(super) fn config_of(workload: &Consume, group: &GroupMembership, name: &str)
         heartbeat_interval: (group.session_timeout.0 / 3).min(Duration::from_secs(3)),
         max_poll_interval: group.max_poll_interval.0,
         auto_commit: group.commit == CommitMode::Auto,
-        consumer: consume::config(workload.isolation),
+        remote_assignor: group.assignor.map(|assignor| assignor.name().into()),
+        consumer: consume::config_of(workload),
         ..GroupConfig::new(&group.group)
     }
 }
@@ -115,16 +119,20 @@ impl<'a> Member<'a> {
     /// Polls, processes and commits until the consumer fails or `goes_on` returns false. Then leaves the group.
     async fn work(
         mut self,
-        workload: &Consume,
+        mut subscriber: Subscriber,
         group: &GroupMembership,
         rng: &mut ChaCha8Rng,
         goes_on: impl Fn() -> bool,
     ) {
         let id = GroupId::from(group.group.as_str());
-        self.consumer.subscribe(&[workload.topic.as_str().into()]);
         let mut committed = Vec::new();
         while goes_on() && !self.has_failed {
+            subscriber.update(&mut self.consumer);
             let records = self.poll(&id).await.len();
+            if !self.revoking.is_empty() && !group.revoke_delay.max.0.is_zero() {
+                let (until, mut stop) = (self.env.mono() + draw(rng, group.revoke_delay), self.scene.stop.clone());
+                let _ = self.env.until(until, stop.wait_for(|stop| *stop)).await;
+            }
             let time: Duration = (0..records).map(|_| draw(rng, group.processing)).sum();
             // Once the traffic has ended, members only read what is left. One that needs longer than max.poll.interval.ms for that
             // could leave and return with the same partitions forever.

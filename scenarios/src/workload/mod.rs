@@ -1,6 +1,8 @@
 //! Clients of a run: loops over our own client library, each on a host of its own, that record what they do and get.
 
 mod admin_churn;
+mod admin_requests;
+mod caller;
 mod calls;
 mod consume;
 mod custom;
@@ -9,7 +11,9 @@ mod group_member;
 mod list_append;
 mod produce;
 mod producer_ids;
+mod query;
 mod repeats;
+mod subscription;
 mod transactional;
 mod transfer;
 mod transform;
@@ -147,6 +151,17 @@ pub(crate) fn clients(scenario: &Scenario, scene: &Scene) -> Vec<(String, Client
                 let workload = workload.clone();
                 let main = move |env, scene| list_append::run(env, scene, workload.clone(), number);
                 ("appender", Box::new(main) as ClientMain)
+            })),
+            Workload::Query(workload) => clients.extend((0..workload.clients).map(|_| {
+                let scenario = Arc::new(scenario.clone());
+                let main = move |env, scene| query::run(caller::Caller::new(env, scene, workload, scenario.clone()));
+                ("query", Box::new(main) as ClientMain)
+            })),
+            Workload::AdminRequests(workload) => clients.extend((0..workload.clients).map(|_| {
+                let scenario = Arc::new(scenario.clone());
+                let main =
+                    move |env, scene| admin_requests::run(caller::Caller::new(env, scene, workload, scenario.clone()));
+                ("operator", Box::new(main) as ClientMain)
             })),
             // The hosts of members come last.
             Workload::Transform(_) => {}

@@ -49,6 +49,7 @@ fn skips(polls: &[&[Record]], after_seek: bool, log: &[Record]) -> bool {
             isolation: Isolation::ReadUncommitted,
             is_final,
             after_seek: after_seek && number == 1,
+            is_from_follower: false,
         };
         add(1 + u32::from(is_final), OpKind::Poll(poll));
     }

@@ -57,6 +57,7 @@ pub(super) fn read(at: i32, position: i64, next: i64, records: &[(i64, u64)], is
         isolation: Isolation::ReadCommitted,
         is_final,
         after_seek: true,
+        is_from_follower: false,
     })
 }
 

@@ -1,7 +1,7 @@
 //! The timeouts of coordinators, and what transactions hide from clients.
 
 use super::*;
-use crate::{Conditions, FetchedPartition, Received, Sent};
+use crate::{Answer, Conditions, FetchedPartition, Received, Sent};
 use Event::{Gets, Sends, Under, Waits};
 use TransactionState::{CompleteAbort, CompleteCommit, Ongoing, PrepareAbort, PrepareCommit};
 use broker_types::observation::TopicCreated;
@@ -65,12 +65,28 @@ fn stable_offset(is_refused: bool) -> Received {
     Received::StableOffset { group: "billing".into(), partition: TopicPartition::new("orders", 0), is_refused }
 }
 
+fn bounds(end: i64) -> Event {
+    Gets(1, Received::Answer(Answer::Bounds { partition: OFFSETS, log_start: Offset(0), high_watermark: Offset(end) }))
+}
+
+fn lists(group: &str) -> Event {
+    Gets(1, Received::Answer(Answer::Groups(vec![group.into()])))
+}
+
+fn deletes(found: &str) -> Event {
+    let (request, expected) = ("DeleteGroups".into(), "NON_EMPTY_GROUP".into());
+    Gets(1, Received::Answer(Answer::Prescribed { request, expected, found: found.into() }))
+}
+
 /// A member revokes a partition and falls silent. Offset 0 is committed, offset 2 is aborted, and an offset of the group stays pending.
 pub(super) fn story() -> Vec<Event> {
     let mut story = [elected(CoordinatorKind::Group, 2, 5), elected(CoordinatorKind::Transaction, 3, 6)].concat();
     story.extend([
         joins("a"),
         group("billing", 2, GroupState::Reconciling),
+        bounds(0),
+        lists("billing"),
+        deletes("NON_EMPTY_GROUP"),
         member("a", 1, [&[0], &[1], &[0]]),
         Waits(9),
         Sends(Sent::Contact { group: "billing".into(), member: "a".into() }),
@@ -133,6 +149,9 @@ pub(super) const CHANGES: &[(&str, &str, Change)] = &[
     ("unstable-offsets", "a coordinator refuses without an open transaction", |story| {
         replace(story, &Gets(2, stable_offset(false)), &[Gets(2, stable_offset(true))]);
     }),
+    ("log-answers", "a fetch has the log end as its high watermark", |story| story.push(bounds(1))),
+    ("described-state", "a coordinator leaves a group out of its list", |story| story.push(lists("audit"))),
+    ("request-rules", "a group with members is deleted", |story| story.push(deletes("NONE"))),
 ];
 
 /// The checks of this file that fail if `more` follows `story`.

@@ -206,7 +206,11 @@ impl Workload {
                 (&one.transactional_id, one.timeout, one.transaction_version, std::slice::from_ref(&one.topic))
             }
             Workload::ListAppend(one) => (&one.transactional_id, one.timeout, one.transaction_version, &one.topics[..]),
-            Workload::Produce(_) | Workload::Consume(_) | Workload::AdminChurn(_) => return None,
+            Workload::Produce(_)
+            | Workload::Consume(_)
+            | Workload::AdminChurn(_)
+            | Workload::Query(_)
+            | Workload::AdminRequests(_) => return None,
         };
         Some(Transactional { id, timeout, version, topics })
     }

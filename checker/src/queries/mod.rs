@@ -1,0 +1,132 @@
+//! Compares answers with what the answering node reported while it had the request. Deposed leaders and lost records
+//! therefore need no excuse.
+
+mod coordinators;
+mod recent;
+mod replica;
+
+use crate::answer::{Answer, DescribedPartition};
+use crate::calls::Call;
+use crate::context::{Context, seconds};
+use crate::coordinator_losses::CoordinatorLosses;
+use crate::findings::Findings;
+use crate::history::SimTime;
+use crate::registry::{DESCRIBED_STATE, LOG_ANSWERS, REQUEST_RULES};
+use crate::stability::Stability;
+use crate::verdict::about;
+use broker_types::observation::PartitionChanged;
+use broker_types::{LeaderEpoch, NodeId, Observation, TopicIdPartition};
+use coordinators::Coordinators;
+use replica::Replica;
+use std::collections::BTreeMap;
+
+/// `None` if the answer cannot be checked. An error has what was returned, and why it is wrong.
+type Checked = Option<Result<(), [String; 2]>>;
+
+fn ensure(is_right: bool, wrong: impl FnOnce() -> [String; 2]) -> Checked {
+    Some(if is_right { Ok(()) } else { Err(wrong()) })
+}
+
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Queries {
+    replicas: BTreeMap<(NodeId, TopicIdPartition), Replica>,
+    registrations: BTreeMap<(TopicIdPartition, LeaderEpoch), Vec<PartitionChanged>>,
+    coordinators: Coordinators,
+}
+
+impl Queries {
+    pub(crate) fn observe(&mut self, at: SimTime, node: NodeId, homes: &CoordinatorLosses, fact: &Observation) {
+        self.coordinators.observe(at, node, homes, fact);
+        let partition = match fact {
+            Observation::PartitionChanged(fact) => {
+                return self.registrations.entry((fact.partition, fact.leader_epoch)).or_default().push(fact.clone());
+            }
+            Observation::QuorumLeader(_) | Observation::QuorumFollower(_) => Some(TopicIdPartition::METADATA),
+            Observation::LogDirFailed(_) => return self.stop_replicas(at, |of, _| of == node),
+            Observation::TopicDeleted(fact) => return self.stop_replicas(at, |_, of| of.topic == fact.topic),
+            _ => fact.partition(),
+        };
+        if let Some(partition) = partition {
+            self.replicas.entry((node, partition)).or_default().observe(at, fact);
+        }
+    }
+
+    pub(crate) fn node_down(&mut self, at: SimTime, node: NodeId) {
+        self.stop_replicas(at, |of, _| of == node);
+        self.coordinators.forget(at, node, |_, _| true);
+    }
+
+    fn stop_replicas(&mut self, at: SimTime, is_it: impl Fn(NodeId, TopicIdPartition) -> bool) {
+        self.replicas.iter_mut().filter(|(key, _)| is_it(key.0, key.1)).for_each(|(_, replica)| replica.stop(at));
+    }
+
+    pub(crate) fn check(&self, ctx: &Context, out: &mut Findings, stability: &Stability, call: Call, answer: &Answer) {
+        let Some(result) = self.compare(ctx, stability, call, answer) else { return };
+        let (check, partition) = match answer {
+            Answer::Log(answer) => (LOG_ANSWERS, Some(answer.partition)),
+            Answer::Bounds { partition, .. } | Answer::Producers { partition, .. } => (LOG_ANSWERS, Some(*partition)),
+            Answer::Partition(answer) => (DESCRIBED_STATE, Some(answer.partition)),
+            Answer::Prescribed { .. } => (REQUEST_RULES, None),
+            _ => (DESCRIBED_STATE, None),
+        };
+        out.opportunity(check, 1);
+        let Err([what, why]) = result else { return };
+        out.find(check, ctx, None, Some(call.ended), || {
+            let what = format!("{} returned {what} at {}", ctx.node_name(call.broker), seconds(call.ended));
+            match partition {
+                Some(id) => about(ctx, id, None, vec![format!("{}: {what}", ctx.partition_name(id)), why]),
+                None => vec![what, why].into(),
+            }
+        });
+    }
+
+    fn compare(&self, ctx: &Context, stability: &Stability, call: Call, answer: &Answer) -> Checked {
+        let replica = |partition| self.replicas.get(&(call.broker, partition));
+        match answer {
+            Answer::Log(answer) => replica(answer.partition)?.check_offset(stability, call, answer),
+            Answer::Bounds { partition, log_start, high_watermark } => {
+                replica(*partition)?.check_bounds(call, *log_start, *high_watermark)
+            }
+            Answer::Producers { partition, producers } => replica(*partition)?.check_producers(ctx, call, producers),
+            Answer::Partition(described) => self.check_partition(described),
+            Answer::Quorum { leader, voters, .. } if !voters.iter().eq(&ctx.voters) || !voters.contains(leader) => {
+                Some(Err([
+                    format!("the voters {voters:?} with leader {leader}"),
+                    format!("the voters are {:?}", ctx.voters),
+                ]))
+            }
+            Answer::Quorum { leader, epoch, high_watermark, .. } => self
+                .replicas
+                .get(&(*leader, TopicIdPartition::METADATA))?
+                .check_quorum(call, *leader, *epoch, *high_watermark),
+            Answer::Group { group, is_classic, found } => {
+                self.coordinators.check_group(call, group, *is_classic, found.as_ref())
+            }
+            Answer::Groups(listed) => self.coordinators.check_groups(call, listed),
+            Answer::Transaction { id, found } => {
+                let found = found.as_ref().map(|(producer, epoch, state)| (*producer, Some(*epoch), state.as_str()));
+                self.coordinators.check_transaction(call, id, found)
+            }
+            Answer::Transactions(listed) => self.coordinators.check_transactions(call, listed),
+            Answer::Prescribed { request, expected, found } => {
+                ensure(expected == found, || [format!("{found} for {request}"), format!("expected {expected}")])
+            }
+        }
+    }
+
+    /// A broker's metadata may be old, so any registration counts.
+    fn check_partition(&self, described: &DescribedPartition) -> Checked {
+        let DescribedPartition { partition, leader, leader_epoch, replicas, isr, eligible } = described;
+        let is_committed = self.registrations.get(&(*partition, *leader_epoch)).into_iter().flatten().any(|known| {
+            (leader.is_none() || *leader == known.leader)
+                && *known.replicas == **replicas
+                && *known.isr == **isr
+                && eligible.as_ref().is_none_or(|eligible| *known.elr == **eligible)
+        });
+        ensure(is_committed, || {
+            let what =
+                format!("leader {leader:?}, replicas {replicas:?}, ISR {isr:?} and eligible replicas {eligible:?}");
+            [what, format!("no registration of leader epoch {} has them", leader_epoch.0)]
+        })
+    }
+}

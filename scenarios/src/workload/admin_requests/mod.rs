@@ -1,0 +1,55 @@
+//! Clients that administer topics, groups and transactional ids of their own, and make mistakes on purpose.
+//!
+//! Each round creates a topic, runs one script, and deletes the topic. No other client uses the round's name, so Kafka's rules
+//! prescribe each result. A round ends early when a fault leaves the state unknown.
+
+mod classic_group;
+mod configs;
+mod consumer_group;
+mod offsets;
+mod patterns;
+mod records;
+mod round;
+mod topics;
+mod transactions;
+
+use super::caller::Caller;
+use broker_env::Task;
+use round::Round;
+
+pub(super) fn run(mut caller: Caller) -> Task {
+    Box::pin(async move {
+        // A topic that may still exist. The next one waits for its deletion.
+        let mut left = None;
+        let mut script = caller.below(SCRIPTS);
+        loop {
+            caller.next_turn().await;
+            if let Some(name) = &left
+                && topics::clean_up(&mut caller, name).await.is_none()
+            {
+                continue;
+            }
+            let mut round = Round::new(&mut caller);
+            script = (script + 1) % SCRIPTS;
+            left = play(&mut round, script).await.is_none().then_some(round.topic);
+        }
+    })
+}
+
+const SCRIPTS: usize = 9;
+
+async fn play(round: &mut Round<'_>, script: usize) -> Option<()> {
+    topics::create(round).await?;
+    match script {
+        0 => topics::refusals(round).await,
+        1 => offsets::without_members(round).await,
+        2 => records::write_and_read(round).await,
+        3 => classic_group::membership(round).await,
+        4 => configs::changes(round).await,
+        5 => consumer_group::membership(round).await,
+        6 => transactions::epochs(round).await,
+        7 => configs::of_cluster(round).await,
+        _ => consumer_group::pattern(round).await,
+    }?;
+    topics::delete(round).await
+}

@@ -1,0 +1,161 @@
+//! The requests of one script, and the conditions under which their results are known.
+
+use crate::cluster::properties;
+use crate::workload::caller::{Caller, ask};
+use broker_core::coordinator::partition_of;
+use broker_types::{
+    CoordinatorKind, ErrorCode, GroupId, LeaderEpoch, Mark, MonoTime, NodeId, TopicId, TopicName, Uuid,
+};
+use broker_wire::messages::MetadataRequest;
+use broker_wire::messages::convert::{from_error_code, to_uuid};
+use broker_wire::messages::metadata_request::MetadataRequestTopic;
+use broker_wire::{Request, Response};
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+/// The partitions of a round's topic.
+pub(super) const PARTITIONS: i32 = 2;
+
+/// The errors that any valid request can get during a fault, or right after a change.
+const PASSING: [ErrorCode; 13] = [
+    ErrorCode::RequestTimedOut,
+    ErrorCode::NetworkException,
+    ErrorCode::NotController,
+    ErrorCode::NotCoordinator,
+    ErrorCode::CoordinatorNotAvailable,
+    ErrorCode::CoordinatorLoadInProgress,
+    ErrorCode::ConcurrentTransactions,
+    ErrorCode::NotLeaderOrFollower,
+    ErrorCode::NotEnoughReplicas,
+    ErrorCode::NotEnoughReplicasAfterAppend,
+    ErrorCode::KafkaStorageError,
+    ErrorCode::UnknownTopicOrPartition,
+    ErrorCode::UnknownLeaderEpoch,
+];
+
+pub(super) struct Round<'a> {
+    pub(super) caller: &'a mut Caller,
+    pub(super) topic: TopicName,
+    pub(super) topic_id: TopicId,
+    /// Has the name of the topic.
+    pub(super) group: GroupId,
+    properties: BTreeMap<String, String>,
+    /// The partition whose leader has the script's state; `None` for the controller.
+    home: Option<(String, i32)>,
+    /// [`Round::era`] when the script began.
+    began: (Option<LeaderEpoch>, Option<u64>),
+    deadline: MonoTime,
+}
+
+impl<'a> Round<'a> {
+    pub(super) fn new(caller: &'a mut Caller) -> Self {
+        let name = format!("round.{}", caller.scene.recorder.value().0);
+        let mut round = Round {
+            topic: name.as_str().into(),
+            topic_id: Uuid::ZERO,
+            group: name.as_str().into(),
+            properties: properties(&caller.scenario, NodeId(1)),
+            home: None,
+            began: (None, None),
+            deadline: MonoTime::NEVER,
+            caller,
+        };
+        round.use_controller();
+        round
+    }
+
+    /// Changes when the script's state may be lost: with an election, or when offsets expire.
+    fn era(&self) -> (Option<LeaderEpoch>, Option<u64>) {
+        self.caller.scene.shared.view(|view| {
+            let epoch = match &self.home {
+                Some((topic, index)) => view.partition(topic, *index).map(|state| state.leader_epoch),
+                None => view.controller.map(|(epoch, _)| epoch),
+            };
+            (epoch, view.marks.get(&Mark::OffsetExpired).copied())
+        })
+    }
+
+    fn begin(&mut self, home: Option<(String, i32)>) {
+        self.home = home;
+        (self.began, self.deadline) = (self.era(), self.caller.env.mono() + Duration::from_secs(15));
+    }
+
+    pub(super) fn use_controller(&mut self) {
+        self.begin(None);
+        // After half of this time, a broker may forward a request again.
+        self.end_before(self.time("broker.session.timeout.ms", 9000) / 2);
+    }
+
+    /// Directs further requests to the leader of a partition, and waits until it has the round's topic.
+    pub(super) async fn use_leader(&mut self, topic: &str, index: i32) -> Option<()> {
+        self.caller.call.broker = self.caller.scene.shared.view(|view| view.partition(topic, index)?.leader)?;
+        self.begin(Some((topic.to_owned(), index)));
+        loop {
+            let topic = MetadataRequestTopic::default().with_topic_id(to_uuid(self.topic_id)).with_name(None);
+            let found = ask!(self, Metadata, MetadataRequest::default().with_topics(Some(vec![topic]))).topics.pop()?;
+            self.pause().await;
+            if found.error_code == 0 {
+                return self.caller.expect("the partitions of a new topic", found.partitions.len() as i32, PARTITIONS);
+            }
+        }
+    }
+
+    /// `None` if no other workload uses this kind of coordinator.
+    pub(super) async fn use_coordinator(&mut self, kind: CoordinatorKind) -> Option<()> {
+        let count = self.caller.scene.shared.view(|view| view.partition_count(kind.topic()));
+        self.use_leader(kind.topic(), partition_of(self.topic.as_str(), count as i32)).await
+    }
+
+    /// Ends the script before a timeout of the broker can change its state, even if that clock runs fast.
+    pub(super) fn end_before(&mut self, timeout: Duration) {
+        self.deadline = self.deadline.min(self.caller.env.mono() + timeout.min(Duration::from_secs(60)) / 2);
+    }
+
+    /// The same for a timeout on the broker's wall clock. `None` if the scenario lets clocks jump.
+    pub(super) fn end_before_wall_time(&mut self, timeout: Duration) -> Option<()> {
+        self.end_before(timeout);
+        let mut words = self.caller.scenario.actions().map(|action| action.word());
+        (!words.any(|word| matches!(word, "clock-step" | "clock-skew"))).then_some(())
+    }
+
+    pub(super) async fn pause(&mut self) {
+        self.caller.env.sleep(Duration::from_millis(200)).await;
+    }
+
+    /// A value in `server.properties`.
+    pub(super) fn setting(&self, key: &str) -> Option<&str> {
+        self.properties.get(key).map(|value| value.trim())
+    }
+
+    pub(super) fn number(&self, key: &str, default: u64) -> u64 {
+        self.setting(key).and_then(|value| value.parse().ok()).unwrap_or(default)
+    }
+
+    pub(super) fn time(&self, key: &str, default_ms: u64) -> Duration {
+        Duration::from_millis(self.number(key, default_ms))
+    }
+
+    pub(super) async fn send(&mut self, version: i16, request: Request) -> Option<Response> {
+        if *self.caller.scene.stop.borrow() && self.home.is_none() {
+            return None;
+        }
+        let response = self.caller.send(version, request).await?;
+        (self.era() == self.began && self.caller.env.mono() < self.deadline).then_some(response)
+    }
+
+    /// Has an error code checked. `None` if the script cannot go on.
+    pub(super) fn expect(&self, request: &str, found: ErrorCode, expected: ErrorCode) -> Option<()> {
+        if found != expected && PASSING.contains(&found) {
+            return None;
+        }
+        self.caller.expect(
+            &format!("{request} ({})", self.topic),
+            format_args!("{}", found.name()),
+            format_args!("{}", expected.name()),
+        )
+    }
+
+    pub(super) fn expect_code(&self, request: &str, found: i16, expected: ErrorCode) -> Option<()> {
+        self.expect(request, from_error_code(found), expected)
+    }
+}
