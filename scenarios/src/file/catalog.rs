@@ -185,6 +185,7 @@ const CATALOG: &[(&str, &str)] = embedded![
     "regressions/static-member-restarts",
     "regressions/throttle-outlasts-its-end",
     "regressions/truncated-marker",
+    "regressions/trimmed-open-transaction",
     "regressions/unsynced-voter",
     "regressions/voter-sync-error",
     "regressions/voter-sync-error-then-power-loss",

@@ -103,6 +103,8 @@ impl LogState {
             Some(unstable) => unstable.min(high_watermark),
             None => high_watermark,
         };
+        // DeleteRecords can remove the beginning of an open transaction.
+        let last_stable_offset = last_stable_offset.max(self.offsets.log_start.min(high_watermark));
         Ends { log_end: self.offsets.log_end, high_watermark, last_stable_offset }
     }
 
