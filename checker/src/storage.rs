@@ -12,6 +12,7 @@ use broker_types::{LeaderEpoch, Offset, TopicIdPartition};
 
 /// Checks the files of every replica of a partition.
 pub(crate) fn check(partition: TopicIdPartition, replicas: &[ReplicaEnd], ctx: &Context, out: &mut Findings) {
+    let deleted = ctx.deleted_below.get(&partition).copied().unwrap_or_default();
     for replica in replicas {
         let mut report = |check: &'static CheckInfo, opportunities: u64, wrong: Option<String>| {
             out.opportunity(check, opportunities);
@@ -23,7 +24,6 @@ pub(crate) fn check(partition: TopicIdPartition, replicas: &[ReplicaEnd], ctx: &
         };
         report(LOG_READABLE, 1, replica.damage.clone().or_else(|| wrong_order(replica)));
         if let Some(starts) = &replica.epoch_starts {
-            let deleted = ctx.deleted_below.get(&partition).copied().unwrap_or_default();
             report(EPOCH_CACHE, 1, wrong_epoch_starts(replica, starts, deleted));
         }
         if let Some(segments) = &replica.segments {
@@ -31,7 +31,7 @@ pub(crate) fn check(partition: TopicIdPartition, replicas: &[ReplicaEnd], ctx: &
             report(INDEX_ENTRIES, checked, wrong);
         }
         if let Some(snapshots) = &replica.producer_snapshots {
-            let (checked, wrong) = producers::check(replica, snapshots, ctx.producer_expiration_ms.is_some());
+            let (checked, wrong) = producers::check(replica, snapshots, ctx.producer_expiration_ms.is_some(), deleted);
             report(PRODUCER_SNAPSHOT, checked, wrong);
         }
     }

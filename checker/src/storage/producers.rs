@@ -4,7 +4,7 @@ use super::describe;
 use crate::end_state::{BatchEnd, ReplicaEnd};
 use crate::end_state::{LastBatch, ProducerRow, SnapshotEnd};
 use broker_types::{Offset, ProducerId, increment_sequence};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 /// Legal differences between snapshots and batches.
 #[derive(Clone, Copy)]
@@ -13,20 +13,30 @@ struct Leeway {
     kept_from: Offset,
     /// Producers may have expired.
     expires: bool,
+    /// An operator deleted the offsets below this one. Recovery does not replay them, although they stay in their segment.
+    deleted: Offset,
 }
 
 /// Returns the number of producers compared, and the first difference.
-pub(super) fn check(replica: &ReplicaEnd, snapshots: &[SnapshotEnd], expires: bool) -> (u64, Option<String>) {
+pub(super) fn check(
+    replica: &ReplicaEnd,
+    snapshots: &[SnapshotEnd],
+    expires: bool,
+    deleted: Offset,
+) -> (u64, Option<String>) {
     let segments = replica.segments.iter().flatten();
     let log_end = segments.map(|segment| segment.base).fold(replica.log_end, Offset::max);
     let kept_from = replica.batches.first().map_or(log_end, |first| first.base);
-    let leeway = Leeway { kept_from, expires };
+    let leeway = Leeway { kept_from, expires, deleted };
     let mut batches = replica.batches.iter().peekable();
     let mut replayed = BTreeMap::new();
+    // The producers with a batch that was not deleted.
+    let mut required = BTreeSet::new();
     let (mut compared, mut wrong) = (0, None);
     for snapshot in snapshots {
         while let Some(batch) = batches.next_if(|batch| batch.last < snapshot.end) {
             replay(&mut replayed, batch);
+            required.extend(batch.producer.filter(|_| batch.last >= deleted).map(|stamp| stamp.id));
         }
         let across = batches.peek().filter(|batch| batch.base < snapshot.end);
         let what = match &snapshot.producers {
@@ -37,7 +47,7 @@ pub(super) fn check(replica: &ReplicaEnd, snapshots: &[SnapshotEnd], expires: bo
             Ok(_) if snapshot.end <= kept_from && kept_from > Offset::ZERO => None,
             Ok(rows) => {
                 compared += rows.len().max(replayed.len()) as u64;
-                difference(rows, &replayed, leeway)
+                difference(rows, &replayed, &required, leeway)
             }
         };
         wrong = wrong.or_else(|| Some(format!("the producer snapshot at offset {} {}", snapshot.end, what?)));
@@ -73,12 +83,18 @@ fn replay(producers: &mut BTreeMap<ProducerId, ProducerRow>, batch: &BatchEnd) {
     }
 }
 
-fn difference(rows: &[ProducerRow], replayed: &BTreeMap<ProducerId, ProducerRow>, leeway: Leeway) -> Option<String> {
+fn difference(
+    rows: &[ProducerRow],
+    replayed: &BTreeMap<ProducerId, ProducerRow>,
+    required: &BTreeSet<ProducerId>,
+    leeway: Leeway,
+) -> Option<String> {
     let written: BTreeMap<ProducerId, &ProducerRow> = rows.iter().map(|row| (row.id, row)).collect();
     if written.len() < rows.len() {
         return Some(format!("has {} entries for {} producers", rows.len(), written.len()));
     }
-    let missing = replayed.values().find(|row| !leeway.expires && !written.contains_key(&row.id));
+    let missing =
+        replayed.values().find(|row| !leeway.expires && required.contains(&row.id) && !written.contains_key(&row.id));
     if let Some(row) = missing {
         return Some(format!("lacks producer {}; the batches have: {}", row.id, describe_row(row)));
     }
@@ -108,10 +124,11 @@ impl Leeway {
 fn agree(row: &ProducerRow, expected: &ProducerRow, leeway: Leeway) -> bool {
     let last = row.last == expected.last
         || expected.last.is_none() && leeway.is_deleted(row.last)
-        || row.last.is_none() && leeway.expires;
+        || row.last.is_none() && (leeway.expires || expected.last.is_some_and(|last| last.offset < leeway.deleted));
     // The transaction may have started in a deleted batch.
     let transaction = row.transaction_start == expected.transaction_start
-        || row.transaction_start.is_some_and(|start| start < leeway.kept_from);
+        || row.transaction_start.is_some_and(|start| start < leeway.kept_from)
+        || row.transaction_start.is_some() && expected.transaction_start.is_some_and(|start| start < leeway.deleted);
     row.epoch == expected.epoch && last && transaction && row.timestamp == expected.timestamp
 }
 
