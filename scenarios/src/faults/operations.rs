@@ -6,6 +6,7 @@ use super::targets::describe;
 use super::{Due, Faults, Fired};
 use crate::cluster::{PartitionView, Shared, node_name};
 use crate::file::{Action, AddPartitions, AlterConfig, DeleteRecords, ElectLeader, FIRST_CONTROLLER_ID, Topic};
+use crate::recorder::Recorder;
 use broker_client::{Admin, Client, ClientConfig, ClientError, NewTopic};
 use broker_env::SharedEnv;
 use broker_types::{NodeId, Offset, TopicId, TopicIdPartition, TopicName, TopicPartition};
@@ -104,7 +105,12 @@ impl Faults<'_> {
         let down: Vec<String> = self.conditions().down.into_iter().map(node_name).collect();
         config.bootstrap.sort_by_key(|(host, _)| down.contains(host));
         let (env, shared) = (self.admin.clone(), self.cluster.shared.clone());
-        let operator = Operator { admin: Client::new(env.clone(), config).admin(), env, shared };
+        let operator = Operator {
+            admin: Client::new(env.clone(), config).admin(),
+            env,
+            shared,
+            recorder: self.scene.recorder.clone(),
+        };
         let (action, brokers) = (operation.action.clone(), operation.brokers.clone());
         let (done, effect) = oneshot::channel();
         self.admin.go("operation", async move {
@@ -126,6 +132,7 @@ struct Operator {
     admin: Admin,
     env: SharedEnv,
     shared: Arc<Shared>,
+    recorder: Recorder,
 }
 
 fn effect(name: &'static str, has_happened: bool, answer: Result<(), ClientError>) -> Effect {
@@ -165,6 +172,7 @@ impl Operator {
 
     async fn delete(&self, name: &str) -> Effect {
         let id = self.topic(name)?;
+        self.recorder.deleting(id);
         let answer = self.admin.delete_topic_by_id(id).await;
         effect("topics deleted", self.topic(name) != Ok(id), answer)
     }

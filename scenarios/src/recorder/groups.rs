@@ -95,7 +95,8 @@ impl Recorder {
         let offsets = self.with(|inner| {
             let offsets = found.offsets.iter().filter_map(|(owned, committed)| {
                 let offset = committed.as_ref().map(|committed| committed.offset);
-                Some((inner.partition(&owned.partition, owned.topic_id)?, offset))
+                let partition = inner.partition(&owned.partition, owned.topic_id)?;
+                (!inner.deleted.contains(&partition.topic)).then_some((partition, offset))
             });
             offsets.collect()
         });

@@ -30,6 +30,7 @@ struct Inner {
     history: History,
     repeated: polls::Repeated,
     attempts: recreated::Attempts,
+    deleted: Vec<TopicId>,
     sessions: u32,
     clients: BTreeMap<SessionId, Arc<str>>,
     values: u64,

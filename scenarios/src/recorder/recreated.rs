@@ -11,6 +11,11 @@ use std::collections::BTreeMap;
 pub(super) type Attempts = BTreeMap<ValueId, Vec<TopicId>>;
 
 impl Recorder {
+    /// Coordinators delete a topic's offsets with it, so later lookups of them prove nothing and are left out.
+    pub(crate) fn deleting(&self, topic: TopicId) {
+        self.with(|inner| inner.deleted.push(topic));
+    }
+
     /// Records that a request has these values for this topic.
     pub(crate) fn attempted(&self, topic: TopicId, values: Vec<ValueId>) {
         self.with(|inner| {
