@@ -56,6 +56,17 @@ pub(super) fn seeked(events: &[ConsumerEvent]) -> Vec<TopicPartition> {
     moved.collect()
 }
 
+/// The same over several polls: the first fetch from a new position can come in a later one.
+#[derive(Default)]
+pub(super) struct Seeks(Vec<TopicPartition>);
+
+impl Seeks {
+    pub(super) fn of(&mut self, polled: &broker_client::Polled) -> Vec<TopicPartition> {
+        self.0.extend(seeked(&polled.events));
+        self.0.extract_if(.., |partition| polled.facts.iter().any(|facts| facts.partition == *partition)).collect()
+    }
+}
+
 /// Counts the positions that were not in the log of a new leader.
 pub(super) fn report_resets(scene: &Scene, events: &[ConsumerEvent]) {
     for _ in events.iter().filter(|event| matches!(event, ConsumerEvent::Truncated { .. })) {
@@ -86,12 +97,13 @@ pub fn consume(env: SharedEnv, scene: Scene, workload: Consume, number: u32) -> 
         consumer.assign(&partitions);
         let session = scene.recorder.session();
         let stop = scene.stop.clone();
+        let mut seeks = Seeks::default();
         while !*stop.borrow() {
             let polled = consumer.poll(POLL).await;
             let returned = scene.now();
             report_resets(&scene, &polled.events);
             let asked = asked_at(&env, &scene);
-            for (invoked, poll) in polls_of(&polled, false, &seeked(&polled.events), asked) {
+            for (invoked, poll) in polls_of(&polled, false, &seeks.of(&polled), asked) {
                 scene.recorder.polled(session, invoked, returned, poll);
             }
         }

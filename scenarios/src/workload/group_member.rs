@@ -1,6 +1,6 @@
 //! Consumers that share the partitions of a topic as members of a group.
 
-use super::consume::{asked_at, report_resets, seeked};
+use super::consume::{Seeks, asked_at, report_resets};
 use super::subscription::Subscriber;
 use super::{Scene, consume};
 use crate::cluster::members::{Members, next_membership};
@@ -79,6 +79,7 @@ pub(super) struct Member<'a> {
     unread: Vec<(TopicPartition, MonoTime)>,
     /// The next poll gives these partitions up.
     revoking: Vec<OwnedPartition>,
+    seeks: Seeks,
     commits: u32,
     name: &'a str,
     created: SimTime,
@@ -106,6 +107,7 @@ impl<'a> Member<'a> {
             consumer,
             unread: Vec::new(),
             revoking: Vec::new(),
+            seeks: Seeks::default(),
             commits: 0,
             name,
             created: scene.now(),
@@ -185,7 +187,7 @@ impl<'a> Member<'a> {
         }
         let fetched = &polled.fetched;
         report_resets(self.scene, &fetched.events);
-        let mut sought = seeked(&fetched.events);
+        let mut sought = self.seeks.of(fetched);
         sought.extend(self.unread.iter().map(|(partition, _)| partition.clone()));
         let (returned, asked) = (self.scene.now(), asked_at(self.env, self.scene));
         for (invoked, poll) in polls_of(fetched, false, &sought, asked) {

@@ -1,7 +1,7 @@
 //! Clients whose transactions append to some partitions and read all of them.
 
 use super::Scene;
-use super::consume::{self, asked_at, report_resets, seeked};
+use super::consume::{self, Seeks, asked_at, report_resets};
 use super::transactional::{self, Output, Producers, Recorded};
 use crate::file::{Isolation, ListAppend};
 use crate::recorder::{Meaning, polls_of};
@@ -38,6 +38,7 @@ pub(super) fn run(env: SharedEnv, scene: Scene, workload: ListAppend, number: u3
             let (session, mut producer) = producers.next().await;
             let mut consumer = Consumer::new(&client, consume::config(Isolation::ReadCommitted));
             consumer.assign(&partitions);
+            let mut seeks = Seeks::default();
             while !*stop.borrow_and_update() {
                 let Some(mut open) = Recorded::begin(&producers, session, &mut producer).await else { break };
                 let is_zombie = workload.zombies.ppm > 0 && workload.zombies.draw(&mut rng);
@@ -60,7 +61,7 @@ pub(super) fn run(env: SharedEnv, scene: Scene, workload: ListAppend, number: u3
                     let polled = consumer.poll(READ).await;
                     let returned = scene.now();
                     report_resets(&scene, &polled.events);
-                    for (invoked, poll) in polls_of(&polled, false, &seeked(&polled.events), asked_at(&env, &scene)) {
+                    for (invoked, poll) in polls_of(&polled, false, &seeks.of(&polled), asked_at(&env, &scene)) {
                         scene.recorder.polled(session, invoked, returned, poll);
                     }
                 }
