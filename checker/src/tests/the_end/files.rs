@@ -307,3 +307,17 @@ fn the_metadata_log_is_checked_too() {
         evidence(&results)
     );
 }
+
+#[test]
+fn files_may_leave_out_only_what_an_operator_deleted() {
+    let failed = |before: i64| {
+        let mut end = EndState { partitions: vec![well(), well()], ..EndState::default() };
+        // The last batch of producer 7 below this snapshot ends at offset 8.
+        rows(&mut end, 0).remove(0);
+        second(&mut end).epoch_starts = Some(vec![(BatchEnd::default().leader_epoch, Offset(9))]);
+        let ctx = Context { deleted_below: [(partition(1), Offset(before))].into(), ..Context::default() };
+        let results = converged(&end, &ctx);
+        ["epoch-cache", "producer-snapshot"].map(|check| fired(&results).contains(&check))
+    };
+    assert_eq!([failed(9), failed(8)], [[false; 2], [true; 2]]);
+}
