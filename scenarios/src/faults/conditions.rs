@@ -46,6 +46,9 @@ impl Faults<'_> {
             if world.state(*host) != ProcessState::Up || !shared.is_running(*node) || !is_settled {
                 conditions.down.insert(*node);
             }
+            if world.disk_slow_until(*host) > world.now() {
+                conditions.without_disk.insert(*node);
+            }
         }
         conditions.without_disk.extend(self.rotting.iter().map(|rot| rot.node));
         let mut network = Vec::new();

@@ -270,6 +270,11 @@ impl<'a> Faults<'a> {
         {
             self.run_until(next).await;
         }
+        let world = &self.cluster.world;
+        let slow_until = self.cluster.hosts.values().map(|host| world.disk_slow_until(*host)).max();
+        if let Some(end) = slow_until.filter(|end| *end > world.now()) {
+            self.run_until(end).await;
+        }
         self.report_conditions();
     }
 

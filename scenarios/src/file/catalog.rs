@@ -179,6 +179,7 @@ const CATALOG: &[(&str, &str)] = embedded![
     "regressions/shutdown-before-recovery",
     "regressions/slow-but-working-group",
     "regressions/slow-flushed-commits",
+    "regressions/slow-read-outlasts-its-fault",
     "regressions/slow-replication",
     "regressions/stale-epoch-checkpoint",
     "regressions/static-leader-misses-partitions",

@@ -86,6 +86,8 @@ pub(crate) struct State {
     generation: u64,
     /// The total size of all files. `None` if it must be computed again.
     pub(crate) used: Option<u64>,
+    /// When the last operation ends that a fault has slowed down.
+    slow_until: SimTime,
 }
 
 impl State {
@@ -109,6 +111,7 @@ impl HostDisk {
             faults: DiskFaults::default(),
             generation: 0,
             used: Some(0),
+            slow_until: SimTime(0),
         };
         let name = name.to_owned();
         Arc::new(HostDisk { name, seed, config, alarm, events, effects, state: Mutex::new(state) })
@@ -146,9 +149,14 @@ impl HostDisk {
         let mut delay = Duration::ZERO;
         for (id, latency) in state.faults.slow() {
             delay += latency.draw(&mut state.rng);
+            state.slow_until = state.slow_until.max(self.alarm.now() + delay);
             self.count(id, "operations-delayed", 1);
         }
         delay
+    }
+
+    pub(crate) fn slow_until(&self) -> SimTime {
+        lock(&self.state).slow_until
     }
 
     /// Returns a result immediately, unless a fault delays it.
@@ -183,6 +191,9 @@ impl HostDisk {
             let disk = Arc::clone(self);
             let act = move || {
                 let at = disk.alarm.now() + delay;
+                let mut state = lock(&disk.state);
+                state.slow_until = state.slow_until.max(at);
+                drop(state);
                 disk.events.add(at.0, Action::Run(Box::new(act)));
             };
             state.faults.stalled.push((operation, Box::new(act)));

@@ -315,6 +315,12 @@ impl World {
         self.0.host(host).disk.snapshot()
     }
 
+    /// When the last operation of a disk ends that a fault has slowed down. That can be after the end of the fault.
+    #[must_use]
+    pub fn disk_slow_until(&self, host: HostId) -> SimTime {
+        self.0.host(host).disk.slow_until()
+    }
+
     /// The bytes of a file from `from` on that would survive a power loss now, up to the first one that would not. Empty if the
     /// file does not exist.
     #[must_use]
