@@ -21,6 +21,8 @@ pub enum Allowed {
     Counted,
     /// They are violations: the scenario expects more than its configuration guarantees.
     None,
+    /// Only stale answers of deposed leaders and coordinators are counted. They lose nothing, and no setting prevents them.
+    StaleReads,
 }
 
 /// The configuration of one partition.

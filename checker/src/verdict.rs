@@ -24,6 +24,16 @@ pub(crate) trait KafkaCheckResult {
     );
 }
 
+impl Allowed {
+    fn counts(self, reason: Reason) -> bool {
+        match self {
+            Allowed::Counted => true,
+            Allowed::None => false,
+            Allowed::StaleReads => matches!(reason, Reason::StaleLeader | Reason::StaleCoordinator),
+        }
+    }
+}
+
 impl KafkaCheckResult for CheckResult {
     fn of(check: &CheckInfo) -> Self {
         CheckResult::new(check.id)
@@ -39,7 +49,7 @@ impl KafkaCheckResult for CheckResult {
     ) {
         match excuse {
             // Histories without a ledger keep their rule: `none` concerns only lost records.
-            Some(reason) if ctx.allowed == Allowed::Counted || ctx.ledger.is_none() && !check.is_loss => {
+            Some(reason) if ctx.allowed.counts(reason) || ctx.ledger.is_none() && !check.is_loss => {
                 self.allow_with(reason.name(), check.guarantee, || proof().into(), at_ns);
             }
             Some(reason) => {
@@ -107,5 +117,24 @@ pub fn verdict(results: &[CheckResult], progress: &Progress) -> (Verdict, Vec<St
     match reasons.is_empty() {
         true => (Verdict::Pass, reasons),
         false => (Verdict::Inconclusive, reasons),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn allowing_stale_reads_allows_no_loss_and_no_read_without_a_deposed_leader() {
+        let fails = |allowed, excuse| {
+            let ctx = Context { allowed, ledger: Some(Vec::new()), ..Context::default() };
+            let mut result = CheckResult::new("stale-poll");
+            result.find(crate::registry::STALE_POLL, &ctx, excuse, None, Vec::<String>::new);
+            !result.violations.is_empty()
+        };
+        assert!(!fails(Allowed::StaleReads, Some(Reason::StaleLeader)));
+        assert!(fails(Allowed::None, Some(Reason::StaleLeader)));
+        assert!(fails(Allowed::StaleReads, Some(Reason::UncleanElection)));
+        assert!(fails(Allowed::StaleReads, None));
     }
 }

@@ -329,7 +329,7 @@ fn read_expect<'a>(value: &Value<'a>, run: &Run, references: &References<'a>) ->
     });
     let by = fields.or("by", BTreeMap::new(), |value| read_by(value, run, references));
     let allowed = fields.or("allowed", defaults.allowed, |value| {
-        value.choice(&[("counted", Allowed::Counted), ("none", Allowed::None)])
+        value.choice(&[("counted", Allowed::Counted), ("none", Allowed::None), ("stale-reads", Allowed::StaleReads)])
     });
     let converges_within = fields.get("converges-within").and_then(|value| value.parse());
     fields.finish();

@@ -199,4 +199,6 @@ pub enum Allowed {
     Counted,
     /// It is a violation.
     None,
+    /// It is a violation, except for a stale answer of a deposed leader or coordinator, which no setting prevents.
+    StaleReads,
 }

@@ -16,6 +16,7 @@ pub(super) fn context(scenario: &Scenario, schedule: &Schedule) -> Context {
         allowed: match scenario.expect.allowed {
             FileAllowed::Counted => Allowed::Counted,
             FileAllowed::None => Allowed::None,
+            FileAllowed::StaleReads => Allowed::StaleReads,
         },
         nodes: scenario.cluster.node_ids().map(|node| (node, node_name(node))).collect(),
         voters: scenario.cluster.controller_ids().collect(),

@@ -39,7 +39,7 @@ pub fn draw(seed: u64) -> Scenario {
     faults::add(&mut scenario, &mut dice("faults"), safety);
     let (question, allowed) = match safety {
         Safety::None => ("Is everything that these faults lose a loss that Kafka documents?", Allowed::Counted),
-        _ => ("Does the cluster keep all of Kafka's guarantees under these faults?", Allowed::None),
+        _ => ("Does the cluster keep all of Kafka's guarantees under these faults?", Allowed::StaleReads),
     };
     (scenario.question, scenario.answer) = (question.to_owned(), "Yes".to_owned());
     scenario.expect.allowed = allowed;

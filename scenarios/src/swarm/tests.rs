@@ -58,8 +58,8 @@ fn each_working_number_and_switch_gets_valid_values() {
 }
 
 #[test]
-fn most_draws_allow_no_finding() {
-    let strict = DRAWS.iter().filter(|scenario| scenario.expect.allowed == Allowed::None).count();
+fn most_draws_allow_no_loss() {
+    let strict = DRAWS.iter().filter(|scenario| scenario.expect.allowed == Allowed::StaleReads).count();
     assert!((DRAWS.len() / 2..DRAWS.len() * 3 / 4).contains(&strict), "{strict}");
 }
 
