@@ -1,7 +1,8 @@
 //! The development tasks of this repository: `cargo xtask check`, `cargo xtask tidy`, `cargo xtask museum`,
-//! `cargo xtask dist`.
+//! `cargo xtask coverage`, `cargo xtask dist`.
 
 mod check;
+mod coverage;
 mod dist;
 mod museum;
 mod run;
@@ -28,6 +29,8 @@ enum Task {
     Tidy,
     /// Check that `trial` finds each planted bug, and that the scenario passes without it
     Museum(museum::MuseumArgs),
+    /// List the lines of broker/core and broker/server that a campaign never runs
+    Coverage(coverage::CoverageArgs),
     /// Write an archive with `trial`, `broker`, completions, manual pages and the scenarios, and a Python wheel
     Dist {
         /// The Cargo profile
@@ -37,10 +40,14 @@ enum Task {
 }
 
 fn main() -> ExitCode {
+    if let Some(code) = coverage::wrap_rustc() {
+        return code;
+    }
     let result = root().and_then(|root| match Cli::parse().task {
         Task::Check(args) => check::check(&root, &args),
         Task::Tidy => tidy::tidy(&root),
         Task::Museum(args) => museum::museum(&root, &args),
+        Task::Coverage(args) => coverage::coverage(&root, &args),
         Task::Dist { profile } => dist::dist(&root, &profile),
     });
     match result {
