@@ -42,6 +42,8 @@ impl Queries {
                 return self.registrations.entry((fact.partition, fact.leader_epoch)).or_default().push(fact.clone());
             }
             Observation::QuorumLeader(_) | Observation::QuorumFollower(_) => Some(TopicIdPartition::METADATA),
+            // Its replicas stop before its connections close.
+            Observation::BrokerShuttingDown(fact) => return self.stop_replicas(at, |of, _| of == fact.broker),
             Observation::LogDirFailed(_) => return self.stop_replicas(at, |of, _| of == node),
             Observation::TopicDeleted(fact) => return self.stop_replicas(at, |_, of| of.topic == fact.topic),
             _ => fact.partition(),

@@ -17,7 +17,7 @@ struct State {
     epoch: Option<LeaderEpoch>,
     /// Where its epoch starts, if it leads.
     leads_from: Option<Offset>,
-    /// Its process, its disk or its topic is gone, so it may refuse everything.
+    /// Its broker shuts down, or its disk or its topic is gone, so it may refuse everything.
     is_stopping: bool,
     log_start: Offset,
     high_watermark: Offset,

@@ -128,3 +128,17 @@ fn descriptions_show_the_committed_state() {
         ],
     );
 }
+
+#[test]
+fn only_a_broker_that_shuts_down_may_refuse_without_comparing_epochs() {
+    for (broker, fails) in [(2, false), (3, true)] {
+        let stops =
+            broker_types::observation::BrokerShuttingDown { broker: NodeId(broker), broker_epoch: BrokerEpoch(1) };
+        let story = [
+            Says(2, 0, follows(1, 1)),
+            Says(101, 0, stops.into()),
+            gets(log(2, Latest, Err(ErrorCode::NotLeaderOrFollower))),
+        ];
+        assert_eq!(fired(&promises::judge(&story)).contains(&"log-answers"), fails);
+    }
+}
