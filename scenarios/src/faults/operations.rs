@@ -103,7 +103,10 @@ impl Faults<'_> {
         let mut config =
             ClientConfig { request_timeout: ATTEMPT, default_api_timeout, ..self.scene.client_config("admin") };
         let down: Vec<String> = self.conditions().down.into_iter().map(node_name).collect();
-        config.bootstrap.sort_by_key(|(host, _)| down.contains(host));
+        // The moment of these operations matters, and attempts at stopped brokers would delay them by seconds.
+        if operation.is_of_partition() && config.bootstrap.iter().any(|(host, _)| !down.contains(host)) {
+            config.bootstrap.retain(|(host, _)| !down.contains(host));
+        }
         let (env, shared) = (self.admin.clone(), self.cluster.shared.clone());
         let operator = Operator {
             admin: Client::new(env.clone(), config).admin(),
