@@ -25,6 +25,11 @@ pub(crate) fn refused_workloads(scenario: &Scenario) -> Vec<String> {
         if !is_classic && !groups.consumer.is_enabled {
             refuse("`protocol` is `consumer`, which is not in group.coordinator.rebalance.protocols".to_owned());
         }
+        let [interval, timeout] =
+            [groups.consumer.heartbeat_interval, groups.consumer.session_timeout].map(|time| time.default.as_millis());
+        if !is_classic && interval >= timeout {
+            refuse(format!("sessions last {timeout} ms, but group.consumer.heartbeat.interval.ms is {interval}"));
+        }
         if let Some(name) = one.assignor.filter(|_| !is_classic).map(|assignor| assignor.name())
             && !groups.consumer.assignors.iter().any(|known| known.name() == name)
         {
@@ -61,6 +66,8 @@ mod tests {
         for (key, accepted, refused, workload) in [
             ("group.min.session.timeout.ms", "10000", "10001", classic),
             ("group.max.session.timeout.ms", "10000", "9999", classic),
+            ("group.consumer.heartbeat.interval.ms", "9999", "10000", consumer),
+            ("group.consumer.assignors", "range", "uniform", &consumer.replace("members = 2", "assignor = 'range'")),
             ("group.max.size", "2", "1", classic),
             ("group.consumer.max.size", "2", "1", consumer),
             ("group.coordinator.rebalance.protocols", "classic,consumer", "classic", consumer),

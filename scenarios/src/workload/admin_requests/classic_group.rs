@@ -50,6 +50,9 @@ pub(super) async fn membership(round: &mut Round<'_>) -> Option<()> {
         protocols: vec![JoinGroupProtocol { name: "range".into(), metadata: subscription.encode(3).ok()? }],
         reason: None,
     };
+    if min > max {
+        return join(round, "while no session timeout is valid", valid, E::InvalidSessionTimeout).await.map(drop);
+    }
     if let Some(session_timeout) = min.checked_sub(Duration::from_millis(1)) {
         join(
             round,
