@@ -309,6 +309,9 @@ pub struct Context {
     /// `None` if they are unknown. Then the timeouts of groups and transactions are not checked.
     #[serde(skip)]
     pub coordinator_timers: Option<CoordinatorTimers>,
+    /// `controller.quorum.fetch.timeout.ms`. If it is unknown, a leader of the quorum need not resign.
+    #[serde(skip)]
+    pub quorum_fetch_timeout: Option<Duration>,
     /// Consumers start at the beginning of each partition, so every record must be read by one of them. Then an acknowledged
     /// record is lost if only later ones were read.
     #[serde(skip)]

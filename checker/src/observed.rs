@@ -20,6 +20,7 @@ use crate::ledger::{LedgerEntry, Lost, Reason};
 use crate::queries::Queries;
 use crate::registry::{Evidence, LOG_MATCHING, METADATA_LOG_MATCHING};
 use crate::replication::cleanup;
+use crate::replication::deposed::Deposed;
 use crate::replication::quorum::Quorum;
 use crate::replication::replica_set::ReplicaSet;
 use crate::stability::Stability;
@@ -45,6 +46,7 @@ pub struct WhiteBox {
     proposals: Proposals,
     eligible: EligibleLeaders,
     quorum: Quorum,
+    deposed: Deposed,
     groups: Groups,
     transactions: Transactions,
     stability: Stability,
@@ -106,6 +108,7 @@ impl WhiteBox {
             proposals: Proposals::default(),
             eligible: EligibleLeaders::default(),
             quorum: Quorum::default(),
+            deposed: Deposed::default(),
             groups: Groups::default(),
             transactions: Transactions::default(),
             stability: Stability::default(),
@@ -146,6 +149,7 @@ impl WhiteBox {
         let source = Source { ctx: &self.ctx, at, node, incarnation };
         let (out, partitions) = (&mut self.findings, &mut self.partitions);
         self.stability.observe(source, fact);
+        self.deposed.observe(source, out, self.surroundings.conditions(), fact);
         self.timeouts.observe(source, &partitions.sets, &self.coordinator_losses, fact);
         match fact {
             Observation::Appended(fact) => self.appended(at, node, incarnation, fact),
@@ -276,6 +280,7 @@ impl WhiteBox {
             set.partition_changed(source, fact, change.candidate, change.may_be_unclean(&self.ctx));
             set.check_progress(&self.ctx, &self.surroundings, at, &mut self.findings);
             set.registered(at, fact);
+            self.deposed.registered(&mut self.findings, at, set, fact.leader_epoch);
             set.progressed(&self.ctx, &self.surroundings, at, &mut self.findings);
             if let Some(kind) = set.coordinator {
                 self.coordinator_losses.partition_exists((kind, fact.partition.partition));
@@ -289,6 +294,7 @@ impl WhiteBox {
     /// What works in the cluster has changed, or may have changed.
     pub fn conditions_changed(&mut self, at: SimTime, conditions: &Conditions) {
         if self.surroundings.conditions() != conditions {
+            self.deposed.check_voters(&self.ctx, &mut self.findings, self.surroundings.conditions(), at);
             self.check_progress(at);
             self.surroundings.change(at, conditions.clone());
         }
@@ -365,6 +371,7 @@ impl WhiteBox {
     pub fn node_down(&mut self, node: NodeId, at: SimTime) {
         self.groups.node_down(node);
         self.queries.node_down(at, node);
+        self.deposed.node_down(node);
         for set in &mut self.partitions.sets {
             set.node_down(node, at);
         }

@@ -220,6 +220,10 @@ checks! {
         "Two brokers led a partition in the same epoch",
         "Only one broker appends to a partition as leader of a leader epoch, and it does not continue after a restart.",
         "KIP-101, KIP-320; KIP-631";
+    DEPOSED_LEADER = WhiteBox "deposed-leader",
+        "A leader kept its role after it was replaced",
+        "A broker stops leading once its metadata has a later leader epoch, and a leader of the quorum resigns if a majority follows another one.",
+        "KIP-631; controller.quorum.fetch.timeout.ms";
     LEADER_COMPLETENESS = WhiteBox "leader-completeness" loss,
         "A new leader lacks a committed record",
         "A leader elected from the ISR has every committed record.",

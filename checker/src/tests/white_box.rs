@@ -3,6 +3,7 @@
 
 mod boundaries;
 mod changes;
+mod deposed;
 mod excuses;
 mod facts;
 mod groups;

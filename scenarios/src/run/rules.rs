@@ -28,6 +28,7 @@ pub(super) fn context(scenario: &Scenario, schedule: &Schedule) -> Context {
         has_small_fetches: time_limits::has_small_fetches(scenario),
         ledger: Some(Vec::new()),
         coordinator_timers: coordinator_timers(scenario),
+        quorum_fetch_timeout: Some(Duration::from_millis(millis(scenario, "controller.quorum.fetch.timeout.ms", 2000))),
         conserved_total: total(scenario),
         transaction_version: transaction_version(scenario),
         ..Context::default()

@@ -30,6 +30,9 @@ pub(super) const CHANGES: &[(&str, &str, Change)] = &[
         story.push(Says(1, 1, appended(data(), 4, 1, 26, ReplicaRole::Follower)));
         story.extend(vec![Says(102, 0, answered(3)); 60]);
     }),
+    ("deposed-leader", "a broker ignores the election of its successor", |story| {
+        story.extend(deposed::replaced_broker(4, 3));
+    }),
     ("clean-election", "a partition without a leader gets one from outside the ISR", |story| {
         let elected = [changed(None, 2, 3, &[2]), changed(Some(3), 3, 4, &[3])];
         story.extend(elected.map(|fact| Says(102, 0, fact)));

@@ -1,0 +1,128 @@
+//! A leader that has a successor gives up its role. Until it does, it serves outdated data and accepts records that will be lost.
+
+use super::replica_set::ReplicaSet;
+use crate::conditions::Conditions;
+use crate::context::{Context, seconds};
+use crate::findings::{Findings, Source};
+use crate::history::SimTime;
+use crate::registry::DEPOSED_LEADER;
+use crate::verdict::about;
+use broker_types::{LeaderEpoch, NodeId, Observation, Offset, TopicIdPartition};
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+/// A leader of the quorum resigns 1.5 fetch timeouts after the last fetch. Fetches that were held up can start that time again.
+const FETCH_TIMEOUTS: u32 = 4;
+/// A broker's time is counted in updates of its metadata, which prove that it runs, even while it shuts down.
+const UPDATES: u32 = 3;
+/// The shortest time between two updates that count.
+const UPDATE_INTERVAL_NS: u64 = 400_000_000;
+
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Deposed {
+    /// The voters that act as leaders: the epoch, and since when each has worked next to a successor.
+    voters: BTreeMap<NodeId, (LeaderEpoch, Option<SimTime>)>,
+    newest_quorum_epoch: LeaderEpoch,
+    /// The highest high watermark of the metadata log.
+    committed: Offset,
+    brokers: BTreeMap<NodeId, BTreeMap<TopicIdPartition, Replaced>>,
+}
+
+/// A broker that acts as leader of a partition which has a later epoch.
+#[derive(Clone, Debug)]
+struct Replaced {
+    epoch: LeaderEpoch,
+    at: SimTime,
+    /// The metadata below this offset contains the change.
+    metadata_end: Offset,
+    updates: u32,
+    next_update: SimTime,
+}
+
+impl Deposed {
+    pub(crate) fn observe(&mut self, source: Source<'_>, out: &mut Findings, now: &Conditions, fact: &Observation) {
+        let node = source.node;
+        self.check_voters(source.ctx, out, now, source.at);
+        match fact {
+            Observation::QuorumLeader(fact) => {
+                out.opportunity(DEPOSED_LEADER, u64::from(self.newest_quorum_epoch > LeaderEpoch(0)));
+                self.voters.insert(node, (fact.epoch, None));
+                self.newest_quorum_epoch = self.newest_quorum_epoch.max(fact.epoch);
+            }
+            Observation::QuorumResigned(_) | Observation::QuorumEpoch(_) => {
+                self.voters.remove(&node);
+            }
+            Observation::BecameLeader(fact) => self.changed_role(node, fact.partition),
+            Observation::BecameFollower(fact) => self.changed_role(node, fact.partition),
+            Observation::TopicDeleted(fact) => {
+                self.brokers.values_mut().for_each(|all| all.retain(|id, _| id.topic != fact.topic));
+            }
+            Observation::HighWatermark(fact) if fact.partition == TopicIdPartition::METADATA => {
+                self.committed = self.committed.max(fact.high_watermark);
+                let has_disk = !now.without_disk.contains(&node) && !now.without_syncs.contains(&node);
+                self.got_metadata(source, out, fact.high_watermark, has_disk);
+            }
+            _ => {}
+        }
+    }
+
+    /// The controller committed a registration with this leader epoch.
+    pub(crate) fn registered(&mut self, out: &mut Findings, at: SimTime, set: &ReplicaSet, epoch: LeaderEpoch) {
+        for leader in set.acting_leaders().iter().filter(|leader| leader.epoch < epoch) {
+            out.opportunity(DEPOSED_LEADER, 1);
+            let new = Replaced { epoch: leader.epoch, at, metadata_end: self.committed, updates: 0, next_update: at };
+            self.brokers.entry(leader.node).or_default().entry(set.id()).or_insert(new);
+        }
+    }
+
+    pub(crate) fn node_down(&mut self, node: NodeId) {
+        self.voters.remove(&node);
+        self.brokers.remove(&node);
+    }
+
+    fn changed_role(&mut self, node: NodeId, partition: TopicIdPartition) {
+        if let Some(all) = self.brokers.get_mut(&node) {
+            all.remove(&partition);
+        }
+    }
+
+    fn got_metadata(&mut self, source: Source<'_>, out: &mut Findings, end: Offset, has_disk: bool) {
+        for (id, replaced) in self.brokers.get_mut(&source.node).into_iter().flatten() {
+            if end < replaced.metadata_end || source.at < replaced.next_update {
+                continue;
+            }
+            replaced.updates = if has_disk { replaced.updates + 1 } else { 0 };
+            replaced.next_update = SimTime(source.at.0.saturating_add(UPDATE_INTERVAL_NS));
+            if replaced.updates == UPDATES {
+                out.violation(DEPOSED_LEADER, source, || {
+                    let (partition, node, at) = (source.partition(*id), source.name(), source.time());
+                    let lines = vec![
+                        format!("{partition}: {node} still acted as leader of epoch {} at {at}", replaced.epoch),
+                        format!("that epoch ended at {}, and {node} had fetched the change", seconds(replaced.at)),
+                    ];
+                    about(source.ctx, *id, None, lines)
+                });
+            }
+        }
+    }
+
+    /// `now` has held since the last call.
+    pub(crate) fn check_voters(&mut self, ctx: &Context, out: &mut Findings, now: &Conditions, at: SimTime) {
+        let Some(timeout) = ctx.quorum_fetch_timeout else { return };
+        let newest = self.newest_quorum_epoch;
+        self.voters.retain(|node, (epoch, since)| {
+            *since = (*epoch < newest && now.can_write(*node, true)).then(|| since.unwrap_or(at));
+            let is_late =
+                |since: &SimTime| Duration::from_nanos(at.0.saturating_sub(since.0)) > timeout * FETCH_TIMEOUTS;
+            let Some(since) = since.filter(is_late) else { return true };
+            out.find(DEPOSED_LEADER, ctx, None, Some(at), || {
+                let (node, timeout) = (ctx.node_name(*node), timeout.as_secs_f64());
+                vec![
+                    format!("{node} still acted as leader of quorum epoch {epoch} at {}", seconds(at)),
+                    format!("a later epoch had a leader at {}; the fetch timeout is {timeout:.3} s", seconds(since)),
+                ]
+            });
+            false
+        });
+    }
+}
