@@ -505,7 +505,7 @@ pub enum BugsCommand {
         /// The id of the bug: R01, K02, ...
         id: String,
     },
-    /// Runs a scenario with the bug until a check finds it. Exit code 10: found, 0: not found.
+    /// Runs the bug's scenario, or the swarm if it has none, until a check finds it. Exit code 10: found, 0: not found.
     Run {
         /// The id of the bug: R01, K02, ...
         id: String,
@@ -513,6 +513,28 @@ pub enum BugsCommand {
         #[arg(long, default_value_t = 100, value_parser = clap::value_parser!(u64).range(1..))]
         seeds: u64,
     },
+    /// Measures how many runs and CPU-seconds the swarm needs to find each bug. Exit code 10: a run fails without a bug.
+    Score(ScoreArgs),
+}
+
+/// `trial bugs score`.
+#[derive(Args, Debug, Clone)]
+pub struct ScoreArgs {
+    /// The ids of the bugs. Default: all.
+    #[arg(value_name = "ID")]
+    pub ids: Vec<String>,
+    /// The maximum number of runs for each bug.
+    #[arg(long, default_value_t = 300, value_parser = clap::value_parser!(u64).range(1..))]
+    pub runs: u64,
+    /// Starts no further seed after this time, such as `10m`.
+    #[arg(long, value_parser = parse_time)]
+    pub time: Option<std::time::Duration>,
+    /// The number of the campaign. Different campaigns use different seeds.
+    #[arg(long, value_parser = parse_seed, default_value = "0", env = "TRIAL_CAMPAIGN")]
+    pub campaign: u64,
+    /// The number of parallel runs. Default: the number of available cores.
+    #[arg(long, env = "TRIAL_JOBS")]
+    pub jobs: Option<NonZeroUsize>,
 }
 
 /// `trial bench`.

@@ -1,5 +1,7 @@
 //! `trial bugs`: historic bugs, planted one at a time.
 
+mod score;
+
 use super::selection::{bug_named, selected_bug};
 use super::{VIOLATED, progress};
 use crate::cli::{BugsCommand, Common, Format, Progress};
@@ -20,6 +22,7 @@ pub(super) fn bugs(command: &BugsCommand, common: &Common) -> ExitCode {
     let done = match command {
         BugsCommand::List => Ok(list(common)),
         BugsCommand::Show { id } => bug_named(id).map(|bug| show(PlantedBug::of(bug), common)),
+        BugsCommand::Score(args) => score::score(args, common),
         BugsCommand::Run { id, seeds } => bug_named(id).and_then(|bug| find(PlantedBug::of(bug), *seeds, common)),
     };
     done.unwrap_or_else(|code| code)
@@ -46,7 +49,7 @@ fn list(common: &Common) -> ExitCode {
         outln!("{:#}", Value::Array(PLANTED_BUGS.iter().map(value).collect()));
     } else {
         for planted in PLANTED_BUGS {
-            outln!("{}  {:<52}  {:<16} {}", planted.bug.id(), planted.title, planted.section, planted.scenario);
+            outln!("{}  {:<66}  {:<16} {}", planted.bug.id(), planted.title, planted.section, planted.scenario);
         }
     }
     if !BUILT_IN && !common.quiet {
@@ -69,7 +72,11 @@ fn show(planted: &PlantedBug, common: &Common) -> ExitCode {
         outln!("{line}");
     }
     outln!();
-    outln!("The check {} finds it in the scenario {}:", planted.check, planted.scenario);
+    if planted.has_scenario() {
+        outln!("The check {} finds it in the scenario {}:", planted.check, planted.scenario);
+    } else {
+        outln!("No scenario was written for it. To search for it with the swarm:");
+    }
     outln!("cargo museum run {}", planted.bug.id());
     ExitCode::SUCCESS
 }

@@ -59,6 +59,9 @@ pub fn run_traced(scenario: &Scenario, seed: u64, options: &Options) -> (RunRepo
         // The world runs on a thread of its own, which ends with it: bug and logger affect no other run.
         #[cfg(feature = "planted-bugs")]
         broker_types::planted::plant(run_options.bug);
+        #[cfg(feature = "planted-bugs")]
+        broker_types::planted::record_in(run_options.status.reached.clone());
+        let _cpu = options::WorldCpu(run_options.status.clone());
         let _logger = run_options.log.as_ref().and_then(|(filter, dir)| crate::logs::start(filter, dir, &world));
         phases(&boot::start_nodes(world, run_scenario, &run_options, run_notes), schedule).await
     });

@@ -2,7 +2,7 @@
 
 use crate::shell::{program, quote, quote_path};
 use crate::workload::CustomClient;
-use broker_types::planted::Bug;
+use broker_types::planted::{Bug, Reached};
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU8, AtomicU64, Ordering};
@@ -75,9 +75,26 @@ pub struct Status {
     pub acked: AtomicU64,
     /// Records returned to consumers.
     pub read: AtomicU64,
+    /// The planted branches that the run has reached.
+    pub(crate) reached: Arc<Reached>,
+    world_cpu: std::sync::OnceLock<Duration>,
+}
+
+/// Records the CPU time of a world's thread when it is dropped there, however the run ends.
+pub(super) struct WorldCpu(pub(super) Arc<Status>);
+
+impl Drop for WorldCpu {
+    fn drop(&mut self) {
+        self.0.world_cpu.get_or_init(crate::bench::thread_cpu);
+    }
 }
 
 impl Status {
+    /// The CPU time of the world, once it has ended.
+    pub(crate) fn world_cpu(&self) -> Duration {
+        self.world_cpu.get().copied().unwrap_or_default()
+    }
+
     #[must_use]
     pub fn phase(&self) -> Phase {
         let phases = [Phase::Boot, Phase::Traffic, Phase::Heal, Phase::FinalChecks, Phase::Judge];
