@@ -40,6 +40,8 @@ pub enum Received {
     Heartbeat { group: GroupId, generation: i32 },
     /// A client that ran all the time has stopped waiting for JoinGroup or SyncGroup.
     RebalancePhase { group: GroupId, api: &'static str },
+    /// A response that is checked by itself.
+    FromCoordinator(crate::CoordinatorAnswer),
     /// TxnOffsetCommit succeeded for a partition.
     PendingOffset { group: GroupId, partition: TopicPartition, producer: ProducerId },
     /// OffsetFetch with `require_stable` succeeded for a partition, or was refused with UNSTABLE_OFFSET_COMMIT.

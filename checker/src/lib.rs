@@ -12,6 +12,7 @@ mod calls;
 mod conditions;
 mod context;
 mod convergence;
+mod coordinator_answers;
 mod coordinator_losses;
 mod end_state;
 mod exactly_once;
@@ -53,6 +54,7 @@ pub use context::{
     PartitionRules, Patience, SourceNames, TransactionVersion,
 };
 pub use convergence::converged;
+pub use coordinator_answers::CoordinatorAnswer;
 pub use end_state::{
     Awaited, BatchEnd, BrokerEnd, Canary, ClientFailure, ClientRole, ControllerEnd, Convergence, EndState, GroupEnd,
     Idle, ImageEnd, LastBatch, OffsetEntry, PartitionEnd, ProducerRow, Readable, ReplicaEnd, SegmentEnd, SnapshotEnd,

@@ -6,6 +6,7 @@ use crate::answer::Answer;
 use crate::calls::{Call, FetchedPartition, Received, Sent};
 use crate::conditions::{Conditions, Surroundings};
 use crate::context::{Context, Excuse, Loss, LossKind};
+use crate::coordinator_answers::CoordinatorAnswers;
 use crate::coordinator_losses::CoordinatorLosses;
 use crate::end_state::{ClientFailure, ClientRole, EndState};
 use crate::exchanges::Exchange;
@@ -48,6 +49,7 @@ pub struct WhiteBox {
     quorum: Quorum,
     deposed: Deposed,
     groups: Groups,
+    coordinator_answers: CoordinatorAnswers,
     transactions: Transactions,
     stability: Stability,
     queries: Queries,
@@ -110,6 +112,7 @@ impl WhiteBox {
             quorum: Quorum::default(),
             deposed: Deposed::default(),
             groups: Groups::default(),
+            coordinator_answers: CoordinatorAnswers::default(),
             transactions: Transactions::default(),
             stability: Stability::default(),
             queries: Queries::default(),
@@ -139,6 +142,7 @@ impl WhiteBox {
         self.note_fencing(at, fact);
         self.fencing.observe(at, fact);
         self.queries.observe(at, node, &self.coordinator_losses, fact);
+        self.coordinator_answers.observe(Source { ctx: &self.ctx, at, node, incarnation }, &mut self.findings, fact);
         if !self.coordinator_losses.observe(at, node, fact) {
             return;
         }
@@ -349,6 +353,7 @@ impl WhiteBox {
                 let Some(home) = home(group.as_str()) else { return };
                 self.stability.coordinator_answered(ctx, out, call, home, received);
             }
+            Received::FromCoordinator(answer) => self.coordinator_answers.check(ctx, out, call, answer),
             Received::Heartbeat { group, .. } | Received::RebalancePhase { group, .. } => {
                 let Some(home) = home(group.as_str()) else { return };
                 self.timeouts.coordinator_answered(ctx, &self.surroundings, out, call, home, received);
@@ -436,6 +441,7 @@ impl WhiteBox {
     /// A client sent EndTxn.
     pub fn end_requested(&mut self, producer: ProducerId, epoch: ProducerEpoch, commit: bool) {
         self.coordinator_losses.end_requested(producer, epoch, commit);
+        self.coordinator_answers.end_requested(producer, epoch);
     }
 
     /// A producer without idempotence sent the batch with these values again.

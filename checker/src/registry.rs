@@ -360,6 +360,10 @@ checks! {
         "Two brokers coordinated the same groups or transactions",
         "Only one broker coordinates a partition's groups or transactions in a leader epoch, after it has loaded them.",
         "KIP-98; KIP-848";
+    COORDINATOR_ANSWER = WhiteBox "coordinator-answer",
+        "A coordinator answered too early, or with a wrong epoch",
+        "A coordinator accepts offsets only once they are replicated, never fences a member that joins, and increases a producer's epoch when it aborts by itself or ends a transaction of version 2.",
+        "OffsetCommit; KIP-98, KIP-848, KIP-890";
     GROUP_EPOCH_MONOTONE = WhiteBox "group-epoch-monotone",
         "An epoch of a group moved back",
         "The epochs of a group, of its members and of its coordinator never decrease.",

@@ -3,6 +3,7 @@
 
 mod boundaries;
 mod changes;
+mod coordinator_answers;
 mod deposed;
 mod excuses;
 mod facts;

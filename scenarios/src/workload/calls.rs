@@ -3,14 +3,15 @@
 use super::Scene;
 use broker_client::ResponseListener;
 use broker_types::{
-    ErrorCode, GroupId, MemberId, NodeId, Offset, ProducerId, TopicIdPartition, TopicName, TopicPartition,
+    ErrorCode, GroupId, MemberId, NodeId, Offset, ProducerEpoch, ProducerId, TopicIdPartition, TopicName,
+    TopicPartition,
 };
 use broker_wire::messages::convert::{from_broker_id, from_uuid};
 use broker_wire::messages::groups::{OffsetFetchResponse, TopicRef};
 use broker_wire::messages::{FetchRequest, FetchResponse};
 use broker_wire::record_batch::BatchHeader;
 use broker_wire::{Request, Response};
-use checker::{Answer, Call, Context, FetchedPartition, Received, Sent};
+use checker::{Answer, Call, Context, CoordinatorAnswer, FetchedPartition, Received, Sent};
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
@@ -120,6 +121,9 @@ enum Asked {
     Records { positions: Vec<(TopicIdPartition, Offset)>, read_committed: bool },
     Heartbeat(GroupId, i32),
     RebalancePhase(GroupId, &'static str),
+    Commit(GroupId),
+    Join(GroupId, MemberId),
+    End(ProducerId, ProducerEpoch),
     PendingOffsets(GroupId, ProducerId),
     StableOffsets,
 }
@@ -133,6 +137,11 @@ impl Asked {
             Request::Heartbeat(body) => Asked::Heartbeat(body.group.clone(), body.generation),
             Request::JoinGroup(body) => Asked::RebalancePhase(body.group.clone(), "JoinGroup"),
             Request::SyncGroup(body) => Asked::RebalancePhase(body.group.clone(), "SyncGroup"),
+            Request::OffsetCommit(body) => Asked::Commit(body.group.clone()),
+            Request::ConsumerGroupHeartbeat(body) if body.member_epoch == 0 => {
+                Asked::Join(body.group.clone(), body.member.clone())
+            }
+            Request::EndTxn(body) => Asked::End(body.producer_id, body.producer_epoch),
             Request::TxnOffsetCommit(body) => Asked::PendingOffsets(body.group.clone(), body.producer_id),
             Request::OffsetFetch(body) if body.require_stable => Asked::StableOffsets,
             _ => return None,
@@ -148,6 +157,18 @@ impl Asked {
                 vec![Received::Heartbeat { group, generation }]
             }
             (Asked::RebalancePhase(group, api), _) => vec![Received::RebalancePhase { group, api }],
+            (Asked::Commit(group), Some(Response::OffsetCommit(body)))
+                if body.topics.iter().flat_map(|topic| &topic.partitions).any(|one| one.error.is_none()) =>
+            {
+                vec![Received::FromCoordinator(CoordinatorAnswer::Committed { group })]
+            }
+            (Asked::Join(group, member), Some(Response::ConsumerGroupHeartbeat(body))) => {
+                vec![Received::FromCoordinator(CoordinatorAnswer::Joined { group, member, error: body.error })]
+            }
+            (Asked::End(producer, epoch), Some(Response::EndTxn(body))) if body.producer_id == Some(producer) => {
+                let ended = |next| Received::FromCoordinator(CoordinatorAnswer::Ended { producer, epoch, next });
+                body.producer_epoch.map(ended).into_iter().collect()
+            }
             (Asked::PendingOffsets(group, producer), Some(Response::TxnOffsetCommit(body))) => {
                 let partitions = body.topics.iter().flat_map(|topic| {
                     let accepted = topic.partitions.iter().filter(|one| one.error.is_none());

@@ -33,6 +33,9 @@ pub(super) const CHANGES: &[(&str, &str, Change)] = &[
     ("deposed-leader", "a broker ignores the election of its successor", |story| {
         story.extend(deposed::replaced_broker(4, 3));
     }),
+    ("coordinator-answer", "a commit is answered before it is replicated", |story| {
+        story.push(coordinator_answers::accepted_commit());
+    }),
     ("clean-election", "a partition without a leader gets one from outside the ISR", |story| {
         let elected = [changed(None, 2, 3, &[2]), changed(Some(3), 3, 4, &[3])];
         story.extend(elected.map(|fact| Says(102, 0, fact)));
