@@ -100,9 +100,12 @@ fn wrapped(text: &str, width: usize) -> Vec<String> {
 /// Runs the bug's scenario until its check fails with a seed that passes without the bug.
 fn find(planted: &PlantedBug, seeds: u64, common: &Common) -> Result<ExitCode, ExitCode> {
     let bug = selected_bug(Some(planted.bug.id()))?;
-    let loaded = super::selection::load_scenario(planted.scenario, false)?;
+    let named = match crate::file::find(planted.scenario) {
+        Some(loaded) => Named { scenario: loaded.scenario, named: planted.scenario.to_owned(), flags: Vec::new() },
+        None => Named::swarm(),
+    };
     let plan = Arc::new(Plan {
-        scenarios: vec![Named { scenario: loaded.scenario, named: planted.scenario.to_owned(), flags: Vec::new() }],
+        scenarios: vec![named],
         campaign: 0,
         runs: Some(seeds),
         shard: (0, 1),
@@ -113,7 +116,7 @@ fn find(planted: &PlantedBug, seeds: u64, common: &Common) -> Result<ExitCode, E
     if !common.quiet {
         eprintln!("{} · {} · up to {}", planted.bug.id(), planted.scenario, counted(seeds, "seed"));
     }
-    let (summary, found) = search(&plan, planted.check, progress(common));
+    let (summary, found) = search(&plan, planted.has_scenario().then_some(planted.check), progress(common));
     match common.format {
         Format::Json => {
             let mut value = summary.json(&plan, false);
@@ -128,7 +131,7 @@ fn find(planted: &PlantedBug, seeds: u64, common: &Common) -> Result<ExitCode, E
 
 /// Examines runs in order of their numbers until one finds the bug. Later runs that finish earlier have to wait, so that the
 /// result does not depend on the number of jobs.
-fn search(plan: &Arc<Plan>, check: &str, progress: Progress) -> (Summary, Option<Done>) {
+fn search(plan: &Arc<Plan>, check: Option<&str>, progress: Progress) -> (Summary, Option<Done>) {
     let campaign = Campaign::start(plan.clone());
     let mut waiting = std::collections::BTreeMap::new();
     let (mut summary, mut next) = (Summary::default(), 0);
@@ -155,16 +158,17 @@ fn search(plan: &Arc<Plan>, check: &str, progress: Progress) -> (Summary, Option
 }
 
 /// Whether `check` fails in this run and the same seed passes without the bug. Other checks may find the bug in more seeds;
-/// this one shows its consequence for users.
-fn is_found(plan: &Plan, check: &str, done: &Done) -> bool {
+/// this one shows its consequence for users. With `None`, any check counts.
+fn is_found(plan: &Plan, check: Option<&str>, done: &Done) -> bool {
     let Ending::Judged(report) = &done.ending else { return false };
-    let is_violated = |line: &CheckLine| line.id == check && line.outcome == CheckOutcome::Violation;
+    let is_violated =
+        |line: &CheckLine| check.is_none_or(|check| line.id == check) && line.outcome == CheckOutcome::Violation;
     if !report.checks.iter().any(is_violated) {
         return false;
     }
     let (named, seed) = plan.run(done.k);
     let options = Options { named: named.named.clone(), ..Options::default() };
-    crate::run::run(&named.scenario, seed, &options).verdict == Verdict::Pass
+    crate::run::run(&named.for_seed(seed), seed, &options).verdict == Verdict::Pass
 }
 
 fn print(planted: &PlantedBug, summary: &Summary, found: Option<&Done>, common: &Common) {
@@ -173,7 +177,8 @@ fn print(planted: &PlantedBug, summary: &Summary, found: Option<&Done>, common: 
         outln!("{id} was not found in {} of {}", counted(summary.runs, "run"), planted.scenario);
         return;
     };
-    outln!("{id} was found in run {} of {} by {}", done.k + 1, planted.scenario, planted.check);
+    let check = if planted.has_scenario() { planted.check.to_owned() } else { done.check() };
+    outln!("{id} was found in run {} of {} by {check}", done.k + 1, planted.scenario);
     outln!("The same seed without the bug: pass");
     if let Ending::Judged(report) = &done.ending
         && !common.quiet

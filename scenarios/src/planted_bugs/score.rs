@@ -137,6 +137,11 @@ impl Scores {
         self.bugs.iter().filter(|(_, score)| score.found.is_none()).map(|(bug, _)| *bug).collect()
     }
 
+    /// Whether its check also failed in another draw without a bug. The bug may then only have led to that other failure.
+    pub(crate) fn is_doubtful(&self, find: &Find) -> bool {
+        self.unusable.iter().any(|(_, clean)| clean.check.as_ref() == Some(&find.check))
+    }
+
     fn take(&mut self, Draw { seed, clean, with_bugs }: Draw) {
         self.draws += 1;
         for (bug, score) in self.bugs.iter_mut().filter(|(_, score)| score.found.is_none()) {
@@ -182,6 +187,8 @@ mod tests {
         let found = Some(Find { seed: 3, check: "lost-write".to_owned() });
         let cpu = Duration::from_secs(22);
         assert_eq!(scores.bugs[&Bug::R01], Score { runs: 4, reached: 2, inconclusive: 1, cpu, found });
+        let is_doubtful = |check: &str| scores.is_doubtful(&Find { seed: 3, check: check.to_owned() });
+        assert!(is_doubtful("lost-write") && !is_doubtful("duplicate"));
         assert_eq!((scores.draws, scores.unusable), (4, vec![(1, outcome(1, None))]));
     }
 

@@ -71,6 +71,7 @@ fn value(scores: &Scores, campaign: u64) -> Value {
         json!({
             "id": bug.id(),
             "found": find.is_some(),
+            "doubtful": find.is_some_and(|find| scores.is_doubtful(find)),
             "runs": score.runs,
             "reached": score.reached,
             "inconclusive": score.inconclusive,
@@ -100,6 +101,7 @@ fn print(scores: &Scores, campaign: u64) {
     outln!("|-{:-<width$}-|-----:|--------:|------------:|---|", "");
     for (bug, Score { runs, reached, inconclusive, cpu, found }) in &scores.bugs {
         let check = match found {
+            Some(find) if scores.is_doubtful(find) => format!("`{}` (doubtful)", find.check),
             Some(find) => format!("`{}`", find.check),
             None if *inconclusive > 0 => format!("**missed**, {inconclusive} inconclusive"),
             None => "**missed**".to_owned(),
