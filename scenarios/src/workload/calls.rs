@@ -137,7 +137,16 @@ impl Asked {
             Request::Heartbeat(body) => Asked::Heartbeat(body.group.clone(), body.generation),
             Request::JoinGroup(body) => Asked::RebalancePhase(body.group.clone(), "JoinGroup"),
             Request::SyncGroup(body) => Asked::RebalancePhase(body.group.clone(), "SyncGroup"),
-            Request::OffsetCommit(body) => Asked::Commit(body.group.clone()),
+            // Coordinators report no negative offsets.
+            Request::OffsetCommit(body)
+                if body
+                    .topics
+                    .iter()
+                    .flat_map(|topic| &topic.partitions)
+                    .all(|one| one.offset >= Some(Offset::ZERO)) =>
+            {
+                Asked::Commit(body.group.clone())
+            }
             Request::ConsumerGroupHeartbeat(body) if body.member_epoch == 0 => {
                 Asked::Join(body.group.clone(), body.member.clone())
             }
