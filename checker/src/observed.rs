@@ -203,7 +203,10 @@ impl WhiteBox {
                 let deleted = partitions.sets.iter_mut().filter(|set| set.id().topic == fact.topic);
                 deleted.for_each(ReplicaSet::deleted);
             }
-            Observation::BrokerRegistered(fact) => self.registrations.broker_registered(source, out, fact),
+            Observation::BrokerRegistered(fact) => {
+                self.registrations.broker_registered(source, out, fact);
+                self.proposals.broker_registered(fact);
+            }
             Observation::BrokerFenced(fact) => self.registrations.broker_fenced(source, out, fact),
             Observation::BrokerUnfenced(fact) => self.registrations.broker_unfenced(source, out, fact),
             Observation::BrokerShuttingDown(fact) => self.registrations.shutting_down(fact),

@@ -6,8 +6,8 @@ use crate::registration::Registration;
 use crate::registry::{ISR_COMPLETE, ISR_PROPOSAL};
 use crate::replication::replica_set::ReplicaSet;
 use crate::verdict::about;
-use broker_types::observation::{IsrCommitted, IsrProposed};
-use broker_types::{LeaderEpoch, NodeId, PartitionEpoch, TopicIdPartition};
+use broker_types::observation::{BrokerRegistered, IsrCommitted, IsrProposed};
+use broker_types::{BrokerEpoch, LeaderEpoch, NodeId, PartitionEpoch, TopicIdPartition};
 use std::collections::{BTreeMap, VecDeque};
 
 /// Proposals remembered per partition. A leader has one in flight at a time, and may repeat it.
@@ -26,6 +26,12 @@ struct Proposal {
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Proposals {
     latest: BTreeMap<TopicIdPartition, VecDeque<Proposal>>,
+    /// The number of proposals so far.
+    count: u64,
+    /// The number of the last proposal of each partition with each member.
+    last_with: BTreeMap<(TopicIdPartition, NodeId), u64>,
+    /// The epoch of each broker, and the number of proposals before it.
+    registered: BTreeMap<NodeId, (BrokerEpoch, u64)>,
 }
 
 fn sorted(isr: &[NodeId]) -> Vec<NodeId> {
@@ -35,6 +41,27 @@ fn sorted(isr: &[NodeId]) -> Vec<NodeId> {
 }
 
 impl Proposals {
+    pub(crate) fn broker_registered(&mut self, fact: &BrokerRegistered) {
+        if self.registered.get(&fact.broker).is_none_or(|(epoch, _)| *epoch < fact.broker_epoch) {
+            self.registered.insert(fact.broker, (fact.broker_epoch, self.count));
+        }
+    }
+
+    /// The process that joins is the one that caught up. A later one may have an empty disk (KIP-903).
+    fn check_process(&self, source: Source<'_>, out: &mut Findings, partition: TopicIdPartition, node: NodeId) {
+        if let Some((last, (epoch, before))) = self.last_with.get(&(partition, node)).zip(self.registered.get(&node))
+            && last <= before
+        {
+            out.violation(ISR_PROPOSAL, source, || {
+                let (partition, node) = (source.partition(partition), source.ctx.node_name(node));
+                vec![
+                    format!("{partition}: {node} joined the ISR at {}", source.time()),
+                    format!("no leader had proposed that since {node} registered with broker epoch {epoch}"),
+                ]
+            });
+        }
+    }
+
     /// A replica that is to join has everything up to the leader's high watermark and up to the start of the leader's epoch.
     pub(crate) fn proposed(
         &mut self,
@@ -44,6 +71,8 @@ impl Proposals {
         fact: &IsrProposed,
     ) {
         let &IsrProposed { leader_epoch, partition_epoch, ref isr, .. } = fact;
+        self.count += 1;
+        self.last_with.extend(isr.iter().map(|member| ((fact.partition, *member), self.count)));
         let latest = self.latest.entry(fact.partition).or_default();
         let proposal = Proposal { leader: source.node, leader_epoch, partition_epoch, isr: sorted(isr) };
         if latest.back() != Some(&proposal) {
@@ -102,6 +131,7 @@ impl Proposals {
                 ]
             });
         }
+        joined.iter().for_each(|node| self.check_process(source, out, set.id(), *node));
         let Some(committed) = set.committed() else { return };
         for node in joined {
             let Some(log) = set.log_of(node) else { continue };

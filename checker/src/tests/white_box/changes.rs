@@ -65,3 +65,16 @@ fn the_last_member_stays_in_the_isr() {
     let results = observe(ctx(), &story).finish(&EndState::default());
     assert_eq!(fired(&results), ["isr-of-replicas"], "{}", evidence(&results));
 }
+
+#[test]
+fn a_broker_that_has_restarted_joins_the_isr_only_after_another_proposal() {
+    let proposal = Says(2, 0, proposes(1, 1, &[2, 3, 1]));
+    let mut events = vec![proposal.clone()];
+    events.extend([fenced(1, 9), registered(1, 12), unfenced(1, 12)].map(|fact| Says(102, 0, fact)));
+    for expected in [&["isr-proposal"][..], &[]] {
+        let mut story = story();
+        replace(&mut story, &proposal, &events);
+        assert_eq!(fired(&judge(&story)), expected);
+        events.push(proposal.clone());
+    }
+}
