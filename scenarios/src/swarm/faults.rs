@@ -41,11 +41,11 @@ pub(super) fn add(scenario: &mut Scenario, dice: &mut Dice, safety: Safety) {
             continue;
         }
         match nemeses.iter().find(|nemesis| nemesis.name == step.name).filter(|_| dice.percent(50)) {
-            Some(nemesis) => add_fault(scenario, *nemesis, "", dice, safety),
+            Some(nemesis) => add_fault(scenario, *nemesis, "", &[], dice, safety),
             None => {
                 for _ in 0..dice.of([1, 1, 2, 3]) {
                     let head = format!("required = false\n{}", trigger(scenario, dice));
-                    add_fault(scenario, step, &head, dice, safety);
+                    add_fault(scenario, step, &head, &[], dice, safety);
                 }
             }
         }
@@ -58,7 +58,14 @@ pub(super) fn add(scenario: &mut Scenario, dice: &mut Dice, safety: Safety) {
 }
 
 /// Adds nothing if the scenario has no use for this word, such as a fault of groups without a group.
-fn add_fault(scenario: &mut Scenario, word: Word, head: &str, dice: &mut Dice, safety: Safety) {
+pub(super) fn add_fault(
+    scenario: &mut Scenario,
+    word: Word,
+    head: &str,
+    fixed: &[(&'static str, toml::Value)],
+    dice: &mut Dice,
+    safety: Safety,
+) {
     let permits = |drawn: &Scenario| {
         let steps = drawn.steps.iter().map(|step| step.action.clone());
         let draws = drawn.nemesis.iter().map(|rule| {
@@ -71,6 +78,7 @@ fn add_fault(scenario: &mut Scenario, word: Word, head: &str, dice: &mut Dice, s
     let drawn = [first, Some(VICTIM)].into_iter().find_map(|node| {
         let mut values = Values::new(dice, scenario, safety);
         values.node = node;
+        values.fixed = fixed.to_vec();
         word.draw(head, &mut values, permits)
     });
     if let Some(drawn) = drawn {
@@ -98,7 +106,7 @@ fn creation_after(scenario: &Scenario, step: &Step, dice: &mut Dice) -> Option<S
 }
 
 /// A line with `at`, `when` or `on`.
-fn trigger(scenario: &Scenario, dice: &mut Dice) -> String {
+pub(super) fn trigger(scenario: &Scenario, dice: &mut Dice) -> String {
     // Predicates cover the marks.
     let facts = EventKind::all().filter(|kind| !matches!(kind, EventKind::Mark(_)));
     if let Some(event) = dice.pick(facts).filter(|_| dice.percent(20)) {

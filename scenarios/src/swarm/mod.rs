@@ -9,6 +9,7 @@
 
 mod cluster;
 mod dice;
+mod episodes;
 mod faults;
 mod grammar;
 mod safety;
@@ -36,6 +37,7 @@ pub fn draw(seed: u64) -> Scenario {
     scenario.run.seed = Some(seed);
     workloads::add(&mut scenario, &mut dice("workloads"), safety);
     settings::add(&mut scenario, &mut dice("settings"), safety);
+    episodes::add(&mut scenario, &mut dice("episodes"), safety);
     faults::add(&mut scenario, &mut dice("faults"), safety);
     let (question, allowed) = match safety {
         Safety::None => ("Is everything that these faults lose a loss that Kafka documents?", Allowed::Counted),

@@ -16,7 +16,7 @@ pub(super) fn group(scenario: &Scenario, dice: &mut Dice) -> Option<String> {
     dice.pick(scenario.memberships()).map(|(_, members)| members.group)
 }
 
-fn transaction_coordinator(scenario: &Scenario, dice: &mut Dice) -> Option<Target> {
+pub(super) fn transaction_coordinator(scenario: &Scenario, dice: &mut Dice) -> Option<Target> {
     let clients = dice.pick(scenario.workloads.iter().filter_map(Workload::transactional))?;
     Some(Target::TransactionCoordinator(format!("{}-1", clients.id)))
 }
