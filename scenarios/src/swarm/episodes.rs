@@ -115,7 +115,7 @@ impl Episodes<'_> {
             self.disturb_requests(protocol, start);
         }
         self.at(start, protocol.causes, &node, length, None);
-        for _ in 0..self.dice.of([0, 1, 2]) {
+        for _ in 0..self.dice.of([0, 1, 2, 3]) {
             let meanwhile = start + self.dice.between(0, length);
             self.at(meanwhile, protocol.changes, &node, length / 2, None);
         }
@@ -125,7 +125,8 @@ impl Episodes<'_> {
             again += length + self.dice.between(0, 8000);
             self.at(again, protocol.causes, &node, length, None);
         }
-        if let Some(event) = self.dice.pick(protocol.events).filter(|_| self.dice.percent(50)) {
+        for _ in 0..self.dice.of([0, 1, 1, 2]) {
+            let Some(event) = self.dice.pick(protocol.events) else { return };
             let trigger = format!("on = {{ event = '{event}', nth = {} }}", self.dice.spread(1, 3));
             let down = self.dice.spread(100, end / 4);
             self.step(&trigger, &["power-loss", "power-loss", "crash", "isolate"], &Target::EventNode, down, None);

@@ -122,6 +122,8 @@ impl<'a> Values<'a> {
             ("fetch-max-wait", _) => (100, 3000),
             ("latency" | "resets", _) => (10, 2000),
             ("linger" | "processing", _) => (1, 200),
+            // Otherwise the coordinator always gives up before the client does.
+            ("timeout", _) if run >= 90_000 && self.dice.percent(60) => (run, run * 2),
             (_, Some(0)) => (1, 4000),
             (_, Some(default)) => (default / 8, default),
             // Most faults last about as long as Kafka's timeouts.
