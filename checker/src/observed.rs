@@ -287,7 +287,6 @@ impl WhiteBox {
             set.partition_changed(source, fact, change.candidate, change.may_be_unclean(&self.ctx));
             set.check_progress(&self.ctx, &self.surroundings, at, &mut self.findings);
             set.registered(at, fact);
-            self.deposed.registered(&mut self.findings, at, set, fact.leader_epoch);
             set.progressed(&self.ctx, &self.surroundings, at, &mut self.findings);
             if let Some(kind) = set.coordinator {
                 self.coordinator_losses.partition_exists((kind, fact.partition.partition));

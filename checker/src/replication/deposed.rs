@@ -1,6 +1,5 @@
 //! A leader that has a successor gives up its role. Until it does, it serves outdated data and accepts records that will be lost.
 
-use super::replica_set::ReplicaSet;
 use crate::conditions::Conditions;
 use crate::context::{Context, seconds};
 use crate::findings::{Findings, Source};
@@ -8,7 +7,7 @@ use crate::history::SimTime;
 use crate::registry::DEPOSED_LEADER;
 use crate::verdict::about;
 use broker_types::{LeaderEpoch, NodeId, Observation, Offset, TopicIdPartition};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 /// A leader of the quorum resigns 1.5 fetch timeouts after the last fetch. Fetches that were held up can start that time again.
@@ -26,6 +25,11 @@ pub(crate) struct Deposed {
     /// The highest high watermark of the metadata log.
     committed: Offset,
     brokers: BTreeMap<NodeId, BTreeMap<TopicIdPartition, Replaced>>,
+    /// The epochs in which the current process of each broker leads.
+    leaders: BTreeMap<TopicIdPartition, BTreeMap<NodeId, LeaderEpoch>>,
+    incarnations: BTreeMap<NodeId, u32>,
+    /// Brokers in a controlled shutdown that may not close their logs so far.
+    draining: BTreeSet<NodeId>,
 }
 
 /// A broker that acts as leader of a partition which has a later epoch.
@@ -42,6 +46,9 @@ struct Replaced {
 impl Deposed {
     pub(crate) fn observe(&mut self, source: Source<'_>, out: &mut Findings, now: &Conditions, fact: &Observation) {
         let node = source.node;
+        if self.incarnations.insert(node, source.incarnation) != Some(source.incarnation) {
+            self.node_down(node);
+        }
         self.check_voters(source.ctx, out, now, source.at);
         match fact {
             Observation::QuorumLeader(fact) => {
@@ -52,7 +59,17 @@ impl Deposed {
             Observation::QuorumResigned(_) | Observation::QuorumEpoch(_) => {
                 self.voters.remove(&node);
             }
-            Observation::BecameLeader(fact) => self.changed_role(node, fact.partition),
+            Observation::BrokerShuttingDown(fact) => {
+                self.draining.insert(fact.broker);
+            }
+            Observation::BrokerFenced(fact) => {
+                self.draining.remove(&fact.broker);
+            }
+            Observation::PartitionChanged(fact) => self.registered(out, source.at, fact.partition, fact.leader_epoch),
+            Observation::BecameLeader(fact) => {
+                self.changed_role(node, fact.partition);
+                self.leaders.entry(fact.partition).or_default().insert(node, fact.leader_epoch);
+            }
             Observation::BecameFollower(fact) => self.changed_role(node, fact.partition),
             Observation::TopicDeleted(fact) => {
                 self.brokers.values_mut().for_each(|all| all.retain(|id, _| id.topic != fact.topic));
@@ -60,38 +77,43 @@ impl Deposed {
             Observation::HighWatermark(fact) if fact.partition == TopicIdPartition::METADATA => {
                 self.committed = self.committed.max(fact.high_watermark);
                 let has_disk = !now.without_disk.contains(&node) && !now.without_syncs.contains(&node);
-                self.got_metadata(source, out, fact.high_watermark, has_disk);
+                let serves = !now.down.contains(&node) || self.draining.contains(&node);
+                self.got_metadata(source, out, fact.high_watermark, has_disk && serves);
             }
             _ => {}
         }
     }
 
     /// The controller committed a registration with this leader epoch.
-    pub(crate) fn registered(&mut self, out: &mut Findings, at: SimTime, set: &ReplicaSet, epoch: LeaderEpoch) {
-        for leader in set.acting_leaders().iter().filter(|leader| leader.epoch < epoch) {
+    fn registered(&mut self, out: &mut Findings, at: SimTime, id: TopicIdPartition, epoch: LeaderEpoch) {
+        for (node, led) in self.leaders.get(&id).into_iter().flatten().filter(|(_, led)| **led < epoch) {
             out.opportunity(DEPOSED_LEADER, 1);
-            let new = Replaced { epoch: leader.epoch, at, metadata_end: self.committed, updates: 0, next_update: at };
-            self.brokers.entry(leader.node).or_default().entry(set.id()).or_insert(new);
+            let new = Replaced { epoch: *led, at, metadata_end: self.committed, updates: 0, next_update: at };
+            self.brokers.entry(*node).or_default().entry(id).or_insert(new);
         }
     }
 
     pub(crate) fn node_down(&mut self, node: NodeId) {
         self.voters.remove(&node);
         self.brokers.remove(&node);
+        for leaders in self.leaders.values_mut() {
+            leaders.remove(&node);
+        }
     }
 
     fn changed_role(&mut self, node: NodeId, partition: TopicIdPartition) {
+        self.leaders.entry(partition).or_default().remove(&node);
         if let Some(all) = self.brokers.get_mut(&node) {
             all.remove(&partition);
         }
     }
 
-    fn got_metadata(&mut self, source: Source<'_>, out: &mut Findings, end: Offset, has_disk: bool) {
+    fn got_metadata(&mut self, source: Source<'_>, out: &mut Findings, end: Offset, works: bool) {
         for (id, replaced) in self.brokers.get_mut(&source.node).into_iter().flatten() {
             if end < replaced.metadata_end || source.at < replaced.next_update {
                 continue;
             }
-            replaced.updates = if has_disk { replaced.updates + 1 } else { 0 };
+            replaced.updates = if works { replaced.updates + 1 } else { 0 };
             replaced.next_update = SimTime(source.at.0.saturating_add(UPDATE_INTERVAL_NS));
             if replaced.updates == UPDATES {
                 out.violation(DEPOSED_LEADER, source, || {

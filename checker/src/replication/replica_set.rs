@@ -324,10 +324,6 @@ impl ReplicaSet {
 
     // ---- for checks in other modules
 
-    pub(crate) fn acting_leaders(&self) -> &[ActingLeader] {
-        &self.leaders
-    }
-
     /// The log of `node`; `None` if it may have lost bytes.
     pub(crate) fn log_of(&self, node: NodeId) -> Option<&Runs> {
         let replica = self.replicas.iter().find(|replica| replica.node == node)?;

@@ -25,7 +25,8 @@ fn a_broker_may_lead_until_it_can_apply_the_change() {
     assert!(!is_found(&replaced_broker(4, 2)));
     assert!(!is_found(&replaced_broker(3, 9)), "its metadata is too old");
     let hangs = Conditions { without_disk: [NodeId(2)].into(), ..Conditions::default() };
-    for excuse in [Says(2, 0, follows(2, 3)), Under(hangs)] {
+    let stops = Conditions { down: [NodeId(2)].into(), ..Conditions::default() };
+    for excuse in [Says(2, 1, loaded(5)), Under(stops), Says(2, 0, follows(2, 3)), Under(hangs)] {
         let mut events = replaced_broker(4, 9);
         events.insert(2, excuse);
         assert!(!is_found(&events));
