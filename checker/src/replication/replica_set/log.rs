@@ -13,8 +13,9 @@ use broker_types::{LeaderEpoch, Offset, ReplicaRole};
 
 impl ReplicaSet {
     pub(crate) fn loaded(&mut self, source: Source<'_>, out: &mut Findings, fact: &LogLoaded) {
+        let is_first = self.replicas.iter().all(|replica| replica.node != source.node);
         let at = self.replica(source);
-        self.check_recovery(source, out, at, fact);
+        self.check_recovery(source, out, at, fact, is_first);
         // The flush settings of topics do not apply to the metadata log: a majority can commit what this voter has not synced.
         let is_flushed = source.ctx.rules(self.id).flush_before_ack && !self.is_metadata();
         let is_lossy = self.replicas[at].is_lossy && !is_flushed;
@@ -32,14 +33,19 @@ impl ReplicaSet {
     }
 
     /// Start, high watermark and end are in order, and bytes in the page cache survive the end of a process.
-    fn check_recovery(&self, source: Source<'_>, out: &mut Findings, at: usize, fact: &LogLoaded) {
+    fn check_recovery(&self, source: Source<'_>, out: &mut Findings, at: usize, fact: &LogLoaded, is_first: bool) {
         let &LogLoaded { log_start, log_end, high_watermark, .. } = fact;
         let replica = &self.replicas[at];
         out.opportunity(RECOVERED_LOG, 1);
         let former = replica.log.end();
+        let topics = &source.ctx.topics;
+        let shares_name = || topics.values().filter(|name| Some(*name) == topics.get(&self.id.topic)).count() > 1;
         let wrong = match () {
             () if log_start > log_end => "the log starts after its end".to_owned(),
             () if high_watermark > log_end => "the high watermark is past the end of the log".to_owned(),
+            () if is_first && log_end > Offset::ZERO && shares_name() => {
+                "it had written nothing to this topic, but another topic had the same name".to_owned()
+            }
             () if log_end < former && !replica.is_lossy => {
                 format!("the log ended at offset {former} before, and the node lost no data")
             }

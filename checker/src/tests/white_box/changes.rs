@@ -78,3 +78,12 @@ fn a_broker_that_has_restarted_joins_the_isr_only_after_another_proposal() {
         events.push(proposal.clone());
     }
 }
+
+#[test]
+fn a_topic_that_was_created_again_starts_with_empty_logs() {
+    let mut ctx = ctx();
+    ctx.topics.insert(broker_types::Uuid(900), "orders".to_owned());
+    let opens = |end| observe(ctx.clone(), &[Says(1, 1, loaded(end))]).finish(&EndState::default());
+    assert_eq!(fired(&opens(3)), ["recovered-log"]);
+    assert!(fired(&opens(0)).is_empty());
+}
