@@ -372,6 +372,13 @@ impl WhiteBox {
     /// A process of `node` started. `is_clean`: it is the first one, or the one before was registered and shut down cleanly.
     pub fn node_started(&mut self, node: NodeId, is_clean: bool) {
         self.eligible.node_started(node, is_clean);
+        // The last process may have ended by itself.
+        self.queries.node_down(self.latest, node);
+    }
+
+    /// The process of `node` was asked to shut down.
+    pub fn node_stopping(&mut self, node: NodeId) {
+        self.queries.node_stopping(self.latest, node);
     }
 
     /// The process of `node` ended. Its page cache is kept.

@@ -18,7 +18,7 @@ use broker_types::observation::PartitionChanged;
 use broker_types::{LeaderEpoch, NodeId, Observation, TopicIdPartition};
 use coordinators::Coordinators;
 use replica::Replica;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 /// `None` if the answer cannot be checked. An error has what was returned, and why it is wrong.
 type Checked = Option<Result<(), [String; 2]>>;
@@ -32,6 +32,8 @@ pub(crate) struct Queries {
     replicas: BTreeMap<(NodeId, TopicIdPartition), Replica>,
     registrations: BTreeMap<(TopicIdPartition, LeaderEpoch), Vec<PartitionChanged>>,
     coordinators: Coordinators,
+    /// Nodes whose replicas and coordinators end before their connections close.
+    stopping: BTreeSet<NodeId>,
 }
 
 impl Queries {
@@ -44,16 +46,26 @@ impl Queries {
             Observation::QuorumLeader(_) | Observation::QuorumFollower(_) => Some(TopicIdPartition::METADATA),
             // Its replicas stop before its connections close.
             Observation::BrokerShuttingDown(fact) => return self.stop_replicas(at, |of, _| of == fact.broker),
-            Observation::LogDirFailed(_) => return self.stop_replicas(at, |of, _| of == node),
+            Observation::LogDirFailed(_) => return self.node_stopping(at, node),
             Observation::TopicDeleted(fact) => return self.stop_replicas(at, |_, of| of.topic == fact.topic),
             _ => fact.partition(),
         };
         if let Some(partition) = partition {
-            self.replicas.entry((node, partition)).or_default().observe(at, fact);
+            let replica = self.replicas.entry((node, partition)).or_default();
+            replica.observe(at, fact);
+            if self.stopping.contains(&node) {
+                replica.stop(at);
+            }
         }
     }
 
+    pub(crate) fn node_stopping(&mut self, at: SimTime, node: NodeId) {
+        self.stopping.insert(node);
+        self.stop_replicas(at, |of, _| of == node);
+    }
+
     pub(crate) fn node_down(&mut self, at: SimTime, node: NodeId) {
+        self.stopping.remove(&node);
         self.stop_replicas(at, |of, _| of == node);
         self.coordinators.forget(at, node, |_, _| true);
     }
@@ -104,6 +116,7 @@ impl Queries {
             Answer::Group { group, is_classic, found } => {
                 self.coordinators.check_group(call, group, *is_classic, found.as_ref())
             }
+            Answer::Groups(_) | Answer::Transactions(_) if self.stopping.contains(&call.broker) => None,
             Answer::Groups(listed) => self.coordinators.check_groups(call, listed),
             Answer::Transaction { id, found } => {
                 let found = found.as_ref().map(|(producer, epoch, state)| (*producer, Some(*epoch), state.as_str()));

@@ -291,6 +291,7 @@ impl Cluster {
                         });
                         if until_stopped(&broker, stopping).await {
                             shared.with(|inner| inner.view.mark_at(node, Mark::ControlledShutdown));
+                            shared.judge(|judge| judge.node_stopping(node));
                             let is_registered = broker.ready().now_or_never().is_some();
                             broker.shutdown().await;
                             if is_registered && !broker.stopped().await {

@@ -142,3 +142,15 @@ fn only_a_broker_that_shuts_down_may_refuse_without_comparing_epochs() {
         assert_eq!(fired(&promises::judge(&story)).contains(&"log-answers"), fails);
     }
 }
+
+#[test]
+fn only_a_broker_whose_disk_failed_may_refuse_without_comparing_epochs() {
+    for (broker, fails) in [(2, false), (3, true)] {
+        let story = [
+            Says(broker, 0, broker_types::observation::LogDirFailed.into()),
+            Says(2, 0, follows(1, 1)),
+            gets(log(2, Latest, Err(ErrorCode::NotLeaderOrFollower))),
+        ];
+        assert_eq!(fired(&promises::judge(&story)).contains(&"log-answers"), fails);
+    }
+}
