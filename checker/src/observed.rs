@@ -418,7 +418,7 @@ impl WhiteBox {
     }
 
     /// Whether a fault can be the cause of a client's fatal error. With transaction version 2, the state of a transaction
-    /// contradicts its client only after the coordinator has aborted it.
+    /// contradicts its client only after the coordinator has aborted it, or at a deposed coordinator.
     #[must_use]
     pub fn can_follow_from_fault(&self, failure: &ClientFailure) -> bool {
         match &failure.role {
@@ -426,6 +426,7 @@ impl WhiteBox {
                 if failure.code == ErrorCode::InvalidTxnState && self.ctx.transaction_version.0 >= 2 =>
             {
                 self.coordinator_losses.has_aborted(&id.as_str().into(), failure.since, failure.at)
+                    || self.had_unreported_state(failure)
             }
             _ => self.fencing.has_displaced(failure) || self.had_unreported_state(failure),
         }
