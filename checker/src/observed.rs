@@ -160,6 +160,9 @@ impl WhiteBox {
             Observation::HighWatermark(fact) => {
                 let set = partitions.get(fact.partition);
                 set.high_watermark_moved(source, out, fact);
+                if fact.role == ReplicaRole::Leader && set.coordinator.is_some() {
+                    self.transactions.committed(source, out, fact, &self.coordinator_losses);
+                }
                 if set.is_registered_leader(node) {
                     set.progressed(&self.ctx, &self.surroundings, at, out);
                 }
@@ -178,6 +181,7 @@ impl WhiteBox {
 
             Observation::BecameLeader(fact) => {
                 self.registrations.became_leader(source, fact);
+                self.transactions.became_leader(node, fact.partition);
                 let set = partitions.get(fact.partition);
                 if let Some((reason, kind)) = set.became_leader(source, out, fact).zip(set.coordinator) {
                     // The coordinator starts from an older state. All rules hold again from there.

@@ -8,7 +8,7 @@ use crate::coordinator_losses::CoordinatorLosses;
 use crate::findings::{Findings, Source};
 use crate::history::SimTime;
 use crate::replication::replica_set::ReplicaSet;
-use broker_types::observation::{Acknowledged, Appended, TransactionChanged, TransactionMarker};
+use broker_types::observation::{Acknowledged, Appended, HighWatermark, TransactionChanged, TransactionMarker};
 use broker_types::{NodeId, Offset, ProducerId, TopicIdPartition, TransactionalId};
 use markers::Markers;
 use sequences::Sequences;
@@ -87,6 +87,27 @@ impl Transactions {
             Some(stale) => *stale = Some(*fact),
             None => self.markers.marker_written(source, out, fact, &self.states, losses),
         }
+    }
+
+    /// A group coordinator acknowledges its markers itself, when the high watermark of its log passes them.
+    pub(crate) fn committed(
+        &mut self,
+        source: Source<'_>,
+        out: &mut Findings,
+        fact: &HighWatermark,
+        losses: &CoordinatorLosses,
+    ) {
+        let key = |offset| (source.node, fact.partition, offset);
+        for (_, marker) in self.stale_markers.extract_if(key(Offset::ZERO)..key(fact.high_watermark), |_, _| true) {
+            if let Some(marker) = marker {
+                self.markers.marker_written(source, out, &marker, &self.states, losses);
+            }
+        }
+    }
+
+    /// What a node wrote as a deposed leader cannot be acknowledged in its next epoch.
+    pub(crate) fn became_leader(&mut self, node: NodeId, partition: TopicIdPartition) {
+        self.stale_markers.retain(|key, _| (key.0, key.1) != (node, partition));
     }
 
     /// A leader acknowledged everything up to `fact.last`.
