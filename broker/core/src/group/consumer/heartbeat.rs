@@ -51,9 +51,14 @@ impl GroupCoordinator {
                 self.maybe_resolve_regexes(now, &name, out);
             }
             Err(Refusal(error, message)) => {
-                let mut response = refused(&Request::ConsumerGroupHeartbeat(body), error);
+                let request = Request::ConsumerGroupHeartbeat(body);
+                let mut response = refused(&request, error);
                 if let Response::ConsumerGroupHeartbeat(response) = &mut response {
                     response.error_message = Some(message.into());
+                }
+                // This error ends the client, and the downgrade that causes it may never be committed.
+                if error == ErrorCode::GroupIdNotFound {
+                    return self.park(now, id, request, response, out);
                 }
                 out.push(Output::Reply { id, response });
             }

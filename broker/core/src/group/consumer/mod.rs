@@ -10,6 +10,7 @@
 //! Differences from Kafka 4.3:
 //!
 //! - A full group refuses new members only when they join. A member that was removed gets UNKNOWN_MEMBER_ID, as in any group.
+//! - A heartbeat gets the fatal GROUP_ID_NOT_FOUND only when the state that causes it is committed.
 //! - A member keeps its previous epoch when it gets more partitions in the same epoch, so it can lose both responses.
 //! - If a classic group is upgraded during a rebalance, cooperative members keep the partitions that they still read. Kafka
 //!   may have dropped these assignments, and gives the partitions to the new member at once.
