@@ -91,7 +91,12 @@ pub(super) fn can_run(scenario: &Scenario) -> bool {
     };
     let may_refuse_members = scenario.cluster.config.contains_key("group.consumer.migration.policy")
         && scenario.memberships().any(|(_, one)| is_mixed(&one));
-    !may_refuse_members
+    // Otherwise followers get one batch for each wait, and no workload can finish.
+    let starves_followers = ["replica.fetch.min.bytes", "replica.fetch.max.bytes"]
+        .iter()
+        .all(|key| scenario.cluster.config.contains_key(*key));
+    !starves_followers
+        && !may_refuse_members
         && crate::cluster::refused_by_nodes(scenario).is_none()
         && crate::run::refused_workloads(scenario).is_empty()
 }

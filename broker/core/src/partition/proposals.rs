@@ -91,7 +91,10 @@ impl Replica {
         }
         let backoff = self.config.alter_partition_backoff;
         let Role::Leader(leader) = &mut self.role else { return };
-        leader.next_isr_check = leader.next_isr_check.min(now + backoff);
+        // A follower that has just joined may still lag. As in Kafka, it has until the next regular check.
+        if response.result.is_err() {
+            leader.next_isr_check = leader.next_isr_check.min(now + backoff);
+        }
         if leader.isr.progress() != Some(Progress::Sent(response.proposal)) {
             return; // Newer metadata or a new epoch has replaced the change.
         }
