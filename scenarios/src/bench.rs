@@ -69,11 +69,6 @@ fn layers() -> BTreeMap<&'static str, f64> {
     layers
 }
 
-/// The CPU time of the calling thread.
-pub(crate) fn thread_cpu() -> Duration {
-    Duration::try_from(rustix::time::clock_gettime(rustix::time::ClockId::ThreadCPUTime)).unwrap_or_default()
-}
-
 /// The CPU time of all threads of this process.
 fn cpu() -> Duration {
     let now = rustix::time::clock_gettime(rustix::time::ClockId::ProcessCPUTime);

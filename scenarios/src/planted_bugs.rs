@@ -1,11 +1,10 @@
 //! Historic bugs of Kafka and simple mistakes, each with its story and the scenario that finds it. The wrong code is next to the
 //! correct code, behind `planted(Bug::...)`.
 
-pub(crate) mod score;
-
-use crate::swarm::NAME as SWARM;
 use broker_types::planted::Bug;
 use checker::Violation;
+
+const SWARM: &str = "swarm";
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct PlantedBug {

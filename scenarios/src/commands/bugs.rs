@@ -1,6 +1,7 @@
 //! `trial bugs`: historic bugs, planted one at a time.
 
 mod score;
+mod search;
 
 use super::selection::{bug_named, selected_bug};
 use super::{VIOLATED, progress};

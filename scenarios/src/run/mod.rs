@@ -26,7 +26,7 @@ mod traffic;
 mod wait;
 
 pub(crate) use needs::{MAX_MEMORY, unmet_needs};
-pub(crate) use options::MUSEUM;
+pub(crate) use options::{MUSEUM, thread_cpu};
 pub use options::{Options, Phase, Status};
 pub(crate) use refusals::refused_workloads;
 

@@ -80,12 +80,17 @@ pub struct Status {
     world_cpu: std::sync::OnceLock<Duration>,
 }
 
+/// The CPU time of the calling thread.
+pub(crate) fn thread_cpu() -> Duration {
+    Duration::try_from(rustix::time::clock_gettime(rustix::time::ClockId::ThreadCPUTime)).unwrap_or_default()
+}
+
 /// Records the CPU time of a world's thread when it is dropped there, however the run ends.
 pub(super) struct WorldCpu(pub(super) Arc<Status>);
 
 impl Drop for WorldCpu {
     fn drop(&mut self) {
-        self.0.world_cpu.get_or_init(crate::bench::thread_cpu);
+        self.0.world_cpu.get_or_init(thread_cpu);
     }
 }
 

@@ -1,12 +1,12 @@
 //! `trial bugs score`: how soon the swarm finds each planted bug.
 
+use super::search::{Draw, Outcome, Score, Scores, options};
 use crate::bench::real_time;
 use crate::cli::{Common, Format, Progress, ScoreArgs};
 use crate::commands::selection::{bug_named, selected_bug};
 use crate::commands::{VIOLATED, progress};
 use crate::explore::seed_of;
 use crate::planted_bugs::PlantedBug;
-use crate::planted_bugs::score::{Draw, Outcome, Score, Scores, options};
 use broker_types::planted::Bug;
 use checker::Verdict;
 use reports::text::counted;

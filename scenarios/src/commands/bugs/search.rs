@@ -3,9 +3,8 @@
 //! Each draw runs once without a bug. That run records which planted branches it reached. For every other bug, the run would be the
 //! same, so it counts for that bug without being repeated.
 
-use crate::bench::thread_cpu;
 use crate::file::Scenario;
-use crate::run::{Options, run};
+use crate::run::{Options, run, thread_cpu};
 use crate::swarm;
 use broker_types::planted::Bug;
 use checker::Verdict;
