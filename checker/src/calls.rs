@@ -2,7 +2,10 @@
 
 use crate::answer::Answer;
 use crate::history::SimTime;
-use broker_types::{GroupId, MemberId, NodeId, Offset, ProducerId, TopicIdPartition, TopicPartition, TransactionalId};
+use broker_types::{
+    ErrorCode, GroupId, MemberId, NodeId, Offset, ProducerEpoch, ProducerId, TopicIdPartition, TopicPartition,
+    TransactionalId,
+};
 use std::time::Duration;
 
 /// A request that sets or restarts a timeout, or can have an effect although its response is lost.
@@ -41,13 +44,25 @@ pub enum Received {
     /// A client that ran all the time has stopped waiting for JoinGroup or SyncGroup.
     RebalancePhase { group: GroupId, api: &'static str },
     /// A response that is checked by itself.
-    FromCoordinator(crate::CoordinatorAnswer),
+    FromCoordinator(CoordinatorAnswer),
     /// TxnOffsetCommit succeeded for a partition.
     PendingOffset { group: GroupId, partition: TopicPartition, producer: ProducerId },
     /// OffsetFetch with `require_stable` succeeded for a partition, or was refused with UNSTABLE_OFFSET_COMMIT.
     StableOffset { group: GroupId, partition: TopicPartition, is_refused: bool },
     /// The response to a query or to an administrative request.
     Answer(Answer),
+}
+
+/// A response, as its client received it.
+#[derive(Clone, PartialEq, Eq, Debug)]
+#[non_exhaustive]
+pub enum CoordinatorAnswer {
+    /// OffsetCommit succeeded for at least one partition.
+    Committed { group: GroupId },
+    /// The response to a ConsumerGroupHeartbeat with epoch 0.
+    Joined { group: GroupId, member: MemberId, error: ErrorCode },
+    /// EndTxn of transaction version 2 succeeded, and the producer keeps its id.
+    Ended { producer: ProducerId, epoch: ProducerEpoch, next: ProducerEpoch },
 }
 
 /// What a fetch response contains about the transactions of one partition.

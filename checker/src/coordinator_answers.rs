@@ -1,25 +1,13 @@
 //! Answers of coordinators that are wrong by themselves, even if no fault follows that turns them into a loss.
 
-use crate::calls::Call;
+use crate::calls::{Call, CoordinatorAnswer};
 use crate::context::{Context, seconds};
 use crate::findings::{Findings, Source};
 use crate::history::SimTime;
 use crate::registry::COORDINATOR_ANSWER;
 use broker_types::observation::TransactionChanged;
-use broker_types::{ErrorCode, GroupId, MemberId, NodeId, Observation, ProducerEpoch, ProducerId, TransactionState};
+use broker_types::{ErrorCode, GroupId, NodeId, Observation, ProducerEpoch, ProducerId, TransactionState};
 use std::collections::{BTreeMap, BTreeSet};
-
-/// A response, as its client received it.
-#[derive(Clone, PartialEq, Eq, Debug)]
-#[non_exhaustive]
-pub enum CoordinatorAnswer {
-    /// OffsetCommit succeeded for at least one partition.
-    Committed { group: GroupId },
-    /// The response to a ConsumerGroupHeartbeat with epoch 0.
-    Joined { group: GroupId, member: MemberId, error: ErrorCode },
-    /// EndTxn of transaction version 2 succeeded, and the producer keeps its id.
-    Ended { producer: ProducerId, epoch: ProducerEpoch, next: ProducerEpoch },
-}
 
 #[derive(Clone, Debug, Default)]
 pub(crate) struct CoordinatorAnswers {

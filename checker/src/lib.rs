@@ -45,7 +45,7 @@ mod verdict;
 pub use answer::{
     Answer, DescribedGroup, DescribedMember, DescribedPartition, DescribedProducer, Found, LogAnswer, LogQuery,
 };
-pub use calls::{Call, FetchedPartition, Received, Sent};
+pub use calls::{Call, CoordinatorAnswer, FetchedPartition, Received, Sent};
 pub use checker_histories::readers::decode as decode_history;
 pub use checker_histories::{Conventions, Level};
 pub use conditions::Conditions;
@@ -54,7 +54,6 @@ pub use context::{
     PartitionRules, Patience, SourceNames, TransactionVersion,
 };
 pub use convergence::converged;
-pub use coordinator_answers::CoordinatorAnswer;
 pub use end_state::{
     Awaited, BatchEnd, BrokerEnd, Canary, ClientFailure, ClientRole, ControllerEnd, Convergence, EndState, GroupEnd,
     Idle, ImageEnd, LastBatch, OffsetEntry, PartitionEnd, ProducerRow, Readable, ReplicaEnd, SegmentEnd, SnapshotEnd,
