@@ -2,7 +2,7 @@
 
 use super::View;
 use crate::file::{Config, Scenario, Topic};
-use crate::run::rules;
+use crate::partition_rules;
 use broker_types::observation::ConfigChanged;
 use broker_types::{CoordinatorKind, NodeId, Observation, Offset, TopicIdPartition};
 use checker::{PartitionRules, SimTime, WhiteBox};
@@ -70,7 +70,7 @@ impl Settings {
         if !self.is_followed {
             return;
         }
-        judge.context_mut().defaults = rules::partition(&self.scenario, None);
+        judge.context_mut().defaults = partition_rules::partition(&self.scenario, None);
         for id in view.partitions.keys().filter(|id| topic.is_none_or(|topic| view.topic_id(topic) == Some(id.topic))) {
             if let Some(rules) = self.rules(view, *id).filter(|rules| *rules != judge.context().rules(*id)) {
                 judge.rules_changed(at, *id, rules);
@@ -89,11 +89,11 @@ impl Settings {
         if let Some(kind) =
             [CoordinatorKind::Group, CoordinatorKind::Transaction].into_iter().find(|kind| kind.topic() == name)
         {
-            return Some(rules::coordinators_topic(&self.scenario, kind));
+            return Some(partition_rules::coordinators_topic(&self.scenario, kind));
         }
         let replicas = u32::try_from(view.partitions.get(&id)?.replicas.len()).ok()?;
         let topic =
             Topic { config: self.topics.get(name).cloned().unwrap_or_default(), ..Topic::new(name, 1, replicas) };
-        self.is_own(name).then(|| rules::partition(&self.scenario, Some(&topic)))
+        self.is_own(name).then(|| partition_rules::partition(&self.scenario, Some(&topic)))
     }
 }

@@ -140,6 +140,24 @@ pub(super) fn find(scope: ConfigScope, name: &str) -> Result<&'static ConfigKey,
     Err((message, help))
 }
 
+pub(super) fn check_value(scope: ConfigScope, name: &str, value: &str) -> Result<(), String> {
+    match scope {
+        ConfigScope::Topic => TopicKey::find(name).map_or(Ok(()), |key| key.check(value, 1))?,
+        ConfigScope::Broker => broker_server::Config::check_key(name, value).map_err(|error| error.problem)?,
+    }
+    if value.trim() == "LogAppendTime" {
+        return Err("the checks compare records with the producer's timestamps".to_owned());
+    }
+    Ok(())
+}
+
+/// Whether a scenario file can have this value.
+pub(crate) fn is_usable_setting(key: &ConfigKey, value: &ConfigValue) -> bool {
+    find(key.scope, key.name).is_ok()
+        && key.accepts(value).is_ok()
+        && check_value(key.scope, key.name, &value.to_string()).is_ok()
+}
+
 impl ConfigKey {
     /// Checks a value against Kafka's table. The table does not have every spelling, so words and fractions
     /// that the broker reads are valid, too.

@@ -61,6 +61,7 @@ pub use config_value::ConfigValue;
 pub use diagnostics::{Diagnostic, DiagnosticKind, Diagnostics};
 pub(crate) use document::{Field, Node};
 pub use event::{Event, EventKind};
+pub(crate) use kafka_configs::is_usable_setting;
 pub use kafka_configs::{ConfigKey, ConfigScope, config_keys};
 pub use marks::NamedMark;
 pub use nemesis_rule::*;
@@ -76,7 +77,7 @@ pub use run::{Budget, Heal, Run};
 pub use scenario::*;
 pub use schema::schema;
 pub use supported::check_supported;
-pub(crate) use supported::{config_warnings, is_usable_setting};
+pub(crate) use supported::config_warnings;
 pub use target::{FIRST_CONTROLLER_ID, TARGETS, Target, Targets, broker_id};
 pub use workload::*;
 

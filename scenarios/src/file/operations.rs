@@ -4,8 +4,8 @@ use super::action::Action;
 use super::arguments::AlterConfig;
 use super::cluster::{Config, Topic};
 use super::kafka_configs::ConfigScope;
+use super::kafka_configs::check_value;
 use super::scenario::Scenario;
-use super::supported::check_value;
 use super::workload::{AdminChurn, Workload};
 use broker_core::metadata::{Support, TopicKey, UNCLEAN_LEADER_ELECTION};
 

@@ -4,9 +4,9 @@
 
 use super::cluster::Config;
 use super::config_value::ConfigValue;
+use super::kafka_configs::check_value;
 use super::kafka_configs::{self, Complaint, ConfigScope, SET_AUTOMATICALLY, config_keys};
 use super::scenario::Scenario;
-use super::supported::check_value;
 use super::words;
 use broker_server::{KafkaKey, KeyState};
 use std::collections::BTreeMap;

@@ -2,7 +2,7 @@
 
 use super::cluster::Config;
 use super::diagnostics::{Diagnostic, DiagnosticKind, Diagnostics};
-use super::kafka_configs::ConfigScope;
+use super::kafka_configs::{ConfigScope, check_value};
 use super::not_built::{WordKind, missing_for, not_built_yet};
 use super::scenario::Scenario;
 use super::target::Target;
@@ -101,24 +101,6 @@ fn unsupported_configs(scope: ConfigScope, configs: &Config) -> impl Iterator<It
         let message = format!("unsupported value of `{name}`");
         Some((name.as_str(), Diagnostic::new(DiagnosticKind::Unsupported, None, message).help(problem)))
     })
-}
-
-pub(super) fn check_value(scope: ConfigScope, name: &str, value: &str) -> Result<(), String> {
-    match scope {
-        ConfigScope::Topic => TopicKey::find(name).map_or(Ok(()), |key| key.check(value, 1))?,
-        ConfigScope::Broker => broker_server::Config::check_key(name, value).map_err(|error| error.problem)?,
-    }
-    if value.trim() == "LogAppendTime" {
-        return Err("the checks compare records with the producer's timestamps".to_owned());
-    }
-    Ok(())
-}
-
-/// Whether a scenario file can have this value.
-pub(crate) fn is_usable_setting(key: &super::ConfigKey, value: &super::ConfigValue) -> bool {
-    super::kafka_configs::find(key.scope, key.name).is_ok()
-        && key.accepts(value).is_ok()
-        && check_value(key.scope, key.name, &value.to_string()).is_ok()
 }
 
 /// The position of the last key in the path.

@@ -18,10 +18,10 @@ mod outcome;
 mod readable;
 mod refusals;
 mod replicas;
-pub(crate) mod rules;
+mod rules;
 #[cfg(test)]
 mod tests;
-mod time_limits;
+
 mod traffic;
 mod wait;
 
@@ -32,6 +32,7 @@ pub(crate) use refusals::refused_workloads;
 
 use crate::file::Scenario;
 use crate::nemesis::{Origin, Schedule, resolve};
+use crate::time_limits;
 use boot::Setup;
 use evidence::Evidence;
 use evidence::Notes;

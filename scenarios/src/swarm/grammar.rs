@@ -1,6 +1,6 @@
 //! Draws a workload, step or nemesis from the schema of scenario files, and lets the parser check it.
 
-use super::values::Values;
+use super::values::{Field, Values};
 use crate::file::{self, Scenario};
 use serde_json::Value as Schema;
 use std::sync::LazyLock;
@@ -40,17 +40,6 @@ fn list(schema: &Schema) -> &[Schema] {
 
 fn properties(schema: &Schema) -> impl Iterator<Item = (&String, &Schema)> {
     schema["properties"].as_object().into_iter().flatten()
-}
-
-/// One argument of a word.
-pub(super) struct Field {
-    pub name: &'static str,
-    /// The name of its type in the schema, such as `SimDuration`; or else its JSON type, such as `integer`.
-    pub kind: &'static str,
-    /// Has `minimum`, `maximum`, `enum` or `const`, as far as the type does.
-    pub schema: &'static Schema,
-    pub default: &'static Schema,
-    pub is_required: bool,
 }
 
 /// Follows references, and draws one of several forms. Returns [`Field::kind`] and [`Field::schema`].

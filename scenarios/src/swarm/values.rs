@@ -2,11 +2,22 @@
 
 use super::cluster::SHARED_TOPICS;
 use super::dice::Dice;
-use super::grammar::Field;
 use super::safety::Safety;
 use super::{settings, targets};
 use crate::file::{Cluster, Config, DurationRange, Scenario, Target, Topic};
+use serde_json::Value as Schema;
 use toml::Value;
+
+/// One argument of a word.
+pub(super) struct Field {
+    pub name: &'static str,
+    /// The name of its type in the schema, such as `SimDuration`; or else its JSON type, such as `integer`.
+    pub kind: &'static str,
+    /// Has `minimum`, `maximum`, `enum` or `const`, as far as the type does.
+    pub schema: &'static Schema,
+    pub default: &'static Schema,
+    pub is_required: bool,
+}
 
 /// Draws the arguments of one workload, step or nemesis.
 pub(super) struct Values<'a> {

@@ -5,13 +5,13 @@ use checker::Patience;
 use std::time::Duration;
 
 /// For the cluster to boot and create its topics.
-pub(super) const BOOT: Duration = Duration::from_secs(60);
+pub(crate) const BOOT: Duration = Duration::from_secs(60);
 /// For processes that were about to end when the faults ended. A controlled shutdown waits up to 30 s for new leaders.
-pub(super) const STOPPING: Duration = Duration::from_secs(60);
+pub(crate) const STOPPING: Duration = Duration::from_secs(60);
 /// For clients to finish their requests after the last fault: `delivery.timeout.ms` and a margin.
-pub(super) const CLIENTS: Duration = Duration::from_secs(150);
+pub(crate) const CLIENTS: Duration = Duration::from_secs(150);
 /// From the end of the faults to the end of the final reads, however much progress there is.
-pub(super) const AFTER_FAULTS: Duration = Duration::from_secs(6 * 3600);
+pub(crate) const AFTER_FAULTS: Duration = Duration::from_secs(6 * 3600);
 /// If packet loss or bandwidth delay data for longer, requests time out and sessions end, so progress has no limit.
 const LONGEST_DELAY: Duration = Duration::from_secs(3);
 /// Rounds of retention and compaction that brokers get at the end. The first may be too early for some segments.
@@ -20,12 +20,12 @@ const CLEANUP_ROUNDS: u64 = 3;
 const LONGEST_CLEANUP: Duration = Duration::from_secs(24 * 3600);
 
 /// For the whole run except the cleanup at its end.
-pub(super) fn without_cleanup(scenario: &Scenario) -> Duration {
+pub(crate) fn without_cleanup(scenario: &Scenario) -> Duration {
     BOOT + scenario.run.duration.0 + AFTER_FAULTS
 }
 
 /// For a group to become stable, to commit further offsets, or to lose all members. Zero without groups.
-pub(super) fn groups(scenario: &Scenario) -> Duration {
+pub(crate) fn groups(scenario: &Scenario) -> Duration {
     let limits = scenario.memberships().map(|(_, group)| {
         // A member that has just joined may have to wait for others, which may work on their records for that long.
         group.session_timeout.0 + group.max_poll_interval.0 * 2 + Duration::from_secs(60)
@@ -35,7 +35,7 @@ pub(super) fn groups(scenario: &Scenario) -> Duration {
 
 /// How long replicas may make no progress after the last fault. By default three times the sum of the timers involved:
 /// election, fetch, backoff, session, replica lag and fetch wait.
-pub(super) fn recovery(scenario: &Scenario) -> Duration {
+pub(crate) fn recovery(scenario: &Scenario) -> Duration {
     if let Some(within) = scenario.expect.converges_within {
         return within.0;
     }
@@ -52,7 +52,7 @@ pub(super) fn recovery(scenario: &Scenario) -> Duration {
 }
 
 /// For records to be committed, if packet loss and bandwidth add at most `delay` to the latency. `None` if there is no limit.
-pub(super) fn patience(scenario: &Scenario, delay: Duration) -> Option<Patience> {
+pub(crate) fn patience(scenario: &Scenario, delay: Duration) -> Option<Patience> {
     let network = &scenario.network;
     if delay > LONGEST_DELAY {
         return None;
@@ -76,7 +76,7 @@ pub(super) fn patience(scenario: &Scenario, delay: Duration) -> Option<Patience>
 }
 
 /// Whether a limit on the fetches of followers is below Kafka's default for one partition.
-pub(super) fn has_small_fetches(scenario: &Scenario) -> bool {
+pub(crate) fn has_small_fetches(scenario: &Scenario) -> bool {
     let keys = ["replica.fetch.max.bytes", "replica.fetch.response.max.bytes", "fetch.max.bytes"];
     keys.iter().any(|key| millis(scenario, key, u64::MAX) < 1 << 20)
 }
@@ -86,14 +86,14 @@ fn partitions(scenario: &Scenario) -> u32 {
 }
 
 /// For retention and compaction at the end; `None` if their intervals are too long. `millis` finds a setting or its default.
-pub(super) fn cleanup_rounds(millis: impl Fn(&str, u64) -> u64) -> Option<Duration> {
+pub(crate) fn cleanup_rounds(millis: impl Fn(&str, u64) -> u64) -> Option<Duration> {
     let timers = [("log.retention.check.interval.ms", 300_000), ("log.cleaner.backoff.ms", 15_000)];
     let round = timers.iter().fold(0u64, |sum, (key, default)| sum.saturating_add(millis(key, *default)));
     Some(Duration::from_millis(round.saturating_mul(CLEANUP_ROUNDS))).filter(|time| *time <= LONGEST_CLEANUP)
 }
 
 /// A broker's setting in milliseconds.
-pub(super) fn millis(scenario: &Scenario, key: &str, default: u64) -> u64 {
+pub(crate) fn millis(scenario: &Scenario, key: &str, default: u64) -> u64 {
     match scenario.cluster.config.get(key) {
         Some(ConfigValue::Integer(ms)) => u64::try_from(*ms).unwrap_or(default),
         Some(ConfigValue::Text(text)) => text.trim().parse().unwrap_or(default),

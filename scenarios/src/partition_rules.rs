@@ -1,0 +1,154 @@
+//! What the judge expects of a partition, derived from the settings of its topic and its cluster.
+
+use crate::file::{ConfigValue, Scenario, Topic};
+use crate::time_limits;
+use broker_types::observation::CoordinatorKind;
+use checker::{Cleanup, Compaction, PartitionRules};
+use std::time::Duration;
+
+/// The rules for the partitions of a topic, or the brokers' defaults.
+pub(crate) fn partition(scenario: &Scenario, topic: Option<&Topic>) -> PartitionRules {
+    let cluster = &scenario.cluster.config;
+    let either = |topic_key: &str, cluster_key: &str| {
+        topic.and_then(|topic| topic.config.get(topic_key)).or_else(|| cluster.get(cluster_key)).map(normalized)
+    };
+    let text = |topic_key, cluster_key| either(topic_key, cluster_key).map(|value| value.to_string());
+    let cleanup = cleanup(either, time_limits::without_cleanup(scenario));
+    let number = |topic_key, cluster_key| text(topic_key, cluster_key)?.parse::<u32>().ok();
+    let min_isr = number("min.insync.replicas", "min.insync.replicas").unwrap_or(1);
+    PartitionRules {
+        // As in Kafka, a partition never needs more replicas in sync than it has.
+        min_isr: topic.map_or(min_isr, |topic| min_isr.min(topic.replication_factor)),
+        replication_factor: topic.map_or(1, |topic| topic.replication_factor),
+        unclean_election: text("unclean.leader.election.enable", "unclean.leader.election.enable").as_deref()
+            == Some("true"),
+        flush_before_ack: number("flush.messages", "log.flush.interval.messages") == Some(1),
+        may_be_trimmed: cleanup.retention_ms.is_some() || cleanup.retention_bytes.is_some(),
+        compacted: cleanup.compaction.is_some(),
+        cleanup,
+    }
+}
+
+/// A value as the broker reads it: ` TRUE ` is `true`.
+fn normalized(value: &ConfigValue) -> ConfigValue {
+    ConfigValue::Text(value.to_string().trim().to_ascii_lowercase())
+}
+
+/// The rules for the partitions of a coordinators' topic.
+pub(crate) fn coordinators_topic(scenario: &Scenario, kind: CoordinatorKind) -> PartitionRules {
+    let cluster = &scenario.cluster;
+    let topic = Topic::new(kind.topic(), cluster.offsets_partitions(), cluster.offsets_replicas());
+    // A run is too short to fill a segment, so the cleaner has nothing to do.
+    let rules = PartitionRules { compacted: true, cleanup: Cleanup::default(), ..partition(scenario, Some(&topic)) };
+    match kind {
+        CoordinatorKind::Group => rules,
+        // The broker configures this topic with `transaction.state.log.*`, not with the cluster's defaults.
+        CoordinatorKind::Transaction => {
+            let number = |key: &str| cluster.config.get(key).and_then(|value| value.to_string().trim().parse().ok());
+            let min_isr = number("transaction.state.log.min.isr").unwrap_or(cluster.offsets_replicas().min(2));
+            let replication_factor =
+                number("transaction.state.log.replication.factor").unwrap_or(rules.replication_factor);
+            PartitionRules {
+                min_isr: u32::min(min_isr, replication_factor),
+                replication_factor,
+                unclean_election: false,
+                ..rules
+            }
+        }
+    }
+}
+
+/// When brokers have to delete or compact segments of a topic. `either` finds a value by its topic key or by the brokers'
+/// key for the default.
+///
+/// A retention time that no record can exceed in a run of `longest` is left out.
+fn cleanup(either: impl Fn(&str, &str) -> Option<ConfigValue>, longest: Duration) -> Cleanup {
+    let text = |topic_key: &str, cluster_key: &str| either(topic_key, cluster_key).map(|value| value.to_string());
+    let number = |topic_key, cluster_key| text(topic_key, cluster_key)?.parse::<u64>().ok();
+    let policy = text("cleanup.policy", "log.cleanup.policy").unwrap_or_else(|| "delete".to_owned());
+    let has = |word: &str| policy.split(',').any(|policy| policy.trim() == word);
+    // The topic's value wins over the brokers' values, and among these the one with the finest unit.
+    let scale = |cluster_key, millis: u64| Some(number("retention.ms", cluster_key)?.saturating_mul(millis));
+    let retention_ms = text("retention.ms", "log.retention.ms").map_or_else(
+        || scale("log.retention.minutes", 60_000).or_else(|| scale("log.retention.hours", 3_600_000)),
+        |own| own.parse().ok(),
+    );
+    let dirty_ratio = text("min.cleanable.dirty.ratio", "log.cleaner.min.cleanable.ratio");
+    let defaults = Compaction::default();
+    let compaction = Compaction {
+        min_dirty_ppm: dirty_ratio
+            .and_then(|ratio| ratio.parse::<f64>().ok())
+            .map_or(defaults.min_dirty_ppm, |ratio| (ratio.clamp(0.0, 1.0) * 1e6).round() as u32),
+        min_lag_ms: number("min.compaction.lag.ms", "log.cleaner.min.compaction.lag.ms").unwrap_or(defaults.min_lag_ms),
+        max_lag_ms: number("max.compaction.lag.ms", "log.cleaner.max.compaction.lag.ms"),
+    };
+    Cleanup {
+        retention_ms: retention_ms.filter(|ms| has("delete") && u128::from(*ms) < longest.as_millis()),
+        retention_bytes: number("retention.bytes", "log.retention.bytes").filter(|_| has("delete")),
+        compaction: has("compact").then_some(compaction),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use std::collections::BTreeMap;
+
+    fn with(configs: &[(&str, &str)]) -> Cleanup {
+        let configs: BTreeMap<&str, &str> = configs.iter().copied().collect();
+        let find = |topic: &str, cluster: &str| {
+            let value = configs.get(topic).or_else(|| configs.get(cluster))?;
+            Some(ConfigValue::Text((*value).to_owned()))
+        };
+        cleanup(find, Duration::from_secs(600))
+    }
+
+    #[test]
+    fn values_are_read_as_the_broker_reads_them() {
+        let mut scenario = Scenario::default();
+        for (key, value) in [
+            ("unclean.leader.election.enable", " TRUE"),
+            ("min.insync.replicas", "3 "),
+            ("log.flush.interval.messages", "+1"),
+        ] {
+            scenario.cluster.config.insert(key.to_owned(), value.into());
+        }
+        let rules = partition(&scenario, Some(&Topic::new("a", 1, 2)));
+        assert_eq!((rules.unclean_election, rules.min_isr, rules.flush_before_ack), (true, 2, true));
+    }
+
+    #[test]
+    fn a_topic_keeps_everything_by_default() {
+        assert_eq!(with(&[]), Cleanup::default());
+        assert_eq!(with(&[("retention.ms", "604800000"), ("retention.bytes", "-1")]), Cleanup::default());
+        assert_eq!(with(&[("retention.ms", "-1"), ("log.retention.ms", "5")]), Cleanup::default());
+    }
+
+    #[test]
+    fn the_topics_value_wins_then_the_finest_unit() {
+        let retention = |configs: &[(&str, &str)]| with(configs).retention_ms;
+        assert_eq!(retention(&[("log.retention.hours", "1"), ("log.retention.minutes", "2")]), Some(120_000));
+        assert_eq!(retention(&[("log.retention.minutes", "2"), ("log.retention.ms", "7")]), Some(7));
+        assert_eq!(retention(&[("log.retention.ms", "7"), ("retention.ms", "9")]), Some(9));
+        assert_eq!(retention(&[("log.retention.hours", "1")]), None, "longer than any run");
+        assert_eq!(retention(&[("retention.ms", "9"), ("cleanup.policy", "compact")]), None);
+    }
+
+    #[test]
+    fn a_topic_can_have_both_cleanup_policies() {
+        let both = with(&[("cleanup.policy", "compact, delete"), ("log.retention.bytes", "5")]);
+        assert_eq!(
+            both,
+            Cleanup { retention_ms: None, retention_bytes: Some(5), compaction: Some(Compaction::default()) }
+        );
+        let compacted = with(&[
+            ("log.cleanup.policy", "compact"),
+            ("min.cleanable.dirty.ratio", "0.25"),
+            ("min.compaction.lag.ms", "10"),
+            ("log.cleaner.max.compaction.lag.ms", "20"),
+            ("retention.bytes", "5"),
+        ]);
+        let compaction = Compaction { min_dirty_ppm: 250_000, min_lag_ms: 10, max_lag_ms: Some(20) };
+        assert_eq!(compacted, Cleanup { compaction: Some(compaction), ..Cleanup::default() });
+    }
+}
