@@ -175,6 +175,7 @@ const CATALOG: &[(&str, &str)] = embedded![
     "regressions/paused-member-of-mixed-group",
     "regressions/quorum-power-loss",
     "regressions/quorum-restart",
+    "regressions/search-by-time-at-new-leader",
     "regressions/second-leader-crash",
     "regressions/shutdown-before-recovery",
     "regressions/slow-but-working-group",

@@ -688,8 +688,7 @@ impl FoundOffset {
                 offset: hit.offset,
                 leader_epoch: hit.leader_epoch,
             })),
-            Some(_) => otherwise.map_or(Ok(None), Err),
-            None => Ok(None),
+            _ => otherwise.map_or(Ok(None), Err),
         }
     }
 }
