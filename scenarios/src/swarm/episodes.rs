@@ -119,6 +119,11 @@ impl Episodes<'_> {
             let meanwhile = start + self.dice.between(0, length);
             self.at(meanwhile, protocol.changes, &node, length / 2, None);
         }
+        // An operator hands the leadership back.
+        if matches!(node, Target::Leader(_)) && self.dice.percent(70) {
+            let back = start + length + self.dice.spread(500, 8000);
+            self.at(back, &["elect-leader"], &node, length, None);
+        }
         // It starts again, perhaps before it has ended.
         let mut again = start;
         for _ in 0..self.dice.of([0, 1, 2]) {
