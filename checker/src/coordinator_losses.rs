@@ -5,8 +5,8 @@ use crate::ledger::{LedgerEntry, Lost, NEVER, Reason};
 use crate::replication::replica_set::ReplicaSet;
 use broker_types::observation::{CoordinatorLoaded, TransactionChanged};
 use broker_types::{
-    CoordinatorKind, GroupId, GroupState, LeaderEpoch, NodeId, Observation, ProducerEpoch, ProducerId,
-    TransactionState, TransactionalId,
+    CoordinatorKind, GroupId, GroupState, LeaderEpoch, MemberId, NodeId, Observation, ProducerEpoch, ProducerId,
+    TopicId, TransactionState, TransactionalId,
 };
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -33,6 +33,12 @@ pub(crate) struct CoordinatorLosses {
 #[derive(Clone, Debug, Default)]
 struct Group {
     has_members: bool,
+    /// The topics in the target assignment of each member.
+    targets: BTreeMap<MemberId, BTreeSet<TopicId>>,
+    /// All topics that were ever assigned.
+    topics: BTreeSet<TopicId>,
+    /// Its coordinator deleted offsets, perhaps after it had written that the group is empty.
+    may_have_expired: bool,
     /// When a coordinator reported something about it, ascending.
     reports: Vec<SimTime>,
 }
@@ -117,12 +123,28 @@ impl CoordinatorLosses {
                 return self.is_current(node, self.home(CoordinatorKind::Transaction, fact.transactional_id.as_str()));
             }
             Observation::GroupChanged(fact) => {
-                self.groups.entry(fact.group.clone()).or_default().has_members =
-                    !matches!(fact.state, GroupState::Empty | GroupState::Dead);
+                let group = self.groups.entry(fact.group.clone()).or_default();
+                group.has_members = !matches!(fact.state, GroupState::Empty | GroupState::Dead);
+                if !group.has_members {
+                    group.targets.clear();
+                }
+                if std::mem::take(&mut group.may_have_expired) && !group.has_members {
+                    let lost = Lost::GroupOffsets { group: fact.group.as_str().to_owned() };
+                    self.events.push(LedgerEntry::instant(at, Reason::OffsetsExpired, lost));
+                }
                 &fact.group
             }
-            Observation::MemberChanged(fact) => &fact.group,
-            Observation::MemberGone(fact) => &fact.group,
+            Observation::MemberChanged(fact) => {
+                let group = self.groups.entry(fact.group.clone()).or_default();
+                let topics: BTreeSet<_> = fact.target.iter().map(|partition| partition.topic).collect();
+                group.topics.extend(&topics);
+                group.targets.insert(fact.member.clone(), topics);
+                &fact.group
+            }
+            Observation::MemberGone(fact) => {
+                self.groups.entry(fact.group.clone()).or_default().targets.remove(&fact.member);
+                &fact.group
+            }
             Observation::OffsetCommitted(fact) => &fact.group,
             _ => return true,
         };
@@ -134,13 +156,20 @@ impl CoordinatorLosses {
         self.loaded.get(&(node, home)) >= self.gave_up.get(&home)
     }
 
-    /// `node` deleted old offsets. That is allowed only for those of its groups that have no members.
+    /// `node` deleted old offsets. That is allowed for its groups without members, and for topics that no member reads (KIP-496).
     pub(crate) fn offsets_expired(&mut self, at: SimTime, node: NodeId) {
-        for (name, _) in self.groups.iter().filter(|(_, group)| !group.has_members) {
-            if self.loaded.contains_key(&(node, self.home(CoordinatorKind::Group, name.as_str()))) {
-                let lost = Lost::GroupOffsets { group: name.as_str().to_owned() };
-                self.events.push(LedgerEntry::instant(at, Reason::OffsetsExpired, lost));
-            }
+        let is_own =
+            |name: &&GroupId| self.loaded.contains_key(&(node, self.home(CoordinatorKind::Group, name.as_str())));
+        for name in self.groups.keys().filter(is_own).cloned().collect::<Vec<_>>() {
+            let group = || name.as_str().to_owned();
+            let known = self.groups.entry(name.clone()).or_default();
+            known.may_have_expired = known.has_members;
+            let unread = known.topics.iter().filter(|topic| !known.targets.values().any(|own| own.contains(topic)));
+            let lost = match known.has_members {
+                true => unread.map(|&topic| Lost::TopicOffsets { group: group(), topic }).collect(),
+                false => vec![Lost::GroupOffsets { group: group() }],
+            };
+            self.events.extend(lost.into_iter().map(|lost| LedgerEntry::instant(at, Reason::OffsetsExpired, lost)));
         }
     }
 
@@ -269,5 +298,48 @@ impl CoordinatorLosses {
                 ledger.push(LedgerEntry { lost: Lost::GroupMarker { group: group.as_str().to_owned() }, ..cause });
             }
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use broker_types::observation::{GroupChanged, MemberChanged};
+    use broker_types::{TopicIdPartition, Uuid};
+
+    #[test]
+    fn a_group_with_members_loses_only_the_offsets_of_topics_that_none_reads() {
+        let (at, node, group, epoch) = (SimTime(1), NodeId(1), GroupId::from("billing"), LeaderEpoch(0));
+        let [kept, dropped] = [1, 2].map(|id| TopicIdPartition { topic: Uuid(id), partition: 0 });
+        let mut losses = CoordinatorLosses::default();
+        losses.observe(
+            at,
+            node,
+            &CoordinatorLoaded { kind: CoordinatorKind::Group, partition: 0, leader_epoch: epoch }.into(),
+        );
+        let state = GroupChanged {
+            group: group.clone(),
+            coordinator_epoch: epoch,
+            is_classic: true,
+            epoch: 1,
+            state: GroupState::Stable,
+        };
+        losses.observe(at, node, &state.into());
+        for target in [&[kept, dropped][..], &[kept]] {
+            let member = MemberChanged {
+                group: group.clone(),
+                member: "a".into(),
+                coordinator_epoch: epoch,
+                epoch: 1,
+                is_classic: true,
+                assigned: target.into(),
+                revoking: [].into(),
+                target: target.into(),
+            };
+            losses.observe(at, node, &member.into());
+            losses.offsets_expired(at, node);
+        }
+        let lost: Vec<_> = losses.events.into_iter().map(|entry| entry.lost).collect();
+        assert_eq!(lost, [Lost::TopicOffsets { group: "billing".to_owned(), topic: dropped.topic }]);
     }
 }

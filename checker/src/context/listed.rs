@@ -28,6 +28,9 @@ impl LedgerEntry {
             Lost::GroupState { group } => format!("the coordinator of group {group} lost its latest records"),
             Lost::GroupMarker { group } => format!("offsets of group {group} lost the marker of their transaction"),
             Lost::GroupOffsets { group } => format!("offsets of group {group} expired while it had no members"),
+            Lost::TopicOffsets { group, .. } => {
+                format!("offsets of group {group} expired for a topic that no member read")
+            }
             Lost::TransactionState { id } => {
                 format!("the coordinator of transactional id {id} lost its latest records")
             }

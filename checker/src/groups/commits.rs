@@ -232,7 +232,7 @@ fn check_fetches(
         if !may_be {
             let stale = (!fetch.require_stable && ctx.ledger.is_none()).then_some(Reason::StaleCoordinator);
             let reason = stale
-                .or_else(|| index.old_offset(ctx, &commits, *at, *offset))
+                .or_else(|| index.old_offset(ctx, partition, &commits, *at, *offset))
                 .or_else(|| lost_commits(ctx))
                 .or_else(|| ctx.late_end());
             result.find(LOST_OFFSET, ctx, reason, op.returned.map(|at| at.0), || {

@@ -242,12 +242,22 @@ impl Index<'_> {
     }
 
     /// Why an offset that was committed with or after the operation `first` was gone when `second` returned.
-    fn expired(&self, ctx: &Context, name: &str, first: u32, second: u32) -> Option<Reason> {
+    fn expired(
+        &self,
+        ctx: &Context,
+        name: &str,
+        partition: TopicIdPartition,
+        first: u32,
+        second: u32,
+    ) -> Option<Reason> {
         ctx.listed(|entry| {
             let is_old = self.op(first).invoked <= entry.at && ctx.may_forget_offset(self.op(first).invoked, entry.at);
-            matches!(&entry.lost, Lost::GroupOffsets { group } if group == name)
-                && is_old
-                && entry.at <= self.span(second).1
+            let is_own = match &entry.lost {
+                Lost::GroupOffsets { group } => group == name,
+                Lost::TopicOffsets { group, topic } => group == name && *topic == partition.topic,
+                _ => false,
+            };
+            is_own && is_old && entry.at <= self.span(second).1
         })
     }
 
@@ -255,6 +265,7 @@ impl Index<'_> {
     pub(crate) fn old_offset(
         &self,
         ctx: &Context,
+        partition: TopicIdPartition,
         commits: &[(u32, Offset, Effect)],
         at: u32,
         offset: Option<Offset>,
@@ -268,7 +279,7 @@ impl Index<'_> {
             .filter(|(.., effect)| Some(effect.from) > written && effect.done.is_some_and(|done| done < invoked));
         let gone = |commit: u32| {
             self.doubtful_commit(ctx, commit)
-                .or_else(|| self.expired(ctx, &fetch.group, commit, at).filter(|_| offset.is_none()))
+                .or_else(|| self.expired(ctx, &fetch.group, partition, commit, at).filter(|_| offset.is_none()))
         };
         let reasons: Option<Vec<Reason>> = newer.map(|(commit, ..)| gone(*commit)).collect();
         reasons.and_then(|reasons| reasons.last().copied()).or_else(|| self.deposed_coordinator(ctx, at))
@@ -324,6 +335,6 @@ impl Index<'_> {
         let loss = self
             .lost_under(ctx, group, partition)
             .find(|(entry, _)| self.op(first).invoked <= entry.until.max(entry.at) && has_sought(entry));
-        loss.map(|(entry, _)| entry.reason).or_else(|| self.expired(ctx, &group.name, first, second))
+        loss.map(|(entry, _)| entry.reason).or_else(|| self.expired(ctx, &group.name, partition, first, second))
     }
 }

@@ -8,7 +8,7 @@ mod reason;
 pub use reason::Reason;
 
 use crate::history::{SimTime, ValueId};
-use broker_types::{NodeId, Offset, ProducerId, TopicIdPartition};
+use broker_types::{NodeId, Offset, ProducerId, TopicId, TopicIdPartition};
 use serde::{Deserialize, Serialize};
 use std::ops::Range;
 
@@ -42,6 +42,8 @@ pub enum Lost {
     GroupMarker { group: String },
     /// The old offsets of a group.
     GroupOffsets { group: String },
+    /// Its old offsets of a topic that none of its members reads.
+    TopicOffsets { group: String, topic: TopicId },
     /// The coordinator's record of the open transaction and the epoch of a transactional id.
     TransactionState { id: String },
     /// The client's choice of when and how one transaction ends.

@@ -56,7 +56,7 @@ reasons! {
         "A partition forgets an idle producer, and then accepts its retries as new records.",
         Some("producer.id.expiration.ms above delivery.timeout.ms");
     OffsetsExpired "offsets-expired",
-        "A coordinator deletes the old offsets of a group without members (KIP-211).",
+        "A coordinator deletes the old offsets of a group without members, or of a topic that none reads (KIP-211).",
         Some("a higher offsets.retention.minutes");
     LateEndTxn "known:KAFKA-17754",
         "Before transaction version 2, a late EndTxn can end a later transaction of its producer (KAFKA-17754).",

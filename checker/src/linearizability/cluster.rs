@@ -76,8 +76,9 @@ fn doubtful(index: &Index<'_>, ctx: &Context, group: &GroupView, partition: Topi
     for at in &group.fetches {
         let Some((_, offset)) = index.fetch(*at).offsets.iter().find(|(of, _)| *of == partition) else { continue };
         let of_commit = offset.and_then(|offset| offsets.get(&(partition, offset)).copied());
-        operations
-            .extend(of_commit.or_else(|| index.old_offset(ctx, &commits, *at, *offset)).map(|reason| (*at, reason)));
+        operations.extend(
+            of_commit.or_else(|| index.old_offset(ctx, partition, &commits, *at, *offset)).map(|reason| (*at, reason)),
+        );
     }
     operations
 }

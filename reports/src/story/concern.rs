@@ -65,9 +65,10 @@ impl<'a> Concern<'a> {
             Lost::Records { partition, .. }
             | Lost::Marker { partition, .. }
             | Lost::ProducerState { partition, .. } => self.partitions.contains(partition),
-            Lost::GroupState { group, .. } | Lost::GroupMarker { group, .. } | Lost::GroupOffsets { group, .. } => {
-                self.has(CoordinatorKind::Group, group)
-            }
+            Lost::GroupState { group, .. }
+            | Lost::GroupMarker { group, .. }
+            | Lost::GroupOffsets { group, .. }
+            | Lost::TopicOffsets { group, .. } => self.has(CoordinatorKind::Group, group),
             Lost::TransactionState { id, .. } | Lost::TransactionEnd { id, .. } => {
                 self.has(CoordinatorKind::Transaction, id)
             }
