@@ -157,6 +157,7 @@ const CATALOG: &[(&str, &str)] = embedded![
     "network/slow-lossy-links",
     "time/clock-drift",
     "time/clock-step-controller",
+    "regressions/commit-after-expired-request",
     "regressions/core-without-transaction-log",
     "regressions/crash-before-producer-id",
     "regressions/fenced-only-member",

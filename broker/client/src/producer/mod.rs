@@ -452,6 +452,8 @@ async fn keep_producing(shared: Arc<Shared>) {
         let now = env.mono();
         let closed = shared.closed.load(Ordering::SeqCst);
         let answers = shared.lane.inbox.take();
+        // A flush also waits for requests whose records have expired, and their answers settle no record.
+        let mut settled = !answers.is_empty();
         if shared.lane.inbox.take_went_down() {
             shared.client.core.refresh_soon();
         }
@@ -479,7 +481,7 @@ async fn keep_producing(shared: Arc<Shared>) {
             (machine.wakeup(now), view.retry_at)
         };
         let mut again = false;
-        let mut settled = false;
+
         for output in out.drain(..) {
             match output {
                 Output::Settle(receipt, result) => {
