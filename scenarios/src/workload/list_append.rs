@@ -71,7 +71,8 @@ pub(super) fn run(env: SharedEnv, scene: Scene, workload: ListAppend, number: u3
                     // Its fatal error is expected.
                     continue 'producers;
                 }
-                if !open.end(!workload.abort.draw(&mut rng)).await {
+                // After an error, some applications go on with their producer, and others replace it.
+                if !open.end(!workload.abort.draw(&mut rng)).await && rng.next_u32().is_multiple_of(3) {
                     break;
                 }
                 env.sleep(interval).await;
