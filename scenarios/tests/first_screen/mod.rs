@@ -80,6 +80,6 @@ fn clients_have_names_and_causes_come_before_their_effects() {
 
 #[test]
 fn a_stuck_group_shows_the_partition_that_it_does_not_read() {
-    let text = screen(include_str!("partition-added-while-leader-is-down.toml"), 10);
-    assert_in_order(&text, &["its position in t-1", " t-1 at the end: leader"]);
+    let text = screen(include_str!("copier-never-commits.toml"), 10);
+    assert_in_order(&text, &["its position in t-0", " t-0 at the end: leader"]);
 }
