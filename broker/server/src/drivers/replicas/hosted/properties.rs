@@ -301,9 +301,11 @@ fn check_producers(hosted: &Hosted, batches: &[BatchSummary], has_expired: bool)
     }
     let (found, committed) = (log.ends().last_stable_offset, log.offsets().high_watermark);
     let unstable = transactional(batches).find(|(_, end)| end.is_none_or(|end| end.base_offset >= committed));
-    let expected = unstable.map_or(committed, |(batch, _)| batch.base_offset.min(committed));
+    let expected =
+        unstable.map_or(committed, |(batch, _)| batch.base_offset.max(log.offsets().log_start).min(committed));
     // A producer expires after its marker was committed, which an old checkpoint of the high watermark does not show.
-    let is_allowed = is_deleted(found) || has_expired && found > expected;
+    let is_allowed =
+        found == log.offsets().log_start && is_deleted(Offset(found.0 - 1)) || has_expired && found > expected;
     assert!(found == expected || is_allowed, "last stable offset {found}, replayed: {expected}");
 }
 
