@@ -128,7 +128,7 @@ impl CoordinatorLosses {
                 if !group.has_members {
                     group.targets.clear();
                 }
-                if std::mem::take(&mut group.may_have_expired) && !group.has_members {
+                if !group.has_members && std::mem::take(&mut group.may_have_expired) {
                     let lost = Lost::GroupOffsets { group: fact.group.as_str().to_owned() };
                     self.events.push(LedgerEntry::instant(at, Reason::OffsetsExpired, lost));
                 }
