@@ -204,6 +204,7 @@ impl WhiteBox {
             Observation::FeatureChanged(fact) => self.eligible.feature_changed(fact),
             Observation::TopicDeleted(fact) => {
                 self.registrations.topic_deleted(fact);
+                self.transactions.topic_deleted(fact.topic);
                 let deleted = partitions.sets.iter_mut().filter(|set| set.id().topic == fact.topic);
                 deleted.for_each(ReplicaSet::deleted);
             }

@@ -9,7 +9,7 @@ use crate::findings::{Findings, Source};
 use crate::history::SimTime;
 use crate::replication::replica_set::ReplicaSet;
 use broker_types::observation::{Acknowledged, Appended, HighWatermark, TransactionChanged, TransactionMarker};
-use broker_types::{NodeId, Offset, ProducerId, TopicIdPartition, TransactionalId};
+use broker_types::{NodeId, Offset, ProducerId, TopicId, TopicIdPartition, TransactionalId};
 use markers::Markers;
 use sequences::Sequences;
 use states::States;
@@ -49,6 +49,10 @@ impl Transactions {
         } else if !batch.is_control {
             self.markers.data_appended(source, out, batch, producer, &self.states, losses);
         }
+    }
+
+    pub(crate) fn topic_deleted(&mut self, topic: TopicId) {
+        self.states.deleted_topics.insert(topic);
     }
 
     /// The coordinator of a transactional id has lost records.

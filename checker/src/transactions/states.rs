@@ -3,14 +3,16 @@
 use crate::findings::{Findings, Source};
 use crate::registry::{CheckInfo, PRODUCER_EPOCHS, TRANSACTION_STATE};
 use broker_types::observation::TransactionChanged;
-use broker_types::{ProducerId, TransactionState, TransactionalId};
-use std::collections::BTreeMap;
+use broker_types::{ProducerId, TopicId, TransactionState, TransactionalId};
+use std::collections::{BTreeMap, BTreeSet};
 
 /// The latest state of each transactional id.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct States {
     latest: BTreeMap<TransactionalId, TransactionChanged>,
     owners: BTreeMap<ProducerId, TransactionalId>,
+    /// A coordinator cannot report the partitions of these.
+    pub(super) deleted_topics: BTreeSet<TopicId>,
 }
 
 /// Whether Kafka allows the transition. `PrepareAbort` after `Empty` or a complete state is new with KIP-890.
@@ -109,7 +111,8 @@ impl States {
             violation(out, TRANSACTION_STATE, format!("it was {} before", describe(&old)));
         }
         let is_still_open = new.state == TransactionState::Ongoing && old.state == TransactionState::Ongoing;
-        if is_still_open && old.partitions.iter().any(|partition| !new.partitions.contains(partition)) {
+        let mut existing = old.partitions.iter().filter(|partition| !self.deleted_topics.contains(&partition.topic));
+        if is_still_open && existing.any(|partition| !new.partitions.contains(partition)) {
             violation(out, TRANSACTION_STATE, "a partition left the open transaction".to_owned());
         }
         true
