@@ -12,10 +12,15 @@ pub(super) fn draw(dice: &mut Dice, safety: Safety) -> Scenario {
     let names = &SHARED_TOPICS[..dice.of([1, 1, 1, 2, 2, 3])];
     let topics = names.iter().map(|name| topic(name, &cluster, dice, safety)).collect();
     let mut scenario = Scenario { cluster, topics, network: network(dice), disk: disk(dice), ..Scenario::default() };
-    let seconds = if dice.percent(12) { dice.between(90, 240) } else { dice.spread(8, 60) };
+    let seconds = if dice.percent(12) { dice.between(200, 260) } else { dice.spread(8, 60) };
     scenario.run.duration = SimDuration::from_secs(seconds);
     scenario.run.budget = dice.of([Budget::Recoverable, Budget::None, Budget::None]);
     scenario
+}
+
+/// Whether a fault can outlast `delivery.timeout.ms`.
+pub(super) fn is_long(scenario: &Scenario) -> bool {
+    scenario.run.duration > SimDuration::from_secs(120)
 }
 
 fn nodes(dice: &mut Dice, safety: Safety) -> Cluster {

@@ -2,6 +2,7 @@
 //!
 //! An election takes milliseconds, and some requests are only sent during a rebalance. Faults at independent times rarely meet them.
 
+use super::cluster::is_long;
 use super::dice::Dice;
 use super::safety::Safety;
 use super::{faults, grammar, targets};
@@ -64,7 +65,7 @@ const PROTOCOLS: &[Protocol] = &[
         causes: MEMBER_CHANGES,
         events: &["group-changed", "member-gone"],
         requests: &["JoinGroup", "SyncGroup", "SyncGroup", "ConsumerGroupHeartbeat", "OffsetCommit", "TxnOffsetCommit"],
-        changes: OUTAGES,
+        changes: &["crash", "isolate", "power-loss", "crash-client", "crash-client", "restart-consumer"],
     },
     // A transaction is interrupted.
     Protocol {
@@ -77,7 +78,9 @@ const PROTOCOLS: &[Protocol] = &[
 ];
 
 /// The share of draws with an episode of one protocol, in percent.
-const CHANCE: u64 = 20;
+const CHANCE: u64 = 25;
+/// Long runs are rare, and only they can outlast the timeouts of clients.
+const LONG_RUN_CHANCE: u64 = 50;
 
 struct Episodes<'a> {
     scenario: &'a mut Scenario,
@@ -88,7 +91,7 @@ struct Episodes<'a> {
 pub(super) fn add(scenario: &mut Scenario, dice: &mut Dice, safety: Safety) {
     let mut episodes = Episodes { scenario, dice, safety };
     for protocol in PROTOCOLS {
-        if episodes.dice.percent(CHANCE) {
+        if episodes.dice.percent(if is_long(episodes.scenario) { LONG_RUN_CHANCE } else { CHANCE }) {
             episodes.disturb(protocol);
         }
     }
@@ -109,7 +112,7 @@ impl Episodes<'_> {
         let end = self.end();
         let start = self.dice.between(end / 8, end / 3);
         // Some outlast the timeouts of nodes, and in a long run those of clients.
-        let (least, most) = self.dice.of([(100, 4000), (end / 8, end / 3), (end / 2, end * 2 / 3)]);
+        let (least, most) = self.dice.of([(100, 4000), (end / 8, end / 3), (end * 3 / 5, end * 2 / 3)]);
         let length = self.dice.between(least, most);
         if self.dice.percent(60) {
             self.disturb_requests(protocol, start);
@@ -117,7 +120,8 @@ impl Episodes<'_> {
         self.at(start, protocol.causes, &node, length, None);
         for _ in 0..self.dice.of([0, 1, 2, 3]) {
             let meanwhile = start + self.dice.between(0, length);
-            self.at(meanwhile, protocol.changes, &node, length / 2, None);
+            let lasts = self.dice.of([500, length / 2]);
+            self.at(meanwhile, protocol.changes, &node, lasts, None);
         }
         // An operator hands the leadership back.
         if matches!(node, Target::Leader(_)) && self.dice.percent(70) {
@@ -144,7 +148,7 @@ impl Episodes<'_> {
         let word = self.dice.of(["delay-request", "delay-request", "delay-response", "drop-response"]);
         let end = self.end();
         let by = self.dice.between(end / 8, end * 2 / 3);
-        for nth in 1..=self.dice.of([1, 2, 3]) {
+        for nth in 1..=self.dice.of([1, 2, 4, 6]) {
             self.at(start, &[word], &Target::All, by, Some((api, nth)));
         }
     }

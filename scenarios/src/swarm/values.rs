@@ -1,6 +1,6 @@
 //! A value for each field of the grammar: by its type, and by its name where the type says too little.
 
-use super::cluster::SHARED_TOPICS;
+use super::cluster::{SHARED_TOPICS, is_long};
 use super::dice::Dice;
 use super::safety::Safety;
 use super::{settings, targets};
@@ -50,6 +50,7 @@ impl<'a> Values<'a> {
         }
         let chance = match field.name {
             _ if field.is_required => 100,
+            "timeout" if is_long(self.scenario) => 90,
             "rate" | "topic" | "replication-factor" => 100,
             "for" | "down" | "protocol" | "members" | "api" => 90,
             _ => 45,
@@ -134,7 +135,7 @@ impl<'a> Values<'a> {
             ("latency" | "resets", _) => (10, 2000),
             ("linger" | "processing", _) => (1, 200),
             // Otherwise the coordinator always gives up before the client does.
-            ("timeout", _) if run >= 90_000 && self.dice.percent(60) => (run, run * 2),
+            ("timeout", _) if is_long(self.scenario) && self.dice.percent(70) => (run, run * 2),
             (_, Some(0)) => (1, 4000),
             (_, Some(default)) => (default / 8, default),
             // Most faults last about as long as Kafka's timeouts.

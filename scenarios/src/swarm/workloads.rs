@@ -21,7 +21,7 @@ pub(super) fn add(scenario: &mut Scenario, dice: &mut Dice, safety: Safety) {
             "produce" => dice.of([1, 1, 2, 3]),
             "consume" => dice.of([0, 1, 1, 1, 2, 2, 3]),
             "query" => dice.of([0, 1]),
-            _ => u32::from(dice.percent(25)),
+            _ => u32::from(dice.percent(if cluster::is_long(scenario) { 45 } else { 25 })),
         };
         for number in 0..count {
             if let Some(larger) = with_workload(scenario.clone(), word, number == 0, dice, safety) {
