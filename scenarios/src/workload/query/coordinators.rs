@@ -1,7 +1,7 @@
 //! Queries about the groups and transactions of the other workloads.
 
 use crate::workload::caller::{Caller, ask};
-use broker_types::{CoordinatorKind, ErrorCode, GroupId, Mark, TopicIdPartition, TopicPartition};
+use broker_types::{CoordinatorKind, ErrorCode, GroupId, TopicIdPartition, TopicPartition};
 use broker_wire::consumer_protocol::ConsumerProtocolAssignment;
 use broker_wire::messages::groups::{DescribedAssignment, DescribedConsumerGroup};
 use broker_wire::messages::{
@@ -109,17 +109,6 @@ pub(super) async fn offsets(caller: &mut Caller, session: SessionId) -> Option<(
     caller.count_request();
     let mut found = caller.client.admin().committed_offsets(&group, wanted, is_stable).await.ok()?;
     found.offsets.retain(|(owned, _)| caller.only_id(owned.partition.topic.as_str()).is_some());
-    // The offsets of a topic can expire while the group has members, if all that read this topic have left (KIP-211).
-    if caller.scene.shared.view(|view| view.marks.contains_key(&Mark::OffsetExpired)) {
-        for workload in caller
-            .scenario
-            .workloads
-            .iter()
-            .filter(|one| one.membership().is_some_and(|(_, of)| of.group == group.as_str()))
-        {
-            found.offsets.retain(|(owned, _)| workload.subscribed().contains(&owned.partition.topic.as_str()));
-        }
-    }
     caller.scene.recorder.found_offsets(session, asked, caller.scene.now(), &found);
     Some(())
 }
