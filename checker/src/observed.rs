@@ -183,6 +183,7 @@ impl WhiteBox {
                 self.registrations.became_leader(source, fact);
                 self.transactions.became_leader(node, fact.partition);
                 let set = partitions.get(fact.partition);
+                set.informed(&self.ctx, &self.surroundings, node, at);
                 if let Some((reason, kind)) = set.became_leader(source, out, fact).zip(set.coordinator) {
                     // The coordinator starts from an older state. All rules hold again from there.
                     let (losses, home) = (&mut self.coordinator_losses, (kind, fact.partition.partition));
@@ -196,7 +197,9 @@ impl WhiteBox {
                 self.proposals.proposed(source, out, partitions.get(fact.partition), fact);
             }
             Observation::IsrCommitted(fact) => {
-                partitions.get(fact.partition).isr_committed(node, &fact.isr);
+                let set = partitions.get(fact.partition);
+                set.informed(&self.ctx, &self.surroundings, node, at);
+                set.isr_committed(node, &fact.isr);
                 let registered = self.registrations.committed(fact.partition, fact.partition_epoch);
                 Proposals::committed(source, out, fact, registered);
             }

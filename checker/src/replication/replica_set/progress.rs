@@ -28,7 +28,7 @@ pub(super) struct Progress {
     replicas: Box<[NodeId]>,
     /// The last leader, while the ISR is empty.
     last_leader: Option<NodeId>,
-    /// When that was; or, with small fetches, when a part of the waiting records was last committed.
+    /// When that was. Later if the leader was cut off from that news, or commits in parts because of small fetches.
     registered: SimTime,
     high_watermark: Offset,
     /// The leader's log had this end.
@@ -51,6 +51,13 @@ impl ReplicaSet {
             appended: None,
             replicated: None,
         };
+    }
+
+    /// `node` has learned its role or its ISR. If the metadata could not reach it earlier, its time counts from here.
+    pub(crate) fn informed(&mut self, ctx: &Context, around: &Surroundings, node: NodeId, at: SimTime) {
+        if self.is_registered_leader(node) && !around.gets_metadata(ctx, node) {
+            self.progress.registered = at;
+        }
     }
 
     /// Whether `node` leads according to the controller. It may not know that yet.

@@ -201,3 +201,19 @@ fn with_small_fetches_the_limit_holds_for_each_batch() {
     };
     assert_eq!([is_late(false, 4), is_late(true, 4), is_late(true, 6)], [true, false, true]);
 }
+
+#[test]
+fn a_leader_that_was_cut_off_has_its_time_from_when_it_learns_its_role() {
+    let is_late = |conditions: Conditions, seconds: u64| {
+        let mut cluster = Cluster::new(ctx());
+        cluster.conditions(10, &conditions);
+        cluster.says(20, 1, appended(data(), 0, 0, 20, Leader));
+        cluster.says(20, 101, changed(Some(1), 1, 1, &[1, 2, 3]));
+        cluster.says(40, 1, leads(1, 1, &[1, 2, 3]));
+        cluster.says(40 + seconds, 2, appended(data(), 0, 0, 20, Follower));
+        cluster.fired().iter().any(|check| check == "commit-progress")
+    };
+    assert!(!is_late(cut(&[(1, 101)]), 1));
+    assert!(is_late(cut(&[(1, 101)]), 6));
+    assert!(is_late(Conditions::default(), 1));
+}
