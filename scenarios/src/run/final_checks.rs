@@ -7,7 +7,7 @@ use super::heal::Recovery;
 use super::options::Phase;
 use super::readable::{ReadablePartitions, has_transactions};
 use super::rules;
-use crate::cluster::{Cluster, controllers_agree, end_state, metadata_ends};
+use crate::cluster::{Cluster, end_state, metadata_ends};
 use crate::file::Isolation;
 use crate::recorder::{Sending, digest, moment, outcome, value_bytes};
 use crate::workload::{self, LONGEST_READ, ProducerIds};
@@ -54,8 +54,8 @@ pub(super) async fn collect(setup: &Setup, recovery: Recovery<'_>) -> Evidence {
     let metadata_end = metadata_ends(cluster).max();
     let is_everywhere = || metadata_ends(cluster).min() >= metadata_end;
     let _ = world.wait_for(world.now() + Duration::from_secs(10), Duration::from_millis(5), is_everywhere).await;
-    // The controller commits a record of its own every half second. Just after it, the voters' high watermarks differ.
-    let agree = || controllers_agree(cluster);
+    // Controllers and coordinators write records on timers. Just after one, high watermarks differ.
+    let agree = || recovery.is_caught_up(cluster);
     let _ = world.wait_for(world.now() + Duration::from_secs(10), Duration::from_millis(5), agree).await;
     let nanos = |time: Duration| u64::try_from(time.as_nanos()).unwrap_or(u64::MAX);
     let convergence = Convergence {

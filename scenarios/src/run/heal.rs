@@ -37,6 +37,11 @@ pub(super) struct Recovery<'a> {
 }
 
 impl Recovery<'_> {
+    /// Whether everything is in sync at this moment.
+    pub(super) fn is_caught_up(&self, cluster: &Cluster) -> bool {
+        CatchUp::new(cluster, &self.core, self.limit).missing().is_none()
+    }
+
     /// Waits until all replicas have everything that was written. That can take as long as the recovery: the ISR of a new topic
     /// is full from the start, even if a follower still waits for a response on a dead connection.
     pub(super) async fn catch_up(&self, cluster: &Cluster) {
