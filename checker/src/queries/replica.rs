@@ -77,11 +77,11 @@ impl Replica {
                 (state.log_end, state.high_watermark) = (fact.to, state.high_watermark.min(fact.to));
             }
             Observation::LogStart(fact) => {
-                (state.log_start, state.log_end) = (fact.log_start, state.log_end.max(fact.log_start))
+                (state.log_start, state.log_end) = (fact.log_start, state.log_end.max(fact.log_start));
             }
             Observation::HighWatermark(fact) => state.high_watermark = fact.high_watermark,
             Observation::BecameLeader(fact) => {
-                (state.epoch, state.leads_from) = (Some(fact.leader_epoch), Some(fact.start))
+                (state.epoch, state.leads_from) = (Some(fact.leader_epoch), Some(fact.start));
             }
             Observation::BecameFollower(fact) => (state.epoch, state.leads_from) = (Some(fact.leader_epoch), None),
             Observation::QuorumLeader(fact) => (state.epoch, state.leads_from) = (Some(fact.epoch), Some(fact.start)),

@@ -105,7 +105,7 @@ pub(super) fn verify(args: &VerifyArgs, common: &Common) -> Result<ExitCode, Exi
     let verification = Verification { verdict: verdict(code), build, parts, campaign };
     match common.format {
         Format::Json => {
-            outln!("{:#}", verification.json(&summary.json_of(&plan.identity(), &folders, signal.is_some())))
+            outln!("{:#}", verification.json(&summary.json_of(&plan.identity(), &folders, signal.is_some())));
         }
         _ if common.quiet => outln!("{}", verification.headline()),
         _ => out!("{}", verification.text()),

@@ -99,7 +99,7 @@ pub(super) fn read_predicate<'a>(value: &Value<'a>, references: &References<'a>)
     match &predicate.subject {
         Subject::Partition { partition, .. } => references.note(value, Reference::Partition(partition.clone())),
         Subject::GroupGeneration(group) | Subject::GroupLag(group) => {
-            references.note(value, Reference::Group(group.clone()))
+            references.note(value, Reference::Group(group.clone()));
         }
         Subject::ControllerEpoch | Subject::Mark(_) => {}
     }

@@ -54,7 +54,7 @@ impl<'a> Traffic<'a> {
                     }
                 }
                 Workload::Query(one) | Workload::AdminRequests(one) => {
-                    traffic.operations += in_turn(one.rate, one.clients)
+                    traffic.operations += in_turn(one.rate, one.clients);
                 }
                 Workload::Transform(one) => traffic.load(&one.from).readers += 1,
                 Workload::AdminChurn(one) => traffic.operations += in_turn(one.rate, one.clients),

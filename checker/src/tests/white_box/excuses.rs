@@ -90,11 +90,8 @@ fn a_lost_marker_blocks_only_the_group_whose_offsets_it_decides() {
 fn only_a_partition_of_a_deleted_topic_may_leave_an_open_transaction() {
     let fails = |topic| {
         let deleted = Says(101, 0, broker_types::observation::TopicDeleted { topic }.into());
-        let story = vec![
-            transaction("transfer", 50, 0, Ongoing, &[data()]),
-            deleted,
-            transaction("transfer", 50, 0, Ongoing, &[]),
-        ];
+        let story =
+            vec![transaction("transfer", 50, 0, Ongoing, &[0]), deleted, transaction("transfer", 50, 0, Ongoing, &[])];
         let judge = observe(ctx(), &[elected(CoordinatorKind::Transaction, 3, 6), story].concat());
         fired(&judge.finish(&EndState::default())).contains(&"transaction-state")
     };

@@ -303,7 +303,7 @@ impl Classic {
         let is_current = self.generation == Some(generation);
         match (&self.state, code) {
             (State::Stable, ErrorCode::None) if self.has_unseen_assignment && self.describing.is_none() => {
-                self.describe(context)
+                self.describe(context);
             }
             (_, ErrorCode::None) => {}
             (State::Stable, code) if is_current => self.refused(context, code, true),
