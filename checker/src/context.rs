@@ -253,6 +253,9 @@ pub struct Context {
     pub allowed: Allowed,
     /// Power losses, disk wipes and so on, in order of time.
     pub losses: Vec<Loss>,
+    /// When coordinators deleted groups without members. The generations of such a group start again.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub deleted_groups: Vec<(String, SimTime)>,
     /// What the run lost, from [`crate::WhiteBox::ledger`]. Only these entries allow findings. Histories without it, from older
     /// builds and other clusters, are judged by `excuses`, `losses`, `old_coordinators` and `transaction_version`.
     #[serde(skip_serializing_if = "Option::is_none")]

@@ -146,6 +146,11 @@ impl WhiteBox {
         if !self.coordinator_losses.observe(at, node, fact) {
             return;
         }
+        if let Observation::GroupChanged(fact) = fact
+            && fact.state == broker_types::GroupState::Dead
+        {
+            self.ctx.deleted_groups.push((fact.group.as_str().to_owned(), at));
+        }
         if let Observation::TopicCreated(topic) = fact {
             self.ctx.topics.insert(topic.topic, topic.name.as_str().to_owned());
             return;

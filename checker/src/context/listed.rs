@@ -79,6 +79,16 @@ impl Context {
         self.ledger.iter().flatten().find(|entry| applies(entry)).map(|entry| entry.reason)
     }
 
+    /// Whether the generations of a group at these two times cannot be compared.
+    pub(crate) fn has_deleted_group(
+        &self,
+        name: &str,
+        from: crate::history::SimTime,
+        to: crate::history::SimTime,
+    ) -> bool {
+        self.deleted_groups.iter().any(|(group, at)| group == name && (from..=to).contains(at))
+    }
+
     /// Why the transaction that begins at `offset` may never end.
     pub(crate) fn hanging(&self, of: TopicIdPartition, offset: Offset) -> Option<Reason> {
         let is_it = |entry: &LedgerEntry| matches!(&entry.lost, Lost::Marker { partition, offsets, .. } if *partition == of && offsets.start == offset);

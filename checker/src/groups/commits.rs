@@ -47,7 +47,7 @@ impl Latest {
 /// (KIP-1251).
 fn check_generations(index: &Index<'_>, ctx: &Context, group: &GroupView, result: &mut CheckResult) {
     let is_classic = group.assigns.iter().all(|at| index.assign(*at).protocol == GroupProtocol::Classic);
-    let of_group = if is_classic { generations(index, group) } else { Vec::new() };
+    let of_group = if is_classic { generations(index, ctx, group) } else { Vec::new() };
     let mut own: BTreeMap<SessionId, Latest> = BTreeMap::new();
     let mut assigns = group.assigns.iter().copied().peekable();
     for at in &group.commits {
@@ -68,6 +68,9 @@ fn check_generations(index: &Index<'_>, ctx: &Context, group: &GroupView, result
         let own = own.filter(|latest| index.op(latest.at).returned.is_some_and(|returned| returned < op.invoked));
         let own = own.map(|latest| (latest.generation, latest.at));
         let Some((newest, by)) = highest.max(own).filter(|(newest, _)| *newest > carried) else { continue };
+        if ctx.has_deleted_group(&group.name, index.op(by).invoked, op.invoked) {
+            continue;
+        }
         result.opportunity(1);
         if op.outcome == Outcome::Ok {
             let listed = [by, *at].into_iter().find_map(|at| index.lost_by_group(ctx, &group.name, at));
@@ -81,13 +84,13 @@ fn check_generations(index: &Index<'_>, ctx: &Context, group: &GroupView, result
 }
 
 /// The highest generation of a classic group over time: when it was known, and from which assignment.
-fn generations(index: &Index<'_>, group: &GroupView) -> Vec<(SimTime, i32, u32)> {
+fn generations(index: &Index<'_>, ctx: &Context, group: &GroupView) -> Vec<(SimTime, i32, u32)> {
     let assigns = group.assigns.iter();
     let mut all: Vec<_> =
         assigns.filter_map(|at| Some((index.op(*at).returned?, index.assign(*at).generation, *at))).collect();
     all.sort_unstable();
     for at in 1..all.len() {
-        if all[at].1 < all[at - 1].1 {
+        if all[at].1 < all[at - 1].1 && !ctx.has_deleted_group(&group.name, all[at - 1].0, all[at].0) {
             (all[at].1, all[at].2) = (all[at - 1].1, all[at - 1].2);
         }
     }

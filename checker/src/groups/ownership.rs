@@ -227,6 +227,9 @@ impl Owned<'_> {
         also: &[u32],
         what: String,
     ) {
+        if self.ctx.has_deleted_group(self.name, first.from, second.from) && also.is_empty() {
+            return;
+        }
         let listed = [first.first, second.first]
             .iter()
             .chain(also)

@@ -325,3 +325,15 @@ fn offsets_committed_outside_transactions_guarantee_only_at_least_once() {
     let once = results.iter().find(|result| result.id == "transform-once").expect("every check tells");
     assert_eq!(once.outcome, CheckOutcome::Vacuous);
 }
+
+#[test]
+fn a_generation_repeats_only_after_its_own_group_was_deleted() {
+    let history = succeeded(Classic, 3, Outcome::Fail).history;
+    let OpKind::Assign(first) = &history.ops[1].kind else { unreachable!() };
+    let fails = |group: &str, op: usize| {
+        let ctx = Context { deleted_groups: vec![(group.to_owned(), history.ops[op].invoked)], ..ctx() };
+        fired(&judge(&history, &ctx)).contains(&"double-ownership")
+    };
+    assert_eq!([0, 2, 4].map(|op| fails(&first.group, op)), [true, false, true]);
+    assert!(fails("other", 2));
+}
