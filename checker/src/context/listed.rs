@@ -100,5 +100,14 @@ impl Context {
     pub fn blocked_group(&self, name: &str, partition: TopicIdPartition, position: Option<Offset>) -> Option<Reason> {
         self.listed(|entry| matches!(&entry.lost, Lost::GroupMarker { group } if group == name))
             .or_else(|| self.hanging(partition, position?))
+            .or_else(|| self.hanging_behind(partition, position?))
+    }
+
+    /// Why a transaction hangs before `position`: a reader had passed it before its marker was lost.
+    fn hanging_behind(&self, of: TopicIdPartition, position: Offset) -> Option<Reason> {
+        let had_position = |at| {
+            self.listed(|entry| entry.at == at && matches!(&entry.lost, Lost::Records { partition, offsets, .. } if *partition == of && position <= offsets.end))
+        };
+        self.listed(|entry| matches!(&entry.lost, Lost::Marker { partition, offsets, .. } if *partition == of && offsets.start < position) && had_position(entry.at).is_some())
     }
 }

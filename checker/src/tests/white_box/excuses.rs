@@ -97,3 +97,16 @@ fn only_a_partition_of_a_deleted_topic_may_leave_an_open_transaction() {
     };
     assert_eq!([data().topic, broker_types::Uuid(999)].map(fails), [false, true]);
 }
+
+#[test]
+fn a_lost_marker_blocks_a_group_only_up_to_the_end_of_the_lost_log() {
+    use crate::ledger::{LedgerEntry, Lost, Reason};
+    let lost = [
+        Lost::Marker { partition: data(), producer: ProducerId(50), offsets: Offset(5)..Offset(6) },
+        Lost::Records { partition: data(), offsets: Offset(7)..Offset(9), leader: NodeId(1) },
+    ];
+    let ledger = lost.map(|lost| LedgerEntry::instant(SimTime(1), Reason::UncleanElection, lost));
+    let ctx = Context { ledger: Some(ledger.into()), ..ctx() };
+    let may_stall = |position| ctx.blocked_group("billing", data(), Some(Offset(position))).is_some();
+    assert_eq!([4, 5, 9, 10].map(may_stall), [false, true, true, false]);
+}
