@@ -160,6 +160,7 @@ const CATALOG: &[(&str, &str)] = embedded![
     "regressions/commit-after-expired-request",
     "regressions/core-without-transaction-log",
     "regressions/crash-before-producer-id",
+    "regressions/crash-during-automatic-commit",
     "regressions/fenced-only-member",
     "regressions/full-fetch-waits",
     "regressions/group-after-lost-records",

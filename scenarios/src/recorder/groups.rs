@@ -3,6 +3,7 @@
 use super::{Inner, Recorder, outcome};
 use broker_client::{CommitError, CommitFacts, CommittedOffsets, CommittedPartition, OwnedPartition, Rebalance};
 use broker_types::{ErrorCode, GroupId, TopicId, TopicIdPartition, TopicPartition};
+use broker_wire::messages::groups::{OffsetCommitRequest, TopicRef};
 use checker::{Assign, CommitOffsets, FetchOffsets, GroupProtocol, OpId, OpKind, Outcome, Revoke, SessionId, SimTime};
 
 impl Inner {
@@ -63,6 +64,33 @@ impl Recorder {
         self.push(session, at, None, Outcome::Unknown, OpKind::CommitOffsets(commit))
     }
 
+    /// Notes a request on the wire. A member sees its automatic commits only in a later poll, and may crash before that.
+    pub(crate) fn commit_sent(&self, at: SimTime, request: &OffsetCommitRequest) {
+        let Some(client) = self.client.clone() else { return };
+        self.with(|inner| {
+            let mut offsets = Vec::new();
+            for one in &request.topics {
+                let topic = match &one.topic {
+                    TopicRef::Id(id) => Some(*id),
+                    TopicRef::Name(name) => inner.topics.get(name).copied(),
+                };
+                offsets.extend(one.partitions.iter().filter_map(|one| {
+                    Some((TopicIdPartition { topic: topic?, partition: one.partition }, one.offset?))
+                }));
+            }
+            let commit =
+                CommitOffsets { group: request.group.as_str().to_owned(), offsets, error: None, generation: None };
+            inner.sent_commits.entry(client).or_default().push((at, commit));
+        });
+    }
+
+    /// Records the commits whose results a client has not seen before its crash.
+    pub(super) fn commits_interrupted(&self, name: &str, at: SimTime) {
+        for (sent, commit) in self.with(|inner| inner.sent_commits.remove(name)).unwrap_or_default() {
+            let _ = self.push(self.session(), sent, Some(at), Outcome::Unknown, OpKind::CommitOffsets(commit));
+        }
+    }
+
     /// Records the result of [`Recorder::commit`].
     pub fn committed(&self, op: OpId, at: SimTime, result: &Result<CommitFacts, CommitError>) {
         let (facts, error) = match result {
@@ -71,6 +99,7 @@ impl Recorder {
         };
         let is_partial = facts.offsets.iter().any(|offset| offset.error == Some(ErrorCode::None));
         let repeated = self.with(|inner| {
+            inner.sent_commits.remove(self.client().unwrap_or_default());
             let op = &mut inner.history.ops[usize::try_from(op.0).expect("ours")];
             op.returned = Some(at);
             op.outcome = match error {

@@ -31,6 +31,8 @@ struct Inner {
     repeated: polls::Repeated,
     attempts: recreated::Attempts,
     deleted: Vec<TopicId>,
+    /// The commits that each client has sent since it last saw the result of one.
+    sent_commits: BTreeMap<Arc<str>, Vec<(SimTime, checker::CommitOffsets)>>,
     sessions: u32,
     clients: BTreeMap<SessionId, Arc<str>>,
     values: u64,

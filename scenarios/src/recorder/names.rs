@@ -29,6 +29,7 @@ impl Recorder {
 
     /// Ends the open operations of all sessions of a client. Their effects are unknown.
     pub(crate) fn crashed(&self, name: &str, at: SimTime) {
+        self.commits_interrupted(name, at);
         self.with(|inner| {
             for op in inner.history.ops.iter_mut().filter(|op| op.returned.is_none()) {
                 if inner.clients.get(&op.session).is_some_and(|client| **client == *name) {

@@ -26,6 +26,9 @@ pub(super) fn listener(
     let sessions: Mutex<BTreeMap<NodeId, BTreeMap<_, _>>> = Mutex::default();
     move |node, request| {
         let sent = client.0.now();
+        if let Request::OffsetCommit(body) = request {
+            client.0.recorder.commit_sent(sent, body);
+        }
         for request in convert(request).into_iter().chain(claim(request)) {
             client.0.shared.judge(|judge| judge.sent(sent, request));
         }
