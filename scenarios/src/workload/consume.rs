@@ -58,12 +58,23 @@ pub(super) fn seeked(events: &[ConsumerEvent]) -> Vec<TopicPartition> {
 
 /// The same over several polls: the first fetch from a new position can come in a later one.
 #[derive(Default)]
-pub(super) struct Seeks(Vec<TopicPartition>);
+pub(super) struct Seeks {
+    pending: Vec<TopicPartition>,
+    /// The topic that each partition was last read from. Old metadata can send a consumer back to a deleted one.
+    topics: std::collections::BTreeMap<TopicPartition, Option<broker_types::TopicId>>,
+}
 
 impl Seeks {
     pub(super) fn of(&mut self, polled: &broker_client::Polled) -> Vec<TopicPartition> {
-        self.0.extend(seeked(&polled.events));
-        self.0.extract_if(.., |partition| polled.facts.iter().any(|facts| facts.partition == *partition)).collect()
+        self.pending.extend(seeked(&polled.events));
+        for facts in &polled.facts {
+            if self.topics.insert(facts.partition.clone(), facts.topic_id).is_some_and(|last| last != facts.topic_id) {
+                self.pending.push(facts.partition.clone());
+            }
+        }
+        self.pending
+            .extract_if(.., |partition| polled.facts.iter().any(|facts| facts.partition == *partition))
+            .collect()
     }
 }
 
