@@ -265,17 +265,27 @@ pub struct TimeSearch {
 }
 
 impl TimeSearch {
-    pub async fn run(mut self) -> Result<Option<TimestampedOffset>, StorageError> {
-        let target = match self.target {
-            Some(target) => target,
-            None => {
-                let stamps = self.segments.iter().filter_map(|view| view.max_timestamp.map(|max| max.timestamp));
-                let Some(max) = stamps.max() else { return Ok(None) };
-                max
+    pub async fn run(self) -> Result<Option<TimestampedOffset>, StorageError> {
+        if let Some(target) = self.target {
+            return self.first_from(target).await;
+        }
+        let stamps = self.segments.iter().filter_map(|view| view.max_timestamp.map(|max| max.timestamp));
+        let Some(max) = stamps.max() else { return Ok(None) };
+        let mut newest = self.first_from(max).await?;
+        // The record with that timestamp can be below the log start. Bisection finds the newest of the others.
+        let mut open = if newest.is_some() { 0..0 } else { 0..max };
+        while !open.is_empty() {
+            let middle = open.start.midpoint(open.end);
+            match self.first_from(middle).await? {
+                Some(found) => (open.start, newest) = (found.timestamp.saturating_add(1), Some(found)),
+                None => open.end = middle,
             }
-        };
-        self.segments.retain(|view| view.max_timestamp.is_some_and(|max| max.timestamp >= target));
-        for view in &self.segments {
+        }
+        Ok(newest)
+    }
+
+    async fn first_from(&self, target: i64) -> Result<Option<TimestampedOffset>, StorageError> {
+        for view in self.segments.iter().filter(|view| view.max_timestamp.is_some_and(|max| max.timestamp >= target)) {
             if let Some(found) = self.search(view, target).await? {
                 return Ok(Some(found));
             }

@@ -274,6 +274,14 @@ fn a_search_by_time_finds_the_first_record_that_is_late_enough() {
     log.advance_log_start(Offset(31));
     let found = now(log.offset_for_timestamp(0, 1 << 20).run()).unwrap().unwrap();
     assert_eq!(found.offset, Offset(31));
+    let mut builder = RecordBatchBuilder::new(Compression::None).at(Offset(60), LeaderEpoch(9));
+    for stamp in [2000, 5, 7, 7] {
+        builder.push(stamp, None, None, &[]).unwrap();
+    }
+    append(&mut log, &[builder.build().unwrap()]);
+    log.advance_log_start(Offset(61));
+    let max = now(log.offset_of_max_timestamp(1 << 20).run()).unwrap().unwrap();
+    assert_eq!((max.timestamp, max.offset), (7, Offset(62)), "the newest record is deleted");
 }
 
 #[test]
