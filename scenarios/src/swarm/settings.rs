@@ -30,6 +30,8 @@ const RANGES: &[(&str, u64, u64)] = &[
     ("replica.lag.time.max.ms", 2000, 15_000),
     ("broker.session.timeout.ms", 4000, 9000),
     ("retention.minutes", 1, 1),
+    // An id that expires during each rebalance never commits anything.
+    ("transactional.id.expiration.ms", 15_000, 40_000),
 ];
 
 /// Keys with these endings decide whether Kafka may lose or forget something.
