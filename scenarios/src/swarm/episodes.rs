@@ -64,8 +64,16 @@ const PROTOCOLS: &[Protocol] = &[
         node: |scenario, dice| targets::group(scenario, dice).map(Target::GroupCoordinator),
         causes: MEMBER_CHANGES,
         events: &["group-changed", "member-gone"],
-        requests: &["JoinGroup", "SyncGroup", "SyncGroup", "ConsumerGroupHeartbeat", "OffsetCommit", "TxnOffsetCommit"],
-        changes: &["crash", "isolate", "power-loss", "crash-client", "crash-client", "restart-consumer"],
+        requests: &["JoinGroup", "ConsumerGroupHeartbeat", "OffsetCommit", "TxnOffsetCommit"],
+        changes: OUTAGES,
+    },
+    // Members wait for their assignment.
+    Protocol {
+        node: |scenario, dice| targets::group(scenario, dice).map(Target::GroupCoordinator),
+        causes: &["join-group"],
+        events: &["member-changed"],
+        requests: &["SyncGroup"],
+        changes: &["crash-client", "crash-client", "restart-consumer", "pause-client"],
     },
     // A transaction is interrupted.
     Protocol {
@@ -158,7 +166,7 @@ impl Episodes<'_> {
         if !self.scenario.cluster.config.keys().any(|key| key.ends_with(".minutes")) {
             return;
         }
-        for _ in 0..self.dice.of([0, 3, 6]) {
+        for _ in 0..self.dice.of([0, 4, 8, 8]) {
             let trigger = faults::trigger(self.scenario, self.dice);
             self.step(&trigger, &["clock-step"], &Target::All, 61_000, None);
         }

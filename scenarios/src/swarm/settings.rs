@@ -30,6 +30,9 @@ const RANGES: &[(&str, u64, u64)] = &[
     ("replica.lag.time.max.ms", 2000, 15_000),
     ("broker.session.timeout.ms", 4000, 9000),
     ("retention.minutes", 1, 1),
+    ("retention.check.interval.ms", 200, 4000),
+    ("consumer.heartbeat.interval.ms", 200, 2000),
+    ("min.heartbeat.interval.ms", 100, 200),
     // An id that expires during each rebalance never commits anything.
     ("transactional.id.expiration.ms", 15_000, 40_000),
 ];
@@ -50,7 +53,8 @@ const DECIDE_SAFETY: &[&str] = &[
 const TOGETHER: &[(u64, &[&str])] = &[
     (60, &["broker.session.timeout.ms", "broker.heartbeat.interval.ms", "replica.lag.time.max.ms"]),
     (40, &["log.roll.ms", "log.index.interval.bytes", "log.flush.offset.checkpoint.interval.ms"]),
-    (30, &["offsets.retention.minutes", "offsets.retention.check.interval.ms"]),
+    (40, &["group.consumer.heartbeat.interval.ms", "group.consumer.min.heartbeat.interval.ms"]),
+    (45, &["offsets.retention.minutes", "offsets.retention.check.interval.ms"]),
     (20, &["transactional.id.expiration.ms", "transaction.remove.expired.transaction.cleanup.interval.ms"]),
     (30, &["unclean.leader.election.enable", "unclean.leader.election.interval.ms"]),
 ];
