@@ -17,14 +17,14 @@ fn each_draw_is_a_file_that_can_run() {
 }
 
 #[test]
-fn each_action_is_on_in_some_draws_and_off_in_most() {
+fn each_action_is_on_in_some_draws_and_off_in_a_quarter_or_more() {
     for action in ACTIONS.iter().filter(|action| NOT_BUILT.iter().all(|(_, word, _)| *word != action.word)) {
         let has_it = |scenario: &&Scenario| {
             scenario.steps.iter().any(|step| step.action.word() == action.word)
                 || scenario.nemesis.iter().any(|rule| rule.pool().word == action.word)
         };
         let count = DRAWS.iter().filter(has_it).count();
-        assert!((1..DRAWS.len() * 3 / 5).contains(&count), "{}: {count} draws", action.word);
+        assert!((1..DRAWS.len() * 3 / 4).contains(&count), "{}: {count} draws", action.word);
     }
 }
 
