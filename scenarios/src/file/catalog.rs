@@ -157,6 +157,7 @@ const CATALOG: &[(&str, &str)] = embedded![
     "network/slow-lossy-links",
     "time/clock-drift",
     "time/clock-step-controller",
+    "regressions/close-during-automatic-commit",
     "regressions/commit-after-expired-request",
     "regressions/core-without-transaction-log",
     "regressions/crash-before-producer-id",

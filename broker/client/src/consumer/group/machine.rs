@@ -266,8 +266,12 @@ impl Machine {
         self.closing == Closing::Done
     }
 
-    /// The events that no poll has returned.
-    pub(super) fn take_events(&mut self) -> Vec<GroupEvent> {
+    /// Stops waiting for the coordinator. Returns the events that no poll has returned, with a result for each automatic commit.
+    pub(super) fn finish_closing(&mut self, now: MonoTime) -> Vec<GroupEvent> {
+        let mut settled = Vec::new();
+        self.offsets.give_up(now, &mut settled);
+        self.settle(settled);
+        self.closing = Closing::Done;
         std::mem::take(&mut self.events)
     }
 

@@ -397,7 +397,7 @@ impl GroupConsumer {
     /// Leaves the group, so that other members get the partitions immediately. Commits the positions first, with
     /// `enable.auto.commit`. A static member does not leave, so that it can return. Returns the last events.
     ///
-    /// Waits at most `request.timeout.ms`.
+    /// Waits at most `request.timeout.ms`. An automatic commit without a result by then is reported as timed out.
     pub async fn close(self) -> Vec<GroupEvent> {
         let core = &self.shared.client.core;
         let deadline = core.env.mono() + core.config.request_timeout;
@@ -414,7 +414,7 @@ impl GroupConsumer {
             }
         };
         let _ = core.env.until(deadline, closed).await;
-        lock(&self.shared.machine).take_events()
+        lock(&self.shared.machine).finish_closing(core.env.mono())
     }
 }
 

@@ -243,6 +243,17 @@ impl Offsets {
         true
     }
 
+    /// Ends all commits with a timeout. One whose request is in flight may still take effect.
+    pub(super) fn give_up(&mut self, now: MonoTime, settled: &mut Vec<Settled>) {
+        while let Some(commit) = self.commits.front_mut() {
+            if commit.attempts.token.is_some() {
+                commit.facts.unanswered += 1;
+                commit.is_doubtful = true;
+            }
+            self.finish_commit(now, Some(timed_out()), settled);
+        }
+    }
+
     fn finish_commit(&mut self, now: MonoTime, error: Option<ClientError>, settled: &mut Vec<Settled>) {
         let Some(commit) = self.commits.pop_front() else { return };
         let facts = CommitFacts { settled_at: now, ..commit.facts };

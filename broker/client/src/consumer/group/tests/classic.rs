@@ -289,6 +289,20 @@ fn closing_commits_and_then_leaves() {
 }
 
 #[test]
+fn closing_reports_a_commit_without_a_response_as_indeterminate() {
+    let mut member = Member::with(GroupConfig { auto_commit: true, ..config(Assignor::Range) }, &[0]);
+    member.machine.close(member.now, &|partition| Some(offset(partition, 30)));
+    member.run();
+    let events = member.machine.finish_closing(member.now);
+    let [GroupEvent::Committed(Err(failed))] = &events[..] else { panic!("{events:?}") };
+    assert_eq!(
+        failed.error,
+        crate::ClientError::indeterminate(ErrorCode::RequestTimedOut, failed.error.detail.clone())
+    );
+    assert_eq!(failed.facts.offsets[0].committed.offset, Offset(30));
+}
+
+#[test]
 fn committed_offsets_are_looked_up_until_transactions_end() {
     let mut member = Member::subscribed(config(Assignor::Range));
     member.join(1, "b", ErrorCode::None);
