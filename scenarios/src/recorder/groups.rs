@@ -99,7 +99,6 @@ impl Recorder {
         };
         let is_partial = facts.offsets.iter().any(|offset| offset.error == Some(ErrorCode::None));
         let repeated = self.with(|inner| {
-            inner.sent_commits.remove(self.client().unwrap_or_default());
             let op = &mut inner.history.ops[usize::try_from(op.0).expect("ours")];
             op.returned = Some(at);
             op.outcome = match error {
@@ -108,6 +107,11 @@ impl Recorder {
                 Some(error) => outcome(error.outcome),
             };
             if let OpKind::CommitOffsets(commit) = &mut op.kind {
+                if let Some(sent) = inner.sent_commits.get_mut(self.client().unwrap_or_default()) {
+                    // Commits are sent in order, and the next one can be on its way before a poll returns this result.
+                    let last_attempt = sent.iter().rposition(|(_, sent)| sent.offsets == commit.offsets);
+                    sent.drain(..last_attempt.map_or(sent.len(), |last| last + 1));
+                }
                 commit.generation = facts.generation;
                 commit.error = error.map(|error| error.code.name().to_owned());
             }
@@ -152,5 +156,53 @@ impl Recorder {
             let open = inner.history.ops.iter_mut().filter(|op| op.session == session && op.returned.is_none());
             open.for_each(|op| op.returned = Some(at));
         });
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use broker_types::{MonoTime, Offset, Uuid};
+    use broker_wire::messages::groups::{OffsetCommitPartition, OffsetCommitTopic};
+
+    fn request(offset: i64) -> OffsetCommitRequest {
+        let partition =
+            OffsetCommitPartition { partition: 0, offset: Some(Offset(offset)), leader_epoch: None, metadata: None };
+        OffsetCommitRequest {
+            group: "billing".into(),
+            generation_or_member_epoch: 1,
+            member: "a".into(),
+            group_instance: None,
+            retention_time_ms: None,
+            topics: vec![OffsetCommitTopic { topic: TopicRef::Id(Uuid(1)), partitions: vec![partition] }],
+        }
+    }
+
+    #[test]
+    fn a_crash_records_the_commit_that_was_sent_before_the_result_of_the_last_one_was_seen() {
+        let recorder = Recorder::default().of_client("member-1");
+        for offset in [5, 5, 9] {
+            recorder.commit_sent(SimTime(1), &request(offset));
+        }
+        let partition = TopicPartition::new("orders", 0);
+        let offsets =
+            vec![CommittedPartition { partition, topic_id: Some(Uuid(1)), committed: Offset(5).into(), error: None }];
+        let group = GroupId::from("billing");
+        let op = recorder.commit(recorder.session(), SimTime(1), &group, &offsets);
+        let facts = CommitFacts {
+            group,
+            generation: Some(1),
+            offsets,
+            asked_at: None,
+            settled_at: MonoTime::NEVER,
+            unanswered: 0,
+        };
+        recorder.committed(op, SimTime(2), &Ok(facts));
+        recorder.crashed("member-1", SimTime(3));
+        let commits = recorder.with(|inner| inner.history.ops.clone()).into_iter().filter_map(|op| match op.kind {
+            OpKind::CommitOffsets(commit) => Some((commit.offsets[0].1, op.outcome)),
+            _ => None,
+        });
+        assert_eq!(commits.collect::<Vec<_>>(), [(Offset(5), Outcome::Ok), (Offset(9), Outcome::Unknown)]);
     }
 }

@@ -31,7 +31,7 @@ struct Inner {
     repeated: polls::Repeated,
     attempts: recreated::Attempts,
     deleted: Vec<TopicId>,
-    /// The commits that each client has sent since it last saw the result of one.
+    /// The commits that each client has sent, and whose results it has not seen.
     sent_commits: BTreeMap<Arc<str>, Vec<(SimTime, checker::CommitOffsets)>>,
     sessions: u32,
     clients: BTreeMap<SessionId, Arc<str>>,
