@@ -174,13 +174,40 @@ impl Terms {
             };
             let reason = if term.has_lost_power { Reason::LeaderPowerLoss } else { Reason::LeaderChange };
             ledger.extend(records(reason, shared.max(committed)..term.log.end()));
-            if let Some(loss) =
-                elections.risk(Some(*epoch), *next_epoch).and_then(|reason| records(reason, shared..committed))
-            {
-                self.list_committed(loss, (term, next), ledger);
+            if let Some(reason) = elections.risk(Some(*epoch), *next_epoch) {
+                if let Some(loss) = records(reason, shared..committed) {
+                    self.list_committed(loss, (term, next), ledger);
+                }
+                for (producer, Undecided { offsets, since }) in self.reopened(*next_epoch, shared) {
+                    let lost = Lost::Marker { partition, producer, offsets };
+                    let entry = LedgerEntry { at: next.began, reason, lost, since, until: term.ended };
+                    if !ledger.contains(&entry) {
+                        ledger.push(entry);
+                    }
+                }
             }
             committed = committed.min(shared);
         }
+    }
+
+    /// The transactions whose records the leader of `epoch` brings back without the marker that an earlier leader had committed.
+    /// Its predecessor had only the records below `shared`.
+    fn reopened(&self, epoch: LeaderEpoch, shared: Offset) -> BTreeMap<ProducerId, Undecided> {
+        let next = &self.terms[&epoch];
+        let was_committed = |batch: &Appended| {
+            self.terms.range(..epoch).any(|(_, term)| batch.base < term.high_watermark && term.has(batch))
+        };
+        let mut open = self.undecided(next, next.start);
+        open.retain(|producer, open| {
+            let written_in = next.log.epoch_at(open.offsets.start);
+            let is_its_marker = |at: SimTime, batch: &Appended| {
+                let is_later = at >= open.since || written_in.is_some_and(|epoch| epoch < batch.leader_epoch);
+                is_later && batch.is_control && batch.producer.is_some_and(|of| of.id == *producer)
+            };
+            let mut markers = self.batches.iter().filter(|(at, batch)| is_its_marker(*at, batch));
+            shared < open.offsets.end && markers.any(|(_, marker)| !next.has(marker) && was_committed(marker))
+        });
+        open
     }
 
     /// Appends a loss of committed records, and of the markers among them.

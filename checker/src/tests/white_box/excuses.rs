@@ -87,6 +87,36 @@ fn a_lost_marker_blocks_only_the_group_whose_offsets_it_decides() {
 }
 
 #[test]
+fn records_that_return_with_a_former_leader_may_hang_only_if_their_marker_was_committed() {
+    let elect = |node, epoch, start| {
+        [Says(101, 0, changed(Some(node), epoch, epoch, &[node])), Says(node, 0, leads(epoch, start, &[node]))]
+    };
+    let may_hang = |marked_producer, high_watermark| {
+        let mut marker = appended(data(), 0, 4, 1, ReplicaRole::Leader);
+        if let Observation::Appended(batch) = &mut marker {
+            (batch.producer, batch.is_transactional, batch.is_control) =
+                (Some(stamp(marked_producer, 0, None)), true, true);
+        }
+        // Broker 2 has only the record, broker 1 only the marker, and broker 3 nothing.
+        let story = [
+            &elect(2, 3, 0)[..],
+            &[of(data(), stamped(0, stamp(50, 0, Some(0)), true))],
+            &elect(1, 4, 0),
+            &[Says(1, 0, marker), Says(1, 0, watermark(data(), 4, high_watermark, 1, ReplicaRole::Leader))],
+            &elect(3, 5, 0),
+            &elect(2, 6, 1),
+        ];
+        let mut unclean = ctx();
+        unclean.defaults = PartitionRules { unclean_election: true, min_isr: 1, ..unclean.defaults };
+        let ctx = Context { ledger: Some(observe(unclean.clone(), &story.concat()).ledger()), ..unclean };
+        ctx.hanging(data(), Offset(0)).is_some()
+    };
+    assert!(may_hang(50, 1));
+    assert!(!may_hang(50, 0), "the coordinator has to repeat a marker that was not committed");
+    assert!(!may_hang(51, 1), "the marker is that of another producer");
+}
+
+#[test]
 fn only_a_partition_of_a_deleted_topic_may_leave_an_open_transaction() {
     let fails = |topic| {
         let deleted = Says(101, 0, broker_types::observation::TopicDeleted { topic }.into());
