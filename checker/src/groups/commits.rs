@@ -236,6 +236,7 @@ fn check_fetches(
             let stale = (!fetch.require_stable && ctx.ledger.is_none()).then_some(Reason::StaleCoordinator);
             let reason = stale
                 .or_else(|| index.old_offset(ctx, partition, &commits, *at, *offset))
+                .or_else(|| misdecided_offset(index, ctx, group, (partition, (*offset)?), *at))
                 .or_else(|| lost_commits(ctx))
                 .or_else(|| ctx.late_end());
             result.find(LOST_OFFSET, ctx, reason, op.returned.map(|at| at.0), || {
@@ -245,4 +246,31 @@ fn check_fetches(
             });
         }
     }
+}
+
+/// Why `fetch` returned an offset whose client had not committed its transaction: the marker of another transaction decided it.
+/// A later commit still replaces that offset, unless it is doubtful too.
+fn misdecided_offset(
+    index: &Index<'_>,
+    ctx: &Context,
+    group: &GroupView,
+    found: (TopicIdPartition, Offset),
+    fetch: u32,
+) -> Option<Reason> {
+    let fetch = index.op(fetch);
+    let is_replaced = |written: SimTime| {
+        group.commits_of(index, found.0).any(|(at, _, effect)| {
+            let is_between = written < index.op(at).invoked && effect.done.is_some_and(|done| done < fetch.invoked);
+            is_between && index.doubtful_commit(ctx, at).is_none()
+        })
+    };
+    let may_be_source = |at: &&u32| {
+        let op = index.op(**at);
+        index.transactions.of(**at).is_some()
+            && index.commit(**at).offsets.contains(&found)
+            && op.outcome != Outcome::Fail
+            && fetch.returned.is_none_or(|returned| op.invoked <= returned)
+            && !op.returned.filter(|_| op.outcome == Outcome::Ok).is_some_and(is_replaced)
+    };
+    group.commits.iter().filter(may_be_source).find_map(|at| index.doubtful_commit(ctx, *at))
 }

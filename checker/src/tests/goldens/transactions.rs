@@ -93,6 +93,25 @@ fn the_later_offset_commit_counts_even_if_its_transaction_ends_first() {
 }
 
 #[test]
+fn a_coordinator_that_lost_a_transaction_explains_only_its_offset_until_the_next_commit() {
+    use crate::ledger::{LedgerEntry, Lost, Reason};
+    let is_lost = |id: &str, between: &[i64], fetched: i64| {
+        let init = InitProducer { transactional_id: "tx".to_owned(), producer: None, error: None };
+        let story = Story::new().op(6, OK, commit(1, 5)).op(6, OK, commit(1, 10)).op(5, OK, OpKind::InitProducer(init));
+        let story = story.op(5, OK, OpKind::Begin).op(5, OK, commit(1, 20));
+        let at = story.history.ops[4].invoked;
+        let story = between.iter().fold(story.op(5, OK, end(false)), |story, to| story.op(6, OK, commit(1, *to)));
+        let history = story.op(6, OK, reported_offset(true, Some(fetched))).op(6, OK, commit(1, fetched)).history;
+        let entry = LedgerEntry::instant(at, Reason::UncleanElection, Lost::TransactionState { id: id.to_owned() });
+        refused(&history, &Context { ledger: Some(vec![entry]), ..plain() }).contains(&"lost-offset".to_owned())
+    };
+    assert!(!is_lost("tx", &[], 20));
+    assert!(is_lost("other", &[], 20), "the loss concerns another id");
+    assert!(is_lost("tx", &[30], 20), "a later commit has replaced it");
+    assert!(is_lost("tx", &[], 5), "the transaction has another offset");
+}
+
+#[test]
 fn missing_repeated_and_swapped_records_of_a_producer_are_found() {
     let sent = |offsets: [i64; 3], there: &[(i64, u64)]| {
         let [first, second, third] = offsets;
