@@ -179,8 +179,11 @@ fn offsets(index: &Index<'_>, ctx: &Context) -> CheckResult {
             let reason = known.iter().find_map(|commit| index.doubtful_commit(ctx, *commit)).or_else(|| ctx.late_end());
             result.find(ABORTED_OFFSET, ctx, reason, op.returned.map(|at| at.0), || {
                 let mut lines = vec![index.describe(ctx, at), index.describe(ctx, known[0])];
-                let end = transaction.and_then(|transaction| transaction.end);
-                lines.push(end.map_or("its transaction never ended".to_owned(), |end| index.describe(ctx, end)));
+                lines.push(match transaction.map(|transaction| transaction.end) {
+                    None => "this commit began after the fetch had returned".to_owned(),
+                    Some(None) => "its transaction never ended".to_owned(),
+                    Some(Some(end)) => index.describe(ctx, end),
+                });
                 lines
             });
         }
