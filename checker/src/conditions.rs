@@ -148,7 +148,7 @@ impl Surroundings {
         let (patience, now) = (ctx.patience?, self.conditions());
         let works = |node: &NodeId| now.can_write(*node, rules.flush_before_ack) && now.are_connected(leader, *node);
         let working: Vec<NodeId> = isr.iter().copied().filter(works).collect();
-        let min_isr = rules.min_isr.min(rules.replication_factor.max(1)) as usize;
+        let min_isr = rules.effective_min_isr(replicas) as usize;
         if !working.contains(&leader) || working.len() < min_isr {
             return None;
         }

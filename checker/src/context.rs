@@ -89,6 +89,14 @@ impl Default for Compaction {
     }
 }
 
+impl PartitionRules {
+    /// As in Kafka, a partition never needs more replicas in sync than it has. `replicas` are the registered ones, if they
+    /// were observed: the rules of a topic that a client has created are only defaults.
+    pub(crate) fn effective_min_isr(&self, replicas: &[NodeId]) -> u32 {
+        self.min_isr.min(if replicas.is_empty() { self.replication_factor.max(1) } else { replicas.len() as u32 })
+    }
+}
+
 impl Default for PartitionRules {
     fn default() -> Self {
         PartitionRules {

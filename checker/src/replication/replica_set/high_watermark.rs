@@ -108,7 +108,7 @@ impl ReplicaSet {
             return;
         };
         let rules = source.ctx.laxest_rules(self.id, source.node);
-        let min_isr = rules.min_isr.min(rules.replication_factor.max(1)) as usize;
+        let min_isr = rules.effective_min_isr(&self.progress.replicas) as usize;
         if to > former && leader.isr.len() < min_isr {
             let size = leader.isr.len();
             let wrong = || format!("the size of its ISR was {size}; min.insync.replicas is {min_isr}");
@@ -194,7 +194,7 @@ impl ReplicaSet {
         let &Acknowledged { base, last, high_watermark, isr_size, .. } = fact;
         out.opportunity(ACK_RULE, 1);
         let rules = source.ctx.laxest_rules(self.id, source.node);
-        let min_isr = rules.min_isr.min(rules.replication_factor.max(1));
+        let min_isr = rules.effective_min_isr(&self.progress.replicas);
         let wrong = match () {
             () if high_watermark <= last => format!("its high watermark was {high_watermark}"),
             () if self.highest_watermark <= last => {

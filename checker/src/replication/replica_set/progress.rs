@@ -25,7 +25,7 @@ pub(super) struct Progress {
     leader: Option<NodeId>,
     leader_epoch: LeaderEpoch,
     isr: Box<[NodeId]>,
-    replicas: Box<[NodeId]>,
+    pub(super) replicas: Box<[NodeId]>,
     /// The last leader, while the ISR is empty.
     last_leader: Option<NodeId>,
     /// When that was. Later if the leader was cut off from that news, or commits in parts because of small fetches.

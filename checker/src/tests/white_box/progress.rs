@@ -217,3 +217,19 @@ fn a_leader_that_was_cut_off_has_its_time_from_when_it_learns_its_role() {
     assert!(is_late(cut(&[(1, 101)]), 6));
     assert!(is_late(Conditions::default(), 1));
 }
+
+#[test]
+fn the_minimum_of_a_topic_without_rules_follows_from_its_replicas() {
+    let after = |fact: Observation| {
+        let mut ctx = ctx();
+        ctx.defaults.replication_factor = 1;
+        let mut cluster = Cluster::new(ctx);
+        cluster.says(10, 101, changed(Some(1), 1, 1, &[1]));
+        cluster.says(10, 1, leads(1, 0, &[1]));
+        cluster.says(20, 1, appended(data(), 0, 1, 20, Leader));
+        cluster.says(90, 1, fact);
+        cluster.fired()
+    };
+    assert_eq!(after(appended(data(), 1, 1, 21, Leader)), [""; 0]);
+    assert_eq!(after(watermark(data(), 1, 1, 1, Leader)), ["high-watermark"]);
+}
