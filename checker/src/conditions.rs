@@ -144,9 +144,12 @@ impl Surroundings {
         leader: NodeId,
         isr: &[NodeId],
         replicas: &[NodeId],
+        can_follow: impl Fn(NodeId) -> bool,
     ) -> Option<(Duration, bool)> {
         let (patience, now) = (ctx.patience?, self.conditions());
-        let works = |node: &NodeId| now.can_write(*node, rules.flush_before_ack) && now.are_connected(leader, *node);
+        let works = |node: &NodeId| {
+            now.can_write(*node, rules.flush_before_ack) && now.are_connected(leader, *node) && can_follow(*node)
+        };
         let working: Vec<NodeId> = isr.iter().copied().filter(works).collect();
         let min_isr = rules.effective_min_isr(replicas) as usize;
         if !working.contains(&leader) || working.len() < min_isr {

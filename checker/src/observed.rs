@@ -197,7 +197,11 @@ impl WhiteBox {
                     losses.transactions_in(home).for_each(|id| self.transactions.forget(id));
                 }
             }
-            Observation::BecameFollower(fact) => partitions.get(fact.partition).became_follower(source, fact),
+            Observation::BecameFollower(fact) => {
+                let set = partitions.get(fact.partition);
+                set.informed(&self.ctx, &self.surroundings, node, at);
+                set.became_follower(source, fact);
+            }
             Observation::IsrProposed(fact) => {
                 self.proposals.proposed(source, out, partitions.get(fact.partition), fact);
             }

@@ -1,6 +1,6 @@
 //! Progress: a leader commits new records in time, even while faults last.
 
-use super::{ActingLeader, ReplicaSet};
+use super::{ActingLeader, Replica, ReplicaSet};
 use crate::conditions::Surroundings;
 use crate::context::{Context, seconds};
 use crate::findings::Findings;
@@ -28,7 +28,7 @@ pub(super) struct Progress {
     pub(super) replicas: Box<[NodeId]>,
     /// The last leader, while the ISR is empty.
     last_leader: Option<NodeId>,
-    /// When that was. Later if the leader was cut off from that news, or commits in parts because of small fetches.
+    /// When that was. Later if a member was cut off from that news, or the leader commits in parts because of small fetches.
     registered: SimTime,
     high_watermark: Offset,
     /// The leader's log had this end.
@@ -55,9 +55,20 @@ impl ReplicaSet {
 
     /// `node` has learned its role or its ISR. If the metadata could not reach it earlier, its time counts from here.
     pub(crate) fn informed(&mut self, ctx: &Context, around: &Surroundings, node: NodeId, at: SimTime) {
-        if self.is_registered_leader(node) && !around.gets_metadata(ctx, node) {
+        if self.progress.isr.contains(&node) && !around.gets_metadata(ctx, node) {
             self.progress.registered = at;
         }
+    }
+
+    /// How long `leader` may take to commit a record: see [`Surroundings::patience`].
+    fn patience(&self, ctx: &Context, around: &Surroundings, leader: NodeId) -> Option<(Duration, bool)> {
+        let Progress { leader_epoch, isr, replicas, .. } = &self.progress;
+        // A follower that is cut off from the controllers keeps fetching from its former leader, or in a former epoch.
+        let can_follow = |node: NodeId| {
+            let follows = |one: &Replica| one.node == node && one.following == Some((leader, *leader_epoch));
+            node == leader || self.replicas.iter().any(follows) || around.gets_metadata(ctx, node)
+        };
+        around.patience(ctx, ctx.strictest_rules(self.id, leader), leader, isr, replicas, can_follow)
     }
 
     /// Whether `node` leads according to the controller. It may not know that yet.
@@ -81,9 +92,9 @@ impl ReplicaSet {
         node: NodeId,
         epoch: LeaderEpoch,
     ) -> Option<(SimTime, Duration)> {
-        let Progress { leader_epoch, isr, replicas, registered, .. } = &self.progress;
+        let Progress { leader_epoch, isr, registered, .. } = &self.progress;
         let leader = self.leaders.iter().find(|leader| (leader.node, leader.epoch) == (node, epoch))?;
-        let (commit, _) = around.patience(ctx, ctx.strictest_rules(self.id, node), node, isr, replicas)?;
+        let (commit, _) = self.patience(ctx, around, node)?;
         let has_isr = leader.isr.len() == isr.len() && isr.iter().all(|member| leader.isr.contains(member));
         (epoch == *leader_epoch && has_isr).then_some((around.calm_since().max(*registered), commit))
     }
@@ -143,7 +154,7 @@ impl ReplicaSet {
         if self.progress.appended.is_none_or(|goal| at.0.saturating_sub(goal.since.0) < patience.high_watermark_ns()) {
             return;
         }
-        let (isr, replicas) = (&self.progress.isr, &self.progress.replicas);
+        let isr = &self.progress.isr;
         // A leader that is cut off from the controllers does not know its current ISR.
         let knows = |known: &ActingLeader| {
             known.node == leader && known.epoch == self.progress.leader_epoch && known.isr == *isr
@@ -151,9 +162,7 @@ impl ReplicaSet {
         if !self.leaders.iter().any(knows) && !around.gets_metadata(ctx, leader) {
             return;
         }
-        let Some((commit, all_work)) =
-            around.patience(ctx, ctx.strictest_rules(self.id, leader), leader, isr, replicas)
-        else {
+        let Some((commit, all_work)) = self.patience(ctx, around, leader) else {
             return;
         };
         let calm_since = around.calm_since().max(self.progress.registered);

@@ -233,3 +233,20 @@ fn the_minimum_of_a_topic_without_rules_follows_from_its_replicas() {
     assert_eq!(after(appended(data(), 1, 1, 21, Leader)), [""; 0]);
     assert_eq!(after(watermark(data(), 1, 1, 1, Leader)), ["high-watermark"]);
 }
+
+#[test]
+fn a_follower_must_fetch_once_it_can_know_its_leader() {
+    let is_late = |conditions: Conditions, known_epoch: i32| {
+        let mut cluster = Cluster::new(ctx());
+        cluster.conditions(10, &conditions);
+        cluster.says(20, 101, changed(Some(1), 1, 1, &[1, 2]));
+        cluster.says(20, 1, leads(1, 0, &[1, 2]));
+        cluster.says(20, 2, follows(known_epoch, 1));
+        cluster.says(20, 1, appended(data(), 0, 1, 20, Leader));
+        cluster.says(40, 1, appended(data(), 1, 1, 21, Leader));
+        cluster.fired().iter().any(|check| check == "commit-progress")
+    };
+    assert!(!is_late(cut(&[(2, 101)]), 0));
+    assert!(is_late(cut(&[(2, 101)]), 1));
+    assert!(is_late(Conditions::default(), 0));
+}
