@@ -88,10 +88,12 @@ pub(super) fn report_resets(scene: &Scene, events: &[ConsumerEvent]) {
 /// Converts a time of this client's clock to simulated time. Because the clock may drift, the result is slightly early.
 pub(super) fn asked_at(env: &SharedEnv, scene: &Scene) -> impl Fn(broker_types::MonoTime) -> checker::SimTime {
     let (mono, now) = (env.mono(), scene.now());
-    move |at| {
-        let ago = mono.since(at);
-        checker::SimTime(now.0.saturating_sub(u64::try_from((ago + ago / 100).as_nanos()).unwrap_or(u64::MAX)))
-    }
+    move |at| at_earliest(now, mono.since(at))
+}
+
+/// The earliest time that a client's drifting clock can measure as `ago` before `now`.
+pub(super) fn at_earliest(now: checker::SimTime, ago: std::time::Duration) -> checker::SimTime {
+    checker::SimTime(now.0.saturating_sub(u64::try_from((ago + ago / 100).as_nanos()).unwrap_or(u64::MAX)))
 }
 
 /// Runs consumer `number` of a workload, from 0.
