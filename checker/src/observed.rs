@@ -256,7 +256,13 @@ impl WhiteBox {
                 partitions.get(TopicIdPartition::METADATA).stopped_leading(node, at);
             }
 
-            Observation::CoordinatorLoaded(fact) => self.groups.coordinator_loaded(source, out, fact),
+            Observation::CoordinatorLoaded(fact) => {
+                self.groups.coordinator_loaded(source, out, fact);
+                let groups = self.coordinator_losses.groups_in((fact.kind, fact.partition));
+                let deleted = groups.filter(|group| self.groups.reloaded(group, fact.leader_epoch));
+                self.ctx.deleted_groups.extend(deleted.map(|group| (group.as_str().to_owned(), at)));
+            }
+            Observation::GroupDeleting(fact) => self.groups.deleting(&fact.group),
             Observation::Mark(Mark::OffsetExpired) => self.coordinator_losses.offsets_expired(at, node),
             Observation::CoordinatorUnloaded(fact) => self.groups.coordinator_unloaded(source, fact),
             Observation::GroupChanged(fact) => self.groups.group_changed(source, out, fact),

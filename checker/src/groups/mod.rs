@@ -28,6 +28,10 @@ struct Group {
     members: BTreeMap<MemberId, MemberChanged>,
     /// The member that may read each partition. Also in `members`; here, a change looks only at its own partitions.
     owners: BTreeMap<TopicIdPartition, Owner>,
+    /// Deletions that were written, and not reported as committed.
+    deletions: u32,
+    /// A coordinator loaded its partition in this epoch after such a deletion. Earlier ones report about a former group.
+    known_since: LeaderEpoch,
 }
 
 /// The member that may read a partition.
@@ -52,6 +56,17 @@ impl Groups {
     /// The coordinator of a group has lost records.
     pub(crate) fn forget(&mut self, group: &GroupId) {
         self.groups.remove(group);
+    }
+
+    pub(crate) fn deleting(&mut self, group: &GroupId) {
+        self.groups.entry(group.clone()).or_default().deletions += 1;
+    }
+
+    /// A coordinator has loaded the partition of a group. Returns whether that can include a deletion that was not reported.
+    pub(crate) fn reloaded(&mut self, group: &GroupId, epoch: LeaderEpoch) -> bool {
+        let Some(group) = self.groups.get_mut(group).filter(|group| group.deletions > 0) else { return false };
+        *group = Group { known_since: epoch, ..Group::default() };
+        true
     }
 
     /// The process of `node` ended.
@@ -110,7 +125,9 @@ impl Groups {
         self.check_active(source, out, CoordinatorKind::Group, fact.coordinator_epoch);
         let group = self.groups.entry(fact.group.clone()).or_default();
         // After a pause, a former coordinator reports its last committed records, which its successor has already loaded.
-        if fact.coordinator_epoch < group.coordinator_epoch && fact.epoch <= group.epoch {
+        if fact.coordinator_epoch < group.coordinator_epoch && fact.epoch <= group.epoch
+            || fact.coordinator_epoch < group.known_since
+        {
             return;
         }
         if fact.coordinator_epoch > group.coordinator_epoch {
@@ -121,7 +138,15 @@ impl Groups {
         match fact.state {
             GroupState::Stable => group.check_stable(source, out, &fact.group),
             // A new group of this name counts from the beginning.
-            GroupState::Dead => *group = Group { coordinator_epoch: group.coordinator_epoch, ..Group::default() },
+            GroupState::Dead => {
+                let Group { coordinator_epoch, known_since, deletions, .. } = *group;
+                *group = Group {
+                    coordinator_epoch,
+                    known_since,
+                    deletions: deletions.saturating_sub(1),
+                    ..Group::default()
+                };
+            }
             _ => {}
         }
     }

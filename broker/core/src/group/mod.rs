@@ -34,7 +34,7 @@ pub use state::{CommittedOffset, Groups};
 
 use crate::coordinator::{self, Coordinator, Machine, Timers, after_append};
 use crate::metadata::MetadataImage;
-use broker_types::observation::{CoordinatorLoaded, CoordinatorUnloaded};
+use broker_types::observation::{CoordinatorLoaded, CoordinatorUnloaded, GroupDeleting, GroupState};
 use broker_types::planted::{Bug, planted};
 use broker_types::{CoordinatorKind, ErrorCode, GroupId, LeaderEpoch, MemberId, MonoTime, Observation, Offset};
 use broker_wire::messages::groups::LeaveGroupRequest;
@@ -267,6 +267,13 @@ impl GroupCoordinator {
     fn write(&mut self, records: Vec<GroupRecord>, facts: Vec<Observation>, out: &mut Vec<Output>) {
         if records.is_empty() {
             return;
+        }
+        for fact in &facts {
+            if let Observation::GroupChanged(fact) = fact
+                && fact.state == GroupState::Dead
+            {
+                out.push(Output::Observe(GroupDeleting { group: fact.group.clone() }.into()));
+            }
         }
         out.push(Output::Append(self.log.propose(records)));
         self.report_when_committed(facts);

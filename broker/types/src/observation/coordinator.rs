@@ -223,3 +223,15 @@ impl fmt::Display for TransactionMarker {
         write!(f, "{decision} marker at offset {offset} for producer {producer}, epoch {producer_epoch}")
     }
 }
+
+/// A deletion that is written. If its coordinator fails before the commit, the next one can load a log without the group.
+#[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
+pub struct GroupDeleting {
+    pub group: GroupId,
+}
+
+impl fmt::Display for GroupDeleting {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "deleting group {}", self.group)
+    }
+}

@@ -16,8 +16,8 @@ pub use controller::{
     FeatureChanged, PartitionChanged, TopicCreated, TopicDeleted,
 };
 pub use coordinator::{
-    CoordinatorKind, CoordinatorLoaded, CoordinatorUnloaded, GroupChanged, GroupState, MemberChanged, MemberGone,
-    OffsetCommitted, TransactionChanged, TransactionMarker, TransactionState,
+    CoordinatorKind, CoordinatorLoaded, CoordinatorUnloaded, GroupChanged, GroupDeleting, GroupState, MemberChanged,
+    MemberGone, OffsetCommitted, TransactionChanged, TransactionMarker, TransactionState,
 };
 pub use log::{Appended, Cleaned, HighWatermark, LogDirFailed, LogLoaded, LogStart, SegmentsDeleted, Truncated};
 pub use mark::Mark;
@@ -207,6 +207,8 @@ observations! {
         Error MetadataContradicted,
         /// A setting of a topic, a broker or the cluster changed in the metadata log.
         Debug ConfigChanged,
+        /// A coordinator wrote the deletion of a group, which is not committed yet.
+        Debug GroupDeleting,
     }
 }
 

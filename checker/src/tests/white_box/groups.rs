@@ -1,7 +1,9 @@
 //! Groups whose coordinator changes, and commits in older epochs.
 
 use super::*;
-use broker_types::observation::{CoordinatorLoaded, GroupChanged, MemberChanged, MemberGone, OffsetCommitted};
+use broker_types::observation::{
+    CoordinatorLoaded, GroupChanged, GroupDeleting, MemberChanged, MemberGone, OffsetCommitted,
+};
 
 /// Brokers 2 and 3 coordinate the group in these leader epochs.
 #[derive(Clone)]
@@ -198,4 +200,26 @@ fn only_an_empty_group_accepts_commits_without_an_epoch() {
     all.group(2, 4, true, GroupState::Empty);
     assert!(all.allows(-1, 0) && !all.allows(4, 0));
     assert!(!with_two_partitions().allows(-1, 0));
+}
+
+#[test]
+fn a_group_starts_again_only_after_a_deletion_was_written() {
+    let after_deletion_of = |name: &str, is_reported: bool| {
+        let mut all = Coordinators::new();
+        all.group(2, 5, true, GroupState::Empty);
+        all.says(2, GroupDeleting { group: name.into() }.into());
+        if is_reported {
+            all.group(2, 5, true, GroupState::Dead);
+            all.group(2, 2, true, GroupState::Empty);
+        }
+        all.says(
+            4,
+            CoordinatorLoaded { kind: CoordinatorKind::Group, partition: 0, leader_epoch: LeaderEpoch(4) }.into(),
+        );
+        all.group(4, 0, true, GroupState::Empty);
+        all.fired()
+    };
+    assert_eq!(after_deletion_of("g", false), [""; 0]);
+    assert_eq!(after_deletion_of("g", true), ["group-epoch-monotone"]);
+    assert_eq!(after_deletion_of("other", false), ["group-epoch-monotone"]);
 }
