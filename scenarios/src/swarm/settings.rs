@@ -6,7 +6,8 @@
 use super::dice::Dice;
 use super::safety::Safety;
 use crate::file::{
-    self, Config, ConfigKey, ConfigScope, ConfigValue, GroupMembership, GroupProtocol, Scenario, config_keys,
+    self, Config, ConfigKey, ConfigScope, ConfigValue, GroupAssignor, GroupMembership, GroupProtocol, Scenario,
+    config_keys,
 };
 use broker_core::metadata::{Support, TopicKey};
 use broker_server::{KafkaKey, KeyState};
@@ -97,12 +98,21 @@ pub(super) fn can_run(scenario: &Scenario) -> bool {
     };
     let may_refuse_members = scenario.cluster.config.contains_key("group.consumer.migration.policy")
         && scenario.memberships().any(|(_, one)| is_mixed(&one));
+    // A defect that Kafka shares: docs/findings/coordinator-forgets-assignors.md.
+    let may_forget_assignor = scenario.memberships().any(|(_, one)| {
+        let is_cooperative =
+            |other: GroupMembership| other.group == one.group && other.protocol == GroupProtocol::Cooperative;
+        one.protocol == GroupProtocol::Classic
+            && one.assignor != Some(GroupAssignor::Uniform)
+            && scenario.memberships().any(|(_, other)| is_cooperative(other))
+    });
     // Otherwise followers get one batch for each wait, and no workload can finish.
     let starves_followers = ["replica.fetch.min.bytes", "replica.fetch.max.bytes"]
         .iter()
         .all(|key| scenario.cluster.config.contains_key(*key));
     !starves_followers
         && !may_refuse_members
+        && !may_forget_assignor
         && crate::cluster::refused_by_nodes(scenario).is_none()
         && crate::run::refused_workloads(scenario).is_empty()
 }
