@@ -172,7 +172,11 @@ impl ReplicaSet {
     /// Below its high watermark, a log is equal to the committed records.
     fn verify(&mut self, source: Source<'_>, out: &mut Findings, at: usize, to: Offset) {
         let replica = &self.replicas[at];
-        let (from, end) = (replica.verified_to, to.min(self.committed.end()));
+        // As in Kafka, a leader forgets the epochs below its log start. A follower cannot compare its records there, and deletes
+        // them with its next fetch.
+        let leader = replica.following.and_then(|(leader, _)| self.replicas.iter().find(|one| one.node == leader));
+        let deleted = leader.map_or(Offset::ZERO, |leader| leader.log.start());
+        let (from, end) = (replica.verified_to.max(deleted), to.min(self.committed.end()));
         if from >= end {
             return;
         }

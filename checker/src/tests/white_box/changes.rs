@@ -1,7 +1,7 @@
 //! Elections from outside the ISR, and segments that are deleted or cleaned.
 
 use super::*;
-use broker_types::observation::{Cleaned, SegmentsDeleted};
+use broker_types::observation::{Cleaned, LogStart, SegmentsDeleted};
 
 fn deletes(until: i64, active: i64) -> Event {
     let (from, until, active) = (Offset(0), Offset(until), Offset(active));
@@ -86,4 +86,23 @@ fn a_topic_that_was_created_again_starts_with_empty_logs() {
     let opens = |end| observe(ctx.clone(), &[Says(1, 1, loaded(end))]).finish(&EndState::default());
     assert_eq!(fired(&opens(3)), ["recovered-log"]);
     assert!(fired(&opens(0)).is_empty());
+}
+
+#[test]
+fn a_follower_may_differ_only_below_the_log_start_of_its_leader() {
+    use ReplicaRole::{Follower, Leader};
+    let differs = |start: i64| {
+        let story = [
+            Says(1, 0, appended(data(), 0, 0, 20, Leader)),
+            Says(1, 0, appended(data(), 1, 0, 21, Leader)),
+            Says(2, 0, appended(data(), 0, 1, 22, Leader)),
+            Says(2, 0, appended(data(), 1, 1, 23, Leader)),
+            Says(2, 0, watermark(data(), 1, 2, 2, Leader)),
+            Says(2, 0, LogStart { partition: data(), log_start: Offset(start) }.into()),
+            Says(1, 0, follows(1, 2)),
+            Says(1, 0, watermark(data(), 1, 2, 2, Follower)),
+        ];
+        fired(&observe(ctx(), &story).finish(&EndState::default())).contains(&"log-matching")
+    };
+    assert_eq!([differs(1), differs(2)], [true, false]);
 }
