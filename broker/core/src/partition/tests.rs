@@ -709,6 +709,31 @@ fn a_follower_that_has_everything_committed_is_proposed_and_counts_at_once() {
 }
 
 #[test]
+fn a_lagging_follower_that_joins_stays_until_the_next_regular_check() {
+    let mut lab = Lab::leader_with(RecoveredLog::empty(), |metadata| metadata.isr = [ME, B].into());
+    (lab.metadata.isr, lab.metadata.partition_epoch) = ([ME].into(), PartitionEpoch(2));
+    lab.update_metadata();
+    let lag = lab.replica.config.replica_lag_time_max;
+    let joined = lab.now + lag * 2;
+    lab.now = joined;
+    lab.step(Input::Wakeup);
+    // Below `min.insync.replicas` the high watermark stands still, so broker 2 joins without reaching the log end.
+    lab.produce(plain(5), Acks::Leader);
+    let (proposal, _) = proposals(&lab.fetched(B, 0))[0];
+    let committed = CommittedIsr {
+        leader: Some(ME),
+        leader_epoch: LeaderEpoch(1),
+        partition_epoch: PartitionEpoch(3),
+        isr: [ME, B].into(),
+    };
+    lab.step(Input::AlterPartition(AlterPartitionResponse { proposal, result: Ok(committed) }));
+    lab.now = joined + lag / 4;
+    assert_eq!(proposals(&lab.step(Input::Wakeup)), []);
+    lab.now = joined + lag / 2;
+    assert_eq!(proposals(&lab.step(Input::Wakeup))[0].1, [1]);
+}
+
+#[test]
 fn a_follower_below_the_start_of_the_epoch_does_not_join_though_above_the_high_watermark() {
     let found = RecoveredLog { high_watermark: Offset(7), ..log_of(&[(0, 10)]) };
     let mut lab = Lab::leader_with(found, |metadata| metadata.isr = [ME, B].into());

@@ -58,6 +58,8 @@ pub(super) struct Bench {
     epoch: i32,
     /// The next append fails.
     pub(super) breaks_append: bool,
+    /// Appends wait for `commit_log`.
+    pub(super) holds_commits: bool,
     /// `None` if the test breaks its rules on purpose.
     pub(super) judge: Option<Judge>,
 }
@@ -83,6 +85,7 @@ impl Bench {
             end: Offset(0),
             epoch: 1,
             breaks_append: false,
+            holds_commits: false,
             judge: Some(Judge::default()),
         };
         bench.step(Input::Loaded);
@@ -152,7 +155,9 @@ impl Bench {
                         assert_eq!(base, self.end);
                         self.end = base + records.len() as i64;
                         self.log.extend((0..).map(|index| base + index).zip(records));
-                        inputs.push_back(Input::Committed(self.end));
+                        if !self.holds_commits {
+                            inputs.push_back(Input::Committed(self.end));
+                        }
                     }
                     Output::Reply { id, response } => {
                         assert!(self.responses.insert(id, response).is_none(), "{id:?} answered twice");
@@ -161,6 +166,10 @@ impl Bench {
                 }
             }
         }
+    }
+
+    pub(super) fn commit_log(&mut self) {
+        self.step(Input::Committed(self.end));
     }
 
     pub(super) fn wait(&mut self, time: Duration) {

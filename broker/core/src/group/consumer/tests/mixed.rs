@@ -4,7 +4,8 @@ use super::bench::*;
 use super::clients::{ClassicClient, NewClient};
 use super::properties::fail_over;
 use crate::group::{GroupConfig, MigrationPolicy};
-use broker_types::{GroupState, MemberId};
+use broker_types::{ErrorCode, GroupState, MemberId};
+use broker_wire::{Request, Response};
 use proptest::prelude::*;
 use proptest::sample::Index;
 use std::collections::BTreeSet;
@@ -88,6 +89,18 @@ fn a_static_member_can_change_its_protocol_in_both_directions_without_a_rebalanc
     assert_eq!(bench.list(), [("Stable".to_owned(), "classic".to_owned())]);
     assert_eq!(bench.sync(joined.member.as_str(), 1, &[]), "t0-3");
     assert_eq!(bench.heartbeat(joined.member.as_str(), Some("j"), 1), 0);
+}
+
+#[test]
+fn a_heartbeat_gets_group_id_not_found_only_after_the_downgrade_is_committed() {
+    let (mut bench, _) = mixed_group();
+    bench.holds_commits = true;
+    bench.send(1, Request::ConsumerGroupHeartbeat(beating("b", -1)));
+    let late = bench.send(1, Request::ConsumerGroupHeartbeat(beating("b", 2)));
+    assert!(bench.response(late).is_none(), "the next coordinator may still have the member");
+    bench.commit_log();
+    let Some(Response::ConsumerGroupHeartbeat(response)) = bench.response(late) else { panic!("no response") };
+    assert_eq!(response.error, ErrorCode::GroupIdNotFound);
 }
 
 #[test]
