@@ -1,7 +1,7 @@
 //! An index of a history: its operations by partition, group, topic and so on, and the offsets at which values were seen.
 
 use crate::context::Context;
-use crate::history::{History, Op, OpKind, Outcome, Poll, Send, TailRead, ValueId};
+use crate::history::{History, Op, OpKind, Outcome, Poll, Send, SimTime, TailRead, ValueId};
 use broker_types::{Offset, TopicIdPartition};
 use groups::GroupView;
 use sent::{EMPTY, SendTable};
@@ -13,6 +13,7 @@ mod describe;
 mod excuses;
 pub(crate) mod groups;
 mod sent;
+mod ties;
 pub(crate) mod transactions;
 
 pub(crate) use excuses::{excuse, lost_by, lost_commits, stale_high_watermark, stale_leader};
@@ -119,6 +120,7 @@ pub(crate) struct Index<'a> {
     /// By resource and key.
     pub(crate) configs: BTreeMap<(&'a str, &'a str), Vec<u32>>,
     sent: SendTable,
+    returned_first: Vec<bool>,
 }
 
 impl<'a> Index<'a> {
@@ -138,6 +140,7 @@ impl<'a> Index<'a> {
             metadata: Vec::new(),
             configs: BTreeMap::new(),
             sent: SendTable::new(ops.len()),
+            returned_first: ties::returned_first(ops),
         };
         for (at, op) in ops.iter().enumerate() {
             let at = at as u32;
@@ -207,6 +210,12 @@ impl<'a> Index<'a> {
 
     pub(crate) fn op(&self, at: u32) -> &'a Op {
         &self.ops[at as usize]
+    }
+
+    /// The time of return to compare with invocations: the operation precedes exactly those that were invoked later. It is
+    /// a nanosecond early if the session's next operation began in the same instant.
+    pub(crate) fn ended(&self, at: u32) -> Option<SimTime> {
+        self.op(at).returned.map(|time| SimTime(time.0.saturating_sub(self.returned_first[at as usize].into())))
     }
 
     pub(crate) fn send(&self, at: u32) -> (&'a Op, &'a Send) {

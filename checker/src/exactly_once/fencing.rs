@@ -19,7 +19,7 @@ struct Init {
 pub(crate) fn check(index: &Index<'_>, ctx: &Context) -> Vec<CheckResult> {
     let mut inits: BTreeMap<&str, Vec<Init>> = BTreeMap::new();
     for (at, op) in (0..).zip(index.ops) {
-        if let (OpKind::InitProducer(init), Outcome::Ok, Some(returned)) = (&op.kind, op.outcome, op.returned) {
+        if let (OpKind::InitProducer(init), Outcome::Ok, Some(returned)) = (&op.kind, op.outcome, index.ended(at)) {
             inits.entry(&init.transactional_id).or_default().push(Init { at, invoked: op.invoked, returned });
         }
     }
@@ -48,7 +48,7 @@ fn zombies(index: &Index<'_>, ctx: &Context, inits: &BTreeMap<&str, Vec<Init>>) 
     for (at, op) in (0..).zip(index.ops) {
         let is_read = match &op.kind {
             OpKind::InitProducer(init) => {
-                if let (Outcome::Ok, Some(returned)) = (op.outcome, op.returned) {
+                if let (Outcome::Ok, Some(returned)) = (op.outcome, index.ended(at)) {
                     own.insert(op.session, (&init.transactional_id, Init { at, invoked: op.invoked, returned }));
                 }
                 continue;

@@ -28,7 +28,7 @@ pub(crate) fn check(index: &Index<'_>, ctx: &Context) -> CheckResult {
         .iter()
         .map(|transaction| {
             let committed = transaction.end.filter(|_| transaction.fate == Fate::Committed);
-            let returned = committed.and_then(|end| index.op(end).returned).map(|at| at.0);
+            let returned = committed.and_then(|end| index.ended(end)).map(|at| at.0);
             Interval { invoked: time(transaction.begin), returned }
         })
         .collect();
@@ -58,7 +58,7 @@ pub(crate) fn check(index: &Index<'_>, ctx: &Context) -> CheckResult {
                     continue;
                 }
                 let to = open.get(&op.session).copied().unwrap_or_else(|| {
-                    nodes.push(Interval { invoked: op.invoked.0, returned: op.returned.map(|at| at.0) });
+                    nodes.push(Interval { invoked: op.invoked.0, returned: index.ended(at).map(|at| at.0) });
                     described.push(at);
                     nodes.len() as u32 - 1
                 });

@@ -30,7 +30,7 @@ fn reads(index: &Index<'_>, ctx: &Context) -> Vec<CheckResult> {
             if poll.isolation == Isolation::ReadUncommitted {
                 continue;
             }
-            let returned = op.returned.unwrap_or(op.invoked);
+            let returned = index.ended(*at).unwrap_or(op.invoked);
             for read in &poll.records {
                 let sender = read.value.and_then(|value| index.sender(*partition, value));
                 let Some((sent, ..)) = sender else { continue };
@@ -159,7 +159,7 @@ fn offsets(index: &Index<'_>, ctx: &Context) -> CheckResult {
     }
     for (at, op) in (0..).zip(index.ops) {
         let OpKind::FetchOffsets(FetchOffsets { group, offsets, .. }) = &op.kind else { continue };
-        let returned = op.returned.unwrap_or(SimTime(u64::MAX));
+        let returned = index.ended(at).unwrap_or(SimTime(u64::MAX));
         for (partition, offset) in offsets.iter().filter_map(|(partition, offset)| Some((partition, (*offset)?))) {
             let known = commits.get(&(group.as_str(), *partition, offset)).map(Vec::as_slice).unwrap_or_default();
             // The history lacks its commit: the group has other members, or the history starts late.

@@ -271,6 +271,7 @@ impl Index<'_> {
         offset: Option<Offset>,
     ) -> Option<Reason> {
         let (fetch, (invoked, returned)) = (self.fetch(at), self.span(at));
+        let returned = self.ended(at).filter(|_| returned != NEVER).unwrap_or(NEVER);
         let same =
             commits.iter().filter(|(_, committed, effect)| Some(*committed) == offset && effect.from <= returned);
         let written = same.map(|(.., effect)| effect.done.unwrap_or(NEVER)).max();

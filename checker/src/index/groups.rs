@@ -83,8 +83,8 @@ impl GroupView {
     /// acknowledged.
     pub(crate) fn position(&self, index: &Index<'_>, partition: TopicIdPartition) -> Option<GroupPosition> {
         let end = |at: u32| match index.transactions.of(at) {
-            Some(transaction) => transaction.end.and_then(|end| index.op(end).returned),
-            None => index.op(at).returned,
+            Some(transaction) => transaction.end.and_then(|end| index.ended(end)),
+            None => index.ended(at),
         };
         let settled = self.commits_of(index, partition).map(|(at, ..)| end(at).unwrap_or(SimTime(u64::MAX))).max();
         let fetches = self.fetches.iter().filter_map(|at| {
@@ -131,12 +131,12 @@ impl<'a> Index<'a> {
         let is_ok = op.outcome == Outcome::Ok;
         match self.transactions.of(at) {
             _ if op.outcome == Outcome::Fail => None,
-            None => Some(Effect { from: op.invoked, done: op.returned.filter(|_| is_ok) }),
+            None => Some(Effect { from: op.invoked, done: self.ended(at).filter(|_| is_ok) }),
             Some(Transaction { fate: Fate::Aborted, .. }) => None,
             Some(Transaction { fate, end, .. }) => {
-                let end = self.op((*end)?);
+                let end = (*end)?;
                 let is_done = is_ok && *fate == Fate::Committed;
-                Some(Effect { from: end.invoked, done: end.returned.filter(|_| is_done) })
+                Some(Effect { from: self.op(end).invoked, done: self.ended(end).filter(|_| is_done) })
             }
         }
     }

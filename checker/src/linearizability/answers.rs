@@ -39,7 +39,7 @@ fn pairs<'a, K: Ord + Copy, V: Ord + Copy>(
     let mut by_request: Vec<&Answer<K, V>> = answers.iter().collect();
     by_request.sort_by_key(|answer| index.op(answer.at).invoked);
     let mut by_return: Vec<(SimTime, &Answer<K, V>)> =
-        answers.iter().filter_map(|answer| Some((index.op(answer.at).returned?, answer))).collect();
+        answers.iter().filter_map(|answer| Some((index.ended(answer.at)?, answer))).collect();
     by_return.sort_by_key(|(returned, answer)| (*returned, answer.at));
     let mut by_return = by_return.into_iter().peekable();
     let mut known: BTreeMap<K, &Answer<K, V>> = BTreeMap::new();
@@ -133,7 +133,7 @@ fn check_config(
         match (&request.ask, &request.response) {
             (ConfigAsk::Set(_), _) if op.outcome == Outcome::Fail => {}
             (ConfigAsk::Set(value), _) => {
-                let done = op.returned.filter(|_| op.outcome == Outcome::Ok).unwrap_or(SimTime(u64::MAX));
+                let done = index.ended(*at).filter(|_| op.outcome == Outcome::Ok).unwrap_or(SimTime(u64::MAX));
                 sets.push((value.as_deref(), op.invoked, done));
             }
             (ConfigAsk::Describe(broker), Some(value)) if op.outcome == Outcome::Ok => {
@@ -144,7 +144,7 @@ fn check_config(
     }
     // A value that was returned before anyone had set it is the default. Brokers may have different defaults.
     let is_set_before = |value: &str, at: u32| {
-        let returned = index.op(at).returned.unwrap_or(SimTime(u64::MAX));
+        let returned = index.ended(at).unwrap_or(SimTime(u64::MAX));
         sets.iter().any(|(to, invoked, _)| *to == Some(value) && *invoked <= returned)
     };
     let mut defaults: BTreeMap<NodeId, (&str, u32)> = BTreeMap::new();

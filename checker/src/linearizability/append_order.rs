@@ -77,7 +77,7 @@ fn intervals(index: &Index<'_>, ctx: &Context, view: &PartitionView) -> Vec<Inte
         }
         let slot = |offset: broker_types::Offset| offset.0.saturating_mul(2).saturating_add(1);
         let (offset, returned) = match (op.outcome, send.offset) {
-            (Outcome::Ok, Some(offset)) => (offset, op.returned.map_or(u64::MAX, |at| at.0)),
+            (Outcome::Ok, Some(offset)) => (offset, index.ended(*at).map_or(u64::MAX, |at| at.0)),
             // Its offset is known only from a reader, and it may have been written at any time.
             _ => match view.sightings(send.value).next() {
                 Some(seen) => (seen.offset, u64::MAX),
@@ -95,7 +95,7 @@ fn intervals(index: &Index<'_>, ctx: &Context, view: &PartitionView) -> Vec<Inte
     }
     for at in &view.tail_reads {
         let (op, read) = index.tail_read(*at);
-        if let (Outcome::Ok, Some(returned)) = (op.outcome, op.returned) {
+        if let (Outcome::Ok, Some(returned)) = (op.outcome, index.ended(*at)) {
             let slot = read.end.0.saturating_mul(2);
             let (invoked, returned) = (op.invoked.0, returned.0);
             intervals.push(Interval { invoked, returned, slot, op: *at, kind: Kind::TailRead });

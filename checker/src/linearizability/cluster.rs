@@ -94,7 +94,7 @@ fn push<M>(object: &mut Object<M>, index: &Index<'_>, ctx: &Context, at: u32, sp
 /// The time in which an operation takes effect. With an unknown outcome, it may take effect at any later time.
 fn span(index: &Index<'_>, at: u32) -> Span {
     let op = index.op(at);
-    let returned = op.returned.filter(|_| op.outcome != Outcome::Unknown);
+    let returned = index.ended(at).filter(|_| op.outcome != Outcome::Unknown);
     Span { invoked: op.invoked.0, returned: returned.map_or(u64::MAX, |at| at.0) }
 }
 

@@ -17,8 +17,8 @@ pub(crate) fn check(index: &Index<'_>, ctx: &Context) -> CheckResult {
         // The log start in each response, in order of time.
         let mut returned: Vec<(SimTime, NodeId, Offset, u32)> = Vec::new();
         for at in &view.polls {
-            let (op, poll) = index.poll(*at);
-            if let (Some(time), Some(start)) = (op.returned, poll.log_start) {
+            let (_, poll) = index.poll(*at);
+            if let (Some(time), Some(start)) = (index.ended(*at), poll.log_start) {
                 returned.push((time, poll.broker, start, *at));
             }
         }

@@ -18,7 +18,7 @@ pub(crate) fn check(index: &Index<'_>, ctx: &Context) -> CheckResult {
             let is_kept =
                 view.final_end().is_none() || view.sightings(send.value).any(|seen| seen.read_finally.is_some());
             if let (Outcome::Ok, Acks::All, Some(offset), Some(returned), true) =
-                (op.outcome, send.acks, send.offset, op.returned, is_kept)
+                (op.outcome, send.acks, send.offset, index.ended(*at), is_kept)
             {
                 acked.push((returned, offset, *at));
             }

@@ -45,7 +45,7 @@ pub(crate) fn check(index: &Index<'_>, ctx: &Context) -> Vec<CheckResult> {
                         ))
                     });
                 }
-                if op.returned.is_some_and(|returned| returned < sender.invoked) {
+                if index.ended(*at).is_some_and(|returned| returned < sender.invoked) {
                     future.find(FUTURE_READ, ctx, None, Some(time.0), || {
                         let (read_at, sent) = (ctx.time(time), ctx.time(sender.invoked));
                         evidence(format!("offset {}: read by {read_at}, but sent only at {sent}", read.offset))
