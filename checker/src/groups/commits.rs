@@ -65,7 +65,7 @@ fn check_generations(index: &Index<'_>, ctx: &Context, group: &GroupView, result
                 && commit.offsets.iter().all(|(of, _)| latest.since.get(of).is_some_and(|since| *since <= carried))
         };
         let own = own.get(&op.session).filter(|latest| !has_kept(latest));
-        let own = own.filter(|latest| index.op(latest.at).returned.is_some_and(|returned| returned < op.invoked));
+        let own = own.filter(|latest| index.op(latest.at).returned.is_some_and(|returned| returned <= op.invoked));
         let own = own.map(|latest| (latest.generation, latest.at));
         let Some((newest, by)) = highest.max(own).filter(|(newest, _)| *newest > carried) else { continue };
         if ctx.has_deleted_group(&group.name, index.op(by).invoked, op.invoked) {
@@ -210,14 +210,17 @@ fn check_fetches(
     let mut by_offset: BTreeMap<Offset, Vec<(SimTime, Option<SimTime>)>> = BTreeMap::new();
     for (at, offset, effect) in &commits {
         let op = index.op(*at);
-        by_offset.entry(*offset).or_default().push((effect.from, op.returned.filter(|_| op.outcome == Outcome::Ok)));
+        by_offset
+            .entry(*offset)
+            .or_default()
+            .push((effect.from, index.ended(*at).filter(|_| op.outcome == Outcome::Ok)));
     }
     for at in &group.fetches {
         let (op, fetch) = (index.op(*at), index.fetch(*at));
         let Some((_, offset)) = fetch.offsets.iter().find(|(of, _)| *of == partition) else { continue };
         let before = done.partition_point(|(done, ..)| *done < op.invoked);
         let Some((committed, began, commit)) = before.checked_sub(1).map(|last| done[last]) else { continue };
-        let returned = op.returned.unwrap_or(SimTime(u64::MAX));
+        let returned = index.ended(*at).unwrap_or(SimTime(u64::MAX));
         let may_be = match offset {
             None => ctx.ledger.is_none() && ctx.may_forget_offset(committed, returned),
             // The history lacks its commit: the group has other members, or the history starts late.

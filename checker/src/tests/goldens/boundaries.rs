@@ -221,6 +221,51 @@ fn a_fetch_of_offsets_may_miss_a_concurrent_commit() {
     assert!(!refuses("lost-offset", &story, &ctx()));
 }
 
+/// Adds an operation that is invoked in the instant in which the last one returns.
+fn at_once(story: Story, session: u32, kind: OpKind) -> Story {
+    let mut story = story.op(session, OK, kind);
+    let [.., before, last] = &mut story.history.ops[..] else { panic!("no earlier operation") };
+    last.invoked = before.returned.expect("it was answered");
+    story
+}
+
+#[test]
+fn operations_that_meet_in_one_instant_are_ordered_only_within_a_session() {
+    let committed = || Story::new().op(5, OK, commit(1, 3)).op(5, OK, commit(1, 5));
+    let old = || reported_offset(true, Some(3));
+    let first = |kind| Story::new().op(5, OK, kind);
+    let append = |value, offset| OpKind::Send(send(0, value, offset));
+    let mut behind = read(0, 0, 0, &[], false);
+    if let OpKind::Poll(poll) = &mut behind {
+        poll.high_watermark = Some(Offset(0));
+    }
+    for session in [5, 6] {
+        let cases = [
+            ("lost-offset", committed().op(5, OK, old()), commit(1, 3)),
+            ("linearizable-offset", committed().op(5, OK, old()), commit(1, 3)),
+            ("lost-offset", committed(), old()),
+            ("linearizable-offset", committed(), old()),
+            ("stale-commit", first(assign(Classic, 4, &[0])), commit(3, 0)),
+            ("l1-append-order", first(append(1, 1)), append(2, 0)),
+            ("l2-end-reads", first(append(1, 0)), asks_for_the_end(0)),
+            ("l3-end-monotone", first(asks_for_the_end(1)), asks_for_the_end(0)),
+            ("stale-poll", first(append(1, 0)), behind.clone()),
+            ("future-read", first(read(0, 0, 1, &[(0, 1)], false)), append(1, 0)),
+        ];
+        let found = cases.map(|(check, story, then)| (check, refuses(check, &at_once(story, session, then), &ctx())));
+        assert!(found.iter().all(|(_, is_refused)| *is_refused == (session == 5)), "session {session}: {found:?}");
+    }
+}
+
+#[test]
+fn the_order_within_one_session_does_not_order_another() {
+    let committed = Story::new().op(5, OK, commit(1, 3)).op(5, OK, commit(1, 5));
+    let mut story = at_once(committed, 5, commit(1, 7)).op(6, OK, reported_offset(true, Some(3)));
+    assert!(refuses("lost-offset", &story, &ctx()));
+    story.history.ops[3].invoked = story.history.ops[2].invoked;
+    assert!(!refuses("lost-offset", &story, &ctx()));
+}
+
 #[test]
 fn the_input_at_the_groups_offset_needs_no_output() {
     let story = |stands_at: i64| {
