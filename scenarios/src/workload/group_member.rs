@@ -147,10 +147,6 @@ impl<'a> Member<'a> {
                     self.consumer.assignment().into_iter().filter_map(|one| Some((self.consumer.position(&one)?, one)));
                 let positions: Vec<_> = positions.collect();
                 if records > 0 || (!positions.is_empty() && positions != committed) {
-                    if records == 0 {
-                        // In the same instant as the lookup of this position, the commit would explain any wrong result of it.
-                        self.env.sleep(Duration::from_millis(1)).await;
-                    }
                     committed = if self.commit(&id).await { positions } else { Vec::new() };
                 }
             }
