@@ -8,6 +8,8 @@ mod rot;
 mod targets;
 mod triggers;
 
+pub(crate) use operations::new_topic;
+
 use crate::cluster::members::Members;
 use crate::cluster::requests::{self, Message};
 use crate::cluster::{Cluster, node_name};

@@ -146,6 +146,17 @@ fn effect(name: &'static str, has_happened: bool, answer: Result<(), ClientError
     }
 }
 
+/// The request that creates a topic of a scenario.
+pub(crate) fn new_topic(topic: &Topic) -> NewTopic {
+    NewTopic {
+        name: TopicName::from(topic.name.as_str()),
+        partitions: i32::try_from(topic.partitions).ok(),
+        replication_factor: i16::try_from(topic.replication_factor).ok(),
+        assignment: BTreeMap::new(),
+        config: topic.config.iter().map(|(key, value)| (key.clone(), value.to_string())).collect(),
+    }
+}
+
 impl Operator {
     fn topic(&self, name: &str) -> Result<TopicId, &'static str> {
         self.shared.view(|view| view.topic_id(name)).ok_or("no such topic")
@@ -161,14 +172,7 @@ impl Operator {
         if self.topic(&topic.name).is_ok() {
             return Err("the topic exists".to_owned());
         }
-        let new_topic = NewTopic {
-            name: TopicName::from(topic.name.as_str()),
-            partitions: i32::try_from(topic.partitions).ok(),
-            replication_factor: i16::try_from(topic.replication_factor).ok(),
-            assignment: BTreeMap::new(),
-            config: topic.config.iter().map(|(key, value)| (key.clone(), value.to_string())).collect(),
-        };
-        let answer = self.admin.create_topic(&new_topic).await.map(drop);
+        let answer = self.admin.create_topic(&new_topic(topic)).await.map(drop);
         let is_configured = self.shared.settings(|settings| settings.has(Some(&topic.name), None, &topic.config));
         effect("topics created", self.topic(&topic.name).is_ok() && is_configured, answer)
     }

@@ -7,17 +7,16 @@ use super::rules;
 use super::time_limits::{self, BOOT};
 use crate::cluster::capture::address;
 use crate::cluster::{Cluster, bootstrap};
-use crate::faults::Faults;
+use crate::faults::{Faults, new_topic};
 use crate::file::{self, Scenario, Workload};
 use crate::recorder::{START, moment};
 use crate::workload::{self, Scene};
-use broker_client::{NewTopic, ProducerConfig, TransactionalConfig, TransactionalProducer};
+use broker_client::{ProducerConfig, TransactionalConfig, TransactionalProducer};
 use broker_env::{SharedEnv, watch};
 use broker_types::observation::{CoordinatorKind, FeatureChanged};
-use broker_types::{ErrorCode, GroupId, TopicId, TopicIdPartition, TopicName};
+use broker_types::{ErrorCode, GroupId, TopicId, TopicIdPartition};
 use checker::{PartitionRules, TopicAsk};
 use sim::{HostId, World};
-use std::collections::BTreeMap;
 use std::path::Path;
 use std::sync::atomic::Ordering;
 use std::sync::{Arc, Mutex, MutexGuard};
@@ -158,16 +157,9 @@ pub(super) async fn create_topics(setup: &Setup) -> Result<(), NotReady> {
     }
     let session = scene.recorder.session();
     for topic in &scenario.topics {
-        let new_topic = NewTopic {
-            name: TopicName::from(topic.name.as_str()),
-            partitions: i32::try_from(topic.partitions).ok(),
-            replication_factor: i16::try_from(topic.replication_factor).ok(),
-            assignment: BTreeMap::new(),
-            config: topic.config.iter().map(|(key, value)| (key.clone(), value.to_string())).collect(),
-        };
         let ask = TopicAsk::Create(i32::try_from(topic.partitions).unwrap_or(i32::MAX));
         let op = scene.recorder.topic(session, moment(world.now()), &topic.name, ask);
-        let answer = client.admin().create_topic(&new_topic).await;
+        let answer = client.admin().create_topic(&new_topic(topic)).await;
         scene.recorder.topic_answered(op, moment(world.now()), answer.as_ref().map(drop));
         let id = match answer {
             Ok(created) => created.id,

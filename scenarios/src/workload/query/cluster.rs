@@ -11,17 +11,24 @@ use broker_wire::messages::{
 };
 use checker::{Answer, DescribedPartition};
 
+/// The answer for one partition. Metadata and DescribeTopicPartitions have the same fields in different types.
+macro_rules! described {
+    ($topic:ident, $one:ident, $eligible:expr) => {
+        Answer::Partition(DescribedPartition {
+            partition: TopicIdPartition { topic: from_uuid($topic.topic_id), partition: $one.partition_index },
+            leader: from_broker_id($one.leader_id),
+            leader_epoch: LeaderEpoch($one.leader_epoch),
+            replicas: from_broker_ids(&$one.replica_nodes),
+            isr: from_broker_ids(&$one.isr_nodes),
+            eligible: $eligible,
+        })
+    };
+}
+
 pub(super) async fn metadata(caller: &mut Caller) -> Option<()> {
     for topic in ask!(caller, Metadata, MetadataRequest::default().with_topics(None)).topics {
         for one in topic.partitions {
-            caller.report(Answer::Partition(DescribedPartition {
-                partition: TopicIdPartition { topic: from_uuid(topic.topic_id), partition: one.partition_index },
-                leader: from_broker_id(one.leader_id),
-                leader_epoch: LeaderEpoch(one.leader_epoch),
-                replicas: from_broker_ids(&one.replica_nodes),
-                isr: from_broker_ids(&one.isr_nodes),
-                eligible: None,
-            }));
+            caller.report(described!(topic, one, None));
         }
     }
     Some(())
@@ -42,14 +49,7 @@ pub(super) async fn partitions(caller: &mut Caller) -> Option<()> {
         let is_internal = topic.name.is_some_and(|name| TopicName::from(name.0.as_str()).is_internal());
         caller.expect("`is_internal` in DescribeTopicPartitions", topic.is_internal, is_internal)?;
         for one in topic.partitions {
-            caller.report(Answer::Partition(DescribedPartition {
-                partition: TopicIdPartition { topic: from_uuid(topic.topic_id), partition: one.partition_index },
-                leader: from_broker_id(one.leader_id),
-                leader_epoch: LeaderEpoch(one.leader_epoch),
-                replicas: from_broker_ids(&one.replica_nodes),
-                isr: from_broker_ids(&one.isr_nodes),
-                eligible: one.eligible_leader_replicas.as_deref().map(from_broker_ids),
-            }));
+            caller.report(described!(topic, one, one.eligible_leader_replicas.as_deref().map(from_broker_ids)));
         }
     }
     Some(())
