@@ -54,9 +54,11 @@ pub enum ClockFault {
 
 /// The clocks of a host.
 pub(crate) struct HostClock {
-    /// Whether the monotonic clock equals simulated time plus `plain_base`, so that reading it needs no lock.
-    plain: AtomicBool,
-    plain_base: AtomicU64,
+    /// The simulated time of the last reading of the monotonic clock, and its result. A task reads it many times in one poll.
+    read_at: AtomicU64,
+    reading: AtomicU64,
+    /// Whether a fault counts these readings.
+    has_drift: AtomicBool,
     state: Mutex<ClockState>,
     effects: Arc<Mutex<EffectCounters>>,
 }
@@ -78,8 +80,9 @@ const SLOWEST_PPM: i64 = -900_000;
 
 impl ClockState {
     fn mono(&self, now: SimTime) -> u64 {
-        let passed = u128::from(now.0.saturating_sub(self.anchor.0));
-        self.anchor_mono + (passed * (1_000_000 + self.rate_ppm) as u128 / 1_000_000) as u64
+        let (passed, rate) = (now.0.saturating_sub(self.anchor.0), (1_000_000 + self.rate_ppm) as u64);
+        // In two parts, because the product can exceed 64 bits.
+        self.anchor_mono + passed / 1_000_000 * rate + passed % 1_000_000 * rate / 1_000_000
     }
 
     /// Nanoseconds since the Unix epoch, with all faults except freezing.
@@ -112,40 +115,38 @@ impl HostClock {
             wall_base: wall_ns - i128::from(mono),
             faults: Vec::new(),
         };
-        let clock = HostClock {
-            plain: AtomicBool::new(false),
-            plain_base: AtomicU64::new(0),
+        HostClock {
+            read_at: AtomicU64::new(now.0),
+            reading: AtomicU64::new(mono),
+            has_drift: AtomicBool::new(false),
             state: Mutex::new(state),
             effects,
-        };
-        clock.settle();
-        clock
+        }
     }
 
     fn settle(&self) {
         let state = lock(&self.state);
         let drifts = state.faults.iter().any(|f| matches!(f.1, ClockFault::Drift { .. }));
-        let plain = state.rate_ppm == 0 && !drifts && state.anchor_mono >= state.anchor.0;
-        self.plain_base.store(state.anchor_mono.wrapping_sub(state.anchor.0), Ordering::Relaxed);
-        self.plain.store(plain, Ordering::Relaxed);
+        self.has_drift.store(drifts, Ordering::Relaxed);
+        self.read_at.store(state.anchor.0, Ordering::Relaxed);
+        self.reading.store(state.anchor_mono, Ordering::Relaxed);
     }
 
     /// Returns the monotonic time without counting as a reading.
     pub(crate) fn mono_at(&self, now: SimTime) -> u64 {
-        if self.plain.load(Ordering::Relaxed) {
-            return now.0 + self.plain_base.load(Ordering::Relaxed);
+        if self.read_at.load(Ordering::Relaxed) != now.0 {
+            self.read_at.store(now.0, Ordering::Relaxed);
+            self.reading.store(lock(&self.state).mono(now), Ordering::Relaxed);
         }
-        lock(&self.state).mono(now)
+        self.reading.load(Ordering::Relaxed)
     }
 
     /// Reads the monotonic clock for a process.
     pub(crate) fn read_mono(&self, now: SimTime) -> MonoTime {
-        if self.plain.load(Ordering::Relaxed) {
-            return MonoTime(now.0 + self.plain_base.load(Ordering::Relaxed));
+        if self.has_drift.load(Ordering::Relaxed) {
+            self.count(&lock(&self.state), |fault| matches!(fault, ClockFault::Drift { .. }));
         }
-        let state = lock(&self.state);
-        self.count(&state, |fault| matches!(fault, ClockFault::Drift { .. }));
-        MonoTime(state.mono(now))
+        MonoTime(self.mono_at(now))
     }
 
     /// Reads the wall clock for a process.
