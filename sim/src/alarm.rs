@@ -95,12 +95,9 @@ impl Wakes {
 
     /// Must be called without holding a lock.
     pub(crate) fn run(self, alarm: &Alarm) {
-        for (at, waker) in self.first.into_iter().chain(self.more) {
-            if at == SimTime(0) {
-                waker.wake();
-            } else {
-                alarm.arm(at, &waker);
-            }
-        }
+        let Some(first) = self.first else { return };
+        let run = |(at, waker): (SimTime, Waker)| if at == SimTime(0) { waker.wake() } else { alarm.arm(at, &waker) };
+        run(first);
+        self.more.into_iter().for_each(run);
     }
 }

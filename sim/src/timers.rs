@@ -7,7 +7,7 @@ use crate::clock::HostClock;
 use crate::time::SimTime;
 use broker_env::RawTimer;
 use broker_types::MonoTime;
-use std::collections::BTreeMap;
+use std::collections::VecDeque;
 use std::future::poll_fn;
 use std::sync::{Arc, Mutex};
 use std::task::{Context, Poll, Waker};
@@ -30,7 +30,8 @@ pub(crate) struct Timers {
 
 #[derive(Default)]
 struct Queue {
-    entries: BTreeMap<Key, Action>,
+    /// Sorted. Most timers are added near one of the ends.
+    entries: VecDeque<(Key, Action)>,
     next: u64,
     /// The next alarm. It can be earlier than all remaining deadlines, because alarms cannot be canceled.
     armed: Option<SimTime>,
@@ -64,8 +65,9 @@ impl Timers {
         }
         let key = (deadline, queue.next);
         queue.next += 1;
-        queue.entries.insert(key, action);
-        if queue.entries.first_key_value().is_some_and(|(first, _)| *first == key) {
+        let at = queue.entries.partition_point(|(other, _)| *other < key);
+        queue.entries.insert(at, (key, action));
+        if at == 0 {
             self.arm_first(queue);
         }
         Some(key)
@@ -73,29 +75,25 @@ impl Timers {
 
     /// Cancels a timer and returns its action, unless it has already expired.
     pub(crate) fn cancel(&self, key: Key) -> Option<Action> {
-        lock(&self.queue).entries.remove(&key)
+        let entries = &mut lock(&self.queue).entries;
+        let at = entries.binary_search_by_key(&key, |(key, _)| *key).ok()?;
+        entries.remove(at).map(|(_, action)| action)
     }
 
-    /// Replaces the waker of a timer. Returns false if the timer has expired or was canceled.
-    fn replace_waker(&self, key: Key, waker: &Waker) -> bool {
-        let mut queue = lock(&self.queue);
-        match queue.entries.get_mut(&key) {
-            Some(Action::Wake(old)) if old.will_wake(waker) => true,
-            Some(action @ Action::Wake(_)) => {
-                let old = std::mem::replace(action, Action::Wake(waker.clone()));
-                drop(queue);
-                drop(old);
-                true
-            }
-            _ => false,
-        }
+    /// Gives a timer another action, in the same place among equal deadlines. Returns the former one.
+    fn replace(&self, key: Key, action: Action) -> Option<Action> {
+        let entries = &mut lock(&self.queue).entries;
+        let at = entries.binary_search_by_key(&key, |(key, _)| *key).ok()?;
+        Some(std::mem::replace(&mut entries[at].1, action))
     }
 
     fn arm_first(&self, mut queue: std::sync::MutexGuard<'_, Queue>) {
-        let Some((&(deadline, _), _)) = queue.entries.first_key_value() else { return };
-        let Some(task) = queue.task.clone() else { return };
+        let Some(&((deadline, _), _)) = queue.entries.front() else { return };
         let at = self.when(deadline);
-        if queue.armed.is_none_or(|armed| at < armed) && deadline < u64::MAX / 4 {
+        if queue.armed.is_none_or(|armed| at < armed)
+            && deadline < u64::MAX / 4
+            && let Some(task) = queue.task.clone()
+        {
             queue.armed = Some(at);
             drop(queue);
             self.alarm.arm(at, &task);
@@ -111,7 +109,7 @@ impl Timers {
 
     /// Whether the queue has no timers.
     pub(crate) fn is_idle(&self) -> bool {
-        lock(&self.queue).entries.range(..(u64::MAX / 4, 0)).next().is_none()
+        lock(&self.queue).entries.front().is_none_or(|(key, _)| key.0 >= u64::MAX / 4)
     }
 
     /// Removes all timers and rejects new ones.
@@ -123,14 +121,9 @@ impl Timers {
         drop(rest);
     }
 
-    fn take_due(&self) -> Vec<Action> {
+    fn take_due(&self) -> Option<Action> {
         let now = self.now();
-        let mut queue = lock(&self.queue);
-        let mut due = Vec::new();
-        while queue.entries.first_key_value().is_some_and(|(key, _)| key.0 <= now) {
-            due.extend(queue.entries.pop_first().map(|(_, action)| action));
-        }
-        due
+        lock(&self.queue).entries.pop_front_if(|(key, _)| key.0 <= now).map(|(_, action)| action)
     }
 
     /// The queue's task: handles expired timers until it is dropped.
@@ -143,16 +136,10 @@ impl Timers {
     }
 
     fn poll_due(&self, cx: &mut Context<'_>) {
-        loop {
-            let due = self.take_due();
-            if due.is_empty() {
-                break;
-            }
-            for action in due {
-                match action {
-                    Action::Wake(waker) => waker.wake(),
-                    Action::Run(run) => run(),
-                }
+        while let Some(action) = self.take_due() {
+            match action {
+                Action::Wake(waker) => waker.wake(),
+                Action::Run(run) => run(),
             }
         }
         let mut queue = lock(&self.queue);
@@ -171,11 +158,13 @@ pub(crate) struct SimTimer {
     timers: Arc<Timers>,
     deadline: MonoTime,
     registered: Option<Key>,
+    /// The task that the registered timer wakes.
+    waker: Waker,
 }
 
 impl SimTimer {
     pub(crate) fn new(timers: Arc<Timers>, deadline: MonoTime) -> Self {
-        SimTimer { timers, deadline, registered: None }
+        SimTimer { timers, deadline, registered: None, waker: Waker::noop().clone() }
     }
 }
 
@@ -187,14 +176,21 @@ impl RawTimer for SimTimer {
             }
             return Poll::Ready(());
         }
-        if self.registered.is_none_or(|key| !self.timers.replace_waker(key, cx.waker())) {
-            self.registered = self.timers.add(self.deadline.0, Action::Wake(cx.waker().clone()));
+        if self.registered.is_none() || !self.waker.will_wake(cx.waker()) {
+            self.waker.clone_from(cx.waker());
+            let action = Action::Wake(cx.waker().clone());
+            match self.registered {
+                Some(key) => drop(self.timers.replace(key, action)),
+                None => self.registered = self.timers.add(self.deadline.0, action),
+            }
         }
         Poll::Pending
     }
 
     fn reset(&mut self, deadline: MonoTime) {
-        self.deadline = deadline;
+        if std::mem::replace(&mut self.deadline, deadline) == deadline {
+            return;
+        }
         // If a task is waiting for this timer, it now waits for the new deadline.
         if let Some(action) = self.registered.take().and_then(|key| self.timers.cancel(key)) {
             self.registered = self.timers.add(deadline.0, action);
