@@ -16,8 +16,8 @@ use std::task::{Context, Poll, Waker};
 
 /// The maximum number of bytes per read.
 const READ_LIMIT: usize = 256 * 1024;
-/// From this size on, a buffer that is not shared is passed to the reader without copying it.
-const MOVE_FROM: usize = 4096;
+/// Up to this size, the buffers of a write are joined. That is cheaper than a packet for each.
+const JOIN_UP_TO: usize = 16 * 1024;
 
 struct Half {
     network: Arc<NetworkCore>,
@@ -259,6 +259,7 @@ impl Net {
             }
         };
         let Some(mut conn) = self.conns[slot].take() else { return Poll::Ready(Err(gone())) };
+        join_small(from);
         let mut parts = Taken::default();
         let mut len = 0;
         while len < room {
@@ -361,8 +362,22 @@ impl Taken {
     }
 }
 
+fn join_small(buffers: &mut VecDeque<Bytes>) {
+    if buffers.len() < 2 {
+        return;
+    }
+    let mut sizes = buffers.iter().map(Bytes::len);
+    let Some(len) = sizes.try_fold(0, |sum, len| Some(sum + len).filter(|sum| *sum <= JOIN_UP_TO)) else { return };
+    let mut joined = Vec::with_capacity(len);
+    while let Some(bytes) = buffers.pop_front() {
+        joined.extend_from_slice(&bytes);
+    }
+    buffers.push_back(joined.into());
+}
+
+/// A buffer that is not shared is passed to the reader without a copy.
 fn give(bytes: Bytes, into: &mut BytesMut) {
-    if into.is_empty() && bytes.len() >= MOVE_FROM {
+    if into.is_empty() {
         match bytes.try_into_mut() {
             Ok(whole) => *into = whole,
             Err(shared) => into.extend_from_slice(&shared),
