@@ -3,23 +3,46 @@
 //! Like `tokio::sync::watch`, but tasks are woken in the order in which they started to wait. Tokio distributes waiting
 //! tasks over eight queues by a random number of the process if any crate in the build enables its runtime. Simulated
 //! runs would then not be reproducible.
+//!
+//! A receiver stays registered until the next change, even if its future is dropped. A loop can therefore wait for a rare
+//! change in each turn, at the cost of reading one number.
 
+use std::collections::BTreeMap;
+use std::future::poll_fn;
 use std::ops::Deref;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
-use tokio::sync::Notify;
+use std::task::{Context, Poll, Waker};
 
 struct Shared<T> {
     value: Mutex<T>,
-    /// Counts the changes. Only written while `value` is locked.
+    /// Counts the changes. Only written while `value` and `waiting` are locked.
     version: AtomicU64,
     closed: AtomicBool,
-    changed: Notify,
+    waiting: Mutex<Waiting>,
+}
+
+#[derive(Default)]
+struct Waiting {
+    /// By the number of their registration.
+    tasks: BTreeMap<u64, Waker>,
+    next: u64,
+}
+
+/// A receiver's entry in [`Waiting`]. It is there as long as the value has this version.
+struct Registration {
+    number: u64,
+    version: u64,
+    waker: Waker,
 }
 
 impl<T> Shared<T> {
     fn lock(&self) -> MutexGuard<'_, T> {
         self.value.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    fn waiting(&self) -> MutexGuard<'_, Waiting> {
+        self.waiting.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
@@ -31,6 +54,7 @@ pub struct Receiver<T> {
     shared: Arc<Shared<T>>,
     /// The version of the last value that was marked as seen.
     seen: u64,
+    registration: Option<Registration>,
 }
 
 /// A borrowed value. Must not be held across an await, because it locks the value.
@@ -58,13 +82,13 @@ impl<T> Sender<T> {
     /// Creates a channel without receivers.
     pub fn new(value: T) -> Self {
         let (version, closed) = (AtomicU64::new(0), AtomicBool::new(false));
-        Sender(Arc::new(Shared { value: Mutex::new(value), version, closed, changed: Notify::new() }))
+        Sender(Arc::new(Shared { value: Mutex::new(value), version, closed, waiting: Mutex::default() }))
     }
 
     /// Creates a receiver that has seen the current value.
     #[must_use]
     pub fn subscribe(&self) -> Receiver<T> {
-        Receiver { shared: self.0.clone(), seen: self.0.version.load(Ordering::Acquire) }
+        Receiver { shared: self.0.clone(), seen: self.0.version.load(Ordering::Acquire), registration: None }
     }
 
     /// Replaces the value and wakes all waiting tasks, in the order in which they started to wait.
@@ -74,12 +98,14 @@ impl<T> Sender<T> {
 
     /// Changes the value in place and wakes all waiting tasks.
     pub fn send_modify(&self, change: impl FnOnce(&mut T)) {
-        {
+        let tasks = {
             let mut value = self.0.lock();
             change(&mut value);
+            let mut waiting = self.0.waiting();
             self.0.version.fetch_add(1, Ordering::Release);
-        }
-        self.0.changed.notify_waiters();
+            std::mem::take(&mut waiting.tasks)
+        };
+        tasks.into_values().for_each(Waker::wake);
     }
 
     /// Borrows the value.
@@ -92,13 +118,22 @@ impl<T> Sender<T> {
 impl<T> Drop for Sender<T> {
     fn drop(&mut self) {
         self.0.closed.store(true, Ordering::Release);
-        self.0.changed.notify_waiters();
+        let tasks = std::mem::take(&mut self.0.waiting().tasks);
+        tasks.into_values().for_each(Waker::wake);
     }
 }
 
 impl<T> Clone for Receiver<T> {
     fn clone(&self) -> Self {
-        Receiver { shared: self.shared.clone(), seen: self.seen }
+        Receiver { shared: self.shared.clone(), seen: self.seen, registration: None }
+    }
+}
+
+impl<T> Drop for Receiver<T> {
+    fn drop(&mut self) {
+        if let Some(own) = &self.registration {
+            self.shared.waiting().tasks.remove(&own.number);
+        }
     }
 }
 
@@ -121,19 +156,7 @@ impl<T> Receiver<T> {
     /// # Errors
     /// The sender was dropped.
     pub async fn changed(&mut self) -> Result<(), Closed> {
-        loop {
-            let mut next = std::pin::pin!(self.shared.changed.notified());
-            next.as_mut().enable();
-            let version = self.shared.version.load(Ordering::Acquire);
-            if version != self.seen {
-                self.seen = version;
-                return Ok(());
-            }
-            if self.shared.closed.load(Ordering::Acquire) {
-                return Err(Closed);
-            }
-            next.await;
-        }
+        poll_fn(|cx| self.poll_changed(cx)).await
     }
 
     /// Waits until the value satisfies `condition`. Returns immediately if it already does.
@@ -141,20 +164,35 @@ impl<T> Receiver<T> {
     /// # Errors
     /// The sender was dropped, and the last value does not satisfy `condition`.
     pub async fn wait_for(&mut self, mut condition: impl FnMut(&T) -> bool) -> Result<(), Closed> {
+        while !condition(&self.borrow_and_update()) {
+            self.changed().await?;
+        }
+        Ok(())
+    }
+
+    fn poll_changed(&mut self, cx: &Context<'_>) -> Poll<Result<(), Closed>> {
         loop {
-            let mut next = std::pin::pin!(self.shared.changed.notified());
-            next.as_mut().enable();
-            {
-                let value = self.shared.lock();
-                self.seen = self.shared.version.load(Ordering::Acquire);
-                if condition(&value) {
-                    return Ok(());
-                }
+            let is_closed = self.shared.closed.load(Ordering::Acquire);
+            let version = self.shared.version.load(Ordering::Acquire);
+            if std::mem::replace(&mut self.seen, version) != version {
+                return Poll::Ready(Ok(()));
             }
-            if self.shared.closed.load(Ordering::Acquire) {
-                return Err(Closed);
+            if is_closed {
+                return Poll::Ready(Err(Closed));
             }
-            next.await;
+            let current = self.registration.as_ref().filter(|own| own.version == version);
+            if current.is_some_and(|own| own.waker.will_wake(cx.waker())) {
+                return Poll::Pending;
+            }
+            let mut waiting = self.shared.waiting();
+            // Otherwise the sender was faster, and has already woken all others.
+            if version == self.shared.version.load(Ordering::Acquire) && !self.shared.closed.load(Ordering::Acquire) {
+                let number = current.map_or(waiting.next, |own| own.number);
+                waiting.next += 1;
+                waiting.tasks.insert(number, cx.waker().clone());
+                self.registration = Some(Registration { number, version, waker: cx.waker().clone() });
+                return Poll::Pending;
+            }
         }
     }
 }
@@ -188,6 +226,23 @@ mod tests {
         }
         sender.send(1);
         assert_eq!(*order.lock().unwrap(), (0..40).collect::<Vec<_>>());
+    }
+
+    #[test]
+    fn a_receiver_has_one_registration_until_it_is_dropped() {
+        let (sender, mut receiver) = channel(0);
+        let order = Arc::new(Mutex::new(Vec::new()));
+        for round in 0..2 {
+            for index in 0..3 {
+                let waker = Waker::from(Arc::new(RecordWake(index, order.clone())));
+                assert!(
+                    pin!(receiver.wait_for(|value| *value == 9)).poll(&mut Context::from_waker(&waker)).is_pending()
+                );
+                assert!(pin!(receiver.clone().changed()).poll(&mut Context::from_waker(&waker)).is_pending());
+            }
+            sender.send(round);
+        }
+        assert_eq!(*order.lock().unwrap(), [2, 2]);
     }
 
     #[test]

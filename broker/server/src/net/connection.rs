@@ -15,7 +15,7 @@ use crate::admission::{Admission, Charge, Hold, SMALL};
 use crate::node::{Node, Via};
 use crate::race::{First, race};
 use crate::requests::{self, Reply, ReplyPart};
-use broker_env::{Connection, ReadHalf, Timer, WriteHalf};
+use broker_env::{Connection, ReadHalf, Timer, WriteHalf, watch};
 use broker_types::MonoTime;
 use broker_wire::decode_request;
 use broker_wire::frame::FrameReader;
@@ -85,7 +85,10 @@ async fn converse(
     let mut inbound = FrameReader::new(max);
     let mut outbound = VecDeque::new();
     let mut idle = Idle::new(node);
-    while let Some((frame, charge)) = next_request(node, admission, reader, &mut inbound, &mut idle).await? {
+    let mut stopping = node.stopping.clone();
+    while let Some((frame, charge)) =
+        next_request(node, admission, reader, &mut inbound, &mut idle, &mut stopping).await?
+    {
         idle.touch(node);
         let is_produce = frame.starts_with(&ApiKey::Produce.code().to_be_bytes());
         let hold = Hold { _turn: admission.turn().await, _charge: charge };
@@ -136,9 +139,10 @@ async fn next_request(
     reader: &mut ReadHalf,
     inbound: &mut FrameReader,
     idle: &mut Idle,
+    stopping: &mut watch::Receiver<bool>,
 ) -> Result<Option<(Bytes, Option<Charge>)>, End> {
     let mut charge = None;
-    let mut stopping = node.stopping.clone();
+
     loop {
         if let Some(frame) = inbound.next_frame().map_err(|error| End::Refused(error.reason()))? {
             return Ok(Some((frame, charge)));
