@@ -9,6 +9,9 @@ use bytes::{BufMut, Bytes, BytesMut};
 use proto_kafka::messages::{RequestHeader as RequestHeaderBytes, ResponseHeader as ResponseHeaderBytes};
 use proto_kafka::protocol::{Decodable, Encodable, HeaderVersion, VersionRange};
 
+/// Enough for most messages of groups and transactions.
+const USUAL_FRAME_BYTES: usize = 188;
+
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct RequestHeader {
     pub api_key: ApiKey,
@@ -64,7 +67,7 @@ pub fn response_correlation_id(frame: &[u8]) -> Option<i32> {
     frame.first_chunk().map(|id| i32::from_be_bytes(*id))
 }
 
-/// Encodes one request as a whole frame, length prefix included, in one allocation.
+/// Encodes one request as a whole frame, length prefix included.
 ///
 /// # Errors
 /// [`WireError::UnsupportedVersion`] and [`WireError::Unencodable`].
@@ -79,7 +82,7 @@ pub fn encode_request(
     encode(api_key, api_version, &header, api_key.request_header_version(api_version), request)
 }
 
-/// Encodes one response as a whole frame, length prefix included, in one allocation.
+/// Encodes one response as a whole frame, length prefix included.
 ///
 /// # Errors
 /// [`WireError::UnsupportedVersion`] and [`WireError::Unencodable`].
@@ -113,8 +116,8 @@ pub(crate) fn check_version(api_key: ApiKey, api_version: i16) -> Result<(), Wir
 
 /// A message body that can be encoded. Errors describe what the version cannot express.
 pub(super) trait Body {
-    /// The encoded size in bytes.
-    fn size(&self, version: i16) -> Result<usize, String>;
+    /// The encoded size in bytes. `None` if only encoding it can tell.
+    fn size(&self, version: i16) -> Result<Option<usize>, String>;
 
     /// Appends the encoded body.
     fn write(&self, into: &mut BytesMut, version: i16) -> Result<(), String>;
@@ -130,8 +133,8 @@ pub(super) trait Message: Body + Sized {
 }
 
 impl<T: Encodable> Body for T {
-    fn size(&self, version: i16) -> Result<usize, String> {
-        self.compute_size(version).map_err(|error| error.to_string())
+    fn size(&self, version: i16) -> Result<Option<usize>, String> {
+        self.compute_size(version).map(Some).map_err(|error| error.to_string())
     }
 
     fn write(&self, into: &mut BytesMut, version: i16) -> Result<(), String> {
@@ -162,18 +165,21 @@ fn encode(
 ) -> Result<Bytes, WireError> {
     check_version(api_key, api_version)?;
     let failed = |error| unencodable(api_key, api_version, error);
-    let size = header.size(header_version).map_err(failed)? + body.size(api_version).map_err(failed)?;
-    let prefix = frame_length(api_key, api_version, size)?;
-    let mut frame = BytesMut::with_capacity(4 + size);
-    frame.put_i32(prefix);
+    let sizes = header.size(header_version).map_err(failed)?.zip(body.size(api_version).map_err(failed)?);
+    let size = sizes.map(|(header, body)| header + body);
+    frame_length(api_key, api_version, size.unwrap_or(0))?;
+    let mut frame = BytesMut::with_capacity(4 + size.unwrap_or(USUAL_FRAME_BYTES));
+    frame.put_i32(0);
     header.write(&mut frame, header_version).map_err(failed)?;
     body.write(&mut frame, api_version).map_err(failed)?;
     // A message decoded from a peer's bytes may have unknown tags above 2^31, which the codec crate counts but does not
     // write. The frame would be malformed.
-    if frame.len() != 4 + size {
+    if let Some(size) = size.filter(|size| frame.len() != 4 + size) {
         let detail = format!("{} bytes written, {size} measured", frame.len() - 4);
         return Err(WireError::Unencodable { api_key, api_version, detail });
     }
+    let prefix = frame_length(api_key, api_version, frame.len() - 4)?;
+    frame[..4].copy_from_slice(&prefix.to_be_bytes());
     Ok(frame.freeze())
 }
 

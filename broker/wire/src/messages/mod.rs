@@ -162,7 +162,7 @@ macro_rules! apis {
         }
 
         impl Body for Request {
-            fn size(&self, version: i16) -> Result<usize, String> {
+            fn size(&self, version: i16) -> Result<Option<usize>, String> {
                 match self {
                     $(Request::$name(body) => Body::size(body, version),)*
                 }
@@ -176,7 +176,7 @@ macro_rules! apis {
         }
 
         impl Body for Response {
-            fn size(&self, version: i16) -> Result<usize, String> {
+            fn size(&self, version: i16) -> Result<Option<usize>, String> {
                 match self {
                     $(Response::$name(body) => Body::size(body, version),)*
                 }

@@ -155,10 +155,8 @@ impl Field for ErrorCode {
 macro_rules! messages {
     ($($message:ident: header $header:literal;)*) => {$(
         impl Body for $message {
-            fn size(&self, version: i16) -> Result<usize, String> {
-                let mut body = BytesMut::new();
-                Body::write(self, &mut body, version)?;
-                Ok(body.len())
+            fn size(&self, _: i16) -> Result<Option<usize>, String> {
+                Ok(None)
             }
 
             fn write(&self, into: &mut BytesMut, version: i16) -> Result<(), String> {

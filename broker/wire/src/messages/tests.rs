@@ -52,7 +52,7 @@ impl Vector {
 fn written(body: &impl Body, version: i16) -> Bytes {
     let mut out = BytesMut::new();
     body.write(&mut out, version).unwrap();
-    assert_eq!(body.size(version).unwrap(), out.len());
+    assert!(body.size(version).unwrap().is_none_or(|size| size == out.len()));
     out.freeze()
 }
 
@@ -216,7 +216,9 @@ fn headers_are_kafkas_bytes() {
         let body = Response::ListOffsets(ListOffsetsResponse { throttle_time_ms: 0, topics: Vec::new() });
         let frame = encode_response(api_version, id, &body).unwrap();
         assert_eq!(frame[PREFIX..PREFIX + kafka.len()], kafka);
-        assert_eq!(frame.len(), PREFIX + kafka.len() + body.size(api_version).unwrap());
+        let mut written = BytesMut::new();
+        body.write(&mut written, api_version).unwrap();
+        assert_eq!(frame.len(), PREFIX + kafka.len() + written.len());
     }
 }
 
