@@ -160,7 +160,20 @@ struct Reader<'a> {
 
 impl Reader<'_> {
     /// A zigzag varint of at most ten bytes and 64 bits.
+    #[inline]
     fn varint(&mut self) -> Result<i64, BatchError> {
+        // Nearly all have one or two bytes.
+        let (raw, len) = match self.bytes[self.position..] {
+            [only @ ..0x80, ..] => (u64::from(only), 1),
+            [low, high @ ..0x80, ..] => (u64::from(low & 0x7f) | u64::from(high) << 7, 2),
+            _ => return self.long_varint(),
+        };
+        self.position += len;
+        Ok(from_zigzag(raw))
+    }
+
+    #[cold]
+    fn long_varint(&mut self) -> Result<i64, BatchError> {
         let mut raw = 0u64;
         for shift in (0..64).step_by(7) {
             let byte = *self.bytes.get(self.position).ok_or(BatchError::MalformedRecord("truncated varint"))?;
@@ -171,13 +184,14 @@ impl Reader<'_> {
             }
             raw |= bits << shift;
             if byte & 0x80 == 0 {
-                return Ok((raw >> 1).cast_signed() ^ -(raw & 1).cast_signed());
+                return Ok(from_zigzag(raw));
             }
         }
         Err(BatchError::MalformedRecord("varint too long"))
     }
 
     /// A length that does not exceed the remaining bytes. `None` for -1.
+    #[inline]
     fn length(&mut self, what: &'static str) -> Result<Option<usize>, BatchError> {
         match self.varint()? {
             -1 => Ok(None),
@@ -188,6 +202,7 @@ impl Reader<'_> {
         }
     }
 
+    #[inline]
     fn nullable(&mut self, what: &'static str) -> Result<Option<Range<usize>>, BatchError> {
         let Some(len) = self.length(what)? else { return Ok(None) };
         let from = self.position;
@@ -206,6 +221,10 @@ impl Reader<'_> {
 
 /// The size of the longest varint in bytes.
 pub(super) const MAX_VARINT_LEN: usize = 10;
+
+fn from_zigzag(raw: u64) -> i64 {
+    (raw >> 1).cast_signed() ^ -(raw & 1).cast_signed()
+}
 
 fn zigzag(value: i64) -> u64 {
     ((value << 1) ^ (value >> 63)).cast_unsigned()
