@@ -97,8 +97,9 @@ pub(crate) struct Inbox {
 }
 
 impl Inbox {
-    pub(crate) fn take(&self) -> VecDeque<(u64, Answer)> {
-        std::mem::take(&mut lock(&self.answers))
+    /// The oldest response.
+    pub(crate) fn next(&self) -> Option<(u64, Answer)> {
+        lock(&self.answers).pop_front()
     }
 
     /// Whether a connection ended or failed to open since the last call. The metadata may then be out of date, as in
@@ -342,16 +343,15 @@ impl Link {
         let encoded = match request {
             Request::Produce(produce) => {
                 produce_request::encode(version, correlation_id, Some(&self.config.client_id), produce)
+                    .map(|buffers| up.outbound.extend(buffers))
             }
-            other => encode_request(version, correlation_id, Some(&self.config.client_id), other).map(|b| vec![b]),
+            other => encode_request(version, correlation_id, Some(&self.config.client_id), other)
+                .map(|frame| up.outbound.push_back(frame)),
         };
-        let buffers = match encoded {
-            Ok(buffers) => buffers,
-            Err(error) => {
-                debug!(%error, "request cannot be encoded");
-                return Err(CallError::Unsupported);
-            }
-        };
+        if let Err(error) = encoded {
+            debug!(%error, "request cannot be encoded");
+            return Err(CallError::Unsupported);
+        }
         up.next_correlation_id = correlation_id.wrapping_add(1) & i32::MAX;
         if !matches!(reply, Reply::None) {
             let now = self.config.env.mono();
@@ -362,7 +362,6 @@ impl Link {
             let listener = self.config.exchanges.calling(self.node, request);
             up.in_flight.push_back(InFlight { correlation_id, api, version, deadline, reply, limits, listener });
         }
-        up.outbound.extend(buffers);
         up.flush();
         Ok(())
     }

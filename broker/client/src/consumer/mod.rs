@@ -342,7 +342,7 @@ impl Consumer {
         if self.lane.inbox.take_went_down() {
             self.client.core.refresh_soon();
         }
-        for (token, answer) in self.lane.inbox.take() {
+        while let Some((token, answer)) = self.lane.inbox.next() {
             self.answered(now, token, answer, &mut out);
         }
         let mut retry_at = MonoTime::NEVER;
@@ -432,9 +432,8 @@ impl Consumer {
             Output::RefreshMetadata => return Ok(()),
         };
         self.asked.insert(token, asked);
-        let address = lock(&self.client.core.metadata).nodes().get(&node).cloned();
-        let address = address.ok_or((token, CallError::NotSent))?;
-        let link = self.lane.link(node, &address);
+        let link = lock(&self.client.core.metadata).nodes().get(&node).map(|address| self.lane.link(node, address));
+        let link = link.ok_or((token, CallError::NotSent))?;
         let (api, request) = match output {
             Output::Fetch { parts, .. } => (ApiKey::Fetch, self.fetch_request(node, parts)),
             Output::ListOffset { partition, timestamp, leader_epoch, .. } => {

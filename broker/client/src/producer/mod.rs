@@ -451,15 +451,15 @@ async fn keep_producing(shared: Arc<Shared>) {
     loop {
         let now = env.mono();
         let closed = shared.closed.load(Ordering::SeqCst);
-        let answers = shared.lane.inbox.take();
-        // A flush also waits for requests whose records have expired, and their answers settle no record.
-        let mut settled = !answers.is_empty();
+        let mut settled = false;
         if shared.lane.inbox.take_went_down() {
             shared.client.core.refresh_soon();
         }
         let (wakeup, retry_at) = {
             let mut machine = lock(&shared.machine);
-            for (token, answer) in answers {
+            while let Some((token, answer)) = shared.lane.inbox.next() {
+                // A flush also waits for requests whose records have expired, and their answers settle no record.
+                settled = true;
                 if token == PRODUCER_ID {
                     machine.got_producer_id(now, read_producer_id(answer));
                 } else if let Some(asked) = asked.remove(&token) {
@@ -533,8 +533,8 @@ async fn keep_producing(shared: Arc<Shared>) {
 }
 
 fn send(shared: &Shared, request: u64, node: NodeId, parts: Vec<Part>) -> Result<(), CallError> {
-    let address = node_address(shared, node).ok_or(CallError::NotSent)?;
-    let link = shared.lane.link(node, &address);
+    let link = lock(&shared.client.core.metadata).nodes().get(&node).map(|address| shared.lane.link(node, address));
+    let link = link.ok_or(CallError::NotSent)?;
     let mut version = link.version(ApiKey::Produce)?;
     if parts.iter().any(|part| part.topic_id.is_none()) {
         // From version 13, topics are identified only by id.
@@ -570,10 +570,6 @@ fn send(shared: &Shared, request: u64, node: NodeId, parts: Vec<Part>) -> Result
         .with_topic_data(topics);
     let reply = if shared.config.acks == Acks::None { Reply::None } else { Reply::Inbox(request) };
     link.send(ApiKey::Produce, version, &Request::Produce(body), reply)
-}
-
-fn node_address(shared: &Shared, node: NodeId) -> Option<NodeAddress> {
-    lock(&shared.client.core.metadata).nodes().get(&node).cloned()
 }
 
 /// Sends the request for a producer id to any node. Returns `false` if it must be tried again immediately.

@@ -74,9 +74,8 @@ pub(super) async fn keep_membership(shared: Arc<Shared>) {
         }
         let (wakeup, has_events, finished) = {
             let mut machine = lock(&shared.machine);
-            let answers = shared.lane.inbox.take();
             let cache = lock(&shared.client.core.metadata);
-            for (token, answer) in answers {
+            while let Some((token, answer)) = shared.lane.inbox.next() {
                 machine.answered(now, token, &answer, &*cache, &mut out);
             }
             let wakeup = machine.poll(now, &*cache, &mut out);
