@@ -45,7 +45,8 @@ pub(super) fn run(env: SharedEnv, scene: Scene, workload: ListAppend, number: u3
                 let fenced_after = is_zombie.then(|| rng.next_u32() % (workload.ops_per_transaction + 1));
                 for done in 0..=workload.ops_per_transaction {
                     if fenced_after == Some(done) {
-                        drop(producers.next().await);
+                        // After a loss, the successor may never get a producer id. The records have results anyway.
+                        drop(futures_util::future::join(producers.next(), open.settle()).await);
                     }
                     if done == workload.ops_per_transaction {
                         break;

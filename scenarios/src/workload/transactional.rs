@@ -110,6 +110,7 @@ pub(super) struct Recorded<'a> {
     began: SimTime,
     worked_at: &'a AtomicU64,
     sent: Vec<(OpId, TopicIdPartition, Delivery)>,
+    has_written: bool,
 }
 
 impl<'a> Recorded<'a> {
@@ -122,7 +123,16 @@ impl<'a> Recorded<'a> {
         let Producers { env, scene, worked_at, .. } = producers;
         let transaction = producer.begin().await.ok()?;
         scene.recorder.done(session, scene.now(), OpKind::Begin);
-        Some(Recorded { env, scene, session, transaction, began: scene.now(), worked_at, sent: Vec::new() })
+        Some(Recorded {
+            env,
+            scene,
+            session,
+            transaction,
+            began: scene.now(),
+            worked_at,
+            sent: Vec::new(),
+            has_written: false,
+        })
     }
 
     /// Sends a record with a unique value.
@@ -161,16 +171,15 @@ impl<'a> Recorded<'a> {
         recorder.answered(op, self.scene.now(), result.as_ref().map(drop), None);
     }
 
-    /// Waits for all records, then commits or aborts. Returns whether that succeeded.
-    pub(super) async fn end(self, commit: bool) -> bool {
+    /// Waits for the results of all records so far.
+    pub(super) async fn settle(&mut self) {
         let (scene, recorder) = (self.scene, &self.scene.recorder);
-        let mut has_written = false;
-        for (op, partition, delivery) in self.sent {
+        for (op, partition, delivery) in self.sent.drain(..) {
             match delivery.await {
                 Ok(metadata) => {
                     recorder.sent(op, scene.now(), Outcome::Ok, metadata.offset, None);
                     scene.shared.acked(partition);
-                    has_written = true;
+                    self.has_written = true;
                 }
                 Err(error) => {
                     let name = Some(error.code.name().to_owned());
@@ -178,6 +187,12 @@ impl<'a> Recorded<'a> {
                 }
             }
         }
+    }
+
+    /// Waits for all records, then commits or aborts. Returns whether that succeeded.
+    pub(super) async fn end(mut self, commit: bool) -> bool {
+        self.settle().await;
+        let (scene, recorder) = (self.scene, &self.scene.recorder);
         let op =
             recorder.ask(self.session, scene.now(), OpKind::EndTransaction(EndTransaction { commit, error: None }));
         let result = if commit { self.transaction.commit().await } else { self.transaction.abort().await };
@@ -186,7 +201,7 @@ impl<'a> Recorded<'a> {
             scene.shared.mark(Mark::ProducerFenced);
         }
         recorder.answered(op, scene.now(), result.as_ref().map(drop), None);
-        if has_written && result.is_ok() {
+        if self.has_written && result.is_ok() {
             self.worked_at.store(self.began.0, Ordering::Relaxed);
         }
         result.is_ok()
