@@ -182,6 +182,7 @@ const CATALOG: &[(&str, &str)] = embedded![
     "regressions/quorum-restart",
     "regressions/replicas-on-stopped-broker",
     "regressions/search-by-time-at-new-leader",
+    "regressions/second-assignment",
     "regressions/second-leader-crash",
     "regressions/shutdown-before-recovery",
     "regressions/slow-but-working-group",

@@ -524,6 +524,20 @@ fn a_failed_append_takes_back_an_offset_and_an_assignment() {
     assert_eq!(world.committed(), None);
 }
 
+#[test]
+fn a_generation_has_only_one_assignment() {
+    let (mut world, a) = World::with_one_member();
+    world.is_stuck = true;
+    let again = world.join(&a);
+    assert_eq!(world.joined(again).generation, 2);
+    world.sync(&a, 2, &[(&a, b"0-3")]);
+    let same = world.sync(&a, 2, &[(&a, b"0-3")]);
+    assert!(!world.answers.contains_key(&same));
+    let end = world.coordinator.log.end();
+    let other = world.sync(&a, 2, &[(&a, b"0-5")]);
+    assert_eq!((world.synced(other).0, world.coordinator.log.end()), (RebalanceInProgress, end));
+}
+
 /// What compaction leaves: the last record of each key, in the order of the log.
 fn compacted(log: &[GroupRecord]) -> Vec<(i64, GroupRecord)> {
     let key = |record: &GroupRecord| record.encode().unwrap().0;

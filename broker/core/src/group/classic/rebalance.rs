@@ -266,6 +266,10 @@ impl ClassicGroup {
         step.record = Some(self.to_value());
     }
 
+    pub(super) fn has_assignments(&self, assignments: &BTreeMap<MemberId, Bytes>) -> bool {
+        self.members.iter().all(|(id, member)| member.assignment == assignments.get(id).cloned().unwrap_or_default())
+    }
+
     /// The assignments of `generation` are committed.
     pub(in crate::group) fn assigned(&mut self, generation: i32, step: &mut Step<'_>) {
         if self.phase != Phase::Completing || self.generation != generation {

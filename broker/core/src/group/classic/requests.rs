@@ -230,12 +230,19 @@ impl GroupCoordinator {
                 let response = group.assignment_of(&group.members[&body.member]);
                 return step.reply(id, Response::SyncGroup(response));
             }
+            let is_repeated = group.members[&body.member].has_synced;
             group.wait_for_assignment(&body.member, id, step);
-            if group.leader.as_ref() == Some(&body.member) {
-                let assignments = body.assignments.iter().map(|one| (one.member.clone(), one.assignment.clone()));
-                group.assign(assignments.collect(), step);
-                is_complete = true;
+            if group.leader.as_ref() != Some(&body.member) {
+                return;
             }
+            let assignments = body.assignments.iter().map(|one| (one.member.clone(), one.assignment.clone())).collect();
+            if is_repeated && !group.has_assignments(&assignments) {
+                // Its first ones are written, but not committed. If members got these, the next coordinator could give others the
+                // first ones, in the same generation.
+                return group.rebalance(step);
+            }
+            group.assign(assignments, step);
+            is_complete = true;
         });
         if is_complete {
             self.log.park(Parked::Assignment(body.group, body.generation));
