@@ -213,10 +213,11 @@ impl<'a> Member<'a> {
     }
 
     /// Goes back to the committed offsets.
-    pub(super) async fn rewind(&mut self) {
+    /// Returns whether the offsets were found.
+    pub(super) async fn rewind(&mut self) -> bool {
         let partitions = self.consumer.assignment();
         let asked = self.scene.now();
-        let Ok(found) = self.consumer.committed(&partitions).await else { return };
+        let Ok(found) = self.consumer.committed(&partitions).await else { return false };
         self.scene.recorder.found_offsets(self.session, asked, self.scene.now(), &found);
         for (owned, committed) in &found.offsets {
             match committed {
@@ -225,6 +226,7 @@ impl<'a> Member<'a> {
             };
             self.unread.push((owned.partition.clone(), self.env.mono()));
         }
+        true
     }
 
     /// Commits everything that was processed, and returns whether that succeeded.

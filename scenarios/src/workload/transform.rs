@@ -105,8 +105,12 @@ impl Transformer<'_> {
             if open.end(commit).await && commit {
                 committed = positions.offsets().to_vec();
             } else {
+                // The offsets of a transaction that is still open would block their own lookup. `begin` ends it.
+                let Ok(empty) = producer.begin().await else { break };
                 // Read these records again, from the group's committed offsets. The group may need some time to accept new ones.
-                member.rewind().await;
+                if empty.abort().await.is_err() || !member.rewind().await {
+                    break;
+                }
                 self.env.sleep(PAUSE).await;
             }
         }
