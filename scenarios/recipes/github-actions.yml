@@ -22,8 +22,9 @@ jobs:
             ~/.cargo/registry
             target
           key: trial-${{ hashFiles('Cargo.lock') }}
+      - run: cargo build --profile dist -p scenarios --bin trial
       # The number of the workflow run selects new seeds each night.
-      - run: cargo trial explore --time 45m --shard ${{ matrix.shard }}/4 --campaign ${{ github.run_number }} --format github
+      - run: target/dist/trial explore --time 45m --shard ${{ matrix.shard }}/4 --campaign ${{ github.run_number }} --format github
       # The folder of each different failure has its report, its scenario and what the clients saw.
       - uses: actions/upload-artifact@v4
         if: failure()

@@ -4,9 +4,9 @@
 build-trial:
   image: rust:1
   # All shards must run the same program.
-  script: cargo build --release -p scenarios --bin trial
+  script: cargo build --profile dist -p scenarios --bin trial
   artifacts:
-    paths: [target/release/trial]
+    paths: [target/dist/trial]
 
 explore:
   image: rust:1
@@ -14,7 +14,7 @@ explore:
   parallel: 4
   timeout: 90m
   # The pipeline's number selects new seeds. Without `--swarm`, the jobs run the catalog.
-  script: target/release/trial explore --swarm --time 45m --shard auto --campaign $CI_PIPELINE_IID --out results
+  script: target/dist/trial explore --swarm --time 45m --shard auto --campaign $CI_PIPELINE_IID --out results
   # The merge gives the verdict, also on a shard that is missing.
   allow_failure: true
   artifacts:
@@ -24,7 +24,7 @@ explore:
 merge:
   image: rust:1
   needs: [build-trial, explore]
-  script: target/release/trial merge results --format junit > junit.xml
+  script: target/dist/trial merge results --format junit > junit.xml
   artifacts:
     when: always
     reports:
