@@ -5,7 +5,9 @@ use crate::file::{Scenario, Topic};
 use crate::recorder::{Recorder, Sending, digest, value_bytes};
 use crate::run::Options;
 use crate::workload::{Scene, simulated_clock};
-use broker_client::{Acks, NewTopic, Producer, ProducerConfig, Record, TransactionalConfig, TransactionalProducer};
+use broker_client::{
+    Acks, Client, NewTopic, Producer, ProducerConfig, Record, TransactionalConfig, TransactionalProducer,
+};
 use broker_env::{SharedEnv, Task, watch};
 use broker_types::{TopicId, TopicIdPartition, TopicName};
 use bytes::Bytes;
@@ -120,18 +122,75 @@ fn cluster_of_three() -> Scenario {
 /// and the CPU time.
 #[must_use]
 pub fn busy(seed: u64, duration: Duration, meter: Option<Meter>) -> (u64, Duration) {
-    saturated(seed, duration, meter, |client| Box::pin(client.produce()))
+    let start = cpu();
+    let (produces, _) = saturated(seed, duration, meter, 0, |client| Box::pin(client.produce()));
+    (produces, cpu() - start)
 }
 
 /// Eight producers that commit transactions of ten records in three partitions. Returns the number of transactions and the CPU time.
 fn transactions(seed: u64, duration: Duration) -> (u64, Duration) {
-    saturated(seed, duration, None, |client| Box::pin(client.commit()))
+    let start = cpu();
+    let (committed, _) = saturated(seed, duration, None, 0, |client| Box::pin(client.commit()));
+    (committed, cpu() - start)
 }
 
-/// Eight clients without pauses, on a cluster of three. Returns the number of completed requests or transactions, and the CPU time.
-fn saturated(seed: u64, duration: Duration, meter: Option<Meter>, work: fn(BusyClient) -> Task) -> (u64, Duration) {
+/// The rate of [`busy`] beside idle partitions, divided by its rate without them.
+pub(crate) struct Share {
+    pub(crate) per_cpu_second: f64,
+    pub(crate) per_simulated_second: f64,
+}
+
+/// The creation of the partitions does not count.
+pub(crate) fn beside_idle_partitions(count: u16) -> Share {
+    let run = |idle| saturated(42, Duration::from_secs(20), None, idle, |client| Box::pin(client.produce()));
+    let ((alone, alone_cpu), (beside, beside_cpu)) = (run(0), run(count));
+    let requests = beside as f64 / alone as f64;
+    Share { per_cpu_second: requests * alone_cpu.div_duration_f64(beside_cpu), per_simulated_second: requests }
+}
+
+async fn create_topic(client: &Client, name: &str, partitions: i32) -> TopicId {
+    let wanted = NewTopic {
+        name: TopicName::from(name),
+        partitions: Some(partitions),
+        replication_factor: Some(3),
+        assignment: BTreeMap::new(),
+        config: BTreeMap::new(),
+    };
+    client.admin().create_topic(&wanted).await.expect("the topic is created").id.expect("topics have ids")
+}
+
+/// Returns when each partition has replicated one record, which proves that its followers fetch it.
+async fn create_idle_partitions(client: &Client, count: i32, timestamp: i64) {
+    const PER_TOPIC: u16 = 500;
+    for created in (0..count).step_by(PER_TOPIC.into()) {
+        let (name, partitions) = (format!("idle-{created}"), (count - created).min(PER_TOPIC.into()));
+        create_topic(client, &name, partitions).await;
+        let producer = Producer::new(client, ProducerConfig { acks: Acks::All, ..ProducerConfig::default() });
+        let record = |partition| Record {
+            topic: name.as_str().into(),
+            partition: Some(partition),
+            timestamp,
+            key: None,
+            value: None,
+            headers: Vec::new(),
+        };
+        let deliveries: Vec<_> = (0..partitions).map(|partition| producer.send(record(partition))).collect();
+        for delivery in deliveries {
+            delivery.await.expect("the cluster has no faults");
+        }
+    }
+}
+
+/// Eight clients without pauses, on a cluster of three. Returns the number of completed requests or transactions, and the CPU time
+/// since the clients started.
+fn saturated(
+    seed: u64,
+    duration: Duration,
+    meter: Option<Meter>,
+    idle_partitions: u16,
+    work: fn(BusyClient) -> Task,
+) -> (u64, Duration) {
     let scenario = cluster_of_three();
-    let start = cpu();
     let outcome = sim::run(seed, sim::Config { meter, ..sim::Config::default() }, move |world| async move {
         let shared = Shared::new(WhiteBox::new(Context::default()));
         let cluster = Cluster::build(world.clone(), &scenario, shared.clone());
@@ -146,16 +205,12 @@ fn saturated(seed: u64, duration: Duration, meter: Option<Meter>, work: fn(BusyC
         let ready = || shared.view(|view| view.unfenced.values().filter(|unfenced| **unfenced).count()) == 3;
         let booted = world.wait_for(world.now() + Duration::from_secs(60), Duration::from_millis(10), ready).await;
         assert!(booted, "the cluster boots");
-        let wanted = NewTopic {
-            name: TopicName::from("bench"),
-            partitions: Some(PARTITIONS),
-            replication_factor: Some(3),
-            assignment: BTreeMap::new(),
-            config: BTreeMap::new(),
-        };
-        let created = scene.client(env, "admin").admin().create_topic(&wanted).await.expect("the topic is created");
-        let topic = created.id.expect("topics have ids");
+        let client = scene.client(env.clone(), "admin");
+        let topic = create_topic(&client, "bench", PARTITIONS).await;
+        create_idle_partitions(&client, idle_partitions.into(), env.wall().0).await;
+        drop(client);
         world.sleep(Duration::from_secs(1)).await;
+        let start = cpu();
         let done = Arc::new(AtomicU64::new(0));
         for number in 0..8_i32 {
             let (scene, done) = (scene.clone(), done.clone());
@@ -165,9 +220,9 @@ fn saturated(seed: u64, duration: Duration, meter: Option<Meter>, work: fn(BusyC
             world.start(world.add_node(&format!("producer-{number}"), boot));
         }
         world.sleep(duration).await;
-        done.load(Ordering::Relaxed)
+        (done.load(Ordering::Relaxed), cpu() - start)
     });
-    (outcome.finished().unwrap_or(0), cpu() - start)
+    outcome.finished().unwrap_or_default()
 }
 
 /// A client of a benchmark.

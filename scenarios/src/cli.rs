@@ -543,6 +543,9 @@ pub struct BenchArgs {
     /// The number of measurements. The median is printed.
     #[arg(long, default_value_t = 3, value_parser = clap::value_parser!(u32).range(1..))]
     pub repeat: u32,
+    /// Also measures which share of its rate acks=all keeps beside this many idle partitions.
+    #[arg(long, value_name = "N", value_parser = clap::value_parser!(u16).range(1..=20_000))]
+    pub idle_partitions: Option<u16>,
 }
 
 /// `trial doctor`.

@@ -1,6 +1,6 @@
 //! `trial bench`.
 
-use crate::bench::{Figures, measure};
+use crate::bench::{Figures, beside_idle_partitions, measure};
 use crate::cli::{BenchArgs, Common, Format};
 use serde_json::json;
 use std::collections::BTreeMap;
@@ -37,10 +37,14 @@ pub(super) fn bench(args: &BenchArgs, common: &Common) -> ExitCode {
             (*layer, median(shares))
         })
         .collect();
+    // This comes last, so that it does not count for the peak resident set.
+    let beside_idle = args.idle_partitions.map(|count| {
+        let shares: Vec<_> = (0..args.repeat).map(|_| beside_idle_partitions(count)).collect();
+        (count, median(shares.iter().map(|share| share.per_cpu_second).collect()), shares[0].per_simulated_second)
+    });
     match common.format {
-        Format::Json => outln!(
-            "{:#}",
-            json!({
+        Format::Json => {
+            let mut figures = json!({
                 "schema": "kafka-trial/bench/v1",
                 "produces_per_cpu_second": produces.round(),
                 "transactions_per_cpu_second": transactions.round(),
@@ -50,8 +54,13 @@ pub(super) fn bench(args: &BenchArgs, common: &Common) -> ExitCode {
                 "peak_rss_bytes": rss,
                 "layers": layers,
                 "repeat": args.repeat,
-            })
-        ),
+            });
+            if let Some((count, cpu, simulated)) = beside_idle {
+                figures["idle_partitions"] =
+                    json!({ "count": count, "share_per_cpu_second": cpu, "share_per_simulated_second": simulated });
+            }
+            outln!("{figures:#}");
+        }
         _ => {
             outln!(
                 "{:>10.0}  acks=all produce requests per CPU-second (RF 3, 100 bytes, 8 producers, trace and checks on)",
@@ -64,6 +73,10 @@ pub(super) fn bench(args: &BenchArgs, common: &Common) -> ExitCode {
             outln!("{:>10.2}  CPU-seconds for a 60 s run at 300 requests per second, all checks on", run);
             outln!("{:>10.2}  CPU-seconds for the same run with two groups of three consumers", run_with_groups);
             outln!("{:>10.0}  MiB peak resident set", rss as f64 / f64::from(1 << 20));
+            if let Some((count, cpu, simulated)) = beside_idle {
+                outln!("{cpu:>10.2}  of the produce requests per CPU-second remain beside {count} idle partitions");
+                outln!("{simulated:>10.2}  of those per simulated second");
+            }
             outln!();
             outln!("CPU time of the produce requests by layer:");
             let mut by_share: Vec<_> = layers.iter().collect();
