@@ -1,6 +1,7 @@
 """Compares our broker with Apache Kafka, with the same configuration and the same clients. See compare.sh."""
 
 import argparse
+import contextlib
 import os
 import pathlib
 import shutil
@@ -8,17 +9,22 @@ import signal
 import socket
 import statistics
 import subprocess
+import sys
 import tempfile
 import time
+from collections.abc import Iterator
 
-import confluent_kafka
-import confluent_kafka.admin
+import loads
 
 BROKER = os.environ["BROKER"]
-TRANSACTION_LOAD = os.environ["TRANSACTION_LOAD"]
 LIBS = os.environ["KAFKA_LIBS"]
 JAVA = ["java", "-XX:+UseG1GC", "-Dlog4j2.level=ERROR", "-Dlog4j2.statusLoggerLevel=OFF", "-cp", f"{LIBS}/*"]
+# Compiler threads must not exit, because their CPU time is read.
+KAFKA = [*JAVA, "-Xmx1G", "-Xms1G", "-XX:-UseDynamicNumberOfCompilerThreads", "kafka.Kafka"]
 TICKS = os.sysconf("SC_CLK_TCK")
+PARTS = ["produce", "consume", "latency", "transactions", "groups", "idle"]
+# Each figure is the median of this many rounds.
+WINDOW = 3
 
 
 def free_ports(count):
@@ -54,7 +60,8 @@ class Cluster:
                 f"listeners=PLAINTEXT://127.0.0.1:{ports[node - 1]},CONTROLLER://127.0.0.1:{ports[node + 2]}",
                 "controller.listener.names=CONTROLLER", f"controller.quorum.voters={voters}",
                 f"log.dirs={folder}/{node}", "default.replication.factor=3", "min.insync.replicas=2",
-                "offsets.topic.replication.factor=3", "num.partitions=3",
+                "offsets.topic.replication.factor=3", "num.partitions=3", "log.segment.delete.delay.ms=100",
+                "log.initial.task.delay.ms=0", "group.initial.rebalance.delay.ms=0",
             ]) + "\n")
             tool = [BROKER, "format"] if name == "ours" else [*JAVA, "kafka.tools.StorageTool", "format"]
             run([*tool, "-t", cluster_id, "-c", str(folder / f"{node}.properties")])
@@ -63,7 +70,7 @@ class Cluster:
         """Seconds until a record is acknowledged by all."""
         began = time.monotonic()
         for node in (1, 2, 3):
-            start = [BROKER, "start", "-c"] if self.name == "ours" else [*JAVA[:1], "-Xmx1G", "-Xms1G", *JAVA[1:], "kafka.Kafka"]
+            start = [BROKER, "start", "-c"] if self.name == "ours" else KAFKA
             out = open(self.folder / f"{node}.out", "wb")
             args = [*start, str(self.folder / f"{node}.properties")]
             self.processes.append(subprocess.Popen(args, stdout=out, stderr=out, stdin=subprocess.DEVNULL))
@@ -76,11 +83,19 @@ class Cluster:
             if time.monotonic() - began > 120:
                 raise SystemExit(f"{self.name} does not serve; see {self.folder}: {tried.stderr[-300:]}")
 
-    def cpu(self):
+    def cpu(self) -> float:
+        """CPU-seconds of all nodes. The ids are those of clock_getcpuclockid(3), which Python lacks."""
+        return sum(time.clock_gettime(~process.pid << 3 | 2) for process in self.processes)
+
+    def compiler_cpu(self) -> float:
+        """The part of `cpu` that JVMs have spent on compiling."""
         ticks = 0
         for process in self.processes:
-            fields = pathlib.Path(f"/proc/{process.pid}/stat").read_text().rsplit(")", 1)[1].split()
-            ticks += int(fields[11]) + int(fields[12])
+            for thread in pathlib.Path(f"/proc/{process.pid}/task").iterdir():
+                with contextlib.suppress(FileNotFoundError, ProcessLookupError):
+                    name, fields = (thread / "stat").read_text().rsplit(")", 1)
+                    if "CompilerThre" in name:
+                        ticks += sum(map(int, fields.split()[11:13]))
         return ticks / TICKS
 
     def rss(self):
@@ -93,93 +108,89 @@ class Cluster:
 
     def stop(self):
         for process in self.processes:
-            process.send_signal(signal.SIGTERM)
-        for process in self.processes:
-            try:
-                process.wait(60)
-            except subprocess.TimeoutExpired:
-                process.kill()
+            process.kill()
+            process.wait()
 
 
-def produce(cluster, topic, records, size):
-    line = run([*JAVA, "org.apache.kafka.tools.ProducerPerformance", "--topic", topic, "--num-records", str(records),
-                "--record-size", str(size), "--throughput", "-1", "--producer-props",
-                f"bootstrap.servers={cluster.bootstrap}", "acks=all"]).strip().splitlines()[-1]
-    return line.split(",")[1].strip().split(" ")[0]
+def is_warm(rounds: list[loads.Round]) -> bool:
+    """Whether the cost has stopped falling. A busy compiler means that it will fall later, even if it is level."""
+    if len(rounds) < 2 * WINDOW:
+        return False
+    before, last = rounds[-2 * WINDOW:-WINDOW], rounds[-WINDOW:]
+    is_level = statistics.median(one.cost for one in last) > 0.97 * statistics.median(one.cost for one in before)
+    return is_level and statistics.median(one.compiling for one in last) < 0.1
 
 
-def consume(cluster, topic, records):
-    """Everything of all three partitions, by librdkafka."""
-    count = 0
-    for partition in range(3):
-        out = subprocess.Popen(["kcat", "-C", "-q", "-e", "-b", cluster.bootstrap, "-t", topic, "-p", str(partition),
-                                "-o", "beginning", "-D", "\n", "-X", "check.crcs=true"], stdout=subprocess.PIPE)
-        count += sum(block.count(b"\n") for block in iter(lambda: out.stdout.read1(1 << 20), b""))
-        out.wait()
-    if count < records:
-        raise SystemExit(f"{cluster.name}: {count} of {records} records came back")
+def measure(cluster: Cluster, args: argparse.Namespace, notes: list[str]) -> dict[str, float]:
+    figures = {"start to the first acknowledged record, s": cluster.start(), "memory of a broker idle, MiB": cluster.rss()}
 
+    def warm(what: str, load: Iterator[loads.Round]) -> float:
+        """Repeats a load until the brokers are warm, and records the last rounds. Returns their rate."""
+        rounds, deadline = [], time.monotonic() + args.warm_up
+        with contextlib.closing(load):
+            for one in load:
+                rounds.append(one)
+                print(f"{cluster.name}, {what}, round {len(rounds)}: {one.rate:,.0f}/s, {one.cost:,.2f} CPU-s per million, "
+                      f"{one.compiling:.0%} compiling", file=sys.stderr)
+                if is_warm(rounds) or (len(rounds) >= WINDOW and time.monotonic() > deadline):
+                    break
+        last = rounds[-WINDOW:]
+        if not is_warm(rounds):
+            notes.append(f"NOT WARM: {cluster.name}, {what}: --warm-up ended after {len(rounds)} rounds, with "
+                         f"{statistics.median(one.compiling for one in last):.0%} of the CPU time for compiling")
+        figures[f"{what}: CPU-s per million"] = statistics.median(one.cost for one in last)
+        figures[f"{what}: per second"] = rate = statistics.median(one.rate for one in last)
+        if len(latencies := [1000 * seconds for one in last for seconds in one.latencies]) > 1:
+            percentiles = statistics.quantiles(latencies, n=100, method="inclusive")
+            figures[f"{what}: median, ms"] = percentiles[49]
+            figures[f"{what}: 99th percentile, ms"] = percentiles[98]
+        return rate
 
-def latency(cluster):
-    """One request in flight: median milliseconds of 2,000."""
-    producer = confluent_kafka.Producer({"bootstrap.servers": cluster.bootstrap, "acks": "all", "linger.ms": 0})
-    took = []
-    for _ in range(2200):
-        began = time.monotonic()
-        producer.produce("latency", b"." * 100, partition=0)
-        producer.flush(10)
-        took.append((time.monotonic() - began) * 1000)
-    return statistics.median(took[200:])
-
-
-def transactions(cluster):
-    """What the load generator prints: on each line a description, a tab and a figure."""
-    processes = ",".join(str(process.pid) for process in cluster.processes)
-    lines = run([TRANSACTION_LOAD, cluster.bootstrap.split(",")[0], processes]).splitlines()
-    return [(what, float(figure)) for what, figure in (line.split("\t") for line in lines)]
-
-
-def measure(cluster, args):
-    figures = [("start to the first acknowledged record, s", cluster.start()), ("memory of a broker idle, MiB", cluster.rss())]
-
-    def timed(what, scale, work):
-        cpu, began = cluster.cpu(), time.monotonic()
-        said = work()
-        spent, took = cluster.cpu() - cpu, time.monotonic() - began
-        figures.append((f"{what}: CPU-s of all brokers per million records", spent * scale))
-        figures.append((f"{what}: records/s", float(said) if said else 1e6 / scale / took))
-
-    client = confluent_kafka.admin.AdminClient({"bootstrap.servers": cluster.bootstrap})
-    topics = [("small", args.records, 100), ("large", args.records // 5, 1024)]
-    names = [name for name, _, _ in topics] + ["latency"]
-    for future in client.create_topics([confluent_kafka.admin.NewTopic(name, 3, 3) for name in names]).values():
-        future.result(30)
-    time.sleep(2)
-    for name, records, size in topics:
-        scale = 1e6 / records
-        for heat in ("cold", "warm"):
-            timed(f"produce {size} bytes, {heat}", scale, lambda: produce(cluster, name, records, size))
-        for heat in ("cold", "warm"):
-            timed(f"consume {size} bytes, {heat}", scale / 2, lambda: consume(cluster, name, 2 * records))
-    figures.append(("one request in flight, median ms", latency(cluster)))
-    figures.extend(transactions(cluster))
-    figures.append(("memory of a broker after load, MiB", cluster.rss()))
+    for part, load in (("produce", loads.produce), ("consume", loads.consume)):
+        if part in args.parts:
+            for size, records in ((100, args.records), (1024, args.records // 5)):
+                warm(f"{part} records of {size} bytes", load(cluster, records, size))
+    if "transactions" in args.parts:
+        warm("transactions", loads.transactions(cluster, args.seconds))
+    if "groups" in args.parts:
+        warm("offset commits of groups", loads.commits(cluster, args.seconds))
+    if "latency" in args.parts or "idle" in args.parts:
+        alone = warm("single requests", loads.requests(cluster, args.seconds))
+    figures["memory of a broker after load, MiB"] = cluster.rss()
+    if "idle" in args.parts:
+        loads.create_idle_partitions(cluster, args.idle_partitions)
+        what = f"the same with {args.idle_partitions:,} idle partitions"
+        figures[f"{what}: share of the rate"] = warm(what, loads.requests(cluster, args.seconds)) / alone
     return figures
 
 
-def main():
-    parser = argparse.ArgumentParser()
-    parser.add_argument("--records", type=int, default=1_000_000)
-    parser.add_argument("--only", choices=["ours", "kafka"])
+def arguments() -> argparse.Namespace:
+    parser = argparse.ArgumentParser(prog="compare.sh", formatter_class=argparse.ArgumentDefaultsHelpFormatter)
+    parser.add_argument("--only", choices=["ours", "kafka"], help="measures one broker")
+    parser.add_argument("--parts", nargs="+", choices=PARTS, default=PARTS, help="the loads")
+    parser.add_argument("--records", type=int, default=1_000_000,
+                        help="records of 100 bytes in a round of produce or consume; a fifth as many of 1 KiB")
+    parser.add_argument("--seconds", type=float, default=3, help="the length of a round of the other loads")
+    parser.add_argument("--warm-up", type=float, default=600, help=f"ends a load after these seconds, and {WINDOW} rounds")
+    parser.add_argument("--idle-partitions", type=int, default=5000, help="each has three replicas")
     args = parser.parse_args()
-    table = {}
+    if args.records < 5 or args.seconds <= 0 or args.idle_partitions < 1:
+        parser.error("--records must be at least 5, and --seconds and --idle-partitions must be positive")
+    return args
+
+
+def main():
+    args = arguments()
+    # Unwinds, so that the brokers and their files are removed.
+    signal.signal(signal.SIGTERM, lambda *_: sys.exit(143))
+    table, notes = {}, []
     for name in ("ours", "kafka"):
         if args.only not in (None, name):
             continue
         folder = pathlib.Path(tempfile.mkdtemp(prefix=f"compare-{name}-"))
         cluster = Cluster(name, folder)
         try:
-            for what, figure in measure(cluster, args):
+            for what, figure in measure(cluster, args, notes).items():
                 table.setdefault(what, {})[name] = figure
         finally:
             cluster.stop()
@@ -190,6 +201,7 @@ def main():
         ratio = f"{ours / kafka:.3f}" if ours and kafka else ""
         cells = [f"{cell:,.0f}" if cell and cell > 1000 else f"{cell:.2f}" if cell is not None else "" for cell in (ours, kafka)]
         print(f"{what:58}{cells[0]:>12}{cells[1]:>14}{ratio:>12}")
+    print("CPU-seconds are the total of three nodes.", *notes, sep="\n")
 
 
 main()
