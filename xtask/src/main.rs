@@ -1,6 +1,7 @@
 //! The development tasks of this repository: `cargo xtask check`, `cargo xtask tidy`, `cargo xtask museum`,
-//! `cargo xtask coverage`, `cargo xtask dist`.
+//! `cargo xtask coverage`, `cargo xtask bench`, `cargo xtask dist`.
 
+mod bench;
 mod check;
 mod coverage;
 mod dist;
@@ -31,6 +32,8 @@ enum Task {
     Museum(museum::MuseumArgs),
     /// List the lines of broker/core and broker/server that a campaign never runs
     Coverage(coverage::CoverageArgs),
+    /// Compare the speed and the memory of `trial` with those of another commit
+    Bench(bench::BenchArgs),
     /// Write an archive with `trial`, `broker`, completions, manual pages and the scenarios, and a Python wheel
     Dist {
         /// The Cargo profile
@@ -48,6 +51,7 @@ fn main() -> ExitCode {
         Task::Tidy => tidy::tidy(&root),
         Task::Museum(args) => museum::museum(&root, &args),
         Task::Coverage(args) => coverage::coverage(&root, &args),
+        Task::Bench(args) => bench::bench(&root, &args),
         Task::Dist { profile } => dist::dist(&root, &profile),
     });
     match result {
