@@ -75,6 +75,13 @@ pub trait StreamWriter: Send {
         position: u64,
         len: usize,
     ) -> Poll<io::Result<usize>>;
+    /// While corked, the stream may hold back a packet that is not full, so that several writes share it (`TCP_CORK`).
+    ///
+    /// # Errors
+    /// Those of the socket.
+    fn set_corked(&mut self, _corked: bool) -> io::Result<()> {
+        Ok(())
+    }
 }
 
 /// Reads from a connection.

@@ -143,21 +143,39 @@ struct TcpReader {
 impl StreamReader for TcpReader {
     fn poll_read(&mut self, cx: &mut Context<'_>, into: &mut BytesMut) -> Poll<io::Result<usize>> {
         loop {
-            ready!(self.stream.poll_read_ready(cx))?;
+            if self.stream.poll_read_ready(cx)?.is_pending() {
+                if into.is_empty() {
+                    *into = BytesMut::new();
+                }
+                return Poll::Pending;
+            }
             // Reserve space only when there is something to read, so that an idle connection holds no buffer.
-            if into.capacity() - into.len() < READ_ROOM / 4 {
+            // A large buffer is filled first, because it is copied when it grows.
+            let least = if into.len() < READ_ROOM / 4 { READ_ROOM / 4 } else { 1 };
+            if into.capacity() - into.len() < least {
                 into.reserve(READ_ROOM);
             }
-            match self.stream.try_read_buf(&mut (&mut *into).limit(READ_MOST)) {
-                Err(error) if error.kind() == io::ErrorKind::WouldBlock => {
-                    if into.is_empty() {
-                        *into = BytesMut::new();
-                    }
-                }
+            match read_once(&self.stream, into) {
+                Err(error) if error.kind() == io::ErrorKind::WouldBlock => {}
                 outcome => return Poll::Ready(outcome),
             }
         }
     }
+}
+
+/// Reads into the spare capacity with one system call.
+fn read_once(stream: &TcpStream, into: &mut BytesMut) -> io::Result<usize> {
+    let room = (into.capacity() - into.len()).min(READ_MOST);
+    let mut outcome = Err(io::ErrorKind::WouldBlock.into());
+    // A short read has emptied the socket. Reporting `WouldBlock` to tokio saves the call that would find it empty.
+    let _ = stream.try_io(Interest::READABLE, || {
+        outcome = stream.try_read_buf(&mut into.limit(room));
+        match outcome {
+            Ok(count) if (1..room).contains(&count) => Err(io::ErrorKind::WouldBlock.into()),
+            _ => Ok(()),
+        }
+    });
+    outcome
 }
 
 struct TcpWriter {
@@ -209,6 +227,11 @@ impl StreamWriter for TcpWriter {
             }
         }
         self.poll_copy_file(cx, file, position, len)
+    }
+
+    #[cfg(target_os = "linux")]
+    fn set_corked(&mut self, corked: bool) -> io::Result<()> {
+        Ok(rustix::net::sockopt::set_tcp_cork(&*self.stream, corked)?)
     }
 }
 

@@ -195,6 +195,11 @@ async fn write_parts(
     outbound: &mut VecDeque<Bytes>,
     idle: &mut Idle,
 ) -> Result<(), End> {
+    // Otherwise the few bytes before and after each file would be packets of their own, and each would wake the peer.
+    let has_files = parts.iter().any(|part| matches!(part, ReplyPart::File { .. }));
+    if has_files {
+        writer.0.set_corked(true)?;
+    }
     for part in parts {
         match part {
             ReplyPart::Bytes(bytes) => outbound.push_back(bytes),
@@ -212,7 +217,11 @@ async fn write_parts(
             }
         }
     }
-    write_all(node, writer, outbound, idle).await
+    write_all(node, writer, outbound, idle).await?;
+    if has_files {
+        writer.0.set_corked(false)?;
+    }
+    Ok(())
 }
 
 async fn write_all(
