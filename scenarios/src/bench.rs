@@ -144,6 +144,7 @@ pub(crate) struct Share {
 pub(crate) fn beside_idle_partitions(count: u16) -> Share {
     let run = |idle| saturated(42, Duration::from_secs(20), None, idle, |client| Box::pin(client.produce()));
     let ((alone, alone_cpu), (beside, beside_cpu)) = (run(0), run(count));
+    assert!(alone > 0 && beside > 0, "a run failed: {alone} requests alone, {beside} beside {count} partitions");
     let requests = beside as f64 / alone as f64;
     Share { per_cpu_second: requests * alone_cpu.div_duration_f64(beside_cpu), per_simulated_second: requests }
 }
