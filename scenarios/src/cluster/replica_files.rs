@@ -83,7 +83,7 @@ fn last_stable(batches: &[BatchEnd], high_watermark: Offset) -> Option<Offset> {
 
 /// The offsets in the names of files with this suffix, in order.
 fn named(disk: &DiskSnapshot, folder: &str, suffix: &str) -> Vec<i64> {
-    let names = disk.files().filter_map(|(path, _)| path.strip_prefix(folder)?.strip_suffix(suffix)?.parse().ok());
+    let names = disk.names_after(folder).filter_map(|name| name.strip_suffix(suffix)?.parse().ok());
     let mut offsets: Vec<i64> = names.collect();
     offsets.sort_unstable();
     offsets

@@ -112,7 +112,7 @@ pub(crate) fn content_after_power_loss(
     for (index, (write, (from, end))) in writes.iter().zip(&extents).enumerate() {
         let content = match &write.what {
             What::Data { position, len, bytes, .. } => {
-                bytes.clone().unwrap_or_else(|| file.cache.read(*position, *len as usize))
+                bytes.as_deref().cloned().unwrap_or_else(|| file.cache.read(*position, *len as usize))
             }
             What::Length(_) => Bytes::new(),
         };

@@ -42,7 +42,6 @@ impl SimDisk {
             check(&mut state.tree, inode)?;
             let entry = state.tree.parent_and_name(path)?;
             let due = self.disk.due(state);
-            state.used = None;
             state.tree.remove(entry, due)?;
             state.tree.collect(self.disk.alarm.now(), false);
             Ok(())
@@ -106,7 +105,6 @@ impl Disk for SimDisk {
         self.act(|state| {
             let (from, to) = (state.tree.parent_and_name(from)?, state.tree.parent_and_name(to)?);
             let due = self.disk.due(state);
-            state.used = None;
             state.tree.rename(from, to, due)?;
             state.tree.collect(self.disk.alarm.now(), false);
             Ok(())
@@ -184,19 +182,21 @@ impl SimFile {
         }
     }
 
-    /// Writes as much of the buffers as possible. Returns an error if that is not everything.
-    fn put(&self, state: &mut State, mut position: u64, buffers: Vec<Bytes>) -> io::Result<()> {
+    /// Writes as much of the buffers as possible, by default at the end, and returns their position. Returns an error if that is
+    /// not everything.
+    fn put(&self, state: &mut State, position: Option<u64>, buffers: Vec<Bytes>) -> io::Result<u64> {
         if !self.writable {
             return Err(ErrorKind::PermissionDenied.into());
         }
         let len = state.tree.file(self.inode)?.data.cache.len();
+        let mut position = position.unwrap_or(len);
         if position > len {
             return Err(ErrorKind::InvalidInput.into());
         }
         let total: u64 = buffers.iter().map(|buffer| buffer.len() as u64).sum();
         let grows = (position + total).saturating_sub(len);
         let mut takes = total;
-        let mut outcome = Ok(());
+        let mut outcome = Ok(position);
         if self.disk.fails(state, "operations-failed", |fault| match fault {
             DiskFault::WriteError { ppm } => Some(*ppm),
             _ => None,
@@ -210,21 +210,17 @@ impl SimFile {
                 self.disk.count(id, "operations-failed", 1);
             }
         }
-        for mut buffer in buffers {
-            buffer.truncate(usize::try_from(takes).unwrap_or(usize::MAX));
-            takes -= buffer.len() as u64;
-            let due = self.disk.due(state);
-            let step = buffer.len() as u64;
-            state.tree.file(self.inode)?.data.write(position, buffer, due);
-            position += step;
-        }
         let now = self.disk.alarm.now();
-        let data = &mut state.tree.file(self.inode)?.data;
-        data.settle_due(now);
-        let grown = data.cache.len() - len;
-        if let Some(used) = &mut state.used {
-            *used += grown;
-        }
+        state.tree.change_file(self.inode, |data| {
+            for mut buffer in buffers {
+                buffer.truncate(usize::try_from(takes).unwrap_or(usize::MAX));
+                let step = buffer.len() as u64;
+                data.write(position, buffer, now + self.disk.config.write_back.draw(&mut state.rng));
+                takes -= step;
+                position += step;
+            }
+            data.settle_due(now);
+        })?;
         outcome
     }
 }
@@ -247,15 +243,11 @@ impl File for SimFile {
     }
 
     fn append(&self, buffers: Vec<Bytes>) -> Completion<u64> {
-        self.act(Operation::Change, |state| {
-            let position = state.tree.file(self.inode)?.data.cache.len();
-            self.put(state, position, buffers)?;
-            Ok(position)
-        })
+        self.act(Operation::Change, |state| self.put(state, None, buffers))
     }
 
     fn write_at(&self, position: u64, bytes: Bytes) -> Completion<()> {
-        self.act(Operation::Change, |state| self.put(state, position, vec![bytes]))
+        self.act(Operation::Change, |state| self.put(state, Some(position), vec![bytes]).map(drop))
     }
 
     fn truncate(&self, len: u64) -> Completion<()> {
@@ -269,11 +261,7 @@ impl File for SimFile {
                 return Err(ErrorKind::StorageFull.into());
             }
             let due = self.disk.due(state);
-            if len != before {
-                state.used = None;
-            }
-            state.tree.file(self.inode)?.data.set_len(len, due);
-            Ok(())
+            state.tree.change_file(self.inode, |data| data.set_len(len, due))
         })
     }
 

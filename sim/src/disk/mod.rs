@@ -84,16 +84,8 @@ pub(crate) struct State {
     faults: DiskFaults,
     /// Incremented by each power loss and wipe. Operations of an earlier generation have no effect.
     generation: u64,
-    /// The total size of all files. `None` if it must be computed again.
-    pub(crate) used: Option<u64>,
     /// When the last operation ends that a fault has slowed down.
     slow_until: SimTime,
-}
-
-impl State {
-    pub(crate) fn used(&mut self) -> u64 {
-        *self.used.get_or_insert_with(|| self.tree.used())
-    }
 }
 
 impl HostDisk {
@@ -110,7 +102,6 @@ impl HostDisk {
             rng: seed.stream(&format!("disk/{name}")),
             faults: DiskFaults::default(),
             generation: 0,
-            used: Some(0),
             slow_until: SimTime(0),
         };
         let name = name.to_owned();
@@ -127,8 +118,8 @@ impl HostDisk {
     }
 
     /// The free space in bytes.
-    fn free(&self, state: &mut State) -> u64 {
-        if state.faults.full().is_some() { 0 } else { self.config.capacity.saturating_sub(state.used()) }
+    fn free(&self, state: &State) -> u64 {
+        if state.faults.full().is_some() { 0 } else { self.config.capacity.saturating_sub(state.tree.used) }
     }
 
     /// Draws whether a fault makes this operation fail.
@@ -250,7 +241,6 @@ impl HostDisk {
         state.generation += 1;
         let mut rng = self.seed.stream(&format!("disk/{}/power-loss/{}", self.name, state.generation));
         let losses = state.tree.power_loss(self.alarm.now(), &mut rng);
-        state.used = None;
         let void = std::mem::take(&mut state.faults.stalled);
         drop(state);
         drop(void);
@@ -261,7 +251,6 @@ impl HostDisk {
     pub(crate) fn wipe(&self) {
         let mut state = lock(&self.state);
         state.generation += 1;
-        state.used = Some(0);
         let old = std::mem::replace(&mut state.tree, Tree::new());
         let void = std::mem::take(&mut state.faults.stalled);
         drop(state);
@@ -320,6 +309,11 @@ impl DiskSnapshot {
     /// All files in the order of their paths, with their lengths. Paths begin with a slash.
     pub fn files(&self) -> impl Iterator<Item = (&str, u64)> {
         self.0.iter().map(|(path, rope)| (path.as_str(), rope.len()))
+    }
+
+    /// The rest of each path that begins with `prefix`, in order.
+    pub fn names_after<'a>(&'a self, prefix: &'a str) -> impl Iterator<Item = &'a str> {
+        self.0.range(prefix.to_owned()..).map_while(move |(path, _)| path.strip_prefix(prefix))
     }
 
     /// The content of a file. `None` if it does not exist.

@@ -20,8 +20,8 @@ pub(crate) enum What {
     Data {
         position: u64,
         len: u64,
-        /// `None` if the page cache still contains these bytes unchanged.
-        bytes: Option<Bytes>,
+        /// `None` if the page cache still contains these bytes unchanged. That is the rule, so a box saves memory.
+        bytes: Option<Box<Bytes>>,
         /// A failed sync has marked this data clean. It never becomes durable, and later syncs do not report it.
         lost: bool,
     },
@@ -84,7 +84,7 @@ impl FileData {
         self.detach();
         let len = bytes.len() as u64;
         self.cache.write(position, bytes.clone());
-        self.push(due, What::Data { position, len, bytes: Some(bytes), lost: false });
+        self.push(due, What::Data { position, len, bytes: Some(Box::new(bytes)), lost: false });
     }
 
     pub(crate) fn set_len(&mut self, len: u64, due: SimTime) {
@@ -99,7 +99,7 @@ impl FileData {
     fn detach(&mut self) {
         for write in &mut self.dirty {
             if let What::Data { position, len, bytes: bytes @ None, .. } = &mut write.what {
-                *bytes = Some(self.cache.read(*position, *len as usize));
+                *bytes = Some(Box::new(self.cache.read(*position, *len as usize)));
             }
         }
         if let Durable::Prefix(len) = self.durable {
@@ -156,7 +156,7 @@ impl FileData {
                 *end = position + len;
             }
             (Durable::Own(disk), What::Data { position, len, bytes, .. }) => {
-                disk.write(position, bytes.unwrap_or_else(|| self.cache.read(position, len as usize)));
+                disk.write(position, bytes.map_or_else(|| self.cache.read(position, len as usize), |bytes| *bytes));
             }
             (Durable::Own(disk), What::Length(len)) => disk.set_len(len),
             (Durable::Prefix(_), What::Length(_)) => unreachable!("a change of length detaches"),

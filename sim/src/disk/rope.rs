@@ -5,8 +5,8 @@ use bytes::{Bytes, BytesMut};
 /// Buffers of at least this size are kept without copying. Smaller ones are copied together, because a small slice
 /// could keep a large buffer in memory.
 const KEEP_FROM: usize = 4096;
-/// The size at which copied bytes become a chunk.
-const CHUNK: usize = 64 * 1024;
+/// The largest chunk of copied bytes.
+const CHUNK: usize = 16 * 1024;
 
 /// Bytes that can be appended without copying existing ones, and read without copying within one chunk.
 #[derive(Clone, Default)]
@@ -30,10 +30,11 @@ impl Rope {
             self.tail_at += bytes.len() as u64;
             self.chunks.push((self.tail_at - bytes.len() as u64, bytes));
         } else {
-            self.tail.extend_from_slice(&bytes);
-            if self.tail.len() >= CHUNK {
+            if self.tail.len() + bytes.len() > CHUNK {
                 self.seal();
+                self.tail.reserve_exact(CHUNK);
             }
+            self.tail.extend_from_slice(&bytes);
         }
     }
 
@@ -51,21 +52,23 @@ impl Rope {
         self.chunks.partition_point(|(at, _)| *at <= position) - 1
     }
 
+    /// The beginning of `from..end`, up to the end of its chunk. The range must be within the rope, and not empty.
+    fn piece(&self, from: u64, end: u64) -> Bytes {
+        if from >= self.tail_at {
+            return Bytes::copy_from_slice(&self.tail[(from - self.tail_at) as usize..(end - self.tail_at) as usize]);
+        }
+        let (at, chunk) = &self.chunks[self.chunk_at(from)];
+        chunk.slice((from - at) as usize..chunk.len().min((end - at) as usize))
+    }
+
     /// The slices that make up `from..end`.
     fn pieces(&self, from: u64, end: u64) -> Vec<Bytes> {
         let (mut position, end) = (from, end.min(self.len()));
         let mut pieces = Vec::new();
         while position < end {
-            if position >= self.tail_at {
-                let (a, b) = ((position - self.tail_at) as usize, (end - self.tail_at) as usize);
-                pieces.push(Bytes::copy_from_slice(&self.tail[a..b]));
-                break;
-            }
-            let (at, chunk) = &self.chunks[self.chunk_at(position)];
-            let a = (position - at) as usize;
-            let b = chunk.len().min((end - at) as usize);
-            pieces.push(chunk.slice(a..b));
-            position = at + b as u64;
+            let piece = self.piece(position, end);
+            position += piece.len() as u64;
+            pieces.push(piece);
         }
         pieces
     }
@@ -75,6 +78,9 @@ impl Rope {
         let end = position.saturating_add(len as u64).min(self.len());
         if position >= end {
             return Bytes::new();
+        }
+        if position >= self.tail_at {
+            return self.piece(position, end);
         }
         let mut pieces = self.pieces(position, end);
         if pieces.len() == 1 {

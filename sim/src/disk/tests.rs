@@ -2,6 +2,7 @@
 
 use super::crash::{Losses, SECTOR, content_after_power_loss};
 use super::page_cache::FileData;
+use super::tree::Tree;
 use crate::seed::Seed;
 use crate::time::SimTime;
 use bytes::Bytes;
@@ -217,4 +218,26 @@ fn an_append_only_file_is_not_kept_twice() {
         file.settle_due(SimTime(n));
     }
     assert_eq!((file.durable_len(), file.dirty.len()), (100_000, 0));
+}
+
+proptest! {
+    #[test]
+    fn the_used_space_is_that_of_the_files_with_names(steps in prop::collection::vec((0..9, 0..5_usize, 0..5_usize), 1..80)) {
+        let paths = ["/a", "/b", "/d/a", "/d/b", "/d"].map(std::path::Path::new);
+        let (mut tree, mut files, mut rng) = (Tree::new(), Vec::new(), Seed(1).stream("disk"));
+        let due = SimTime::from_secs(1);
+        for (step, a, b) in steps {
+            tree.create_dir_all(paths[4], due).unwrap();
+            let [one, other] = [a, b].map(|at| tree.parent_and_name(paths[at]).unwrap());
+            match step {
+                0..3 if tree.find(paths[a]).is_err() => files.push(tree.create_file(one, due).unwrap()),
+                3 if a < 4 => drop(tree.rename(one, other, due)),
+                4 => drop(tree.remove(one, due)),
+                5 => _ = tree.power_loss(SimTime(0), &mut rng),
+                _ => _ = files.iter().rev().nth(a).map(|file| tree.change_file(*file, |data| data.set_len(b as u64, due))),
+            }
+            let used: u64 = tree.files().iter().map(|(_, file)| tree.file(*file).unwrap().data.cache.len()).sum();
+            prop_assert_eq!(tree.used, used);
+        }
+    }
 }

@@ -4,6 +4,7 @@ use super::crash::{Losses, content_after_power_loss, draw_prefix};
 use super::page_cache::FileData;
 use crate::time::SimTime;
 use rand_chacha::ChaCha8Rng;
+use std::borrow::Cow;
 use std::collections::{BTreeMap, VecDeque};
 use std::io::{self, ErrorKind};
 use std::path::{Component, Path};
@@ -88,6 +89,8 @@ pub(crate) struct FileNode {
     pub(crate) data: FileData,
     /// The number of open handles, from any incarnation.
     pub(crate) handles: u32,
+    /// A removed file does not count as used space, even while it is open.
+    has_name: bool,
 }
 
 /// The file system of a host.
@@ -95,17 +98,19 @@ pub(crate) struct Tree {
     pub(crate) inodes: BTreeMap<InodeId, Inode>,
     next: InodeId,
     /// The number of names that were removed or replaced since the last call of `collect`.
-    removed: u32,
+    removed: usize,
+    /// The total size of all files that have a name.
+    pub(crate) used: u64,
 }
 
 /// The parent directory and the name of a path.
 pub(crate) type ParentAndName = (InodeId, String);
 
-fn names(path: &Path) -> Vec<String> {
+fn names(path: &Path) -> Vec<Cow<'_, str>> {
     let mut names = Vec::new();
     for component in path.components() {
         match component {
-            Component::Normal(name) => names.push(name.to_string_lossy().into_owned()),
+            Component::Normal(name) => names.push(name.to_string_lossy()),
             Component::ParentDir => drop(names.pop()),
             Component::RootDir | Component::CurDir | Component::Prefix(_) => {}
         }
@@ -115,7 +120,7 @@ fn names(path: &Path) -> Vec<String> {
 
 impl Tree {
     pub(crate) fn new() -> Self {
-        Tree { inodes: BTreeMap::from([(ROOT, Inode::Dir(Dir::new()))]), next: 1, removed: 0 }
+        Tree { inodes: BTreeMap::from([(ROOT, Inode::Dir(Dir::new()))]), next: 1, removed: 0, used: 0 }
     }
 
     pub(crate) fn dir(&mut self, inode: InodeId) -> io::Result<&mut Dir> {
@@ -134,10 +139,10 @@ impl Tree {
         }
     }
 
-    fn walk(&mut self, names: &[String]) -> io::Result<InodeId> {
+    fn walk(&mut self, names: &[Cow<'_, str>]) -> io::Result<InodeId> {
         let mut at = ROOT;
         for name in names {
-            at = *self.dir(at)?.entries.get(name).ok_or(ErrorKind::NotFound)?;
+            at = *self.dir(at)?.entries.get(&**name).ok_or(ErrorKind::NotFound)?;
         }
         Ok(at)
     }
@@ -152,7 +157,7 @@ impl Tree {
         let last = names.pop().ok_or(ErrorKind::InvalidInput)?;
         let parent = self.walk(&names)?;
         self.dir(parent)?;
-        Ok((parent, last))
+        Ok((parent, last.into_owned()))
     }
 
     fn add(&mut self, (parent, name): ParentAndName, inode: Inode, due: SimTime) -> io::Result<InodeId> {
@@ -164,15 +169,15 @@ impl Tree {
     }
 
     pub(crate) fn create_file(&mut self, entry: ParentAndName, due: SimTime) -> io::Result<InodeId> {
-        self.add(entry, Inode::File(FileNode { data: FileData::empty(), handles: 0 }), due)
+        self.add(entry, Inode::File(FileNode { data: FileData::empty(), handles: 0, has_name: true }), due)
     }
 
     pub(crate) fn create_dir_all(&mut self, path: &Path, due: SimTime) -> io::Result<()> {
         let mut at = ROOT;
         for name in names(path) {
-            at = match self.dir(at)?.entries.get(&name) {
+            at = match self.dir(at)?.entries.get(&*name) {
                 Some(inode) => *inode,
-                None => self.add((at, name), Inode::Dir(Dir::new()), due)?,
+                None => self.add((at, name.into_owned()), Inode::Dir(Dir::new()), due)?,
             };
             self.dir(at)?;
         }
@@ -194,7 +199,7 @@ impl Tree {
                 Inode::File(_) if moves_dir => return Err(ErrorKind::NotADirectory.into()),
                 _ => {}
             }
-            self.removed += 1;
+            self.unlink(replaced);
         }
         if from.0 == to.0 {
             self.dir(from.0)?.change(due, vec![(from.1, None), (to.1, Some(moved))]);
@@ -212,8 +217,10 @@ impl Tree {
     }
 
     pub(crate) fn remove(&mut self, (parent, name): ParentAndName, due: SimTime) -> io::Result<()> {
-        self.dir(parent)?.change(due, vec![(name, None)]);
-        self.removed += 1;
+        let dir = self.dir(parent)?;
+        let inode = *dir.entries.get(&name).ok_or(ErrorKind::NotFound)?;
+        dir.change(due, vec![(name, None)]);
+        self.unlink(inode);
         Ok(())
     }
 
@@ -233,23 +240,38 @@ impl Tree {
         found
     }
 
-    /// The total size of all files.
-    pub(crate) fn used(&self) -> u64 {
-        let mut used = 0;
-        let mut open = vec![ROOT];
+    /// Frees the space of a file or a whole directory that has lost its name.
+    fn unlink(&mut self, inode: InodeId) {
+        self.removed += 1;
+        let mut open = vec![inode];
         while let Some(inode) = open.pop() {
-            match self.inodes.get(&inode) {
+            match self.inodes.get_mut(&inode) {
                 Some(Inode::Dir(dir)) => open.extend(dir.entries.values()),
-                Some(Inode::File(file)) => used += file.data.cache.len(),
+                Some(Inode::File(file)) => {
+                    file.has_name = false;
+                    self.used -= file.data.cache.len();
+                }
                 None => {}
             }
         }
-        used
+    }
+
+    /// Changes the content of a file, and counts the space that it takes.
+    pub(crate) fn change_file(&mut self, inode: InodeId, change: impl FnOnce(&mut FileData)) -> io::Result<()> {
+        let file = self.file(inode)?;
+        let before = file.data.cache.len();
+        change(&mut file.data);
+        let after = file.data.cache.len();
+        if file.has_name {
+            self.used = self.used - before + after;
+        }
+        Ok(())
     }
 
     /// Removes files and directories that are not reachable through a name, a pending change or an open handle.
     pub(crate) fn collect(&mut self, now: SimTime, at_once: bool) {
-        if self.removed < 64 && !at_once {
+        // This visits every inode, so a large tree waits for more removals.
+        if self.removed < (self.inodes.len() / 8).max(64) && !at_once {
             return;
         }
         self.removed = 0;
@@ -277,11 +299,13 @@ impl Tree {
                 Inode::File(file) => {
                     let content = content_after_power_loss(&mut file.data, now, rng, &mut losses);
                     file.data = FileData::found(content);
-                    file.handles = 0;
+                    (file.handles, file.has_name) = (0, true);
                 }
             }
         }
         self.collect(now, true);
+        let len = |inode: &Inode| if let Inode::File(file) = inode { file.data.cache.len() } else { 0 };
+        self.used = self.inodes.values().map(len).sum();
         losses
     }
 }
