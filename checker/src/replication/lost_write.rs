@@ -99,7 +99,7 @@ impl Write<'_> {
         if let Some(furthest) = self.furthest {
             return Some(furthest).filter(|at| offset < self.index.poll(*at).1.next_position);
         }
-        let acked = self.index.op(self.at).returned?;
+        let acked = self.index.ended(self.at)?;
         let passed = |at: &&u32| {
             let (op, poll) = self.index.poll(**at);
             op.invoked > acked && poll.position <= offset && offset < poll.next_position

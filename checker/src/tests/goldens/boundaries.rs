@@ -254,6 +254,9 @@ fn operations_that_meet_in_one_instant_are_ordered_only_within_a_session() {
         ];
         let found = cases.map(|(check, story, then)| (check, refuses(check, &at_once(story, session, then), &ctx())));
         assert!(found.iter().all(|(_, is_refused)| *is_refused == (session == 5)), "session {session}: {found:?}");
+        let skipped = at_once(first(append(1, 0)), session, read(0, 0, 1, &[], false));
+        let without_final_reads = Context { final_reads_reached_end: [].into(), ..ctx() };
+        assert_eq!(refuses("lost-write", &skipped, &without_final_reads), session == 5);
     }
 }
 
