@@ -116,8 +116,23 @@ pub fn write_history(history: &History) -> String {
 #[must_use]
 pub fn write_recording(context: &Context, history: &History) -> String {
     let mut text = Vec::new();
+    write_recording_to(context, history, &mut text).expect("plain data becomes JSON");
+    String::from_utf8(text).expect("JSON is UTF-8")
+}
+
+/// The same, without holding the whole text in memory.
+///
+/// # Errors
+/// Those of `file`.
+pub fn write_recording_to(context: &Context, history: &History, file: &mut dyn std::io::Write) -> std::io::Result<()> {
+    let mut text = Vec::new();
     write_line(&ContextLine { context: context.clone() }, &mut text);
-    String::from_utf8(text).expect("JSON is UTF-8") + &write_history(history)
+    for ops in history.ops.chunks(128) {
+        file.write_all(&text)?;
+        text.clear();
+        ops.iter().for_each(|op| write_line(op, &mut text));
+    }
+    file.write_all(&text)
 }
 
 fn write_line(value: &impl Serialize, text: &mut Vec<u8>) {

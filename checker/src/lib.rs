@@ -67,7 +67,7 @@ pub use history::{
     InitProducer, Isolation, MetadataRead, Op, OpId, OpKind, Outcome, PartitionRead, Poll, ProducerIdRequest, Read,
     Revoke, Send, SessionId, SimTime, TailRead, TopicAsk, TopicRequest, ValueId,
 };
-pub use jsonl::{read_history, read_recording, write_history, write_recording};
+pub use jsonl::{read_history, read_recording, write_history, write_recording, write_recording_to};
 pub use judge::{judge, judge_log};
 pub use ledger::{LedgerEntry, Lost, Reason};
 pub use observed::WhiteBox;

@@ -25,11 +25,11 @@ pub(super) struct Tape {
     texts: Texts,
     topics: Topics,
     /// Microseconds.
-    at: Vec<i64>,
+    at: Values,
     /// The index of the node or client.
-    who: Vec<i64>,
+    who: Values,
     /// The index of the table. An event is the next row of its table.
-    kind: Vec<i64>,
+    kind: Values,
 }
 
 /// All events of one kind.
@@ -46,7 +46,7 @@ struct Column {
     field: &'static str,
     content: Content,
     /// One value for each row; in a list, one for each element of all rows.
-    values: Vec<i64>,
+    values: Values,
     /// In a list: the number of elements of all rows so far.
     elements: usize,
 }
@@ -137,27 +137,27 @@ impl Tape {
     pub(super) fn finish(self) -> std::io::Result<(Value, Vec<u8>)> {
         let mut bytes = Vec::new();
         for values in [&self.at, &self.who, &self.kind] {
-            put_all(&mut bytes, values);
+            bytes.extend_from_slice(&values.bytes);
         }
         let mut tables = Vec::new();
         for table in &self.tables {
             let mut columns = Vec::new();
-            for column in table.columns.iter().filter(|column| !column.values.is_empty()) {
-                put_all(&mut bytes, &column.values);
-                columns.push(json!([table.path(column), column.content.name(), column.values.len()]));
+            for column in table.columns.iter().filter(|column| column.values.len > 0) {
+                bytes.extend_from_slice(&column.values.bytes);
+                columns.push(json!([table.path(column), column.content.name(), column.values.len]));
             }
             tables.push(json!({ "kind": table.kind, "rows": table.rows, "columns": columns }));
         }
         let mut zip = flate2::write::GzEncoder::new(Vec::new(), flate2::Compression::new(6));
         zip.write_all(&bytes)?;
-        Ok((json!({ "events": self.at.len(), "tables": tables, "texts": self.texts.list }), zip.finish()?))
+        Ok((json!({ "events": self.at.len, "tables": tables, "texts": self.texts.list }), zip.finish()?))
     }
 
     fn table(&mut self, kind: &'static str) -> usize {
         if let Some(table) = self.tables.iter().position(|table| table.kind == kind) {
             return table;
         }
-        let event = Column { parent: 0, field: "", content: Content::Number, values: Vec::new(), elements: 0 };
+        let event = Column { parent: 0, field: "", content: Content::Number, values: Values::default(), elements: 0 };
         self.tables.push(Table { kind, rows: 0, columns: vec![event] });
         self.tables.len() - 1
     }
@@ -170,7 +170,7 @@ impl Table {
         if let Some(index) = known {
             return index + 1;
         }
-        self.columns.push(Column { parent, field, content: Content::Number, values: Vec::new(), elements: 0 });
+        self.columns.push(Column { parent, field, content: Content::Number, values: Values::default(), elements: 0 });
         self.columns.len() - 1
     }
 
@@ -185,7 +185,8 @@ impl Table {
 
 impl Column {
     fn put(&mut self, row: usize, value: i64) {
-        self.values.resize(row, MISSING);
+        debug_assert!(self.values.len <= row, "a row has two fields named {}", self.field);
+        (self.values.len..row).for_each(|_| self.values.push(MISSING));
         self.values.push(value);
     }
 }
@@ -202,17 +203,23 @@ impl Content {
     }
 }
 
-/// Writes differences with seven bits in each byte; small ones take one byte.
-fn put_all(bytes: &mut Vec<u8>, values: &[i64]) {
-    let mut before = 0_i64;
-    for value in values {
-        let difference = value.wrapping_sub(before);
-        before = *value;
+/// Numbers as differences with seven bits in each byte; small ones take one byte.
+#[derive(Default)]
+struct Values {
+    bytes: Vec<u8>,
+    len: usize,
+    last: i64,
+}
+
+impl Values {
+    fn push(&mut self, value: i64) {
+        let difference = value.wrapping_sub(self.last);
+        (self.len, self.last) = (self.len + 1, value);
         let mut rest = ((difference << 1) ^ (difference >> 63)) as u64;
         while rest >= 0x80 {
-            bytes.push(rest as u8 | 0x80);
+            self.bytes.push(rest as u8 | 0x80);
             rest >>= 7;
         }
-        bytes.push(rest as u8);
+        self.bytes.push(rest as u8);
     }
 }

@@ -26,7 +26,7 @@ pub(super) fn judge(
     evidence.context.sessions = evidence.recorder.names(&history);
     if let Some(file) = &options.history {
         let folder = file.parent().map_or(Ok(()), std::fs::create_dir_all);
-        let write = |()| std::fs::write(file, checker::write_recording(&evidence.context, &history));
+        let write = |()| checker::write_recording_to(&evidence.context, &history, &mut std::fs::File::create(file)?);
         if let Err(error) = folder.and_then(write) {
             eprintln!("trial: {}: {error}", file.display());
         }
