@@ -7,7 +7,6 @@ use crate::registry::{CHECKS, CheckInfo, Evidence};
 use crate::verdict::{CheckOutcome, CheckResult, KafkaCheckResult};
 use broker_types::{NodeId, TopicIdPartition};
 use checker_histories::Proof;
-use std::collections::BTreeMap;
 
 /// The node that reported an observation, and when. Carries the context of the run, which has the names for the evidence.
 #[derive(Clone, Copy)]
@@ -38,17 +37,18 @@ impl Source<'_> {
 /// One result for each check of one kind of evidence.
 #[derive(Clone, Debug)]
 pub(crate) struct Findings {
-    results: BTreeMap<&'static str, CheckResult>,
+    /// In the order of [`CHECKS`].
+    results: Vec<Option<CheckResult>>,
 }
 
 impl Findings {
     pub(crate) fn of(evidence: Evidence) -> Self {
-        let checks = CHECKS.iter().filter(|check| check.evidence == evidence);
-        Findings { results: checks.map(|check| (check.id, CheckResult::of(check))).collect() }
+        let results = CHECKS.iter().map(|check| (check.evidence == evidence).then(|| CheckResult::of(check)));
+        Findings { results: results.collect() }
     }
 
     fn get(&mut self, check: &'static CheckInfo) -> &mut CheckResult {
-        self.results.entry(check.id).or_insert_with(|| CheckResult::of(check))
+        self.results[check.position].get_or_insert_with(|| CheckResult::of(check))
     }
 
     /// The precondition of `check` held `times` more.
@@ -101,8 +101,6 @@ impl Findings {
     }
 
     pub(crate) fn into_results(self) -> Vec<CheckResult> {
-        let mut results: Vec<CheckResult> = self.results.into_values().collect();
-        crate::registry::sort(&mut results);
-        results
+        self.results.into_iter().flatten().collect()
     }
 }

@@ -22,10 +22,11 @@ use crate::queries::Queries;
 use crate::registry::{Evidence, LOG_MATCHING, METADATA_LOG_MATCHING};
 use crate::replication::cleanup;
 use crate::replication::deposed::Deposed;
+use crate::replication::partitions::Partitions;
 use crate::replication::quorum::Quorum;
 use crate::replication::replica_set::ReplicaSet;
 use crate::stability::Stability;
-use crate::timeouts::{Timeouts, find_home};
+use crate::timeouts::Timeouts;
 use crate::transactions::Transactions;
 use crate::verdict::CheckResult;
 use broker_types::observation::{
@@ -60,41 +61,6 @@ pub struct WhiteBox {
     retries: Vec<LedgerEntry>,
     /// The time of the latest observation.
     latest: SimTime,
-}
-
-/// The replicas of all partitions.
-#[derive(Clone, Debug, Default)]
-struct Partitions {
-    positions: BTreeMap<TopicIdPartition, usize>,
-    sets: Vec<ReplicaSet>,
-    /// The partition looked up last: observations come in bursts.
-    latest: Option<(TopicIdPartition, usize)>,
-    /// Batches remembered, over all partitions.
-    batches: usize,
-    is_over_budget: bool,
-}
-
-impl Partitions {
-    fn get(&mut self, id: TopicIdPartition) -> &mut ReplicaSet {
-        let at = match self.latest {
-            Some((latest, at)) if latest == id => at,
-            _ => *self.positions.entry(id).or_insert_with(|| {
-                self.sets.push(ReplicaSet::new(id, !self.is_over_budget));
-                self.sets.len() - 1
-            }),
-        };
-        self.latest = Some((id, at));
-        &mut self.sets[at]
-    }
-
-    /// One more batch is remembered. Forgets all of them if there are more than `most`.
-    fn count_batch(&mut self, most: usize) {
-        self.batches += 1;
-        if self.batches > most && !self.is_over_budget {
-            self.is_over_budget = true;
-            self.sets.iter_mut().for_each(ReplicaSet::forget_batches);
-        }
-    }
 }
 
 impl WhiteBox {
@@ -138,7 +104,7 @@ impl WhiteBox {
     /// Checks what `node` reported. Its `incarnation` increases with every start.
     pub fn observe(&mut self, at: SimTime, node: NodeId, incarnation: u32, fact: &Observation) {
         self.latest = at;
-        self.timeouts.check(&self.ctx, &self.surroundings, &self.partitions.sets, at, &mut self.findings);
+        self.timeouts.check(&self.ctx, &self.surroundings, &self.partitions, at, &mut self.findings);
         self.note_fencing(at, fact);
         self.fencing.observe(at, fact);
         self.queries.observe(at, node, &self.coordinator_losses, fact);
@@ -159,7 +125,7 @@ impl WhiteBox {
         let (out, partitions) = (&mut self.findings, &mut self.partitions);
         self.stability.observe(source, fact);
         self.deposed.observe(source, out, self.surroundings.conditions(), fact);
-        self.timeouts.observe(source, &partitions.sets, &self.coordinator_losses, fact);
+        self.timeouts.observe(source, partitions, &self.coordinator_losses, fact);
         match fact {
             Observation::Appended(fact) => self.appended(at, node, incarnation, fact),
             Observation::HighWatermark(fact) => {
@@ -312,6 +278,7 @@ impl WhiteBox {
             set.registered(at, fact);
             set.progressed(&self.ctx, &self.surroundings, at, &mut self.findings);
             if let Some(kind) = set.coordinator {
+                self.partitions.homes.entry((kind, fact.partition.partition)).or_insert(fact.partition);
                 self.coordinator_losses.partition_exists((kind, fact.partition.partition));
             }
             if fact.unclean {
@@ -364,8 +331,7 @@ impl WhiteBox {
     /// Checks what a client received.
     pub fn received(&mut self, call: Call, received: &Received) {
         let (ctx, out) = (&self.ctx, &mut self.findings);
-        let home =
-            |group: &str| find_home(&self.partitions.sets, self.coordinator_losses.home(CoordinatorKind::Group, group));
+        let home = |group: &str| self.partitions.home(self.coordinator_losses.home(CoordinatorKind::Group, group));
         match received {
             Received::Records(fetched) => {
                 self.stability.fetched(ctx, out, call, fetched);
@@ -465,7 +431,7 @@ impl WhiteBox {
             }
             ClientRole::Member(_) => return false,
         };
-        find_home(&self.partitions.sets, home).is_some_and(|set| {
+        self.partitions.home(home).is_some_and(|set| {
             let (from, to) = (failure.since, failure.at);
             set.terms.had_deposed_leader(from, to) || is_deletion && set.terms.changed_leader(from, to)
         })

@@ -27,6 +27,8 @@ pub struct CheckInfo {
     pub evidence: Evidence,
     /// A finding is a loss of records.
     pub is_loss: bool,
+    /// Its index in [`CHECKS`].
+    pub(crate) position: usize,
 }
 
 impl CheckInfo {
@@ -41,6 +43,8 @@ macro_rules! checks {
     (@is_loss) => { false };
     (@is_loss loss) => { true };
     ($($constant:ident = $evidence:ident $id:literal $($loss:ident)?, $failure:literal, $guarantee:literal, $source:literal;)*) => {
+        #[allow(non_camel_case_types, clippy::upper_case_acronyms)]
+        enum Position { $($constant),* }
         $(pub(crate) const $constant: &CheckInfo = &CheckInfo {
             id: $id,
             failure: $failure,
@@ -48,6 +52,7 @@ macro_rules! checks {
             source: $source,
             evidence: Evidence::$evidence,
             is_loss: checks!(@is_loss $($loss)?),
+            position: Position::$constant as usize,
         };)*
         /// All checks: those of the history, of observations, and of the end.
         pub const CHECKS: &[CheckInfo] = &[$(*$constant),*];
@@ -509,7 +514,7 @@ checks! {
 
 /// Puts results into the order of [`CHECKS`].
 pub(crate) fn sort(results: &mut [CheckResult]) {
-    results.sort_by_key(|result| CHECKS.iter().position(|check| check.id == result.id));
+    results.sort_by_cached_key(|result| CHECKS.iter().position(|check| check.id == result.id));
 }
 
 #[cfg(test)]

@@ -22,6 +22,8 @@ pub(crate) struct Deposed {
     /// The voters that act as leaders: the epoch, and since when each has worked next to a successor.
     voters: BTreeMap<NodeId, (LeaderEpoch, Option<SimTime>)>,
     newest_quorum_epoch: LeaderEpoch,
+    /// False only if all of `voters` have the newest epoch.
+    may_have_deposed_voter: bool,
     /// The highest high watermark of the metadata log.
     committed: Offset,
     brokers: BTreeMap<NodeId, BTreeMap<TopicIdPartition, Replaced>>,
@@ -54,6 +56,7 @@ impl Deposed {
             Observation::QuorumLeader(fact) => {
                 out.opportunity(DEPOSED_LEADER, u64::from(self.newest_quorum_epoch > LeaderEpoch(0)));
                 self.voters.insert(node, (fact.epoch, None));
+                self.may_have_deposed_voter = true;
                 self.newest_quorum_epoch = self.newest_quorum_epoch.max(fact.epoch);
             }
             Observation::QuorumResigned(_) | Observation::QuorumEpoch(_) => {
@@ -130,7 +133,7 @@ impl Deposed {
 
     /// `now` has held since the last call.
     pub(crate) fn check_voters(&mut self, ctx: &Context, out: &mut Findings, now: &Conditions, at: SimTime) {
-        let Some(timeout) = ctx.quorum_fetch_timeout else { return };
+        let Some(timeout) = ctx.quorum_fetch_timeout.filter(|_| self.may_have_deposed_voter) else { return };
         let newest = self.newest_quorum_epoch;
         self.voters.retain(|node, (epoch, since)| {
             *since = (*epoch < newest && now.can_write(*node, true)).then(|| since.unwrap_or(at));
@@ -146,5 +149,6 @@ impl Deposed {
             });
             false
         });
+        self.may_have_deposed_voter = self.voters.values().any(|(epoch, _)| *epoch < newest);
     }
 }

@@ -4,5 +4,6 @@ pub(crate) mod cleanup;
 pub(crate) mod deposed;
 pub(crate) mod log_model;
 pub(crate) mod lost_write;
+pub(crate) mod partitions;
 pub(crate) mod quorum;
 pub(crate) mod replica_set;

@@ -66,9 +66,8 @@ impl TransactionLog {
             if let Some(first) = self.open.remove(&producer) {
                 self.close(Span { producer, first, end: End::Marker(batch.base, batch.leader_epoch) });
             }
-        } else {
-            let first = *self.open.entry(producer).or_insert(batch.base);
-            self.ends.insert((producer, first), End::Open);
+        } else if *self.open.entry(producer).or_insert(batch.base) == batch.base {
+            self.ends.insert((producer, batch.base), End::Open);
         }
     }
 

@@ -31,8 +31,10 @@ struct Partition {
 
 impl Stability {
     pub(crate) fn observe(&mut self, Source { ctx, at, node, .. }: Source<'_>, fact: &Observation) {
-        if let Observation::TopicDeleted(fact) = fact {
-            self.offsets.deleted_topics.extend(ctx.topics.get(&fact.topic).cloned());
+        match fact {
+            Observation::TopicDeleted(fact) => self.offsets.deleted_topics.extend(ctx.topics.get(&fact.topic).cloned()),
+            Observation::Acknowledged(_) => return,
+            _ => {}
         }
         let Some(id) = fact.partition().filter(|id| *id != TopicIdPartition::METADATA) else { return };
         let Partition { logs, decisions } = self.partitions.entry(id).or_default();

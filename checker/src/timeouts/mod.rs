@@ -13,6 +13,7 @@ use crate::coordinator_losses::CoordinatorLosses;
 use crate::findings::{Findings, Source};
 use crate::history::SimTime;
 use crate::registry::CheckInfo;
+use crate::replication::partitions::Partitions;
 use crate::replication::replica_set::ReplicaSet;
 use broker_types::{CoordinatorKind, GroupId, LeaderEpoch, NodeId, Observation, TransactionalId};
 use groups::{Group, Requests};
@@ -108,16 +109,11 @@ impl Coordinator {
     }
 }
 
-/// The partition with the records of a coordinator.
-pub(crate) fn find_home(sets: &[ReplicaSet], (kind, partition): (CoordinatorKind, i32)) -> Option<&ReplicaSet> {
-    sets.iter().find(|set| set.coordinator == Some(kind) && set.id().partition == partition)
-}
-
 impl Timeouts {
     pub(crate) fn observe(
         &mut self,
         source: Source<'_>,
-        sets: &[ReplicaSet],
+        sets: &Partitions,
         homes: &CoordinatorLosses,
         fact: &Observation,
     ) {
@@ -127,7 +123,7 @@ impl Timeouts {
             Observation::CoordinatorLoaded(fact) => {
                 let (home, epoch) = ((fact.kind, fact.partition), fact.leader_epoch);
                 if self.coordinators.get(&home).is_none_or(|known| known.epoch <= epoch) {
-                    let may_lack_records = find_home(sets, home).is_none_or(|set| set.is_below_min_isr(ctx, node));
+                    let may_lack_records = sets.home(home).is_none_or(|set| set.is_below_min_isr(ctx, node));
                     let (groups, transactions, decided) = Default::default();
                     let new = Coordinator { node, epoch, watch: None, may_lack_records, groups, transactions, decided };
                     self.coordinators.insert(home, new);
@@ -221,7 +217,7 @@ impl Timeouts {
         &mut self,
         ctx: &Context,
         around: &Surroundings,
-        sets: &[ReplicaSet],
+        sets: &Partitions,
         at: SimTime,
         out: &mut Findings,
     ) {
@@ -230,7 +226,7 @@ impl Timeouts {
         }
         self.next_check = SimTime(at.0.saturating_add(INTERVAL_NS));
         for (home, coordinator) in &mut self.coordinators {
-            let Some(home) = find_home(sets, *home) else { continue };
+            let Some(home) = sets.home(*home) else { continue };
             coordinator.update_watch(ctx, around, home, at);
             let Some(watch) = coordinator.watch else { continue };
             coordinator.transactions.check(ctx, out, &watch, &self.transaction_timeouts, at);

@@ -6,6 +6,7 @@ use crate::context::Context;
 use crate::findings::Findings;
 use crate::history::SimTime;
 use crate::registry::TRANSACTION_TIMEOUT;
+use crate::replication::partitions::Partitions;
 use crate::replication::replica_set::ReplicaSet;
 use broker_types::observation::TransactionChanged;
 use broker_types::{LeaderEpoch, TopicIdPartition, TransactionState, TransactionalId};
@@ -75,7 +76,7 @@ impl DecidedTransactions {
         around: &Surroundings,
         out: &mut Findings,
         watch: &Watch,
-        (home, sets): (&ReplicaSet, &[ReplicaSet]),
+        (home, sets): (&ReplicaSet, &Partitions),
         at: SimTime,
     ) {
         // Partitions refuse the markers of a coordinator that has lost records.
@@ -83,7 +84,7 @@ impl DecidedTransactions {
             return;
         }
         self.0.retain(|id, (decided, partitions)| {
-            let mut own = sets.iter().filter(|set| partitions.contains(&set.id()));
+            let mut own = partitions.iter().filter_map(|id| sets.find(*id));
             let Some(calm) = own.try_fold(watch.since, |calm, set| Some(calm.max(set.commits_since(ctx, around)?)))
             else {
                 return true;
