@@ -14,6 +14,8 @@ use std::time::Duration;
 const FIRST_RESOLUTION: Duration = Duration::from_millis(10);
 /// Above this, merging more would leave too little to see.
 const LAST_RESOLUTION: Duration = Duration::from_secs(600);
+/// With this many observations, room for all others is reserved.
+const RESERVE_FROM: usize = 1024;
 
 /// The observations of a run, in order of time.
 #[derive(Clone, Debug, Default)]
@@ -28,6 +30,10 @@ pub struct Observations {
 impl Observations {
     /// Appends an observation. `limit` is the largest number that is kept.
     pub fn push(&mut self, one: Observed, limit: usize) {
+        if self.kept.len() == RESERVE_FROM {
+            // Reserved memory costs nothing until it is used, whereas growing copies everything. If this fails, the list grows.
+            let _ = self.kept.try_reserve_exact(limit.saturating_sub(RESERVE_FROM));
+        }
         if self.has_room(limit) {
             self.kept.push(one);
         } else {
@@ -79,36 +85,41 @@ fn is_frequent(fact: &Observation) -> bool {
 }
 
 /// Merges each observation of a batch into the next one of the same kind and subject, if both are in the same time slot.
-fn merged(observed: Vec<Observed>, slot: Duration) -> Vec<Observed> {
+fn merged(mut observed: Vec<Observed>, slot: Duration) -> Vec<Observed> {
     let slot_of = |at: Duration| at.as_nanos() / slot.as_nanos();
-    // The later observations by subject, as indexes in `kept`, which is in reverse order.
+    // The later observations by subject, as indexes.
     let mut later: BTreeMap<Subject, Vec<(Discriminant<Observation>, usize)>> = BTreeMap::new();
-    let mut kept: Vec<Observed> = Vec::new();
-    for one in observed.into_iter().rev() {
-        let subject = Subject::of(&one);
+    // Those that are kept gather at the end, from this index on.
+    let mut kept = observed.len();
+    for at in (0..observed.len()).rev() {
+        let (earlier, rest) = observed.split_at_mut(kept);
+        let one = &earlier[at];
+        let subject = Subject::of(one);
         if !is_frequent(&one.fact) {
             // A rare event, such as a truncation, stays between what happened before and after it.
             later.remove(&subject);
-            kept.push(one);
+            kept -= 1;
+            observed.swap(at, kept);
             continue;
         }
         let kind = discriminant(&one.fact);
         let known = later.entry(subject).or_default();
         let next = known.iter_mut().find(|(other, _)| *other == kind);
         if let Some((_, index)) = &next
-            && slot_of(kept[*index].at) == slot_of(one.at)
-            && absorb(&mut kept[*index].fact, &one.fact)
+            && slot_of(rest[*index - kept].at) == slot_of(one.at)
+            && absorb(&mut rest[*index - kept].fact, &one.fact)
         {
             continue;
         }
+        kept -= 1;
+        observed.swap(at, kept);
         match next {
-            Some((_, index)) => *index = kept.len(),
-            None => known.push((kind, kept.len())),
+            Some((_, index)) => *index = kept,
+            None => known.push((kind, kept)),
         }
-        kept.push(one);
     }
-    kept.reverse();
-    kept
+    observed.drain(..kept);
+    observed
 }
 
 /// Extends `later` to what `earlier` reported. Returns false if one observation cannot describe both.

@@ -17,6 +17,9 @@ use checker::{
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};
 
+/// Enough for most runs. Reserved memory costs nothing until it is used, whereas growing copies everything.
+const RESERVED_OPS: usize = 1 << 16;
+
 /// The history of a run. Clones write to the same history.
 #[derive(Clone, Default)]
 pub struct Recorder {
@@ -132,8 +135,12 @@ impl Recorder {
         kind: OpKind,
     ) -> OpId {
         self.with(|inner| {
-            let id = OpId(inner.history.ops.len() as u64);
-            inner.history.ops.push(Op { id, session, invoked, returned, outcome, kind });
+            let ops = &mut inner.history.ops;
+            if ops.is_empty() {
+                ops.reserve(RESERVED_OPS);
+            }
+            let id = OpId(ops.len() as u64);
+            ops.push(Op { id, session, invoked, returned, outcome, kind });
             id
         })
     }
@@ -345,14 +352,17 @@ pub fn polls_of(
     seeked: &[broker_types::TopicPartition],
     asked: impl Fn(broker_types::MonoTime) -> SimTime,
 ) -> Vec<(SimTime, Poll)> {
-    let mut polls = Vec::new();
+    let mut polls = Vec::with_capacity(polled.facts.len());
     let mut used: BTreeMap<&broker_types::TopicPartition, usize> = BTreeMap::new();
     for facts in &polled.facts {
         let Some(topic) = facts.topic_id else { continue };
-        let skip = used.entry(&facts.partition).or_default();
-        let of_partition = polled.records.iter().filter(|record| record.partition == facts.partition);
-        let records: Vec<Read> = of_partition.skip(*skip).take(facts.records).map(read_of).collect();
-        *skip += facts.records;
+        let mut records = Vec::with_capacity(facts.records);
+        if facts.records > 0 {
+            let skip = used.entry(&facts.partition).or_default();
+            let of_partition = polled.records.iter().filter(|record| record.partition == facts.partition);
+            records.extend(of_partition.skip(*skip).take(facts.records).map(read_of));
+            *skip += facts.records;
+        }
         let poll = Poll {
             partition: partition_of(topic, facts.partition.partition),
             position: facts.position_before,

@@ -58,19 +58,17 @@ impl Repeated {
             self.end(*key);
         }
         self.ends.sort_by_key(|(at, _)| *at);
-        let mut ends = self.ends.into_iter().peekable();
-        let mut merged = Vec::with_capacity(ops.len() + ends.len());
-        for (at, op) in std::mem::take(ops).into_iter().enumerate() {
-            while let Some((_, end)) = ends.next_if(|(before, _)| *before <= at) {
-                merged.push(end);
-            }
-            merged.push(op);
+        // The history is large, so this merges in place, from the back. The copies only make room.
+        let mut unmoved = ops.len();
+        ops.extend(self.ends.iter().map(|(_, end)| end.clone()));
+        for (earlier, (at, end)) in self.ends.into_iter().enumerate().rev() {
+            (at..unmoved).rev().for_each(|from| ops.swap(from, from + earlier + 1));
+            ops[at + earlier] = end;
+            unmoved = at;
         }
-        merged.extend(ends.map(|(_, end)| end));
-        for (id, op) in (0..).zip(&mut merged) {
+        for (id, op) in (0..).zip(ops) {
             op.id = OpId(id);
         }
-        *ops = merged;
     }
 }
 

@@ -2,6 +2,7 @@
 
 use bytes::{BufMut, Bytes, BytesMut};
 use checker::ValueId;
+use xxhash_rust::xxh3::{xxh3_64, xxh3_64_with_seed};
 
 /// The first bytes of every value that a workload creates.
 const MAGIC: u32 = 0x7472_6961;
@@ -37,10 +38,9 @@ pub fn digest<'a>(
     timestamp: i64,
     headers: impl Iterator<Item = (&'a [u8], Option<&'a [u8]>)>,
 ) -> u64 {
-    let mut hash = xxhash_rust::xxh3::Xxh3::new();
+    let mut hash = 0_u64;
     let mut part = |bytes: Option<&[u8]>| {
-        hash.update(&bytes.map_or(u64::MAX, |bytes| bytes.len() as u64).to_le_bytes());
-        hash.update(bytes.unwrap_or_default());
+        hash = xxh3_64_with_seed(&bytes.map_or(0, xxh3_64).to_le_bytes(), hash);
     };
     part(key);
     part(value);
@@ -49,5 +49,20 @@ pub fn digest<'a>(
         part(Some(key));
         part(value);
     }
-    hash.digest()
+    hash
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_digest_depends_on_each_part_and_its_place() {
+        let parts = [None, Some(&b""[..]), Some(b"a"), Some(b"aa")];
+        let digests = (0..256_usize).map(|n| {
+            let [key, value, header] = [n % 4, n / 4 % 4, n / 16 % 4].map(|at| parts[at]);
+            digest(key, value, n as i64 / 64, header.map(|name| (name, None)).into_iter())
+        });
+        assert_eq!(digests.collect::<std::collections::BTreeSet<_>>().len(), 256);
+    }
 }

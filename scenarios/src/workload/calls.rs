@@ -39,9 +39,9 @@ pub(super) fn listener(
             let mut sessions = sessions.lock().expect("a world has one thread");
             let session = sessions.entry(node).or_default();
             session.extend(positions.iter().copied());
-            *positions = session.clone().into_iter().collect();
+            *positions = session.iter().map(|(partition, offset)| (*partition, *offset)).collect();
         }
-        let rack = if let Request::Fetch(body) = request { body.rack_id.to_string() } else { String::new() };
+        let rack = if let Request::Fetch(body) = request { body.rack_id.as_str().to_owned() } else { String::new() };
         Some(Box::new(move |response: Option<&Response>| {
             let (scene, client_id) = &*client;
             // A client that stands still gets the response late. This is not the broker's fault.

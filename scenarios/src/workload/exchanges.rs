@@ -24,15 +24,14 @@ pub(super) fn convert(exchange: &Exchange<'_>, now: SimTime) -> checker::Exchang
 fn fetched(exchange: &Exchange<'_>) -> Option<Fetched> {
     let Some(Response::Fetch(response)) = exchange.response else { return None };
     let records = response.responses.iter().flat_map(|topic| &topic.partitions);
-    let records: Vec<_> =
-        records.filter_map(|one| one.records.as_ref().filter(|records| !records.is_empty())).collect();
+    let records = records.filter_map(|one| one.records.as_ref().filter(|records| !records.is_empty()));
     // A batch begins with its base offset and the length of what follows.
-    let first = records.first().and_then(|records| <[u8; 12]>::try_from(records.get(..12)?).ok());
+    let first = records.clone().next().and_then(|records| <[u8; 12]>::try_from(records.get(..12)?).ok());
     let first_batch = first.map_or(0, |[.., a, b, c, d]| 12 + u64::from(u32::from_be_bytes([a, b, c, d])));
     Some(Fetched {
-        bytes: records.iter().map(|records| records.len() as u64).sum(),
+        bytes: records.clone().map(|records| records.len() as u64).sum(),
         max_bytes: exchange.limits.max_bytes,
-        largest_partition: records.iter().map(|records| records.len() as u64).max().unwrap_or(0),
+        largest_partition: records.map(|records| records.len() as u64).max().unwrap_or(0),
         max_partition_bytes: exchange.limits.max_partition_bytes,
         first_batch,
     })

@@ -84,8 +84,9 @@ impl Scene {
         client.on_request(repeats::listener(self.clone()));
         let scene = self.clone();
         client.on_exchange(move |exchange| {
-            let began = consume::at_earliest(scene.now(), exchange.took);
-            let exchange = exchanges::convert(exchange, scene.now());
+            let now = scene.now();
+            let began = consume::at_earliest(now, exchange.took);
+            let exchange = exchanges::convert(exchange, now);
             // A client that stands still gets the response late. This is not the broker's fault.
             if !scene.shared.members.has_paused(scene.recorder.client().unwrap_or(&client_id), began) {
                 scene.shared.judge(|judge| judge.exchanged(&exchange));
