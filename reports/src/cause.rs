@@ -45,10 +45,12 @@ pub fn first_check(report: &RunReport) -> Option<&str> {
     first(report).map(|violation| violation.check.as_str())
 }
 
-/// What broke first, in one sentence; `None` if nothing was violated.
+/// What broke first, in one sentence; `None` if nothing was violated. It does not need the timeline.
 #[must_use]
 pub fn failure(report: &RunReport) -> Option<String> {
-    cause(report, false).map(|cause| cause.sentence)
+    let first = first(report)?;
+    let own = first.evidence.first().filter(|_| speaks_for_itself(first));
+    Some(own.map_or_else(|| sentence(report, first), |fact| capitalized(fact)))
 }
 
 /// The record that the first violation is about.

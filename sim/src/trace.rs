@@ -191,22 +191,27 @@ impl Ring {
         self.scratch.extend_from_slice(payload);
         self.hash = xxh3_128(&self.scratch);
 
+        if self.max_bytes > 0 {
+            self.keep(&header, payload);
+        }
+        self.events += 1;
+        if self.events.is_multiple_of(CHECKPOINT_EVERY) {
+            self.checkpoints.push(Checkpoint { events: self.events, at: self.last, hash: self.hash });
+        }
+    }
+
+    fn keep(&mut self, header: &[u8; HEADER], payload: &[u8]) {
         if self.blocks.back().is_none_or(|(_, block)| block.len() + HEADER + payload.len() > BLOCK_BYTES) {
             let capacity = BLOCK_BYTES.min(self.max_bytes).max(HEADER + payload.len());
             self.blocks.push_back((self.events, Vec::with_capacity(capacity)));
         }
         if let Some((_, block)) = self.blocks.back_mut() {
-            block.extend_from_slice(&header);
+            block.extend_from_slice(header);
             block.extend_from_slice(payload);
         }
         self.bytes += HEADER + payload.len();
         while self.bytes > self.max_bytes && self.blocks.len() > 1 {
             self.bytes -= self.blocks.pop_front().map_or(0, |(_, block)| block.len());
-        }
-
-        self.events += 1;
-        if self.events.is_multiple_of(CHECKPOINT_EVERY) {
-            self.checkpoints.push(Checkpoint { events: self.events, at: self.last, hash: self.hash });
         }
     }
 
@@ -317,6 +322,8 @@ mod tests {
         assert_eq!(some.iter().last(), all.iter().last());
         assert_eq!((some.fingerprint, &some.checkpoints), (all.fingerprint, &all.checkpoints));
         assert_eq!(all.checkpoints.len(), 20_000 / 1024);
+        let none = run(0);
+        assert_eq!((none.first_kept(), none.fingerprint, none.checkpoints), (20_000, all.fingerprint, all.checkpoints));
     }
 
     #[test]

@@ -109,6 +109,11 @@ impl Shared {
         self.with(|inner| act(&mut inner.view.awaited))
     }
 
+    /// See [`crate::run::Options::without_observations`].
+    pub(crate) fn keep_no_observations(&self) {
+        self.with(|inner| inner.view.without_observations = true);
+    }
+
     /// Takes the state of the cluster, after the run.
     #[must_use]
     pub fn take_view(&self) -> View {

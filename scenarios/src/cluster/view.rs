@@ -94,6 +94,10 @@ pub struct View {
     pub events_dropped: u64,
     /// All observations, in order of time.
     pub observed: Observations,
+    /// `observed` stays empty.
+    pub(super) without_observations: bool,
+    /// When a coordinator last loaded groups, since the start of the traffic.
+    pub(crate) groups_loaded: Option<Duration>,
     /// When the processes of nodes started and ended.
     pub processes: Vec<ProcessChange>,
 }
@@ -227,6 +231,9 @@ impl View {
     }
 
     pub fn observe(&mut self, at: SimTime, node: NodeId, fact: &Observation) {
+        if self.awaited.watched.is_empty() {
+            return self.apply(at, node, fact);
+        }
         self.awaited.source = (Some(node), fact.partition());
         self.awaited.add(EventKind::Observation(fact.name()));
         self.apply(at, node, fact);
@@ -234,8 +241,10 @@ impl View {
     }
 
     fn apply(&mut self, at: SimTime, node: NodeId, fact: &Observation) {
-        let observed = Observed { at: Duration::from_nanos(moment(at).0), node, fact: fact.clone() };
-        self.observed.push(observed, OBSERVATIONS_KEPT);
+        if !self.without_observations {
+            let observed = Observed { at: Duration::from_nanos(moment(at).0), node, fact: fact.clone() };
+            self.observed.push(observed, OBSERVATIONS_KEPT);
+        }
         let is_kept = match fact {
             Observation::LogLoaded(fact) => fact.truncated_bytes > 0,
             // A broker that has just registered is fenced already.
@@ -345,6 +354,9 @@ impl View {
     }
 
     fn coordinator_loaded(&mut self, at: SimTime, node: NodeId, loaded: CoordinatorLoaded) {
+        if loaded.kind == CoordinatorKind::Group {
+            self.groups_loaded = Some(Duration::from_nanos(moment(at).0));
+        }
         let former = self.coordinators.insert((loaded.kind, loaded.partition), node);
         if former.is_some_and(|former| former != node) {
             self.mark(Mark::CoordinatorMoved);

@@ -243,7 +243,7 @@ fn reply<T: Serialize>(message: &Message<T>) -> io::Result<()> {
 }
 
 fn run_seed(named: &Named, job: &Job) -> Record {
-    let options = job.options(named);
+    let options = Options { without_observations: true, ..job.options(named) };
     let status = &options.status;
     std::thread::scope(|scope| {
         let (_running, ended) = mpsc::sync_channel::<()>(0);

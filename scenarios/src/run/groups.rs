@@ -7,7 +7,7 @@ use crate::cluster::members::planned;
 use crate::recorder::moment;
 use broker_client::{Admin, GroupDescription};
 use broker_types::observation::GroupState;
-use broker_types::{CoordinatorKind, ErrorCode, GroupId, Observation, Offset, TopicIdPartition, TopicPartition};
+use broker_types::{ErrorCode, GroupId, Offset, TopicIdPartition, TopicPartition};
 use checker::{Awaited, Canary, GroupEnd, SessionId};
 use reports::text::counted;
 use sim::SimTime;
@@ -83,11 +83,7 @@ pub(super) async fn finish(setup: &Setup) -> GroupResults {
 
 /// As in Kafka, a consumer sends LeaveGroup once, and only to the coordinator that it knows. It has one session to find a new one.
 async fn wait_until_coordinators_are_found(setup: &Setup) {
-    let is_load = |fact: &Observation| matches!(fact, Observation::CoordinatorLoaded(loaded) if loaded.kind == CoordinatorKind::Group);
-    let moved = setup
-        .scene
-        .shared
-        .view(|view| Some(view.observed.kept.iter().rev().find(|observed| is_load(&observed.fact))?.at));
+    let moved = setup.scene.shared.view(|view| view.groups_loaded);
     let session = setup.scenario.memberships().map(|(_, group)| group.session_timeout.0).max();
     let now = Duration::from_nanos(setup.scene.now().0);
     if let Some(rest) = moved.zip(session).and_then(|(moved, session)| (moved + session).checked_sub(now)) {

@@ -54,9 +54,17 @@ pub fn run_traced(scenario: &Scenario, seed: u64, options: &Options) -> (RunRepo
     }
     let schedule = schedule(&scenario, seed);
     let (run_scenario, run_options) = (scenario.clone(), options.clone());
-    let notes = Arc::new(Mutex::new(Notes::new(rules::context(&scenario, &schedule))));
+    let notes = Notes::new(rules::context(&scenario, &schedule));
+    if options.without_observations {
+        notes.shared.keep_no_observations();
+    }
+    let notes = Arc::new(Mutex::new(notes));
     let run_notes = notes.clone();
-    let ended = sim::run(seed, boot::world_config(&scenario), move |world| async move {
+    let mut config = boot::world_config(&scenario);
+    if options.events.is_none() {
+        config.trace_bytes = 0;
+    }
+    let ended = sim::run(seed, config, move |world| async move {
         // The world runs on a thread of its own, which ends with it: bug and logger affect no other run.
         #[cfg(feature = "planted-bugs")]
         broker_types::planted::plant(run_options.bug);

@@ -32,6 +32,8 @@ pub struct Options {
     pub workloads: Vec<CustomClient>,
     /// The bug to plant in brokers and controllers. Ignored by a build without planted bugs.
     pub bug: Option<Bug>,
+    /// Leaves [`reports::Timeline::observed`] empty, which only stories and pages need. The run and its verdict stay the same.
+    pub without_observations: bool,
     /// Updated while the run goes on.
     pub status: Arc<Status>,
 }

@@ -68,3 +68,16 @@ fn a_crash_ends_the_request_for_a_producer_id() {
         assert_eq!(report.exit_code(), 0, "{:?}", report.reasons);
     }
 }
+
+#[test]
+fn a_run_without_observations_has_the_same_results() {
+    let text = "name = 'x'\n[[topic]]\nname = 't'\n[[workload]]\nproduce = { topic = 't', rate = '5/s' }\n\
+                [[workload]]\nconsume = { topic = 't', group = 'g' }\n\
+                [run]\nduration = '2s'\n[expect]\nby = { 1s = 't-0.acked >= 1000' }";
+    let scenario = crate::file::parse("test", text).unwrap();
+    let mut whole = super::run(&scenario, 1, &Options::default());
+    let lean = super::run(&scenario, 1, &Options { without_observations: true, ..Options::default() });
+    assert_eq!(reports::failure(&lean).unwrap(), reports::failure(&whole).unwrap());
+    assert!(!std::mem::take(&mut whole.timeline.observed).is_empty());
+    assert_eq!(format!("{lean:?}"), format!("{whole:?}"));
+}

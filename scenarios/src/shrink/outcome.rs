@@ -44,7 +44,8 @@ pub(super) struct Outcome {
 }
 
 pub(super) fn simulate(scenario: &Scenario, seed: u64, bug: Option<Bug>) -> Outcome {
-    let run = || of_report(&crate::run::run(scenario, seed, &Options { bug, ..Options::default() }));
+    let options = Options { bug, without_observations: true, ..Options::default() };
+    let run = || of_report(&crate::run::run(scenario, seed, &options));
     catch_unwind(AssertUnwindSafe(run))
         .unwrap_or_else(|_| Outcome { ending: Ending::Inconclusive("trial panicked".to_owned()), ..Outcome::default() })
 }

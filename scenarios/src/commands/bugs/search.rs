@@ -65,7 +65,7 @@ pub(crate) fn options(bug: Option<Bug>) -> Options {
 
 impl Outcome {
     fn of(scenario: &Scenario, seed: u64, bug: Option<Bug>) -> Self {
-        let (options, start) = (options(bug), thread_cpu());
+        let (options, start) = (Options { without_observations: true, ..options(bug) }, thread_cpu());
         let report = catch_unwind(AssertUnwindSafe(|| run(scenario, seed, &options))).ok();
         let failed = report.as_ref().filter(|report| report.verdict == Verdict::Violation);
         Outcome {
