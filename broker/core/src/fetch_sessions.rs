@@ -2,11 +2,14 @@
 //!
 //! Without a session, each request lists all partitions of a follower or consumer, and each response describes them all, although few
 //! have new records. With one, a request lists what has changed since the request before, and a response what is new.
+//!
+//! Kafka still reads all partitions of a session for each request. Here, a partition without news *rests*: requests leave it out
+//! until its replica changes or the client lists it. The responses are the same, and idle partitions cost no time.
 
-use broker_types::{BrokerId, ErrorCode, MonoTime, Offset, TopicIdPartition};
+use broker_types::{BrokerEpoch, BrokerId, ErrorCode, MonoTime, Offset, TopicIdPartition};
 use rand_chacha::ChaCha8Rng;
 use rand_core::Rng;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 /// The most partitions in all sessions together.
@@ -31,6 +34,27 @@ pub struct PartitionState {
     pub log_start: Option<Offset>,
 }
 
+/// The fields of a request that can change the answer for a resting partition.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
+pub struct Reader {
+    /// `None` for a consumer.
+    pub follower: Option<(BrokerId, Option<BrokerEpoch>)>,
+    /// False if answers depend on more than the replicas, such as names of topics or racks.
+    pub may_rest: bool,
+}
+
+/// A partition that has stopped resting in one session.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub struct Woken<W> {
+    pub wanted: W,
+    /// `None` for a consumer.
+    pub follower: Option<BrokerId>,
+    /// The time of the last request that left the partition out.
+    pub last_fetch: MonoTime,
+    /// That request's number from [`FetchSessions::begin_reading`]. If it still waits, it must read the partition.
+    pub reading: Option<u64>,
+}
+
 /// The sessions of one broker. `W` is what a request wants from one partition, and `K` is how it names the partition.
 #[derive(Clone, PartialEq, Debug)]
 pub struct FetchSessions<W, K = TopicIdPartition> {
@@ -40,6 +64,15 @@ pub struct FetchSessions<W, K = TopicIdPartition> {
     sessions: BTreeMap<i32, Session<W, K>>,
     /// The number of partitions in all sessions.
     partitions: usize,
+    rests: Rests<W, K>,
+}
+
+#[derive(Clone, PartialEq, Debug)]
+struct Rests<W, K> {
+    /// Each resting partition with the id of its session.
+    current: BTreeSet<(K, i32)>,
+    /// The rests that have ended since [`FetchSessions::take_woken`].
+    ended: Vec<Woken<W>>,
 }
 
 #[derive(Clone, PartialEq, Debug)]
@@ -49,7 +82,14 @@ struct Session<W, K> {
     /// The epoch of the last request.
     epoch: i32,
     last_used: MonoTime,
-    partitions: BTreeMap<K, Partition<W>>,
+    reader: Reader,
+    /// The partitions that each request reads.
+    awake: BTreeMap<K, Partition<W>>,
+    resting: BTreeMap<K, Partition<W>>,
+    /// The number of the last request, once it is being read.
+    reading: Option<u64>,
+    /// The partitions that woke between the arrival of the last request and its first read.
+    missed: Vec<W>,
     /// The last partition whose records were sent. The next response begins after it, because responses have a limited size.
     served: Option<K>,
 }
@@ -61,11 +101,35 @@ struct Partition<W> {
     sent: Option<PartitionState>,
 }
 
+impl<W: Clone, K: Clone + Ord> Session<W, K> {
+    fn len(&self) -> usize {
+        self.awake.len() + self.resting.len()
+    }
+
+    fn wake(&mut self, id: i32, key: &K, rests: &mut Rests<W, K>) {
+        let Some(partition) = self.resting.remove(key) else { return };
+        let Session { follower, last_used: last_fetch, reading, .. } = *self;
+        rests.current.remove(&(key.clone(), id));
+        rests.ended.push(Woken { wanted: partition.wanted.clone(), follower, last_fetch, reading });
+        if reading.is_none() {
+            self.missed.push(partition.wanted.clone());
+        }
+        self.awake.insert(key.clone(), partition);
+    }
+
+    fn wake_all(&mut self, id: i32, rests: &mut Rests<W, K>) {
+        while let Some(key) = self.resting.keys().next().cloned() {
+            self.wake(id, &key, rests);
+        }
+    }
+}
+
 impl<W: Clone, K: Clone + Ord> FetchSessions<W, K> {
     /// At most `slots` sessions exist at the same time.
     #[must_use]
     pub fn new(slots: usize, rng: ChaCha8Rng) -> Self {
-        FetchSessions { slots, rng, sessions: BTreeMap::new(), partitions: 0 }
+        let rests = Rests { current: BTreeSet::new(), ended: Vec::new() };
+        FetchSessions { slots, rng, sessions: BTreeMap::new(), partitions: 0, rests }
     }
 
     /// Begins a session with the partitions of a complete request. `None` if there is no room for it.
@@ -85,18 +149,42 @@ impl<W: Clone, K: Clone + Ord> FetchSessions<W, K> {
             id = (self.rng.next_u32() >> 1) as i32;
         }
         self.partitions += partitions.len();
-        self.sessions.insert(id, Session { follower, epoch: 0, last_used: now, partitions, served: None });
+        let session = Session {
+            follower,
+            epoch: 0,
+            last_used: now,
+            reader: Reader::default(),
+            awake: partitions,
+            resting: BTreeMap::new(),
+            reading: None,
+            missed: Vec::new(),
+            served: None,
+        };
+        self.sessions.insert(id, session);
         Some(SessionEpoch { id, epoch: 0 })
     }
 
     /// Ends a session, if it exists.
     pub fn end(&mut self, id: i32) {
-        if let Some(session) = self.sessions.remove(&id) {
-            self.partitions -= session.partitions.len();
+        if let Some(mut session) = self.sessions.remove(&id) {
+            session.wake_all(id, &mut self.rests);
+            self.partitions -= session.len();
         }
     }
 
-    /// Applies the changes in a request of a session. Returns everything that the client wants, in the order in which to read it.
+    /// Records who sends a request, before its [`update`](Self::update). All partitions wake if that has changed.
+    pub fn identify(&mut self, request: SessionEpoch, reader: Reader) {
+        if let Some(session) = self.sessions.get_mut(&request.id)
+            && session.reader != reader
+            && session.follower == reader.follower.map(|(id, _)| id)
+            && request.epoch == next_epoch(session.epoch)
+        {
+            session.wake_all(request.id, &mut self.rests);
+            session.reader = reader;
+        }
+    }
+
+    /// Applies the changes in a request of a session. Returns the partitions that do not rest, in the order in which to read them.
     ///
     /// # Errors
     /// FETCH_SESSION_ID_NOT_FOUND and INVALID_FETCH_SESSION_EPOCH, after which the client begins a new session.
@@ -113,24 +201,65 @@ impl<W: Clone, K: Clone + Ord> FetchSessions<W, K> {
         if request.epoch != next_epoch(session.epoch) {
             return Err(ErrorCode::InvalidFetchSessionEpoch);
         }
-        let before = session.partitions.len();
+        let before = session.len();
         for partition in forgotten {
-            session.partitions.remove(&partition);
+            session.wake(request.id, &partition, &mut self.rests);
+            session.awake.remove(&partition);
         }
         for (partition, wanted) in changed {
-            session.partitions.insert(partition, Partition { wanted, sent: None });
+            session.wake(request.id, &partition, &mut self.rests);
+            session.awake.insert(partition, Partition { wanted, sent: None });
         }
-        (session.epoch, session.last_used) = (request.epoch, now);
-        self.partitions = self.partitions - before + session.partitions.len();
+        (session.epoch, session.last_used, session.reading) = (request.epoch, now, None);
+        session.missed.clear();
+        self.partitions = self.partitions - before + session.len();
         if self.partitions > MAX_PARTITIONS {
             self.end(request.id);
             return Err(ErrorCode::FetchSessionIdNotFound);
         }
-        let all = session.partitions.iter().map(|(id, partition)| (id.clone(), partition.wanted.clone()));
+        let all = session.awake.iter().map(|(id, partition)| (id.clone(), partition.wanted.clone()));
         let mut all: Vec<_> = all.collect();
         let first = all.partition_point(|(id, _)| Some(id) <= session.served.as_ref());
         all.rotate_left(first);
         Ok(all)
+    }
+
+    /// Whether any partition of a session rests.
+    #[must_use]
+    pub fn has_resting(&self, id: i32) -> bool {
+        self.sessions.get(&id).is_some_and(|session| !session.resting.is_empty())
+    }
+
+    /// Gives a request the number for [`Woken::reading`]. Returns the partitions that woke since its [`update`](Self::update).
+    pub fn begin_reading(&mut self, request: SessionEpoch, number: u64) -> Vec<W> {
+        let Some(session) = self.respond(request).session else { return Vec::new() };
+        session.reading = Some(number);
+        std::mem::take(&mut session.missed)
+    }
+
+    /// Lets a partition without records rest, if the client has its `state` already. Returns whether it rests. The caller must
+    /// then call [`wake`](Self::wake) when the replica changes.
+    pub fn rest(&mut self, request: SessionEpoch, key: K, state: PartitionState) -> bool {
+        let Some(session) = self.respond(request).session else { return false };
+        let may_rest =
+            session.reader.may_rest && session.awake.get(&key).is_some_and(|known| known.sent == Some(state));
+        if may_rest {
+            session.resting.extend(session.awake.remove_entry(&key));
+            self.rests.current.insert((key, request.id));
+        }
+        may_rest
+    }
+
+    /// Ends the rest of a partition in all sessions.
+    pub fn wake(&mut self, key: &K) {
+        while let Some(&(_, id)) = self.rests.current.range((key.clone(), 0)..).next().filter(|(next, _)| next == key) {
+            self.sessions.get_mut(&id).expect("rests end with their session").wake(id, key, &mut self.rests);
+        }
+    }
+
+    /// Takes the rests that have ended: by [`wake`](Self::wake), by a request, or with their session.
+    pub fn take_woken(&mut self) -> Vec<Woken<W>> {
+        std::mem::take(&mut self.rests.ended)
     }
 
     /// Begins the response to a request.
@@ -157,7 +286,9 @@ impl<W: Clone, K: Clone + Ord> FetchSessions<W, K> {
 
     /// Panics if the number of partitions is wrong.
     pub fn check_invariants(&self) {
-        let partitions: usize = self.sessions.values().map(|session| session.partitions.len()).sum();
+        let partitions: usize = self.sessions.values().map(Session::len).sum();
+        let resting: usize = self.sessions.values().map(|session| session.resting.len()).sum();
+        assert_eq!(self.rests.current.len(), resting, "resting partitions");
         assert_eq!(self.partitions, partitions, "partitions in {} sessions", self.sessions.len());
         assert!(self.sessions.len() <= self.slots && partitions <= MAX_PARTITIONS, "too many sessions or partitions");
     }
@@ -181,7 +312,8 @@ impl<W, K: Clone + Ord> Responding<'_, W, K> {
         if has_records {
             session.served = Some(partition.clone());
         }
-        let Some(known) = session.partitions.get_mut(&partition) else { return true };
+        let known = session.awake.get_mut(&partition).or_else(|| session.resting.get_mut(&partition));
+        let Some(known) = known else { return true };
         let is_new = state.is_none() || known.sent != state;
         known.sent = state;
         is_new || has_records

@@ -309,6 +309,8 @@ pub enum Input {
     Produce(Produce),
     /// Reads for a follower, as leader. [`Output::Read`] answers in the same step.
     FollowerFetch(FollowerFetch),
+    /// A follower has repeated an [idle fetch](super::Replica::is_idle_fetch), for the last time at `at`.
+    FollowerWasIdle { replica: BrokerId, at: MonoTime },
     /// Reads for a consumer. [`Output::Read`] answers in the same step.
     ConsumerFetch(ConsumerFetch),
     /// [`Output::Offset`] or [`Output::SearchTimestamp`] answers in the same step.

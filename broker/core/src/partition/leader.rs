@@ -475,6 +475,33 @@ impl Replica {
         self.read(fetch.offset, fetch.last_fetched_epoch, ReadLimit::LogEnd)
     }
 
+    /// Whether repeating this fetch only changes when its follower last caught up: the follower is in the ISR, and has all
+    /// records, which are committed. One [`Input::FollowerWasIdle`](super::Input::FollowerWasIdle) can replace the repetitions,
+    /// until [`Output::Moved`] or [`Replica::ends_idle_fetches`].
+    #[must_use]
+    pub fn is_idle_fetch(&self, fetch: &FollowerFetch) -> bool {
+        let offsets = self.log.offsets();
+        fetch.offset == offsets.next
+            && fetch.offset == offsets.high_watermark
+            && self.follower_that_repeats(fetch).is_some_and(|follower| follower.counts)
+    }
+
+    /// Returns the follower if this fetch is valid and has the position of its last one.
+    pub(super) fn follower_that_repeats(&self, fetch: &FollowerFetch) -> Option<&FollowerProgress> {
+        let Role::Leader(leader) = &self.role else { return None };
+        let follower = &leader.followers[self.check_follower_fetch(fetch).ok()?];
+        let last = (follower.log_end, follower.log_start, follower.broker_epoch);
+        (last == (Some(fetch.offset), fetch.log_start, fetch.broker_epoch)).then_some(follower)
+    }
+
+    pub(super) fn follower_was_idle(&mut self, id: BrokerId, at: MonoTime) {
+        let Role::Leader(leader) = &mut self.role else { return };
+        // Without a position, its fetches belong to an earlier leader epoch.
+        if let Some(follower) = leader.followers.iter_mut().find(|one| one.id == id && one.log_end.is_some()) {
+            follower.last_caught_up = follower.last_caught_up.max(Some(at));
+        }
+    }
+
     /// Returns the follower's index. The errors are FENCED_LEADER_EPOCH, UNKNOWN_LEADER_EPOCH (also for a replica that
     /// this leader has no metadata of yet), NOT_LEADER_OR_FOLLOWER (also for an earlier incarnation of the follower) and
     /// KAFKA_STORAGE_ERROR.

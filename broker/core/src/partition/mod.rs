@@ -154,6 +154,7 @@ impl Replica {
                 let read = self.follower_fetch(now, &fetch, out);
                 out.push(Output::Read(read));
             }
+            Input::FollowerWasIdle { replica, at } => self.follower_was_idle(replica, at),
             Input::ConsumerFetch(fetch) => out.push(Output::Read(self.consumer_fetch(&fetch))),
             Input::Verify(producer) => out.push(Output::Verify(self.verify_producer(producer))),
             Input::FetchResponse(response) => self.fetch_response(now, response, out),
@@ -188,6 +189,18 @@ impl Replica {
         };
         let flush = self.unflushed_since.map(|since| since + self.topic.flush_interval);
         [expiry, role, flush.filter(|at| *at < MonoTime::NEVER)].into_iter().flatten().min()
+    }
+
+    /// Whether fetches that found nothing must be stepped again after `input`, even without [`Output::Moved`].
+    #[must_use]
+    pub fn ends_idle_fetches(&self, input: &Input) -> bool {
+        match input {
+            // The check for lagging followers keeps those that are at the log's end.
+            Input::Wakeup | Input::ConsumerFetch(_) | Input::Offset(_) | Input::FollowerWasIdle { .. } => false,
+            // A late request on an old connection can move a follower's position back.
+            Input::FollowerFetch(fetch) => !fetch.waited && self.follower_that_repeats(fetch).is_none(),
+            _ => true,
+        }
     }
 
     /// The log without its bytes, for checkpoints, snapshots and inspection.

@@ -107,6 +107,7 @@ impl LocalPartitions {
             max_bytes,
             deadline: MonoTime::default(),
             partitions: vec![wanted],
+            session: None,
         };
         let mut answers = ask(&self.replicas, |reply| ReplicaMessage::Fetch { fetch, reply, hold: None }).await?;
         let answer = answers.pop().ok_or(ErrorCode::UnknownServerError)?;

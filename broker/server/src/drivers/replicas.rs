@@ -4,6 +4,7 @@
 //! the bytes of records before a request comes here, and read them from disk afterwards. This task only decides, and appends
 //! to the page cache. Everything that may wait for the disk runs elsewhere; see [`files`].
 
+mod fetches;
 mod files;
 mod hosted;
 mod jobs;
@@ -14,21 +15,18 @@ mod waiting;
 
 use crate::admission::Hold;
 use crate::mailbox::isr::Proposal;
-use crate::mailbox::replicas::{
-    FetchAnswer, FetchPartition, Fetched, FetchedResult, ListedOffset, OffsetAnswer, Produce, ReplicaMessage,
-};
+use crate::mailbox::replicas::{Fetched, FetchedResult, ListedOffset, OffsetAnswer, Produce, ReplicaMessage};
 use crate::node::Node;
 use crate::race::{First, race};
-use crate::storage::{self, LogBatch, LogDir, LogDirContents, TimeSearch};
+use crate::storage::{LogBatch, LogDir, LogDirContents, TimeSearch};
 use broker_core::metadata::{MetadataDelta, MetadataImage, PartitionRegistration};
 use broker_core::partition::{
-    self, AlterPartitionResponse, BatchId, ConsumerFetch, FetchResponse, FetchResult, FollowerFetch, Input,
-    OffsetRequest, Output, ProduceResult, Read, ReadLimit, Verification,
+    self, AlterPartitionResponse, BatchId, FetchResponse, FetchResult, Input, OffsetRequest, Output, ProduceResult,
+    Read, Verification,
 };
-use broker_core::purgatory::Watch;
 use broker_env::watch;
 use broker_types::planted::{Bug, planted};
-use broker_types::{BrokerEpoch, BrokerId, ErrorCode, MonoTime, Offset, TopicIdPartition, TopicPartition};
+use broker_types::{BrokerEpoch, ErrorCode, MonoTime, Offset, TopicIdPartition, TopicPartition};
 use files::{Done, Files};
 use leaders::Leaders;
 use partitions::Partitions;
@@ -38,7 +36,7 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 use tokio::sync::{mpsc, oneshot};
-use waiting::{Found, Waiting, WaitingFetch};
+use waiting::Waiting;
 
 /// The largest number of messages taken at once.
 const MAX_MESSAGES: usize = 128;
@@ -172,6 +170,7 @@ impl Replicas {
                         }
                         let hold = self.handle(message);
                         self.write_appends().await;
+                        self.wake_changed_partitions();
                         drop(hold);
                     }
                 }
@@ -223,8 +222,7 @@ impl Replicas {
                 return hold;
             }
             ReplicaMessage::Fetch { fetch, reply, hold } => {
-                let fetch = self.waiting.new_fetch(fetch, reply);
-                self.fetch(fetch);
+                self.begin_fetch(fetch, reply);
                 return hold;
             }
             ReplicaMessage::Offsets { requests, reply } => self.find_offsets(requests, reply),
@@ -401,136 +399,6 @@ impl Replicas {
                 partition::Produce { request, batch, summary, acks, origin, transaction, leader_epoch, deadline };
             self.drive(partition, Input::Produce(produce));
         }
-    }
-
-    fn answer_released_fetches(&mut self) {
-        // Answering one may release others.
-        loop {
-            let released = self.waiting.take_ready();
-            if released.is_empty() {
-                return;
-            }
-            for id in released {
-                if let Some(fetch) = self.waiting.take_fetch(id) {
-                    self.fetch(fetch);
-                }
-            }
-        }
-    }
-
-    /// Reads what a fetch asks for. Answers it, or lets it wait if there is too little.
-    fn fetch(&mut self, mut waiting: WaitingFetch) {
-        let now = self.node.env.mono();
-        let fetch = &waiting.fetch;
-        let mut answers = Vec::with_capacity(fetch.partitions.len());
-        let mut found = Vec::with_capacity(fetch.partitions.len());
-        let mut bytes = 0_usize;
-        let mut answer_now = fetch.partitions.is_empty() || now >= fetch.deadline;
-        for (index, wanted) in fetch.partitions.iter().enumerate() {
-            let last_move = self.partitions.last_move(wanted.partition);
-            let known = waiting.found.get(index).copied().flatten().filter(|found| Some(found.last_move) == last_move);
-            let mut read = match known {
-                Some(found) => Ok(found.read),
-                None => self.read(&waiting, wanted),
-            };
-            let mut data = storage::Read::Ready(Vec::new());
-            let mut aborted = None;
-            let left = fetch.max_bytes.saturating_sub(bytes);
-            match read {
-                Ok(Read::Records { from, up_to, .. }) if from < up_to && (left > 0 || bytes == 0) => {
-                    let max_bytes = wanted.max_bytes.min(left);
-                    match self.partitions.read(wanted.partition, from, max_bytes, up_to, bytes == 0) {
-                        Ok(found) => {
-                            bytes += match &found {
-                                storage::Read::Ready(slices) => slices.iter().map(|slice| slice.len).sum(),
-                                // The size is unknown until the disk is read, but old data is plentiful.
-                                storage::Read::Search(_) => fetch.min_bytes.max(1),
-                            };
-                            data = found;
-                            if fetch.read_committed {
-                                aborted = self.partitions.aborted_from(wanted.partition, from);
-                            }
-                        }
-                        Err(error) => read = Err(error),
-                    }
-                }
-                Ok(Read::Records { .. }) => {}
-                // Its log will be open soon. Followers of a new topic would otherwise pause after the error.
-                Err(_) if self.partitions.is_away(wanted.partition) => {}
-                Ok(Read::Diverging { .. } | Read::Nearby { .. }) | Err(_) => answer_now = true,
-            }
-            found.push(match read {
-                _ if known.is_some() => known,
-                Ok(read @ Read::Records { from, up_to, .. }) if from == up_to => {
-                    self.partitions.last_move(wanted.partition).map(|last_move| Found { read, last_move })
-                }
-                _ => None,
-            });
-            answers.push(FetchAnswer { read, data, aborted });
-        }
-        if answer_now || bytes >= fetch.min_bytes || !self.waiting.has_room(fetch.partitions.len()) {
-            let _ = waiting.reply.send(answers);
-            return;
-        }
-        let limit = match (fetch.replica, fetch.read_committed) {
-            (Some(_), _) => ReadLimit::LogEnd,
-            (None, true) => ReadLimit::LastStableOffset,
-            (None, false) => ReadLimit::HighWatermark,
-        };
-        let watches = fetch.partitions.iter().zip(&answers).map(|(wanted, answer)| {
-            let beyond = match &answer.read {
-                Ok(Read::Records { ends, .. } | Read::Diverging { ends, .. } | Read::Nearby { ends, .. }) => {
-                    ends.at(limit)
-                }
-                // Until the log is open.
-                Err(_) => Offset(i64::MAX),
-            };
-            Watch { partition: wanted.partition, limit, beyond }
-        });
-        let watches: Vec<_> = watches.collect();
-        waiting.found = found;
-        self.waiting.park(waiting, watches);
-    }
-
-    /// Asks a replica what one partition of a fetch may read.
-    fn read(&mut self, waiting: &WaitingFetch, wanted: &FetchPartition) -> Result<Read, ErrorCode> {
-        let partition = wanted.partition;
-        if !self.partitions.contains(partition) {
-            return Err(self.partitions.absent(partition));
-        }
-        let offset = wanted.offset.ok_or(ErrorCode::OffsetOutOfRange)?;
-        let (current_leader_epoch, last_fetched_epoch) = (wanted.current_leader_epoch, wanted.last_fetched_epoch);
-        let input = match waiting.fetch.replica {
-            Some((replica, broker_epoch)) => Input::FollowerFetch(FollowerFetch {
-                replica,
-                broker_epoch,
-                offset,
-                last_fetched_epoch,
-                current_leader_epoch,
-                log_start: wanted.log_start.unwrap_or(Offset::ZERO),
-                waited: !waiting.found.is_empty(),
-            }),
-            None => Input::ConsumerFetch(ConsumerFetch {
-                offset,
-                read_committed: waiting.fetch.read_committed,
-                current_leader_epoch,
-                last_fetched_epoch,
-                from_follower: waiting.fetch.from_follower,
-                nearby: waiting.fetch.rack.as_deref().map(|rack| self.replicas_in(rack, partition)).unwrap_or_default(),
-            }),
-        };
-        self.drive(partition, input);
-        self.read.take().expect("a fetch is answered in its step")
-    }
-
-    /// The replicas of a partition on unfenced brokers of this rack.
-    fn replicas_in(&self, rack: &str, partition: TopicIdPartition) -> Box<[BrokerId]> {
-        let image = &self.image;
-        let is_near = |id: &BrokerId| {
-            image.broker(*id).is_some_and(|broker| !broker.fenced && broker.rack.as_deref() == Some(rack))
-        };
-        let replicas = image.partition(partition).into_iter().flat_map(|partition| partition.replicas.iter().copied());
-        replicas.filter(is_near).collect()
     }
 
     fn find_offsets(

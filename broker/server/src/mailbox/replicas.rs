@@ -2,6 +2,7 @@
 
 use crate::admission::Hold;
 use crate::storage;
+use broker_core::fetch_sessions::SessionEpoch;
 use broker_core::log::ProducerSnapshotRow;
 use broker_core::partition::{
     Acks, AlterPartitionResponse, AppendOrigin, FetchPosition, FetchResult, Leadership, OffsetRequest, ProduceResult,
@@ -27,7 +28,7 @@ pub(crate) enum ReplicaMessage {
         /// Held until the batches are appended or refused; `None` for a request from inside the broker.
         hold: Option<Hold>,
     },
-    /// Reads records. The reply has one answer for each partition, in order.
+    /// Reads records. The reply has one answer for each partition, in order, then one for each that woke in the session.
     Fetch {
         fetch: Fetch,
         reply: oneshot::Sender<Vec<FetchAnswer>>,
@@ -109,6 +110,8 @@ pub(crate) struct Fetch {
     /// Answer then, with whatever there is.
     pub(crate) deadline: MonoTime,
     pub(crate) partitions: Vec<FetchPartition>,
+    /// The session, whose resting partitions the fetch waits for as well.
+    pub(crate) session: Option<SessionEpoch>,
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -125,6 +128,7 @@ pub(crate) struct FetchPartition {
 
 /// The answer to one [`FetchPartition`].
 pub(crate) struct FetchAnswer {
+    pub(crate) partition: TopicIdPartition,
     pub(crate) read: Result<Read, ErrorCode>,
     /// Where the bytes are.
     pub(crate) data: storage::Read,

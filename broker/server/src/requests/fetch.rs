@@ -5,16 +5,16 @@ use crate::admission::Hold;
 use crate::mailbox::replicas::{Fetch, FetchAnswer, FetchPartition, ReplicaMessage};
 use crate::node::Node;
 use crate::storage::{FileSlice, Space};
-use broker_core::fetch_sessions::{PartitionState, SessionEpoch};
+use broker_core::fetch_sessions::{PartitionState, Reader, SessionEpoch};
 use broker_core::partition::Read;
-use broker_types::{AbortedTransaction, BrokerId, ErrorCode, TopicIdPartition, TopicName};
+use broker_types::{AbortedTransaction, ErrorCode, MonoTime, TopicIdPartition, TopicName};
 use broker_wire::fetch_response::{self as fetched, CurrentLeader, DivergingEpoch, FetchedPartition, FetchedTopic};
 use broker_wire::messages::FetchRequest;
 use broker_wire::messages::convert::{
     from_broker_epoch, from_broker_id, from_leader_epoch, from_offset, from_topic_name, from_uuid,
 };
 use broker_wire::{RequestHeader, Segment};
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 /// The first version whose consumers can read from followers (KIP-392).
@@ -28,27 +28,28 @@ const READ_MAX_BYTES: usize = 16 << 10;
 /// The most that one response reads into memory; after that, small pieces are sent from their file as well.
 const READ_TOTAL_BYTES: usize = 512 << 10;
 
-/// One partition as listed in a request. Requests with names of topics have no topic ids, and the other way around.
-type Listed = (Option<TopicName>, FetchPartition);
+/// How a request names a partition. Requests with names of topics have no topic ids, and the other way around.
+type Key = (Option<TopicName>, TopicIdPartition);
 
-/// One partition of a request, and what to read of it.
-struct Requested {
-    /// `None` in requests with topic ids.
-    name: Option<TopicName>,
-    /// As listed.
-    partition: TopicIdPartition,
-    wanted: Result<FetchPartition, ErrorCode>,
+/// What a request wants, together with the earlier ones of its session.
+struct Wanted {
+    session: Option<SessionEpoch>,
+    /// Without those that rest.
+    partitions: Vec<(Key, FetchPartition)>,
+    has_resting: bool,
 }
 
 pub(super) async fn fetch(node: &Arc<Node>, header: &RequestHeader, body: FetchRequest, hold: Hold) -> Reply {
-    let version = header.api_version;
+    let (version, now) = (header.api_version, node.env.mono());
     let replica_id = if version >= 15 { body.replica_state.replica_id } else { body.replica_id };
     let replica = from_broker_id(replica_id).map(|id| (id, from_broker_epoch(body.replica_state.replica_epoch)));
-    let (session, all) = match in_session(node, version, replica.map(|(id, _)| id), &body) {
-        Ok(found) => found,
+    let rack = (node.config.reads_from_followers && !body.rack_id.is_empty()).then(|| body.rack_id.clone());
+    let reader = Reader { follower: replica, may_rest: version >= TOPIC_IDS && rack.is_none() };
+    let Wanted { session, partitions: listed, has_resting } = match in_session(node, now, version, reader, &body) {
+        Ok(wanted) => wanted,
         Err(error) => return respond(header, error, 0, Vec::new()).await,
     };
-    let requested = resolve_all(node, all);
+    let (partitions, refused) = resolve_all(node, &listed, body.session_epoch <= 0);
     let read_committed = body.isolation_level == 1;
     let max_bytes = i64::from(body.max_bytes).min(node.config.settings.fetch_max_bytes);
     let max_bytes = usize::try_from(max_bytes).unwrap_or(0);
@@ -56,50 +57,53 @@ pub(super) async fn fetch(node: &Arc<Node>, header: &RequestHeader, body: FetchR
         replica,
         read_committed,
         from_follower: version >= READS_FROM_FOLLOWERS,
-        rack: Some(body.rack_id.clone()).filter(|rack| node.config.reads_from_followers && !rack.is_empty()),
+        rack,
         min_bytes: usize::try_from(body.min_bytes).unwrap_or(0).min(max_bytes),
         max_bytes,
-        deadline: node.env.mono() + max_wait(node, body.max_wait_ms),
-        partitions: requested.iter().filter_map(|one| one.wanted.ok()).collect(),
+        deadline: now + max_wait(node, body.max_wait_ms),
+        partitions,
+        session,
     };
     // The fetch may wait long. Free what is no longer needed.
     drop(body);
-    let answers = match fetch.partitions.is_empty() {
+    let answers = match fetch.partitions.is_empty() && !has_resting {
         true => Ok(Vec::new()),
         false => ask_replicas(node, |reply| ReplicaMessage::Fetch { fetch, reply, hold: Some(hold) }).await,
     };
-    let mut answers = answers.map(Vec::into_iter);
+    let mut answers = match answers {
+        // The broker stops. The client lists all partitions again, and gets the error for each.
+        Err(_) if has_resting => return respond(header, ErrorCode::FetchSessionIdNotFound, 0, Vec::new()).await,
+        answers => answers.map(Vec::into_iter),
+    };
     let mut space = Space::new(max_bytes);
-    let mut partitions = Vec::with_capacity(requested.len());
-    for Requested { name, partition, wanted } in requested {
-        let answer = match (wanted, &mut answers) {
-            (Ok(wanted), Ok(answers)) => {
+    let mut topics = Vec::new();
+    for (index, (key, _)) in listed.into_iter().enumerate() {
+        let answer = match (refused.get(&index).copied(), &mut answers) {
+            (Some(error), _) | (None, &mut Err(error)) => FetchedPartition::failed(key.1.partition, error),
+            (None, Ok(answers)) => {
                 let answer = answers.next().expect("one for each partition");
-                to_wire(node, version, read_committed, wanted.partition, answer, &mut space).await
+                to_wire(node, version, read_committed, answer, &mut space).await
             }
-            (Err(error), _) => FetchedPartition::failed(partition.partition, error),
-            (_, Err(error)) => FetchedPartition::failed(partition.partition, *error),
         };
-        partitions.push((name, partition, answer));
+        add_if_new(node, session, key, answer, &mut topics);
     }
-    if let Some(session) = session {
-        let mut sessions = node.fetch_sessions.lock().expect("never held across a panic");
-        let mut response = sessions.respond(session);
-        partitions.retain(|(name, partition, answer)| {
-            let has_records = answer.records.as_ref().is_some_and(|records| records.size > 0);
-            response.includes((name.clone(), *partition), state(answer), has_records)
-        });
+    for woken in answers.unwrap_or_default() {
+        let key = (None, woken.partition);
+        let answer = to_wire(node, version, read_committed, woken, &mut space).await;
+        add_if_new(node, session, key, answer, &mut topics);
     }
-    respond(header, ErrorCode::None, session.map_or(0, |session| session.id), by_topic(partitions)).await
+    respond(header, ErrorCode::None, session.map_or(0, |session| session.id), topics).await
 }
 
 /// Returns what a request wants, with the session that it belongs to.
 fn in_session(
     node: &Node,
+    now: MonoTime,
     version: i16,
-    follower: Option<BrokerId>,
+    reader: Reader,
     body: &FetchRequest,
-) -> Result<(Option<SessionEpoch>, Vec<Listed>), ErrorCode> {
+) -> Result<Wanted, ErrorCode> {
+    let follower = reader.follower.map(|(id, _)| id);
     let has_ids = version >= TOPIC_IDS;
     let listed = body.topics.iter().flat_map(|topic| {
         let name = (!has_ids).then(|| from_topic_name(&topic.topic));
@@ -112,12 +116,10 @@ fn in_session(
                 log_start: from_offset(partition.log_start_offset),
                 max_bytes: usize::try_from(partition.partition_max_bytes).unwrap_or(0),
             };
-            (name.clone(), wanted)
+            ((name.clone(), wanted.partition), wanted)
         })
     });
-    let keyed = |(name, wanted): Listed| ((name, wanted.partition), wanted);
     let names_fit = body.topics.iter().all(|topic| topic.topic.0.len() <= SESSION_NAME_BYTES);
-    let now = node.env.mono();
     let mut sessions = node.fetch_sessions.lock().expect("never held across a panic");
     if body.session_epoch > 0 {
         if !names_fit {
@@ -130,7 +132,8 @@ fn in_session(
             let name = (!has_ids).then(|| from_topic_name(&topic.topic));
             topic.partitions.iter().map(move |&partition| (name.clone(), TopicIdPartition { topic: id, partition }))
         });
-        let all = sessions.update(now, request, follower, listed.map(keyed), forgotten)?;
+        sessions.identify(request, reader);
+        let all = sessions.update(now, request, follower, listed, forgotten)?;
         if node.config.check_invariants {
             sessions.check_invariants();
         }
@@ -139,36 +142,45 @@ fn in_session(
             sessions.end(request.id);
             return Err(ErrorCode::FetchSessionTopicIdError);
         }
-        return Ok((Some(request), all.into_iter().map(|((name, _), wanted)| (name, wanted)).collect()));
+        return Ok(Wanted { session: Some(request), partitions: all, has_resting: sessions.has_resting(request.id) });
     }
     // The client does not use its former session anymore.
     sessions.end(body.session_id);
     let all: Vec<_> = listed.collect();
     let begins = body.session_epoch == 0 && names_fit;
-    let session = if begins { sessions.begin(now, follower, all.iter().cloned().map(keyed)) } else { None };
-    Ok((session, all))
+    let session = if begins { sessions.begin(now, follower, all.iter().cloned()) } else { None };
+    Ok(Wanted { session, partitions: all, has_resting: false })
 }
 
-/// Looks up the topics of a request.
-fn resolve_all(node: &Node, all: Vec<Listed>) -> Vec<Requested> {
+/// Looks up the topics of a request. Returns what to read, and the errors of the other partitions by their index.
+fn resolve_all(
+    node: &Node,
+    listed: &[(Key, FetchPartition)],
+    may_repeat: bool,
+) -> (Vec<FetchPartition>, BTreeMap<usize, ErrorCode>) {
     let image = node.metadata.borrow();
-    let mut seen = BTreeSet::new();
-    let resolve = |(name, wanted): Listed| {
-        let partition = wanted.partition;
-        let topic = match &name {
+    let mut seen = (may_repeat && listed.len() > 1).then(BTreeSet::new);
+    let (mut partitions, mut refused) = (Vec::with_capacity(listed.len()), BTreeMap::new());
+    for (index, ((name, partition), wanted)) in listed.iter().enumerate() {
+        let topic = match name {
             Some(name) => resolve(&image, name, None),
             None => image.topic(partition.topic).map(|topic| topic.id).ok_or(ErrorCode::UnknownTopicId),
         };
-        let wanted = topic.and_then(|topic| {
-            let partition = TopicIdPartition { topic, ..partition };
+        let resolved = topic.and_then(|topic| {
+            let partition = TopicIdPartition { topic, ..*partition };
             // While a fetch waits, all its partitions are read again whenever a record arrives. Reading one partition many times
             // would be too expensive.
-            let is_new = seen.insert(partition);
-            is_new.then_some(FetchPartition { partition, ..wanted }).ok_or(ErrorCode::InvalidRequest)
+            let is_new = seen.as_mut().is_none_or(|seen| seen.insert(partition));
+            is_new.then_some(partition).ok_or(ErrorCode::InvalidRequest)
         });
-        Requested { name, partition, wanted }
-    };
-    all.into_iter().map(resolve).collect()
+        match resolved {
+            Ok(partition) => partitions.push(FetchPartition { partition, ..*wanted }),
+            Err(error) => {
+                refused.insert(index, error);
+            }
+        }
+    }
+    (partitions, refused)
 }
 
 /// What a client knows about a partition after this answer; `None` after an error and the like.
@@ -178,22 +190,29 @@ fn state(answer: &FetchedPartition<RecordSlot>) -> Option<PartitionState> {
     is_plain.then_some(PartitionState { high_watermark, last_stable_offset, log_start })
 }
 
-fn by_topic(
-    partitions: Vec<(Option<TopicName>, TopicIdPartition, FetchedPartition<RecordSlot>)>,
-) -> Vec<FetchedTopic<RecordSlot>> {
-    let mut topics: Vec<FetchedTopic<RecordSlot>> = Vec::new();
-    for (name, TopicIdPartition { topic: id, .. }, partition) in partitions {
-        let is_same =
-            |topic: &&mut FetchedTopic<_>| topic.id == id && name.as_ref().is_none_or(|name| topic.name == *name);
-        match topics.last_mut().filter(is_same) {
-            Some(topic) => topic.partitions.push(partition),
-            None => {
-                let name = name.unwrap_or_else(|| TopicName::from(""));
-                topics.push(FetchedTopic { name, id, partitions: vec![partition] });
-            }
+/// Adds an answer to the response, unless the client has it from an earlier response of its session.
+fn add_if_new(
+    node: &Node,
+    session: Option<SessionEpoch>,
+    key: Key,
+    answer: FetchedPartition<RecordSlot>,
+    topics: &mut Vec<FetchedTopic<RecordSlot>>,
+) {
+    if let Some(session) = session {
+        let has_records = answer.records.as_ref().is_some_and(|records| records.size > 0);
+        let mut sessions = node.fetch_sessions.lock().expect("never held across a panic");
+        if !sessions.respond(session).includes(key.clone(), state(&answer), has_records) {
+            return;
         }
     }
-    topics
+    let (name, TopicIdPartition { topic: id, .. }) = key;
+    match topics.last_mut().filter(|topic| topic.id == id && name.as_ref().is_none_or(|name| topic.name == *name)) {
+        Some(topic) => topic.partitions.push(answer),
+        None => {
+            let name = name.unwrap_or_else(|| TopicName::from(""));
+            topics.push(FetchedTopic { name, id, partitions: vec![answer] });
+        }
+    }
 }
 
 async fn respond(
@@ -227,10 +246,10 @@ async fn to_wire(
     node: &Node,
     version: i16,
     read_committed: bool,
-    partition: TopicIdPartition,
     answer: FetchAnswer,
     space: &mut Space,
 ) -> FetchedPartition<RecordSlot> {
+    let partition = answer.partition;
     let index = partition.partition;
     let mut wire = FetchedPartition::failed(index, ErrorCode::None);
     wire.aborted_transactions = read_committed.then(Vec::new);

@@ -37,6 +37,8 @@ pub(super) struct Hosted {
     pub(super) wakeup: Option<MonoTime>,
     /// Identifies the last change to what clients can read. Two replicas never have the same number, except 0.
     pub(super) last_move: u64,
+    /// The partition may be resting in a fetch session.
+    pub(super) rests: bool,
     pub(super) checks: Checks,
     /// While batches are being written: what the replica processes after that.
     pub(super) inputs_after_append: Option<Vec<Input>>,
@@ -124,6 +126,7 @@ pub(super) async fn open(
         metadata: None,
         wakeup: None,
         last_move: 0,
+        rests: false,
         checks: Checks::default(),
         inputs_after_append: None,
         saving: false,

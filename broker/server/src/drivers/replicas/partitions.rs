@@ -8,7 +8,7 @@ use crate::mailbox::replicas::ProducerCounts;
 use crate::node::Node;
 use crate::storage::{self, AbortedSearch, Flushed, LogBatch, TimeSearch};
 use broker_core::log::ProducerSnapshotRow;
-use broker_core::partition::{BatchId, Input, Leadership, Output, PartitionMetadata};
+use broker_core::partition::{BatchId, FollowerFetch, Input, Leadership, Output, PartitionMetadata};
 use broker_env::watch;
 use broker_types::{
     AbortedTransaction, BatchSummary, ErrorCode, LeaderEpoch, MonoTime, Offset, TopicIdPartition, TopicName,
@@ -36,6 +36,8 @@ pub(super) struct Partitions {
     last_id: u64,
     /// The number of [`moved`](Partitions::moved) calls.
     moves: u64,
+    /// The partitions that have changed while they rested in fetch sessions.
+    to_wake: Vec<TopicIdPartition>,
 }
 
 /// A replica whose log a job opens or changes.
@@ -55,6 +57,7 @@ impl Partitions {
             hosted: BTreeMap::new(),
             away: BTreeMap::new(),
             moves: 0,
+            to_wake: Vec::new(),
             wakeups: BTreeSet::new(),
             leaderships: BTreeMap::new(),
             last_id: 0,
@@ -73,7 +76,6 @@ impl Partitions {
         self.hosted.get(&partition).map(|hosted| &hosted.name.topic)
     }
 
-    /// Whether a job is opening or changing this partition's log.
     /// Records that clients can read more or less than before.
     pub(super) fn moved(&mut self, partition: TopicIdPartition) {
         self.moves += 1;
@@ -87,6 +89,21 @@ impl Partitions {
         self.hosted.get(&partition).map(|hosted| hosted.last_move).filter(|last| *last > 0)
     }
 
+    /// See [`broker_core::partition::Replica::is_idle_fetch`].
+    pub(super) fn is_idle_fetch(&self, partition: TopicIdPartition, fetch: &FollowerFetch) -> bool {
+        self.hosted.get(&partition).is_some_and(|hosted| hosted.replica.is_idle_fetch(fetch))
+    }
+
+    /// Records that a partition rests in a fetch session. [`Self::take_to_wake`] returns it after its next change.
+    pub(super) fn rest(&mut self, partition: TopicIdPartition) {
+        self.hosted.get_mut(&partition).expect("it was just read").rests = true;
+    }
+
+    pub(super) fn take_to_wake(&mut self) -> Vec<TopicIdPartition> {
+        std::mem::take(&mut self.to_wake)
+    }
+
+    /// Whether a job is opening or changing this partition's log.
     pub(super) fn is_away(&self, partition: TopicIdPartition) -> bool {
         self.away.contains_key(&partition)
     }
@@ -121,7 +138,12 @@ impl Partitions {
             later.push(input);
             return false;
         }
+        let ends_rest = hosted.rests && hosted.replica.ends_idle_fetches(&input);
         hosted.replica.step(self.node.env.mono(), input, out);
+        if ends_rest || hosted.rests && matches!(out.last(), Some(Output::Moved { .. })) {
+            hosted.rests = false;
+            self.to_wake.push(partition);
+        }
         if hosted.checks.are_due(&self.node.config, hosted.replica.log().producers().len()) {
             hosted.replica.check_invariants();
         }

@@ -1,6 +1,6 @@
 //! Requests that wait: produce requests for the results of their partitions, fetches for records.
 
-use crate::mailbox::replicas::{Fetch, FetchAnswer};
+use crate::mailbox::replicas::{Fetch, FetchAnswer, FetchPartition};
 use broker_core::partition::{Ends, ProduceResult, Read, RequestId};
 use broker_core::purgatory::{Purgatory, Watch};
 use broker_types::{ErrorCode, MonoTime, TopicIdPartition};
@@ -16,7 +16,7 @@ const MAX_WATCHED: usize = 1 << 19;
 pub(super) struct Waiting {
     last_id: u64,
     produces: BTreeMap<u64, WaitingProduce>,
-    fetches: BTreeMap<u64, WaitingFetch>,
+    fetches: BTreeMap<u64, Box<WaitingFetch>>,
     /// The number of partitions in all `fetches`.
     watched: usize,
     purgatory: Purgatory<u64, TopicIdPartition>,
@@ -40,11 +40,12 @@ pub(super) struct Found {
 
 /// A fetch that is not answered yet.
 pub(super) struct WaitingFetch {
-    id: u64,
+    pub(super) id: u64,
     pub(super) fetch: Fetch,
     pub(super) reply: oneshot::Sender<Vec<FetchAnswer>>,
     /// What the last read found. Empty before the first one.
     pub(super) found: Vec<Option<Found>>,
+    pub(super) has_waited: bool,
 }
 
 impl Waiting {
@@ -86,8 +87,8 @@ impl Waiting {
         }
     }
 
-    pub(super) fn new_fetch(&mut self, fetch: Fetch, reply: oneshot::Sender<Vec<FetchAnswer>>) -> WaitingFetch {
-        WaitingFetch { id: self.new_id(), fetch, reply, found: Vec::new() }
+    pub(super) fn new_fetch(&mut self, fetch: Fetch, reply: oneshot::Sender<Vec<FetchAnswer>>) -> Box<WaitingFetch> {
+        Box::new(WaitingFetch { id: self.new_id(), fetch, reply, found: Vec::new(), has_waited: false })
     }
 
     /// Whether a fetch of `partitions` partitions may wait.
@@ -99,7 +100,11 @@ impl Waiting {
     }
 
     /// Keeps a fetch until one of `watches` is met or its deadline comes.
-    pub(super) fn park(&mut self, fetch: WaitingFetch, watches: impl IntoIterator<Item = Watch<TopicIdPartition>>) {
+    pub(super) fn park(
+        &mut self,
+        fetch: Box<WaitingFetch>,
+        watches: impl IntoIterator<Item = Watch<TopicIdPartition>>,
+    ) {
         self.purgatory.park(fetch.id, fetch.fetch.deadline, watches);
         self.watched += fetch.fetch.partitions.len();
         self.fetches.insert(fetch.id, fetch);
@@ -108,6 +113,16 @@ impl Waiting {
     /// Releases the fetches that waited for `partition` to reach `ends`; with `all`, every fetch that watches it.
     pub(super) fn moved(&mut self, partition: TopicIdPartition, ends: &Ends, all: bool) {
         self.purgatory.moved(partition, ends, all, &mut self.ready);
+    }
+
+    /// Adds a partition to a fetch and releases the fetch, unless it was answered.
+    pub(super) fn add_partition(&mut self, id: u64, wanted: FetchPartition) {
+        let Some(waiting) = self.fetches.get_mut(&id) else { return };
+        waiting.fetch.partitions.push(wanted);
+        self.watched += 1;
+        if self.purgatory.cancel(id) {
+            self.ready.push(id);
+        }
     }
 
     /// Releases the fetches whose deadline has come.
@@ -125,7 +140,7 @@ impl Waiting {
     }
 
     /// Takes out a released fetch; `None` if its client is gone.
-    pub(super) fn take_fetch(&mut self, id: u64) -> Option<WaitingFetch> {
+    pub(super) fn take_fetch(&mut self, id: u64) -> Option<Box<WaitingFetch>> {
         let fetch = self.fetches.remove(&id)?;
         self.watched -= fetch.fetch.partitions.len();
         (!fetch.reply.is_closed()).then_some(fetch)
