@@ -1,5 +1,6 @@
 //! A connection to another node. It is opened when needed and sends one request at a time.
 
+use super::deadline::Deadline;
 use crate::race::{First, race};
 use broker_env::{Connection, Env, SharedEnv};
 use broker_types::MonoTime;
@@ -7,13 +8,17 @@ use broker_wire::frame::next_frame;
 use broker_wire::messages::StrBytes;
 use broker_wire::messages::convert::text;
 use broker_wire::{Request, Response, decode_response, encode_request};
-use bytes::BytesMut;
+use bytes::{Bytes, BytesMut};
 use std::future::ready;
 use std::io;
 use std::time::Duration;
 
 /// The largest response accepted from a node of the same cluster.
 const RESPONSE_MAX_BYTES: usize = 256 << 20;
+/// The most that is reserved for a response before its bytes arrive.
+const RESERVE_MAX_BYTES: usize = 16 << 20;
+/// Reserved beyond a response's end, because a read enlarges a buffer that is almost full.
+const SPARE_BYTES: usize = 32 << 10;
 
 /// A node's address and, while there is one, a connection to it.
 pub(crate) struct Channel {
@@ -26,11 +31,13 @@ pub(crate) struct Channel {
     sent: bool,
     inbound: BytesMut,
     correlation_id: i32,
+    deadline: Deadline,
 }
 
 impl Channel {
     pub(crate) fn new(env: SharedEnv, client_id: String, host: String, port: u16) -> Self {
         Channel {
+            deadline: Deadline::never(&*env),
             env,
             client_id: text(&client_id),
             host,
@@ -51,11 +58,16 @@ impl Channel {
     /// mistaken for the next one.
     pub(crate) async fn ask(&mut self, version: i16, request: &Request, timeout: Duration) -> io::Result<Response> {
         self.sent = false;
-        let outcome = self.connect_and_ask(version, request, timeout).await;
-        if outcome.is_err() {
-            self.close();
-        }
-        outcome
+        let error = match self.exchange(version, request, timeout).await {
+            Ok(frame) => match decode_response(request.api_key(), version, frame) {
+                Ok((correlation_id, response)) if correlation_id == self.correlation_id => return Ok(response),
+                Ok(_) => io::ErrorKind::InvalidData.into(),
+                Err(error) => invalid(error),
+            },
+            Err(error) => error,
+        };
+        self.close();
+        Err(error)
     }
 
     /// Whether the peer may have received the last request, and may act on it although no response came.
@@ -76,35 +88,38 @@ impl Channel {
         matches!(race(connection.reader.read(&mut self.inbound), ready(())).await, First::Right(()))
     }
 
-    async fn connect_and_ask(&mut self, version: i16, request: &Request, timeout: Duration) -> io::Result<Response> {
-        let env = self.env.clone();
+    /// Returns the frame of the response.
+    async fn exchange(&mut self, version: i16, request: &Request, timeout: Duration) -> io::Result<Bytes> {
         if !self.is_open().await {
             self.inbound.clear();
-            let connecting = env.network().connect(&self.host, self.port);
-            let connected = env.until(env.mono() + timeout, connecting).await;
+            let connecting = self.env.network().connect(&self.host, self.port);
+            let connected = self.env.until(self.env.mono() + timeout, connecting).await;
             self.connection = Some(connected.ok_or(io::ErrorKind::TimedOut)??);
         }
-        let answered = env.until(env.mono() + timeout, self.exchange(version, request)).await;
-        answered.ok_or(io::ErrorKind::TimedOut)?
-    }
-
-    async fn exchange(&mut self, version: i16, request: &Request) -> io::Result<Response> {
         let connection = self.connection.as_mut().expect("just connected");
         self.correlation_id = self.correlation_id.wrapping_add(1) & i32::MAX;
         let frame = encode_request(version, self.correlation_id, Some(&self.client_id), request).map_err(invalid)?;
         self.sent = true;
-        connection.writer.write(frame).await?;
-        loop {
-            if let Some(frame) = next_frame(&mut self.inbound, RESPONSE_MAX_BYTES).map_err(invalid)? {
-                let (correlation_id, response) = decode_response(request.api_key(), version, frame).map_err(invalid)?;
-                if correlation_id != self.correlation_id {
-                    return Err(io::ErrorKind::InvalidData.into());
-                }
-                return Ok(response);
-            }
-            if connection.reader.read(&mut self.inbound).await? == 0 {
-                return Err(io::ErrorKind::UnexpectedEof.into());
-            }
+        self.deadline.set(self.env.mono() + timeout);
+        match race(round_trip(connection, frame, &mut self.inbound), &mut self.deadline).await {
+            First::Left(response) => response,
+            First::Right(()) => Err(io::ErrorKind::TimedOut.into()),
+        }
+    }
+}
+
+async fn round_trip(connection: &mut Connection, request: Bytes, inbound: &mut BytesMut) -> io::Result<Bytes> {
+    connection.writer.write(request).await?;
+    loop {
+        if let Some(frame) = next_frame(inbound, RESPONSE_MAX_BYTES).map_err(invalid)? {
+            return Ok(frame);
+        }
+        // A buffer that grows with each read copies a large response several times.
+        if let Some(length) = inbound.first_chunk().map(|prefix| u32::from_be_bytes(*prefix) as usize) {
+            inbound.reserve((length.min(RESERVE_MAX_BYTES) + SPARE_BYTES).saturating_sub(inbound.len()));
+        }
+        if connection.reader.read(inbound).await? == 0 {
+            return Err(io::ErrorKind::UnexpectedEof.into());
         }
     }
 }

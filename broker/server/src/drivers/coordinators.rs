@@ -4,6 +4,7 @@
 //! Otherwise it refuses requests, and clients look for another coordinator.
 
 use super::checks::Checks;
+use super::deadline::Deadline;
 use super::local_partitions::LocalPartitions;
 use super::rebalances::Rebalances;
 use crate::mailbox::coordinators::{CoordinatorMessage, Coordinators, INBOX};
@@ -258,10 +259,10 @@ impl<M: Driven> Active<M> {
 
     /// Serves until the leadership ends. `false` if the task must end.
     async fn serve(&mut self, inbox: &mut Inbox<M>, leadership: &mut watch::Receiver<Option<Leadership>>) -> bool {
-        let mut timer = self.node.env.timer(MonoTime::NEVER);
+        let mut timer = Deadline::never(&*self.node.env);
         let mut messages = Vec::with_capacity(GULP);
         loop {
-            timer.reset(self.machine.wakeup().unwrap_or(MonoTime::NEVER));
+            timer.set(self.machine.wakeup().unwrap_or(MonoTime::NEVER));
             match race(leadership.changed(), race(inbox.recv_many(&mut messages, GULP), &mut timer)).await {
                 First::Left(Err(_)) | First::Right(First::Left(0)) => return false,
                 First::Left(Ok(())) => match *leadership.borrow_and_update() {

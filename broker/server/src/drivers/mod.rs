@@ -5,6 +5,7 @@ mod checkpoints;
 mod checks;
 pub(crate) mod controller_registration;
 mod coordinators;
+mod deadline;
 pub(crate) mod fetcher;
 pub(crate) mod forward;
 pub(crate) mod groups;

@@ -4,6 +4,7 @@
 //! machines share one queue of inputs. As in Kafka, this task waits for its own fsyncs.
 
 use super::channel::Channel;
+use super::deadline::Deadline;
 use crate::mailbox::quorum::QuorumMessage;
 use crate::node::Node;
 use crate::protocol::quorum_api;
@@ -133,7 +134,7 @@ impl Quorum {
     /// Runs until the node stops or the metadata log fails.
     pub(crate) async fn run(mut self) {
         self.next.push_back(Next::Raft(raft::Input::Wakeup));
-        let mut timer = self.node.env.timer(MonoTime::NEVER);
+        let mut timer = Deadline::never(&*self.node.env);
         let mut messages = Vec::with_capacity(GULP);
         let mut stopping = self.node.stopping.clone();
         loop {
@@ -146,7 +147,7 @@ impl Quorum {
                 }
             }
             let wakeup = [self.raft.wakeup(), self.controller.as_ref().and_then(Controller::wakeup)];
-            timer.reset(wakeup.into_iter().flatten().min().unwrap_or(MonoTime::NEVER));
+            timer.set(wakeup.into_iter().flatten().min().unwrap_or(MonoTime::NEVER));
             use crate::race::{First, race};
             let event = race(self.inbox.recv_many(&mut messages, GULP), &mut timer);
             match race(stopping.wait_for(|stop| *stop), event).await {

@@ -13,6 +13,7 @@ mod metadata;
 mod partitions;
 mod waiting;
 
+use super::deadline::Deadline;
 use crate::admission::Hold;
 use crate::mailbox::isr::Proposal;
 use crate::mailbox::replicas::{Fetched, FetchedResult, ListedOffset, OffsetAnswer, Produce, ReplicaMessage};
@@ -141,18 +142,13 @@ impl Replicas {
     /// Runs until the node stops.
     pub(crate) async fn run(mut self) {
         let mut changed = pin!(next_change(self.node.metadata.clone(), self.node.broker_epoch.clone()));
-        let mut timer = self.node.env.timer(MonoTime::NEVER);
-        let mut armed = MonoTime::NEVER;
+        let mut timer = Deadline::never(&*self.node.env);
         let mut messages = Vec::with_capacity(MAX_MESSAGES);
         let mut requests_first = false;
         loop {
             self.answer_released_fetches();
             self.leaders.send_requests();
-            let wakeup = self.wakeup();
-            if wakeup != armed {
-                timer.reset(wakeup);
-                armed = wakeup;
-            }
+            timer.set(self.wakeup());
             let others = race(self.done.recv(), race(changed.as_mut(), &mut timer));
             let requests = self.inbox.recv_many(&mut messages, MAX_MESSAGES);
             // They take turns, so that neither many requests nor many new partitions keep the rest waiting.
@@ -179,10 +175,7 @@ impl Replicas {
                     changed.set(next_change(metadata, broker_epoch));
                     self.apply_metadata();
                 }
-                First::Right(First::Right(First::Right(()))) => {
-                    armed = MonoTime::NEVER;
-                    self.wake();
-                }
+                First::Right(First::Right(First::Right(()))) => self.wake(),
             }
             self.write_appends().await;
         }
