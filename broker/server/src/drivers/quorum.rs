@@ -284,6 +284,7 @@ impl Quorum {
         Ok(())
     }
 
+    /// Large futures are boxed, because each output moves this one.
     async fn execute(&mut self, output: raft::Output) -> Result<(), Failure> {
         match output {
             raft::Output::Persist(state) => {
@@ -293,7 +294,7 @@ impl Quorum {
                     voted: state.voted.map(|voter| voter.id),
                     voters: self.node.config.voter_ids(),
                 };
-                write_quorum_state(self.node.env.disk(), &self.state_file, &file).await?;
+                Box::pin(write_quorum_state(self.node.env.disk(), &self.state_file, &file)).await?;
                 self.next.push_back(Next::Raft(raft::Input::Persisted));
             }
             raft::Output::AppendLeaderChange { at, epoch, leader, voters, granting } => {
@@ -330,7 +331,7 @@ impl Quorum {
                 let from = self.log.log_end();
                 // Reported first, because the process can end while the log is being truncated.
                 self.observe(Observation::Truncated(Truncated { partition: TopicIdPartition::METADATA, from, to }));
-                self.log.truncate_to(to).await?;
+                Box::pin(self.log.truncate_to(to)).await?;
             }
             raft::Output::Flush { to } => {
                 self.log.flush_now().await?;
@@ -341,7 +342,7 @@ impl Quorum {
                 if let Some(reply) = self.peer_replies.remove(&id) {
                     let bytes = match &response {
                         raft::Response::Fetch(fetch) => match fetch.outcome {
-                            FetchOutcome::Records(range) => self.read(range).await?,
+                            FetchOutcome::Records(range) => Box::pin(self.read(range)).await?,
                             _ => Bytes::new(),
                         },
                         _ => Bytes::new(),
@@ -349,7 +350,7 @@ impl Quorum {
                     let _ = reply.send((response, bytes));
                 }
             }
-            raft::Output::HighWatermark { offset } => self.apply(offset).await?,
+            raft::Output::HighWatermark { offset } => Box::pin(self.apply(offset)).await?,
             raft::Output::BecameLeader { epoch, start } => {
                 let (next_offset, image) = (start + 1, Box::new(self.image.clone()));
                 self.next.push_back(Next::Controller(controller::Input::BecameLeader { epoch, next_offset, image }));
@@ -371,7 +372,8 @@ impl Quorum {
             }
             raft::Output::Fault(fault) => return Err(Failure::Contradicted(fault.to_string())),
             raft::Output::RememberDisks(known) => {
-                write_voter_disks(self.node.env.disk(), self.log.dir(), self.raft.config().directory, &known).await?;
+                Box::pin(write_voter_disks(self.node.env.disk(), self.log.dir(), self.raft.config().directory, &known))
+                    .await?;
             }
         }
         Ok(())

@@ -7,8 +7,8 @@ mod recovery;
 use super::aborted::AbortedSearch;
 use super::error::{Doing, StorageError};
 use super::offset_index::relative;
-use super::read::{ColdRead, Limits, Place, Read, Scan, TimeSearch, find, slices};
-use super::segment::{Indexed, Segment, SegmentView};
+use super::read::{ColdRead, Limits, Place, Read, Scan, TimeSearch, files_of, find, slices};
+use super::segment::{Segment, SegmentView};
 use broker_env::{File, SharedEnv};
 use broker_types::planted::{Bug, planted};
 use broker_types::{AbortedTransaction, BatchSummary, Offset};
@@ -235,25 +235,25 @@ impl Log {
     ///
     /// # Panics
     /// If an offset is lower than the log end.
-    pub async fn append(&mut self, batches: Vec<LogBatch>) -> Result<(), StorageError> {
-        let mut batches = VecDeque::from(batches);
-        while let Some(first) = batches.front() {
-            let summary = first.summary;
+    pub async fn append(&mut self, mut batches: Vec<LogBatch>) -> Result<(), StorageError> {
+        let mut batches = batches.as_mut_slice();
+        while let Some(LogBatch { summary, .. }) = batches.first() {
             assert!(
                 summary.base_offset >= self.end,
                 "append at {} to a log that ends at {}",
                 summary.base_offset,
                 self.end
             );
-            if self.should_roll(&summary) {
+            if self.should_roll(summary) {
                 // Offsets in a segment are relative to its base offset and have 31 bits.
                 let least = summary.last_from(summary.base_offset) + -i64::from(i32::MAX);
-                self.roll(self.end.max(least)).await?;
+                // Rare steps are boxed, because each append moves this future.
+                Box::pin(self.roll(self.end.max(least))).await?;
             }
             let active = self.active();
             let (mut size, base) = (active.size, active.base);
             let mut count = 0;
-            for batch in &batches {
+            for batch in &*batches {
                 let summary = &batch.summary;
                 let fits = size + u64::from(summary.size) <= self.config.segment_bytes
                     && relative(base, summary.last_from(summary.base_offset)).is_some();
@@ -263,38 +263,32 @@ impl Log {
                 size += u64::from(summary.size);
                 count += 1;
             }
-            self.append_to_active(batches.drain(..count).collect()).await?;
+            let (fitting, rest) = batches.split_at_mut(count);
+            self.append_to_active(fitting).await?;
+            batches = rest;
         }
         Ok(())
     }
 
-    async fn append_to_active(&mut self, batches: Vec<LogBatch>) -> Result<(), StorageError> {
+    async fn append_to_active(&mut self, batches: &mut [LogBatch]) -> Result<(), StorageError> {
         let mut bytes = Vec::with_capacity(2 * batches.len());
-        let mut summaries = Vec::with_capacity(batches.len());
         let mut aborts = false;
-        for LogBatch { summary, parts, aborted } in batches {
+        for LogBatch { summary, parts, aborted } in &mut *batches {
             debug_assert_eq!(parts.iter().map(Bytes::len).sum::<usize>(), summary.size as usize);
-            bytes.extend(parts.into_iter().filter(|part| !part.is_empty()));
+            bytes.extend(parts.iter_mut().filter(|part| !part.is_empty()).map(std::mem::take));
             aborts |= aborted.is_some();
-            summaries.push((summary, aborted));
         }
         let interval = self.config.index_interval_bytes;
         if aborts {
-            self.open_aborted(self.segments.len() - 1).await?;
+            Box::pin(self.open_aborted(self.segments.len() - 1)).await?;
         }
         let active = self.segments.last_mut().expect("never empty");
         let (segment, mut position) = (active.base, active.size);
-        let indexed = summaries.iter().map(|(summary, aborted)| Indexed {
-            last: summary.last_from(summary.base_offset),
-            max_timestamp: summary.max_timestamp,
-            size: u64::from(summary.size),
-            aborted: *aborted,
-        });
-        let outcome = active.append(indexed, bytes, interval).await;
+        let outcome = active.append(batches, bytes, interval).await;
         // Batches in the file belong to the log even if an index could not be written. Otherwise their offsets would be used twice
         // (KAFKA-7866).
         if active.size > position {
-            for (summary, _) in &summaries {
+            for LogBatch { summary, .. } in &*batches {
                 let (base, end, size) = (summary.base_offset, summary.end_offset(), u64::from(summary.size));
                 self.remember(TailBatch { segment, base, end, position, size });
                 position += size;
@@ -385,6 +379,10 @@ impl Log {
         let limits = Limits { from, up_to, max_bytes, min_one };
         let start = self.place(from);
         let bound = if up_to == self.end { Some(self.end_place()) } else { self.place(up_to) };
+        if let (Some(start), Some(bound)) = (start, bound) {
+            let files = self.segments.iter().map(|segment| (&segment.file, segment.size));
+            return Ok(Read::Ready(slices(files, start, bound, limits)));
+        }
         let first = start.map_or_else(|| self.holding(from), |place| place.segment);
         let segments = self.views(first, max_bytes.max(1));
         // If the segments end before the bound, read them to their end.
@@ -397,7 +395,7 @@ impl Log {
             _ => Some(Place { segment: last, position: segments[last].size, size: 0 }),
         };
         Ok(match (start.map(shift), bound) {
-            (Some(start), Some(bound)) => Read::Ready(slices(&segments, start, bound, limits)),
+            (Some(start), Some(bound)) => Read::Ready(slices(files_of(&segments), start, bound, limits)),
             (start, bound) => Read::Search(ColdRead { segments, start, bound, limits }),
         })
     }
@@ -591,7 +589,10 @@ impl Log {
         if offset < first.base {
             return None;
         }
-        let number = self.tail.partition_point(|batch| batch.end <= offset);
+        let number = match self.tail.back() {
+            Some(last) if last.base == offset => self.tail.len() - 1,
+            _ => self.tail.partition_point(|batch| batch.end <= offset),
+        };
         let Some(batch) = self.tail.get(number) else { return Some(self.end_place()) };
         let segment = self.segments.binary_search_by_key(&batch.segment, |segment| segment.base).ok()?;
         Some(Place { segment, position: batch.position, size: batch.size })

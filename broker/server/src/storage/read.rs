@@ -53,7 +53,8 @@ impl Read {
             Read::Search(mut search) => {
                 search.limits.max_bytes = search.limits.max_bytes.min(space.left);
                 search.limits.min_one = space.is_unused;
-                search.run().await?
+                // Boxed, because most fetches never need it.
+                Box::pin(search.run()).await?
             }
         };
         let size: usize = slices.iter().map(|slice| slice.len).sum();
@@ -133,7 +134,7 @@ impl ColdRead {
                 None => end_of(&self.segments),
             },
         };
-        Ok(slices(&self.segments, start, bound, self.limits))
+        Ok(slices(files_of(&self.segments), start, bound, self.limits))
     }
 }
 
@@ -168,8 +169,17 @@ pub(super) async fn find(
     Ok(None)
 }
 
-/// Returns the bytes from `start` to `bound`, within the limits.
-pub(super) fn slices(segments: &[SegmentView], start: Place, bound: Place, limits: Limits) -> Vec<FileSlice> {
+pub(super) fn files_of(segments: &[SegmentView]) -> impl Iterator<Item = (&Arc<dyn File>, u64)> {
+    segments.iter().map(|view| (&view.file, view.size))
+}
+
+/// Returns the bytes from `start` to `bound`, within the limits. `files` are those of the segments, with their sizes.
+pub(super) fn slices<'a>(
+    files: impl Iterator<Item = (&'a Arc<dyn File>, u64)>,
+    start: Place,
+    bound: Place,
+    limits: Limits,
+) -> Vec<FileSlice> {
     let mut slices = Vec::new();
     if (start.segment, start.position) >= (bound.segment, bound.position) {
         return slices;
@@ -181,13 +191,13 @@ pub(super) fn slices(segments: &[SegmentView], start: Place, bound: Place, limit
         }
         budget = start.size;
     }
-    for (number, view) in segments.iter().enumerate().take(bound.segment + 1).skip(start.segment) {
+    for (number, (file, size)) in files.enumerate().take(bound.segment + 1).skip(start.segment) {
         let from = if number == start.segment { start.position } else { 0 };
-        let to = if number == bound.segment { bound.position } else { view.size };
+        let to = if number == bound.segment { bound.position } else { size };
         let len = (to - from).min(budget);
         if len > 0 {
             let len = usize::try_from(len).expect("not more than a usize of budget");
-            slices.push(FileSlice { file: view.file.clone(), position: from, len });
+            slices.push(FileSlice { file: file.clone(), position: from, len });
         }
         budget -= len;
         if budget == 0 {
@@ -232,7 +242,7 @@ impl Scan {
                 let (base, from) = (view.base, self.from);
                 let floor = view.offsets.floor(|entry| absolute(base, entry.relative) <= from).await;
                 let position = floor.doing("search the index of", &view.path)?.map_or(0, |entry| entry.position);
-                self.current = Some((view.path.clone(), view.scan(u64::try_from(position).unwrap_or(0))));
+                self.current = Some((view.path.to_path_buf(), view.scan(u64::try_from(position).unwrap_or(0))));
                 continue;
             };
             match scan.next_summary().await.map_err(|error| scan_error(path, error))? {

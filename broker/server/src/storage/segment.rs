@@ -3,6 +3,7 @@
 use super::aborted_index::{AbortedIndex, AbortedIndexView};
 use super::batch_scan::{BatchScan, ScanError};
 use super::error::{Doing, StorageError};
+use super::log::LogBatch;
 use super::offset_index::{OffsetEntry, OffsetIndex, OffsetIndexView, absolute, relative};
 use super::time_index::{TimeEntry, TimeIndex, TimeIndexView};
 use super::whole_file::remove_if_there;
@@ -50,6 +51,13 @@ impl From<&BatchHeader> for Indexed {
     }
 }
 
+impl From<&LogBatch> for Indexed {
+    fn from(LogBatch { summary, aborted, .. }: &LogBatch) -> Self {
+        let (last, size) = (summary.last_from(summary.base_offset), u64::from(summary.size));
+        Indexed { last, max_timestamp: summary.max_timestamp, size, aborted: *aborted }
+    }
+}
+
 /// The largest timestamp and the last offset of the first batch that has it.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(super) struct MaxTimestamp {
@@ -61,8 +69,8 @@ pub(super) struct MaxTimestamp {
 pub(super) struct Segment {
     /// The lowest offset that the segment can contain.
     pub(super) base: Offset,
-    path: PathBuf,
-    file: Arc<dyn File>,
+    path: Arc<Path>,
+    pub(super) file: Arc<dyn File>,
     /// The size of all complete batches. Bytes beyond it are left from a failed append.
     pub(super) size: u64,
     /// The file may have such bytes. They are cut off before the next append.
@@ -87,7 +95,7 @@ pub(super) struct Segment {
 #[derive(Clone)]
 pub(super) struct SegmentView {
     pub(super) base: Offset,
-    pub(super) path: PathBuf,
+    pub(super) path: Arc<Path>,
     pub(super) file: Arc<dyn File>,
     pub(super) size: u64,
     pub(super) offsets: OffsetIndexView,
@@ -124,7 +132,7 @@ impl Segment {
         let max_timestamp = max_of(base, times.last());
         Ok(Segment {
             base,
-            path,
+            path: path.into(),
             file,
             size,
             may_have_leftovers: true,
@@ -159,7 +167,7 @@ impl Segment {
     /// the index cannot be written, the batches are in the segment.
     pub(super) async fn append(
         &mut self,
-        batches: impl Iterator<Item = Indexed>,
+        batches: &[LogBatch],
         bytes: Vec<Bytes>,
         index_interval_bytes: u64,
     ) -> Result<(), StorageError> {
@@ -174,7 +182,7 @@ impl Segment {
             return Err(error);
         }
         for batch in batches {
-            self.index(batch, index_interval_bytes);
+            self.index(batch.into(), index_interval_bytes);
         }
         self.write_indexes().await
     }
@@ -398,7 +406,7 @@ impl Segment {
     /// The files to sync, with their paths.
     pub(super) fn files(&self) -> Vec<(Arc<dyn File>, PathBuf)> {
         let mut files = vec![
-            (self.file.clone(), self.path.clone()),
+            (self.file.clone(), self.path.to_path_buf()),
             (self.offsets.file().clone(), self.offsets.path().to_owned()),
             (self.times.file().clone(), self.times.path().to_owned()),
         ];
