@@ -26,19 +26,16 @@ pub struct Purgatory<R, P> {
     waiting: BTreeMap<R, Waiting<P>>,
     /// The watchers of each partition, in the order they were parked. The map makes removing one cheap: when a record
     /// arrives, ten thousand requests that watch the same partition leave together.
-    watchers: BTreeMap<P, Watchers<R>>,
+    watchers: BTreeMap<(P, u64), (R, ReadLimit, Offset)>,
     deadlines: BTreeSet<(MonoTime, R)>,
-    /// Greater than the turn of every waiting request; 0 if there is none.
+    /// Greater than the turn of every watch; 0 if there is none.
     next_turn: u64,
 }
-
-/// The watchers of one partition by turn and limit: the request, and the offset that the end must exceed.
-type Watchers<R> = BTreeMap<(u64, ReadLimit), (R, Offset)>;
 
 #[derive(Clone, PartialEq, Eq, Hash, Debug)]
 struct Waiting<P> {
     deadline: MonoTime,
-    /// Requests are released in the order of their turns.
+    /// The turn of its first watch. Requests are released in the order of their turns.
     turn: u64,
     watches: Box<[Watch<P>]>,
 }
@@ -55,11 +52,9 @@ impl<R: Ord + Copy, P: Ord + Copy> Purgatory<R, P> {
         self.cancel(request);
         let watches: Box<[Watch<P>]> = watches.into_iter().collect();
         let turn = self.next_turn;
-        self.next_turn += 1;
         for watch in &watches {
-            let watchers = self.watchers.entry(watch.partition).or_default();
-            let (_, beyond) = watchers.entry((turn, watch.limit)).or_insert((request, watch.beyond));
-            *beyond = watch.beyond.min(*beyond);
+            self.watchers.insert((watch.partition, self.next_turn), (request, watch.limit, watch.beyond));
+            self.next_turn += 1;
         }
         self.deadlines.insert((deadline, request));
         self.waiting.insert(request, Waiting { deadline, turn, watches });
@@ -68,9 +63,9 @@ impl<R: Ord + Copy, P: Ord + Copy> Purgatory<R, P> {
     /// Releases the requests that waited for `partition` to reach `ends`, or with `all` every request that watches it.
     /// Appends them to `ready` in the order they were parked.
     pub fn moved(&mut self, partition: P, ends: &Ends, all: bool, ready: &mut Vec<R>) {
-        let Some(watchers) = self.watchers.get(&partition) else { return };
+        let watchers = self.watchers.range((partition, 0)..).take_while(|((watched, _), _)| *watched == partition);
         let first = ready.len();
-        for ((_, limit), (request, beyond)) in watchers {
+        for (_, (request, limit, beyond)) in watchers {
             if (all || ends.at(*limit) > *beyond) && ready[first..].last() != Some(request) {
                 ready.push(*request);
             }
@@ -100,13 +95,8 @@ impl<R: Ord + Copy, P: Ord + Copy> Purgatory<R, P> {
     pub fn cancel(&mut self, request: R) -> bool {
         let Some(Waiting { deadline, turn, watches }) = self.waiting.remove(&request) else { return false };
         self.deadlines.remove(&(deadline, request));
-        for watch in &watches {
-            if let Some(watchers) = self.watchers.get_mut(&watch.partition) {
-                watchers.remove(&(turn, watch.limit));
-                if watchers.is_empty() {
-                    self.watchers.remove(&watch.partition);
-                }
-            }
+        for (turn, watch) in (turn..).zip(&watches) {
+            self.watchers.remove(&(watch.partition, turn));
         }
         if self.waiting.is_empty() {
             self.next_turn = 0;

@@ -94,18 +94,18 @@ async fn fetch(
     let Some(channel) = channel else { return FetchOutcome::Failed(ErrorCode::NetworkException) };
     let request = Request::Fetch(to_wire(node, *session, positions));
     match channel.ask(FETCH_VERSION, &request, node.config.settings.replica_socket_timeout).await {
-        Ok(Response::Fetch(body)) => match from_error_code(body.error_code) {
+        Ok(Response::Fetch(mut body)) => match from_error_code(body.error_code) {
             ErrorCode::None => {
                 session.id = body.session_id;
-                let answers = body.responses.into_iter().flat_map(|topic| {
-                    let id = from_uuid(topic.topic_id);
-                    let partition = move |index| TopicIdPartition { topic: id, partition: index };
-                    topic
-                        .partitions
-                        .into_iter()
-                        .map(move |answer| (partition(answer.partition_index), from_wire(answer)))
-                });
-                FetchOutcome::Answered { answers: answers.collect(), is_session: session.id != 0 }
+                let mut answers = Vec::with_capacity(body.responses.iter().map(|topic| topic.partitions.len()).sum());
+                for topic in &mut body.responses {
+                    for answer in &mut topic.partitions {
+                        let partition =
+                            TopicIdPartition { topic: from_uuid(topic.topic_id), partition: answer.partition_index };
+                        answers.push((partition, from_wire(answer)));
+                    }
+                }
+                FetchOutcome::Answered { answers, is_session: session.id != 0 }
             }
             ErrorCode::FetchSessionIdNotFound | ErrorCode::InvalidFetchSessionEpoch => FetchOutcome::SessionLost,
             error => FetchOutcome::Failed(error),
@@ -160,7 +160,7 @@ fn to_wire(node: &Node, session: SessionEpoch, positions: &Positions) -> FetchRe
         .with_forgotten_topics_data(forgotten)
 }
 
-fn from_wire(answer: fetch_response::PartitionData) -> FetchedResult {
+fn from_wire(answer: &mut fetch_response::PartitionData) -> FetchedResult {
     if answer.error_code != 0 {
         return FetchedResult::Other(FetchResult::Error(from_error_code(answer.error_code)));
     }
@@ -168,7 +168,7 @@ fn from_wire(answer: fetch_response::PartitionData) -> FetchedResult {
         let end_offset = from_offset(answer.diverging_epoch.end_offset).unwrap_or(Offset::ZERO);
         return FetchedResult::Other(FetchResult::Diverging { epoch, end_offset });
     }
-    match split_fetched_batches(answer.records.unwrap_or_default()) {
+    match split_fetched_batches(answer.records.take().unwrap_or_default()) {
         Ok(batches) => FetchedResult::Records {
             batches,
             high_watermark: from_offset(answer.high_watermark).unwrap_or(Offset::ZERO),

@@ -285,32 +285,36 @@ impl Replicas {
 
     /// Steps one replica and executes its outputs, then does the same with the inputs that result, until there are none.
     fn drive(&mut self, partition: TopicIdPartition, input: Input) {
-        self.inputs.push_back(input);
+        self.step(partition, input);
         self.process_inputs(partition);
     }
 
     fn process_inputs(&mut self, partition: TopicIdPartition) {
         while let Some(input) = self.inputs.pop_front() {
-            let mut out = std::mem::take(&mut self.out);
-            if self.partitions.step(partition, input, &mut out) {
-                self.execute_all(partition, &mut out);
-            }
-            self.out = out;
+            self.step(partition, input);
         }
+    }
+
+    fn step(&mut self, partition: TopicIdPartition, input: Input) {
+        let mut out = std::mem::take(&mut self.out);
+        if self.partitions.step(partition, input, &mut out) {
+            self.execute_all(partition, &mut out);
+        }
+        self.out = out;
     }
 
     fn execute_all(&mut self, partition: TopicIdPartition, out: &mut Vec<Output>) {
         // Successive appends are written together.
         let mut appends = Vec::new();
-        let mut outputs = out.drain(..).peekable();
+        let mut outputs = out.drain(..);
         while let Some(output) = outputs.next() {
             match output {
                 Output::Append { batch, at, leader_epoch, aborted } => {
                     appends.push(self.partitions.place(partition, batch, at, leader_epoch, aborted));
-                    if !matches!(outputs.peek(), Some(Output::Append { .. })) {
+                    if !matches!(outputs.as_slice().first(), Some(Output::Append { .. })) {
                         let outputs = outputs.collect();
                         self.appends.push_back(Append { partition, batches: appends, through: batch, outputs });
-                        self.partitions.begin_append(partition, self.inputs.drain(..));
+                        self.partitions.begin_append(partition, std::mem::take(&mut self.inputs));
                         return;
                     }
                 }
@@ -318,6 +322,8 @@ impl Replicas {
                     self.partitions.change_log(partition, output, outputs.collect());
                     return;
                 }
+                Output::Read(read) => self.read = Some(read),
+                Output::Observe(fact) => self.node.observe(fact),
                 output => self.execute(partition, output),
             }
         }
@@ -327,7 +333,9 @@ impl Replicas {
     async fn write_appends(&mut self) {
         while let Some(append) = self.appends.pop_front() {
             let Append { partition, batches, through, mut outputs } = append;
-            self.inputs.extend(self.partitions.append(partition, batches, through).await);
+            let (result, later) = self.partitions.append(partition, batches, through).await;
+            self.inputs = later;
+            self.inputs.push_front(result);
             self.execute_all(partition, &mut outputs);
             self.process_inputs(partition);
         }
@@ -336,7 +344,6 @@ impl Replicas {
     fn execute(&mut self, partition: TopicIdPartition, output: Output) {
         match output {
             Output::Reply { request, result } => self.waiting.produced(request, result),
-            Output::Read(read) => self.read = Some(read),
             Output::Verify(answer) => self.verify = Some(answer),
             Output::Offset(answer) => {
                 let listed = |found: partition::FoundOffset| ListedOffset {
@@ -371,7 +378,6 @@ impl Replicas {
                 }
             }
             Output::StopFetching => self.leaders.stop(partition),
-            Output::Observe(fact) => self.node.observe(fact),
             output => self.partitions.execute(partition, output),
         }
     }
@@ -432,9 +438,12 @@ impl Replicas {
         let result = match result {
             FetchedResult::Other(result) => result,
             FetchedResult::Records { batches, high_watermark, log_start } => {
-                let kept = batches.into_iter().map(|batch| self.partitions.keep(partition, batch));
-                let Some(batches) = kept.collect() else { return };
-                FetchResult::Records { batches, high_watermark, log_start }
+                let mut kept = Vec::with_capacity(batches.len());
+                for batch in batches {
+                    let Some(batch) = self.partitions.keep(partition, batch) else { return };
+                    kept.push(batch);
+                }
+                FetchResult::Records { batches: kept, high_watermark, log_start }
             }
         };
         self.drive(partition, Input::FetchResponse(FetchResponse { position, result }));

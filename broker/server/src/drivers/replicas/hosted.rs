@@ -7,12 +7,12 @@ use crate::storage::{
     remove_producer_snapshots_beyond, write_epoch_checkpoint, write_producer_snapshot,
 };
 use broker_core::log::{LeaderEpochCache, ProducerSnapshotRow, ProducerState, RecoveredLog};
-use broker_core::partition::{Input, PartitionMetadata, Replica, ReplicaConfig};
+use broker_core::partition::{BatchId, Input, PartitionMetadata, Replica, ReplicaConfig};
 use broker_env::SharedEnv;
 use broker_types::observation::LogLoaded;
 use broker_types::{AbortedTransaction, BatchSummary, LeaderEpoch, MonoTime, Observation, Offset, TopicPartition};
 use broker_wire::record_batch::RecordBatch;
-use std::collections::BTreeMap;
+use std::collections::VecDeque;
 use std::path::{Path, PathBuf};
 
 #[cfg(test)]
@@ -30,10 +30,10 @@ pub(super) struct Hosted {
     pub(super) replica: Replica,
     pub(super) log: Log,
     /// Batches that the replica has neither appended nor discarded yet.
-    pub(super) batches: BTreeMap<u64, RecordBatch>,
+    pub(super) batches: VecDeque<(BatchId, RecordBatch)>,
     /// The replica's latest metadata.
     pub(super) metadata: Option<PartitionMetadata>,
-    /// When the replica needs [`Input::Wakeup`].
+    /// When the replica gets [`Input::Wakeup`]; not later than it needs it.
     pub(super) wakeup: Option<MonoTime>,
     /// Identifies the last change to what clients can read. Two replicas never have the same number, except 0.
     pub(super) last_move: u64,
@@ -41,7 +41,7 @@ pub(super) struct Hosted {
     pub(super) rests: bool,
     pub(super) checks: Checks,
     /// While batches are being written: what the replica processes after that.
-    pub(super) inputs_after_append: Option<Vec<Input>>,
+    pub(super) inputs_after_append: Option<VecDeque<Input>>,
     /// A [`Save`] is running.
     saving: bool,
     /// Everything below it must become durable.
@@ -122,7 +122,7 @@ pub(super) async fn open(
         name,
         replica,
         log,
-        batches: BTreeMap::new(),
+        batches: VecDeque::new(),
         metadata: None,
         wakeup: None,
         last_move: 0,
@@ -219,6 +219,12 @@ fn entry(row: &ProducerSnapshotRow) -> ProducerSnapshotEntry {
 }
 
 impl Hosted {
+    /// Takes out a batch, which is usually the oldest.
+    pub(super) fn take_batch(&mut self, batch: BatchId) -> Option<RecordBatch> {
+        let index = self.batches.iter().position(|(id, _)| *id == batch)?;
+        self.batches.remove(index).map(|(_, bytes)| bytes)
+    }
+
     /// Appends batches. Returns whether a new segment was started. The old one must then be saved.
     pub(super) async fn append(&mut self, batches: Vec<LogBatch>) -> Result<bool, StorageError> {
         let active = self.log.active_base();

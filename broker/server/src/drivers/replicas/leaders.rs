@@ -71,20 +71,18 @@ impl Leader {
     fn next_fetch(&mut self, now: MonoTime) -> Option<Positions> {
         let begins_session = self.session.is_empty();
         let (mut listed, mut forgotten) = (Vec::new(), Vec::new());
-        for partition in std::mem::take(&mut self.changed) {
+        self.changed.retain(|&partition| {
             let next = self.positions.get(&partition);
             if let Some((_, position)) = next.filter(|(due, _)| *due <= now) {
                 self.session.insert(partition, *position);
                 listed.push((partition, *position));
-                continue;
-            }
-            if next.is_some() {
-                self.changed.insert(partition);
+                return false;
             }
             if self.session.remove(&partition).is_some() {
                 forgotten.push(partition);
             }
-        }
+            next.is_some()
+        });
         if begins_session {
             let first = listed.partition_point(|(partition, _)| Some(*partition) <= self.served);
             listed.rotate_left(first);
@@ -164,7 +162,9 @@ impl Leaders {
             FetchedResult::Records { batches, .. } => !batches.is_empty(),
             FetchedResult::Other(_) => false,
         };
-        leader.writing = fetched.iter().filter(has_records).map(|answer| answer.partition).collect();
+        // Unlike `clear`, this keeps the set's memory.
+        leader.writing.retain(|_| false);
+        leader.writing.extend(fetched.iter().filter(has_records).map(|answer| answer.partition));
         if let Some(last) = fetched.iter().rfind(has_records) {
             leader.served = Some(last.partition);
             // Without these partitions, the next fetch could last as long.

@@ -15,7 +15,7 @@ use broker_types::{
     TopicPartition,
 };
 use broker_wire::record_batch::RecordBatch;
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
@@ -135,7 +135,7 @@ impl Partitions {
             return false;
         };
         if let Some(later) = &mut hosted.inputs_after_append {
-            later.push(input);
+            later.push_back(input);
             return false;
         }
         let ends_rest = hosted.rests && hosted.replica.ends_idle_fetches(&input);
@@ -147,22 +147,8 @@ impl Partitions {
         if hosted.checks.are_due(&self.node.config, hosted.replica.log().producers().len()) {
             hosted.replica.check_invariants();
         }
-        self.update_wakeup(partition);
+        schedule(&mut self.wakeups, partition, hosted);
         true
-    }
-
-    fn update_wakeup(&mut self, partition: TopicIdPartition) {
-        let Some(hosted) = self.hosted.get_mut(&partition) else { return };
-        let wakeup = hosted.replica.wakeup();
-        if wakeup != hosted.wakeup {
-            if let Some(old) = hosted.wakeup {
-                self.wakeups.remove(&(old, partition));
-            }
-            if let Some(new) = wakeup {
-                self.wakeups.insert((new, partition));
-            }
-            hosted.wakeup = wakeup;
-        }
     }
 
     pub(super) fn wakeup(&self) -> Option<MonoTime> {
@@ -193,7 +179,7 @@ impl Partitions {
     /// Keeps a batch until the replica appends or discards it. `None` if the partition is not here.
     pub(super) fn keep(&mut self, partition: TopicIdPartition, batch: RecordBatch) -> Option<(BatchId, BatchSummary)> {
         let (id, summary) = (self.new_id(), batch.summary());
-        self.hosted.get_mut(&partition)?.batches.insert(id, batch);
+        self.hosted.get_mut(&partition)?.batches.push_back((BatchId(id), batch));
         Some((BatchId(id), summary))
     }
 
@@ -263,18 +249,19 @@ impl Partitions {
     // ---- executing outputs
 
     /// Lets a replica wait until its batches are written. It processes `inputs` after that.
-    pub(super) fn begin_append(&mut self, partition: TopicIdPartition, inputs: impl Iterator<Item = Input>) {
+    pub(super) fn begin_append(&mut self, partition: TopicIdPartition, inputs: VecDeque<Input>) {
         let hosted = self.hosted.get_mut(&partition).expect("its replica was just stepped");
-        hosted.inputs_after_append = Some(inputs.collect());
+        hosted.inputs_after_append = Some(inputs);
     }
 
-    /// Writes batches that a replica has placed, up to and including `through`. Returns what the replica must process now.
+    /// Writes batches that a replica has placed, up to and including `through`. Returns the result for the replica, and
+    /// the inputs that waited for it.
     pub(super) async fn append(
         &mut self,
         partition: TopicIdPartition,
         batches: Vec<LogBatch>,
         through: BatchId,
-    ) -> impl Iterator<Item = Input> + use<> {
+    ) -> (Input, VecDeque<Input>) {
         let hosted = self.hosted.get_mut(&partition).expect("its replica waits for this");
         let result = match self.node.appends.watch(&*self.node.env, hosted.append(batches)).await {
             Ok(rolled) => {
@@ -288,7 +275,7 @@ impl Partitions {
                 Input::AppendFailed { batch: through }
             }
         };
-        std::iter::once(result).chain(hosted.inputs_after_append.take().into_iter().flatten())
+        (result, hosted.inputs_after_append.take().unwrap_or_default())
     }
 
     /// Takes the bytes of a batch, with the offset and the epoch that the replica gave it.
@@ -301,7 +288,7 @@ impl Partitions {
         aborted: Option<AbortedTransaction>,
     ) -> LogBatch {
         let hosted = self.hosted.get_mut(&partition).expect("its replica was just stepped");
-        let bytes = hosted.batches.remove(&batch.0).expect("a batch is appended or discarded once");
+        let bytes = hosted.take_batch(batch).expect("a batch is appended or discarded once");
         Hosted::place(bytes, at, leader_epoch, aborted)
     }
 
@@ -310,7 +297,7 @@ impl Partitions {
         let Some(hosted) = self.hosted.get_mut(&partition) else { return };
         match output {
             Output::Discard { batch } => {
-                hosted.batches.remove(&batch.0);
+                hosted.take_batch(batch);
             }
             Output::LogStartMoved { to } => {
                 if hosted.log.advance_log_start(to) {
@@ -363,8 +350,8 @@ impl Partitions {
         // The result of a save that ended meanwhile was ignored.
         hosted.saved(None);
         self.files.save(partition, &mut hosted);
+        schedule(&mut self.wakeups, partition, &mut hosted);
         self.hosted.insert(partition, hosted);
-        self.update_wakeup(partition);
         Some((outputs, input.into_iter().chain(away.inputs).collect()))
     }
 
@@ -419,5 +406,15 @@ impl Partitions {
         if let Err(error) = self.files.close(self.hosted.into_values().collect()).await {
             tracing::error!(%error, "the shutdown is not clean");
         }
+    }
+}
+
+/// Moves a replica's wakeup to an earlier time if it needs that. One that is too early stays: it would move with each request.
+fn schedule(wakeups: &mut BTreeSet<(MonoTime, TopicIdPartition)>, partition: TopicIdPartition, hosted: &mut Hosted) {
+    if let Some(new) = hosted.replica.wakeup().filter(|new| hosted.wakeup.is_none_or(|old| *new < old)) {
+        if let Some(old) = hosted.wakeup.replace(new) {
+            wakeups.remove(&(old, partition));
+        }
+        wakeups.insert((new, partition));
     }
 }

@@ -123,7 +123,7 @@ impl Follower {
         for output in outputs {
             match output {
                 Output::Append { batch, at, leader_epoch, aborted } => {
-                    let bytes = hosted.batches.remove(&batch.0).unwrap();
+                    let bytes = hosted.take_batch(batch).unwrap();
                     now(hosted.append(vec![Hosted::place(bytes, at, leader_epoch, aborted)]))?;
                     next = Some(Input::Appended { through: batch });
                 }
@@ -228,7 +228,7 @@ impl Follower {
             };
             let (id, summary) = (timestamp.cast_unsigned(), bytes.summary());
             at = summary.end_offset();
-            self.hosted().batches.insert(id, bytes);
+            self.hosted().batches.push_back((BatchId(id), bytes));
             (BatchId(id), summary)
         };
         batches.iter().map(build).collect()
