@@ -432,12 +432,20 @@ impl ProducerState {
     }
 
     /// Panics if anything is beyond the log's end, or if batches or transactions contradict each other.
-    pub fn check_invariants(&self, &LogOffsets { log_end, high_watermark, .. }: &LogOffsets) {
+    pub fn check_invariants(&self, offsets: &LogOffsets) {
+        self.check_ended(offsets.high_watermark);
+        self.check_entries(offsets.log_end);
+    }
+
+    pub(crate) fn check_ended(&self, high_watermark: Offset) {
         assert!(
             self.ended.values().all(|marker| *marker >= high_watermark),
             "transactions whose end is committed limit readers: {:?}, high watermark {high_watermark}",
             self.ended
         );
+    }
+
+    pub(crate) fn check_entries(&self, log_end: Offset) {
         for (id, entry) in &self.producers {
             assert!(
                 entry.last_offset < log_end || entry.last_offset == Offset::ZERO,

@@ -206,9 +206,14 @@ impl LogState {
 
     /// Panics if the parts contradict each other.
     pub fn check_invariants(&self) {
+        self.check_without_producers();
+        self.producers.check_entries(self.offsets.log_end);
+    }
+
+    pub(crate) fn check_without_producers(&self) {
         self.offsets.check_invariants();
         self.epochs.check_invariants();
-        self.producers.check_invariants(&self.offsets);
+        self.producers.check_ended(self.offsets.high_watermark);
         if let (Some(first), Some(last)) = (self.epochs.entries().first(), self.epochs.entries().last()) {
             assert!(last.start <= self.offsets.next, "epoch beyond the log: {last:?} {:?}", self.offsets);
             assert!(

@@ -344,6 +344,27 @@ pub enum Input {
     Removed { error: ErrorCode },
 }
 
+/// How much of a replica an input can change, from least to most.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
+#[non_exhaustive]
+pub enum Reach {
+    Nothing,
+    /// Anything but the log's end and the entries of producers.
+    Progress,
+    Everything,
+}
+
+impl Input {
+    #[must_use]
+    pub fn reach(&self) -> Reach {
+        match self {
+            Input::ConsumerFetch(_) | Input::FollowerFetch(FollowerFetch { waited: true, .. }) => Reach::Nothing,
+            Input::Produce(_) | Input::FollowerFetch(_) | Input::FollowerWasIdle { .. } => Reach::Progress,
+            _ => Reach::Everything,
+        }
+    }
+}
+
 /// The result of a produce request.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
 pub struct ProduceResult {

@@ -44,7 +44,7 @@ pub use crate::log::{AppendOrigin, Ends, ReadLimit};
 pub use io::{
     Acks, AlterPartitionResponse, BatchId, CommittedIsr, ConsumerFetch, FetchPosition, FetchResponse, FetchResult,
     FollowerFetch, FoundOffset, Input, Leadership, OffsetQuery, OffsetRequest, Output, PartitionMetadata, Produce,
-    ProduceResult, ProposalId, Read, ReplicaConfig, RequestId, TopicConfig,
+    ProduceResult, ProposalId, Reach, Read, ReplicaConfig, RequestId, TopicConfig,
 };
 pub use verification::{TransactionalWrite, Verification};
 
@@ -188,7 +188,8 @@ impl Replica {
             Role::Offline => return None,
         };
         let flush = self.unflushed_since.map(|since| since + self.topic.flush_interval);
-        [expiry, role, flush.filter(|at| *at < MonoTime::NEVER)].into_iter().flatten().min()
+        let at = |due: Option<MonoTime>| due.unwrap_or(MonoTime::NEVER);
+        Some(at(expiry).min(at(role)).min(at(flush))).filter(|first| *first < MonoTime::NEVER)
     }
 
     /// Whether fetches that found nothing must be stepped again after `input`, even without [`Output::Moved`].
@@ -268,7 +269,16 @@ impl Replica {
 
     /// Panics with all numbers if an invariant is violated. Tests and simulated worlds call it after each step.
     pub fn check_invariants(&self) {
-        self.log.check_invariants();
+        self.check_invariants_within(Reach::Everything);
+    }
+
+    /// Checks only the invariants that inputs of this reach can violate.
+    pub fn check_invariants_within(&self, reach: Reach) {
+        match reach {
+            Reach::Nothing => return,
+            Reach::Progress => self.log.check_without_producers(),
+            Reach::Everything => self.log.check_invariants(),
+        }
         let offsets = self.log.offsets();
         let mut end = offsets.log_end;
         for append in &self.in_flight {

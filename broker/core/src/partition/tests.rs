@@ -114,7 +114,11 @@ impl Lab {
     /// Steps the replica. Unless the disk is slow, also completes its appends.
     fn step(&mut self, input: Input) -> Vec<Output> {
         let mut out = Vec::new();
+        let (before, reach) = (self.replica.clone(), input.reach());
         self.replica.step(self.now, input, &mut out);
+        let entries = |log: &LogState| (log.offsets().log_end, log.producers().rows().collect::<Vec<_>>());
+        assert!(reach > Reach::Nothing || before == self.replica, "beyond the input's reach");
+        assert!(reach > Reach::Progress || entries(&before.log) == entries(&self.replica.log), "beyond its reach");
         let last = out.iter().rev().find_map(|output| match output {
             Output::Append { batch, .. } => Some(*batch),
             _ => None,

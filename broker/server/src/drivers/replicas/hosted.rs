@@ -7,7 +7,7 @@ use crate::storage::{
     remove_producer_snapshots_beyond, write_epoch_checkpoint, write_producer_snapshot,
 };
 use broker_core::log::{LeaderEpochCache, ProducerSnapshotRow, ProducerState, RecoveredLog};
-use broker_core::partition::{BatchId, Input, PartitionMetadata, Replica, ReplicaConfig};
+use broker_core::partition::{BatchId, Input, PartitionMetadata, Reach, Replica, ReplicaConfig};
 use broker_env::SharedEnv;
 use broker_types::observation::LogLoaded;
 use broker_types::{AbortedTransaction, BatchSummary, LeaderEpoch, MonoTime, Observation, Offset, TopicPartition};
@@ -40,6 +40,8 @@ pub(super) struct Hosted {
     /// The partition may be resting in a fetch session.
     pub(super) rests: bool,
     pub(super) checks: Checks,
+    /// What may have changed since the last check.
+    pub(super) unchecked: Reach,
     /// While batches are being written: what the replica processes after that.
     pub(super) inputs_after_append: Option<VecDeque<Input>>,
     /// A [`Save`] is running.
@@ -128,6 +130,7 @@ pub(super) async fn open(
         last_move: 0,
         rests: false,
         checks: Checks::default(),
+        unchecked: Reach::Everything,
         inputs_after_append: None,
         saving: false,
         flush_to: Offset::ZERO,

@@ -8,7 +8,7 @@ use crate::mailbox::replicas::ProducerCounts;
 use crate::node::Node;
 use crate::storage::{self, AbortedSearch, Flushed, LogBatch, TimeSearch};
 use broker_core::log::ProducerSnapshotRow;
-use broker_core::partition::{BatchId, FollowerFetch, Input, Leadership, Output, PartitionMetadata};
+use broker_core::partition::{BatchId, FollowerFetch, Input, Leadership, Output, PartitionMetadata, Reach};
 use broker_env::watch;
 use broker_types::{
     AbortedTransaction, BatchSummary, ErrorCode, LeaderEpoch, MonoTime, Offset, TopicIdPartition, TopicName,
@@ -139,13 +139,14 @@ impl Partitions {
             return false;
         }
         let ends_rest = hosted.rests && hosted.replica.ends_idle_fetches(&input);
+        hosted.unchecked = hosted.unchecked.max(input.reach());
         hosted.replica.step(self.node.env.mono(), input, out);
         if ends_rest || hosted.rests && matches!(out.last(), Some(Output::Moved { .. })) {
             hosted.rests = false;
             self.to_wake.push(partition);
         }
         if hosted.checks.are_due(&self.node.config, hosted.replica.log().producers().len()) {
-            hosted.replica.check_invariants();
+            hosted.replica.check_invariants_within(std::mem::replace(&mut hosted.unchecked, Reach::Nothing));
         }
         schedule(&mut self.wakeups, partition, hosted);
         true
