@@ -54,9 +54,9 @@ impl Checkpoints {
         checkpoints
     }
 
-    /// Writes offsets without waiting. Drops them if many requests wait already: newer offsets will follow.
-    pub(crate) fn write_soon(&self, changes: Vec<Change>) {
-        let _ = self.requests.try_send(Request { changes, written: None });
+    /// Writes offsets without waiting. Drops them and returns `false` if many requests wait already.
+    pub(crate) fn write_soon(&self, changes: Vec<Change>) -> bool {
+        self.requests.try_send(Request { changes, written: None }).is_ok()
     }
 
     /// Writes offsets and waits until they are durable.

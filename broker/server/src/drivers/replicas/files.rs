@@ -170,9 +170,14 @@ impl Files {
     }
 
     /// Writes the current offsets of open logs soon.
-    pub(super) fn checkpoint(&mut self, file: OffsetFile, offsets: impl Iterator<Item = (TopicPartition, Offset)>) {
+    /// Returns `false` if the offsets were dropped.
+    pub(super) fn checkpoint(
+        &mut self,
+        file: OffsetFile,
+        offsets: impl Iterator<Item = (TopicPartition, Offset)>,
+    ) -> bool {
         self.jobs.remove_ended();
-        self.tools.checkpoints.write_soon(offsets.map(|(name, offset)| (file, name, Some(offset))).collect());
+        self.tools.checkpoints.write_soon(offsets.map(|(name, offset)| (file, name, Some(offset))).collect())
     }
 
     /// Waits for all jobs, closes the logs, and marks the shutdown as clean.

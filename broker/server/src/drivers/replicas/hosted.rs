@@ -39,6 +39,8 @@ pub(super) struct Hosted {
     pub(super) last_move: u64,
     /// The partition may be resting in a fetch session.
     pub(super) rests: bool,
+    /// The high watermark that was last sent to the checkpoint.
+    pub(super) checkpointed: Option<Offset>,
     pub(super) checks: Checks,
     /// What may have changed since the last check.
     pub(super) unchecked: Reach,
@@ -129,6 +131,7 @@ pub(super) async fn open(
         wakeup: None,
         last_move: 0,
         rests: false,
+        checkpointed: None,
         checks: Checks::default(),
         unchecked: Reach::Everything,
         inputs_after_append: None,

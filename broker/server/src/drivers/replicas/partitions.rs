@@ -387,8 +387,13 @@ impl Partitions {
     // ---- checkpoints and shutdown
 
     pub(super) fn checkpoint_high_watermarks(&mut self) {
-        let of = |hosted: &Hosted| (hosted.name.clone(), hosted.replica.log().offsets().high_watermark);
-        self.files.checkpoint(OffsetFile::HighWatermarks, self.hosted.values().map(of));
+        let changed = self.hosted.values_mut().filter_map(|hosted| {
+            let offset = hosted.replica.log().offsets().high_watermark;
+            (hosted.checkpointed.replace(offset) != Some(offset)).then(|| (hosted.name.clone(), offset))
+        });
+        if !self.files.checkpoint(OffsetFile::HighWatermarks, changed) {
+            self.hosted.values_mut().for_each(|hosted| hosted.checkpointed = None);
+        }
     }
 
     pub(super) fn checkpoint_recovery_points(&mut self) {
