@@ -14,7 +14,7 @@ use broker_wire::messages::list_offsets_request::ListOffsetsPartition;
 use broker_wire::messages::{
     BrokerId as WireBrokerId, FetchRequest, ListOffsetsRequest, fetch_request, fetch_response,
 };
-use broker_wire::record_batch::split_fetched_batches;
+use broker_wire::record_batch::split_replicated_batches;
 use broker_wire::{Request, Response};
 use std::sync::Arc;
 use tokio::sync::mpsc;
@@ -168,7 +168,7 @@ fn from_wire(answer: &mut fetch_response::PartitionData) -> FetchedResult {
         let end_offset = from_offset(answer.diverging_epoch.end_offset).unwrap_or(Offset::ZERO);
         return FetchedResult::Other(FetchResult::Diverging { epoch, end_offset });
     }
-    match split_fetched_batches(answer.records.take().unwrap_or_default()) {
+    match split_replicated_batches(answer.records.take().unwrap_or_default()) {
         Ok(batches) => FetchedResult::Records {
             batches,
             high_watermark: from_offset(answer.high_watermark).unwrap_or(Offset::ZERO),

@@ -278,6 +278,21 @@ pub fn split_fetched_batches(bytes: Bytes) -> Result<Vec<RecordBatch>, BatchErro
     split(bytes, true, RecordBatch::parse)
 }
 
+/// Like [`split_fetched_batches`], for a follower. As in Kafka, it checks only the header and the CRC: the leader has checked the
+/// records. Control batches are checked completely, because the follower reads their markers.
+///
+/// # Errors
+/// An invalid header, CRC or control record in a complete batch.
+pub fn split_replicated_batches(bytes: Bytes) -> Result<Vec<RecordBatch>, BatchError> {
+    split(bytes, true, |bytes| {
+        let batch = RecordBatch::parse_without_records(bytes)?;
+        if batch.header.is_control() && batch.compression() == Compression::None {
+            records::walk(&batch.header, batch.body())?;
+        }
+        Ok(batch)
+    })
+}
+
 fn split(
     mut bytes: Bytes,
     partial_tail: bool,
