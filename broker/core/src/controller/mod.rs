@@ -375,14 +375,20 @@ impl Controller {
     ///
     /// When an invariant of the log or of an image is broken.
     pub fn check_invariants(&self) {
+        self.check_invariants_since(&mut [MetadataImage::new(), MetadataImage::new()]);
+    }
+
+    /// Like [`Self::check_invariants`], but skips metadata that has not changed. `checked` keeps the committed and the latest
+    /// image between the calls.
+    pub fn check_invariants_since(&self, checked: &mut [MetadataImage; 2]) {
         let log = match &self.role {
             Role::Standby => return,
             Role::Loading(log) => log,
             Role::Active(active) => &active.log,
         };
         log.check_invariants();
-        log.committed().check_invariants();
-        log.latest().check_invariants();
+        log.committed().check_invariants_since(&mut checked[0]);
+        log.latest().check_invariants_since(&mut checked[1]);
         for (image, end) in [(log.committed(), log.committed_end()), (log.latest(), log.end())] {
             assert_eq!(image.end().offset, end, "the image and the log end at different offsets");
         }

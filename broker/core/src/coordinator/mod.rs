@@ -245,12 +245,14 @@ impl<S: Replay, R> Coordinator<S, R> {
     ///
     /// When an invariant is broken.
     pub fn check_invariants(&self) {
-        let ends: Vec<Offset> = self.versions.iter().map(|version| version.end).collect();
-        assert!(ends.is_sorted_by(|a, b| a < b), "versions out of order: {ends:?}");
-        assert!(self.is_loaded() || ends.len() == 1, "served up to {ends:?} before {}", self.loads_until);
-        let waits: Vec<Offset> = self.parked.iter().map(|(end, _)| *end).collect();
-        assert!(waits.is_sorted(), "replies out of order: {waits:?}");
+        let ends = || self.versions.iter().map(|version| version.end);
+        assert!(ends().is_sorted_by(|a, b| a < b), "versions out of order: {:?}", Vec::from_iter(ends()));
         let (committed, end) = (self.committed_end(), self.end());
-        assert!(waits.iter().all(|wait| *wait > committed && *wait <= end), "{waits:?} not in {committed}..={end}");
+        assert!(self.is_loaded() || ends().len() == 1, "served up to {end} before {}", self.loads_until);
+        let waits = || self.parked.iter().map(|(end, _)| *end);
+        assert!(waits().is_sorted(), "replies out of order: {:?}", Vec::from_iter(waits()));
+        for wait in waits() {
+            assert!(wait > committed && wait <= end, "{wait} not in {committed}..={end}");
+        }
     }
 }

@@ -634,6 +634,18 @@ impl MetadataImage {
             }
         }
     }
+
+    /// Checks the invariants, unless everything that they concern is shared with `checked`. Then replaces `checked`.
+    pub(crate) fn check_invariants_since(&self, checked: &mut MetadataImage) {
+        let is_same = self.topics.ptr_eq(&checked.topics)
+            && self.topics_by_name.ptr_eq(&checked.topics_by_name)
+            && self.configs.ptr_eq(&checked.configs)
+            && self.brokers.ptr_eq(&checked.brokers);
+        if !is_same {
+            self.check_invariants();
+            checked.clone_from(self);
+        }
+    }
 }
 
 impl PartitionRegistration {

@@ -67,6 +67,8 @@ pub(crate) struct Quorum {
     publish: Publish,
     /// The committed log, replayed. Every node needs it for its broker, and an elected controller starts from it.
     image: MetadataImage,
+    /// See [`Controller::check_invariants_since`].
+    checked: [MetadataImage; 2],
     next: VecDeque<Next>,
     next_id: u64,
     peers: BTreeMap<NodeId, Peer>,
@@ -119,6 +121,7 @@ impl Quorum {
             inbox,
             publish,
             image: MetadataImage::new(),
+            checked: [MetadataImage::new(), MetadataImage::new()],
             next: VecDeque::new(),
             next_id: 0,
             peers,
@@ -272,7 +275,7 @@ impl Quorum {
                     let mut out = std::mem::take(&mut self.controller_out);
                     controller.step(now, input, &mut out);
                     if self.node.config.check_invariants {
-                        controller.check_invariants();
+                        controller.check_invariants_since(&mut self.checked);
                     }
                     for output in out.drain(..) {
                         self.execute_for_controller(output);
