@@ -381,6 +381,68 @@ mod tests {
         assert_eq!(wanted.iter().map(|(id, _)| id.partition).collect::<Vec<_>>(), [1, 2, 0]);
     }
 
+    const FOLLOWER: Option<BrokerId> = Some(NodeId(1));
+    const READER: Reader = Reader { follower: Some((NodeId(1), Some(BrokerEpoch(7)))), may_rest: true };
+
+    /// Sends the next request without changes, at the time of its epoch. Returns the partitions to read.
+    fn repeat(sessions: &mut FetchSessions<char>, request: &mut SessionEpoch, reader: Reader) -> Vec<i32> {
+        request.epoch += 1;
+        sessions.identify(*request, reader);
+        let now = MonoTime(request.epoch.try_into().unwrap());
+        let wanted = sessions.update(now, *request, FOLLOWER, [], []).unwrap();
+        sessions.check_invariants();
+        wanted.iter().map(|(id, _)| id.partition).collect()
+    }
+
+    /// A session whose partitions all rest, after the request of epoch 1.
+    fn resting(count: i32) -> (FetchSessions<char>, SessionEpoch) {
+        let mut sessions = sessions(1);
+        let mut request = sessions.begin(NOW, FOLLOWER, partitions(count)).unwrap();
+        assert!(partitions(count).all(|(id, _)| sessions.respond(request).includes(id, state(5), false)));
+        repeat(&mut sessions, &mut request, READER);
+        for (id, _) in partitions(count) {
+            assert!(!sessions.rest(request, id, state(6).unwrap()), "the client lacks this state");
+            assert!(sessions.rest(request, id, state(5).unwrap()));
+            assert!(!sessions.respond(request).includes(id, state(5), false));
+        }
+        (sessions, request)
+    }
+
+    #[test]
+    fn requests_read_only_the_partitions_that_woke_and_these_take_turns() {
+        let (mut sessions, mut request) = resting(5000);
+        assert!(repeat(&mut sessions, &mut request, READER).is_empty());
+        sessions.wake(&partition(9));
+        assert_eq!(sessions.begin_reading(request, 77), ['a'], "it woke while the request was on its way");
+        sessions.wake(&partition(3));
+        let woken = |reading| Woken { wanted: 'a', follower: FOLLOWER, last_fetch: MonoTime(2), reading };
+        assert_eq!(sessions.take_woken(), [woken(None), woken(Some(77))]);
+        sessions.respond(request).includes(partition(3), state(6), true);
+        assert_eq!(repeat(&mut sessions, &mut request, READER), [9, 3]);
+    }
+
+    #[test]
+    fn every_end_of_a_rest_reports_the_last_fetch_that_covered_the_partition() {
+        let (mut sessions, request) = resting(3);
+        let next = SessionEpoch { epoch: 2, ..request };
+        let wanted = sessions.update(MonoTime(2), next, FOLLOWER, [(partition(0), 'b')], [partition(1)]).unwrap();
+        assert_eq!(wanted, [(partition(0), 'b')]);
+        assert!(sessions.begin_reading(next, 1).is_empty());
+        sessions.end(next.id);
+        sessions.check_invariants();
+        assert_eq!(sessions.take_woken().iter().map(|woken| woken.last_fetch.0).collect::<Vec<_>>(), [1, 1, 2]);
+    }
+
+    #[test]
+    fn another_broker_epoch_or_kind_of_request_wakes_all_partitions() {
+        let restarted = Reader { follower: Some((NodeId(1), Some(BrokerEpoch(8)))), ..READER };
+        for reader in [restarted, Reader { may_rest: false, ..READER }] {
+            let (mut sessions, mut request) = resting(2);
+            assert_eq!(repeat(&mut sessions, &mut request, reader), [0, 1]);
+            assert_eq!(sessions.rest(request, partition(0), state(5).unwrap()), reader.may_rest);
+        }
+    }
+
     #[test]
     fn a_request_out_of_order_or_from_another_client_is_refused() {
         let mut sessions = sessions(1);

@@ -9,14 +9,15 @@ use broker_server::{Broker, Config, parse_properties};
 use broker_types::{ErrorCode, ProducerEpoch, ProducerId, ProducerStamp, Silent};
 use broker_wire::messages::alter_replica_log_dirs_request::{AlterReplicaLogDir, AlterReplicaLogDirTopic};
 use broker_wire::messages::convert::{from_error_code, text};
+use broker_wire::messages::delete_records_request::{DeleteRecordsPartition, DeleteRecordsTopic};
 use broker_wire::messages::describe_log_dirs_request::DescribableLogDirTopic;
 use broker_wire::messages::list_offsets_request::ListOffsetsPartition;
 use broker_wire::messages::{
     AlterConfigsRequest, AlterReplicaLogDirsRequest, CreateAclsRequest, CreateTopicsRequest, DeleteAclsRequest,
-    DescribeClusterRequest, DescribeConfigsRequest, DescribeLogDirsRequest, FetchRequest,
-    IncrementalAlterConfigsRequest, ListConfigResourcesRequest, ListOffsetsRequest, MetadataRequest, ProduceRequest,
-    StrBytes, TopicName, create_topics_request, describe_configs_request, fetch_request, metadata_request,
-    produce_request, produce_response,
+    DeleteRecordsRequest, DeleteTopicsRequest, DescribeClusterRequest, DescribeConfigsRequest, DescribeLogDirsRequest,
+    FetchRequest, IncrementalAlterConfigsRequest, ListConfigResourcesRequest, ListOffsetsRequest, MetadataRequest,
+    ProduceRequest, StrBytes, TopicName, create_topics_request, describe_configs_request, fetch_request,
+    metadata_request, produce_request, produce_response,
 };
 use broker_wire::record_batch::{Compression, HEADER_LEN, RecordBatch, RecordBatchBuilder, split_batches};
 use broker_wire::{Request, Response, decode_response, encode_request};
@@ -552,6 +553,49 @@ fn a_fetch_session_remembers_what_the_client_wants_and_answers_what_is_new() {
     assert_eq!(fetch(id, 3, None), (ErrorCode::InvalidFetchSessionEpoch, 0, vec![]));
     assert_eq!(fetch(id, -1, Some(0)), (ErrorCode::None, 0, vec![size]), "the end of the session");
     assert_eq!(fetch(id, 4, None), (ErrorCode::FetchSessionIdNotFound, 0, vec![]));
+}
+
+#[test]
+fn a_fetch_session_gets_each_change_of_a_partition_that_was_idle() {
+    let mut node = Node::start("");
+    assert_eq!(node.create("orders", &[]).0, ErrorCode::None);
+    let (topic, name) = (node.only_topic(), TopicName(text("orders")));
+    let (mut id, mut epoch) = (0, 0);
+    // Returns the error, the log start and the high watermark.
+    let mut fetch = |node: &mut Node, offset: Option<i64>, wait_ms| {
+        let topics = offset.map(|offset| {
+            let partition = fetch_request::FetchPartition::default().with_fetch_offset(offset);
+            fetch_request::FetchTopic::default().with_topic_id(topic).with_partitions(vec![partition])
+        });
+        let body = FetchRequest::default()
+            .with_min_bytes(1)
+            .with_max_wait_ms(wait_ms)
+            .with_session_id(id)
+            .with_session_epoch(epoch)
+            .with_topics(topics.into_iter().collect());
+        let Response::Fetch(response) = node.ask(17, Request::Fetch(body)) else { panic!() };
+        assert_eq!(response.error_code, 0);
+        (id, epoch) = (response.session_id, epoch + 1);
+        let answer = response.responses.first().map(|topic| &topic.partitions[0]);
+        answer.map(|one| (from_error_code(one.error_code), one.log_start_offset, one.high_watermark))
+    };
+    assert_eq!(fetch(&mut node, Some(0), 0), Some((ErrorCode::None, 0, 0)));
+    assert!((0..3).all(|_| fetch(&mut node, None, 0).is_none()));
+    node.produce("orders", &record("a").build().unwrap());
+    assert_eq!(fetch(&mut node, None, 0), Some((ErrorCode::None, 0, 1)));
+
+    fetch(&mut node, Some(1), 0);
+    assert!((0..3).all(|_| fetch(&mut node, None, 0).is_none()));
+    let partitions = vec![DeleteRecordsPartition::default().with_offset(1)];
+    let topics = vec![DeleteRecordsTopic::default().with_name(name.clone()).with_partitions(partitions)];
+    node.ask(2, Request::DeleteRecords(DeleteRecordsRequest::default().with_topics(topics).with_timeout_ms(10_000)));
+    assert_eq!(fetch(&mut node, None, 0), Some((ErrorCode::None, 1, 1)));
+
+    assert!((0..3).all(|_| fetch(&mut node, None, 0).is_none()));
+    let deletion = DeleteTopicsRequest::default().with_topic_names(vec![name]).with_timeout_ms(10_000);
+    node.ask(5, Request::DeleteTopics(deletion));
+    let (error, ..) = fetch(&mut node, None, 300_000).unwrap();
+    assert!(matches!(error, ErrorCode::UnknownTopicId | ErrorCode::UnknownTopicOrPartition), "{error}");
 }
 
 #[test]

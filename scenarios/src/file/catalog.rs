@@ -61,6 +61,7 @@ const CATALOG: &[(&str, &str)] = embedded![
     "replication/admin-churn-crashes",
     "replication/delayed-fetch-response",
     "replication/forgotten-fetch-sessions",
+    "replication/idle-partitions",
     "isr/changed-min-isr",
     "isr/follower-crash",
     "isr/lost-alter-partition-response",

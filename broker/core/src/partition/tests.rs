@@ -3,6 +3,7 @@ use crate::log::LeaderEpochCache;
 use broker_types::{NodeId, ProducerEpoch, ProducerId, ProducerStamp, TopicIdPartition, Uuid};
 
 mod follower;
+mod idle;
 mod transactions;
 
 const ME: BrokerId = NodeId(1);

@@ -297,6 +297,8 @@ fn bytes_split_into_batches_and_only_a_fetch_may_end_inside_one() {
     }
     let mut wrong = both.to_vec();
     wrong[one.len() - 1] ^= 1;
+    assert_eq!(split_replicated_batches(both.slice(..both.len() - 1)).unwrap().len(), 1);
+    assert_eq!(split_replicated_batches(wrong.clone().into()).unwrap_err().code(), ErrorCode::CorruptMessage);
     assert_eq!(split_fetched_batches(wrong.into()).unwrap_err().code(), ErrorCode::CorruptMessage);
 }
 
