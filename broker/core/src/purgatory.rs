@@ -37,7 +37,7 @@ struct Waiting<P> {
     deadline: MonoTime,
     /// The turn of its first watch. Requests are released in the order of their turns.
     turn: u64,
-    watches: Box<[Watch<P>]>,
+    watches: Vec<Watch<P>>,
 }
 
 impl<R, P> Default for Purgatory<R, P> {
@@ -50,7 +50,7 @@ impl<R: Ord + Copy, P: Ord + Copy> Purgatory<R, P> {
     /// Parks `request` until one of `watches` is met or `deadline` comes. Replaces the request if it is parked already.
     pub fn park(&mut self, request: R, deadline: MonoTime, watches: impl IntoIterator<Item = Watch<P>>) {
         self.cancel(request);
-        let watches: Box<[Watch<P>]> = watches.into_iter().collect();
+        let watches: Vec<_> = watches.into_iter().collect();
         let turn = self.next_turn;
         for watch in &watches {
             self.watchers.insert((watch.partition, self.next_turn), (request, watch.limit, watch.beyond));

@@ -10,6 +10,9 @@ use broker_core::purgatory::Watch;
 use broker_types::{BrokerId, ErrorCode, Offset, TopicIdPartition};
 use tokio::sync::oneshot;
 
+/// A waiting fetch watches at most this many of the logs that are being opened. Each one makes it read all its partitions again.
+const MAX_WATCHED_OPENING: usize = 16;
+
 impl Replicas {
     pub(super) fn begin_fetch(&mut self, fetch: Fetch, reply: oneshot::Sender<Vec<FetchAnswer>>) {
         let mut waiting = self.waiting.new_fetch(fetch, reply);
@@ -138,7 +141,12 @@ impl Replicas {
             (None, true) => ReadLimit::LastStableOffset,
             (None, false) => ReadLimit::HighWatermark,
         };
-        let watches = answers.iter().map(|answer| {
+        // Logs open in order, so those of the last partitions are ready last.
+        let mut opening = (0..answers.len()).rev().filter(|index| answers[*index].read.is_err());
+        let unwatched = opening.nth(MAX_WATCHED_OPENING);
+        let watched =
+            answers.iter().enumerate().filter(|(index, answer)| answer.read.is_ok() || Some(*index) > unwatched);
+        let watches = watched.map(|(_, answer)| {
             let beyond = match &answer.read {
                 Ok(Read::Records { ends, .. } | Read::Diverging { ends, .. } | Read::Nearby { ends, .. }) => {
                     ends.at(limit)
