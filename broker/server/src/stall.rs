@@ -30,7 +30,9 @@ impl Operations {
         let result = operation.await;
         self.change(|progress| {
             progress.pending -= 1;
-            progress.latest = env.mono();
+            if progress.pending > 0 {
+                progress.latest = env.mono();
+            }
         });
         result
     }

@@ -53,12 +53,16 @@ pub(crate) async fn run(
 ) {
     let mut channel: Option<Channel> = None;
     let mut session = SessionEpoch { id: 0, epoch: 0 };
+    let mut request = Request::Fetch(empty_fetch(&node));
     while let Some(plan) = plans.recv().await {
         update_address(&node, leader, &mut channel);
         let message = match plan {
             Plan::Fetch(positions) => {
                 session.epoch = if positions.begins_session { 0 } else { next_epoch(session.epoch) };
-                let outcome = fetch(&node, channel.as_mut(), &mut session, &positions).await;
+                if let Request::Fetch(body) = &mut request {
+                    fill(body, &node, session, &positions);
+                }
+                let outcome = fetch(&node, channel.as_mut(), &mut session, &request).await;
                 ReplicaMessage::Fetched { leader, outcome }
             }
             Plan::Offsets { partition, topic, position } => {
@@ -89,11 +93,10 @@ async fn fetch(
     node: &Node,
     channel: Option<&mut Channel>,
     session: &mut SessionEpoch,
-    positions: &Positions,
+    request: &Request,
 ) -> FetchOutcome {
     let Some(channel) = channel else { return FetchOutcome::Failed(ErrorCode::NetworkException) };
-    let request = Request::Fetch(to_wire(node, *session, positions));
-    match channel.ask(FETCH_VERSION, &request, node.config.settings.replica_socket_timeout).await {
+    match channel.ask(FETCH_VERSION, request, node.config.settings.replica_socket_timeout).await {
         Ok(Response::Fetch(mut body)) => match from_error_code(body.error_code) {
             ErrorCode::None => {
                 session.id = body.session_id;
@@ -118,46 +121,44 @@ async fn fetch(
     }
 }
 
-fn to_wire(node: &Node, session: SessionEpoch, positions: &Positions) -> FetchRequest {
+fn int(value: i64) -> i32 {
+    i32::try_from(value).unwrap_or(i32::MAX)
+}
+
+/// The fields that all fetches have in common.
+fn empty_fetch(node: &Node) -> FetchRequest {
     let settings = &node.config.settings;
-    let int = |value: i64| i32::try_from(value).unwrap_or(i32::MAX);
-    let mut topics: Vec<fetch_request::FetchTopic> = Vec::new();
-    for (partition, position) in &positions.listed {
-        let id = to_uuid(partition.topic);
-        if topics.last().is_none_or(|topic| topic.topic_id != id) {
-            topics.push(fetch_request::FetchTopic::default().with_topic_id(id));
-        }
-        topics.last_mut().expect("just pushed").partitions.push(
-            fetch_request::FetchPartition::default()
-                .with_partition(partition.partition)
-                .with_current_leader_epoch(position.leader_epoch.0)
-                .with_fetch_offset(position.offset.0)
-                .with_last_fetched_epoch(to_leader_epoch(position.last_fetched_epoch))
-                .with_log_start_offset(position.log_start.0)
-                .with_partition_max_bytes(int(settings.replica_fetch_max_bytes)),
-        );
-    }
-    let mut forgotten: Vec<fetch_request::ForgottenTopic> = Vec::new();
-    for partition in &positions.forgotten {
-        let id = to_uuid(partition.topic);
-        if forgotten.last().is_none_or(|topic| topic.topic_id != id) {
-            forgotten.push(fetch_request::ForgottenTopic::default().with_topic_id(id));
-        }
-        forgotten.last_mut().expect("just pushed").partitions.push(partition.partition);
-    }
     FetchRequest::default()
-        .with_replica_state(
-            fetch_request::ReplicaState::default()
-                .with_replica_id(WireBrokerId(node.config.node_id.0))
-                .with_replica_epoch(to_broker_epoch(*node.broker_epoch.borrow())),
-        )
+        .with_replica_state(fetch_request::ReplicaState::default().with_replica_id(WireBrokerId(node.config.node_id.0)))
         .with_max_wait_ms(int(i64::try_from(settings.replica_fetch_wait_max.as_millis()).unwrap_or(500)))
         .with_min_bytes(int(settings.replica_fetch_min_bytes))
         .with_max_bytes(int(settings.replica_fetch_response_max_bytes))
-        .with_session_id(session.id)
-        .with_session_epoch(session.epoch)
-        .with_topics(topics)
-        .with_forgotten_topics_data(forgotten)
+}
+
+/// Turns the last fetch into the next one, which reuses its memory.
+fn fill(body: &mut FetchRequest, node: &Node, session: SessionEpoch, positions: &Positions) {
+    body.replica_state.replica_epoch = to_broker_epoch(*node.broker_epoch.borrow());
+    (body.session_id, body.session_epoch) = (session.id, session.epoch);
+    let topics = || positions.listed.chunk_by(|(a, _), (b, _)| a.topic == b.topic);
+    body.topics.resize_with(topics().count(), Default::default);
+    for (topic, listed) in body.topics.iter_mut().zip(topics()) {
+        topic.topic_id = to_uuid(listed[0].0.topic);
+        topic.partitions.resize_with(listed.len(), Default::default);
+        for (wire, (partition, position)) in topic.partitions.iter_mut().zip(listed) {
+            wire.partition = partition.partition;
+            wire.current_leader_epoch = position.leader_epoch.0;
+            wire.fetch_offset = position.offset.0;
+            wire.last_fetched_epoch = to_leader_epoch(position.last_fetched_epoch);
+            wire.log_start_offset = position.log_start.0;
+            wire.partition_max_bytes = int(node.config.settings.replica_fetch_max_bytes);
+        }
+    }
+    let forgotten = positions.forgotten.chunk_by(|a, b| a.topic == b.topic).map(|partitions| {
+        fetch_request::ForgottenTopic::default()
+            .with_topic_id(to_uuid(partitions[0].topic))
+            .with_partitions(partitions.iter().map(|one| one.partition).collect())
+    });
+    body.forgotten_topics_data = forgotten.collect();
 }
 
 fn from_wire(answer: &mut fetch_response::PartitionData) -> FetchedResult {

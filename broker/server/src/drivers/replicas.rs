@@ -336,7 +336,9 @@ impl Replicas {
             let (result, later) = self.partitions.append(partition, batches, through).await;
             self.inputs = later;
             self.inputs.push_front(result);
-            self.execute_all(partition, &mut outputs);
+            if !outputs.is_empty() {
+                self.execute_all(partition, &mut outputs);
+            }
             self.process_inputs(partition);
         }
     }

@@ -5,6 +5,7 @@ use crate::mailbox::replicas::{FetchOutcome, Fetched, FetchedResult, ReplicaMess
 use crate::node::Node;
 use broker_core::partition::{FetchPosition, FetchResult};
 use broker_types::{MonoTime, NodeId, TopicIdPartition, TopicName};
+use std::collections::btree_map::Entry;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
 use std::time::Duration;
@@ -14,10 +15,12 @@ pub(super) struct Leaders {
     node: Arc<Node>,
     /// Receives the responses.
     replicas: mpsc::Sender<ReplicaMessage>,
-    leaders: BTreeMap<NodeId, Leader>,
+    /// There are few, and each turn of the driver visits them all.
+    leaders: Vec<Leader>,
 }
 
 struct Leader {
+    id: NodeId,
     fetcher: mpsc::Sender<Plan>,
     /// A request is in flight.
     busy: bool,
@@ -56,8 +59,10 @@ impl Leader {
 
     /// Stops fetching from the position in the session. The replica chooses the next one.
     fn leave(&mut self, partition: TopicIdPartition, position: FetchPosition) {
-        if self.positions.get(&partition).is_some_and(|(_, next)| *next == position) {
-            self.positions.remove(&partition);
+        if let Entry::Occupied(next) = self.positions.entry(partition)
+            && next.get().1 == position
+        {
+            next.remove();
             self.changed.insert(partition);
         }
     }
@@ -93,7 +98,7 @@ impl Leader {
 
 impl Leaders {
     pub(super) fn new(node: Arc<Node>, replicas: mpsc::Sender<ReplicaMessage>) -> Self {
-        Leaders { node, replicas, leaders: BTreeMap::new() }
+        Leaders { node, replicas, leaders: Vec::new() }
     }
 
     /// Fetches from `position` after `delay`. Replaces the partition's earlier position.
@@ -120,7 +125,7 @@ impl Leaders {
     }
 
     pub(super) fn stop(&mut self, partition: TopicIdPartition) {
-        for leader in self.leaders.values_mut() {
+        for leader in &mut self.leaders {
             if leader.positions.remove(&partition).is_some() {
                 leader.changed.insert(partition);
             }
@@ -131,7 +136,7 @@ impl Leaders {
 
     /// Records that the request in flight to `leader` has ended.
     pub(super) fn answered(&mut self, leader: NodeId) {
-        if let Some(leader) = self.leaders.get_mut(&leader) {
+        if let Some(leader) = self.leaders.iter_mut().find(|one| one.id == leader) {
             leader.busy = false;
         }
     }
@@ -139,7 +144,7 @@ impl Leaders {
     /// Records the end of a fetch. Returns the answers for the replicas.
     pub(super) fn fetched(&mut self, leader: NodeId, outcome: FetchOutcome) -> Vec<Fetched> {
         self.answered(leader);
-        let Some(leader) = self.leaders.get_mut(&leader) else { return Vec::new() };
+        let Some(leader) = self.leaders.iter_mut().find(|one| one.id == leader) else { return Vec::new() };
         let (answers, is_session) = match outcome {
             FetchOutcome::Answered { answers, is_session } => (answers, is_session),
             FetchOutcome::SessionLost => (Vec::new(), false),
@@ -175,13 +180,13 @@ impl Leaders {
 
     /// Returns when the next fetch is due.
     pub(super) fn wakeup(&self) -> Option<MonoTime> {
-        self.leaders.values().filter(|leader| !leader.busy).filter_map(Leader::due).min()
+        self.leaders.iter().filter(|leader| !leader.busy).filter_map(Leader::due).min()
     }
 
     /// Sends each idle leader what is due.
     pub(super) fn send_requests(&mut self) {
         let mut now = None;
-        for leader in self.leaders.values_mut().filter(|leader| !leader.busy) {
+        for leader in self.leaders.iter_mut().filter(|leader| !leader.busy) {
             let plan = if let Some((partition, topic, position)) = leader.out_of_range.pop_front() {
                 Plan::Offsets { partition, topic, position }
             } else {
@@ -199,10 +204,12 @@ impl Leaders {
 
     fn leader(&mut self, id: NodeId) -> &mut Leader {
         let (node, replicas) = (&self.node, &self.replicas);
-        self.leaders.entry(id).or_insert_with(|| {
+        let index = self.leaders.iter().position(|leader| leader.id == id).unwrap_or(self.leaders.len());
+        if index == self.leaders.len() {
             let (fetcher, plans) = mpsc::channel(1);
             node.env.go("replica-fetcher", fetcher::run(node.clone(), id, plans, replicas.clone()));
-            Leader {
+            self.leaders.push(Leader {
+                id,
                 fetcher,
                 busy: false,
                 positions: BTreeMap::new(),
@@ -212,7 +219,8 @@ impl Leaders {
                 out_of_range: VecDeque::new(),
                 writing: BTreeSet::new(),
                 holds_until: MonoTime(0),
-            }
-        })
+            });
+        }
+        &mut self.leaders[index]
     }
 }
