@@ -6,6 +6,7 @@ use crate::context::{Context, seconds};
 use crate::end_state::{BatchEnd, ControllerEnd, Convergence, EndState, PartitionEnd, Readable, ReplicaEnd};
 use crate::findings::Findings;
 use crate::history::SimTime;
+use crate::ledger::{Lost, Reason};
 use crate::registration::Registration;
 use crate::registry::{
     BROKERS_UNFENCED, CONVERGES, Evidence, GROUPS_STABLE, HIGH_WATERMARK_AT_END, ISR_FULL, LEADER_EVERYWHERE,
@@ -253,7 +254,9 @@ fn check_open_transactions(partition: &PartitionEnd, ctx: &Context, out: &mut Fi
         let Some(last_stable) = replica.last_stable else { continue };
         out.opportunity(TRANSACTIONS_DECIDED, 1);
         if last_stable != replica.high_watermark {
-            out.find(TRANSACTIONS_DECIDED, ctx, ctx.hanging(partition.partition, last_stable), None, || {
+            let reason =
+                ctx.hanging(partition.partition, last_stable).or_else(|| began_earlier(partition, replica, ctx));
+            out.find(TRANSACTIONS_DECIDED, ctx, reason, None, || {
                 let (node, high_watermark) = (ctx.node_name(replica.node), replica.high_watermark);
                 vec![
                     describe(partition, ctx),
@@ -262,6 +265,17 @@ fn check_open_transactions(partition: &PartitionEnd, ctx: &Context, out: &mut Fi
             });
         }
     }
+}
+
+/// Why the first open transaction of a replica may hang, if its first records are below the start of that log.
+fn began_earlier(partition: &PartitionEnd, replica: &ReplicaEnd, ctx: &Context) -> Option<Reason> {
+    ctx.listed(|entry| {
+        let Lost::Marker { partition: of, producer, offsets } = &entry.lost else { return false };
+        let first = replica.batches.iter().find(|batch| batch.producer.is_some_and(|stamp| stamp.id == *producer));
+        *of == partition.partition
+            && offsets.start < replica.log_start
+            && first.map(|batch| batch.base) == replica.last_stable
+    })
 }
 
 /// Consumers must not wait for another record, because there may never be one.

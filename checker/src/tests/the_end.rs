@@ -213,3 +213,24 @@ fn replicas_may_have_different_log_starts() {
     second.file_digest = Some(1234);
     assert_eq!(fired(&converged(&end, &cleanup::ctx())), Vec::<&str>::new());
 }
+
+#[test]
+fn a_transaction_whose_marker_is_lost_can_begin_below_the_start_of_a_log() {
+    use broker_types::{ProducerEpoch, ProducerId, ProducerStamp};
+    let may_hang = |producer, log_start| {
+        let mut end = well();
+        let replica = &mut end.partitions[0].replicas[1];
+        (replica.log_start, replica.last_stable) = (Offset(log_start), Some(Offset(5)));
+        replica.batches[1].producer =
+            Some(ProducerStamp { id: ProducerId(7), epoch: ProducerEpoch(0), base_sequence: None });
+        let lost = crate::Lost::Marker {
+            partition: partition(0),
+            producer: ProducerId(producer),
+            offsets: Offset(2)..Offset(3),
+        };
+        let ledger = Some(vec![crate::LedgerEntry::instant(crate::SimTime(7), crate::Reason::LossBeyondBudget, lost)]);
+        !fired(&converged(&end, &crate::Context { ledger, ..crate::Context::default() }))
+            .contains(&"transactions-decided")
+    };
+    assert_eq!([may_hang(7, 3), may_hang(8, 3), may_hang(7, 2)], [true, false, false]);
+}
