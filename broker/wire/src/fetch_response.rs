@@ -13,7 +13,7 @@ use crate::messages::convert;
 use crate::messages::{ApiKey, StrBytes};
 use crate::spliced::{PutKafka, Segment, Spliced, uvarint_size};
 use broker_types::{BrokerId, ErrorCode, LeaderEpoch, Offset, OffsetAndEpoch, ProducerId, TopicId, TopicName};
-use bytes::{BufMut, BytesMut};
+use bytes::BufMut;
 
 /// A Fetch response whose records are slots of type `S`.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -221,7 +221,7 @@ struct Tags {
 }
 
 impl Tags {
-    fn put(&self, out: &mut BytesMut) {
+    fn put(&self, out: &mut Vec<u8>) {
         let count = [self.diverging.is_some(), self.current_leader.is_some(), self.snapshot.is_some()];
         out.put_uvarint(count.into_iter().map(u32::from).sum());
         if let Some(diverging) = self.diverging {
@@ -246,7 +246,7 @@ impl Tags {
 }
 
 /// The tagged fields of the response.
-fn put_endpoints(out: &mut BytesMut, endpoints: &[NodeEndpoint]) {
+fn put_endpoints(out: &mut Vec<u8>, endpoints: &[NodeEndpoint]) {
     if endpoints.is_empty() {
         out.put_uvarint(0);
         return;

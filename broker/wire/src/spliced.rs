@@ -13,7 +13,8 @@ pub enum Segment<S> {
 
 /// A message being encoded: one buffer for everything except records, and the positions of the records in it.
 pub(crate) struct Spliced<S> {
-    bytes: BytesMut,
+    /// Not a `BytesMut`, which calls a function for each number.
+    bytes: Vec<u8>,
     /// Ascending positions in `bytes`, and the records that are sent there.
     slots: Vec<(usize, S)>,
     /// The size of all records.
@@ -23,12 +24,12 @@ pub(crate) struct Spliced<S> {
 impl<S> Spliced<S> {
     /// Starts a frame. [`Spliced::finish`] fills in the length prefix.
     pub(crate) fn frame(estimate: usize) -> Self {
-        let mut bytes = BytesMut::with_capacity(estimate);
+        let mut bytes = Vec::with_capacity(estimate);
         bytes.put_i32(0);
         Spliced { bytes, slots: Vec::new(), slot_bytes: 0 }
     }
 
-    pub(crate) fn out(&mut self) -> &mut BytesMut {
+    pub(crate) fn out(&mut self) -> &mut Vec<u8> {
         &mut self.bytes
     }
 
@@ -48,7 +49,7 @@ impl<S> Spliced<S> {
     /// Writes the length prefix and splits the buffer at the positions of the records.
     pub(crate) fn finish(mut self, prefix: i32) -> Vec<Segment<S>> {
         self.bytes[..4].copy_from_slice(&prefix.to_be_bytes());
-        let bytes = self.bytes.freeze();
+        let bytes = Bytes::from(self.bytes);
         let mut segments = Vec::with_capacity(2 * self.slots.len() + 1);
         let mut from = 0;
         for (at, slot) in self.slots {
@@ -106,6 +107,7 @@ pub(crate) trait PutKafka: BufMut {
 }
 
 impl PutKafka for BytesMut {}
+impl PutKafka for Vec<u8> {}
 
 /// The size of `value` as an unsigned varint, in bytes.
 pub(crate) fn uvarint_size(value: u32) -> usize {

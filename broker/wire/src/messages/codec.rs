@@ -2,15 +2,18 @@
 
 use super::api_versions::{self, Listener};
 use super::error::WireError;
-use super::{ApiKey, ApiVersionsResponse, Request, Response, StrBytes};
+use super::{ApiKey, ApiVersionsResponse, FetchRequest, Request, Response, StrBytes};
 use crate::schema::Reader;
 use broker_types::ErrorCode;
 use bytes::{BufMut, Bytes, BytesMut};
 use proto_kafka::messages::{RequestHeader as RequestHeaderBytes, ResponseHeader as ResponseHeaderBytes};
+use proto_kafka::protocol::buf::ByteBufMut;
 use proto_kafka::protocol::{Decodable, Encodable, HeaderVersion, VersionRange};
 
 /// Enough for most messages of groups and transactions.
 const USUAL_FRAME_BYTES: usize = 188;
+/// A request header with tagged fields, without the text of its client id.
+const REQUEST_HEADER_BYTES: usize = 11;
 
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct RequestHeader {
@@ -77,9 +80,31 @@ pub fn encode_request(
     client_id: Option<&StrBytes>,
     request: &Request,
 ) -> Result<Bytes, WireError> {
+    if let Request::Fetch(body) = request {
+        return encode_fetch(api_version, correlation_id, client_id, body);
+    }
     let api_key = request.api_key();
     let header = request_header(api_key, api_version, correlation_id, client_id);
     encode(api_key, api_version, &header, api_key.request_header_version(api_version), request)
+}
+
+/// Most requests are fetches. Writing to a `Vec` is faster, but takes too long to compile for all messages.
+fn encode_fetch(
+    api_version: i16,
+    correlation_id: i32,
+    client_id: Option<&StrBytes>,
+    body: &FetchRequest,
+) -> Result<Bytes, WireError> {
+    check_version(ApiKey::Fetch, api_version)?;
+    let failed = |error| unencodable(ApiKey::Fetch, api_version, error);
+    let size = body.size(api_version).map_err(failed)?.unwrap_or(0);
+    let mut frame = Vec::with_capacity(4 + REQUEST_HEADER_BYTES + client_id.map_or(0, |id| id.len()) + size);
+    frame.put_i32(0);
+    encode_request_header(&mut frame, ApiKey::Fetch, api_version, correlation_id, client_id)?;
+    let size = frame.len() - 4 + size;
+    body.encode(&mut frame, api_version).map_err(|error| failed(error.to_string()))?;
+    write_length(ApiKey::Fetch, api_version, &mut frame, Some(size))?;
+    Ok(frame.into())
 }
 
 /// Encodes one response as a whole frame, length prefix included.
@@ -94,15 +119,15 @@ pub fn encode_response(api_version: i16, correlation_id: i32, response: &Respons
 
 /// Appends a request header, without the length prefix.
 pub(crate) fn encode_request_header(
-    into: &mut BytesMut,
+    into: &mut impl ByteBufMut,
     api_key: ApiKey,
     api_version: i16,
     correlation_id: i32,
     client_id: Option<&StrBytes>,
 ) -> Result<(), WireError> {
     request_header(api_key, api_version, correlation_id, client_id)
-        .write(into, api_key.request_header_version(api_version))
-        .map_err(|error| unencodable(api_key, api_version, error))
+        .encode(into, api_key.request_header_version(api_version))
+        .map_err(|error| unencodable(api_key, api_version, error.to_string()))
 }
 
 /// Refuses a version that cannot be decoded and encoded.
@@ -172,6 +197,12 @@ fn encode(
     frame.put_i32(0);
     header.write(&mut frame, header_version).map_err(failed)?;
     body.write(&mut frame, api_version).map_err(failed)?;
+    write_length(api_key, api_version, &mut frame, size)?;
+    Ok(frame.freeze())
+}
+
+/// Fills in the length prefix of a frame, which must have the `size` that was computed before.
+fn write_length(api_key: ApiKey, api_version: i16, frame: &mut [u8], size: Option<usize>) -> Result<(), WireError> {
     // A message decoded from a peer's bytes may have unknown tags above 2^31, which the codec crate counts but does not
     // write. The frame would be malformed.
     if let Some(size) = size.filter(|size| frame.len() != 4 + size) {
@@ -180,7 +211,7 @@ fn encode(
     }
     let prefix = frame_length(api_key, api_version, frame.len() - 4)?;
     frame[..4].copy_from_slice(&prefix.to_be_bytes());
-    Ok(frame.freeze())
+    Ok(())
 }
 
 /// `size` as a length prefix.
