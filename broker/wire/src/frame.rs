@@ -116,6 +116,14 @@ impl FrameReader {
         &mut self.arrived
     }
 
+    /// Reserves space for the rest of the frame at once, up to 2 MiB, so that it is not copied while it arrives. Only for
+    /// frames that count against a limit, or that were requested.
+    pub fn expect_rest(&mut self) {
+        if self.lacking() > 0 {
+            self.arrived.reserve(self.lacking().min(2 << 20) + STEP);
+        }
+    }
+
     /// The number of bytes that are missing from the frame at the front. 0 until its length has arrived.
     #[must_use]
     pub fn lacking(&self) -> usize {

@@ -151,6 +151,7 @@ async fn next_request(
             // Once enough of a large frame has arrived, it must be admitted before the rest is read.
             if charge.is_none() && inbound.arrived() >= SMALL {
                 charge = Some(admission.bytes(inbound.arrived() + inbound.lacking()).await);
+                inbound.expect_rest();
             }
             reader.read(inbound.room()).await
         };
