@@ -117,7 +117,7 @@ impl FrameReader {
     }
 
     /// Reserves space for the rest of the frame at once, up to 2 MiB, so that it is not copied while it arrives. Only for
-    /// frames that count against a limit, or that were requested.
+    /// frames that count against a limit.
     pub fn expect_rest(&mut self) {
         if self.lacking() > 0 {
             self.arrived.reserve(self.lacking().min(2 << 20) + STEP);

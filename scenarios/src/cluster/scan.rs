@@ -3,18 +3,12 @@
 use super::replica_files::read_replica;
 use super::{Cluster, DATA};
 use broker_types::{NodeId, Offset, TopicIdPartition};
-use checker::{
-    BrokerEnd, Canary, ControllerEnd, Convergence, EndState, ImageEnd, PartitionEnd, Registration, ReplicaEnd,
-};
-use sim::DiskSnapshot;
+use checker::{BrokerEnd, Canary, ControllerEnd, Convergence, EndState, ImageEnd, PartitionEnd, Registration};
 use std::collections::BTreeMap;
 
 /// The state of every partition and broker, as the controller last reported it and as it is on disk. The caller fills in the rest.
 #[must_use]
 pub fn end_state(cluster: &Cluster, canaries: Vec<Canary>, convergence: Convergence) -> EndState {
-    let running = cluster.hosts.iter().filter(|(node, _)| is_up(cluster, **node));
-    let disks: BTreeMap<NodeId, DiskSnapshot> =
-        running.map(|(node, host)| (*node, cluster.world.disk_snapshot(*host))).collect();
     let partitions: Vec<_> = cluster.shared.view(|view| {
         let named = view
             .partitions
@@ -22,21 +16,27 @@ pub fn end_state(cluster: &Cluster, canaries: Vec<Canary>, convergence: Converge
             .filter(|(id, state)| **id != TopicIdPartition::METADATA && !state.replicas.is_empty());
         named.map(|(id, state)| (*id, view.partition_name(*id), state.clone())).collect()
     });
+    let metadata =
+        cluster.shared.view(|view| view.partitions.get(&TopicIdPartition::METADATA).cloned()).unwrap_or_default();
+    let (mut replicas, mut metadata_logs) = (BTreeMap::new(), Vec::new());
+    // One disk at a time, because a snapshot copies its files.
+    for (node, host) in cluster.hosts.iter().filter(|(node, _)| is_up(cluster, **node)) {
+        let disk = cluster.world.disk_snapshot(*host);
+        for (id, name, state) in partitions.iter().filter(|(.., state)| state.replicas.contains(node)) {
+            let log = state.logs.get(node).copied().unwrap_or_default();
+            replicas.insert((*id, *node), read_replica(&disk, &format!("{DATA}/{name}/"), *node, log.high_watermark));
+        }
+        let log = metadata.logs.get(node).copied().unwrap_or_default();
+        metadata_logs.push(read_replica(&disk, &format!("{DATA}/__cluster_metadata-0/"), *node, log.high_watermark));
+    }
     let partitions = partitions
         .into_iter()
-        .map(|(partition, name, state)| PartitionEnd {
+        .map(|(partition, _, state)| PartitionEnd {
             partition,
             leader: state.leader,
             isr: state.isr.clone(),
             assigned: state.replicas.clone(),
-            replicas: state
-                .replicas
-                .iter()
-                .filter_map(|node| {
-                    let log = state.logs.get(node).copied().unwrap_or_default();
-                    Some(read_replica(disks.get(node)?, &format!("{DATA}/{name}/"), *node, log.high_watermark))
-                })
-                .collect(),
+            replicas: state.replicas.iter().filter_map(|node| replicas.remove(&(partition, *node))).collect(),
         })
         .collect();
     let brokers = cluster.hosts.keys().filter(|node| node.0 <= 100 && is_up(cluster, **node)).map(|node| BrokerEnd {
@@ -45,7 +45,7 @@ pub fn end_state(cluster: &Cluster, canaries: Vec<Canary>, convergence: Converge
     });
     EndState {
         partitions,
-        metadata_logs: metadata_logs(cluster, &disks),
+        metadata_logs,
         controllers: controllers(cluster),
         images: images(cluster),
         brokers: brokers.collect(),
@@ -53,18 +53,6 @@ pub fn end_state(cluster: &Cluster, canaries: Vec<Canary>, convergence: Converge
         canaries,
         ..EndState::default()
     }
-}
-
-/// The metadata log of every running node.
-fn metadata_logs(cluster: &Cluster, disks: &BTreeMap<NodeId, DiskSnapshot>) -> Vec<ReplicaEnd> {
-    let state =
-        cluster.shared.view(|view| view.partitions.get(&TopicIdPartition::METADATA).cloned()).unwrap_or_default();
-    let folder = format!("{DATA}/__cluster_metadata-0/");
-    let logs = disks.iter().map(|(node, disk)| {
-        let log = state.logs.get(node).copied().unwrap_or_default();
-        read_replica(disk, &folder, *node, log.high_watermark)
-    });
-    logs.collect()
 }
 
 /// The quorum as each running controller sees it.
