@@ -8,7 +8,7 @@ use super::aborted::AbortedSearch;
 use super::error::{Doing, StorageError};
 use super::offset_index::relative;
 use super::read::{ColdRead, Limits, Place, Read, Scan, TimeSearch, files_of, find, slices};
-use super::segment::{Segment, SegmentView};
+use super::segment::{LogBatch, Segment, SegmentView};
 use broker_env::{File, SharedEnv};
 use broker_types::planted::{Bug, planted};
 use broker_types::{AbortedTransaction, BatchSummary, Offset};
@@ -65,16 +65,6 @@ pub struct LoadedLog {
     pub recovered_from: Option<Offset>,
     /// All batches of the segments that were read again, in order. For earlier ones, see [`Log::scan`].
     pub batches: Vec<BatchSummary>,
-}
-
-/// A batch whose bytes contain its offset and leader epoch.
-#[derive(Clone, PartialEq, Eq, Debug)]
-pub struct LogBatch {
-    pub summary: BatchSummary,
-    /// The bytes in two parts. The second one may be empty.
-    pub parts: [Bytes; 2],
-    /// The transaction that this batch, a marker, aborts.
-    pub aborted: Option<AbortedTransaction>,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]

@@ -44,7 +44,7 @@ pub use checkpoints::{
     write_epoch_checkpoint, write_meta_properties, write_offset_checkpoint, write_partition_metadata,
 };
 pub use error::StorageError;
-pub use log::{Flush, Flushed, LoadedLog, Log, LogBatch, LogConfig, OpenLog, RemovedSegments, SegmentInfo, Truncation};
+pub use log::{Flush, Flushed, LoadedLog, Log, LogConfig, OpenLog, RemovedSegments, SegmentInfo, Truncation};
 pub use log_dir::{LogDir, LogDirContents, PartitionDir};
 pub use producer_snapshot::{
     ProducerSnapshotEntry, list_producer_snapshots, read_producer_snapshot, remove_old_producer_snapshots,
@@ -52,5 +52,6 @@ pub use producer_snapshot::{
 };
 pub use quorum_state_file::{QuorumStateFile, read_quorum_state, write_quorum_state};
 pub use read::{ColdRead, FileSlice, Read, Scan, Space, TimeSearch, TimestampedOffset, read_slices};
+pub use segment::LogBatch;
 pub(crate) use voter_disks_file::{read_voter_disks, write_voter_disks};
 pub use whole_file::{read_whole, remove_durably, write_whole};

@@ -3,12 +3,11 @@
 use super::aborted_index::{AbortedIndex, AbortedIndexView};
 use super::batch_scan::{BatchScan, ScanError};
 use super::error::{Doing, StorageError};
-use super::log::LogBatch;
 use super::offset_index::{OffsetEntry, OffsetIndex, OffsetIndexView, absolute, relative};
 use super::time_index::{TimeEntry, TimeIndex, TimeIndexView};
 use super::whole_file::remove_if_there;
 use broker_env::{Disk, File, OpenMode};
-use broker_types::{AbortedTransaction, Offset, WallTime};
+use broker_types::{AbortedTransaction, BatchSummary, Offset, WallTime};
 use broker_wire::record_batch::BatchHeader;
 use bytes::Bytes;
 use std::path::{Path, PathBuf};
@@ -49,6 +48,16 @@ impl From<&BatchHeader> for Indexed {
         let (last, size) = (header.end_offset() + -1, header.size() as u64);
         Indexed { last, max_timestamp: header.max_timestamp, size, aborted: None }
     }
+}
+
+/// A batch whose bytes contain its offset and leader epoch.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub struct LogBatch {
+    pub summary: BatchSummary,
+    /// The bytes in two parts. The second one may be empty.
+    pub parts: [Bytes; 2],
+    /// The transaction that this batch, a marker, aborts.
+    pub aborted: Option<AbortedTransaction>,
 }
 
 impl From<&LogBatch> for Indexed {
