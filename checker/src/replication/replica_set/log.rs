@@ -227,7 +227,9 @@ impl ReplicaSet {
     pub(crate) fn log_start_moved(&mut self, source: Source<'_>, out: &mut Findings, fact: &LogStart) {
         let start = fact.log_start;
         let at = self.replica(source);
-        let led = self.replicas[at].led.filter(|_| self.leaders.iter().any(|leader| leader.node == source.node));
+        // Its high watermark may come from the time when it was a follower.
+        let leader = self.replicas[at].led.and(self.leaders.iter().find(|leader| leader.node == source.node));
+        let led = leader.map(|leader| (leader.epoch, self.replicas[at].high_watermark));
         if let Some((epoch, high_watermark)) = led.filter(|(_, high_watermark)| start > *high_watermark) {
             out.violation(self.check_for(HIGH_WATERMARK, QUORUM_HIGH_WATERMARK), source, || {
                 let (partition, node, at) = (source.partition(self.id), source.name(), source.time());

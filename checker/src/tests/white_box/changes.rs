@@ -106,3 +106,22 @@ fn a_follower_may_differ_only_below_the_log_start_of_its_leader() {
     };
     assert_eq!([differs(1), differs(2)], [true, false]);
 }
+
+#[test]
+fn a_leader_may_delete_what_was_committed_while_it_followed() {
+    use ReplicaRole::{Follower, Leader};
+    let is_too_far = |start: i64| {
+        let story = [
+            Says(1, 0, appended(data(), 0, 0, 20, Leader)),
+            Says(1, 0, watermark(data(), 0, 1, 1, Leader)),
+            Says(2, 0, watermark(data(), 1, 2, 3, Leader)),
+            Says(1, 0, appended(data(), 1, 1, 21, Follower)),
+            Says(1, 0, appended(data(), 2, 1, 22, Follower)),
+            Says(1, 0, watermark(data(), 1, 2, 3, Follower)),
+            Says(1, 0, leads(2, 3, &[1])),
+            Says(1, 0, LogStart { partition: data(), log_start: Offset(start) }.into()),
+        ];
+        fired(&observe(ctx(), &story).finish(&EndState::default())).contains(&"high-watermark")
+    };
+    assert_eq!([is_too_far(2), is_too_far(3)], [false, true]);
+}
