@@ -25,6 +25,7 @@ struct OpenData {
 struct Latest {
     open: Option<OpenData>,
     marker: Option<TransactionMarker>,
+    marked_at: SimTime,
 }
 
 #[derive(Clone, Debug, Default)]
@@ -121,6 +122,11 @@ impl Markers {
         let decided = if marker.commit { "committed" } else { "aborted" };
         let did = || format!("had its transaction {decided} by the marker at offset {}", marker.offset);
         if let Some(former) = latest.marker.filter(|former| marker.coordinator_epoch < former.coordinator_epoch) {
+            // A partition forgets the coordinator's epoch with an idle producer. A late marker ends nothing then.
+            let idle_ms = source.at.0.saturating_sub(latest.marked_at.0) / 1_000_000;
+            let has_expired =
+                latest.open.is_none() && source.ctx.producer_expiration_ms.is_some_and(|limit| idle_ms >= limit);
+            let excuse = excuse.or(has_expired.then_some(Reason::ProducerExpired));
             violation(source, out, TRANSACTION_MARKERS, key, excuse, did, || {
                 let (epoch, former) = (marker.coordinator_epoch, former.coordinator_epoch);
                 format!("its coordinator epoch is {epoch}; the marker before had {former}")
@@ -142,7 +148,7 @@ impl Markers {
                 format!("the marker has producer epoch {}; the data has {}", marker.producer_epoch, open.epoch)
             });
         }
-        *latest = Latest { open: None, marker: Some(*marker) };
+        *latest = Latest { open: None, marker: Some(*marker), marked_at: source.at };
     }
 
     /// A transaction is complete once every partition in it has its marker, after all of its data.

@@ -125,3 +125,13 @@ fn a_leader_may_delete_what_was_committed_while_it_followed() {
     };
     assert_eq!([is_too_far(2), is_too_far(3)], [false, true]);
 }
+
+#[test]
+fn a_former_coordinator_may_repeat_a_marker_only_after_its_producer_expired() {
+    let is_refused = |limit| {
+        let ctx = Context { producer_expiration_ms: Some(limit), ..ctx() };
+        let judge = observe(ctx, &[marker(0, 4, true), marker(1, 3, true)]);
+        fired(&judge.finish(&EndState::default())).contains(&"transaction-markers")
+    };
+    assert_eq!([is_refused(1), is_refused(60_000)], [false, true]);
+}
