@@ -15,7 +15,7 @@ use crate::registry::{
 use crate::replication::log_model::BatchIdentity;
 use crate::storage;
 use crate::verdict::{CheckResult, about};
-use broker_types::{GroupState, NodeId, TopicIdPartition};
+use broker_types::{GroupState, NodeId, Offset, TopicIdPartition};
 use std::collections::BTreeMap;
 
 /// Checks the end of a run.
@@ -108,9 +108,10 @@ fn check_high_watermarks(partition: &PartitionEnd, ctx: &Context, out: &mut Find
 /// Replicas are equal from the later of their log starts on.
 fn check_replicas_equal(partition: &PartitionEnd, ctx: &Context, out: &mut Findings) {
     let Some((first, others)) = partition.replicas.split_first() else { return };
+    let deleted = ctx.deleted_below.get(&partition.partition).copied().unwrap_or_default();
     for other in others {
         out.opportunity(REPLICAS_EQUAL, 1);
-        if let Some(difference) = difference(first, other, ctx) {
+        if let Some(difference) = difference(first, other, deleted, ctx) {
             out.find(REPLICAS_EQUAL, ctx, None, None, || {
                 let name = ctx.partition_name(partition.partition);
                 about(ctx, partition.partition, None, vec![format!("{name}: {difference}"), describe(partition, ctx)])
@@ -119,14 +120,19 @@ fn check_replicas_equal(partition: &PartitionEnd, ctx: &Context, out: &mut Findi
     }
 }
 
-fn difference(left: &ReplicaEnd, right: &ReplicaEnd, ctx: &Context) -> Option<String> {
+fn difference(left: &ReplicaEnd, right: &ReplicaEnd, deleted: Offset, ctx: &Context) -> Option<String> {
     let names = || (ctx.node_name(left.node), ctx.node_name(right.node));
     if left.log_end != right.log_end {
         let (left_name, right_name) = names();
         let (left_end, right_end) = (left.log_end, right.log_end);
         return Some(format!("the log of {left_name} ends at offset {left_end}, that of {right_name} at {right_end}"));
     }
-    let start = left.log_start.max(right.log_start);
+    // A follower cannot find where it diverged below its leader's log start. Such records stay in its files, and are never read.
+    let has_diverged = left.batches.iter().take_while(|our| our.base < deleted).any(|our| {
+        let their = right.batches.get(right.batches.partition_point(|their| their.base < our.base));
+        their.is_some_and(|their| their.base == our.base && their.leader_epoch != our.leader_epoch)
+    });
+    let start = left.log_start.max(right.log_start).max(if has_diverged { deleted } else { Offset::ZERO });
     let above = |replica: &'_ ReplicaEnd| replica.batches.partition_point(|batch| batch.last < start);
     let (mut ours, mut theirs) = (left.batches[above(left)..].iter(), right.batches[above(right)..].iter());
     loop {
@@ -143,7 +149,8 @@ fn difference(left: &ReplicaEnd, right: &ReplicaEnd, ctx: &Context) -> Option<St
             }
         }
     }
-    let digests = left.file_digest.zip(right.file_digest).filter(|_| left.log_start == right.log_start);
+    let digests =
+        left.file_digest.zip(right.file_digest).filter(|_| left.log_start == right.log_start && !has_diverged);
     digests.filter(|(ours, theirs)| ours != theirs).map(|_| {
         let (left, right) = names();
         format!("{left} and {right} have the same batch headers, but different bytes")
