@@ -6,7 +6,7 @@ use crate::context::Context;
 use crate::history::{Acks, SimTime};
 use crate::index::transactions::Fate;
 use crate::index::{Index, excuse};
-use crate::ledger::Reason;
+use crate::ledger::{LedgerEntry, Lost, Reason};
 use crate::registry::CONSERVATION;
 use crate::verdict::{CheckResult, KafkaCheckResult};
 use broker_types::TopicIdPartition;
@@ -44,6 +44,7 @@ pub(crate) fn check(index: &Index<'_>, ctx: &Context) -> CheckResult {
     if sum != i128::from(total) {
         let lost = partitions.iter().find_map(|partition| excuse(ctx, *partition, Acks::All, SimTime(0)));
         let reason = lost.or_else(|| ctx.late_end()).or_else(|| explained(index, ctx, &readable));
+        let reason = reason.or_else(|| never_opened(index, ctx, &accounts, i128::from(total) - sum));
         result.find(CONSERVATION, ctx, reason, None, || {
             let what = format!("the sum of {} accounts is {sum} in the end; it must be {total}", accounts.len());
             let missing = missing(index, &accounts);
@@ -76,6 +77,26 @@ fn explained(index: &Index<'_>, ctx: &Context, readable: &BTreeSet<u32>) -> Opti
     let reasons: Option<Vec<Reason>> =
         index.balances.iter().filter(is_wrong).map(|at| index.wrong_at_the_end(ctx, *at)).collect();
     reasons?.first().copied()
+}
+
+/// Why exactly the accounts are `lacking` that were never opened: their client cannot read past a transaction that hangs.
+fn never_opened(
+    index: &Index<'_>,
+    ctx: &Context,
+    accounts: &BTreeMap<Account, (i64, u32)>,
+    lacking: i128,
+) -> Option<Reason> {
+    let mut unopened = BTreeMap::new();
+    for at in &index.balances {
+        let (_, send) = index.send(*at);
+        let account = (send.partition, send.key?);
+        if !accounts.contains_key(&account) {
+            index.transactions.of(*at).filter(|transaction| transaction.fate != Fate::Committed)?;
+            unopened.insert(account, i128::from(send.balance?));
+        }
+    }
+    let hangs = |entry: &LedgerEntry| matches!(&entry.lost, Lost::Marker { partition, .. } if unopened.keys().any(|(own, _)| own == partition));
+    ctx.listed(hangs).filter(|_| unopened.values().sum::<i128>() == lacking)
 }
 
 /// The last committed record of each account, unless it is the one that was read.
