@@ -1,7 +1,7 @@
 //! Whether the replicas are in sync, and what is missing for that.
 
 use super::wait::Wait;
-use crate::cluster::{Cluster, PartitionView, View, controllers_agree, node_name};
+use crate::cluster::{Cluster, PartitionView, View, controllers_agree, metadata_ends, node_name};
 use broker_types::{NodeId, Offset, TopicIdPartition};
 use checker::Unrecovered;
 use std::collections::{BTreeMap, BTreeSet};
@@ -16,16 +16,20 @@ pub(super) struct CatchUp<'a> {
     pub(super) goal: Option<BTreeMap<TopicIdPartition, Offset>>,
     /// Follows the log ends of the replicas that are behind.
     pub(super) wait: Wait<(TopicIdPartition, NodeId)>,
+    /// The committed end of the metadata log at the beginning. Later records are no progress, because they never stop.
+    metadata_end: Offset,
 }
 
 impl<'a> CatchUp<'a> {
     pub(super) fn new(cluster: &'a Cluster, core: &'a BTreeSet<NodeId>, patience: Duration) -> Self {
-        CatchUp { cluster, core, goal: None, wait: Wait::new(cluster.world.now(), patience) }
+        let metadata_end = metadata_ends(cluster).max().unwrap_or_default();
+        CatchUp { cluster, core, metadata_end, goal: None, wait: Wait::new(cluster.world.now(), patience) }
     }
 
     /// The first thing that is missing now; `None` if everything is in sync.
     pub(super) fn missing(&mut self) -> Option<Unrecovered> {
         let (cluster, core, goal) = (self.cluster, self.core, self.goal.take());
+        cluster.shared.view(|view| self.note_metadata_progress(view));
         let missing = missing_node(cluster, core).or_else(|| {
             cluster.shared.view(|view| {
                 self.note_progress(view, goal.as_ref());
@@ -41,6 +45,15 @@ impl<'a> CatchUp<'a> {
             let partition = Some(TopicIdPartition::METADATA);
             (!controllers_agree(cluster)).then(|| Unrecovered { partition, what: what.to_owned() })
         })
+    }
+
+    fn note_metadata_progress(&mut self, view: &View) {
+        let id = TopicIdPartition::METADATA;
+        for (node, log) in view.partitions.get(&id).into_iter().flat_map(|state| &state.logs) {
+            if log.log_end < self.metadata_end {
+                self.wait.observe(self.cluster.world.now(), (id, *node), log.log_end);
+            }
+        }
     }
 
     fn note_progress(&mut self, view: &View, goal: Option<&BTreeMap<TopicIdPartition, Offset>>) {
