@@ -6,10 +6,10 @@ use crate::context::Context;
 use crate::history::{Acks, SimTime};
 use crate::index::transactions::Fate;
 use crate::index::{Index, excuse};
-use crate::ledger::{LedgerEntry, Lost, Reason};
+use crate::ledger::Reason;
 use crate::registry::CONSERVATION;
 use crate::verdict::{CheckResult, KafkaCheckResult};
-use broker_types::TopicIdPartition;
+use broker_types::{Offset, TopicIdPartition};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// The number of accounts in the evidence.
@@ -95,8 +95,8 @@ fn never_opened(
             unopened.insert(account, i128::from(send.balance?));
         }
     }
-    let hangs = |entry: &LedgerEntry| matches!(&entry.lost, Lost::Marker { partition, .. } if unopened.keys().any(|(own, _)| own == partition));
-    ctx.listed(hangs).filter(|_| unopened.values().sum::<i128>() == lacking)
+    let reason = unopened.keys().find_map(|(partition, _)| index.behind_hanging(ctx, *partition, Offset(i64::MAX)));
+    reason.filter(|_| unopened.values().sum::<i128>() == lacking)
 }
 
 /// The last committed record of each account, unless it is the one that was read.

@@ -208,15 +208,17 @@ impl Index<'_> {
         let Some(offset) = send.offset.or_else(|| Some(view.sightings(send.value).next()?.offset)) else {
             return self.misdecided(ctx, self.transactions.of(at)?);
         };
-        let behind_hanging = || {
-            let mut finals = view.polls.iter().rev().map(|at| self.poll(*at).1);
-            let last = finals.find(|poll| poll.is_final && poll.isolation == Isolation::ReadCommitted)?;
-            ctx.hanging(send.partition, last.last_stable.filter(|stable| *stable <= offset)?)
-        };
         self.trimmed(ctx, send.partition, offset)
             .or_else(|| self.lost_send(ctx, at))
             .or_else(|| self.misdecided_record(ctx, at, offset))
-            .or_else(behind_hanging)
+            .or_else(|| self.behind_hanging(ctx, send.partition, offset))
+    }
+
+    /// Why the final reads with read_committed stopped at or before `offset`.
+    pub(crate) fn behind_hanging(&self, ctx: &Context, partition: TopicIdPartition, offset: Offset) -> Option<Reason> {
+        let mut finals = self.partitions[&partition].polls.iter().rev().map(|at| self.poll(*at).1);
+        let last = finals.find(|poll| poll.is_final && poll.isolation == Isolation::ReadCommitted)?;
+        ctx.hanging(partition, last.last_stable.filter(|stable| *stable <= offset)?)
     }
 
     // ---- groups
