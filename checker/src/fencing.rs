@@ -53,7 +53,9 @@ impl Fencing {
             ClientRole::Member(group) if failure.code == ErrorCode::GroupIdNotFound => {
                 let reports = until(self.groups.get(group), failure.at);
                 let current = reports.iter().rposition(|(at, _)| *at <= failure.since).unwrap_or(0);
-                reports[current..].iter().any(|(_, is_present)| !is_present)
+                // The state before the member could join does not explain its error.
+                let joined = reports[current..].iter().position(|(_, is_present)| *is_present).unwrap_or(0);
+                reports[current + joined..].iter().any(|(_, is_present)| !is_present)
             }
             // KIP-345: only another member with the same instance id fences a member.
             ClientRole::Member(group) => {

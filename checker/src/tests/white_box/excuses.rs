@@ -56,6 +56,8 @@ fn a_group_is_missing_only_after_it_was_empty() {
         is_violation(ClientRole::Member("billing".into()), ErrorCode::GroupIdNotFound, &[before], &[after])
     };
     assert_eq!(["billing", "stock"].map(fails), [false, true]);
+    let (before, after) = (group("billing", 1, GroupState::Empty), group("billing", 2, GroupState::Stable));
+    assert!(is_violation(ClientRole::Member("billing".into()), ErrorCode::GroupIdNotFound, &[before], &[after]));
 }
 
 #[test]
