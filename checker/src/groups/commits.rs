@@ -146,7 +146,10 @@ fn check_overlaps(
                     if poll.after_seek {
                         *begun = None;
                     }
-                    begun.get_or_insert(poll.position);
+                    // An empty response to a fetch from before a rebalance can arrive after it.
+                    if poll.position < poll.next_position {
+                        begun.get_or_insert(poll.position);
+                    }
                 }
             }
             OpKind::CommitOffsets(_) => {

@@ -353,3 +353,20 @@ fn an_account_may_stay_unopened_only_behind_a_lost_marker() {
     };
     assert_eq!([fails(300, 2, 6), fails(301, 2, 6), fails(300, 1, 6), fails(300, 2, 8)], [false, true, true, true]);
 }
+
+#[test]
+fn a_late_empty_poll_does_not_extend_a_commit() {
+    let fails = |late| {
+        let commits = |story: Story, session, generation| {
+            story.op(session, OK, OpKind::Begin).op(session, OK, commit(generation, 1)).op(session, OK, end(true))
+        };
+        let story = Story::new().send(1, Acks::All, 1, 0).op(5, OK, assign(Classic, 1, &[0])).op(
+            5,
+            OK,
+            read(0, 0, 1, &[(0, 1)], false),
+        );
+        let story = commits(story, 5, 1).op(6, OK, assign(Classic, 2, &[0])).op(6, OK, late);
+        fired(&judge(&commits(story, 6, 2).history, &ctx())).contains(&"stale-commit")
+    };
+    assert_eq!([read(0, 0, 0, &[], false), read(0, 0, 1, &[(0, 1)], false)].map(fails), [false, true]);
+}
