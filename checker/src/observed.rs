@@ -233,7 +233,7 @@ impl WhiteBox {
             Observation::CoordinatorUnloaded(fact) => self.groups.coordinator_unloaded(source, fact),
             Observation::GroupChanged(fact) => self.groups.group_changed(source, out, fact),
             Observation::MemberChanged(fact) => self.groups.member_changed(source, out, fact),
-            Observation::MemberGone(fact) => self.groups.member_gone(fact),
+            Observation::MemberGone(fact) => self.groups.member_gone(node, fact),
             Observation::OffsetCommitted(fact) => self.groups.offset_committed(source, out, fact),
             Observation::TransactionChanged(fact) => {
                 self.groups.check_active(source, out, CoordinatorKind::Transaction, fact.coordinator_epoch);

@@ -23,6 +23,8 @@ use std::collections::BTreeMap;
 struct Group {
     epoch: i32,
     coordinator_epoch: LeaderEpoch,
+    /// The node that reported in that epoch.
+    coordinator: Option<NodeId>,
     /// It uses the classic protocol. Members of both protocols can share a KIP-848 group.
     is_classic: bool,
     members: BTreeMap<MemberId, MemberChanged>,
@@ -135,6 +137,7 @@ impl Groups {
         }
         group.check_epochs(source, out, fact);
         group.is_classic = fact.is_classic;
+        group.coordinator = Some(source.node);
         match fact.state {
             GroupState::Stable => group.check_stable(source, out, &fact.group),
             // A new group of this name counts from the beginning.
@@ -154,14 +157,18 @@ impl Groups {
     pub(crate) fn member_changed(&mut self, source: Source<'_>, out: &mut Findings, fact: &MemberChanged) {
         self.check_active(source, out, CoordinatorKind::Group, fact.coordinator_epoch);
         let group = self.groups.entry(fact.group.clone()).or_default();
-        let known = group.members.get(&fact.member);
-        if known.is_none_or(|known| known.coordinator_epoch <= fact.coordinator_epoch || known.epoch < fact.epoch) {
+        // A former coordinator can report late, also about a member that its successor has removed.
+        let known = group.members.get(&fact.member).map(|known| (known.coordinator_epoch, known.epoch));
+        let (coordinator_epoch, epoch) = known.unwrap_or((group.coordinator_epoch, group.epoch));
+        if coordinator_epoch <= fact.coordinator_epoch || epoch < fact.epoch {
             group.member_changed(source, out, fact);
         }
     }
 
-    pub(crate) fn member_gone(&mut self, fact: &MemberGone) {
-        if let Some(group) = self.groups.get_mut(&fact.group) {
+    pub(crate) fn member_gone(&mut self, node: NodeId, fact: &MemberGone) {
+        if let Some(group) = self.groups.get_mut(&fact.group)
+            && group.coordinator.is_none_or(|current| current == node)
+        {
             group.members.remove(&fact.member);
             group.owners.retain(|_, owner| owner.member != fact.member);
         }

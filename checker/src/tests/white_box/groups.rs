@@ -223,3 +223,18 @@ fn a_group_starts_again_only_after_a_deletion_was_written() {
     assert_eq!(after_deletion_of("g", true), ["group-epoch-monotone"]);
     assert_eq!(after_deletion_of("other", false), ["group-epoch-monotone"]);
 }
+
+#[test]
+fn late_reports_of_a_former_coordinator_do_not_change_the_members() {
+    let fired = |reporter| {
+        let mut all = Coordinators::new();
+        all.member(3, "a", 5, &[0]);
+        all.stable(3, 5);
+        all.member(reporter, "b", 3, &[]);
+        all.gone("a");
+        all.stable(3, 5);
+        all.commits(3, 5, 0);
+        all.fired()
+    };
+    assert_eq!([2, 3].map(fired), [vec![], vec!["stable-group"]]);
+}
