@@ -249,6 +249,9 @@ pub struct Context {
     /// The highest offset below which an operator requested the deletion of records.
     #[serde(with = "crate::jsonl::pairs", skip_serializing_if = "BTreeMap::is_empty")]
     pub deleted_below: BTreeMap<TopicIdPartition, Offset>,
+    /// The highest log start that a replica has reported.
+    #[serde(with = "crate::jsonl::pairs", skip_serializing_if = "BTreeMap::is_empty")]
+    pub log_starts: BTreeMap<TopicIdPartition, Offset>,
     /// Replaced values of `min.insync.replicas` that a broker may still use.
     #[serde(skip)]
     pub former_min_isr: BTreeSet<(TopicIdPartition, NodeId, u32)>,
@@ -388,6 +391,11 @@ impl Context {
     /// Whether retention or an operator may have removed the record at `offset`.
     pub(crate) fn may_trim(&self, partition: TopicIdPartition, offset: Offset) -> bool {
         self.rules(partition).may_be_trimmed || self.deleted_below.get(&partition).is_some_and(|limit| offset < *limit)
+    }
+
+    /// The offset below which records were deleted: that was allowed, and a replica did it.
+    pub(crate) fn trimmed_below(&self, partition: TopicIdPartition) -> Offset {
+        self.log_starts.get(&partition).min(self.deleted_below.get(&partition)).copied().unwrap_or_default()
     }
 
     /// `orders-0`, or the topic's id if its name is unknown.

@@ -26,7 +26,7 @@ pub fn converged(end: &EndState, ctx: &Context) -> Vec<CheckResult> {
         check_leader(partition, ctx, &mut out);
         check_isr(partition, ctx, &mut out);
         check_high_watermarks(partition, ctx, &mut out);
-        check_replicas_equal(partition, end.deleted_below(partition.partition, ctx), ctx, &mut out);
+        check_replicas_equal(partition, ctx, &mut out);
         check_open_transactions(partition, ctx, &mut out);
         storage::check(partition.partition, &partition.replicas, ctx, &mut out);
         if let Some(idle) = end.idle {
@@ -106,12 +106,12 @@ fn check_high_watermarks(partition: &PartitionEnd, ctx: &Context, out: &mut Find
 }
 
 /// Replicas are equal from the later of their log starts on.
-fn check_replicas_equal(partition: &PartitionEnd, deleted: Offset, ctx: &Context, out: &mut Findings) {
+fn check_replicas_equal(partition: &PartitionEnd, ctx: &Context, out: &mut Findings) {
     let Some((first, others)) = partition.replicas.split_first() else { return };
 
     for other in others {
         out.opportunity(REPLICAS_EQUAL, 1);
-        if let Some(difference) = difference(first, other, deleted, ctx) {
+        if let Some(difference) = difference(first, other, ctx.trimmed_below(partition.partition), ctx) {
             out.find(REPLICAS_EQUAL, ctx, None, None, || {
                 let name = ctx.partition_name(partition.partition);
                 about(ctx, partition.partition, None, vec![format!("{name}: {difference}"), describe(partition, ctx)])

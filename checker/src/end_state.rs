@@ -39,15 +39,6 @@ pub struct EndState {
     pub canaries: Vec<Canary>,
     /// The time that brokers had to clean up.
     pub idle: Option<Idle>,
-    /// The highest log start that a replica of each partition has reported.
-    pub log_starts: BTreeMap<TopicIdPartition, Offset>,
-}
-
-impl EndState {
-    /// The offset below which records of a partition were deleted: an operator requested that, and a replica did it.
-    pub(crate) fn deleted_below(&self, partition: TopicIdPartition, ctx: &crate::Context) -> Offset {
-        self.log_starts.get(&partition).min(ctx.deleted_below.get(&partition)).copied().unwrap_or_default()
-    }
 }
 
 /// One partition at the end.

@@ -144,7 +144,11 @@ impl WhiteBox {
             }
             Observation::LogLoaded(fact) => partitions.get(fact.partition).loaded(source, out, fact),
             Observation::Truncated(fact) => partitions.get(fact.partition).truncated(source, out, fact),
-            Observation::LogStart(fact) => partitions.get(fact.partition).log_start_moved(source, out, fact),
+            Observation::LogStart(fact) => {
+                partitions.get(fact.partition).log_start_moved(source, out, fact);
+                let start = self.ctx.log_starts.entry(fact.partition).or_default();
+                *start = fact.log_start.max(*start);
+            }
             Observation::SegmentsDeleted(fact) => {
                 cleanup::segments_deleted(source, out, partitions.get(fact.partition), fact);
             }

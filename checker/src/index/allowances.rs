@@ -84,7 +84,8 @@ impl Index<'_> {
 
     pub(crate) fn trimmed(&self, ctx: &Context, partition: TopicIdPartition, offset: Offset) -> Option<Reason> {
         let is_below = self.partitions.get(&partition).is_some_and(|view| offset < view.log_start);
-        (ctx.may_trim(partition, offset) && is_below).then_some(Reason::Trimmed)
+        (ctx.may_trim(partition, offset) && is_below || offset < ctx.trimmed_below(partition))
+            .then_some(Reason::Trimmed)
     }
 
     /// Why `node` answered the read `at` without the newest records.

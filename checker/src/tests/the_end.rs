@@ -239,10 +239,14 @@ fn a_transaction_whose_marker_is_lost_can_begin_below_the_start_of_a_log() {
 fn replicas_may_have_diverged_only_in_deleted_records() {
     let differ = |deleted, reached, epoch| {
         let mut end = well();
-        end.log_starts.insert(partition(0), Offset(reached));
+
         let batch = &mut end.partitions[0].replicas[1].batches[0];
         (batch.crc, batch.leader_epoch) = (99, LeaderEpoch(epoch));
-        let ctx = crate::Context { deleted_below: [(partition(0), Offset(deleted))].into(), ..Default::default() };
+        let ctx = crate::Context {
+            deleted_below: [(partition(0), Offset(deleted))].into(),
+            log_starts: [(partition(0), Offset(reached))].into(),
+            ..Default::default()
+        };
         fired(&converged(&end, &ctx)).contains(&"replicas-equal")
     };
     assert_eq!([differ(5, 5, 1), differ(4, 5, 1), differ(5, 4, 1), differ(5, 5, 0)], [false, true, true, true]);

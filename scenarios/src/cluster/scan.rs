@@ -51,7 +51,6 @@ pub fn end_state(cluster: &Cluster, canaries: Vec<Canary>, convergence: Converge
         brokers: brokers.collect(),
         convergence: Some(convergence),
         canaries,
-        log_starts: cluster.shared.view(|view| view.log_starts.clone()),
         ..EndState::default()
     }
 }

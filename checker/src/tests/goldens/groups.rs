@@ -370,3 +370,13 @@ fn a_late_empty_poll_does_not_extend_a_commit() {
     };
     assert_eq!([read(0, 0, 0, &[], false), read(0, 0, 1, &[(0, 1)], false)].map(fails), [false, true]);
 }
+
+#[test]
+fn a_group_may_skip_deleted_records_although_no_poll_saw_the_log_start() {
+    let fails = |(requested, reached)| {
+        let [deleted_below, log_starts] = [requested, reached].map(|at| [(partition(0), Offset(at))].into());
+        fired(&judge(&delivered(0, 2).history, &Context { deleted_below, log_starts, ..ctx() }))
+            .contains(&"group-delivery")
+    };
+    assert_eq!([(2, 2), (2, 1), (1, 2)].map(fails), [false, true, true]);
+}
