@@ -5,12 +5,21 @@ use crate::file::FIRST_CONTROLLER_ID;
 use broker_types::NodeId;
 use checker::Conditions;
 use sim::{ClockFault, DiskFault, Fault, HostId, NetworkFault, ProcessState};
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 /// A clock that is wrong by a larger share makes timeouts too long.
 const MAX_DRIFT_PPM: u64 = 100_000;
 /// How long a working broker may take to pass new metadata on to its replicas.
 const APPLYING: Duration = Duration::from_secs(1);
+
+/// The links that do not work. They are needed every few milliseconds, and their causes seldom change.
+#[derive(Default)]
+pub(super) struct CutLinks {
+    /// The faults, the silent hosts and the number of clients.
+    causes: (Vec<NetworkFault>, Vec<HostId>, usize),
+    links: BTreeSet<(NodeId, NodeId)>,
+}
 
 impl Faults<'_> {
     /// Reports what works now.
@@ -38,7 +47,7 @@ impl Faults<'_> {
         }
     }
 
-    pub(super) fn conditions(&self) -> Conditions {
+    pub(super) fn conditions(&mut self) -> Conditions {
         let (world, shared, nodes) = (&self.cluster.world, &self.cluster.shared, &self.cluster.hosts);
         let mut conditions = Conditions::default();
         for (node, host) in nodes {
@@ -67,19 +76,25 @@ impl Faults<'_> {
         // Connections to a host without power hang, because nothing resets them.
         let mut silent = self.cluster.requests.servers(self.reported);
         silent.extend(nodes.values().copied().filter(|host| world.state(*host) == ProcessState::PowerLost));
-        if network.is_empty() && silent.is_empty() {
-            return conditions;
+        let causes = (network, silent, self.clients.len());
+        if causes != self.cut.causes {
+            self.cut = CutLinks { links: self.cut_links(&causes.0, &causes.1), causes };
         }
+        Conditions { cut: self.cut.links.clone(), ..conditions }
+    }
+
+    fn cut_links(&self, network: &[NetworkFault], silent: &[HostId]) -> BTreeSet<(NodeId, NodeId)> {
+        let (nodes, mut cut) = (&self.cluster.hosts, BTreeSet::new());
         let is_cut = |a: &HostId, b: &HostId| {
             silent.contains(a) || silent.contains(b) || network.iter().any(|fault: &NetworkFault| fault.affects(*a, *b))
         };
         for (node, host) in nodes {
             if self.clients.iter().any(|client| is_cut(host, client)) {
-                conditions.cut.insert((Conditions::CLIENTS, *node));
+                cut.insert((Conditions::CLIENTS, *node));
             }
             let others = nodes.range(*node..).skip(1).filter(|(_, other)| is_cut(host, other));
-            conditions.cut.extend(others.map(|(other, _)| (*node, *other)));
+            cut.extend(others.map(|(other, _)| (*node, *other)));
         }
-        conditions
+        cut
     }
 }

@@ -115,6 +115,7 @@ pub struct Faults<'a> {
     event_node: Option<NodeId>,
     /// When the judge last got the conditions.
     reported: SimTime,
+    cut: conditions::CutLinks,
     operations: Vec<operations::Operation>,
     rotting: Vec<rot::Rot>,
     /// Since when each node has worked with the metadata that changed `min.insync.replicas` at this offset.
@@ -151,6 +152,7 @@ impl<'a> Faults<'a> {
             reported: zero,
             operations: Vec::new(),
             rotting: Vec::new(),
+            cut: conditions::CutLinks::default(),
             informed: BTreeMap::new(),
             records: Vec::new(),
             clients,

@@ -98,7 +98,7 @@ impl Faults<'_> {
         }
     }
 
-    fn begin(&self, operation: &Operation) -> oneshot::Receiver<Effect> {
+    fn begin(&mut self, operation: &Operation) -> oneshot::Receiver<Effect> {
         let default_api_timeout = if operation.is_of_partition() { ATTEMPT } else { PERSISTENCE };
         let mut config =
             ClientConfig { request_timeout: ATTEMPT, default_api_timeout, ..self.scene.client_config("admin") };
