@@ -16,7 +16,7 @@ pub(crate) struct BenchArgs {
     /// The commit to compare with. Its release build is kept as target/bench/HASH/trial
     #[arg(long, value_name = "COMMIT")]
     against: String,
-    /// The Cargo profiles of the working tree: `release`, `dist` or `release,dist`
+    /// The Cargo profiles of the working tree: `release`, `dist`, `guided`, or several with commas
     #[arg(long, value_delimiter = ',', default_value = "release")]
     profile: Vec<String>,
     /// Measures this `trial` instead of building the working tree. Can be repeated

@@ -3,6 +3,7 @@
 mod container;
 mod wheel;
 
+use crate::guided;
 use crate::run::{cargo, output_of, stage, succeed, target_dir};
 use anyhow::{Context, Result};
 use std::path::Path;
@@ -11,16 +12,29 @@ use std::process::Command;
 pub(crate) fn dist(root: &Path, profile: &str) -> Result<()> {
     let target = target_dir(root);
     let binaries = target.join(if profile == "dev" { "debug" } else { profile });
-    let build =
-        |package| stage(package, || succeed(cargo(root, &["build", "--profile", profile, "-p", package, "--bins"])));
-    build("broker-server")?;
+    let build = |package, flags: Option<(&str, String)>| {
+        let mut command = cargo(root, &["build", "--profile", profile, "-p", package, "--bins"]);
+        command.envs(flags);
+        stage(package, || succeed(command))
+    };
+    build("broker-server", None)?;
+    let flags = match (profile == "dist").then(|| guided::profdata(root)) {
+        Some(Ok(profdata)) => Some(guided::variable(&[&guided::train(root, &profdata)?])),
+        Some(Err(error)) => {
+            eprintln!("    `trial` is built WITHOUT profile-guided optimization: {error:#}");
+            None
+        }
+        None => None,
+    };
     match wheel::maturin(root) {
         Some(maturin) => {
-            stage("wheel", || wheel::build(root, &maturin, profile, &binaries.join("broker"), &target.join("dist")))?;
+            let mut maturin = Command::new(maturin);
+            maturin.envs(flags.clone());
+            stage("wheel", || wheel::build(root, maturin, profile, &binaries.join("broker"), &target.join("dist")))?;
         }
         None => eprintln!("    the wheel was NOT built: install maturin, or Python with venv"),
     }
-    build("scenarios")?;
+    build("scenarios", flags)?;
     let name = format!("kafka-trial-{}-{}-{}", env!("CARGO_PKG_VERSION"), std::env::consts::OS, std::env::consts::ARCH);
     let folder = target.join("dist").join(&name);
     if folder.exists() {

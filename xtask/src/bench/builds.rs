@@ -134,7 +134,9 @@ impl Build {
     }
 
     pub(super) fn of_working_tree(root: &Path, profile: &str, baseline: &Baseline) -> Result<Self> {
-        Build::new(profile, &compile(root, profile, &target_dir(root))?, baseline)
+        let binary =
+            if profile == "guided" { crate::guided::build(root)? } else { compile(root, profile, &target_dir(root))? };
+        Build::new(profile, &binary, baseline)
     }
 
     pub(super) fn has_flag(&self, command: &str, flag: &str) -> Result<bool> {

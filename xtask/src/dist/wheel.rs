@@ -23,15 +23,14 @@ pub(super) fn maturin(root: &Path) -> Option<PathBuf> {
 }
 
 /// Builds `trial`, and writes a wheel with it and `broker` into `out`.
-pub(super) fn build(root: &Path, maturin: &Path, profile: &str, broker: &Path, out: &Path) -> Result<()> {
+pub(super) fn build(root: &Path, mut maturin: Command, profile: &str, broker: &Path, out: &Path) -> Result<()> {
     // scenarios/pyproject.toml names this folder.
     let scripts = root.join("target/wheel-data/scripts");
     std::fs::create_dir_all(&scripts)?;
     std::fs::copy(broker, scripts.join("broker")).with_context(|| broker.display().to_string())?;
-    let mut command = Command::new(maturin);
-    command
+    maturin
         .current_dir(root)
         .args(["build", "--locked", "--manifest-path", "scenarios/Cargo.toml", "--profile", profile, "--out"])
         .arg(out);
-    succeed(command)
+    succeed(maturin)
 }

@@ -1,0 +1,69 @@
+//! `cargo xtask guided`: the profile `dist`, optimized with the counters of a short campaign.
+//!
+//! A run spreads its time over thousands of functions, so their layout and inlining matter more than any one of them.
+
+use crate::llvm::llvm_tool;
+use crate::run::{cargo, code_and_output_of, stage, succeed, target_dir};
+use anyhow::{Context, Result, ensure};
+use std::hash::{DefaultHasher, Hasher};
+use std::path::{Path, PathBuf};
+use std::process::Command;
+
+/// The runs of the catalog, and of the swarm, that are counted.
+const TRAINING_RUNS: &str = "80";
+
+/// Returns the path of `trial`.
+pub(crate) fn build(root: &Path) -> Result<PathBuf> {
+    let flag = train(root, &profdata(root)?)?;
+    compile(root, "guided build", &[&flag])
+}
+
+pub(crate) fn profdata(root: &Path) -> Result<PathBuf> {
+    llvm_tool(root, "llvm-profdata", "LLVM_PROFDATA")
+}
+
+/// Runs an instrumented `trial`, and returns the compiler's flag for its counters.
+pub(crate) fn train(root: &Path, profdata: &Path) -> Result<String> {
+    let out = target_dir(root).join("guided");
+    if out.exists() {
+        std::fs::remove_dir_all(&out).with_context(|| format!("cannot clear {}", out.display()))?;
+    }
+    std::fs::create_dir_all(out.join("raw")).with_context(|| format!("cannot create {}", out.display()))?;
+    // Another Cargo profile would rename the functions, so flags turn LTO off.
+    let generate = format!("-Cprofile-generate={}", out.join("build-scripts").display());
+    let flags = [&generate, "-Clto=off", "-Clinker-plugin-lto=no", "-Cllvm-args=-inline-threshold=20"];
+    std::fs::rename(compile(root, "instrumented build", &flags)?, out.join("trial"))?;
+    stage("training", || [None, Some("--swarm")].into_iter().try_for_each(|swarm| explore(&out, swarm)))?;
+    let mut merge = Command::new(profdata);
+    merge.current_dir(&out).args(["merge", "--output=merged", "raw"]);
+    succeed(merge)?;
+    // Cargo compiles again only if the flag changes.
+    let mut hash = DefaultHasher::new();
+    hash.write(&std::fs::read(out.join("merged"))?);
+    let counters = out.join(format!("{:x}.profdata", hash.finish()));
+    std::fs::rename(out.join("merged"), &counters)?;
+    Ok(format!("-Cprofile-use={}", counters.display()))
+}
+
+fn explore(out: &Path, swarm: Option<&str>) -> Result<()> {
+    let mut command = Command::new(out.join("trial"));
+    command.current_dir(out).env("LLVM_PROFILE_FILE", out.join("raw/%p.profraw"));
+    command.args(["explore", "--no-shrink", "--campaign", "1", "--seeds", TRAINING_RUNS]).args(swarm);
+    let (code, _) = code_and_output_of(command)?;
+    ensure!(matches!(code, 0 | 10 | 11), "`trial explore` ended with exit code {code}");
+    Ok(())
+}
+
+fn compile(root: &Path, name: &str, flags: &[&str]) -> Result<PathBuf> {
+    let mut build = cargo(root, &["build", "--profile", "dist", "-p", "scenarios", "--bin", "trial"]);
+    build.envs([variable(flags)]);
+    stage(name, || succeed(build))?;
+    Ok(target_dir(root).join("dist/trial"))
+}
+
+/// The environment variable that passes `flags` to the compiler. It replaces RUSTFLAGS and .cargo/config.toml, so it repeats them.
+pub(crate) fn variable(flags: &[&str]) -> (&'static str, String) {
+    let own = std::env::var("RUSTFLAGS").unwrap_or_default();
+    let all: Vec<&str> = own.split_whitespace().chain(["--cfg", "madsim"]).chain(flags.iter().copied()).collect();
+    ("CARGO_ENCODED_RUSTFLAGS", all.join("\x1f"))
+}
