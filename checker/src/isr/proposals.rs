@@ -81,8 +81,8 @@ impl Proposals {
         if latest.len() > REMEMBERED {
             latest.pop_front();
         }
-        // A former leader may not know yet what the replica has lost since. The controller refuses its proposal.
-        let is_outdated = set.is_outdated(leader_epoch);
+        // A former leader may not know yet what the replica has truncated since. The controller refuses its proposal.
+        let is_outdated = set.terms.has_successor(leader_epoch);
         let must_have = set.leader_high_watermark_of(source.node, leader_epoch).filter(|_| !is_outdated);
         for joining in set.isr_proposed(source.node, isr) {
             let Some((must_have, log)) = must_have.zip(set.log_of(joining)) else { continue };

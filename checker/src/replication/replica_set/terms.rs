@@ -53,6 +53,11 @@ impl Terms {
         self.terms.range(..epoch).next_back().map(|(epoch, _)| *epoch)
     }
 
+    /// Whether a leader has acted in a later epoch.
+    pub(crate) fn has_successor(&self, epoch: LeaderEpoch) -> bool {
+        self.terms.keys().next_back() > Some(&epoch)
+    }
+
     pub(super) fn began(&mut self, source: Source<'_>, epoch: LeaderEpoch, log: &Runs) {
         let (node, began, start) = (source.node, source.at, log.end());
         let recovered = if start == Offset::ZERO { began } else { NEVER };

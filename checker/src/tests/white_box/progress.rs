@@ -250,3 +250,18 @@ fn a_follower_must_fetch_once_it_can_know_its_leader() {
     assert!(is_late(cut(&[(2, 101)]), 1));
     assert!(is_late(Conditions::default(), 0));
 }
+
+#[test]
+fn only_a_deposed_leader_may_propose_a_replica_that_lacks_the_start_of_its_epoch() {
+    let fails = |is_deposed| {
+        let mut cluster = Cluster::new(ctx());
+        cluster.says(1, 1, appended(data(), 0, 0, 20, Leader));
+        cluster.says(1, 1, leads(1, 1, &[1, 3]));
+        if is_deposed {
+            cluster.says(2, 3, leads(2, 0, &[3]));
+        }
+        cluster.says(3, 1, proposes(1, 1, &[1, 2, 3]));
+        cluster.fired().contains(&"isr-complete".to_owned())
+    };
+    assert_eq!([true, false].map(fails), [false, true]);
+}
