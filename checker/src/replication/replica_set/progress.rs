@@ -63,6 +63,12 @@ impl ReplicaSet {
     /// How long `leader` may take to commit a record: see [`Surroundings::patience`].
     fn patience(&self, ctx: &Context, around: &Surroundings, leader: NodeId) -> Option<(Duration, bool)> {
         let Progress { leader_epoch, isr, replicas, .. } = &self.progress;
+        // A proposed member counts until the controller answers, even if it was fenced meanwhile (KIP-497).
+        let mut joining = self.leaders.iter().filter(|one| one.node == leader).flat_map(|one| &one.joining);
+        let is_fenced = |node: &NodeId| around.counted(isr, replicas).all(|counted| counted != *node);
+        if joining.any(is_fenced) && !around.gets_metadata(ctx, leader) {
+            return None;
+        }
         // A follower that is cut off from the controllers keeps fetching from its former leader, or in a former epoch.
         let can_follow = |node: NodeId| {
             let follows = |one: &Replica| one.node == node && one.following == Some((leader, *leader_epoch));

@@ -265,3 +265,25 @@ fn only_a_deposed_leader_may_propose_a_replica_that_lacks_the_start_of_its_epoch
     };
     assert_eq!([true, false].map(fails), [false, true]);
 }
+
+#[test]
+fn a_leader_waits_for_a_fenced_replica_only_while_its_proposal_cannot_be_answered() {
+    let late = |has_proposed, conditions| {
+        let mut cluster = Cluster::new(ctx());
+        cluster.says(10, 101, changed(Some(1), 1, 1, &[1, 2]));
+        cluster.says(10, 1, leads(1, 0, &[1, 2]));
+        cluster.says(10, 2, follows(1, 1));
+        if has_proposed {
+            cluster.says(10, 1, proposes(1, 1, &[1, 2, 3]));
+        }
+        cluster.says(10, 101, fenced(3, 3));
+        cluster.conditions(10, &conditions);
+        cluster.says(20, 1, appended(data(), 0, 1, 20, Leader));
+        cluster.says(28, 1, appended(data(), 1, 1, 21, Leader));
+        cluster.fired().contains(&"commit-progress".to_owned())
+    };
+    assert_eq!(
+        [late(true, cut(&[(1, 101)])), late(false, cut(&[(1, 101)])), late(true, cut(&[]))],
+        [false, true, true]
+    );
+}
