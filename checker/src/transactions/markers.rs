@@ -15,6 +15,7 @@ use std::collections::BTreeMap;
 /// Data of a transaction that has no marker yet.
 #[derive(Clone, Copy, Debug)]
 struct OpenData {
+    /// When its first batch was appended.
     at: SimTime,
     last: Offset,
     epoch: ProducerEpoch,
@@ -89,11 +90,13 @@ impl Markers {
             let wrong = || format!("its open transaction has data of epoch {}", open.epoch);
             violation(source, out, TRANSACTION_DATA, key, excuse, did, wrong);
         }
-        latest.open = Some(OpenData { at: source.at, last: batch.last, epoch });
+        // A leader asks the coordinator only about the first batch of a transaction.
+        let at = latest.open.filter(|open| open.epoch == epoch).map_or(source.at, |open| open.at);
+        latest.open = Some(OpenData { at, last: batch.last, epoch });
         let Some(transaction) = states.of(id) else { return };
         // A late EndTxn has just committed the transaction, and the marker is on its way.
         let late = losses.ended_late(id).filter(|_| transaction.state == TransactionState::PrepareCommit);
-        let excuse = late.or_else(|| losses.forgot(id, source.at));
+        let excuse = late.or_else(|| losses.forgot(id, at));
         let wrong = match () {
             () if !matches!(transaction.state, TransactionState::Ongoing | TransactionState::PrepareAbort) => {
                 format!("its transaction was not open: the state was {:?}", transaction.state)

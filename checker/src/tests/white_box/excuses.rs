@@ -1,6 +1,6 @@
 //! What explains a fenced client or a stalled group, and what does not.
 
-use super::promises::{OFFSETS, elected, of};
+use super::promises::{OFFSETS, STATES, elected, of};
 use super::*;
 use crate::{Awaited, Canary, ClientFailure, ClientRole, Sent, converged};
 use Event::{Sends, Waits};
@@ -141,4 +141,27 @@ fn a_lost_marker_blocks_a_group_only_up_to_the_end_of_the_lost_log() {
     let ctx = Context { ledger: Some(ledger.into()), ..ctx() };
     let may_stall = |position| ctx.blocked_group("billing", data(), Some(Offset(position))).is_some();
     assert_eq!([4, 5, 9, 10].map(may_stall), [false, true, true, false]);
+}
+
+#[test]
+fn a_partition_may_continue_a_transaction_that_its_coordinator_lost_but_not_begin_one() {
+    let fails = |has_begun: bool| {
+        let elect = |node, epoch| {
+            [Says(101, 0, changed(Some(node), epoch, epoch, &[node])), Says(node, 0, leads(epoch, 0, &[node]))]
+        };
+        let mut story = elected(CoordinatorKind::Transaction, 1, 5);
+        story.push(of(STATES, Says(101, 0, changed(Some(1), 5, 6, &[1]))));
+        story.extend(elect(2, 3));
+        story.push(Says(3, 0, coordinates(CoordinatorKind::Transaction, 6)));
+        story.push(transaction("transfer", 50, 0, Ongoing, &[data().partition]));
+        story.extend(has_begun.then(|| of(data(), stamped(0, stamp(50, 0, Some(0)), true))));
+        story.extend(elect(3, 7).map(|event| of(STATES, event)));
+        story.push(Says(3, 0, coordinates(CoordinatorKind::Transaction, 7)));
+        story.push(transaction("transfer", 50, 1, Empty, &[]));
+        story.push(of(data(), stamped(has_begun.into(), stamp(50, 0, Some(has_begun.into())), true)));
+        let mut unclean = ctx();
+        unclean.defaults = PartitionRules { unclean_election: true, min_isr: 1, ..unclean.defaults };
+        fired(&observe(unclean, &story).finish(&EndState::default())).contains(&"transaction-data")
+    };
+    assert_eq!([true, false].map(fails), [false, true]);
 }

@@ -8,7 +8,7 @@ use broker_types::observation::TopicCreated;
 use broker_types::{TopicPartition, Uuid};
 
 pub(super) const OFFSETS: TopicIdPartition = TopicIdPartition { topic: Uuid(901), partition: 0 };
-const STATES: TopicIdPartition = TopicIdPartition { topic: Uuid(902), partition: 0 };
+pub(super) const STATES: TopicIdPartition = TopicIdPartition { topic: Uuid(902), partition: 0 };
 const TIMEOUT: Duration = Duration::from_secs(9);
 
 /// The same fact about another partition.
