@@ -267,6 +267,9 @@ pub struct Context {
     /// When coordinators deleted groups without members. The generations of such a group start again.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub deleted_groups: Vec<(String, SimTime)>,
+    /// When each generation of a group was first reported, in order of time.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub generations: BTreeMap<String, Vec<(SimTime, i32)>>,
     /// What the run lost, from [`crate::WhiteBox::ledger`]. Only these entries allow findings. Histories without it, from older
     /// builds and other clusters, are judged by `excuses`, `losses`, `old_coordinators` and `transaction_version`.
     #[serde(skip_serializing_if = "Option::is_none")]

@@ -112,10 +112,14 @@ impl WhiteBox {
         if !self.coordinator_losses.observe(at, node, fact) {
             return;
         }
-        if let Observation::GroupChanged(fact) = fact
-            && fact.state == broker_types::GroupState::Dead
-        {
-            self.ctx.deleted_groups.push((fact.group.as_str().to_owned(), at));
+        if let Observation::GroupChanged(fact) = fact {
+            let generations = self.ctx.generations.entry(fact.group.as_str().to_owned()).or_default();
+            if generations.last().is_none_or(|(_, last)| *last != fact.epoch) {
+                generations.push((at, fact.epoch));
+            }
+            if fact.state == broker_types::GroupState::Dead {
+                self.ctx.deleted_groups.push((fact.group.as_str().to_owned(), at));
+            }
         }
         if let Observation::TopicCreated(topic) = fact {
             self.ctx.topics.insert(topic.topic, topic.name.as_str().to_owned());

@@ -68,7 +68,7 @@ fn check_generations(index: &Index<'_>, ctx: &Context, group: &GroupView, result
         let own = own.filter(|latest| index.op(latest.at).returned.is_some_and(|returned| returned <= op.invoked));
         let own = own.map(|latest| (latest.generation, latest.at));
         let Some((newest, by)) = highest.max(own).filter(|(newest, _)| *newest > carried) else { continue };
-        if ctx.has_deleted_group(&group.name, index.op(by).invoked, op.invoked) {
+        if ctx.has_deleted_group(&group.name, index.began(ctx, by), op.invoked) {
             continue;
         }
         result.opportunity(1);
@@ -90,7 +90,8 @@ fn generations(index: &Index<'_>, ctx: &Context, group: &GroupView) -> Vec<(SimT
         assigns.filter_map(|at| Some((index.op(*at).returned?, index.assign(*at).generation, *at))).collect();
     all.sort_unstable();
     for at in 1..all.len() {
-        if all[at].1 < all[at - 1].1 && !ctx.has_deleted_group(&group.name, all[at - 1].0, all[at].0) {
+        if all[at].1 < all[at - 1].1 && !ctx.has_deleted_group(&group.name, index.began(ctx, all[at - 1].2), all[at].0)
+        {
             (all[at].1, all[at].2) = (all[at - 1].1, all[at - 1].2);
         }
     }

@@ -224,10 +224,21 @@ impl Index<'_> {
 
     // ---- groups
 
+    /// When an operation began. A member records its assignment only once it has the offsets, which can be much later.
+    pub(crate) fn began(&self, ctx: &Context, at: u32) -> SimTime {
+        let op = self.op(at);
+        let OpKind::Assign(assign) = &op.kind else { return op.invoked };
+        let mut reports = ctx.generations.get(&assign.group).into_iter().flatten();
+        reports
+            .rfind(|(at, generation)| *at <= op.invoked && *generation == assign.generation)
+            .map_or(op.invoked, |(at, _)| *at)
+    }
+
     /// Why the coordinator of a group has lost an assignment or a commit, or answered from records that it lost later.
     pub(crate) fn lost_by_group(&self, ctx: &Context, name: &str, at: u32) -> Option<Reason> {
         ctx.listed(|entry| {
-            matches!(&entry.lost, Lost::GroupState { group } if group == name) && entry.overlaps(self.span(at))
+            matches!(&entry.lost, Lost::GroupState { group } if group == name)
+                && entry.overlaps((self.began(ctx, at), self.span(at).1))
         })
     }
 

@@ -380,3 +380,19 @@ fn a_group_may_skip_deleted_records_although_no_poll_saw_the_log_start() {
     };
     assert_eq!([(2, 2), (2, 1), (1, 2)].map(fails), [false, true, true]);
 }
+
+#[test]
+fn an_assignment_is_as_old_as_its_generation() {
+    let story = Story::new()
+        .send(1, Acks::All, 1, 0)
+        .op(5, OK, assign(Classic, 3, &[]))
+        .op(6, OK, assign(Classic, 1, &[0]))
+        .op(6, OK, commit(1, 0));
+    let fails = |reported| {
+        let lost = crate::Lost::GroupState { group: "billing".to_owned() };
+        let ledger = Some(vec![crate::LedgerEntry::instant(crate::SimTime(1), crate::Reason::LossBeyondBudget, lost)]);
+        let generations = [("billing".to_owned(), vec![(crate::SimTime(reported), 3)])].into();
+        fired(&judge(&story.history, &Context { ledger, generations, ..ctx() })).contains(&"stale-commit")
+    };
+    assert_eq!([1, 2].map(fails), [false, true]);
+}
