@@ -33,6 +33,14 @@ pub(crate) fn groups(scenario: &Scenario) -> Duration {
     limits.max().unwrap_or_default()
 }
 
+/// For the transactions of crashed producers to end: their timeout, two checks of the coordinator, and the markers.
+pub(crate) fn open_transactions(scenario: &Scenario) -> Duration {
+    let timeouts = scenario.workloads.iter().filter_map(|workload| Some(workload.transactional()?.timeout.0));
+    let check = millis(scenario, "transaction.abort.timed.out.transaction.cleanup.interval.ms", 10_000);
+    let longest = timeouts.max().unwrap_or_default() + Duration::from_millis(check) * 2 + Duration::from_secs(10);
+    longest.max(crate::workload::LONGEST_READ)
+}
+
 /// How long replicas may make no progress after the last fault. By default three times the sum of the timers involved:
 /// election, fetch, backoff, session, replica lag and fetch wait.
 pub(crate) fn recovery(scenario: &Scenario) -> Duration {

@@ -176,6 +176,7 @@ const CATALOG: &[(&str, &str)] = embedded![
     "regressions/last-subscriber-leaves",
     "regressions/late-fetch-response",
     "regressions/leader-gone-for-good",
+    "regressions/long-transaction-timeout",
     "regressions/one-power-loss",
     "regressions/only-member-never-returns",
     "regressions/paused-member-of-mixed-group",

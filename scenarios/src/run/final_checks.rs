@@ -10,7 +10,7 @@ use super::rules;
 use crate::cluster::{Cluster, end_state, metadata_ends};
 use crate::file::Isolation;
 use crate::recorder::{Sending, digest, moment, outcome, value_bytes};
-use crate::workload::{self, LONGEST_READ, ProducerIds};
+use crate::workload::{self, ProducerIds};
 use broker_client::{Acks, Producer, ProducerConfig, Record};
 use broker_types::{TopicIdPartition, TopicName, TopicPartition, WallTime};
 use checker::{Awaited, Canary, Convergence, EndState, Idle, Outcome};
@@ -33,7 +33,7 @@ pub(super) async fn collect(setup: &Setup, recovery: Recovery<'_>) -> Evidence {
     for topic in setup.topics() {
         let name = TopicName::from(topic.name.as_str());
         let read = |isolation| {
-            let deadline = setup.admin.mono() + LONGEST_READ;
+            let deadline = setup.admin.mono() + crate::time_limits::open_transactions(scenario);
             workload::read_to_end(setup.admin.clone(), scene.clone(), name.clone(), isolation, deadline)
         };
         let mut complete = read(Isolation::ReadUncommitted).await;

@@ -5,7 +5,7 @@
 
 use super::boot::Setup;
 use crate::file::{Scenario, Topic, Workload};
-use crate::workload::LONGEST_READ;
+use crate::time_limits;
 use broker_client::{Client, IsolationLevel, OffsetSpec};
 use broker_types::{Offset, TopicIdPartition, TopicPartition};
 use checker::Readable;
@@ -65,10 +65,10 @@ impl<'a> ReadablePartitions<'a> {
 
     /// Waits for the partitions that were not readable to their end.
     pub(super) async fn wait(&mut self) {
-        let give_up = self.setup.admin.mono() + LONGEST_READ;
-        for partition in self.late() {
-            while self.late().contains(&partition) && self.setup.admin.mono() < give_up {
-                self.setup.cluster.world.sleep(PAUSE).await;
+        let give_up = self.setup.admin.mono() + time_limits::open_transactions(&self.setup.scenario);
+        while !self.late().is_empty() && self.setup.admin.mono() < give_up {
+            self.setup.cluster.world.sleep(PAUSE).await;
+            for partition in self.late() {
                 let last_stable = self.end(&partition, IsolationLevel::ReadCommitted).await;
                 if let (Some(one), Some(last_stable)) = (self.all.get_mut(&partition), last_stable) {
                     one.last_stable = last_stable;
