@@ -179,6 +179,7 @@ const CATALOG: &[(&str, &str)] = embedded![
     "regressions/long-transaction-timeout",
     "regressions/one-power-loss",
     "regressions/only-member-never-returns",
+    "regressions/pattern-without-topics",
     "regressions/paused-member-of-mixed-group",
     "regressions/quorum-power-loss",
     "regressions/quorum-restart",

@@ -9,6 +9,7 @@ pub(super) struct Subscriber {
     topics: Vec<TopicName>,
     /// The topics that the member has found, if it matches its pattern itself.
     found: Option<Vec<TopicName>>,
+    updates: u64,
 }
 
 impl Subscriber {
@@ -28,14 +29,16 @@ impl Subscriber {
             client.watch_all_topics();
             found = Some(Vec::new());
         }
-        Subscriber { client: client.clone(), topics, found }
+        Subscriber { client: client.clone(), topics, found, updates: 0 }
     }
 
     /// Subscribes again if the matching topics have changed.
     pub(super) fn update(&mut self, consumer: &mut GroupConsumer) {
         let Some(found) = &mut self.found else { return };
         let matching: Vec<_> = self.client.all_topics().into_iter().filter(|name| self.topics.contains(name)).collect();
-        if matching != *found {
+        self.updates += 1;
+        // As in Kafka, a member joins even if nothing matches. It has one poll to get the metadata first.
+        if matching != *found || matching.is_empty() && self.updates == 2 {
             consumer.subscribe(&matching);
             *found = matching;
         }
