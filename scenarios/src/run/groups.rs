@@ -20,6 +20,9 @@ const POLL: Duration = Duration::from_millis(500);
 /// How long a group may still have members after they have left.
 const LEAVE: Duration = Duration::from_secs(5);
 
+/// For how many moves of coordinators the members wait before they leave.
+const COORDINATOR_MOVES: usize = 3;
+
 /// What the groups of a run end with.
 #[derive(Default)]
 pub(super) struct GroupResults {
@@ -83,10 +86,13 @@ pub(super) async fn finish(setup: &Setup) -> GroupResults {
 
 /// As in Kafka, a consumer sends LeaveGroup once, and only to the coordinator that it knows. It has one session to find a new one.
 async fn wait_until_coordinators_are_found(setup: &Setup) {
-    let moved = setup.scene.shared.view(|view| view.groups_loaded);
     let session = setup.scenario.memberships().map(|(_, group)| group.session_timeout.0).max();
-    let now = Duration::from_nanos(setup.scene.now().0);
-    if let Some(rest) = moved.zip(session).and_then(|(moved, session)| (moved + session).checked_sub(now)) {
+    let rest = || {
+        let moved = setup.scene.shared.view(|view| view.groups_loaded)?;
+        (moved + session?).checked_sub(Duration::from_nanos(setup.scene.now().0))
+    };
+    // A preferred leader can take over meanwhile.
+    for rest in std::iter::from_fn(rest).take(COORDINATOR_MOVES) {
         setup.cluster.world.sleep(rest).await;
     }
 }
