@@ -15,7 +15,7 @@ impl ReplicaSet {
         let at = self.replica(source);
         self.learn_end(at, log_end);
         self.watermarks += 1;
-        self.replicas[at].high_watermark = to;
+        let former = std::mem::replace(&mut self.replicas[at].high_watermark, to).max(self.replicas[at].recovered);
         let end = self.replicas[at].log.end().min(log_end);
         if to > end {
             self.wrong_watermark(source, out, fact, || format!("its log ended at offset {end}"));
@@ -28,7 +28,9 @@ impl ReplicaSet {
                     let wrong = || format!("it is a follower, and no leader's high watermark was above {highest}");
                     self.wrong_watermark(source, out, fact, wrong);
                 }
-                if !self.is_outdated(fact.leader_epoch) {
+                // After a loss, a truncation lowers the high watermark, and can need further rounds (KIP-279).
+                let is_truncating = self.gave_up.is_some() && to == end && to < former;
+                if !self.is_outdated(fact.leader_epoch) && !is_truncating {
                     self.verify(source, out, at, to);
                 }
             }

@@ -39,6 +39,13 @@ fn a_follower_of_a_former_leader_may_still_have_what_was_given_up() {
     assert!(!fires(&[Says(1, 1, watermark(data(), 1, 4, 4, Follower))]));
     let joins = [Says(1, 1, follows(3, 3)), Says(1, 1, watermark(data(), 3, 2, 4, Follower))];
     assert!(fires(&joins), "it must truncate its log first");
+    let first_round = [
+        Says(1, 1, watermark(data(), 1, 4, 4, Follower)),
+        Says(1, 1, follows(3, 3)),
+        Says(1, 1, truncated(data(), 4, 2)),
+        Says(1, 1, watermark(data(), 3, 2, 2, Follower)),
+    ];
+    assert!(!fires(&first_round), "the next round removes the rest");
 }
 
 #[test]
