@@ -83,9 +83,9 @@ fn holdings<'a>(index: &Index<'a>, group: &GroupView, alive: &BTreeMap<SessionId
         for partition in &assign.partitions {
             let until = alive.get(&session).copied().unwrap_or(from);
             // In the classic protocol, each generation counts separately, because owners are compared within a generation.
-            let continues = |known: &&Holding| match protocol {
-                GroupProtocol::Consumer => !has_given_up(index, group, (session, *partition), (known.last, *at)),
-                _ => known.began_in == generation,
+            let continues = |known: &&Holding| {
+                (protocol == GroupProtocol::Consumer || known.began_in == generation)
+                    && !has_given_up(index, group, (session, *partition), (known.last, *at))
             };
             let holding = match before.get(partition).filter(continues) {
                 Some(known) => Holding { last: *at, ..*known },

@@ -396,3 +396,19 @@ fn an_assignment_is_as_old_as_its_generation() {
     };
     assert_eq!([1, 2].map(fails), [false, true]);
 }
+
+#[test]
+fn a_member_of_a_recreated_group_can_get_its_old_generation_again() {
+    let fails = |has_revoked| {
+        let story = Story::new().op(5, OK, assign(Classic, 1, &[0])).op(6, OK, assign(Classic, 2, &[0])).op(
+            6,
+            OK,
+            read(0, 0, 0, &[], false),
+        );
+        let revoke = Revoke { group: "billing".to_owned(), partitions: vec![partition(0)] };
+        let story = if has_revoked { story.op(5, OK, OpKind::Revoke(revoke)) } else { story };
+        fired(&judge(&story.op(5, OK, assign(Classic, 1, &[0])).op(5, OK, commit(1, 0)).history, &ctx()))
+            .contains(&"double-ownership")
+    };
+    assert_eq!([true, false].map(fails), [false, true]);
+}
