@@ -141,6 +141,9 @@ impl WhiteBox {
                 if set.is_registered_leader(node) {
                     set.progressed(&self.ctx, &self.surroundings, at, out);
                 }
+                if fact.partition == TopicIdPartition::METADATA && fact.high_watermark < set.highest_watermark {
+                    partitions.sets.iter_mut().for_each(|set| set.replayed(node, fact.high_watermark, at));
+                }
             }
             Observation::Acknowledged(fact) => {
                 partitions.get(fact.partition).acknowledged(source, out, fact);
@@ -277,13 +280,14 @@ impl WhiteBox {
     fn partition_changed(&mut self, at: SimTime, node: NodeId, incarnation: u32, fact: &PartitionChanged) {
         let source = Source { ctx: &self.ctx, at, node, incarnation };
         if let Some(change) = self.registrations.partition_changed(source, &mut self.findings, fact, &self.eligible) {
+            let older_metadata = self.partitions.get(TopicIdPartition::METADATA).highest_watermark;
             let set = self.partitions.get(fact.partition);
             self.proposals.partition_changed(source, &mut self.findings, set, &change);
             self.eligible.partition_changed(source, &mut self.findings, set, fact);
             set.elections.has_eligible_leaders = self.eligible.is_enabled();
             set.partition_changed(source, fact, change.candidate, change.may_be_unclean(&self.ctx));
             set.check_progress(&self.ctx, &self.surroundings, at, &mut self.findings);
-            set.registered(at, fact);
+            set.registered(at, older_metadata, fact);
             set.progressed(&self.ctx, &self.surroundings, at, &mut self.findings);
             if let Some(kind) = set.coordinator {
                 self.partitions.homes.entry((kind, fact.partition.partition)).or_insert(fact.partition);

@@ -76,7 +76,7 @@ pub(crate) struct ReplicaSet {
     /// commit more.
     gave_up: Option<LeaderEpoch>,
     /// The highest high watermark that any leader set.
-    highest_watermark: Offset,
+    pub(crate) highest_watermark: Offset,
     /// The last one of each leader epoch.
     watermark_of_epoch: BTreeMap<LeaderEpoch, Offset>,
     replicas: Vec<Replica>,

@@ -30,6 +30,8 @@ pub(super) struct Progress {
     last_leader: Option<NodeId>,
     /// When that was. Later if a member was cut off from that news, or the leader commits in parts because of small fetches.
     registered: SimTime,
+    /// The metadata below this offset was committed before that registration.
+    older_metadata: Offset,
     high_watermark: Offset,
     /// The leader's log had this end.
     appended: Option<Goal>,
@@ -39,7 +41,7 @@ pub(super) struct Progress {
 
 impl ReplicaSet {
     /// The controller committed a new registration.
-    pub(crate) fn registered(&mut self, at: SimTime, fact: &PartitionChanged) {
+    pub(crate) fn registered(&mut self, at: SimTime, older_metadata: Offset, fact: &PartitionChanged) {
         self.progress = Progress {
             leader: fact.leader,
             leader_epoch: fact.leader_epoch,
@@ -47,6 +49,7 @@ impl ReplicaSet {
             replicas: fact.replicas.clone(),
             last_leader: fact.last_known_elr.first().copied(),
             registered: at,
+            older_metadata,
             high_watermark: self.progress.high_watermark,
             appended: None,
             replicated: None,
@@ -56,6 +59,13 @@ impl ReplicaSet {
     /// `node` has learned its role or its ISR. If the metadata could not reach it earlier, its time counts from here.
     pub(crate) fn informed(&mut self, ctx: &Context, around: &Surroundings, node: NodeId, at: SimTime) {
         if self.progress.isr.contains(&node) && !around.gets_metadata(ctx, node) {
+            self.progress.registered = at;
+        }
+    }
+
+    /// `node` has replayed the metadata below `end`. It cannot know its role while it catches up on older records.
+    pub(crate) fn replayed(&mut self, node: NodeId, end: Offset, at: SimTime) {
+        if end < self.progress.older_metadata && self.progress.isr.contains(&node) {
             self.progress.registered = at;
         }
     }

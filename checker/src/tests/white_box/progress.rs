@@ -287,3 +287,19 @@ fn a_leader_waits_for_a_fenced_replica_only_while_its_proposal_cannot_be_answere
         [false, true, true]
     );
 }
+
+#[test]
+fn the_time_of_a_leader_counts_from_its_last_step_through_older_metadata() {
+    let late = |replayed| {
+        let metadata = |end, role| watermark(TopicIdPartition::METADATA, 1, end, end, role);
+        let mut cluster = Cluster::new(ctx());
+        cluster.says(19, 101, metadata(50, Leader));
+        cluster.says(20, 101, changed(Some(1), 0, 1, &[1, 2]));
+        cluster.says(20, 101, metadata(60, Leader));
+        cluster.says(20, 1, appended(data(), 0, 0, 20, Leader));
+        cluster.says(24, 1, metadata(replayed, Follower));
+        cluster.says(28, 1, appended(data(), 1, 0, 21, Leader));
+        cluster.fired().contains(&"commit-progress".to_owned())
+    };
+    assert_eq!([49, 55].map(late), [false, true]);
+}
