@@ -12,6 +12,9 @@ use std::process::Command;
 /// The runs of the catalog, and of the swarm, that are counted.
 const TRAINING_RUNS: &str = "80";
 
+/// With the default of 3000, hot functions grow until LLVM needs more than 20 minutes for one crate.
+const LESS_INLINING: &str = "-Cllvm-args=-hot-callsite-threshold=400";
+
 /// Returns the path of `trial`.
 pub(crate) fn build(root: &Path) -> Result<PathBuf> {
     let flag = train(root, &profdata(root)?)?;
@@ -64,6 +67,7 @@ fn compile(root: &Path, name: &str, flags: &[&str]) -> Result<PathBuf> {
 /// The environment variable that passes `flags` to the compiler. It replaces RUSTFLAGS and .cargo/config.toml, so it repeats them.
 pub(crate) fn variable(flags: &[&str]) -> (&'static str, String) {
     let own = std::env::var("RUSTFLAGS").unwrap_or_default();
-    let all: Vec<&str> = own.split_whitespace().chain(["--cfg", "madsim"]).chain(flags.iter().copied()).collect();
+    let all: Vec<&str> =
+        own.split_whitespace().chain(["--cfg", "madsim", LESS_INLINING]).chain(flags.iter().copied()).collect();
     ("CARGO_ENCODED_RUSTFLAGS", all.join("\x1f"))
 }
