@@ -10,6 +10,8 @@ pub(crate) const BOOT: Duration = Duration::from_secs(60);
 pub(crate) const STOPPING: Duration = Duration::from_secs(60);
 /// For clients to finish their requests after the last fault: `delivery.timeout.ms` and a margin.
 pub(crate) const CLIENTS: Duration = Duration::from_secs(150);
+/// How long the reader of a whole topic waits for more records. Open transactions may have to time out first.
+pub const LONGEST_READ: Duration = Duration::from_secs(120);
 /// From the end of the faults to the end of the final reads, however much progress there is.
 pub(crate) const AFTER_FAULTS: Duration = Duration::from_secs(6 * 3600);
 /// If packet loss or bandwidth delay data for longer, requests time out and sessions end, so progress has no limit.
@@ -38,7 +40,7 @@ pub(crate) fn open_transactions(scenario: &Scenario) -> Duration {
     let timeouts = scenario.workloads.iter().filter_map(|workload| Some(workload.transactional()?.timeout.0));
     let check = millis(scenario, "transaction.abort.timed.out.transaction.cleanup.interval.ms", 10_000);
     let longest = timeouts.max().unwrap_or_default() + Duration::from_millis(check) * 2 + Duration::from_secs(10);
-    longest.max(crate::workload::LONGEST_READ)
+    longest.max(LONGEST_READ)
 }
 
 /// How long replicas may make no progress after the last fault. By default three times the sum of the timers involved:

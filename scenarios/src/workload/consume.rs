@@ -13,8 +13,6 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 const POLL: Duration = Duration::from_millis(500);
-/// How long the reader of a whole topic waits for more records. Open transactions may have to time out first.
-pub const LONGEST_READ: Duration = Duration::from_secs(120);
 /// `max.partition.fetch.bytes` of such a reader. Responses have to arrive in time even over narrow links.
 const PORTION: i32 = 64 << 10;
 

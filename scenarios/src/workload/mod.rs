@@ -18,8 +18,9 @@ mod transactional;
 mod transfer;
 mod transform;
 
+pub use crate::time_limits::LONGEST_READ;
+pub use consume::read_to_end;
 pub(crate) use consume::unread;
-pub use consume::{LONGEST_READ, read_to_end};
 pub use custom::{CustomClient, SendAs, Session};
 pub use producer_ids::ProducerIds;
 

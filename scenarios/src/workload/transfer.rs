@@ -3,9 +3,9 @@
 //! After an unclear commit, a client does not know its balances. It then creates a new producer, which ends the transaction, and
 //! reads the topic again.
 
-use super::Scene;
-use super::consume::{LONGEST_READ, Reading, read_all};
+use super::consume::{Reading, read_all};
 use super::transactional::{self, Output, Producers, Recorded, balance_in};
+use super::{LONGEST_READ, Scene};
 use crate::file::{Isolation, Transfer};
 use crate::recorder::Meaning;
 use broker_client::{Client, ConsumedRecord};
