@@ -393,6 +393,7 @@ async fn open_quorum(
         log_end: loaded.log_end,
         high_watermark: loaded.log_start,
         truncated_bytes: loaded.truncated_bytes,
+        last_epoch: epochs.last().map(|last| last.epoch),
     }));
     let start = OffsetAndEpoch { offset: loaded.log_start, epoch: LeaderEpoch(0) };
     let view = LogView::recovered(start, loaded.log_end, loaded.log_end, epochs);

@@ -35,6 +35,8 @@ struct Replica {
     node: NodeId,
     incarnation: u32,
     log: Runs,
+    /// The log before the last truncation, which is reported before the files change.
+    untruncated: Runs,
     /// This incarnation has reported where its log ends.
     is_end_known: bool,
     /// It may have lost bytes since its log was last loaded.
@@ -155,6 +157,7 @@ impl ReplicaSet {
                     node,
                     incarnation,
                     log: Runs::default(),
+                    untruncated: Runs::default(),
                     is_end_known: false,
                     is_lossy: false,
                     verified_to: Offset::ZERO,

@@ -133,6 +133,7 @@ fn a_replica_can_lose_a_record_with_its_power() {
             log_end,
             high_watermark,
             truncated_bytes: 0,
+            last_epoch: None,
         })
     };
     let written = (11, 1, appended(0, 50, ReplicaRole::Leader));

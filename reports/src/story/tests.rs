@@ -32,7 +32,14 @@ fn truncated(partition: i32, from: i64, to: i64) -> What {
 
 fn torn(partition: i32) -> What {
     let (log_start, log_end, high_watermark) = (Offset(0), Offset(100), Offset(90));
-    let loaded = LogLoaded { partition: orders(partition), log_start, log_end, high_watermark, truncated_bytes: 2077 };
+    let loaded = LogLoaded {
+        partition: orders(partition),
+        log_start,
+        log_end,
+        high_watermark,
+        truncated_bytes: 2077,
+        last_epoch: None,
+    };
     What::Observed(loaded.into())
 }
 

@@ -17,6 +17,9 @@ pub struct LogLoaded {
     pub high_watermark: Offset,
     /// Bytes that recovery removed from a torn end.
     pub truncated_bytes: u64,
+    /// The leader epoch of the last batch; `None` in an empty log.
+    #[serde(default)]
+    pub last_epoch: Option<LeaderEpoch>,
 }
 
 impl fmt::Display for LogLoaded {

@@ -25,6 +25,11 @@ impl ReplicaSet {
         let replica = &mut self.replicas[at];
         replica.is_end_known = true;
         replica.is_lossy = false;
+        // The process may have ended before it executed a truncation. An offset and its epoch identify all records below them.
+        let untruncated = std::mem::take(&mut replica.untruncated);
+        if fact.last_epoch.is_some() && fact.last_epoch == untruncated.epoch_at(fact.log_end + -1) {
+            replica.log.extend_from(&untruncated, fact.log_end);
+        }
         replica.log.truncate(fact.log_end);
         replica.log.extend(fact.log_end, None);
         replica.log.set_start(fact.log_start);
@@ -161,6 +166,7 @@ impl ReplicaSet {
         self.check_truncation(source, out, at, to, "truncated");
         self.check_truncation_point(source, out, at, to);
         let replica = &mut self.replicas[at];
+        replica.untruncated.clone_from(&replica.log);
         replica.log.truncate(to);
         replica.verified_to = replica.verified_to.min(to);
     }

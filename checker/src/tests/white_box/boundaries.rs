@@ -74,8 +74,14 @@ fn segments_are_deleted_in_order_up_to_the_active_one_and_the_high_watermark() {
 fn opened(node: i32, [log_start, log_end, high_watermark]: [i64; 3]) -> Event {
     let [log_start, log_end, high_watermark] = [log_start, log_end, high_watermark].map(Offset);
     let truncated_bytes = 0;
-    let fact =
-        Observation::LogLoaded(LogLoaded { partition: data(), log_start, log_end, high_watermark, truncated_bytes });
+    let fact = Observation::LogLoaded(LogLoaded {
+        partition: data(),
+        log_start,
+        log_end,
+        high_watermark,
+        truncated_bytes,
+        last_epoch: None,
+    });
     Says(node, 1, fact)
 }
 

@@ -204,7 +204,14 @@ pub(super) fn acknowledged(epoch: i32, offset: i64, high_watermark: i64, isr_siz
 
 pub(super) fn loaded(end: i64) -> Observation {
     let (log_start, log_end, high_watermark) = (Offset(0), Offset(end), Offset(0));
-    Observation::LogLoaded(LogLoaded { partition: data(), log_start, log_end, high_watermark, truncated_bytes: 0 })
+    Observation::LogLoaded(LogLoaded {
+        partition: data(),
+        log_start,
+        log_end,
+        high_watermark,
+        truncated_bytes: 0,
+        last_epoch: None,
+    })
 }
 
 pub(super) fn truncated(partition: TopicIdPartition, from: i64, to: i64) -> Observation {

@@ -231,3 +231,23 @@ fn the_last_leader_may_return_without_records_only_if_no_replica_is_eligible() {
     assert_eq!(fires(&[3], true), "leader-completeness clean-election");
     assert_eq!(fires(&[2, 3], false), "leader-completeness eligible-leaders");
 }
+
+#[test]
+fn a_crash_during_a_truncation_can_bring_back_the_records() {
+    let mut unclean = ctx();
+    unclean.defaults = PartitionRules { unclean_election: true, min_isr: 1, ..unclean.defaults };
+    let lost = |last_epoch: i32| {
+        let mut opened = loaded(3);
+        if let Observation::LogLoaded(fact) = &mut opened {
+            fact.last_epoch = Some(LeaderEpoch(last_epoch));
+        }
+        let mut story = story();
+        let truncation = story.iter().position(|event| *event == Says(1, 1, truncated(data(), 3, 2))).expect("a step");
+        story.truncate(truncation + 1);
+        story.extend([Down(1), Says(1, 2, opened), Says(102, 0, changed(Some(1), 2, 2, &[1]))]);
+        story.push(Says(1, 2, leads(2, 3, &[1])));
+        losses(unclean.clone(), &story).iter().any(|loss| loss.starts_with("unclean-election"))
+    };
+    assert!(lost(0), "broker 1 has its old record at offset 2");
+    assert!(!lost(1), "broker 1 has copied the committed record, but not reported it");
+}

@@ -207,6 +207,7 @@ pub(super) const CHANGES: &[(&str, &str, Change)] = &[
             log_end,
             high_watermark,
             truncated_bytes: 0,
+            last_epoch: None,
         });
         story.extend([Down(3), Says(3, 1, opened)]);
     }),

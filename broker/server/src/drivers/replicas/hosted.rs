@@ -121,6 +121,7 @@ pub(super) async fn open(
         log_end: loaded.log_end,
         high_watermark: replica.log().offsets().high_watermark,
         truncated_bytes: loaded.truncated_bytes,
+        last_epoch: replica.log().epochs().latest(),
     });
     let hosted = Hosted {
         name,
