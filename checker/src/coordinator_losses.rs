@@ -126,11 +126,7 @@ impl CoordinatorLosses {
                 let group = self.groups.entry(fact.group.clone()).or_default();
                 group.has_members = !matches!(fact.state, GroupState::Empty | GroupState::Dead);
                 if !group.has_members {
-                    group.targets.clear();
-                }
-                if !group.has_members && std::mem::take(&mut group.may_have_expired) {
-                    let lost = Lost::GroupOffsets { group: fact.group.as_str().to_owned() };
-                    self.events.push(LedgerEntry::instant(at, Reason::OffsetsExpired, lost));
+                    self.emptied(at, &fact.group);
                 }
                 &fact.group
             }
@@ -150,6 +146,16 @@ impl CoordinatorLosses {
         };
         self.groups.entry(group.clone()).or_default().reports.push(at);
         self.is_current(node, self.home(CoordinatorKind::Group, group.as_str()))
+    }
+
+    /// A group had no members at `at`, or at some time since its last report.
+    pub(crate) fn emptied(&mut self, at: SimTime, name: &GroupId) {
+        let Some(group) = self.groups.get_mut(name) else { return };
+        group.targets.clear();
+        if std::mem::take(&mut group.may_have_expired) {
+            let lost = Lost::GroupOffsets { group: name.as_str().to_owned() };
+            self.events.push(LedgerEntry::instant(at, Reason::OffsetsExpired, lost));
+        }
     }
 
     fn is_current(&self, node: NodeId, home: Home) -> bool {

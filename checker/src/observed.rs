@@ -237,7 +237,10 @@ impl WhiteBox {
                 self.groups.coordinator_loaded(source, out, fact);
                 let groups = self.coordinator_losses.groups_in((fact.kind, fact.partition));
                 let deleted = groups.filter(|group| self.groups.reloaded(group, fact.leader_epoch));
-                self.ctx.deleted_groups.extend(deleted.map(|group| (group.as_str().to_owned(), at)));
+                for group in deleted.cloned().collect::<Vec<_>>() {
+                    self.coordinator_losses.emptied(at, &group);
+                    self.ctx.deleted_groups.push((group.as_str().to_owned(), at));
+                }
             }
             Observation::GroupDeleting(fact) => self.groups.deleting(&fact.group),
             Observation::Mark(Mark::OffsetExpired) => self.coordinator_losses.offsets_expired(at, node),

@@ -238,3 +238,19 @@ fn late_reports_of_a_former_coordinator_do_not_change_the_members() {
     };
     assert_eq!([2, 3].map(fired), [vec![], vec!["stable-group"]]);
 }
+
+#[test]
+fn offsets_expire_with_a_group_whose_coordinator_crashed_before_it_reported_the_last_member_gone() {
+    let expiries = |deleted: &str| {
+        let mut all = Coordinators::new();
+        all.member(2, "a", 5, &[0]);
+        all.stable(2, 5);
+        all.says(2, broker_types::Mark::OffsetExpired.into());
+        all.says(2, GroupDeleting { group: deleted.into() }.into());
+        let loaded = CoordinatorLoaded { kind: CoordinatorKind::Group, partition: 0, leader_epoch: LeaderEpoch(4) };
+        all.says(4, loaded.into());
+        all.0.ledger().iter().filter(|entry| entry.reason == crate::Reason::OffsetsExpired).count()
+    };
+    assert_eq!(expiries("g"), 1);
+    assert_eq!(expiries("other"), 0, "the group still has its member");
+}
