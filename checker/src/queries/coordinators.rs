@@ -84,13 +84,17 @@ impl Coordinators {
         is_classic: bool,
         found: Option<&DescribedGroup>,
     ) -> Checked {
-        let group = self.groups.get(&(call.broker, name.clone()))?;
+        let unreported = Group::default();
+        let group = self.groups.get(&(call.broker, name.clone())).unwrap_or(&unreported);
         let states = group.states.since(call.sent)?;
         let exists = states.clone().all(|state| state.as_ref().is_some_and(|state| state.is_classic == is_classic));
         let wrong = |what: String| [format!("{what} for group {name}"), last_report(group.states.latest())];
         let Some(found) = found else { return ensure(!exists, || wrong("GROUP_ID_NOT_FOUND".to_owned())) };
-        // A classic group rebalances without records.
-        if is_classic && !(exists && found.state == "Stable") {
+        // A classic group rebalances without records, and a group without members may have only offsets.
+        let is_unreported = states.clone().all(Option::is_none);
+        if is_classic && !((exists || is_unreported) && found.state == "Stable")
+            || is_unreported && found.members.is_empty()
+        {
             return None;
         }
         let is_it = |known: &GroupChanged| {

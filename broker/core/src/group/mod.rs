@@ -256,6 +256,11 @@ impl GroupCoordinator {
         {
             self.add_classic(name, ClassicGroup::restored(value, now));
             self.change(now, name, out, |group, step| group.start_sessions(step));
+            // The record may wait for followers. Members must not get its assignments before it is committed.
+            let committed = self.log.committed().get(name).and_then(|group| group.classic.as_ref());
+            if committed != Some(value) && !value.members.is_empty() {
+                self.change(now, name, out, ClassicGroup::rebalance);
+            }
         }
         for (name, _) in groups.consumer_groups() {
             self.drop_classic(name, out);

@@ -525,6 +525,22 @@ fn a_failed_append_takes_back_an_offset_and_an_assignment() {
 }
 
 #[test]
+fn a_failed_deletion_does_not_bring_back_an_assignment_that_is_not_committed() {
+    let (mut world, a) = World::with_one_member();
+    world.is_stuck = true;
+    let again = world.join(&a);
+    assert_eq!(world.joined(again).generation, 2);
+    world.sync(&a, 2, &[(&a, b"0-3")]);
+    let base = world.coordinator.log.end();
+    let members = LeavingMembers(vec![LeavingMember { member: a.as_str().into(), group_instance: None, reason: None }]);
+    world.send(5, Request::LeaveGroup(LeaveGroupRequest { group: GroupId::from("g"), members }));
+    world.send(2, Request::DeleteGroups(DeleteGroupsRequest { groups: vec![GroupId::from("g")] }));
+    world.step(Input::AppendFailed { base, error: NotEnoughReplicas });
+    let sync = world.sync(&a, 2, &[]);
+    assert_eq!(world.synced(sync), (RebalanceInProgress, Bytes::new()));
+}
+
+#[test]
 fn a_generation_has_only_one_assignment() {
     let (mut world, a) = World::with_one_member();
     world.is_stuck = true;

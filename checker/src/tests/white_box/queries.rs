@@ -27,6 +27,10 @@ fn finds(query: LogQuery, found: Found) -> Answer {
 
 /// Whether broker 2 may answer so. It leads epoch 2 from offset 2, and its log ends at 3.
 fn is_accepted(high_watermark: i64, answer: Answer) -> bool {
+    verdict(high_watermark, answer).expect("a check judges it")
+}
+
+fn verdict(high_watermark: i64, answer: Answer) -> Option<bool> {
     let mut story = Vec::from(
         [
             changed(Some(2), 2, 2, &[1, 2]),
@@ -47,8 +51,7 @@ fn is_accepted(high_watermark: i64, answer: Answer) -> bool {
     ]);
     let mut results = promises::judge(&story);
     results.retain(|result| ["log-answers", "described-state"].contains(&result.id.as_str()));
-    assert_eq!(results.iter().map(|result| result.opportunities).sum::<u64>(), 1);
-    fired(&results).is_empty()
+    (results.iter().map(|result| result.opportunities).sum::<u64>() == 1).then(|| fired(&results).is_empty())
 }
 
 fn assert_pairs(high_watermark: i64, pairs: &[[Answer; 2]]) {
@@ -153,4 +156,14 @@ fn only_a_broker_whose_disk_failed_may_refuse_without_comparing_epochs() {
         ];
         assert_eq!(fired(&promises::judge(&story)).contains(&"log-answers"), fails);
     }
+}
+
+#[test]
+fn a_classic_group_is_stable_only_after_a_committed_record() {
+    let verdicts = ["CompletingRebalance", "Stable"].map(|state| {
+        let member = DescribedMember { id: "a".into(), epoch: None, owned: [].into(), target: [].into() };
+        let found = Some(DescribedGroup { state: state.into(), epoch: None, members: vec![member] });
+        verdict(3, Answer::Group { group: "uncommitted".into(), is_classic: true, found })
+    });
+    assert_eq!(verdicts, [None, Some(false)]);
 }
