@@ -307,14 +307,19 @@ impl Ask {
     }
 }
 
-/// The partitions of a commit, by topic. They are sorted.
+/// The partitions of a commit, by topic. While a topic is replaced, partitions of one name can have different ids.
 pub(crate) fn commit_topics(offsets: &[CommittedPartition], version: i16) -> Vec<OffsetCommitTopic> {
-    let topics = offsets.chunk_by(|a, b| a.partition.topic == b.partition.topic);
-    let topics = topics.map(|topic| OffsetCommitTopic {
-        topic: topic_ref(&topic[0].partition.topic, topic[0].topic_id, version),
-        partitions: topic.iter().map(commit_partition).collect(),
-    });
-    topics.collect()
+    let partitions =
+        offsets.iter().map(|one| (topic_ref(&one.partition.topic, one.topic_id, version), commit_partition(one)));
+    by_topic(partitions).map(|(topic, partitions)| OffsetCommitTopic { topic, partitions }).collect()
+}
+
+fn by_topic<T>(partitions: impl Iterator<Item = (TopicRef, T)>) -> impl Iterator<Item = (TopicRef, Vec<T>)> {
+    let mut topics: BTreeMap<TopicRef, Vec<T>> = BTreeMap::new();
+    for (topic, partition) in partitions {
+        topics.entry(topic).or_default().push(partition);
+    }
+    topics.into_iter()
 }
 
 fn commit_partition(offset: &CommittedPartition) -> OffsetCommitPartition {
@@ -326,14 +331,11 @@ fn commit_partition(offset: &CommittedPartition) -> OffsetCommitPartition {
     }
 }
 
-/// The partitions of a lookup, by topic. They are sorted.
+/// The partitions of a lookup, by topic.
 pub(crate) fn lookup_topics(partitions: &[OwnedPartition], version: i16) -> Vec<OffsetFetchTopic> {
-    let topics = partitions.chunk_by(|a, b| a.partition.topic == b.partition.topic);
-    let topics = topics.map(|topic| OffsetFetchTopic {
-        topic: topic_ref(&topic[0].partition.topic, topic[0].topic_id, version),
-        partitions: topic.iter().map(|owned| owned.partition.partition).collect(),
-    });
-    topics.collect()
+    let partitions =
+        partitions.iter().map(|one| (topic_ref(&one.partition.topic, one.topic_id, version), one.partition.partition));
+    by_topic(partitions).map(|(topic, partitions)| OffsetFetchTopic { topic, partitions }).collect()
 }
 
 fn topic_ref(name: &TopicName, id: Option<TopicId>, version: i16) -> TopicRef {
@@ -348,5 +350,26 @@ pub(crate) fn is_topic(topic: &TopicRef, name: &TopicName, id: Option<TopicId>) 
     match topic {
         TopicRef::Name(found) => found == name,
         TopicRef::Id(found) => Some(*found) == id,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use broker_types::{Offset, TopicPartition, Uuid};
+
+    #[test]
+    fn an_offset_of_a_deleted_topic_is_not_committed_to_its_successor() {
+        let (old, new) = (Uuid(1), Uuid(2));
+        let offsets = [(0, new), (1, old), (2, new)].map(|(partition, id)| CommittedPartition {
+            partition: TopicPartition::new("orders", partition),
+            topic_id: Some(id),
+            committed: Offset(44).into(),
+            error: None,
+        });
+        let topics = commit_topics(&offsets, 10).into_iter();
+        let sent: Vec<(_, Vec<_>)> =
+            topics.map(|one| (one.topic, one.partitions.iter().map(|one| one.partition).collect())).collect();
+        assert_eq!(sent, [(TopicRef::Id(old), vec![1]), (TopicRef::Id(new), vec![0, 2])]);
     }
 }
