@@ -166,6 +166,7 @@ const CATALOG: &[(&str, &str)] = embedded![
     "regressions/deleted-largest-timestamp",
     "regressions/failed-deletion-of-group",
     "regressions/fenced-only-member",
+    "regressions/fetch-from-dead-process",
     "regressions/full-fetch-waits",
     "regressions/group-after-lost-records",
     "regressions/group-behind-last-marker",

@@ -4,6 +4,7 @@ use super::channel::Channel;
 use crate::mailbox::replicas::{FetchOutcome, FetchedResult, ReplicaMessage};
 use crate::node::Node;
 use crate::protocol::timestamp;
+use crate::race::{First, race};
 use broker_core::fetch_sessions::{SessionEpoch, next_epoch};
 use broker_core::partition::{FetchPosition, FetchResult};
 use broker_types::{ErrorCode, NodeId, Offset, TopicIdPartition, TopicName};
@@ -44,11 +45,12 @@ pub(crate) struct Positions {
     pub(crate) begins_session: bool,
 }
 
-/// Executes one plan after the other until the replicas' driver ends.
+/// Executes one plan after the other until the replicas' driver ends. `restarts` gets a message when the leader has a new process.
 pub(crate) async fn run(
     node: Arc<Node>,
     leader: NodeId,
     mut plans: mpsc::Receiver<Plan>,
+    mut restarts: mpsc::Receiver<()>,
     replicas: mpsc::Sender<ReplicaMessage>,
 ) {
     let mut channel: Option<Channel> = None;
@@ -62,7 +64,15 @@ pub(crate) async fn run(
                 if let Request::Fetch(body) = &mut request {
                     fill(body, &node, session, &positions);
                 }
-                let outcome = fetch(&node, channel.as_mut(), &mut session, &request).await;
+                let outcome = match race(fetch(&node, channel.as_mut(), &mut session, &request), restarts.recv()).await
+                {
+                    First::Left(outcome) => outcome,
+                    // A power loss closes no connection, so the fetch would wait for `replica.socket.timeout.ms`.
+                    First::Right(_) => {
+                        channel = None;
+                        FetchOutcome::SessionLost
+                    }
+                };
                 ReplicaMessage::Fetched { leader, outcome }
             }
             Plan::Offsets { partition, topic, position } => {

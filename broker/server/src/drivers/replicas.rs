@@ -485,6 +485,10 @@ impl Replicas {
         }
         let delta = MetadataDelta::between(&self.image, &image);
         let first = self.image.brokers().is_empty();
+        let epoch_in = |image: &MetadataImage, broker| image.broker(broker).map(|broker| broker.epoch);
+        for broker in delta.brokers.keys().filter(|id| epoch_in(&self.image, **id) != epoch_in(&image, **id)) {
+            self.leaders.restarted(*broker);
+        }
         self.image = image;
         if !delta.is_empty() {
             self.apply(&delta, first);

@@ -22,6 +22,7 @@ pub(super) struct Leaders {
 struct Leader {
     id: NodeId,
     fetcher: mpsc::Sender<Plan>,
+    restarts: mpsc::Sender<()>,
     /// A request is in flight.
     busy: bool,
     /// Where each partition fetches next, and not before which time.
@@ -134,6 +135,13 @@ impl Leaders {
         }
     }
 
+    /// Gives up the connection to a broker that has registered a new process.
+    pub(super) fn restarted(&self, broker: NodeId) {
+        if let Some(leader) = self.leaders.iter().find(|one| one.id == broker) {
+            let _ = leader.restarts.try_send(());
+        }
+    }
+
     /// Records that the request in flight to `leader` has ended.
     pub(super) fn answered(&mut self, leader: NodeId) {
         if let Some(leader) = self.leaders.iter_mut().find(|one| one.id == leader) {
@@ -206,11 +214,12 @@ impl Leaders {
         let (node, replicas) = (&self.node, &self.replicas);
         let index = self.leaders.iter().position(|leader| leader.id == id).unwrap_or(self.leaders.len());
         if index == self.leaders.len() {
-            let (fetcher, plans) = mpsc::channel(1);
-            node.env.go("replica-fetcher", fetcher::run(node.clone(), id, plans, replicas.clone()));
+            let ((fetcher, plans), (restarts, restarted)) = (mpsc::channel(1), mpsc::channel(1));
+            node.env.go("replica-fetcher", fetcher::run(node.clone(), id, plans, restarted, replicas.clone()));
             self.leaders.push(Leader {
                 id,
                 fetcher,
+                restarts,
                 busy: false,
                 positions: BTreeMap::new(),
                 session: BTreeMap::new(),
