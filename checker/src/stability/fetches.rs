@@ -19,8 +19,10 @@ pub(super) fn wrong_last_stable(log: &TransactionLog, fetched: &FetchedPartition
             "the transaction of producer {producer} from offset {first} has no marker below the high watermark"
         ));
     }
+    // A replica that has read its log again does not see the deleted records of a transaction. For it, a later batch is the first.
+    let begins_there = |span: Span| span.first == last_stable || span.first < log_start && log_start <= last_stable;
     let is_explained = last_stable == high_watermark
-        || log.open_at(high_watermark).any(|span| [span.first, span.first.max(log_start)].contains(&last_stable))
+        || log.open_at(high_watermark).any(begins_there)
         || last_stable == log_start && log.gaps.first().is_some_and(|gap| gap.start < high_watermark)
         || log.is_uncertain(last_stable);
     (!is_explained).then(|| format!("no transaction that is open at the high watermark begins at offset {last_stable}"))

@@ -80,6 +80,9 @@ impl Replica {
                 if let Role::Follower(follower) = &mut self.role {
                     follower.leader_offsets = Some((high_watermark, log_start));
                 }
+                let next_epoch =
+                    batches.first().map_or(Some(response.position.leader_epoch), |(_, first)| first.leader_epoch);
+                self.remove_unconfirmed(log_start, next_epoch, out);
                 self.append_as_follower(&response.position, &batches, out);
                 self.progress(now, out);
             }
@@ -99,6 +102,19 @@ impl Replica {
                 self.fetch_later();
                 self.maybe_fetch(out);
             }
+        }
+    }
+
+    /// Empties a log that ends exactly at the leader's start, with uncommitted records of an earlier epoch. The leader has deleted
+    /// the epochs that would show whether they differ from its own. One of them may stand in for a marker, and that transaction
+    /// would never end on this replica.
+    fn remove_unconfirmed(&mut self, leader_start: Offset, next_epoch: Option<LeaderEpoch>, out: &mut Vec<Output>) {
+        let offsets = self.log.offsets();
+        if leader_start == offsets.log_end
+            && offsets.high_watermark < offsets.log_end
+            && self.log.epochs().latest() < next_epoch
+        {
+            self.restart_log_at(leader_start, out);
         }
     }
 

@@ -259,3 +259,16 @@ fn a_decided_transaction_completes_while_everything_works() {
     let down = Under(Conditions { down: [NodeId(1)].into(), ..Conditions::default() });
     assert_eq!(failed(&story(), &[down, decided, Waits(99)]), "");
 }
+
+#[test]
+fn a_transaction_whose_first_records_are_deleted_may_begin_at_a_later_batch() {
+    let fires = |log_start: i64| {
+        let mut story = vec![transaction("transfer", 50, 0, Ongoing, &[1])];
+        story.extend((0..4).map(|offset| stamped(offset, stamp(50, 0, Some(offset as i32)), true)));
+        let (log_start, batches) = (Offset(log_start), Vec::new());
+        let fetched = FetchedPartition { log_start, fetch_offset: log_start, batches, ..records(2, 4, &[]) };
+        story.extend([Waits(1), Gets(1, Received::Records(fetched))]);
+        fired(&judge(&story)).contains(&"last-stable-offset")
+    };
+    assert_eq!([fires(0), fires(1), fires(3)], [true, false, true]);
+}

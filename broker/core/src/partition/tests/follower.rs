@@ -197,3 +197,22 @@ fn the_log_start_follows_the_leaders_up_to_the_own_high_watermark() {
     let out = lab.answer(asked, result);
     assert!(out.contains(&Output::LogStartMoved { to: Offset(6) }));
 }
+
+#[test]
+fn records_that_the_leader_can_no_longer_confirm_are_removed() {
+    let is_emptied = |high_watermark: i64, log_start: i64, next_epoch: i32| {
+        let mut lab = Lab::new(RecoveredLog { high_watermark: Offset(high_watermark), ..log_of(&[(1, 10)]) });
+        (lab.metadata.leader, lab.metadata.leader_epoch) = (Some(B), LeaderEpoch(2));
+        let asked = position(&lab.update_metadata());
+        let FetchResult::Records { batches, high_watermark, .. } = lab.records(&[copied(10, next_epoch, 2)], 12) else {
+            panic!()
+        };
+        let out = lab.answer(asked, FetchResult::Records { batches, high_watermark, log_start: Offset(log_start) });
+        assert_eq!(lab.log_end(), 12);
+        out.contains(&Output::TruncateFullyAndStartAt { offset: Offset(10) })
+    };
+    assert!(is_emptied(9, 10, 2));
+    assert!(!is_emptied(10, 10, 2), "all records are committed");
+    assert!(!is_emptied(9, 9, 2), "the leader has compared offset 9");
+    assert!(!is_emptied(9, 10, 1), "the leader's log continues this epoch");
+}
