@@ -89,9 +89,10 @@ impl Context {
         self.deleted_groups.iter().any(|(group, at)| group == name && (from..=to).contains(at))
     }
 
-    /// Why the transaction that begins at `offset` may never end.
+    /// Why the transaction that begins at `offset` may never end. If its first records are deleted, it begins at the log start.
     pub(crate) fn hanging(&self, of: TopicIdPartition, offset: Offset) -> Option<Reason> {
-        let is_it = |entry: &LedgerEntry| matches!(&entry.lost, Lost::Marker { partition, offsets, .. } if *partition == of && offsets.start == offset);
+        let begins_there = |first: Offset| first == offset || first < offset && offset <= self.trimmed_below(of);
+        let is_it = |entry: &LedgerEntry| matches!(&entry.lost, Lost::Marker { partition, offsets, .. } if *partition == of && begins_there(offsets.start));
         self.listed(is_it).or_else(|| self.old_transactions())
     }
 

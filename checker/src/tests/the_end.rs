@@ -236,6 +236,24 @@ fn a_transaction_whose_marker_is_lost_can_begin_below_the_start_of_a_log() {
 }
 
 #[test]
+fn a_hanging_transaction_stops_readers_at_the_log_start_once_it_is_deleted() {
+    let may_hang = |deleted: i64| {
+        let mut end = well();
+        end.readable = vec![crate::Readable { partition: partition(0), last_stable: Offset(4), end: Offset(9) }];
+        let lost = crate::Lost::Marker {
+            partition: partition(0),
+            producer: broker_types::ProducerId(7),
+            offsets: Offset(2)..Offset(3),
+        };
+        let ledger = Some(vec![crate::LedgerEntry::instant(crate::SimTime(7), crate::Reason::LossBeyondBudget, lost)]);
+        let below = || [(partition(0), Offset(deleted))].into();
+        let ctx = crate::Context { ledger, deleted_below: below(), log_starts: below(), ..Default::default() };
+        !fired(&converged(&end, &ctx)).contains(&"transactions-decided")
+    };
+    assert_eq!([may_hang(4), may_hang(3)], [true, false]);
+}
+
+#[test]
 fn replicas_may_have_diverged_only_in_deleted_records() {
     let differ = |deleted, reached, epoch| {
         let mut end = well();
