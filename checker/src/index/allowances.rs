@@ -297,7 +297,13 @@ impl Index<'_> {
                 .or_else(|| self.expired(ctx, &fetch.group, partition, commit, at).filter(|_| offset.is_none()))
         };
         let reasons: Option<Vec<Reason>> = newer.map(|(commit, ..)| gone(*commit)).collect();
-        reasons.and_then(|reasons| reasons.last().copied()).or_else(|| self.deposed_coordinator(ctx, at))
+        // A commit can take effect and expire before its client sees the result.
+        let unconfirmed = || {
+            let mut earlier = commits.iter().filter(|_| offset.is_none());
+            earlier.find_map(|(commit, ..)| self.expired(ctx, &fetch.group, partition, *commit, at))
+        };
+        let reason = reasons.and_then(|reasons| reasons.last().copied().or_else(unconfirmed));
+        reason.or_else(|| self.deposed_coordinator(ctx, at))
     }
 
     /// The losses of records that a group had read: each with the offsets that it read.

@@ -308,6 +308,21 @@ fn an_offset_may_only_expire_after_its_retention_time() {
 }
 
 #[test]
+fn an_offset_can_expire_before_its_client_sees_the_result_of_the_commit() {
+    let fires = |expired: &str| {
+        let story = delivered(3, 1).op(5, OK, commit(1, 3)).op(6, OK, reported_offset(true, Some(3)));
+        let mut history = story.op(7, OK, reported_offset(true, None)).history;
+        let [.., commit, _, lookup] = &mut history.ops[..] else { unreachable!() };
+        commit.returned = Some(SimTime(u64::from(u32::MAX)));
+        let lost = crate::Lost::GroupOffsets { group: expired.to_owned() };
+        let ledger = Some(vec![crate::LedgerEntry::instant(lookup.invoked, crate::Reason::OffsetsExpired, lost)]);
+        fired(&judge(&history, &Context { ledger, offsets_retention_ms: Some(1), ..ctx() }))
+            .contains(&"linearizable-offset")
+    };
+    assert_eq!([fires("billing"), fires("other")], [false, true]);
+}
+
+#[test]
 fn a_coordinator_that_lost_its_log_may_have_lost_commits() {
     let story = succeeded(Classic, 4, OK).history;
     let loss = crate::Excuse { kind: crate::ExcuseKind::LossBeyondBudget, at: SimTime(0), until: Some(SimTime(1)) };
