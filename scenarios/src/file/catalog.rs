@@ -179,6 +179,7 @@ const CATALOG: &[(&str, &str)] = embedded![
     "regressions/late-fetch-response",
     "regressions/leader-gone-for-good",
     "regressions/long-transaction-timeout",
+    "regressions/nearby-replica-without-record",
     "regressions/offset-of-replaced-topic",
     "regressions/one-power-loss",
     "regressions/only-member-never-returns",

@@ -50,7 +50,7 @@ pub(super) struct FollowerProgress {
     /// The replica has everything before this offset; `None` until it fetches.
     pub(super) log_end: Option<Offset>,
     /// The first offset in its log at the last fetch.
-    log_start: Offset,
+    pub(super) log_start: Offset,
     /// The incarnation that fetched last. Changes only together with `log_end`.
     pub(super) broker_epoch: Option<BrokerEpoch>,
     /// The last time at which it had everything that the leader had; `None` for never.

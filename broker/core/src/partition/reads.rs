@@ -32,7 +32,8 @@ impl Replica {
         }
         let in_sync = fetch.nearby.iter().filter(|id| leader.isr.committed().contains(id));
         let followers = in_sync.filter_map(|id| leader.follower(*id));
-        let readable = followers.filter(|follower| follower.log_end.is_some_and(|end| end >= fetch.offset));
+        let readable =
+            followers.filter(|one| one.log_end.is_some_and(|end| (one.log_start..=end).contains(&fetch.offset)));
         readable.max_by_key(|follower| (follower.log_end, follower.id)).map(|follower| follower.id)
     }
 

@@ -351,6 +351,8 @@ fn a_consumer_is_sent_to_the_follower_in_its_rack_that_has_the_most_records() {
     assert_eq!(lab.replica_near(0, &[B, C]), Some(C));
     assert_eq!(lab.replica_near(3, &[B]), Some(B));
     assert_eq!(lab.replica_near(4, &[B]), None, "it does not have the record before this offset yet");
+    lab.fetch(FollowerFetch { log_start: Offset(2), ..lab.fetch_of(B, 3, 1) }).0.unwrap();
+    assert_eq!([1, 2].map(|offset| lab.replica_near(offset, &[B])), [None, Some(B)], "it has deleted offset 1");
     assert_eq!(lab.replica_near(0, &[]), None);
     assert_eq!(lab.replica_near(0, &[ME, B, C]), None, "the leader is in this rack, too");
     lab.metadata.isr = [ME, B].into();
