@@ -244,6 +244,16 @@ impl<'a> Faults<'a> {
         }
     }
 
+    /// Starts a node after all faults have ended. A process may be about to stop for an error of its disk, above all if it was paused.
+    fn start_healed(&mut self, node: NodeId) {
+        self.start(None, node);
+        let is_error =
+            |record: &Record| ["full-disk", "read-error", "write-error", "sync-error"].contains(&record.word);
+        if self.records.iter().any(|record| is_error(record) && record.nodes.contains(&node)) {
+            self.plan(self.cluster.world.now() + ENDING, Due::Start { record: None, node });
+        }
+    }
+
     /// Ends every fault and starts every node of the core. All other nodes stop for good. Returns when all nodes of the core
     /// have started and all operations have ended, but at the latest after `patience`.
     pub async fn heal(&mut self, core: &BTreeSet<NodeId>, patience: Duration) {
@@ -265,7 +275,7 @@ impl<'a> Faults<'a> {
             self.cluster.shared.judge(|judge| judge.node_down(node, now));
         }
         for node in core {
-            self.start(None, *node);
+            self.start_healed(*node);
         }
         self.start_clients();
         let latest = self.cluster.world.now() + patience;
@@ -422,7 +432,7 @@ impl<'a> Faults<'a> {
                 self.end_all();
                 let cluster = self.cluster;
                 for node in cluster.hosts.keys() {
-                    self.start(None, *node);
+                    self.start_healed(*node);
                 }
                 self.start_clients();
             }

@@ -185,6 +185,7 @@ const CATALOG: &[(&str, &str)] = embedded![
     "regressions/only-member-never-returns",
     "regressions/pattern-without-topics",
     "regressions/paused-member-of-mixed-group",
+    "regressions/paused-while-stopping",
     "regressions/quorum-power-loss",
     "regressions/quorum-restart",
     "regressions/replicas-on-stopped-broker",
