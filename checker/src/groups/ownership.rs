@@ -227,7 +227,9 @@ impl Owned<'_> {
         also: &[u32],
         what: String,
     ) {
-        if self.ctx.has_deleted_group(self.name, first.from, second.from) && also.is_empty() {
+        if self.ctx.has_deleted_group(self.name, self.index.began(self.ctx, first.first), second.from)
+            && also.is_empty()
+        {
             return;
         }
         let listed = [first.first, second.first]

@@ -427,3 +427,15 @@ fn a_member_of_a_recreated_group_can_get_its_old_generation_again() {
     };
     assert_eq!([true, false].map(fails), [false, true]);
 }
+
+#[test]
+fn a_late_assignment_can_be_from_before_its_group_was_deleted() {
+    let story = Story::new().send(1, Acks::All, 1, 0).op(5, OK, assign(Classic, 1, &[0]));
+    let story = story.op(6, OK, assign(Classic, 1, &[0])).op(5, OK, read(0, 0, 0, &[], false));
+    let fails = |reported| {
+        let deleted_groups = vec![("billing".to_owned(), crate::SimTime(2))];
+        let generations = [("billing".to_owned(), vec![(crate::SimTime(reported), 1)])].into();
+        fired(&judge(&story.history, &Context { deleted_groups, generations, ..ctx() })).contains(&"double-ownership")
+    };
+    assert_eq!([1, 3].map(fails), [false, true]);
+}
