@@ -200,7 +200,8 @@ impl Owned<'_> {
             let before = numbers.partition_point(|number| self.held[*number].first < *at);
             let Some(number) = before.checked_sub(1).map(|last| numbers[last]) else { continue };
             let own = self.held[number];
-            if own.ended.is_some_and(|ended| ended < *at) {
+            // A commit is recorded when it returns, which can be after the assignment that follows it.
+            if own.ended.is_some_and(|ended| ended < *at && self.index.op(ended).invoked < op.invoked) {
                 continue;
             }
             let is_successor = |other: &&Holding| match own.protocol {

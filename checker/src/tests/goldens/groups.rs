@@ -439,3 +439,13 @@ fn a_late_assignment_can_be_from_before_its_group_was_deleted() {
     };
     assert_eq!([1, 3].map(fails), [false, true]);
 }
+
+#[test]
+fn a_former_owner_may_not_commit_while_it_learns_of_its_loss() {
+    let story = Story::new().send(1, Acks::All, 1, 0).op(5, OK, assign(Classic, 1, &[0]));
+    let story = story.op(6, OK, assign(Classic, 2, &[0])).op(6, OK, read(0, 0, 0, &[], false));
+    let mut history = story.op(5, OK, assign(Classic, 3, &[])).op(5, OK, commit(3, 0)).history;
+    let [.., loss, commit] = &mut history.ops[..] else { unreachable!() };
+    commit.invoked = loss.invoked;
+    assert!(fired(&judge(&history, &ctx())).contains(&"double-ownership"));
+}
