@@ -188,6 +188,7 @@ const CATALOG: &[(&str, &str)] = embedded![
     "regressions/paused-while-stopping",
     "regressions/quorum-power-loss",
     "regressions/quorum-restart",
+    "regressions/removed-during-rebalance",
     "regressions/replicas-on-stopped-broker",
     "regressions/search-by-time-at-new-leader",
     "regressions/second-assignment",

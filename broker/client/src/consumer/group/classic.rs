@@ -270,6 +270,13 @@ impl Classic {
         }
     }
 
+    fn abandon_join(&self, context: &mut Context<'_>) {
+        if let State::Joining { token } | State::Syncing { token, .. } = self.state {
+            context.requests.abandon(token);
+            context.out.push(Output::AbandonJoin);
+        }
+    }
+
     fn expelled(&mut self, context: &mut Context<'_>) {
         self.generation = None;
         self.heartbeat = None;
@@ -311,7 +318,13 @@ impl Classic {
             (State::Preparing, code) if is_current && code != ErrorCode::RebalanceInProgress => {
                 self.refused(context, code, true);
             }
-            // During a join, only the fact that there is a response counts.
+            // A group with KIP-848 members would take the removed member back under its id, and accept its commits for
+            // partitions that others have had since.
+            (_, ErrorCode::UnknownMemberId) if self.generation.is_some() => {
+                self.abandon_join(context);
+                self.refused(context, code, true);
+            }
+            // Otherwise, during a join, only the fact that there is a response counts.
             _ => {}
         }
     }
@@ -426,10 +439,7 @@ impl Membership for Classic {
             if let Some(request) = self.leave() {
                 context.send(Ask::Plain(request));
             }
-            if let State::Joining { token } | State::Syncing { token, .. } = self.state {
-                context.requests.abandon(token);
-                context.out.push(Output::AbandonJoin);
-            }
+            self.abandon_join(context);
             self.member = MemberId::from("");
             self.expelled(context);
             self.state = State::Absent;

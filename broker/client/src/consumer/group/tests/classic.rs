@@ -314,3 +314,16 @@ fn committed_offsets_are_looked_up_until_transactions_end() {
     member.locate(Some(5));
     assert_eq!(member.poll(), ["found 1", "assigned [0] in 1, owns [0]"]);
 }
+
+#[test]
+fn a_member_that_is_removed_during_a_join_loses_its_partitions() {
+    let mut member = Member::with(config(Assignor::CooperativeSticky), &[0, 1]);
+    member.later(3000);
+    member.heartbeat(ErrorCode::RebalanceInProgress);
+    member.take(ApiKey::JoinGroup);
+    member.later(3000);
+    member.heartbeat(ErrorCode::UnknownMemberId);
+    assert_eq!(member.poll(), ["lost [0 1] in 1, owns []"]);
+    let request = member.join(2, "b", ErrorCode::None);
+    assert_eq!((request.member.as_str(), subscription(&request).owned.len()), ("", 0));
+}
