@@ -59,6 +59,9 @@ pub(crate) struct Surroundings {
     /// When each pair of nodes was cut off from each other.
     cut_at: BTreeMap<(NodeId, NodeId), SimTime>,
     fenced: BTreeSet<NodeId>,
+    active_controller: Option<NodeId>,
+    /// The active controller has been down since it last committed a change of a partition.
+    may_elect: bool,
 }
 
 impl Surroundings {
@@ -77,6 +80,22 @@ impl Surroundings {
         self.begin(at, self.now.calm_since.max(at), self.now.conditions.clone());
     }
 
+    /// A node became the leader of the quorum.
+    pub(crate) fn controller_elected(&mut self, at: SimTime, node: NodeId) {
+        (self.active_controller, self.may_elect) = (Some(node), false);
+        self.disturbed(at);
+    }
+
+    /// The controller committed a change of a partition.
+    pub(crate) fn registered(&mut self) {
+        self.may_elect = self.active_controller.is_some_and(|node| self.conditions().down.contains(&node));
+    }
+
+    /// Whether brokers may have to wait for a new controller to get the latest metadata.
+    pub(crate) fn may_elect(&self) -> bool {
+        self.may_elect
+    }
+
     /// The controller fenced or unfenced a broker.
     pub(crate) fn fencing_changed(&mut self, at: SimTime, broker: NodeId, is_fenced: bool) {
         let is_new = if is_fenced { self.fenced.insert(broker) } else { self.fenced.remove(&broker) };
@@ -93,6 +112,7 @@ impl Surroundings {
     }
 
     pub(crate) fn change(&mut self, at: SimTime, conditions: Conditions) {
+        self.may_elect |= self.active_controller.is_some_and(|node| conditions.down.contains(&node));
         // The longer a link was cut, the later TCP sends again what was lost.
         let ended = self.cut_at.iter().filter(|(pair, _)| !conditions.cut.contains(pair));
         let delays = ended.map(|(_, since)| at.0.saturating_sub(since.0).max(RETRANSMISSION_NS));

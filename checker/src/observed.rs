@@ -217,7 +217,7 @@ impl WhiteBox {
             Observation::QuorumCandidate(fact) => self.quorum.became_candidate(source, out, fact),
             Observation::QuorumLeader(QuorumLeader { epoch, start }) => {
                 self.quorum.became_leader(source, out, *epoch);
-                self.surroundings.disturbed(at);
+                self.surroundings.controller_elected(at, node);
                 let partition = TopicIdPartition::METADATA;
                 let fact = BecameLeader { partition, leader_epoch: *epoch, start: *start, isr: Box::default() };
                 partitions.get(partition).became_leader(source, out, &fact);
@@ -291,6 +291,7 @@ impl WhiteBox {
             set.partition_changed(source, fact, change.candidate, change.may_be_unclean(&self.ctx));
             set.check_progress(&self.ctx, &self.surroundings, at, &mut self.findings);
             set.registered(at, older_metadata, fact);
+            self.surroundings.registered();
             set.progressed(&self.ctx, &self.surroundings, at, &mut self.findings);
             if let Some(kind) = set.coordinator {
                 self.partitions.homes.entry((kind, fact.partition.partition)).or_insert(fact.partition);

@@ -1,6 +1,6 @@
 //! Progress: a leader commits new records in time, even while faults last.
 
-use super::{ActingLeader, Replica, ReplicaSet};
+use super::{Replica, ReplicaSet};
 use crate::conditions::Surroundings;
 use crate::context::{Context, seconds};
 use crate::findings::Findings;
@@ -80,11 +80,22 @@ impl ReplicaSet {
             return None;
         }
         // A follower that is cut off from the controllers keeps fetching from its former leader, or in a former epoch.
-        let can_follow = |node: NodeId| {
-            let follows = |one: &Replica| one.node == node && one.following == Some((leader, *leader_epoch));
-            node == leader || self.replicas.iter().any(follows) || around.gets_metadata(ctx, node)
+        let follows = |node: NodeId| {
+            let is_it = |one: &Replica| one.node == node && one.following == Some((leader, *leader_epoch));
+            node == leader || self.replicas.iter().any(is_it)
         };
-        around.patience(ctx, ctx.strictest_rules(self.id, leader), leader, isr, replicas, can_follow)
+        let can_follow = |node: NodeId| follows(node) || around.gets_metadata(ctx, node);
+        let usual = around.patience(ctx, ctx.strictest_rules(self.id, leader), leader, isr, replicas, can_follow)?;
+        // The controller stopped before they had fetched the registration. Its successor has as long as for a silent broker.
+        if around.may_elect() && !(self.knows_registration(leader) && isr.iter().copied().all(follows)) {
+            return Some((usual.0.max(ctx.patience?.fencing), false));
+        }
+        Some(usual)
+    }
+
+    fn knows_registration(&self, leader: NodeId) -> bool {
+        let Progress { leader_epoch, isr, .. } = &self.progress;
+        self.leaders.iter().any(|known| known.node == leader && known.epoch == *leader_epoch && known.isr == *isr)
     }
 
     /// Whether `node` leads according to the controller. It may not know that yet.
@@ -172,10 +183,7 @@ impl ReplicaSet {
         }
         let isr = &self.progress.isr;
         // A leader that is cut off from the controllers does not know its current ISR.
-        let knows = |known: &ActingLeader| {
-            known.node == leader && known.epoch == self.progress.leader_epoch && known.isr == *isr
-        };
-        if !self.leaders.iter().any(knows) && !around.gets_metadata(ctx, leader) {
+        if !self.knows_registration(leader) && !around.gets_metadata(ctx, leader) {
             return;
         }
         let Some((commit, all_work)) = self.patience(ctx, around, leader) else {

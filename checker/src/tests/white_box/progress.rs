@@ -303,3 +303,17 @@ fn the_time_of_a_leader_counts_from_its_last_step_through_older_metadata() {
     };
     assert_eq!([49, 55].map(late), [false, true]);
 }
+
+#[test]
+fn a_leader_learns_its_isr_from_the_next_controller_if_the_active_one_stops() {
+    let late = |stopped, seconds: u64| {
+        let mut cluster = Cluster::new(ctx());
+        cluster.says(1, 101, wins(1, 0));
+        cluster.says(20, 101, changed(Some(1), 0, 1, &[1, 2]));
+        cluster.conditions(20, &Conditions { down: some(&[stopped]), ..Conditions::default() });
+        cluster.says(20, 1, appended(data(), 0, 0, 20, Leader));
+        cluster.says(20 + seconds, 1, appended(data(), 1, 0, 21, Leader));
+        cluster.fired().contains(&"commit-progress".to_owned())
+    };
+    assert_eq!([late(101, 8), late(101, 11), late(102, 8)], [false, true, true]);
+}
