@@ -35,6 +35,8 @@ struct Group {
     has_members: bool,
     /// The topics in the target assignment of each member.
     targets: BTreeMap<MemberId, BTreeSet<TopicId>>,
+    /// The members whose removal is written, but not committed.
+    leaving: BTreeSet<MemberId>,
     /// All topics that were ever assigned.
     topics: BTreeSet<TopicId>,
     /// Its coordinator deleted offsets, perhaps after it had written that the group is empty.
@@ -116,6 +118,13 @@ impl CoordinatorLosses {
         let group = match fact {
             &Observation::CoordinatorLoaded(CoordinatorLoaded { kind, partition, leader_epoch }) => {
                 self.loaded.insert((node, (kind, partition)), leader_epoch);
+                for name in self.groups_in((kind, partition)).cloned().collect::<Vec<_>>() {
+                    self.groups.entry(name).or_default().leaving.clear();
+                }
+                return true;
+            }
+            Observation::MemberLeaving(fact) => {
+                self.groups.entry(fact.group.clone()).or_default().leaving.insert(fact.member.clone());
                 return true;
             }
             Observation::TransactionChanged(fact) => {
@@ -138,7 +147,9 @@ impl CoordinatorLosses {
                 &fact.group
             }
             Observation::MemberGone(fact) => {
-                self.groups.entry(fact.group.clone()).or_default().targets.remove(&fact.member);
+                let group = self.groups.entry(fact.group.clone()).or_default();
+                group.targets.remove(&fact.member);
+                group.leaving.remove(&fact.member);
                 &fact.group
             }
             Observation::OffsetCommitted(fact) => &fact.group,
@@ -170,7 +181,8 @@ impl CoordinatorLosses {
             let group = || name.as_str().to_owned();
             let known = self.groups.entry(name.clone()).or_default();
             known.may_have_expired = known.has_members;
-            let unread = known.topics.iter().filter(|topic| !known.targets.values().any(|own| own.contains(topic)));
+            let staying = known.targets.iter().filter(|(member, _)| !known.leaving.contains(*member));
+            let unread = known.topics.iter().filter(|topic| !staying.clone().any(|(_, own)| own.contains(topic)));
             let lost = match known.has_members {
                 true => unread.map(|&topic| Lost::TopicOffsets { group: group(), topic }).collect(),
                 false => vec![Lost::GroupOffsets { group: group() }],

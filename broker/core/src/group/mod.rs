@@ -34,7 +34,7 @@ pub use state::{CommittedOffset, Groups};
 
 use crate::coordinator::{self, Coordinator, Machine, Timers, after_append};
 use crate::metadata::MetadataImage;
-use broker_types::observation::{CoordinatorLoaded, CoordinatorUnloaded, GroupDeleting, GroupState};
+use broker_types::observation::{CoordinatorLoaded, CoordinatorUnloaded, GroupDeleting, GroupState, MemberLeaving};
 use broker_types::planted::{Bug, planted};
 use broker_types::{CoordinatorKind, ErrorCode, GroupId, LeaderEpoch, MemberId, MonoTime, Observation, Offset};
 use broker_wire::messages::groups::LeaveGroupRequest;
@@ -273,13 +273,16 @@ impl GroupCoordinator {
         if records.is_empty() {
             return;
         }
-        for fact in &facts {
-            if let Observation::GroupChanged(fact) = fact
-                && fact.state == GroupState::Dead
-            {
-                out.push(Output::Observe(GroupDeleting { group: fact.group.clone() }.into()));
+        let early = facts.iter().filter_map(|fact| match fact {
+            Observation::GroupChanged(fact) if fact.state == GroupState::Dead => {
+                Some(GroupDeleting { group: fact.group.clone() }.into())
             }
-        }
+            Observation::MemberGone(fact) => {
+                Some(MemberLeaving { group: fact.group.clone(), member: fact.member.clone() }.into())
+            }
+            _ => None,
+        });
+        out.extend(early.map(Output::Observe));
         out.push(Output::Append(self.log.propose(records)));
         self.report_when_committed(facts);
     }

@@ -235,3 +235,16 @@ impl fmt::Display for GroupDeleting {
         write!(f, "deleting group {}", self.group)
     }
 }
+
+/// The removal of a member that is written. The coordinator acts on it at once, but [`MemberGone`] follows only with its commit.
+#[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
+pub struct MemberLeaving {
+    pub group: GroupId,
+    pub member: MemberId,
+}
+
+impl fmt::Display for MemberLeaving {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "removing member {} of group {}", self.member, self.group)
+    }
+}

@@ -17,7 +17,7 @@ pub use controller::{
 };
 pub use coordinator::{
     CoordinatorKind, CoordinatorLoaded, CoordinatorUnloaded, GroupChanged, GroupDeleting, GroupState, MemberChanged,
-    MemberGone, OffsetCommitted, TransactionChanged, TransactionMarker, TransactionState,
+    MemberGone, MemberLeaving, OffsetCommitted, TransactionChanged, TransactionMarker, TransactionState,
 };
 pub use log::{Appended, Cleaned, HighWatermark, LogDirFailed, LogLoaded, LogStart, SegmentsDeleted, Truncated};
 pub use mark::Mark;
@@ -209,6 +209,8 @@ observations! {
         Debug ConfigChanged,
         /// A coordinator wrote the deletion of a group, which is not committed yet.
         Debug GroupDeleting,
+        /// A coordinator wrote the removal of a member, which is not committed yet.
+        Debug MemberLeaving,
     }
 }
 

@@ -2,7 +2,7 @@
 
 use super::*;
 use broker_types::observation::{
-    CoordinatorLoaded, GroupChanged, GroupDeleting, MemberChanged, MemberGone, OffsetCommitted,
+    CoordinatorLoaded, GroupChanged, GroupDeleting, MemberChanged, MemberGone, MemberLeaving, OffsetCommitted,
 };
 
 /// Brokers 2 and 3 coordinate the group in these leader epochs.
@@ -253,4 +253,20 @@ fn offsets_expire_with_a_group_whose_coordinator_crashed_before_it_reported_the_
     };
     assert_eq!(expiries("g"), 1);
     assert_eq!(expiries("other"), 0, "the group still has its member");
+}
+
+#[test]
+fn the_offsets_of_a_topic_can_expire_once_the_removal_of_its_last_reader_is_written() {
+    let expiries = |removed: &[&str]| {
+        let mut all = Coordinators::new();
+        all.member(2, "a", 5, &[0]);
+        all.member(2, "b", 5, &[1]);
+        all.stable(2, 5);
+        for member in removed {
+            all.says(2, MemberLeaving { group: "g".into(), member: (*member).into() }.into());
+        }
+        all.says(2, broker_types::Mark::OffsetExpired.into());
+        all.0.ledger().iter().filter(|entry| entry.reason == crate::Reason::OffsetsExpired).count()
+    };
+    assert_eq!([expiries(&["a", "b"]), expiries(&["a"])], [1, 0]);
 }
