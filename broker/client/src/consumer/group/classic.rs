@@ -13,7 +13,7 @@ use super::assignors::{Assignor, Member};
 use super::machine::{Context, Membership, Topic};
 use super::requests::{Ask, Identity, Output, error_of, is_temporary};
 use super::subscription::{Assignment, Subscription};
-use super::{GroupConfig, Subscribed};
+use super::{GroupConfig, OwnedPartition, Subscribed};
 use crate::connection::Answer;
 use broker_types::{ErrorCode, MemberId, MonoTime, TopicId, TopicName};
 use broker_wire::messages::groups::{
@@ -67,6 +67,8 @@ pub(super) struct Classic {
     member: MemberId,
     /// The generation of the last assignment.
     generation: Option<i32>,
+    /// The last join had no leader, so the group has KIP-848 members.
+    is_mixed: bool,
     state: State,
     not_before: MonoTime,
     failures: u32,
@@ -93,6 +95,7 @@ impl Classic {
             joined_topics: Vec::new(),
             member: MemberId::from(""),
             generation: None,
+            is_mixed: false,
             state: State::Idle,
             not_before: MonoTime(0),
             failures: 0,
@@ -155,6 +158,7 @@ impl Classic {
         self.failures = 0;
         (self.has_unseen_assignment, self.describing) = (response.skip_assignment, None);
         self.member = response.member.clone();
+        self.is_mixed = response.leader.as_str().is_empty();
         let protocol = response.protocol.0.clone().unwrap_or_else(|| "".into());
         if response.leader != response.member {
             self.assigned.clear();
@@ -229,6 +233,12 @@ impl Classic {
 
     fn synced(&mut self, context: &mut Context<'_>, generation: i32, assignment: Assignment) {
         self.failures = 0;
+        // In a mixed group, a member keeps its generation while it revokes. Otherwise, others may own those partitions already: see
+        // docs/findings/removed-member-commits.md.
+        let is_gone = |held: &OwnedPartition| !assignment.partitions.contains(&held.partition);
+        if self.is_mixed && self.generation != Some(generation) && context.ownership.held().iter().any(is_gone) {
+            return self.refused(context, ErrorCode::IllegalGeneration, false);
+        }
         self.state = State::Stable;
         self.generation = Some(generation);
         self.heartbeat = None;
@@ -318,8 +328,7 @@ impl Classic {
             (State::Preparing, code) if is_current && code != ErrorCode::RebalanceInProgress => {
                 self.refused(context, code, true);
             }
-            // A group with KIP-848 members would take the removed member back under its id, and accept its commits for
-            // partitions that others have had since.
+            // A mixed group would take the removed member back, and not report that it has lost its partitions.
             (_, ErrorCode::UnknownMemberId) if self.generation.is_some() => {
                 self.abandon_join(context);
                 self.refused(context, code, true);

@@ -327,3 +327,15 @@ fn a_member_that_is_removed_during_a_join_loses_its_partitions() {
     let request = member.join(2, "b", ErrorCode::None);
     assert_eq!((request.member.as_str(), subscription(&request).owned.len()), ("", 0));
 }
+
+#[test]
+fn a_mixed_group_revokes_partitions_only_within_a_generation() {
+    for (generation, event) in [(1, "revoking [1] in 1, owns [0]"), (5, "lost [0 1] in 1, owns []")] {
+        let mut member = Member::with(config(Assignor::CooperativeSticky), &[0, 1]);
+        member.later(3000);
+        member.heartbeat(ErrorCode::RebalanceInProgress);
+        member.join(generation, "", ErrorCode::None);
+        member.sync(&[0], ErrorCode::None);
+        assert_eq!(member.poll(), [event]);
+    }
+}
