@@ -164,6 +164,7 @@ const CATALOG: &[(&str, &str)] = embedded![
     "regressions/crash-before-producer-id",
     "regressions/crash-during-automatic-commit",
     "regressions/deleted-largest-timestamp",
+    "regressions/expiry-before-committed-removal",
     "regressions/failed-deletion-of-group",
     "regressions/fenced-only-member",
     "regressions/fetch-from-dead-process",

@@ -273,6 +273,12 @@ impl GroupCoordinator {
         if records.is_empty() {
             return;
         }
+        out.push(Output::Append(self.log.propose(records)));
+        self.report_when_committed(facts, out);
+    }
+
+    /// Reports facts when everything written so far is committed. Removals are also announced at once.
+    fn report_when_committed(&mut self, facts: Vec<Observation>, out: &mut Vec<Output>) {
         let early = facts.iter().filter_map(|fact| match fact {
             Observation::GroupChanged(fact) if fact.state == GroupState::Dead => {
                 Some(GroupDeleting { group: fact.group.clone() }.into())
@@ -283,12 +289,6 @@ impl GroupCoordinator {
             _ => None,
         });
         out.extend(early.map(Output::Observe));
-        out.push(Output::Append(self.log.propose(records)));
-        self.report_when_committed(facts);
-    }
-
-    /// Reports facts when everything written so far is committed.
-    fn report_when_committed(&mut self, facts: Vec<Observation>) {
         if !facts.is_empty() {
             self.unreported.push_back((self.log.end(), facts));
         }

@@ -43,7 +43,7 @@ impl GroupCoordinator {
         }
         // Nobody else may commit from outside the group while it has members.
         if commit.generation_or_member_epoch >= 0 {
-            self.report_when_committed(facts);
+            self.report_when_committed(facts, out);
         }
         self.park(now, id, Request::TxnOffsetCommit(body), Response::TxnOffsetCommit(response), out);
     }

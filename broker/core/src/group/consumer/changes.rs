@@ -22,7 +22,7 @@ impl GroupCoordinator {
         let before = self.log.latest().get(&name).cloned().unwrap_or_default();
         self.write(records, Vec::new(), out);
         let after = self.log.latest().get(&name).cloned().unwrap_or_default();
-        self.report_when_committed(facts(&name, &before, &after, self.log.epoch(), &self.image));
+        self.report_when_committed(facts(&name, &before, &after, self.log.epoch(), &self.image), out);
         if after.consumer().is_some() {
             self.drop_classic(&name, out);
         }
