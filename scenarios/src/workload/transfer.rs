@@ -68,6 +68,10 @@ pub(super) fn run(env: SharedEnv, scene: Scene, workload: Transfer, number: u32)
 /// The new balances of two accounts.
 fn transfer(balances: &BTreeMap<u64, i64>, rng: &mut ChaCha8Rng) -> Vec<(u64, i64)> {
     let count = balances.len();
+    // The cluster has lost all other accounts. Opening them again would hide that.
+    if count == 1 {
+        return balances.clone().into_iter().collect();
+    }
     let from = rng.next_u32() as usize % count;
     let to = (from + 1 + rng.next_u32() as usize % (count - 1)) % count;
     let held = |index: usize| balances.iter().nth(index).map(|(account, balance)| (*account, *balance));
@@ -98,4 +102,15 @@ async fn restore(
     let reading = Reading { topic: topic.name.clone(), isolation: Isolation::ReadCommitted, deadline, is_final: false };
     let complete = read_all(env, scene, client, &reading, take).await;
     (i32::try_from(complete.len()) == Ok(topic.partitions)).then_some(balances)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use rand_core::SeedableRng;
+
+    #[test]
+    fn the_only_account_that_is_left_keeps_its_balance() {
+        assert_eq!(transfer(&[(3, 70)].into(), &mut ChaCha8Rng::seed_from_u64(1)), [(3, 70)]);
+    }
 }
