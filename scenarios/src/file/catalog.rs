@@ -188,6 +188,7 @@ const CATALOG: &[(&str, &str)] = embedded![
     "regressions/pattern-without-topics",
     "regressions/paused-member-of-mixed-group",
     "regressions/paused-while-stopping",
+    "regressions/position-without-leader",
     "regressions/quorum-power-loss",
     "regressions/quorum-restart",
     "regressions/removed-during-rebalance",

@@ -210,6 +210,13 @@ impl Machine {
         assigned.map(|assigned| assigned.is_paused = is_paused).is_some()
     }
 
+    /// Sets the topic that a new partition belongs to. Without it, a position could pass to a later topic of the same name.
+    pub(super) fn set_topic(&mut self, partition: &TopicPartition, id: Option<TopicId>) {
+        if let Some(assigned) = self.partitions.get_mut(partition) {
+            assigned.topic_id = id;
+        }
+    }
+
     /// Continues at a committed offset. `epoch` is the leader epoch of the record before it, if it was committed.
     pub(super) fn start_at(&mut self, partition: &TopicPartition, offset: Offset, epoch: Option<LeaderEpoch>) {
         let cursor = Cursor { offset, record_epoch: epoch, leader_epoch: epoch };

@@ -96,7 +96,7 @@ pub(super) enum Finished {
 pub(super) struct Report {
     pub(super) events: Vec<GroupEvent>,
     /// The committed offsets of newly assigned partitions.
-    pub(super) positions: Vec<(TopicPartition, Option<OffsetAndMetadata>)>,
+    pub(super) positions: Vec<(OwnedPartition, Option<OffsetAndMetadata>)>,
     /// The heartbeat task has new work.
     pub(super) wakes_task: bool,
 }
@@ -189,7 +189,7 @@ impl Machine {
             }
             Change::Assigned(assigned) => {
                 let partitions = assigned.iter().map(|(owned, _)| owned.clone()).collect();
-                report.positions = assigned.into_iter().map(|(owned, at)| (owned.partition, at)).collect();
+                report.positions = assigned;
                 GroupEvent::Assigned(self.rebalance(now, partitions))
             }
         });

@@ -266,7 +266,8 @@ impl GroupConsumer {
                 _ => {}
             }
         }
-        for (partition, committed) in positions {
+        for (OwnedPartition { partition, topic_id }, committed) in positions {
+            self.consumer.machine.set_topic(&partition, topic_id);
             if let Some(OffsetAndMetadata { offset, leader_epoch, .. }) = committed {
                 self.consumer.machine.start_at(&partition, offset, leader_epoch);
             }
