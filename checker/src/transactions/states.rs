@@ -10,6 +10,8 @@ use std::collections::{BTreeMap, BTreeSet};
 #[derive(Clone, Debug, Default)]
 pub(crate) struct States {
     latest: BTreeMap<TransactionalId, TransactionChanged>,
+    /// The first state that each coordinator reported, which is the one that it loaded.
+    loaded: BTreeMap<TransactionalId, Vec<TransactionChanged>>,
     owners: BTreeMap<ProducerId, TransactionalId>,
     /// A coordinator cannot report the partitions of these.
     pub(super) deleted_topics: BTreeSet<TopicId>,
@@ -59,6 +61,7 @@ impl States {
 
     pub(super) fn forget(&mut self, id: &TransactionalId) {
         self.latest.remove(id);
+        self.loaded.remove(id);
     }
 
     /// The producer id in the latest state.
@@ -88,10 +91,15 @@ impl States {
             );
         }
         // After a pause, a former coordinator reports its last committed records, which its successor has already loaded.
-        if let Some(known) = self.latest.get(id).filter(|known| known.coordinator_epoch > new.coordinator_epoch)
-            && is_before(new, known)
-        {
+        // Before transaction version 2, the successor may have begun another transaction in the same epoch since then.
+        let loaded = self.loaded.entry(id.clone()).or_default();
+        let is_later = |known: &&TransactionChanged| known.coordinator_epoch > new.coordinator_epoch;
+        let mut later = loaded.iter().find(is_later).into_iter().chain(self.latest.get(id).filter(is_later));
+        if later.any(|known| is_before(new, known)) {
             return false;
+        }
+        if loaded.last().is_none_or(|last| last.coordinator_epoch < new.coordinator_epoch) {
+            loaded.push(new.clone());
         }
         let Some(old) = self.latest.insert(id.clone(), new.clone()) else { return true };
         if new.producer == old.producer && new.producer_epoch < old.producer_epoch {

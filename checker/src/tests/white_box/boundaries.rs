@@ -256,6 +256,19 @@ fn reported_in(coordinator_epoch: i32, report: Event) -> Event {
 }
 
 #[test]
+fn a_paused_coordinator_may_report_late_only_what_its_successor_loaded() {
+    use TransactionState::{CompleteAbort, CompleteCommit, Ongoing, PrepareAbort, PrepareCommit};
+    let report = |state: TransactionState| transaction("refund", 60, 0, state, &[]);
+    let mut story = vec![report(Ongoing), report(PrepareCommit)];
+    story.push(Says(3, 0, coordinates(CoordinatorKind::Transaction, 7)));
+    story.extend([CompleteCommit, Ongoing, PrepareCommit].map(|state| reported_in(7, report(state))));
+    let with = |late| after(&[&story[..], &[report(late)]].concat());
+    assert_eq!(with(CompleteCommit), Vec::<String>::new());
+    assert_eq!(with(CompleteAbort), ["producer-epochs", "transaction-state"]);
+    assert_eq!(with(PrepareAbort), ["producer-epochs", "transaction-state"]);
+}
+
+#[test]
 fn the_states_of_transactions_follow_kafkas_rules() {
     use TransactionState::{
         CompleteAbort, CompleteCommit, Dead, Empty, Ongoing, PrepareAbort, PrepareCommit, PrepareEpochFence,
