@@ -182,6 +182,7 @@ const CATALOG: &[(&str, &str)] = embedded![
     "regressions/long-transaction-timeout",
     "regressions/nearby-replica-without-record",
     "regressions/offset-of-replaced-topic",
+    "regressions/offsets-held-by-former-member",
     "regressions/one-account-left",
     "regressions/one-power-loss",
     "regressions/only-member-never-returns",

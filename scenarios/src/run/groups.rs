@@ -5,7 +5,7 @@ use super::time_limits;
 use super::wait::Wait;
 use crate::cluster::members::planned;
 use crate::recorder::moment;
-use broker_client::{Admin, GroupDescription};
+use broker_client::{Admin, ClientError, GroupDescription};
 use broker_types::observation::GroupState;
 use broker_types::{ErrorCode, GroupId, Offset, TopicIdPartition, TopicPartition};
 use checker::{Awaited, Canary, GroupEnd, SessionId};
@@ -206,8 +206,14 @@ impl Group<'_> {
     async fn read_everything(&self, patience: Duration) -> Vec<Canary> {
         let world = &self.setup.cluster.world;
         let mut wait = Wait::new(world.now(), patience);
+        let transactions_end = world.now() + time_limits::open_transactions(&self.setup.scenario);
         loop {
             let committed = self.committed().await;
+            // KIP-447: the transaction of a member that has left holds back its offsets until it times out.
+            let is_held_back = committed.as_ref().is_err_and(|error| error.code == ErrorCode::UnstableOffsetCommit);
+            if is_held_back && world.now() < transactions_end {
+                wait.deadline = world.now() + patience;
+            }
             let mut canaries = Vec::new();
             for (name, id) in &self.partitions {
                 let position = committed.as_ref().map(|all| all.get(name).copied().unwrap_or(Offset::ZERO));
@@ -224,7 +230,7 @@ impl Group<'_> {
         }
     }
 
-    fn has_read(&self, name: &TopicPartition, id: TopicIdPartition, position: Result<Offset, &String>) -> Canary {
+    fn has_read(&self, name: &TopicPartition, id: TopicIdPartition, position: Result<Offset, &ClientError>) -> Canary {
         let shared = &self.setup.scene.shared;
         let end = shared.view(|view| {
             let state = view.partitions.get(&id)?;
@@ -248,12 +254,11 @@ impl Group<'_> {
     }
 
     /// Reads the committed offsets, and adds them to the history.
-    async fn committed(&self) -> Result<BTreeMap<TopicPartition, Offset>, String> {
+    async fn committed(&self) -> Result<BTreeMap<TopicPartition, Offset>, ClientError> {
         let (world, recorder) = (&self.setup.cluster.world, &self.setup.scene.recorder);
         let partitions: Vec<TopicPartition> = self.partitions.keys().cloned().collect();
         let invoked = moment(world.now());
-        let found = self.admin.committed_offsets(&self.id, Some(&partitions), true).await;
-        let found = found.map_err(|error| error.to_string())?;
+        let found = self.admin.committed_offsets(&self.id, Some(&partitions), true).await?;
         recorder.found_offsets(self.session, invoked, moment(world.now()), &found);
         let offsets = found.offsets.into_iter();
         Ok(offsets.filter_map(|(owned, committed)| Some((owned.partition, committed?.offset))).collect())
