@@ -288,13 +288,14 @@ impl ReplicaSet {
         }
     }
 
-    /// `node`, as leader, proposed `isr`. Returns the replicas that would join.
+    /// `node`, as leader, proposed `isr`. Returns the replicas that would join, unless it only repeats a proposal without an answer.
     pub(crate) fn isr_proposed(&mut self, node: NodeId, isr: &[NodeId]) -> Vec<NodeId> {
         let Some(leader) = self.leaders.iter_mut().find(|leader| leader.node == node) else {
             return Vec::new();
         };
-        leader.joining = isr.iter().filter(|member| !leader.isr.contains(member)).copied().collect();
-        leader.joining.clone()
+        let joining = isr.iter().filter(|member| !leader.isr.contains(member)).copied().collect();
+        let before = std::mem::replace(&mut leader.joining, joining);
+        leader.joining.iter().filter(|member| !before.contains(member)).copied().collect()
     }
 
     /// The process of `node` ended.
