@@ -62,6 +62,8 @@ pub(crate) struct Surroundings {
     active_controller: Option<NodeId>,
     /// The active controller has been down since it last committed a change of a partition.
     may_elect: bool,
+    /// The nodes that have followed any controller, and whether they have found the active one.
+    followers: BTreeMap<NodeId, bool>,
 }
 
 impl Surroundings {
@@ -83,7 +85,18 @@ impl Surroundings {
     /// A node became the leader of the quorum.
     pub(crate) fn controller_elected(&mut self, at: SimTime, node: NodeId) {
         (self.active_controller, self.may_elect) = (Some(node), false);
+        self.followers.iter_mut().for_each(|(follower, has_found)| *has_found = *follower == node);
         self.disturbed(at);
+    }
+
+    /// `node` follows `leader` in the quorum.
+    pub(crate) fn controller_found(&mut self, node: NodeId, leader: NodeId) {
+        self.followers.insert(node, self.active_controller.is_none_or(|active| active == leader));
+    }
+
+    /// Whether `node` has not found the controller since its election.
+    pub(crate) fn is_searching(&self, node: NodeId) -> bool {
+        self.followers.get(&node) == Some(&false)
     }
 
     /// The controller committed a change of a partition.

@@ -224,6 +224,13 @@ impl WhiteBox {
             }
             Observation::QuorumFollower(QuorumFollower { epoch, leader }) => {
                 self.quorum.has_leader(source, out, *epoch, *leader);
+                if self.surroundings.is_searching(node) {
+                    for set in &mut partitions.sets {
+                        set.check_progress(&self.ctx, &self.surroundings, at, out);
+                        set.found_controller(node, at);
+                    }
+                }
+                self.surroundings.controller_found(node, *leader);
                 let partition = TopicIdPartition::METADATA;
                 let fact = BecameFollower { partition, leader_epoch: *epoch, leader: Some(*leader) };
                 partitions.get(partition).became_follower(source, &fact);

@@ -70,6 +70,13 @@ impl ReplicaSet {
         }
     }
 
+    /// `node` has found a new controller. If it leads, it could not learn its registration earlier.
+    pub(crate) fn found_controller(&mut self, node: NodeId, at: SimTime) {
+        if self.is_registered_leader(node) && !self.knows_registration(node) {
+            self.progress.registered = at;
+        }
+    }
+
     /// How long `leader` may take to commit a record: see [`Surroundings::patience`].
     fn patience(&self, ctx: &Context, around: &Surroundings, leader: NodeId) -> Option<(Duration, bool)> {
         let Progress { leader_epoch, isr, replicas, .. } = &self.progress;
@@ -87,7 +94,8 @@ impl ReplicaSet {
         let can_follow = |node: NodeId| follows(node) || around.gets_metadata(ctx, node);
         let usual = around.patience(ctx, ctx.strictest_rules(self.id, leader), leader, isr, replicas, can_follow)?;
         // The controller stopped before they had fetched the registration. Its successor has as long as for a silent broker.
-        if around.may_elect() && !(self.knows_registration(leader) && isr.iter().copied().all(follows)) {
+        let lacks_controller = around.may_elect() || isr.iter().any(|node| around.is_searching(*node));
+        if lacks_controller && !(self.knows_registration(leader) && isr.iter().copied().all(follows)) {
             return Some((usual.0.max(ctx.patience?.fencing), false));
         }
         Some(usual)

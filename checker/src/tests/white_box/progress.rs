@@ -317,3 +317,37 @@ fn a_leader_learns_its_isr_from_the_next_controller_if_the_active_one_stops() {
     };
     assert_eq!([late(101, 8), late(101, 11), late(102, 8)], [false, true, true]);
 }
+
+#[test]
+fn a_leader_may_repeat_an_unanswered_proposal_although_its_replica_has_lost_records_since() {
+    let fails = |was_answered| {
+        let mut cluster = Cluster::new(ctx());
+        cluster.says(1, 1, appended(data(), 0, 0, 20, Leader));
+        cluster.says(1, 2, appended(data(), 0, 0, 20, Follower));
+        cluster.says(1, 1, leads(1, 1, &[1, 3]));
+        cluster.says(2, 1, proposes(1, 1, &[1, 2, 3]));
+        cluster.0.node_lost(NodeId(2), SimTime(2_500_000_000), crate::LossKind::DiskWipe);
+        cluster.says(3, 2, loaded(0));
+        if was_answered {
+            cluster.says(3, 1, isr_committed(1, &[1, 3]));
+        }
+        cluster.says(4, 1, proposes(1, 1, &[1, 2, 3]));
+        cluster.fired().contains(&"isr-complete".to_owned())
+    };
+    assert_eq!([false, true].map(fails), [false, true]);
+}
+
+#[test]
+fn a_leader_learns_its_isr_only_when_it_has_found_the_new_controller() {
+    let late = |found: u64, seconds: u64| {
+        let mut cluster = Cluster::new(ctx());
+        cluster.says(1, 1, names(1, 101));
+        cluster.says(20, 102, wins(2, 0));
+        cluster.says(20, 102, changed(Some(1), 0, 1, &[1, 2]));
+        cluster.says(20, 1, appended(data(), 0, 0, 20, Leader));
+        cluster.says(20 + found, 1, names(2, 102));
+        cluster.says(20 + seconds, 1, appended(data(), 1, 0, 21, Leader));
+        cluster.fired().contains(&"commit-progress".to_owned())
+    };
+    assert_eq!([late(7, 8), late(1, 8), late(11, 12)], [false, true, true]);
+}
