@@ -44,7 +44,7 @@ pub(crate) fn check(index: &Index<'_>, ctx: &Context) -> CheckResult {
     if sum != i128::from(total) {
         let lost = partitions.iter().find_map(|partition| excuse(ctx, *partition, Acks::All, SimTime(0)));
         let reason = lost.or_else(|| ctx.late_end()).or_else(|| explained(index, ctx, &readable));
-        let reason = reason.or_else(|| never_opened(index, ctx, &accounts, i128::from(total) - sum));
+        let reason = reason.or_else(|| never_opened(index, ctx, &accounts, total.into(), sum));
         result.find(CONSERVATION, ctx, reason, None, || {
             let what = format!("the sum of {} accounts is {sum} in the end; it must be {total}", accounts.len());
             let missing = missing(index, &accounts);
@@ -79,12 +79,13 @@ fn explained(index: &Index<'_>, ctx: &Context, readable: &BTreeSet<u32>) -> Opti
     reasons?.first().copied()
 }
 
-/// Why exactly the accounts are `lacking` that were never opened: their client cannot read past a transaction that hangs.
+/// Why `sum` lacks exactly the accounts that were never opened: their clients cannot read past a transaction that hangs.
 fn never_opened(
     index: &Index<'_>,
     ctx: &Context,
     accounts: &BTreeMap<Account, (i64, u32)>,
-    lacking: i128,
+    total: i128,
+    sum: i128,
 ) -> Option<Reason> {
     let mut unopened = BTreeMap::new();
     for at in &index.balances {
@@ -96,7 +97,10 @@ fn never_opened(
         }
     }
     let reason = unopened.keys().find_map(|(partition, _)| index.behind_hanging(ctx, *partition, Offset(i64::MAX)));
-    reason.filter(|_| unopened.values().sum::<i128>() == lacking)
+    // All accounts open with the same balance, also those whose client never got as far as sending it.
+    let opening = *unopened.values().next().filter(|opening| **opening > 0)?;
+    let known = (accounts.len() + unopened.len()) as i128;
+    reason.filter(|_| sum == accounts.len() as i128 * opening && total % opening == 0 && known * opening <= total)
 }
 
 /// The last committed record of each account, unless it is the one that was read.

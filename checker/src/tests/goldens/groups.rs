@@ -367,6 +367,7 @@ fn an_account_may_stay_unopened_only_behind_a_lost_marker() {
             .contains(&"conservation")
     };
     assert_eq!([fails(300, 2, 6), fails(301, 2, 6), fails(300, 1, 6), fails(300, 2, 8)], [false, true, true, true]);
+    assert!(!fails(500, 2, 6), "other clients wait there too, before their first send");
 }
 
 #[test]
