@@ -23,7 +23,7 @@ const SNAPSHOT_VERSION: i16 = 1;
 /// Reads the replica in `folder`, whose path ends with a slash.
 pub(super) fn read_replica(disk: &DiskSnapshot, folder: &str, node: NodeId, high_watermark: Offset) -> ReplicaEnd {
     let mut batches: Vec<BatchEnd> = Vec::new();
-    let mut segments = Vec::new();
+    let mut segments: Vec<SegmentEnd> = Vec::new();
     let mut hash = xxhash_rust::xxh3::Xxh3::new();
     let mut damage = None;
     for base in named(disk, folder, ".log") {
@@ -48,10 +48,14 @@ pub(super) fn read_replica(disk: &DiskSnapshot, folder: &str, node: NodeId, high
     if let Some(Err(line)) = &epoch_starts {
         damage.get_or_insert(format!("leader-epoch-checkpoint has an invalid line: '{line}'"));
     }
+    // An empty segment has its offset only in its name.
+    let bases = || segments.iter().map(|segment| segment.base);
+    let log_start = batches.first().map(|batch| batch.base).or(bases().next()).unwrap_or_default();
+    let log_end = batches.last().map(|batch| batch.last + 1).max(bases().next_back()).unwrap_or_default();
     ReplicaEnd {
         node,
-        log_start: batches.first().map(|batch| batch.base).unwrap_or_default(),
-        log_end: batches.last().map_or(Offset::ZERO, |batch| batch.last + 1),
+        log_start,
+        log_end,
         high_watermark,
         file_digest: Some(hash.digest128()),
         damage,
