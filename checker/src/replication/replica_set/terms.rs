@@ -19,6 +19,8 @@ struct Term {
     has_lost_power: bool,
     /// Its log, with everything that it appended.
     log: Runs,
+    /// The offsets below the start of that log, as the leaders before it had them.
+    deleted: Runs,
     /// Where its epoch starts.
     start: Offset,
     high_watermark: Offset,
@@ -43,7 +45,16 @@ pub(crate) struct Terms {
 
 impl Term {
     fn has(&self, batch: &Appended) -> bool {
-        batch.base < self.log.end() && self.log.epoch_at(batch.base).is_none_or(|epoch| epoch == batch.leader_epoch)
+        let epoch = self.log.epoch_at(batch.base).or_else(|| self.deleted.epoch_at(batch.base));
+        batch.base < self.log.end() && epoch.is_none_or(|epoch| epoch == batch.leader_epoch)
+    }
+
+    /// The offsets below `end`, with the deleted ones.
+    fn below(&self, end: Offset) -> Runs {
+        let mut runs = Runs::default();
+        runs.extend_from(&self.deleted, end.min(self.deleted.end()));
+        runs.extend_from(&self.log, end);
+        runs
     }
 }
 
@@ -61,7 +72,9 @@ impl Terms {
     pub(super) fn began(&mut self, source: Source<'_>, epoch: LeaderEpoch, log: &Runs) {
         let (node, began, start) = (source.node, source.at, log.end());
         let recovered = if start == Offset::ZERO { began } else { NEVER };
+        let former = self.terms.range(..epoch).next_back();
         let term = Term {
+            deleted: former.map(|(_, former)| former.below(log.start())).unwrap_or_default(),
             node,
             began,
             ended: NEVER,
@@ -244,5 +257,34 @@ impl Terms {
             }
             earlier.push(written);
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_leader_knows_the_epochs_of_records_that_were_deleted_before_its_term() {
+        let term = |log, deleted| Term {
+            node: NodeId(1),
+            began: SimTime(0),
+            ended: NEVER,
+            has_lost_power: false,
+            log,
+            deleted,
+            start: Offset::ZERO,
+            high_watermark: Offset::ZERO,
+            recovered: NEVER,
+        };
+        let (mut whole, mut trimmed) = (Runs::default(), Runs::default());
+        whole.extend(Offset(9), Some(LeaderEpoch(0)));
+        whole.extend(Offset(20), Some(LeaderEpoch(3)));
+        trimmed.reset(Offset(15));
+        trimmed.extend(Offset(30), Some(LeaderEpoch(3)));
+        let second = term(trimmed, term(whole, Runs::default()).below(Offset(15)));
+        let third = second.below(Offset(25));
+        let epochs = [8, 12, 24, 25].map(|offset| third.epoch_at(Offset(offset)).map(|epoch| epoch.0));
+        assert_eq!(epochs, [Some(0), Some(3), Some(3), None]);
     }
 }
