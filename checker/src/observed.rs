@@ -243,7 +243,10 @@ impl WhiteBox {
             Observation::CoordinatorLoaded(fact) => {
                 self.groups.coordinator_loaded(source, out, fact);
                 let groups = self.coordinator_losses.groups_in((fact.kind, fact.partition));
-                let deleted = groups.filter(|group| self.groups.reloaded(group, fact.leader_epoch));
+                let home = (Some(fact.kind), fact.partition);
+                let set = partitions.sets.iter().find(|set| (set.coordinator, set.id().partition) == home);
+                let has_committed = |epochs| set.is_some_and(|set| set.has_committed_in(epochs));
+                let deleted = groups.filter(|group| self.groups.reloaded(group, fact.leader_epoch, has_committed));
                 for group in deleted.cloned().collect::<Vec<_>>() {
                     self.coordinator_losses.emptied(at, &group);
                     self.ctx.deleted_groups.push((group.as_str().to_owned(), at));

@@ -18,6 +18,7 @@ use broker_types::observation::{
 };
 use broker_types::{CoordinatorKind, GroupId, GroupState, LeaderEpoch, MemberId, NodeId, TopicIdPartition};
 use std::collections::BTreeMap;
+use std::ops::Range;
 
 #[derive(Clone, Debug, Default)]
 struct Group {
@@ -34,6 +35,8 @@ struct Group {
     deletions: u32,
     /// A coordinator loaded its partition in this epoch after such a deletion. Earlier ones report about a former group.
     known_since: LeaderEpoch,
+    /// That coordinator may have lacked the deletion. Until it commits a record, an eligible replica can bring it back.
+    may_be_deleted: bool,
 }
 
 /// The member that may read a partition.
@@ -65,9 +68,19 @@ impl Groups {
     }
 
     /// A coordinator has loaded the partition of a group. Returns whether that can include a deletion that was not reported.
-    pub(crate) fn reloaded(&mut self, group: &GroupId, epoch: LeaderEpoch) -> bool {
-        let Some(group) = self.groups.get_mut(group).filter(|group| group.deletions > 0) else { return false };
-        *group = Group { known_since: epoch, ..Group::default() };
+    /// `has_committed` says whether a record of these leader epochs is committed in that partition.
+    pub(crate) fn reloaded(
+        &mut self,
+        group: &GroupId,
+        epoch: LeaderEpoch,
+        has_committed: impl Fn(Range<LeaderEpoch>) -> bool,
+    ) -> bool {
+        let Some(group) = self.groups.get_mut(group) else { return false };
+        group.may_be_deleted &= !has_committed(group.known_since..epoch);
+        if group.deletions == 0 && !group.may_be_deleted {
+            return false;
+        }
+        *group = Group { known_since: epoch, may_be_deleted: true, ..Group::default() };
         true
     }
 
@@ -323,5 +336,21 @@ impl Group {
         violation(source, out, COMMIT_FENCING, &fact.group, || {
             format!("an offset of {} was committed by {wrong}", source.partition(fact.partition))
         });
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_deletion_can_return_until_a_later_coordinator_commits_a_record() {
+        let may_return = |committed: i32| {
+            let (mut groups, name) = (Groups::default(), GroupId::from("g"));
+            groups.deleting(&name);
+            assert!(groups.reloaded(&name, LeaderEpoch(5), |_| false));
+            groups.reloaded(&name, LeaderEpoch(7), |epochs| epochs.contains(&LeaderEpoch(committed)))
+        };
+        assert_eq!([2, 5, 6, 7].map(may_return), [true, false, false, true]);
     }
 }

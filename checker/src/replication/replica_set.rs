@@ -356,6 +356,11 @@ impl ReplicaSet {
         self.excuse().is_none().then_some(&self.committed)
     }
 
+    /// Whether a record of one of these epochs is committed.
+    pub(crate) fn has_committed_in(&self, epochs: std::ops::Range<LeaderEpoch>) -> bool {
+        self.committed.end_below(epochs.start) < self.committed.end_below(epochs.end)
+    }
+
     /// Why the elected leader, which has not started yet, may lack committed records.
     fn excuse(&self) -> Option<Reason> {
         const ANY: LeaderEpoch = LeaderEpoch(i32::MAX);
