@@ -88,6 +88,8 @@ pub struct View {
     pub(super) awaited: Events,
     /// The newest producer id of each transactional id.
     producers: BTreeMap<TransactionalId, ProducerId>,
+    /// The partitions of each transaction that has not ended.
+    open_transactions: BTreeMap<TransactionalId, Box<[TopicIdPartition]>>,
     /// Events for the timeline, in order of time.
     pub events: Vec<Event>,
     /// The number of events that were not kept.
@@ -364,7 +366,17 @@ impl View {
         }
     }
 
+    pub(crate) fn has_open_transaction(&self, partition: TopicIdPartition) -> bool {
+        self.open_transactions.values().any(|partitions| partitions.contains(&partition))
+    }
+
     fn transaction_changed(&mut self, changed: &TransactionChanged) {
+        match changed.state {
+            TransactionState::Ongoing => {
+                self.open_transactions.insert(changed.transactional_id.clone(), changed.partitions.clone());
+            }
+            _ => drop(self.open_transactions.remove(&changed.transactional_id)),
+        }
         match changed.state {
             TransactionState::CompleteCommit => self.mark(Mark::TransactionCommitted),
             TransactionState::CompleteAbort => self.mark(Mark::TransactionAborted),

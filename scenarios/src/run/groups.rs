@@ -210,18 +210,20 @@ impl Group<'_> {
         loop {
             let committed = self.committed().await;
             // KIP-447: the transaction of a member that has left holds back its offsets until it times out.
-            let is_held_back = committed.as_ref().is_err_and(|error| error.code == ErrorCode::UnstableOffsetCommit);
-            if is_held_back && world.now() < transactions_end {
-                wait.deadline = world.now() + patience;
-            }
+            let mut is_held_back = committed.as_ref().is_err_and(|error| error.code == ErrorCode::UnstableOffsetCommit);
             let mut canaries = Vec::new();
             for (name, id) in &self.partitions {
                 let position = committed.as_ref().map(|all| all.get(name).copied().unwrap_or(Offset::ZERO));
                 let canary = self.has_read(name, *id, position);
                 if let (Ok(position), Some(_)) = (position, &canary.error) {
                     wait.observe(world.now(), id, position);
+                    // With read_committed, the members stop before the records of an open transaction.
+                    is_held_back |= self.setup.scene.shared.view(|view| view.has_open_transaction(*id));
                 }
                 canaries.push(canary);
+            }
+            if is_held_back && world.now() < transactions_end {
+                wait.deadline = world.now() + patience;
             }
             if canaries.iter().all(|canary| canary.error.is_none()) || world.now() >= wait.deadline {
                 return canaries;
