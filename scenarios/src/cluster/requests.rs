@@ -110,6 +110,14 @@ impl RequestFaults {
         faults.iter().filter(is_active).flat_map(|fault| fault.servers.clone()).collect()
     }
 
+    /// How long ago the last delayed request of one of these APIs arrived.
+    pub(crate) fn since_late_arrival(&self, now: SimTime, api_keys: &[i16]) -> Option<Duration> {
+        let faults = self.lock();
+        let late = faults.iter().filter(|fault| fault.message == Message::Request && api_keys.contains(&fault.api_key));
+        let arrivals = late.filter_map(|fault| Some(fault.hit_at? + fault.delay?));
+        arrivals.filter(|arrival| *arrival <= now).max().map(|arrival| now - arrival)
+    }
+
     pub fn get(&self, index: usize) -> RequestFault {
         self.lock()[index].clone()
     }

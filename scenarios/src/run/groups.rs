@@ -8,6 +8,7 @@ use crate::recorder::moment;
 use broker_client::{Admin, ClientError, GroupDescription};
 use broker_types::observation::GroupState;
 use broker_types::{ErrorCode, GroupId, Offset, TopicIdPartition, TopicPartition};
+use broker_wire::ApiKey;
 use checker::{Awaited, Canary, GroupEnd, SessionId};
 use reports::text::counted;
 use sim::SimTime;
@@ -22,6 +23,9 @@ const LEAVE: Duration = Duration::from_secs(5);
 
 /// For how many moves of coordinators the members wait before they leave.
 const COORDINATOR_MOVES: usize = 3;
+
+/// The requests that create a member.
+const JOINING: [i16; 2] = [ApiKey::JoinGroup as i16, ApiKey::ConsumerGroupHeartbeat as i16];
 
 /// What the groups of a run end with.
 #[derive(Default)]
@@ -72,7 +76,12 @@ pub(super) async fn finish(setup: &Setup) -> GroupResults {
     for group in &groups {
         // Static members do not leave: their sessions time out. All others have left by now.
         let limit = if group.has_static_members { limit } else { LEAVE };
-        let end = group.until(world.now() + limit, has_no_members).await;
+        let mut end = group.until(world.now() + limit, has_no_members).await;
+        for deadline in std::iter::from_fn(|| sessions_end(setup)).take(COORDINATOR_MOVES) {
+            if !end.as_ref().is_ok_and(has_no_members) {
+                end = group.until(deadline, has_no_members).await;
+            }
+        }
         let error = match end {
             Ok(end) if has_no_members(&end) => None,
             Ok(end) => Some(format!("it is {:?}", end.state)),
@@ -95,6 +104,17 @@ async fn wait_until_coordinators_are_found(setup: &Setup) {
     for rest in std::iter::from_fn(rest).take(COORDINATOR_MOVES) {
         setup.cluster.world.sleep(rest).await;
     }
+}
+
+/// When the sessions end of members that cannot leave: their coordinator has just moved, or a late request has just created them.
+fn sessions_end(setup: &Setup) -> Option<SimTime> {
+    let now = setup.cluster.world.now();
+    let session = setup.scenario.memberships().map(|(_, group)| group.session_timeout.0).max()?;
+    let moved = setup.scene.shared.view(|view| view.groups_loaded);
+    let moved = moved.map(|moved| Duration::from_nanos(setup.scene.now().0).saturating_sub(moved));
+    let joined = setup.cluster.requests.since_late_arrival(now, &JOINING);
+    let since = moved.into_iter().chain(joined).min()?;
+    Some(now + (session + LEAVE).checked_sub(since)?)
 }
 
 fn groups(setup: &Setup) -> Vec<Group<'_>> {
