@@ -178,6 +178,7 @@ const CATALOG: &[(&str, &str)] = embedded![
     "regressions/last-static-member-leaves",
     "regressions/last-subscriber-leaves",
     "regressions/late-fetch-response",
+    "regressions/late-registration",
     "regressions/leader-gone-for-good",
     "regressions/long-transaction-timeout",
     "regressions/nearby-replica-without-record",

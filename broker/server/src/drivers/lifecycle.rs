@@ -9,7 +9,7 @@ use super::replicas::Applied;
 use crate::node::Node;
 use crate::protocol::controller_api;
 use crate::race::{First, race};
-use broker_core::metadata::FEATURES;
+use broker_core::metadata::{BrokerRegistration, FEATURES};
 use broker_env::watch;
 use broker_types::{BrokerEpoch, DirectoryId, ErrorCode};
 use broker_wire::messages::convert::{text, to_broker_epoch, to_offset, to_uuid};
@@ -39,7 +39,7 @@ pub(crate) struct Standing {
 /// Registers, then keeps the session alive until the node stops.
 pub(crate) async fn run(node: Arc<Node>, standing: Standing, mut shutdown: oneshot::Receiver<ShutdownRequest>) {
     let mut channel = ControllerChannel::new(node.clone(), "broker-lifecycle");
-    let Some(epoch) = register(&node, &standing, &mut channel).await else { return };
+    let Some(mut epoch) = register(&node, &standing, &mut channel).await else { return };
     tracing::info!(broker_epoch = %epoch, "registered");
     standing.epoch.send(Some(epoch));
     let interval = node.config.settings.heartbeat_interval;
@@ -89,6 +89,9 @@ pub(crate) async fn run(node: Arc<Node>, standing: Standing, mut shutdown: onesh
                 let error = ErrorCode::from_code(body.error_code).unwrap_or(ErrorCode::UnknownServerError);
                 tracing::warn!(%error, "heartbeat refused");
                 pause = pause.min(Duration::from_millis(500));
+                if error == ErrorCode::StaleBrokerEpoch && stopping.is_none() {
+                    epoch = register_again(&node, &standing, &mut channel).await.unwrap_or(epoch);
+                }
             }
             let may_stop = body.error_code == 0 && body.should_shut_down;
             if let Some((done, patience)) = stopping.take() {
@@ -120,8 +123,24 @@ fn warn_of_replaced_minimum(node: &Node) {
     }
 }
 
-/// Sends registrations until one is accepted. After a restart they are refused while the old session lasts.
-async fn register(node: &Arc<Node>, standing: &Standing, channel: &mut ControllerChannel) -> Option<BrokerEpoch> {
+/// Tries once to take the registration back from a former process, whose request arrived late. That process is dead, because this
+/// one has the lock on its directories. A broker with other directories keeps its registration.
+async fn register_again(node: &Node, standing: &Standing, channel: &mut ControllerChannel) -> Option<BrokerEpoch> {
+    let is_former = |registration: &BrokerRegistration| {
+        registration.incarnation != node.incarnation && registration.log_dirs == standing.log_dirs
+    };
+    node.image().broker(node.config.node_id).filter(|registration| is_former(registration))?;
+    let request = registration(node, standing, None);
+    let deadline = node.env.mono() + node.config.settings.session_timeout;
+    let reply = channel.ask(controller_api::version(&request), &request, deadline).await?;
+    let Response::BrokerRegistration(body) = reply else { return None };
+    let epoch = (body.error_code == 0).then_some(BrokerEpoch(body.broker_epoch))?;
+    tracing::warn!(broker_epoch = %epoch, "registered again: a late request of a former process had replaced this one");
+    standing.epoch.send(Some(epoch));
+    Some(epoch)
+}
+
+fn registration(node: &Node, standing: &Standing, previous_epoch: Option<BrokerEpoch>) -> Request {
     let bound = node.bound.lock().expect("never held across a panic").clone();
     let listeners = node.config.advertised_listeners.iter().map(|endpoint| {
         let port = if endpoint.port == 0 { bound.get(&endpoint.name).copied().unwrap_or(0) } else { endpoint.port };
@@ -146,8 +165,13 @@ async fn register(node: &Arc<Node>, standing: &Standing, channel: &mut Controlle
         .with_features(features.collect())
         .with_rack(node.config.rack.as_deref().map(text))
         .with_log_dirs(standing.log_dirs.iter().map(|id| to_uuid(*id)).collect())
-        .with_previous_broker_epoch(to_broker_epoch(standing.previous_epoch));
-    let request = Request::BrokerRegistration(body);
+        .with_previous_broker_epoch(to_broker_epoch(previous_epoch));
+    Request::BrokerRegistration(body)
+}
+
+/// Sends registrations until one is accepted. After a restart they are refused while the old session lasts.
+async fn register(node: &Arc<Node>, standing: &Standing, channel: &mut ControllerChannel) -> Option<BrokerEpoch> {
+    let request = registration(node, standing, standing.previous_epoch);
     let mut backoff = Backoff::new(Duration::from_millis(50), Duration::from_millis(500));
     loop {
         let deadline = node.env.mono() + Duration::from_secs(60);
