@@ -160,12 +160,16 @@ impl Surroundings {
         times.max().map(Duration::from_nanos)
     }
 
-    /// Whether a node gets new records of the metadata log: most controllers work, and the node is connected to them.
+    /// Whether a node gets new records of the metadata log: most controllers work, and the node is connected to them. A voter
+    /// replays only what it has synced.
     pub(crate) fn gets_metadata(&self, ctx: &Context, node: NodeId) -> bool {
         let now = self.conditions();
         let works = |voter: &&NodeId| now.can_write(**voter, true);
         let mut working = ctx.voters.iter().filter(works);
-        working.clone().count() * 2 > ctx.voters.len() && working.all(|voter| now.are_connected(node, *voter))
+        let waits_for_sync = ctx.voters.contains(&node) && now.without_syncs.contains(&node);
+        working.clone().count() * 2 > ctx.voters.len()
+            && working.all(|voter| now.are_connected(node, *voter))
+            && !waits_for_sync
     }
 
     /// How long a leader may take to commit a record, and whether all replicas work for which it may wait. `None` if it may

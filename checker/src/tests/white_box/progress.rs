@@ -351,3 +351,17 @@ fn a_leader_learns_its_isr_only_when_it_has_found_the_new_controller() {
     };
     assert_eq!([late(7, 8), late(1, 8), late(11, 12)], [false, true, true]);
 }
+
+#[test]
+fn a_follower_that_is_a_voter_learns_its_leader_only_when_its_disk_syncs() {
+    let is_late = |voters: &[i32]| {
+        let mut cluster = Cluster::new(Context { voters: nodes(voters).into_iter().collect(), ..ctx() });
+        cluster.conditions(10, &Conditions { without_syncs: some(&[2]), ..Conditions::default() });
+        cluster.says(20, 101, changed(Some(1), 1, 1, &[1, 2]));
+        cluster.says(20, 1, leads(1, 0, &[1, 2]));
+        cluster.says(20, 1, appended(data(), 0, 1, 20, Leader));
+        cluster.says(40, 1, appended(data(), 1, 1, 21, Leader));
+        cluster.fired().contains(&"commit-progress".to_owned())
+    };
+    assert_eq!([is_late(&[101, 102, 2]), is_late(&[101, 102, 103])], [false, true]);
+}
