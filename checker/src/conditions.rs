@@ -58,7 +58,8 @@ pub(crate) struct Surroundings {
     past: VecDeque<Period>,
     /// When each pair of nodes was cut off from each other.
     cut_at: BTreeMap<(NodeId, NodeId), SimTime>,
-    fenced: BTreeSet<NodeId>,
+    /// Since when each broker is fenced.
+    fenced: BTreeMap<NodeId, SimTime>,
     active_controller: Option<NodeId>,
     /// The active controller has been down since it last committed a change of a partition.
     may_elect: bool,
@@ -111,8 +112,12 @@ impl Surroundings {
 
     /// The controller fenced or unfenced a broker.
     pub(crate) fn fencing_changed(&mut self, at: SimTime, broker: NodeId, is_fenced: bool) {
-        let is_new = if is_fenced { self.fenced.insert(broker) } else { self.fenced.remove(&broker) };
-        if is_new {
+        if is_fenced != self.fenced.contains_key(&broker) {
+            if is_fenced {
+                self.fenced.insert(broker, at)
+            } else {
+                self.fenced.remove(&broker)
+            };
             self.disturbed(at);
         }
     }
@@ -120,7 +125,7 @@ impl Surroundings {
     /// The replicas for which a leader may wait: the ISR, and every other one that is not fenced. As in Kafka, a replica that
     /// has caught up counts even before the leader proposes to add it to the ISR.
     pub(crate) fn counted(&self, isr: &[NodeId], replicas: &[NodeId]) -> impl Iterator<Item = NodeId> {
-        let counts = |replica: &NodeId| isr.contains(replica) || !self.fenced.contains(replica);
+        let counts = |replica: &NodeId| isr.contains(replica) || !self.fenced.contains_key(replica);
         replicas.iter().copied().filter(counts)
     }
 
@@ -190,6 +195,12 @@ impl Surroundings {
         let working: Vec<NodeId> = isr.iter().copied().filter(works).collect();
         let min_isr = rules.effective_min_isr(replicas) as usize;
         if !working.contains(&leader) || working.len() < min_isr {
+            return None;
+        }
+        // A leader that was cut off from the controllers before they fenced a replica still counts it.
+        let cut_off =
+            ctx.voters.iter().filter_map(|voter| self.cut_at.get(&(leader.min(*voter), leader.max(*voter)))).min();
+        if cut_off.is_some_and(|since| replicas.iter().any(|replica| self.fenced.get(replica) > Some(since))) {
             return None;
         }
         let mut others = self.counted(isr, replicas).filter(|replica| !works(replica)).peekable();

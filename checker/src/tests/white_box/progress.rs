@@ -365,3 +365,25 @@ fn a_follower_that_is_a_voter_learns_its_leader_only_when_its_disk_syncs() {
     };
     assert_eq!([is_late(&[101, 102, 2]), is_late(&[101, 102, 103])], [false, true]);
 }
+
+#[test]
+fn a_leader_that_is_cut_off_does_not_know_who_was_fenced_since() {
+    let is_late = |cut_at: u64, fenced_at: u64| {
+        let mut cluster = Cluster::new(ctx());
+        cluster.says(10, 101, changed(Some(1), 1, 1, &[1, 2]));
+        cluster.says(10, 1, leads(1, 0, &[1, 2]));
+        cluster.says(10, 2, follows(1, 1));
+        for now in 11..=12 {
+            if now == cut_at {
+                cluster.conditions(now, &cut(&[(1, 101)]));
+            }
+            if now == fenced_at {
+                cluster.says(now, 101, fenced(3, 3));
+            }
+        }
+        cluster.says(20, 1, appended(data(), 0, 1, 20, Leader));
+        cluster.says(28, 1, appended(data(), 1, 1, 21, Leader));
+        cluster.fired().contains(&"commit-progress".to_owned())
+    };
+    assert_eq!([is_late(11, 12), is_late(12, 11)], [false, true]);
+}
