@@ -17,6 +17,8 @@ pub struct Conditions {
     pub without_syncs: BTreeSet<NodeId>,
     /// Pairs of nodes between which packets are late or lost, the lower id first.
     pub cut: BTreeSet<(NodeId, NodeId)>,
+    /// Those of them between which some packets still arrive.
+    pub leaky: BTreeSet<(NodeId, NodeId)>,
 }
 
 impl Conditions {
@@ -212,8 +214,8 @@ impl Surroundings {
         if !voters.iter().chain(&working).all(|node| self.gets_metadata(ctx, *node)) {
             return None;
         }
-        let is_silent =
-            |node: NodeId| now.down.contains(&node) || !voters.iter().any(|voter| now.are_connected(node, *voter));
+        let reaches = |a: NodeId, b: NodeId| now.are_connected(a, b) || now.leaky.contains(&(a.min(b), a.max(b)));
+        let is_silent = |node: NodeId| now.down.contains(&node) || !voters.iter().any(|voter| reaches(node, *voter));
         Some((if others.all(is_silent) { patience.fencing } else { patience.lag }, false))
     }
 }

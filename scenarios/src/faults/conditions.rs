@@ -19,6 +19,8 @@ pub(super) struct CutLinks {
     /// The faults, the silent hosts and the number of clients.
     causes: (Vec<NetworkFault>, Vec<HostId>, usize),
     links: BTreeSet<(NodeId, NodeId)>,
+    /// Those of them that are only slow or lose some packets.
+    leaky: BTreeSet<(NodeId, NodeId)>,
 }
 
 impl Faults<'_> {
@@ -78,9 +80,15 @@ impl Faults<'_> {
         silent.extend(nodes.values().copied().filter(|host| world.state(*host) == ProcessState::PowerLost));
         let causes = (network, silent, self.clients.len());
         if causes != self.cut.causes {
-            self.cut = CutLinks { links: self.cut_links(&causes.0, &causes.1), causes };
+            let mut severing = causes.0.clone();
+            severing.retain(|fault| {
+                use NetworkFault::{Bridge, Isolate, OneWay, Partition};
+                matches!(fault, Partition { .. } | OneWay { .. } | Bridge { .. } | Isolate { .. })
+            });
+            let links = self.cut_links(&causes.0, &causes.1);
+            self.cut = CutLinks { leaky: &links - &self.cut_links(&severing, &[]), links, causes };
         }
-        Conditions { cut: self.cut.links.clone(), ..conditions }
+        Conditions { cut: self.cut.links.clone(), leaky: self.cut.leaky.clone(), ..conditions }
     }
 
     fn cut_links(&self, network: &[NetworkFault], silent: &[HostId]) -> BTreeSet<(NodeId, NodeId)> {

@@ -67,6 +67,11 @@ fn the_limit_depends_on_what_still_works() {
         ("a follower is down, and must be fenced", down(&[3]), Some(10)),
         ("a follower is cut off from all nodes", cut(&[(1, 3), (2, 3), (3, 101), (3, 102), (3, 103)]), Some(10)),
         ("a follower is cut off from the leader, but has a session", cut(&[(1, 3)]), Some(30)),
+        (
+            "a follower loses packets, but its heartbeats may arrive",
+            Conditions { leaky: cut(&[(3, 101)]).cut, ..cut(&[(1, 3), (2, 3), (3, 101), (3, 102), (3, 103)]) },
+            Some(30),
+        ),
         ("a follower has no disk", Conditions { without_disk: some(&[3]), ..Conditions::default() }, Some(30)),
         ("a disk does not sync", Conditions { without_syncs: some(&[1]), ..Conditions::default() }, Some(5)),
         ("the leader is down", down(&[1]), None),
