@@ -137,7 +137,9 @@ impl Proposals {
             let Some(log) = set.log_of(node) else { continue };
             out.opportunity(ISR_COMPLETE, 1);
             let lacks = (log.end() < committed.end()).then_some(log.end());
-            let differs = log.first_difference(committed, committed.start(), committed.end());
+            // A follower cannot find where it diverged below its leader's log start, and gives up those records with its next fetch.
+            let start = committed.start().max(source.ctx.trimmed_below(set.id()));
+            let differs = log.first_difference(committed, start, committed.end());
             if let Some(offset) = lacks.into_iter().chain(differs).min() {
                 out.violation(ISR_COMPLETE, source, || {
                     let (partition, at) = (source.partition(set.id()), source.time());

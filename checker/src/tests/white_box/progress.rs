@@ -392,3 +392,23 @@ fn a_leader_that_is_cut_off_does_not_know_who_was_fenced_since() {
     };
     assert_eq!([is_late(11, 12), is_late(12, 11)], [false, true]);
 }
+
+#[test]
+fn a_replica_may_join_with_another_record_only_where_records_were_deleted() {
+    let fails = |deleted: i64| {
+        let mut cluster = Cluster::new(ctx());
+        for node in [1, 2] {
+            cluster.says(1, node, appended(data(), 0, 0, 20, if node == 1 { Leader } else { Follower }));
+        }
+        cluster.says(2, 101, changed(Some(3), 1, 1, &[3]));
+        cluster.says(2, 3, leads(1, 0, &[3]));
+        cluster.says(3, 3, appended(data(), 0, 1, 21, Leader));
+        cluster.says(3, 3, watermark(data(), 1, 1, 1, Leader));
+        let ctx = cluster.0.context_mut();
+        (ctx.deleted_below, ctx.log_starts) = ([(data(), Offset(deleted))].into(), [(data(), Offset(deleted))].into());
+        cluster.says(4, 3, proposes(1, 1, &[2, 3]));
+        cluster.says(4, 101, changed(Some(3), 1, 2, &[2, 3]));
+        cluster.fired().contains(&"isr-complete".to_owned())
+    };
+    assert_eq!([0, 1].map(fails), [true, false]);
+}
