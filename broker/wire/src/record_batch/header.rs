@@ -18,7 +18,7 @@ pub(super) const COMPRESSION: i16 = 0x07;
 pub(super) const LOG_APPEND_TIME: i16 = 0x08;
 pub(super) const TRANSACTIONAL: i16 = 0x10;
 pub(super) const CONTROL: i16 = 0x20;
-const DELETE_HORIZON: i16 = 0x40;
+pub(super) const DELETE_HORIZON: i16 = 0x40;
 
 /// The clock that set the records' timestamps.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]

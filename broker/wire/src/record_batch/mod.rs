@@ -1,6 +1,6 @@
 //! Record batches, format v2 (KIP-98), as opaque bytes.
 //!
-//! A broker checks a batch, assigns offsets, and passes the bytes on. It never decodes records to encode them again.
+//! A broker checks a batch, assigns offsets, and passes the bytes on. Only its log cleaner encodes records again.
 //! [`RecordBatch`] is such a checked batch. A log rewrites only the base offset and the leader epoch. Both are in the
 //! first 16 bytes, outside the CRC, so that [`RecordBatch::assign`] copies only these.
 //!
@@ -18,12 +18,14 @@ mod header;
 mod records;
 #[cfg(test)]
 mod tests;
+mod unpacked;
 
 pub use builder::RecordBatchBuilder;
 pub use compression::Compression;
 pub use error::BatchError;
 pub use header::{BatchHeader, HEADER_LEN, LOG_OVERHEAD, TimestampType};
 pub use records::{Record, RecordHeader, Records};
+pub use unpacked::{Unpacked, UnpackedRecord};
 
 use crate::records::control::ControlRecord;
 use broker_types::{BatchSummary, EndTransactionMarker, LeaderEpoch, Offset};

@@ -107,7 +107,7 @@ pub(super) fn walk(header: &BatchHeader, body: &[u8]) -> Result<i64, BatchError>
     }
 }
 
-fn check_delta(header: &BatchHeader, delta: i32, before: i32) -> Result<(), BatchError> {
+pub(super) fn check_delta(header: &BatchHeader, delta: i32, before: i32) -> Result<(), BatchError> {
     if delta <= before || delta > header.last_offset_delta {
         return Err(BatchError::BadOffsetDelta { delta, before, last_offset_delta: header.last_offset_delta });
     }
@@ -115,16 +115,18 @@ fn check_delta(header: &BatchHeader, delta: i32, before: i32) -> Result<(), Batc
 }
 
 /// The positions of a record's fields in the body.
-struct RawRecord {
-    timestamp_delta: i64,
-    offset_delta: i32,
-    key: Option<Range<usize>>,
-    value: Option<Range<usize>>,
+pub(super) struct RawRecord {
+    pub(super) timestamp_delta: i64,
+    pub(super) offset_delta: i32,
+    /// Where the length of the key begins.
+    pub(super) fields_from: usize,
+    pub(super) key: Option<Range<usize>>,
+    pub(super) value: Option<Range<usize>>,
     header_count: usize,
     headers: Range<usize>,
 }
 
-fn read_record(reader: &mut Reader<'_>) -> Result<RawRecord, BatchError> {
+pub(super) fn read_record(reader: &mut Reader<'_>) -> Result<RawRecord, BatchError> {
     let len = reader.length("record length")?.ok_or(BatchError::MalformedRecord("negative record length"))?;
     let end = reader.position + len;
     let mut record = Reader { bytes: &reader.bytes[..end], position: reader.position };
@@ -132,6 +134,7 @@ fn read_record(reader: &mut Reader<'_>) -> Result<RawRecord, BatchError> {
     let timestamp_delta = record.varint()?;
     let offset_delta =
         i32::try_from(record.varint()?).map_err(|_| BatchError::MalformedRecord("offset delta exceeds 32 bits"))?;
+    let fields_from = record.position;
     let key = record.nullable("key")?;
     let value = record.nullable("value")?;
     let header_count = usize::try_from(record.varint()?).map_err(|_| BatchError::MalformedRecord("header count"))?;
@@ -143,7 +146,7 @@ fn read_record(reader: &mut Reader<'_>) -> Result<RawRecord, BatchError> {
         return Err(BatchError::MalformedRecord("length exceeds its fields"));
     }
     reader.position = end;
-    Ok(RawRecord { timestamp_delta, offset_delta, key, value, header_count, headers: from..end })
+    Ok(RawRecord { timestamp_delta, offset_delta, fields_from, key, value, header_count, headers: from..end })
 }
 
 type HeaderRanges = (Range<usize>, Option<Range<usize>>);
@@ -153,9 +156,9 @@ fn read_header(record: &mut Reader<'_>) -> Result<HeaderRanges, BatchError> {
     Ok((key, record.nullable("header value")?))
 }
 
-struct Reader<'a> {
-    bytes: &'a [u8],
-    position: usize,
+pub(super) struct Reader<'a> {
+    pub(super) bytes: &'a [u8],
+    pub(super) position: usize,
 }
 
 impl Reader<'_> {
