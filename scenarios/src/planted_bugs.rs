@@ -210,6 +210,16 @@ leader refuse.",
         check: "quorum-roles",
     },
     PlantedBug {
+        bug: Bug::K07,
+        section: "metadata quorum",
+        title: "The metadata log is deleted beyond its last snapshot",
+        origin: "KAFKA-14238",
+        story: "Retention deletes segments of the metadata log that no snapshot covers. After a restart, the node cannot \
+rebuild the metadata. Correct: the log starts at or before the end of a snapshot.",
+        scenario: SWARM,
+        check: "quorum-snapshot",
+    },
+    PlantedBug {
         bug: Bug::L03,
         section: "logs",
         title: "A flush does not sync the directory",
@@ -647,6 +657,48 @@ partition and stayed open in the other. Correct: wait until the partition has a 
         check: "transaction-markers",
     },
     PlantedBug {
+        bug: Bug::X01,
+        section: "log cleanup",
+        title: "The log cleaner removes a record for a later one that is not committed",
+        origin: "KAFKA-13194",
+        story: "Without an open transaction, the cleaner takes every segment but the active one, also beyond the high \
+watermark. The later record can still be truncated, and its key then has no value. Correct: cleaning ends at the \
+last stable offset.",
+        scenario: SWARM,
+        check: "cleaned-range",
+    },
+    PlantedBug {
+        bug: Bug::X03,
+        section: "log cleanup",
+        title: "A cleaning that ends inside a segment loses aborted transactions",
+        origin: "KAFKA-13727",
+        story: "When its map is full, the cleaner copies the rest of the segment, but collects aborted transactions only \
+up to that point. The new index lacks the later ones, and consumers see their records. Correct: it collects them \
+for the whole segment.",
+        scenario: SWARM,
+        check: "aborted-transactions",
+    },
+    PlantedBug {
+        bug: Bug::X04,
+        section: "log cleanup",
+        title: "The log cleaner forgets open transactions between two groups of segments",
+        origin: "KAFKA-8351",
+        story: "A marker in the next group seems to end an empty transaction, and is removed while its records stay. \
+Correct: the cleaner keeps what it knows about transactions for the whole pass.",
+        scenario: SWARM,
+        check: "cleaned-records",
+    },
+    PlantedBug {
+        bug: Bug::X05,
+        section: "log cleanup",
+        title: "The age of a tombstone decides when it is removed",
+        origin: "KIP-534, KAFKA-4545",
+        story: "A tombstone that is older than delete.retention.ms goes in its first cleaning. A consumer that has just \
+read the value never sees the deletion. Correct: the time counts from that first cleaning.",
+        scenario: SWARM,
+        check: "cleaned-records",
+    },
+    PlantedBug {
         bug: Bug::Z01,
         section: "simple mistakes",
         title: "acks=all is answered when the leader has appended",
@@ -727,6 +779,55 @@ followers have fetched the record, the next coordinator does not know the offset
 Correct: the response waits until the high watermark has passed the record.",
         scenario: "acknowledged-commit",
         check: "lost-offset",
+    },
+    PlantedBug {
+        bug: Bug::Z13,
+        section: "simple mistakes",
+        title: "A snapshot of the metadata lacks the partition epochs",
+        origin: "no version of Kafka; a control: every testbed must find this one",
+        story: "A node that starts from the snapshot counts partition epochs from zero, and disagrees with the nodes \
+that replayed the log. Correct: a snapshot has everything that a replay gives.",
+        scenario: SWARM,
+        check: "quorum-snapshot",
+    },
+    PlantedBug {
+        bug: Bug::Z14,
+        section: "simple mistakes",
+        title: "A snapshot from the leader is loaded without removing the log before it",
+        origin: "no version of Kafka; a control: every testbed must find this one",
+        story: "The node appends the records after the snapshot to a log that ends earlier. Correct: the log starts \
+again at the end of the snapshot.",
+        scenario: SWARM,
+        check: "no-panic",
+    },
+    PlantedBug {
+        bug: Bug::Z15,
+        section: "simple mistakes",
+        title: "Retention deletes a segment when its first record is old enough",
+        origin: "no version of Kafka; a control: every testbed must find this one",
+        story: "The later records of the segment are deleted before their time. Correct: the newest record decides.",
+        scenario: SWARM,
+        check: "deleted-segments",
+    },
+    PlantedBug {
+        bug: Bug::Z16,
+        section: "simple mistakes",
+        title: "The log cleaner removes the last batches of a producer",
+        origin: "no version of Kafka; a control: every testbed must find this one",
+        story: "A replica that reads the cleaned log does not know the producer's sequence numbers, and cannot recognize \
+a retry. Correct: the headers of these batches stay.",
+        scenario: SWARM,
+        check: "cleaned-records",
+    },
+    PlantedBug {
+        bug: Bug::Z17,
+        section: "simple mistakes",
+        title: "A cleaned segment replaces the old ones before it is synced",
+        origin: "no version of Kafka; a control: every testbed must find this one",
+        story: "After a power loss, the new segment has its name, but not its records, and the old ones are gone. \
+Correct: it is synced before it is renamed.",
+        scenario: SWARM,
+        check: "log-readable",
     },
 ];
 

@@ -57,6 +57,8 @@ bugs! {
     K05,
     /// A voter starts an election without pre-votes (KIP-996).
     K06,
+    /// The metadata log is deleted beyond its last snapshot (KAFKA-14238).
+    K07,
     /// A flush does not sync the directory (KAFKA-3968).
     L03,
     /// A checkpoint is renamed before it is synced (KAFKA-1539).
@@ -135,6 +137,14 @@ bugs! {
     T28,
     /// A partition without a leader gets no marker (KAFKA-20734).
     T30,
+    /// The log cleaner removes a record for a later one that is not committed (KAFKA-13194).
+    X01,
+    /// A cleaning that ends inside a segment loses aborted transactions (KAFKA-13727).
+    X03,
+    /// The log cleaner forgets open transactions between two groups of segments (KAFKA-8351).
+    X04,
+    /// The age of a tombstone decides when it is removed, not its first cleaning (KIP-534).
+    X05,
     /// The leader acknowledges acks=all after its own append, before any follower has the record.
     Z01,
     /// Consumers can read up to the log end, beyond the high watermark.
@@ -149,6 +159,16 @@ bugs! {
     Z08,
     /// An offset commit is answered before it is replicated.
     Z12,
+    /// A snapshot of the metadata lacks the partition epochs.
+    Z13,
+    /// A snapshot from the leader is loaded without removing the log before it.
+    Z14,
+    /// Retention deletes a segment when its first record is old enough.
+    Z15,
+    /// The log cleaner removes the last batches of a producer.
+    Z16,
+    /// A cleaned segment replaces the old ones before it is synced.
+    Z17,
 }
 
 impl Bug {

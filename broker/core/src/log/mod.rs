@@ -4,11 +4,14 @@
 //! - [`LeaderEpochCache`]: which leader wrote which part (KIP-101, KIP-279, KIP-320)
 //! - [`ProducerState`]: the last batches of each idempotent producer (KIP-98, KIP-360)
 //!
-//! [`LogState`] contains the three, so that each append, truncation and restart changes them together.
+//! [`LogState`] contains the three, so that each append, truncation and restart changes them together. [`Retention`] and
+//! [`compaction`] decide which records are removed.
 
+pub mod compaction;
 mod leader_epoch_cache;
 mod offsets;
 mod producer_state;
+mod retention;
 mod state;
 
 pub use leader_epoch_cache::{EpochEntry, LeaderEpochCache};
@@ -16,4 +19,5 @@ pub use offsets::{Ends, LogOffsets, ReadLimit};
 pub use producer_state::{
     AppendOrigin, BatchRecord, ProducerEntry, ProducerSnapshotRow, ProducerState, SequenceCheck, WINDOW,
 };
+pub use retention::{Retention, SegmentFacts};
 pub use state::{LogState, RecoveredLog, Truncation};

@@ -265,6 +265,10 @@ impl ProducerState {
         self.producers.get(&id)
     }
 
+    pub(crate) fn entries(&self) -> impl Iterator<Item = (ProducerId, &ProducerEntry)> {
+        self.producers.iter().map(|(id, entry)| (*id, entry))
+    }
+
     #[must_use]
     pub fn len(&self) -> usize {
         self.producers.len()
