@@ -103,7 +103,7 @@ impl Rules {
             max_before: configs.number("message.timestamp.before.max.ms"),
             max_after: configs.number("message.timestamp.after.max.ms"),
             max_bytes: configs.number("max.message.bytes"),
-            needs_keys: configs.text("cleanup.policy").split(',').any(|policy| policy.trim() == "compact"),
+            needs_keys: configs.has_policy("compact"),
         }
     }
 

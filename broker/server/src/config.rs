@@ -335,6 +335,26 @@ keys! {
         ["disabled", "downgrade", "upgrade", "bidirectional"];
     /// Whether the controller moves leaderships away before the broker stops.
     controlled_shutdown: bool = "controlled.shutdown.enable", true, 0;
+    /// The time between two searches for expired segments.
+    log_retention_check_interval: long_ms = "log.retention.check.interval.ms", 300_000, 1;
+    /// The time from the start to the first such search.
+    log_initial_task_delay: long_ms = "log.initial.task.delay.ms", 30_000, 0;
+    /// Whether logs are compacted.
+    log_cleaner_enable: bool = "log.cleaner.enable", true, 0;
+    /// A node writes a snapshot of the metadata after this many bytes of its log.
+    metadata_bytes_between_snapshots: long = "metadata.log.max.record.bytes.between.snapshots", 20_971_520, 1;
+    /// The same after this time; 0 for never.
+    metadata_snapshot_interval: long_ms = "metadata.log.max.snapshot.interval.ms", 3_600_000, 0;
+    /// The size of a segment of the metadata log.
+    metadata_log_segment_bytes: int = "metadata.log.segment.bytes", 1_073_741_824, 8_388_608;
+    /// The longest time span of such a segment.
+    metadata_log_segment_ms: long = "metadata.log.segment.ms", 604_800_000, i64::MIN;
+    /// The oldest snapshot is deleted while the metadata log and its snapshots are larger; negative for no limit.
+    metadata_retention_bytes: long = "metadata.max.retention.bytes", 104_857_600, i64::MIN;
+    /// The oldest snapshot is deleted when it is older; negative for no limit.
+    metadata_retention_ms: long = "metadata.max.retention.ms", 604_800_000, i64::MIN;
+    /// The most bytes of a snapshot in one response.
+    quorum_fetch_snapshot_max_bytes: int = "controller.quorum.fetch.snapshot.max.bytes", 1_048_576, 1;
 }
 
 /// A node's whole configuration.
@@ -384,7 +404,7 @@ pub struct Parsed {
     pub config: Config,
     /// Keys that Kafka does not have, in order.
     pub unknown: Vec<String>,
-    /// Keys that have no effect yet, in order: see [`KeyState::Stored`].
+    /// Empty, because no key has the state [`KeyState::Stored`].
     pub stored: Vec<String>,
 }
 
@@ -462,6 +482,11 @@ impl Settings {
 }
 
 impl Config {
+    /// The directory of the metadata log and its snapshots.
+    pub(crate) fn metadata_partition_dir(&self) -> PathBuf {
+        self.metadata_log_dir.join(format!("{}-0", broker_types::TopicName::METADATA))
+    }
+
     /// Checks one key by itself. Only [`Config::from_properties`] checks ids, roles, listeners and directories.
     pub fn check_key(key: &str, value: &str) -> Result<(), ConfigError> {
         Settings::default().apply(key, value)
@@ -770,7 +795,7 @@ mod tests {
         let text = format!("{COMBINED}no.such.key=1\nlog.retention.hours=1\nlog.roll.hours=1\n");
         let parsed = Config::from_properties(&properties(&text)).unwrap();
         assert_eq!(parsed.unknown, ["no.such.key"]);
-        assert_eq!(parsed.stored, ["log.retention.hours"]);
+        assert!(parsed.stored.is_empty());
         for (line, expected) in [
             (
                 "min.insync.replicas=0",
@@ -814,14 +839,18 @@ mod tests {
         };
         assert_eq!(
             of(KeyType::Boolean),
-            "auto.create.topics.enable delete.topic.enable auto.leader.rebalance.enable controlled.shutdown.enable"
+            "auto.create.topics.enable delete.topic.enable auto.leader.rebalance.enable controlled.shutdown.enable \
+             log.cleaner.enable"
         );
         assert_eq!(of(KeyType::Short), "offsets.topic.replication.factor transaction.state.log.replication.factor");
         assert_eq!(
             of(KeyType::Long),
             "leader.imbalance.check.interval.seconds \
              replica.lag.time.max.ms replica.high.watermark.checkpoint.interval.ms connections.max.idle.ms \
-             queued.max.request.bytes offsets.retention.check.interval.ms"
+             queued.max.request.bytes offsets.retention.check.interval.ms log.retention.check.interval.ms \
+             log.initial.task.delay.ms metadata.log.max.record.bytes.between.snapshots \
+             metadata.log.max.snapshot.interval.ms metadata.log.segment.ms metadata.max.retention.bytes \
+             metadata.max.retention.ms"
         );
         assert_eq!(
             of(KeyType::String),

@@ -1,6 +1,6 @@
 //! Read access to a running node's state, for metrics and tests.
 
-use crate::mailbox::replicas::{self, ProducerCounts, ReplicaMessage};
+use crate::mailbox::replicas::{self, LogStats, ProducerCounts, ReplicaMessage};
 use crate::node::{Counters, Node};
 use broker_core::metadata::MetadataImage;
 use broker_core::raft::LeaderAndEpoch;
@@ -87,6 +87,14 @@ impl Inspector {
         match &self.node.replicas {
             Some(replicas) => replicas::ask(replicas, ReplicaMessage::CountProducers).await.unwrap_or_default(),
             None => ProducerCounts::default(),
+        }
+    }
+
+    /// The logs of this broker. Empty if it is stopping.
+    pub async fn logs(&self) -> Vec<LogStats> {
+        match &self.node.replicas {
+            Some(replicas) => replicas::ask(replicas, ReplicaMessage::LogSizes).await.unwrap_or_default(),
+            None => Vec::new(),
         }
     }
 

@@ -28,23 +28,20 @@ pub use config::{
 };
 pub use drivers::local_partitions::LocalPartitions;
 pub use inspect::{Inspector, MetadataView, PartitionCounts};
-pub use mailbox::replicas::ProducerCounts;
-pub use node::Counters;
+pub use mailbox::replicas::{LogStats, ProducerCounts};
+pub use node::{CleanerCounters, Counters};
 pub use voters::find_voters;
 
 use batch_rules::BatchRules;
 use broker_core::controller::{Controller, ControllerConfig};
 use broker_core::fetch_sessions::FetchSessions;
-use broker_core::metadata::MetadataImage;
-use broker_core::raft::{
-    ElectionState, EpochStart, KnownDisks, LeaderAndEpoch, LogView, Raft, RaftConfig, ReplicaKey, Restored, VoterSet,
-};
+use broker_core::metadata::{LOG_CLEANUP, MetadataImage};
+use broker_core::raft::{ElectionState, KnownDisks, LeaderAndEpoch, Raft, RaftConfig, ReplicaKey, Restored, VoterSet};
 use broker_env::SharedEnv;
 use broker_env::watch;
-use broker_types::observation::LogLoaded;
-use broker_types::{LeaderEpoch, Observation, Observer, Offset, OffsetAndEpoch, TopicIdPartition, TopicName, Uuid};
+use broker_types::{LeaderEpoch, Observer, TopicName, Uuid};
 use drivers::lifecycle::{ShutdownRequest, Standing};
-use drivers::quorum::{Publish, Quorum};
+use drivers::quorum::{Publish, Quorum, open_log};
 use drivers::replicas::{Applied, Replicas};
 use drivers::{forward, groups, isr, lifecycle, peers, transactions};
 use mailbox::coordinators::Coordinators;
@@ -58,7 +55,7 @@ use std::path::PathBuf;
 use std::pin::Pin;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex};
-use storage::{Log, LogConfig, LogDir, MetaProperties, OpenLog, StorageError, read_quorum_state};
+use storage::{LogDir, MetaProperties, StorageError, read_quorum_state};
 use tokio::sync::{mpsc, oneshot};
 
 /// An error that keeps a node from starting.
@@ -200,6 +197,7 @@ impl Broker {
         let driver = open_quorum(&node, quorum_rx, publish).await?;
         listen(&node, &unfenced).await?;
         env.go("quorum", driver.run());
+        env.go("cleanup-warning", warn_without_cleanup(node.clone()));
         if node.config.is_controller {
             env.go("controller-registration", drivers::controller_registration::run(node.clone()));
         }
@@ -320,6 +318,18 @@ impl Broker {
     }
 }
 
+/// Names the step that turns on cleanup, if the cluster of an earlier release still lacks it.
+async fn warn_without_cleanup(node: Arc<Node>) {
+    let mut metadata = node.metadata.clone();
+    let _ = metadata.wait_for(|image| image.metadata_version().is_some()).await;
+    if !node.image().cleans_up() {
+        tracing::warn!(
+            "an earlier release created this cluster, so no record is deleted or compacted; check the retention of your topics, then \
+             run `kafka-features --bootstrap-server HOST:PORT upgrade --feature {LOG_CLEANUP}=1`"
+        );
+    }
+}
+
 async fn listen(node: &Arc<Node>, unfenced: &watch::Receiver<bool>) -> Result<(), StartError> {
     let broker = node.config.listeners.iter().map(|endpoint| (ListenerKind::Broker, endpoint));
     let controller = node.config.controller_listeners.iter().map(|endpoint| (ListenerKind::Controller, endpoint));
@@ -360,7 +370,7 @@ async fn open_quorum(
 ) -> Result<Quorum, StartError> {
     let config = &node.config;
     let env = &node.env;
-    let path = config.metadata_log_dir.join(format!("{}-0", TopicName::METADATA));
+    let path = config.metadata_partition_dir();
     env.disk().create_dir_all(&path).await.map_err(|source| StorageError::Io {
         doing: "create",
         path: path.clone(),
@@ -375,28 +385,7 @@ async fn open_quorum(
             source,
         })?;
     }
-    let log_config = LogConfig::default();
-    // This log has no checkpoint. It is read from its start each time, which its state requires anyway.
-    let (mut log, loaded) = Log::open(env.clone(), &path, log_config, OpenLog::default()).await?;
-    log.flush_now().await?;
-    let mut epochs: Vec<EpochStart> = Vec::new();
-    for batch in &loaded.batches {
-        if let Some(epoch) = batch.leader_epoch
-            && epochs.last().is_none_or(|last| last.epoch < epoch)
-        {
-            epochs.push(EpochStart { epoch, start: batch.base_offset });
-        }
-    }
-    node.observe(Observation::LogLoaded(LogLoaded {
-        partition: TopicIdPartition::METADATA,
-        log_start: loaded.log_start,
-        log_end: loaded.log_end,
-        high_watermark: loaded.log_start,
-        truncated_bytes: loaded.truncated_bytes,
-        last_epoch: epochs.last().map(|last| last.epoch),
-    }));
-    let start = OffsetAndEpoch { offset: loaded.log_start, epoch: LeaderEpoch(0) };
-    let view = LogView::recovered(start, loaded.log_end, loaded.log_end, epochs);
+    let log = open_log(node, &path).await?;
     let state_file = path.join("quorum-state");
     let state = read_quorum_state(env.disk(), &state_file).await?;
     let quorum_state = state.map_or_else(ElectionState::default, |file| ElectionState {
@@ -422,7 +411,7 @@ async fn open_quorum(
         retry_backoff: settings.quorum_retry_backoff,
         ..RaftConfig::new(config.node_id, directory, voters)
     };
-    let restored = Restored { quorum_state, log: view, high_watermark: Offset::ZERO };
+    let restored = Restored { quorum_state, log: log.view.clone(), high_watermark: log.image.end().offset };
     let rng = env.entropy(&format!("node/{}/raft", config.node_id));
     let raft = Raft::new(raft_config, restored, rng, env.mono()).tracking_disks(disks);
     let controller = config.is_controller.then(|| {

@@ -116,6 +116,33 @@ pub struct Counters {
     pub unconfirmed_writes: AtomicU64,
     /// Connections closed by this node, by reason.
     closed: Mutex<BTreeMap<&'static str, u64>>,
+    pub cleaner: CleanerCounters,
+}
+
+/// The state of the log cleaner.
+#[derive(Debug, Default)]
+#[non_exhaustive]
+pub struct CleanerCounters {
+    /// The dirty share of the dirtiest log that needs cleaning.
+    pub dirty_percent: AtomicI64,
+    /// For how long a log has exceeded `max.compaction.lag.ms`, in seconds.
+    pub overdue_secs: AtomicI64,
+    /// The duration of the last cleaning in seconds.
+    pub last_secs: AtomicI64,
+    /// The share of its memory that the map of the last cleaning used.
+    pub map_percent: AtomicI64,
+}
+
+impl CleanerCounters {
+    pub(crate) fn measured(&self, dirty_ppm: u32, overdue_ms: i64) {
+        self.dirty_percent.store((dirty_ppm / 10_000).into(), Ordering::Relaxed);
+        self.overdue_secs.store(overdue_ms / 1000, Ordering::Relaxed);
+    }
+
+    pub(crate) fn ended(&self, took: std::time::Duration, map_percent: u64) {
+        self.last_secs.store(took.as_secs().cast_signed(), Ordering::Relaxed);
+        self.map_percent.store(map_percent.cast_signed(), Ordering::Relaxed);
+    }
 }
 
 impl Counters {

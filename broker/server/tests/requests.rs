@@ -337,7 +337,7 @@ fn has_effect(node: &mut Node, topic: &str, key: &str) -> bool {
 }
 
 #[test]
-fn every_topic_key_is_used_stored_or_refused() {
+fn every_topic_key_is_used_or_refused() {
     let mut node = Node::start("log.flush.offset.checkpoint.interval.ms=5");
     for key in &TOPIC_KEYS {
         let name = key.name;
@@ -362,7 +362,11 @@ fn every_topic_key_is_used_stored_or_refused() {
         assert_eq!(set, (ErrorCode::None, String::new()), "{name} with its default");
         // These two concern several replicas; the tests of `broker-core` show their effect.
         let needs_replicas = matches!(name, "min.insync.replicas" | "unclean.leader.election.enable");
-        let is_probed = key.support == Support::Used && !needs_replicas;
+        // These need time; scenarios/tests/configuration/cleanup.rs shows their effect.
+        let needs_time = ["cleanup.", "retention.", "compaction.", "cleanable.", "delay.", "jitter."]
+            .iter()
+            .any(|part| name.contains(part));
+        let is_probed = key.support == Support::Used && !needs_replicas && !needs_time;
         if is_probed {
             assert!(!has_effect(&mut node, name, name), "{name} has an effect before it is set");
         }

@@ -30,7 +30,7 @@ pub const TWO: Setup = Setup { brokers: 2, ..ONE };
 pub const QUORUM: Setup = Setup { brokers: 0, controllers: 3, settings: "" };
 
 impl Setup {
-    pub fn with(self, settings: &'static str) -> Setup {
+    pub const fn with(self, settings: &'static str) -> Setup {
         Setup { settings, ..self }
     }
 

@@ -22,6 +22,7 @@ macro_rules! shows {
         assert_eq!(holds, [false, true], "without and with {}", $line);
     }};
 }
+pub(super) use shows;
 
 #[test]
 fn keys_place_a_node_and_its_files() {

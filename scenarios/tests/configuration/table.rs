@@ -65,7 +65,6 @@ fn keys_without_an_effect_share_one_warning() {
     );
     let expected = [
         "these keys of Kafka have no effect here: listener.name.out.num.network.threads, num.io.threads",
-        "no effect yet: this broker neither deletes nor compacts old segments: log.retention.hours",
         "group.coordinator.rebalance.protocols: `streams` has no effect: this broker has no streams groups",
     ];
     assert_eq!(Config::warnings(&properties), expected);

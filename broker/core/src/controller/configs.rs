@@ -8,7 +8,7 @@ use super::repeated::{refuse_repeated, repeated};
 use super::{
     Active, AlterConfigs, ConfigOp, ControllerConfig, ControllerResponse, Decision, Refusal, check_batch_size, elr,
 };
-use crate::metadata::{GROUP_KEYS, Support, TopicKey, UNCLEAN_LEADER_ELECTION, check_group_limits};
+use crate::metadata::{GROUP_KEYS, TopicKey, UNCLEAN_LEADER_ELECTION, check_group_limits};
 use broker_types::{ErrorCode, TopicName};
 use broker_wire::records::metadata::{ConfigRecord, ConfigResource, ConfigResourceType, MetadataRecord};
 use std::collections::BTreeSet;
@@ -39,22 +39,6 @@ pub(super) fn check_value(kind: ConfigResourceType, key: &str, value: &str) -> R
     // As in Kafka, the two kinds have different errors (KAFKA-13609).
     let error = if kind == ConfigResourceType::Broker { ErrorCode::InvalidRequest } else { ErrorCode::InvalidConfig };
     checked.map_err(|problem| Refusal::new(error, format!("{key}: {problem}")))
-}
-
-/// Logs which of the new values have no effect yet. The settings of internal topics are the broker's own.
-pub(super) fn warn_of_stored_keys(records: &[MetadataRecord]) {
-    let stored = records.iter().filter_map(|record| match record {
-        MetadataRecord::Config(ConfigRecord { resource, key, value: Some(_) })
-            if !TopicName::from(&*resource.name).is_internal() =>
-        {
-            topic_key(resource.kind, key).is_ok_and(|found| found.support == Support::Stored).then_some(&**key)
-        }
-        _ => None,
-    });
-    let keys: BTreeSet<&str> = stored.collect();
-    if !keys.is_empty() {
-        tracing::warn!(?keys, "no effect yet: this broker neither deletes nor compacts old segments");
-    }
 }
 
 impl Active {
@@ -88,7 +72,6 @@ impl Active {
             records.clear();
         }
         check_batch_size(config, &records)?;
-        warn_of_stored_keys(&records);
         Ok(Decision { records, response: ControllerResponse::IncrementalAlterConfigs(results) })
     }
 

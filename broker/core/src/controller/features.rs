@@ -1,7 +1,7 @@
 //! Changes to the levels of features (KIP-584).
 
 use super::{Active, ControllerConfig, ControllerResponse, Decision, Refusal};
-use crate::metadata::{ELIGIBLE_LEADERS, FEATURES};
+use crate::metadata::{ELIGIBLE_LEADERS, FEATURES, LOG_CLEANUP};
 use broker_types::{ErrorCode, NodeId};
 use broker_wire::records::metadata::{FeatureLevelRecord, METADATA_VERSION, MetadataRecord, SupportedFeature};
 use std::sync::Arc;
@@ -58,6 +58,9 @@ impl Active {
         if feature.name == METADATA_VERSION && *level != present {
             return refuse(format!("{name} stays at {present}"));
         }
+        if feature.name == LOG_CLEANUP && *level < present {
+            return refuse(format!("{name} stays at {present}, because logs may have been cleaned already"));
+        }
         if *level < present && !allows_downgrade {
             return refuse(format!("{name} has the level {present}; allow a downgrade to set {level}"));
         }
@@ -71,7 +74,7 @@ impl Active {
         // Builds without eligible leader replicas do not register their controllers.
         let is_too_old = |voter: &&NodeId| match self.image().controllers().get(*voter) {
             Some(controller) => lacks(&controller.features),
-            None => feature.name == ELIGIBLE_LEADERS && *level > present,
+            None => [ELIGIBLE_LEADERS, LOG_CLEANUP].contains(&feature.name) && *level > present,
         };
         match config.voters.iter().filter(|voter| **voter != config.node).find(is_too_old) {
             Some(voter) => refuse(format!("controller {voter} has not registered support for level {level} of {name}")),

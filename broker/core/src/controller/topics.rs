@@ -1,6 +1,6 @@
 //! Creation and deletion of topics and partitions.
 
-use super::configs::{check_value, warn_of_stored_keys};
+use super::configs::check_value;
 use super::placement::Placer;
 use super::repeated::{refuse_repeated, repeated};
 use super::{
@@ -59,7 +59,6 @@ impl Active {
             records.clear();
             results.iter_mut().filter_map(|(_, r)| r.as_mut().ok()).for_each(|created| created.id = Uuid::ZERO);
         }
-        warn_of_stored_keys(&records);
         Ok(Decision { records, response: ControllerResponse::CreateTopics(results) })
     }
 

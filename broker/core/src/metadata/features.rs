@@ -14,10 +14,15 @@ pub struct Feature {
 /// The feature that turns on eligible leader replicas (KIP-966).
 pub(crate) const ELIGIBLE_LEADERS: &str = broker_types::observation::FeatureChanged::ELIGIBLE_LEADERS;
 
+/// The feature that turns on retention, compaction, and the deletion of the metadata log behind its snapshots. Kafka does not have it.
+/// Earlier releases kept every record, so their clusters delete nothing until their owner sets it.
+pub const LOG_CLEANUP: &str = "log.cleanup.version";
+
 /// All features. A new log begins with their levels, in this order: `metadata.version` determines how the rest is read.
 pub const FEATURES: &[Feature] = &[
     Feature { name: "metadata.version", min: 7, max: 30 },
     Feature { name: "group.version", min: 0, max: 1 },
     Feature { name: "transaction.version", min: 0, max: 2 },
     Feature { name: ELIGIBLE_LEADERS, min: 0, max: 1 },
+    Feature { name: LOG_CLEANUP, min: 0, max: 1 },
 ];

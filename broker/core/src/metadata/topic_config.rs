@@ -36,10 +36,9 @@ pub enum Values {
 /// What this broker does with a key.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Support {
-    /// A change takes effect with the next append or election.
+    /// A change takes effect with the next append, election or cleanup.
     Used,
-    /// The value is kept and described, but the broker neither deletes nor compacts old segments yet. Clients such as Kafka
-    /// Streams set these keys for every topic.
+    /// The value is kept and described, but has no effect. No key has this state.
     Stored,
     /// Only the default is accepted, for this reason.
     DefaultOnly(&'static str),
@@ -58,7 +57,7 @@ pub struct TopicKey {
     pub synonyms: &'static [(&'static str, i64)],
 }
 
-use Support::{DefaultOnly, Stored, Used};
+use Support::{DefaultOnly, Used};
 use Values::{AnyList, Bool, Decimal, Int, IntOr, ListOf, Long, OneOf, Ratio};
 
 pub const UNCLEAN_LEADER_ELECTION: &str = "unclean.leader.election.enable";
@@ -72,7 +71,7 @@ const NO_TIERED_STORAGE: Support = DefaultOnly("there is no tiered storage");
 
 /// Kafka 4.3's topic keys, sorted by name.
 pub const TOPIC_KEYS: [TopicKey; 34] = [
-    key("cleanup.policy", ListOf(&["compact", "delete"]), Stored, Some("delete"), &[("log.cleanup.policy", 1)]),
+    key("cleanup.policy", ListOf(&["compact", "delete"]), Used, Some("delete"), &[("log.cleanup.policy", 1)]),
     key("compression.gzip.level", IntOr(-1, 1, 9), Used, Some("-1"), &[("compression.gzip.level", 1)]),
     key("compression.lz4.level", Int(1, 17), Used, Some("9"), &[("compression.lz4.level", 1)]),
     key(
@@ -83,8 +82,8 @@ pub const TOPIC_KEYS: [TopicKey; 34] = [
         &[("compression.type", 1)],
     ),
     key("compression.zstd.level", Int(-131_072, 22), Used, Some("3"), &[("compression.zstd.level", 1)]),
-    key("delete.retention.ms", Long(0), Stored, Some("86400000"), &[("log.cleaner.delete.retention.ms", 1)]),
-    key("file.delete.delay.ms", Long(0), Stored, Some("60000"), &[("log.segment.delete.delay.ms", 1)]),
+    key("delete.retention.ms", Long(0), Used, Some("86400000"), &[("log.cleaner.delete.retention.ms", 1)]),
+    key("file.delete.delay.ms", Long(0), Used, Some("60000"), &[("log.segment.delete.delay.ms", 1)]),
     key("flush.messages", Long(1), Used, FOREVER, &[("log.flush.interval.messages", 1)]),
     key("flush.ms", Long(0), Used, FOREVER, &[("log.flush.interval.ms", 1), ("log.flush.scheduler.interval.ms", 1)]),
     key("follower.replication.throttled.replicas", AnyList, NO_THROTTLING, Some(""), &[]),
@@ -94,7 +93,7 @@ pub const TOPIC_KEYS: [TopicKey; 34] = [
     key("leader.replication.throttled.replicas", AnyList, NO_THROTTLING, Some(""), &[]),
     key("local.retention.bytes", Long(-2), NO_TIERED_STORAGE, Some("-2"), &[("log.local.retention.bytes", 1)]),
     key("local.retention.ms", Long(-2), NO_TIERED_STORAGE, Some("-2"), &[("log.local.retention.ms", 1)]),
-    key("max.compaction.lag.ms", Long(1), Stored, FOREVER, &[("log.cleaner.max.compaction.lag.ms", 1)]),
+    key("max.compaction.lag.ms", Long(1), Used, FOREVER, &[("log.cleaner.max.compaction.lag.ms", 1)]),
     key("max.message.bytes", Int(0, MAX), Used, Some("1048588"), &[("message.max.bytes", 1)]),
     key("message.timestamp.after.max.ms", Long(0), Used, Some("3600000"), &[("log.message.timestamp.after.max.ms", 1)]),
     key("message.timestamp.before.max.ms", Long(0), Used, FOREVER, &[("log.message.timestamp.before.max.ms", 1)]),
@@ -105,8 +104,8 @@ pub const TOPIC_KEYS: [TopicKey; 34] = [
         Some("CreateTime"),
         &[("log.message.timestamp.type", 1)],
     ),
-    key("min.cleanable.dirty.ratio", Ratio, Stored, Some("0.5"), &[("log.cleaner.min.cleanable.ratio", 1)]),
-    key("min.compaction.lag.ms", Long(0), Stored, Some("0"), &[("log.cleaner.min.compaction.lag.ms", 1)]),
+    key("min.cleanable.dirty.ratio", Ratio, Used, Some("0.5"), &[("log.cleaner.min.cleanable.ratio", 1)]),
+    key("min.compaction.lag.ms", Long(0), Used, Some("0"), &[("log.cleaner.min.compaction.lag.ms", 1)]),
     key("min.insync.replicas", Int(1, MAX), Used, Some("1"), &[("min.insync.replicas", 1)]),
     key(
         "preallocate",
@@ -118,23 +117,17 @@ pub const TOPIC_KEYS: [TopicKey; 34] = [
     key("remote.log.copy.disable", Bool, NO_TIERED_STORAGE, Some("false"), &[]),
     key("remote.log.delete.on.disable", Bool, NO_TIERED_STORAGE, Some("false"), &[]),
     key("remote.storage.enable", Bool, NO_TIERED_STORAGE, Some("false"), &[]),
-    key("retention.bytes", Long(i64::MIN), Stored, Some("-1"), &[("log.retention.bytes", 1)]),
+    key("retention.bytes", Long(i64::MIN), Used, Some("-1"), &[("log.retention.bytes", 1)]),
     key(
         "retention.ms",
         Long(-1),
-        Stored,
+        Used,
         Some("604800000"),
         &[("log.retention.ms", 1), ("log.retention.minutes", MINUTE), ("log.retention.hours", HOUR)],
     ),
     key("segment.bytes", Int(1 << 20, MAX), Used, Some("1073741824"), &[("log.segment.bytes", 1)]),
     key("segment.index.bytes", Int(4, MAX), Used, Some("10485760"), &[("log.index.size.max.bytes", 1)]),
-    key(
-        "segment.jitter.ms",
-        Long(0),
-        DefaultOnly("segments cannot have different ages yet"),
-        Some("0"),
-        &[("log.roll.jitter.ms", 1), ("log.roll.jitter.hours", HOUR)],
-    ),
+    key("segment.jitter.ms", Long(0), Used, Some("0"), &[("log.roll.jitter.ms", 1), ("log.roll.jitter.hours", HOUR)]),
     key("segment.ms", Long(1), Used, Some("604800000"), &[("log.roll.ms", 1), ("log.roll.hours", HOUR)]),
     key(UNCLEAN_LEADER_ELECTION, Bool, Used, Some("false"), &[(UNCLEAN_LEADER_ELECTION, 1)]),
 ];
@@ -150,7 +143,7 @@ pub const CLEANER_KEYS: [TopicKey; 6] = [
 ];
 
 const fn cleaner_key(values: Values, default: &'static str, broker_key: &'static [(&'static str, i64); 1]) -> TopicKey {
-    key(broker_key[0].0, values, Stored, Some(default), broker_key)
+    key(broker_key[0].0, values, Used, Some(default), broker_key)
 }
 
 const fn key(
@@ -361,7 +354,7 @@ impl<'a> TopicConfigs<'a> {
     /// If the table has no such key.
     #[must_use]
     pub fn maybe_number(self, name: &str) -> Option<i64> {
-        self.values(TopicKey::find(name).expect("a topic key")).find_map(|value| value.value.parse().ok())
+        self.values(known(name)).find_map(|value| value.value.parse().ok())
     }
 
     /// The value of a number with a default.
@@ -379,7 +372,17 @@ impl<'a> TopicConfigs<'a> {
     /// If the table has no such key, or it has no default.
     #[must_use]
     pub fn text(self, name: &str) -> Cow<'a, str> {
-        let key = TopicKey::find(name).expect("a topic key");
-        self.values(key).next().expect("a key with a default").value
+        self.values(known(name)).next().expect("a key with a default").value
     }
+
+    /// Whether `cleanup.policy` contains `delete` or `compact`.
+    #[must_use]
+    pub fn has_policy(self, wanted: &str) -> bool {
+        self.text("cleanup.policy").split(',').any(|policy| policy.trim() == wanted)
+    }
+}
+
+/// A key of topics or of the log cleaner.
+fn known(name: &str) -> &'static TopicKey {
+    TopicKey::find(name).or_else(|| CLEANER_KEYS.iter().find(|key| key.name == name)).expect("a key of the tables")
 }

@@ -189,7 +189,9 @@ impl Replica {
     ) {
         let next = self.log.offsets().next;
         let base = if next > summary.base_offset && planted(Bug::Z08) { next } else { summary.base_offset };
-        if self.log.assign_epoch(leader_epoch, base) {
+        // Compaction may have removed the first batches, but each offset of the log needs an epoch.
+        let start = if self.log.epochs().latest().is_none() { next } else { base };
+        if self.log.assign_epoch(leader_epoch, start) {
             out.push(Output::CheckpointEpochs);
         }
         let aborted = self.aborted_by(base, summary);
@@ -264,6 +266,19 @@ impl Replica {
             self.observe_high_watermark(ReplicaRole::Follower, out);
         }
         self.release_all = true;
+    }
+
+    /// Fetches again from the end of the last batch. Otherwise this replica would claim offsets that it cannot serve.
+    pub(super) fn truncated_further(&mut self, to: Offset, out: &mut Vec<Output>) {
+        let Role::Follower(follower) = &mut self.role else { return };
+        follower.pending = None;
+        let log_start = self.log.offsets().log_start;
+        if to < log_start {
+            self.restart_log_at(log_start, out);
+        } else {
+            self.truncate_to(to, out);
+        }
+        self.maybe_fetch(out);
     }
 
     /// Removes all records. The log continues at `offset`.

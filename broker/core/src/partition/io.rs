@@ -70,7 +70,8 @@ pub struct TopicConfig {
     pub flush_messages: u64,
     /// `flush.ms`: the log is flushed this long after an append.
     pub flush_interval: Duration,
-    /// `cleanup.policy` contains `compact`: offsets may be missing between two batches of a leader's log.
+    /// Offsets may be missing between two batches of a leader's log. That holds for any topic of a cluster that compacts logs, because
+    /// its `cleanup.policy` may have been another one.
     pub compacted: bool,
 }
 
@@ -342,6 +343,10 @@ pub enum Input {
     LogDirFailed,
     /// The partition is no longer on this broker. The answer to every waiting produce request is `error`.
     Removed { error: ErrorCode },
+    /// Retention has found that the segments below `until` have expired.
+    Expired { until: Offset },
+    /// After [`Output::Truncate`], the log ends earlier than requested, because compaction had removed the batches in between.
+    TruncatedFurther { to: Offset },
 }
 
 /// How much of a replica an input can change, from least to most.

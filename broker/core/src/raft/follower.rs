@@ -64,6 +64,8 @@ enum Fetched {
     Progress,
     /// There was nothing new.
     Idle,
+    /// The driver copies a snapshot. Fetch again after a pause, so that the leader sees that this replica is alive.
+    Waiting,
     /// The response was unusable. Fetch again after a pause.
     Failed,
     /// The machine has stopped.
@@ -191,6 +193,7 @@ impl Raft {
             Fetched::Progress => now,
             // A leader normally holds a fetch until there are records. If it does not, the pause prevents a tight loop.
             Fetched::Idle => now.max(since + self.config.retry_backoff),
+            Fetched::Waiting => now + self.config.fetch_timeout / 8,
             Fetched::Failed => now + retry_backoff(&self.config, failures, &mut self.rng),
         };
         let is_voter = self.config.is_voter();
@@ -271,7 +274,7 @@ impl Raft {
             FetchOutcome::Diverging(shared) => return self.truncate_divergence(leader, shared, out),
             FetchOutcome::Snapshot(snapshot) => {
                 out.push(Output::NeedSnapshot { from: leader, snapshot });
-                return Fetched::Failed;
+                return Fetched::Waiting;
             }
         };
         if let Fetched::Failed = fetched {
@@ -284,6 +287,19 @@ impl Raft {
             return Fetched::Progress;
         }
         fetched
+    }
+
+    /// Replaces a log that lacks the end of a snapshot. Whatever else it has beyond its high watermark contradicts committed records.
+    pub(super) fn load_snapshot(&mut self, now: MonoTime, snapshot: OffsetAndEpoch, out: &mut Vec<Output>) {
+        let Role::Follower(role) = &mut self.role else { return };
+        if snapshot.offset <= self.high_watermark || snapshot.epoch > self.state.epoch() || self.log.has(snapshot) {
+            return;
+        }
+        // The response to a fetch in flight refers to the old log.
+        role.fetch = FetchState::Ready { at: now, failures: 0 };
+        self.log.restart_at(snapshot);
+        out.push(Output::LoadSnapshot(snapshot));
+        self.advance_high_watermark(snapshot.offset, ReplicaRole::Follower, out);
     }
 
     /// Appends the batches that continue the log without a gap. Their epochs must not decrease, nor exceed the

@@ -28,6 +28,8 @@ pub struct LogView {
     unsynced: bool,
     /// The start of each epoch, oldest first. Epochs and starts both strictly increase; all starts are below `end`.
     epochs: Vec<EpochStart>,
+    /// The newest snapshot. It does not end below `start`.
+    snapshot: OffsetAndEpoch,
 }
 
 impl LogView {
@@ -62,6 +64,7 @@ impl LogView {
             flushing: None,
             unsynced: flushed < end,
             epochs: kept,
+            snapshot: start,
         }
     }
 
@@ -108,6 +111,8 @@ impl LogView {
         let end = self.epochs.get(after).map_or(self.end, |next| next.start);
         match after.checked_sub(1).and_then(|at| self.epochs.get(at)) {
             Some(entry) => OffsetAndEpoch { offset: end, epoch: entry.epoch },
+            // The log can continue in the epoch of its snapshot, which has no entry.
+            None if epoch >= self.epoch_before_start => OffsetAndEpoch { offset: end, epoch: self.epoch_before_start },
             None => OffsetAndEpoch { offset: self.start, epoch: self.epoch_before_start },
         }
     }
@@ -117,8 +122,10 @@ impl LogView {
         let nothing_yet = asked.offset == Offset::ZERO && asked.epoch == LeaderEpoch(0);
         if !(nothing_yet && self.start == Offset::ZERO) {
             let at_start = asked.offset == self.start && asked.epoch == self.epoch_before_start;
-            if asked.offset < self.start || (asked.offset == self.start && !at_start && self.start > Offset::ZERO) {
-                return FetchOutcome::Snapshot(OffsetAndEpoch { offset: self.start, epoch: self.epoch_before_start });
+            // With an older epoch, the two logs differ somewhere below the start.
+            let differs_below = asked.epoch < self.epoch_before_start || asked.offset == self.start && !at_start;
+            if asked.offset < self.start || differs_below && self.start > Offset::ZERO {
+                return FetchOutcome::Snapshot(self.snapshot);
             }
             let shared = self.end_for_epoch(asked.epoch);
             if shared.epoch != asked.epoch || shared.offset < asked.offset {
@@ -130,6 +137,35 @@ impl LogView {
         } else {
             FetchOutcome::Nothing
         }
+    }
+
+    /// Whether the log has the last record of a snapshot, and so all before it.
+    #[must_use]
+    pub fn has(&self, snapshot: OffsetAndEpoch) -> bool {
+        let own = self.end_for_epoch(snapshot.epoch);
+        own.epoch == snapshot.epoch && snapshot.offset <= own.offset
+    }
+
+    pub(super) fn add_snapshot(&mut self, snapshot: OffsetAndEpoch) {
+        if snapshot.offset > self.snapshot.offset {
+            self.snapshot = snapshot;
+        }
+    }
+
+    /// Forgets the records below the end of a snapshot. The entry of its epoch stays, because the log may continue in it.
+    pub(super) fn advance_start(&mut self, snapshot: OffsetAndEpoch) {
+        if snapshot.offset > self.start {
+            (self.start, self.epoch_before_start) = (snapshot.offset, snapshot.epoch);
+            self.flushed = self.flushed.max(snapshot.offset);
+            self.epochs.retain(|entry| entry.epoch >= snapshot.epoch);
+            self.add_snapshot(snapshot);
+        }
+    }
+
+    /// Removes all records. The log continues at the end of a snapshot.
+    pub(super) fn restart_at(&mut self, snapshot: OffsetAndEpoch) {
+        let flushing = self.flushing.map(|end| end.min(snapshot.offset));
+        *self = LogView { flushing, ..LogView::recovered(snapshot, snapshot.offset, snapshot.offset, Vec::new()) };
     }
 
     /// Whether the whole log is on disk.
@@ -182,5 +218,26 @@ impl LogView {
         assert!(!self.is_flushed() || flushed == end, "no flush is due, but the log is not flushed: {self:?}");
         let rising = epochs.windows(2).all(|pair| pair[0].epoch < pair[1].epoch && pair[0].start < pair[1].start);
         assert!(rising && epochs.last().is_none_or(|last| last.start < *end), "epochs out of order: {self:?}");
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn at(offset: i64, epoch: i32) -> OffsetAndEpoch {
+        OffsetAndEpoch { offset: Offset(offset), epoch: LeaderEpoch(epoch) }
+    }
+
+    #[test]
+    fn a_log_can_continue_in_the_epoch_of_its_snapshot() {
+        let mut log = LogView::empty();
+        log.restart_at(at(115, 1));
+        log.append(LeaderEpoch(1), 15);
+        log.append(LeaderEpoch(2), 1);
+        assert_eq!(log.read_after(at(130, 1)), FetchOutcome::Records(LogRange { from: Offset(130), to: Offset(131) }));
+        assert_eq!(log.read_after(at(132, 1)), FetchOutcome::Diverging(at(130, 1)));
+        assert_eq!(log.read_after(at(114, 1)), FetchOutcome::Snapshot(at(115, 1)));
+        assert_eq!([at(130, 1), at(131, 1), at(131, 2)].map(|end| log.has(end)), [true, false, true]);
     }
 }

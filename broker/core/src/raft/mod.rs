@@ -58,11 +58,11 @@
 //! - A resigned leader becomes Unattached in its own epoch, so an isolated leader does not raise epochs.
 //! - A follower that received EndQuorumEpoch grants pre-votes at once, so a leader that shuts down is replaced without
 //!   waiting for timeouts.
+//! - A new replica gets a snapshot only if the leader's log no longer starts at offset 0. While the driver copies it, the follower
+//!   goes on fetching, which keeps it in contact with its leader.
 //!
 //! # Not built yet
 //!
-//! - Snapshots (KIP-630). [`LogView`] has a log start, and a fetch below it is answered with the id of the snapshot to
-//!   load, but the follower only outputs [`Output::NeedSnapshot`] and asks again later.
 //! - Voter changes (KIP-853).
 
 mod disks;
@@ -72,6 +72,7 @@ mod leader;
 mod log_view;
 mod messages;
 mod quorum_state;
+mod snapshots;
 mod voter_set;
 
 #[cfg(test)]
@@ -86,6 +87,7 @@ pub use messages::{
     FetchedRecords, LeaderAndEpoch, LogRange, PeerResponse, Reply, Request, Response, VoteRequest, VoteResponse,
 };
 pub use quorum_state::ElectionState;
+pub use snapshots::{SnapshotConfig, Snapshots, StoredSnapshot};
 pub use voter_set::{ReplicaKey, VoterSet};
 
 use broker_types::observation::{HighWatermark, QuorumEpoch, QuorumResigned};
@@ -239,6 +241,13 @@ pub enum Input {
     /// The node is about to stop: hand over leadership and never ask for votes again. [`Output::ShutdownReady`]
     /// follows.
     Shutdown,
+    /// This node has a durable snapshot of records that it has committed.
+    SnapshotWritten(OffsetAndEpoch),
+    /// The driver has copied the snapshot of an [`Output::NeedSnapshot`]. [`Output::LoadSnapshot`] follows in the same step, unless the
+    /// log has these records by now.
+    SnapshotFetched(OffsetAndEpoch),
+    /// The log starts at the end of this snapshot from now on. The driver deletes the records below after this step.
+    LogStartMoved(OffsetAndEpoch),
 }
 
 /// An action for the driver. Actions take effect in the order in which they were returned.
@@ -328,6 +337,8 @@ pub enum Output {
     Fault(Fault),
     /// Store this durably before the next output starts.
     RememberDisks(KnownDisks),
+    /// Make the fetched snapshot durable, remove the whole log, and continue at the snapshot's end with its metadata.
+    LoadSnapshot(OffsetAndEpoch),
 }
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug, thiserror::Error)]
@@ -500,6 +511,12 @@ impl Raft {
                 }
             }
             Input::Shutdown => self.begin_shutdown(now, out),
+            Input::SnapshotWritten(snapshot) => self.log.add_snapshot(snapshot),
+            Input::SnapshotFetched(snapshot) => self.load_snapshot(now, snapshot, out),
+            Input::LogStartMoved(snapshot) => {
+                assert!(snapshot.offset <= self.high_watermark, "{snapshot:?} above {}", self.high_watermark);
+                self.log.advance_start(snapshot);
+            }
         }
         if self.fault.is_none() {
             self.tick(now, out);

@@ -310,7 +310,9 @@ impl World {
             }
             Output::Fault(fault) => return Err(format!("W-K9: {id:?}: {fault}")),
             Output::Observe(Observation::QuorumResigned(_)) => self.seen.resignations += 1,
-            Output::NeedSnapshot { .. } => return Err(format!("{id:?} needs a snapshot of a log that keeps all")),
+            Output::NeedSnapshot { .. } | Output::LoadSnapshot(_) => {
+                return Err(format!("{id:?} needs a snapshot of a log that keeps all"));
+            }
             Output::Observe(_)
             | Output::LeaderChanged { .. }
             | Output::ProposalRefused { .. }

@@ -2,10 +2,13 @@
 //!
 //! Gauges are read from the node at each scrape. Appends are counted from the node's observations.
 
+mod logs;
+
 use anyhow::Context;
 use broker_server::Inspector;
 use broker_types::observation::{Appended, LogDirFailed};
 use broker_types::{Observation, Observer, ReplicaRole, TopicIdPartition};
+use logs::LogMetrics;
 use prometheus_client::encoding::text::encode;
 use prometheus_client::metrics::counter::Counter;
 use prometheus_client::metrics::family::Family;
@@ -57,6 +60,7 @@ struct Scraped {
     producer_ids: Gauge,
     late_transactions: Gauge,
     closed: Family<Vec<(String, String)>, Counter>,
+    logs: LogMetrics,
 }
 
 impl Metrics {
@@ -137,6 +141,7 @@ impl Metrics {
                 "Partitions with a transaction that has been open for too long",
             ),
             closed: add(r, "kafka_server_connections_closed", "Connections closed by this node, by reason"),
+            logs: LogMetrics::new(r),
         };
         Metrics {
             messages_in: add(r, "kafka_server_brokertopicmetrics_messagesin", "Records appended as leader"),
@@ -166,6 +171,7 @@ impl Metrics {
     async fn text(&self, node: &Inspector) -> String {
         let (partitions, producers) = (node.partitions(), node.producers().await);
         let scraped = &self.scraped;
+        scraped.logs.set(&node.logs().await, &node.counters().cleaner);
         scraped.replicas.set(partitions.replicas.into());
         scraped.leaders.set(partitions.leaders.into());
         scraped.under_replicated.set(partitions.under_replicated.into());

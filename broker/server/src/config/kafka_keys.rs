@@ -12,7 +12,7 @@ pub enum KeyState {
     Works,
     /// It is accepted with a warning.
     NoEffect,
-    /// Like `NoEffect`, but with a warning of its own: it belongs to retention or compaction, so the disk can fill up.
+    /// No key has this state.
     Stored,
     /// Only the default is accepted, because ignoring another value could expose or lose data.
     Refused,
@@ -43,7 +43,6 @@ fn row(line: &'static str) -> KafkaKey {
     let state = match state {
         "works" => KeyState::Works,
         "no-effect" => KeyState::NoEffect,
-        "stored" => KeyState::Stored,
         "refused" => KeyState::Refused,
         _ => panic!("unknown state: {line}"),
     };

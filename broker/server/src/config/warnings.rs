@@ -16,14 +16,9 @@ impl Config {
     #[must_use]
     pub fn warnings(properties: &BTreeMap<String, String>) -> Vec<String> {
         let mut lines = Vec::new();
-        for (state, text) in [
-            (KeyState::NoEffect, "these keys of Kafka have no effect here"),
-            (KeyState::Stored, "no effect yet: this broker neither deletes nor compacts old segments"),
-        ] {
-            let keys = keys_in_state(properties, Some(state));
-            if !keys.is_empty() {
-                lines.push(format!("{text}: {}", keys.join(", ").escape_debug()));
-            }
+        let keys = keys_in_state(properties, Some(KeyState::NoEffect));
+        if !keys.is_empty() {
+            lines.push(format!("these keys of Kafka have no effect here: {}", keys.join(", ").escape_debug()));
         }
         if [VOTERS, BOOTSTRAP_SERVERS].iter().all(|key| properties.get(*key).is_some_and(|value| !value.is_empty())) {
             lines.push(format!("{BOOTSTRAP_SERVERS} has no effect, because {VOTERS} is set"));

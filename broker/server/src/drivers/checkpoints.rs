@@ -28,6 +28,8 @@ pub(crate) enum OffsetFile {
     RecoveryPoints,
     HighWatermarks,
     LogStarts,
+    /// The log cleaner has cleaned everything below the offset.
+    Cleaned,
 }
 
 /// A new offset of one partition; `None` removes it.
@@ -49,6 +51,7 @@ impl Checkpoints {
             (OffsetFile::RecoveryPoints, file(&found.recovery_points)),
             (OffsetFile::HighWatermarks, file(&found.high_watermarks)),
             (OffsetFile::LogStarts, file(&found.log_starts)),
+            (OffsetFile::Cleaned, file(&found.cleaned)),
         ]);
         node.env.go("checkpoints", Writer { node: node.clone(), dir, files }.run(inbox));
         checkpoints
@@ -75,7 +78,8 @@ impl Checkpoints {
     /// Removes all offsets of a partition and waits until that is durable. Otherwise, after a power loss, the offsets would
     /// apply to the log of the next partition of the same name.
     pub(crate) async fn forget(&self, partition: &TopicPartition) -> Result<(), StorageError> {
-        let files = [OffsetFile::RecoveryPoints, OffsetFile::HighWatermarks, OffsetFile::LogStarts];
+        let files =
+            [OffsetFile::RecoveryPoints, OffsetFile::HighWatermarks, OffsetFile::LogStarts, OffsetFile::Cleaned];
         self.write(files.map(|file| (file, partition.clone(), None)).into()).await
     }
 }
@@ -119,6 +123,7 @@ impl Writer {
                 OffsetFile::RecoveryPoints => self.dir.write_recovery_points(&file.offsets).await?,
                 OffsetFile::HighWatermarks => self.dir.write_high_watermarks(&file.offsets).await?,
                 OffsetFile::LogStarts => self.dir.write_log_starts(&file.offsets).await?,
+                OffsetFile::Cleaned => self.dir.write_cleaned(&file.offsets).await?,
             }
             file.is_changed = false;
         }

@@ -426,9 +426,13 @@ fn decode<M: Driven>(batch: &RecordBatch) -> Result<Batch<M::Record>, LoadError>
             }
         }
     }
-    let transaction = summary.producer.filter(|_| summary.is_transactional).map(|producer| match summary.marker {
-        Some(marker) => Transactional::Marker { producer, marker, version: 0 },
-        None => Transactional::Records(producer),
-    });
+    // Compaction can leave the header of a marker.
+    let transaction =
+        summary.producer.filter(|_| summary.is_transactional && summary.record_count > 0).map(|producer| match summary
+            .marker
+        {
+            Some(marker) => Transactional::Marker { producer, marker, version: 0 },
+            None => Transactional::Records(producer),
+        });
     Ok(Batch { base, last, epoch, records, transaction })
 }

@@ -4,6 +4,8 @@
 //! the bytes of records before a request comes here, and read them from disk afterwards. This task only decides, and appends
 //! to the page cache. Everything that may wait for the disk runs elsewhere; see [`files`].
 
+mod cleaner;
+mod cleanup;
 mod fetches;
 mod files;
 mod hosted;
@@ -28,6 +30,7 @@ use broker_core::partition::{
 use broker_env::watch;
 use broker_types::planted::{Bug, planted};
 use broker_types::{BrokerEpoch, ErrorCode, MonoTime, Offset, TopicIdPartition, TopicPartition};
+use cleanup::Cleanup;
 use files::{Done, Files};
 use leaders::Leaders;
 use partitions::Partitions;
@@ -66,6 +69,7 @@ pub(crate) struct Replicas {
     partitions: Partitions,
     waiting: Waiting,
     leaders: Leaders,
+    cleanup: Cleanup,
     /// The metadata that the replicas have.
     image: Arc<MetadataImage>,
     /// What executed outputs resulted in, for the replica that is being stepped.
@@ -122,6 +126,7 @@ impl Replicas {
             high_watermark_checkpoint_due: now + settings.replica_high_watermark_checkpoint_interval,
             recovery_point_checkpoint_due: now + settings.log_flush_offset_checkpoint_interval,
             partitions: Partitions::new(node.clone(), files),
+            cleanup: Cleanup::new(now + settings.log_initial_task_delay),
             waiting: Waiting::default(),
             leaders: Leaders::new(node.clone(), own),
             node,
@@ -175,7 +180,12 @@ impl Replicas {
                     changed.set(next_change(metadata, broker_epoch));
                     self.apply_metadata();
                 }
-                First::Right(First::Right(First::Right(()))) => self.wake(),
+                First::Right(First::Right(First::Right(()))) => {
+                    if self.node.env.mono() >= self.cleanup.wakeup() {
+                        Box::pin(self.clean_up()).await;
+                    }
+                    self.wake();
+                }
             }
             self.write_appends().await;
         }
@@ -184,7 +194,7 @@ impl Replicas {
     fn wakeup(&self) -> MonoTime {
         let due = [self.partitions.wakeup(), self.waiting.wakeup(), self.leaders.wakeup()];
         let checkpoints = self.high_watermark_checkpoint_due.min(self.recovery_point_checkpoint_due);
-        due.into_iter().flatten().fold(checkpoints, MonoTime::min)
+        due.into_iter().flatten().fold(checkpoints.min(self.cleanup.wakeup()), MonoTime::min)
     }
 
     fn wake(&mut self) {
@@ -467,6 +477,11 @@ impl Replicas {
                     self.drive(partition, Input::Flushed { to });
                 }
             }
+            Done::Damaged { partition, job } => {
+                self.partitions.set_damaged(partition, job);
+                self.report_applied();
+            }
+            Done::Cleaning(ticket, progress) => self.cleaning_progressed(ticket, progress),
         }
     }
 
@@ -519,8 +534,11 @@ impl Replicas {
         if first {
             self.partitions.set_strays_aside(|partition| changed.contains_key(&partition));
         }
-        // Brokers and configurations concern every partition.
-        let all = !delta.brokers.is_empty() || !delta.configs.is_empty();
+        // Brokers, configurations and features concern every partition.
+        let all = !delta.brokers.is_empty() || !delta.configs.is_empty() || delta.features;
+        if all {
+            self.cleanup.look_by(self.node.env.mono() + metadata::cleaner(&self.image, &self.node.config).backoff);
+        }
         let affected: Vec<_> = if all { self.partitions.ids().collect() } else { changed.into_keys().collect() };
         for partition in affected {
             self.update_metadata(partition);

@@ -1,8 +1,9 @@
 //! Messages to the driver of the metadata quorum and the controller.
 
 use broker_core::controller::{ControllerRequest, ControllerResponse, Refusal};
-use broker_core::raft::{self, QuorumDescription, Reply, SendId};
-use broker_types::NodeId;
+use broker_core::metadata::MetadataImage;
+use broker_core::raft::{self, QuorumDescription, Reply, SendId, StoredSnapshot};
+use broker_types::{NodeId, OffsetAndEpoch};
 use bytes::Bytes;
 use tokio::sync::oneshot;
 
@@ -11,13 +12,37 @@ pub(crate) const INBOX: usize = 1024;
 
 pub(crate) enum QuorumMessage {
     /// A request from another node of the quorum. The reply comes with the records it refers to.
-    Peer { request: raft::Request, reply: oneshot::Sender<(Reply, Bytes)> },
+    Peer {
+        request: raft::Request,
+        reply: oneshot::Sender<(Reply, Bytes)>,
+    },
     /// A peer's response, or `None` if the peer could not be reached.
-    Answer { from: NodeId, id: SendId, answer: Option<(raft::Response<()>, Bytes)> },
+    Answer {
+        from: NodeId,
+        id: SendId,
+        answer: Option<(raft::Response<()>, Bytes)>,
+    },
     /// A request to the active controller.
-    Controller { request: ControllerRequest, reply: oneshot::Sender<Result<ControllerResponse, Refusal>> },
+    Controller {
+        request: ControllerRequest,
+        reply: oneshot::Sender<Result<ControllerResponse, Refusal>>,
+    },
     /// Describes the quorum as this node sees it.
-    Describe { reply: oneshot::Sender<QuorumDescription> },
+    Describe {
+        reply: oneshot::Sender<QuorumDescription>,
+    },
     /// The node is about to stop.
-    Shutdown { done: oneshot::Sender<()> },
+    Shutdown {
+        done: oneshot::Sender<()>,
+    },
+    Snapshot(SnapshotPart),
+}
+
+/// The result of a task that writes a snapshot into a `.part` file.
+pub(crate) enum SnapshotPart {
+    /// With this node's own metadata.
+    Written(StoredSnapshot),
+    /// With that of the leader.
+    Fetched(StoredSnapshot, Box<MetadataImage>),
+    Failed(OffsetAndEpoch),
 }

@@ -45,8 +45,8 @@ pub(crate) enum ReplicaMessage {
     },
     /// Asks for the idempotent producers of a partition.
     Producers { partition: TopicIdPartition, reply: oneshot::Sender<Result<Vec<ProducerSnapshotRow>, ErrorCode>> },
-    /// Asks for the size in bytes of each log on this broker.
-    LogSizes(oneshot::Sender<Vec<(TopicPartition, u64)>>),
+    /// Asks for the size and the offsets of each log on this broker.
+    LogSizes(oneshot::Sender<Vec<LogStats>>),
     /// Counts the producers in all logs, for metrics.
     CountProducers(oneshot::Sender<ProducerCounts>),
     /// Subscribes to this broker's leadership of a partition; see [`broker_core::partition::Replica::leadership`].
@@ -171,4 +171,18 @@ pub(crate) struct Fetched {
 pub(crate) enum FetchedResult {
     Records { batches: Vec<RecordBatch>, high_watermark: Offset, log_start: Offset },
     Other(FetchResult),
+}
+
+/// One log on a broker.
+#[derive(Clone, PartialEq, Eq, Debug)]
+#[non_exhaustive]
+pub struct LogStats {
+    pub partition: TopicPartition,
+    pub bytes: u64,
+    pub segments: usize,
+    pub log_start: Offset,
+    /// Exclusive.
+    pub log_end: Offset,
+    /// The log cleaner has found a damaged batch in it.
+    pub is_uncleanable: bool,
 }

@@ -2,4 +2,5 @@
 
 pub(crate) mod controller_api;
 pub(crate) mod quorum_api;
+pub(crate) mod snapshot_api;
 pub(crate) mod timestamp;

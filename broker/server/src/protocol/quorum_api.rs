@@ -24,7 +24,7 @@ use std::time::Duration;
 /// The metadata log's topic.
 pub(crate) const METADATA_TOPIC: &str = broker_types::TopicName::METADATA;
 
-fn topic_name() -> TopicName {
+pub(super) fn topic_name() -> TopicName {
     TopicName(StrBytes::from_static_str(METADATA_TOPIC))
 }
 

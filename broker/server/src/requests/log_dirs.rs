@@ -1,7 +1,7 @@
 //! DescribeLogDirs and AlterReplicaLogDirs. A broker has one log directory, so replicas cannot move.
 
 use super::ask_replicas;
-use crate::mailbox::replicas::ReplicaMessage;
+use crate::mailbox::replicas::{LogStats, ReplicaMessage};
 use crate::node::Node;
 use broker_types::{ErrorCode, TopicName};
 use broker_wire::Response;
@@ -34,7 +34,7 @@ pub(super) async fn describe(node: &Node, body: DescribeLogDirsRequest) -> Respo
     let result = match (space, sizes) {
         (Ok(space), Ok(sizes)) => {
             let mut topics: BTreeMap<TopicName, Vec<DescribeLogDirsPartition>> = BTreeMap::new();
-            for (id, size) in sizes {
+            for LogStats { partition: id, bytes: size, .. } in sizes {
                 if wanted.as_ref().is_none_or(|wanted| wanted.contains(&(id.topic.clone(), id.partition))) {
                     let partition = id.partition;
                     let size = i64::try_from(size).unwrap_or(i64::MAX);

@@ -185,8 +185,11 @@ fn check_deletable(node: &Node, topic: &TopicName) -> Result<(), ErrorCode> {
     let image = node.image();
     resolve(&image, topic, None)?;
     let configs = TopicConfigs::new(&image, topic, node.config.node_id, &node.config.given);
-    let has = |wanted| configs.text("cleanup.policy").split(',').any(|policy| policy.trim() == wanted);
-    if has("compact") && !has("delete") { Err(ErrorCode::PolicyViolation) } else { Ok(()) }
+    if configs.has_policy("compact") && !configs.has_policy("delete") {
+        Err(ErrorCode::PolicyViolation)
+    } else {
+        Ok(())
+    }
 }
 
 /// Waits for the followers of the partitions whose leaders have deleted the records. Replaces the answers by REQUEST_TIMED_OUT

@@ -4,22 +4,26 @@ use crate::drivers::forward::forward;
 use crate::mailbox::quorum::QuorumMessage;
 use crate::node::{ListenerKind, Node};
 use crate::protocol::quorum_api;
-use broker_core::raft::{RaftRole, ReplicaDescription};
+use crate::protocol::snapshot_api::{self, ChunkRequest};
+use crate::storage::SnapshotFiles;
+use broker_core::raft::{LeaderAndEpoch, RaftRole, ReplicaDescription};
 use broker_types::{ErrorCode, MonoTime};
 use broker_wire::messages::convert::{to_broker_id, to_optional_uuid};
-use broker_wire::messages::{
-    BrokerId, DescribeQuorumRequest, DescribeQuorumResponse, FetchSnapshotResponse, describe_quorum_response,
-};
+use broker_wire::messages::{BrokerId, DescribeQuorumRequest, DescribeQuorumResponse, describe_quorum_response};
 use broker_wire::{Request, Response};
+use bytes::Bytes;
+use std::cmp::Ordering;
 use std::sync::Arc;
 use tokio::sync::oneshot;
 
 pub(super) async fn peer(node: &Arc<Node>, request: Request) -> Response {
-    if let Request::FetchSnapshot(_) = request {
-        // Snapshots of the metadata log are not built yet, so no response refers to one.
-        return Response::FetchSnapshot(
-            FetchSnapshotResponse::default().with_error_code(ErrorCode::SnapshotNotFound.code()),
-        );
+    if let Request::FetchSnapshot(body) = &request {
+        let asked = match snapshot_api::from_wire(body, &node.config.cluster_id) {
+            Ok(asked) => asked,
+            Err(refusal) => return *refusal,
+        };
+        let current = *node.leader.borrow();
+        return snapshot_api::response(&asked, current, read_snapshot(node, &asked, current).await);
     }
     let asked = match quorum_api::from_wire(&request, &node.config.cluster_id) {
         Ok(asked) => asked,
@@ -33,6 +37,22 @@ pub(super) async fn peer(node: &Arc<Node>, request: Request) -> Response {
         Ok((response, records)) => quorum_api::reply_to_wire(&response, records),
         Err(_) => quorum_api::refused(&request, ErrorCode::BrokerNotAvailable),
     }
+}
+
+/// Snapshots never change, so the connection reads them itself.
+async fn read_snapshot(node: &Node, asked: &ChunkRequest, current: LeaderAndEpoch) -> Result<(u64, Bytes), ErrorCode> {
+    match asked.epoch.cmp(&current.epoch) {
+        Ordering::Less => return Err(ErrorCode::FencedLeaderEpoch),
+        Ordering::Greater => return Err(ErrorCode::UnknownLeaderEpoch),
+        Ordering::Equal if current.leader != Some(node.config.node_id) => return Err(ErrorCode::NotLeaderOrFollower),
+        Ordering::Equal => {}
+    }
+    let files = SnapshotFiles { dir: node.config.metadata_partition_dir() };
+    let len = i64::from(asked.max_bytes).min(node.config.settings.quorum_fetch_snapshot_max_bytes);
+    let position = u64::try_from(asked.position).unwrap_or(u64::MAX);
+    let read = files.read_chunk(node.env.disk(), asked.id, position, usize::try_from(len).unwrap_or(0)).await;
+    let (size, bytes) = read.map_err(|error| error.code())?.ok_or(ErrorCode::SnapshotNotFound)?;
+    if position < size { Ok((size, bytes)) } else { Err(ErrorCode::PositionOutOfRange) }
 }
 
 /// Only the leader can answer DescribeQuorum. A broker forwards the request to it.

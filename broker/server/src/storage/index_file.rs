@@ -71,6 +71,11 @@ impl<E: Entry> IndexFile<E> {
         &self.path
     }
 
+    /// Records that the file is renamed.
+    pub(super) fn set_path(&mut self, path: PathBuf) {
+        self.path = path;
+    }
+
     /// Adds an entry. [`IndexFile::write`] writes it.
     pub(super) fn push(&mut self, entry: E) {
         entry.put(&mut self.unwritten);

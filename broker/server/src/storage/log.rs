@@ -2,6 +2,7 @@
 //!
 //! The caller assigns offsets and epochs, and limits readers with `up_to`. The log does not know the high watermark.
 
+mod cleanup;
 mod recovery;
 
 use super::aborted::AbortedSearch;
@@ -13,6 +14,7 @@ use broker_env::{File, SharedEnv};
 use broker_types::planted::{Bug, planted};
 use broker_types::{AbortedTransaction, BatchSummary, Offset};
 use bytes::Bytes;
+use rand_core::Rng;
 use std::collections::VecDeque;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -29,6 +31,8 @@ pub struct LogConfig {
     pub segment_index_bytes: u64,
     /// `index.interval.bytes`: the smallest distance between two index entries.
     pub index_interval_bytes: u64,
+    /// `segment.jitter.ms`: each segment gets a random time below this less than `segment_ms`.
+    pub segment_jitter: Duration,
 }
 
 impl Default for LogConfig {
@@ -38,6 +42,7 @@ impl Default for LogConfig {
             segment_ms: Duration::from_secs(7 * 24 * 60 * 60),
             segment_index_bytes: 10 << 20,
             index_interval_bytes: 4096,
+            segment_jitter: Duration::ZERO,
         }
     }
 }
@@ -51,6 +56,15 @@ pub struct OpenLog {
     pub log_start: Offset,
     /// After a clean shutdown the files are trusted.
     pub clean_shutdown: bool,
+}
+
+/// What else [`Log::open_with`] needs.
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) struct Recovery {
+    /// Whether to fill [`LoadedLog::batches`], which takes memory for each batch.
+    pub(crate) lists_batches: bool,
+    /// Kafka's log cleaner may have removed the last batches of the segments below this offset.
+    pub(crate) cleaned: Offset,
 }
 
 /// The state of a log after it was opened.
@@ -119,6 +133,8 @@ pub struct Log {
     /// The number of created and removed files, and how many of these changes were synced.
     names: u64,
     names_synced: u64,
+    /// The random number from which the jitter of the active segment follows, once it is needed.
+    jitter: Option<u64>,
 }
 
 impl Log {
@@ -132,7 +148,17 @@ impl Log {
         config: LogConfig,
         opening: OpenLog,
     ) -> Result<(Log, LoadedLog), StorageError> {
-        let loaded = recovery::load(&env, dir, &config, opening).await?;
+        Log::open_with(env, dir, config, opening, Recovery { lists_batches: true, cleaned: Offset::ZERO }).await
+    }
+
+    pub(crate) async fn open_with(
+        env: SharedEnv,
+        dir: &Path,
+        config: LogConfig,
+        opening: OpenLog,
+        recovery: Recovery,
+    ) -> Result<(Log, LoadedLog), StorageError> {
+        let loaded = recovery::load(&env, dir, &config, opening, recovery).await?;
         let mut log = Log {
             env,
             dir: dir.to_owned(),
@@ -145,6 +171,7 @@ impl Log {
             truncations: 0,
             names: 1,
             names_synced: 0,
+            jitter: None,
         };
         log.resume_active().await?;
         if log.end < opening.log_start {
@@ -234,6 +261,9 @@ impl Log {
                 summary.base_offset,
                 self.end
             );
+            if !self.config.segment_jitter.is_zero() {
+                self.jitter.get_or_insert_with(|| self.env.entropy("log/jitter").next_u64());
+            }
             if self.should_roll(summary) {
                 // Offsets in a segment are relative to its base offset and have 31 bits.
                 let least = summary.last_from(summary.base_offset) + -i64::from(i32::MAX);
@@ -275,6 +305,9 @@ impl Log {
         let active = self.segments.last_mut().expect("never empty");
         let (segment, mut position) = (active.base, active.size);
         let outcome = active.append(batches, bytes, interval).await;
+        if active.max_timestamp.is_none() {
+            active.written_ms = self.env.wall().0;
+        }
         // Batches in the file belong to the log even if an index could not be written. Otherwise their offsets would be used twice
         // (KAFKA-7866).
         if active.size > position {
@@ -329,9 +362,11 @@ impl Log {
             Some(first) if batch.max_timestamp >= 0 => batch.max_timestamp.saturating_sub(first),
             _ => self.env.wall().0.saturating_sub(active.since.0),
         };
-        let index_bytes = self.config.segment_index_bytes;
+        let (index_bytes, segment_ms) = (self.config.segment_index_bytes, self.config.segment_ms.as_millis());
+        let most_jitter = self.config.segment_jitter.as_millis().min(segment_ms);
+        let jitter = self.jitter.and_then(|drawn| u128::from(drawn).checked_rem(most_jitter)).unwrap_or(0);
         active.size + u64::from(batch.size) > self.config.segment_bytes
-            || u128::try_from(waited_ms).is_ok_and(|waited| waited > self.config.segment_ms.as_millis())
+            || u128::try_from(waited_ms).is_ok_and(|waited| waited > segment_ms - jitter)
             || (active.offsets.count() as u64 + 1) * 8 > index_bytes
             // The last entry is reserved for the largest timestamp.
             || (active.times.count() as u64 + 2) * 12 > index_bytes
@@ -349,6 +384,7 @@ impl Log {
             empty.remove(env.disk(), &self.dir).await?;
         }
         self.segments.push(next);
+        self.jitter = None;
         Ok(())
     }
 

@@ -23,6 +23,7 @@ const CLEAN_SHUTDOWN: &str = ".kafka_cleanshutdown";
 const RECOVERY_POINTS: &str = "recovery-point-offset-checkpoint";
 const HIGH_WATERMARKS: &str = "replication-offset-checkpoint";
 const LOG_STARTS: &str = "log-start-offset-checkpoint";
+const CLEANED: &str = "cleaner-offset-checkpoint";
 const PARTITION_METADATA: &str = "partition.metadata";
 const DELETED: &str = "-delete";
 const STRAY: &str = "-stray";
@@ -64,6 +65,8 @@ pub struct LogDirContents {
     pub deleted: Vec<PathBuf>,
     /// Directories of partitions that were no longer assigned to this broker.
     pub strays: Vec<PathBuf>,
+    /// The log cleaner has cleaned everything below these offsets.
+    pub cleaned: BTreeMap<TopicPartition, Offset>,
 }
 
 impl LogDir {
@@ -91,11 +94,13 @@ impl LogDir {
             log_starts: dir.read_offsets(LOG_STARTS).await?,
             deleted: Vec::new(),
             strays: Vec::new(),
+            cleaned: dir.read_offsets(CLEANED).await?,
         };
         for entry in entries {
             let path = root.join(&entry.name);
             if !entry.is_dir {
-                if entry.name.ends_with(TEMPORARY) {
+                let own = [META_PROPERTIES, CLEAN_SHUTDOWN, RECOVERY_POINTS, HIGH_WATERMARKS, LOG_STARTS, CLEANED];
+                if entry.name.strip_suffix(TEMPORARY).is_some_and(|name| own.contains(&name)) {
                     remove_if_there(disk, &path).await?;
                 }
             } else if entry.name.ends_with(DELETED) {
@@ -146,6 +151,7 @@ impl LogDir {
             (RECOVERY_POINTS, &mut contents.recovery_points),
             (HIGH_WATERMARKS, &mut contents.high_watermarks),
             (LOG_STARTS, &mut contents.log_starts),
+            (CLEANED, &mut contents.cleaned),
         ] {
             let count = offsets.len();
             offsets.retain(|name, _| is_here(name));
@@ -247,6 +253,10 @@ impl LogDir {
 
     pub async fn write_log_starts(&self, offsets: &BTreeMap<TopicPartition, Offset>) -> Result<(), StorageError> {
         write_offset_checkpoint(self.env.disk(), &self.file(LOG_STARTS), offsets).await
+    }
+
+    pub(crate) async fn write_cleaned(&self, offsets: &BTreeMap<TopicPartition, Offset>) -> Result<(), StorageError> {
+        write_offset_checkpoint(self.env.disk(), &self.file(CLEANED), offsets).await
     }
 
     fn file(&self, name: &str) -> PathBuf {

@@ -8,12 +8,13 @@
 //! batch. The caller gets the headers of these batches, because it keeps leader epochs and producers.
 //!
 //! Appends and reads of recent batches use the page cache, and their futures are ready when first polled. Slow operations (reads of
-//! old data, flushes, searches by timestamp) are separate values that run while the log accepts appends.
+//! old data, flushes, searches by timestamp, cleanings) are separate values that run while the log accepts appends.
 
 mod aborted;
 mod aborted_index;
 mod batch_scan;
 mod checkpoints;
+mod cleaner;
 mod error;
 mod index_file;
 mod log;
@@ -23,6 +24,8 @@ mod producer_snapshot;
 mod quorum_state_file;
 mod read;
 mod segment;
+mod snapshot_file;
+mod swap;
 mod time_index;
 mod voter_disks_file;
 mod whole_file;
@@ -43,9 +46,12 @@ pub use checkpoints::{
     read_meta_properties, read_offset_checkpoint, read_partition_metadata, remove_clean_shutdown, write_clean_shutdown,
     write_epoch_checkpoint, write_meta_properties, write_offset_checkpoint, write_partition_metadata,
 };
+pub(crate) use cleaner::{CleanedSegment, Cleaning, IoLimits};
 pub use error::StorageError;
+pub(crate) use log::Recovery;
 pub use log::{Flush, Flushed, LoadedLog, Log, LogConfig, OpenLog, RemovedSegments, SegmentInfo, Truncation};
 pub use log_dir::{LogDir, LogDirContents, PartitionDir};
+pub(crate) use producer_snapshot::remove_producer_snapshots_below;
 pub use producer_snapshot::{
     ProducerSnapshotEntry, list_producer_snapshots, read_producer_snapshot, remove_old_producer_snapshots,
     remove_producer_snapshots_beyond, write_producer_snapshot,
@@ -53,5 +59,7 @@ pub use producer_snapshot::{
 pub use quorum_state_file::{QuorumStateFile, read_quorum_state, write_quorum_state};
 pub use read::{ColdRead, FileSlice, Read, Scan, Space, TimeSearch, TimestampedOffset, read_slices};
 pub use segment::LogBatch;
+pub(crate) use snapshot_file::{MAX_SNAPSHOT_BYTES, SnapshotFiles};
+pub(crate) use swap::{Swap, remove_retired};
 pub(crate) use voter_disks_file::{read_voter_disks, write_voter_disks};
 pub use whole_file::{read_whole, remove_durably, write_whole};

@@ -80,6 +80,16 @@ pub async fn remove_producer_snapshots_beyond(disk: &dyn Disk, dir: &Path, end: 
     if ends.is_empty() { Ok(()) } else { disk.sync_dir(dir).await.doing("sync", dir) }
 }
 
+/// Removes the snapshots below `end`. The next sync of the directory makes that durable.
+pub(crate) async fn remove_producer_snapshots_below(
+    disk: &dyn Disk,
+    dir: &Path,
+    end: Offset,
+) -> Result<(), StorageError> {
+    let ends = list_producer_snapshots(disk, dir).await?;
+    remove(disk, dir, &ends[..ends.partition_point(|snapshot| *snapshot < end)]).await
+}
+
 /// Removes all but the newest `kept` snapshots. One that reappears after a power loss is still correct.
 pub async fn remove_old_producer_snapshots(disk: &dyn Disk, dir: &Path, kept: usize) -> Result<(), StorageError> {
     let ends = list_producer_snapshots(disk, dir).await?;

@@ -331,7 +331,9 @@ impl TimeSearch {
         target: i64,
     ) -> Result<Option<TimestampedOffset>, StorageError> {
         let leader_epoch = header.summary().leader_epoch;
-        if header.timestamp_type() == TimestampType::LogAppendTime && header.base() >= self.log_start {
+        let is_whole =
+            header.base() >= self.log_start && header.record_count == header.last_offset_delta.saturating_add(1);
+        if header.timestamp_type() == TimestampType::LogAppendTime && is_whole {
             let found = TimestampedOffset { timestamp: header.max_timestamp, offset: header.base(), leader_epoch };
             return Ok(Some(found));
         }

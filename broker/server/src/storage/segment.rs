@@ -5,10 +5,10 @@ use super::batch_scan::{BatchScan, ScanError};
 use super::error::{Doing, StorageError};
 use super::offset_index::{OffsetEntry, OffsetIndex, OffsetIndexView, absolute, relative};
 use super::time_index::{TimeEntry, TimeIndex, TimeIndexView};
-use super::whole_file::remove_if_there;
+use super::whole_file::{remove_if_there, with_suffix};
 use broker_env::{Disk, File, OpenMode};
 use broker_types::{AbortedTransaction, BatchSummary, Offset, WallTime};
-use broker_wire::record_batch::BatchHeader;
+use broker_wire::record_batch::{BatchHeader, HEADER_LEN};
 use bytes::Bytes;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -18,7 +18,7 @@ pub(super) const INDEX: &str = "index";
 pub(super) const TIME_INDEX: &str = "timeindex";
 pub(super) const TXN_INDEX: &str = "txnindex";
 /// A segment's files in the order of their removal. The next start removes files whose log is missing.
-const FILES: [&str; 4] = [LOG, INDEX, TIME_INDEX, TXN_INDEX];
+pub(super) const FILES: [&str; 4] = [LOG, INDEX, TIME_INDEX, TXN_INDEX];
 
 /// `dir/00000000000000000042.suffix`.
 pub(super) fn file_name(dir: &Path, base: Offset, suffix: &str) -> PathBuf {
@@ -94,6 +94,8 @@ pub(super) struct Segment {
     pub(super) first_timestamp: Option<i64>,
     /// When this process created or opened the segment. Replaces missing timestamps.
     pub(super) since: WallTime,
+    /// The same for its last append. Kafka uses the file's modification time.
+    pub(super) written_ms: i64,
     /// The number of changes to the files, and how many of them were synced. The size of the log file is not enough to
     /// decide that: a sealed segment gets one more index entry.
     pub(super) changes: u64,
@@ -116,7 +118,18 @@ pub(super) struct SegmentView {
 impl Segment {
     /// Creates an empty segment. Removes the contents of existing files.
     pub(super) async fn create(disk: &dyn Disk, dir: &Path, base: Offset, now: WallTime) -> Result<Self, StorageError> {
-        let mut segment = Segment::open(disk, dir, base, OpenMode::Create, now).await?;
+        Segment::create_as(disk, dir, base, "", now).await
+    }
+
+    /// The same with a further suffix on all files.
+    pub(super) async fn create_as(
+        disk: &dyn Disk,
+        dir: &Path,
+        base: Offset,
+        suffix: &str,
+        now: WallTime,
+    ) -> Result<Self, StorageError> {
+        let mut segment = Segment::open_as(disk, dir, base, suffix, OpenMode::Create, now).await?;
         segment.offsets.clear().await?;
         segment.times.clear().await?;
         segment.cut_file(0).await?;
@@ -133,10 +146,22 @@ impl Segment {
         mode: OpenMode,
         now: WallTime,
     ) -> Result<Self, StorageError> {
-        let path = file_name(dir, base, LOG);
+        Segment::open_as(disk, dir, base, "", mode, now).await
+    }
+
+    async fn open_as(
+        disk: &dyn Disk,
+        dir: &Path,
+        base: Offset,
+        suffix: &str,
+        mode: OpenMode,
+        now: WallTime,
+    ) -> Result<Self, StorageError> {
+        let name = |kind| with_suffix(&file_name(dir, base, kind), suffix);
+        let path = name(LOG);
         let file = disk.open(&path, mode).await.doing("open", &path)?;
-        let offsets = OffsetIndex::open(disk, file_name(dir, base, INDEX)).await?;
-        let times = TimeIndex::open(disk, file_name(dir, base, TIME_INDEX)).await?;
+        let offsets = OffsetIndex::open(disk, name(INDEX)).await?;
+        let times = TimeIndex::open(disk, name(TIME_INDEX)).await?;
         let size = file.len();
         let max_timestamp = max_of(base, times.last());
         Ok(Segment {
@@ -152,6 +177,7 @@ impl Segment {
             max_timestamp,
             first_timestamp: None,
             since: now,
+            written_ms: now.0,
             changes: 0,
             changes_synced: 0,
         })
@@ -161,6 +187,26 @@ impl Segment {
     pub(super) async fn open_aborted(&mut self, disk: &dyn Disk, dir: &Path) -> Result<(), StorageError> {
         self.aborted = Some(AbortedIndex::open(disk, file_name(dir, self.base, TXN_INDEX)).await?);
         Ok(())
+    }
+
+    /// Creates an empty index of aborted transactions for a segment of [`Segment::create_as`].
+    pub(super) async fn create_aborted_as(
+        &mut self,
+        disk: &dyn Disk,
+        dir: &Path,
+        suffix: &str,
+    ) -> Result<(), StorageError> {
+        let path = with_suffix(&file_name(dir, self.base, TXN_INDEX), suffix);
+        self.aborted.insert(AbortedIndex::open(disk, path).await?).clear().await
+    }
+
+    /// Records that a synced segment of [`Segment::create_as`] loses its further suffix.
+    pub(super) fn take_final_names(&mut self, dir: &Path) {
+        self.path = file_name(dir, self.base, LOG).into();
+        self.offsets.set_path(file_name(dir, self.base, INDEX));
+        self.times.set_path(file_name(dir, self.base, TIME_INDEX));
+        self.aborted.iter_mut().for_each(|index| index.set_path(file_name(dir, self.base, TXN_INDEX)));
+        self.changes_synced = self.changes;
     }
 
     pub(super) fn is_dirty(&self) -> bool {
@@ -280,9 +326,11 @@ impl Segment {
         offsets && times && self.aborted.as_ref().is_none_or(AbortedIndex::is_whole)
     }
 
-    /// Reads the first header, whose timestamp decides when the next segment starts.
+    /// Reads the first header, whose timestamp decides when the next segment starts, and when this one must be cleaned.
     pub(super) async fn read_first_timestamp(&mut self) -> Result<(), StorageError> {
-        if let Some(header) = self.scan(0).next(false).await.map_err(|error| self.scan_error(error))? {
+        if self.size > 0 {
+            let head = self.file.read_at(0, HEADER_LEN).await.doing("read", &self.path)?;
+            let header = BatchHeader::parse(&head).map_err(|error| self.scan_error(ScanError::Bad(error)))?;
             self.first_timestamp = (header.max_timestamp >= 0).then_some(header.max_timestamp);
         }
         Ok(())
@@ -334,7 +382,7 @@ impl Segment {
         self.sync().await
     }
 
-    async fn sync(&self) -> Result<(), StorageError> {
+    pub(super) async fn sync(&self) -> Result<(), StorageError> {
         for (file, path) in self.files() {
             file.sync_data().await.doing("sync", &path)?;
         }

@@ -16,9 +16,7 @@ pub(super) const TEMPORARY: &str = ".tmp";
 
 /// Replaces the contents of `path` durably. After an error, the file has either the old or the new contents.
 pub async fn write_whole(disk: &dyn Disk, path: &Path, bytes: Bytes) -> Result<(), StorageError> {
-    let mut beside = path.as_os_str().to_owned();
-    beside.push(TEMPORARY);
-    let beside = PathBuf::from(beside);
+    let beside = with_suffix(path, TEMPORARY);
     let file = disk.open(&beside, OpenMode::Create).await.doing("create", &beside)?;
     if !file.is_empty() {
         file.truncate(0).await.doing("truncate", &beside)?;
@@ -67,6 +65,20 @@ pub(super) async fn remove_if_there(disk: &dyn Disk, path: &Path) -> Result<(), 
         Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(()),
         removed => removed.doing("remove", path),
     }
+}
+
+/// Renames a file, if it exists. Returns whether it did.
+pub(super) async fn rename_if_there(disk: &dyn Disk, from: &Path, to: &Path) -> Result<bool, StorageError> {
+    match disk.rename(from, to).await {
+        Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(false),
+        renamed => renamed.doing("rename", from).map(|()| true),
+    }
+}
+
+pub(super) fn with_suffix(path: &Path, suffix: &str) -> PathBuf {
+    let mut longer = path.as_os_str().to_owned();
+    longer.push(suffix);
+    longer.into()
 }
 
 /// Creates a directory and its missing parents durably.

@@ -51,7 +51,7 @@ impl Env for Past {
     }
 }
 
-async fn start(data: &Path) -> Cluster {
+async fn start(data: &Path, more: &str) -> Cluster {
     let mut cluster = Cluster::new();
     let ago_ms = env().wall().0 - frozen::json(&data.join("ended-ms.txt")).as_i64().unwrap();
     for (id, role) in [(CONTROLLER, "controller"), (1, "broker")] {
@@ -60,7 +60,9 @@ async fn start(data: &Path) -> Cluster {
         let settings =
             "broker.session.timeout.ms=3000\noffsets.topic.num.partitions=1\ntransaction.state.log.num.partitions=1";
         let past = Arc::new(Past { world: env(), ago_ms });
-        let node = Broker::start(past, Arc::new(Silent), cluster.config_with(id, settings)).await.unwrap();
+        let node = Broker::start(past, Arc::new(Silent), cluster.config_with(id, &format!("{settings}\n{more}")))
+            .await
+            .unwrap();
         node.ready().await;
         cluster.add(id, node);
     }
@@ -118,7 +120,7 @@ async fn assert_whole(client: &Client) {
 fn opens(name: &str) {
     for dir in frozen::unpacked("broker") {
         in_the_real_world(async {
-            let cluster = start(&dir.path().join(name)).await;
+            let cluster = start(&dir.path().join(name), "").await;
             assert_whole(&cluster.client()).await;
         });
     }
@@ -132,4 +134,24 @@ fn the_data_of_a_release_that_was_stopped_is_whole() {
 #[test]
 fn the_data_of_a_release_that_was_killed_is_whole() {
     opens("killed");
+}
+
+#[test]
+fn the_records_of_a_release_expire_only_after_its_owner_turns_cleanup_on() {
+    for dir in frozen::unpacked("broker") {
+        in_the_real_world(async {
+            let often = "log.retention.check.interval.ms=10\nlog.initial.task.delay.ms=0";
+            let cluster = start(&dir.path().join("stopped"), often).await;
+            let (client, partition) = (cluster.client(), partition());
+            let admin = client.admin();
+            admin.set_topic_config(&partition.topic, "retention.ms", Some("1")).await.unwrap();
+            assert_whole(&client).await;
+            let first = || admin.list_offset(&partition, OffsetSpec::Earliest, IsolationLevel::ReadUncommitted);
+            assert_eq!(first().await.unwrap().offset, Some(Offset::ZERO));
+            admin.update_feature("log.cleanup.version", 1).await.unwrap();
+            while first().await.unwrap().offset == Some(Offset::ZERO) {
+                env().timer(env().mono() + Duration::from_millis(10)).await;
+            }
+        });
+    }
 }

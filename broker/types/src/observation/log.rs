@@ -140,11 +140,75 @@ pub struct Cleaned {
     pub until: Offset,
     /// Base offset of the active segment at that moment.
     pub active: Offset,
+    /// Base offset of the new segment, which replaces all up to `until`.
+    #[serde(default)]
+    pub from: Offset,
+    #[serde(default)]
+    pub decided: Decided,
+}
+
+/// What a broker knew when it decided to remove records.
+#[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Default, Serialize, Deserialize)]
+pub struct Decided {
+    /// Its wall clock, in milliseconds.
+    pub wall_ms: i64,
+    /// The end of the metadata that it had replayed, exclusive. That determines the topic's settings.
+    pub metadata_end: Offset,
+}
+
+/// The oldest segments have expired. Reported before the log start moves.
+#[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
+pub struct Expired {
+    pub partition: TopicIdPartition,
+    /// End of the last expired segment, exclusive.
+    pub until: Offset,
+    pub decided: Decided,
+}
+
+impl fmt::Display for Expired {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "retention removes the records below offset {}", self.until)
+    }
+}
+
+/// A snapshot of the metadata is durable.
+#[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
+pub struct SnapshotWritten {
+    pub partition: TopicIdPartition,
+    /// End of the records that it covers, exclusive.
+    pub end: Offset,
+    /// The leader epoch of the last one.
+    pub epoch: LeaderEpoch,
+}
+
+impl fmt::Display for SnapshotWritten {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "wrote a snapshot up to offset {} (exclusive), epoch {}", self.end, self.epoch)
+    }
+}
+
+/// A node has the metadata of a snapshot.
+#[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
+pub struct SnapshotLoaded {
+    pub partition: TopicIdPartition,
+    /// End of the records that it covers, exclusive.
+    pub end: Offset,
+    /// The leader epoch of the last one.
+    pub epoch: LeaderEpoch,
+    /// The snapshot replaces the whole log, which lacked these records. The log now starts and ends at `end`.
+    pub replaces_log: bool,
+}
+
+impl fmt::Display for SnapshotLoaded {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let whose = if self.replaces_log { "the leader's" } else { "its" };
+        write!(f, "loaded {whose} snapshot up to offset {} (exclusive), epoch {}", self.end, self.epoch)
+    }
 }
 
 impl fmt::Display for Cleaned {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "log cleaned up to offset {}", self.until)
+        write!(f, "log cleaned from offset {} up to {}", self.from, self.until)
     }
 }
 

@@ -100,6 +100,14 @@ marks! {
         "start a transactional producer close to the last epoch of its producer id",
     "eligible-leader-elected" EligibleLeaderElected "a partition with an empty ISR got a leader from its eligible replicas"
         "shut down or isolate all replicas of a partition, one after the other, and let them return",
+    "segments-expired" SegmentsExpired "retention removed the oldest segments of a log"
+        "set `retention.ms` or `retention.bytes`, `segment.ms` and `log.retention.check.interval.ms` to small values",
+    "log-cleaned" LogCleaned "the log cleaner rewrote segments"
+        "set `cleanup.policy` to `compact`, and `segment.ms` and `log.cleaner.backoff.ms` to small values",
+    "snapshot-loaded" SnapshotLoaded "a node started from its snapshot of the metadata"
+        "set `metadata.log.max.snapshot.interval.ms` to a few seconds, and restart a node",
+    "snapshot-fetched" SnapshotFetched "a node was behind the start of the metadata log, and copied the leader's snapshot"
+        "set `metadata.log.max.snapshot.interval.ms` and `metadata.max.retention.ms` to a few seconds, and stop a node for longer",
 }
 
 impl fmt::Display for Mark {

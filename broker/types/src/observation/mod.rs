@@ -19,7 +19,10 @@ pub use coordinator::{
     CoordinatorKind, CoordinatorLoaded, CoordinatorUnloaded, GroupChanged, GroupDeleting, GroupState, MemberChanged,
     MemberGone, MemberLeaving, OffsetCommitted, TransactionChanged, TransactionMarker, TransactionState,
 };
-pub use log::{Appended, Cleaned, HighWatermark, LogDirFailed, LogLoaded, LogStart, SegmentsDeleted, Truncated};
+pub use log::{
+    Appended, Cleaned, Decided, Expired, HighWatermark, LogDirFailed, LogLoaded, LogStart, SegmentsDeleted,
+    SnapshotLoaded, SnapshotWritten, Truncated,
+};
 pub use mark::Mark;
 pub use quorum::{
     MetadataContradicted, QuorumCandidate, QuorumDiskReplaced, QuorumEpoch, QuorumFollower, QuorumLeader,
@@ -144,6 +147,12 @@ observations! {
         Info PartitionChanged,
         /// The partition's leader wrote a transaction marker.
         Debug TransactionMarker,
+        /// Retention found segments that are too old, or exceed the size of the log.
+        Info Expired,
+        /// The node wrote a snapshot of the metadata (KIP-630).
+        Info SnapshotWritten,
+        /// The node loaded a snapshot of the metadata: its own when it starts, or the leader's.
+        Info SnapshotLoaded,
     }
     node {
         /// A log directory failed; its partitions are offline.

@@ -73,7 +73,7 @@ fn a_fetch_below_the_log_start_is_answered_with_the_snapshot_id() {
         (end(19, 2), FetchOutcome::Snapshot(end(20, 2))),
         (end(20, 1), FetchOutcome::Snapshot(end(20, 2))),
         (end(20, 2), FetchOutcome::Records(LogRange { from: at(20), to: at(30) })),
-        (end(25, 1), FetchOutcome::Diverging(end(20, 2))),
+        (end(25, 1), FetchOutcome::Snapshot(end(20, 2))),
         (end(31, 2), FetchOutcome::Diverging(end(30, 2))),
         (end(30, 2), FetchOutcome::Nothing),
     ] {
@@ -369,7 +369,7 @@ fn a_follower_that_needs_a_snapshot_reports_it_and_asks_again() {
     let id = follower.fetch_id();
     let out = follower.respond(2, id, fetched(4, 50, FetchOutcome::Snapshot(end(20, 2))));
     assert_eq!(out, [Output::NeedSnapshot { from: n(2), snapshot: end(20, 2) }]);
-    assert_eq!(fetches(&follower.wait(100)), [(n(2), at(0))]);
+    assert_eq!(fetches(&follower.wait(250)), [(n(2), at(0))]);
 }
 
 #[test]

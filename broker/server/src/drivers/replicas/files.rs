@@ -4,18 +4,24 @@
 //! jobs. A job that changes a log takes the replica along and returns it with [`Done::Ready`]. All others work on copies, and the
 //! replica goes on.
 
+use super::cleaner::{Progress, Ticket};
 use super::hosted::{self, Hosted};
 use super::jobs::Jobs;
 use super::metadata;
 use crate::drivers::checkpoints::{Checkpoints, OffsetFile};
 use crate::node::Node;
-use crate::storage::{CleanShutdown, Flushed, LogDir, LogDirContents, OpenLog, RemovedSegments, StorageError};
+use crate::race::{First, race};
+use crate::storage::{
+    CleanShutdown, Flushed, LogDir, LogDirContents, OpenLog, RemovedSegments, StorageError, Swap,
+    remove_producer_snapshots_below, remove_retired,
+};
 use broker_core::partition::{Input, Output, ReplicaConfig};
 use broker_types::planted::{Bug, planted};
 use broker_types::{Offset, TopicId, TopicIdPartition, TopicPartition};
 use std::collections::BTreeMap;
+use std::path::PathBuf;
 use std::sync::Arc;
-use tokio::sync::{Semaphore, mpsc};
+use tokio::sync::{Semaphore, mpsc, oneshot};
 
 /// The largest number of logs that are opened at the same time. Opening one rarely waits for the disk, so it keeps a thread busy.
 /// The other threads serve requests: with two cores and 32 logs at a time, creating 2,000 partitions delayed them by 0.4 s.
@@ -40,6 +46,12 @@ pub(super) enum Done {
         partition: TopicIdPartition,
         flushed: Option<Flushed>,
     },
+    /// A log cannot be opened, because its files are damaged.
+    Damaged {
+        partition: TopicIdPartition,
+        job: u64,
+    },
+    Cleaning(Ticket, Progress),
 }
 
 /// A replica that can go on.
@@ -59,6 +71,7 @@ struct Found {
     topic_id: Option<TopicId>,
     opening: OpenLog,
     high_watermark: Offset,
+    cleaned: Offset,
 }
 
 #[derive(Clone)]
@@ -86,7 +99,10 @@ impl Files {
                 clean_shutdown: was_clean,
             };
             let high_watermark = offset(&contents.high_watermarks);
-            (dir.partition.clone(), Found { topic_id: dir.topic_id, opening, high_watermark })
+            (
+                dir.partition.clone(),
+                Found { topic_id: dir.topic_id, opening, high_watermark, cleaned: offset(&contents.cleaned) },
+            )
         });
         Files {
             found: found.collect(),
@@ -137,12 +153,36 @@ impl Files {
 
     /// Writes the new start of a log, then deletes the segments below it.
     pub(super) fn move_log_start(&mut self, name: &TopicPartition, to: Offset, removed: RemovedSegments) {
-        let checkpoints = self.tools.checkpoints.clone();
-        let change = (OffsetFile::LogStarts, name.clone(), Some(to));
-        self.jobs.start(name, async move {
-            checkpoints.write(vec![change]).await?;
-            removed.delete().await.map(drop)
+        let (tools, name) = (self.tools.clone(), name.clone());
+        self.jobs.start(&name.clone(), async move {
+            tools.checkpoints.write(vec![(OffsetFile::LogStarts, name.clone(), Some(to))]).await?;
+            tools.remove_later(&name, removed.retire().await?);
+            Ok(())
         });
+    }
+
+    /// Renames the files of a cleaned segment, which ends at `until`, and those that it replaces.
+    pub(super) fn swap(&mut self, hosted: &Hosted, swap: Swap, until: Offset, swapped: oneshot::Sender<()>) {
+        let (tools, name, dir) = (self.tools.clone(), hosted.name.clone(), hosted.log.dir().to_owned());
+        self.jobs.start(&hosted.name, async move {
+            let disk = tools.node.env.disk();
+            // A transaction that is open in one of them may lose its marker.
+            remove_producer_snapshots_below(disk, &dir, until).await?;
+            tools.remove_later(&name, swap.run(disk).await?);
+            let _ = swapped.send(());
+            Ok(())
+        });
+    }
+
+    /// Writes up to where a log is clean. This is a job, so that the checkpoint of a later truncation replaces it.
+    pub(super) fn cleaned(&mut self, name: &TopicPartition, until: Offset) {
+        let (checkpoints, change) = (self.tools.checkpoints.clone(), (OffsetFile::Cleaned, name.clone(), Some(until)));
+        self.jobs.start(name, async move { checkpoints.write(vec![change]).await });
+    }
+
+    /// Where a cleaning reports.
+    pub(super) fn done(&self) -> mpsc::Sender<Done> {
+        self.tools.done.clone()
     }
 
     /// Deletes the log of a partition that has no replica here any more. `hosted` is `None` while a job has it.
@@ -181,7 +221,7 @@ impl Files {
     }
 
     /// Waits for all jobs, closes the logs, and marks the shutdown as clean.
-    pub(super) async fn close(mut self, logs: Vec<Hosted>) -> Result<(), StorageError> {
+    pub(super) async fn close(mut self, logs: Vec<Hosted>, has_damaged: bool) -> Result<(), StorageError> {
         let Tools { node, dir, checkpoints, syncing, .. } = self.tools;
         let (closed, mut offsets) = mpsc::channel(logs.len().max(1));
         for hosted in logs {
@@ -208,7 +248,7 @@ impl Files {
         checkpoints.write(changes).await?;
         // After a power loss, logs need recovery when they are opened. A broker that stops before it registered has opened
         // none, and the next start must still recover them (KAFKA-10471).
-        if !self.was_clean && !self.found.is_empty() {
+        if !self.was_clean && (has_damaged || !self.found.is_empty()) {
             tracing::info!("some logs were not recovered yet; the shutdown is not marked as clean");
             return Ok(());
         }
@@ -226,6 +266,7 @@ impl Tools {
         found: Option<Found>,
     ) -> Result<(), StorageError> {
         let place = self.opening.acquire().await;
+        let cleaned = found.as_ref().filter(|found| found.topic_id == Some(partition.topic)).map(|found| found.cleaned);
         let (opening, high_watermark, is_new) = match found {
             Some(found) if found.topic_id == Some(partition.topic) => (found.opening, found.high_watermark, false),
             Some(found) if found.topic_id.is_some() && planted(Bug::C11) => {
@@ -249,8 +290,17 @@ impl Tools {
         };
         let log_config = metadata::log_config(&self.node.image(), &self.node.config, &name.topic);
         let path = self.dir.partition_path(&name);
-        let (hosted, fact) =
-            hosted::open(&self.node.env, &path, name.clone(), config, log_config, opening, high_watermark).await?;
+        let opened = hosted::open(&self.node.env, &path, name.clone(), config, log_config, opening, high_watermark);
+        let (mut hosted, fact) = match opened.await {
+            Err(error @ StorageError::Corrupt { .. }) => {
+                tracing::error!(partition = %name, %error, "this replica stays offline; restore or remove its directory, and restart");
+                let _ = self.done.send(Done::Damaged { partition, job }).await;
+                return Ok(());
+            }
+            opened => opened?,
+        };
+        hosted.cleaned = cleaned.unwrap_or_default();
+        self.limit_cleaned(&mut hosted).await?;
         if hosted.log.recovery_point() < opening.recovery_point {
             // The process ended during a truncation. With the old checkpoint, the next start would trust indexes and epochs of
             // batches that were never synced.
@@ -284,6 +334,7 @@ impl Tools {
                     let change = (OffsetFile::RecoveryPoints, hosted.name.clone(), Some(hosted.log.recovery_point()));
                     self.checkpoints.write(vec![change]).await?;
                 }
+                input = (hosted.log.log_end() < to).then(|| Input::TruncatedFurther { to: hosted.log.log_end() });
             }
             Output::TruncateFullyAndStartAt { offset } => {
                 hosted.truncate_fully(env, offset).await?;
@@ -299,8 +350,33 @@ impl Tools {
             }
             other => unreachable!("{other:?} does not change the whole log"),
         }
+        self.limit_cleaned(&mut hosted).await?;
         self.ready(Ready { partition, job, hosted, outputs, input }).await;
         Ok(())
+    }
+
+    /// Lowers the cleaner's checkpoint to the end of a log. Otherwise the next records would count as clean (KAFKA-3330).
+    async fn limit_cleaned(&self, hosted: &mut Hosted) -> Result<(), StorageError> {
+        if hosted.cleaned > hosted.log.log_end() {
+            hosted.cleaned = hosted.log.log_end();
+            self.checkpoints.write(vec![(OffsetFile::Cleaned, hosted.name.clone(), Some(hosted.cleaned))]).await?;
+        }
+        Ok(())
+    }
+
+    /// Removes retired files after `file.delete.delay.ms`. If the node stops before, its next start does that.
+    fn remove_later(&self, name: &TopicPartition, files: Vec<PathBuf>) {
+        if files.is_empty() {
+            return;
+        }
+        let (node, mut stopping) = (self.node.clone(), self.node.stopping.clone());
+        let delay = metadata::delete_delay(&node.image(), &node.config, &name.topic);
+        self.node.env.go("delete-segments", async move {
+            let is_due = matches!(race(stopping.wait_for(|stop| *stop), node.env.sleep(delay)).await, First::Right(()));
+            if is_due && let Err(error) = remove_retired(node.env.disk(), &files).await {
+                node.fail_log_dir(&error);
+            }
+        });
     }
 
     async fn set_aside(&self, name: &TopicPartition, topic_id: Option<TopicId>) -> Result<(), StorageError> {

@@ -2,7 +2,7 @@
 
 use crate::drivers::checks::Checks;
 use crate::storage::{
-    EpochEntry, Flush, Flushed, Log, LogBatch, LogConfig, OpenLog, ProducerSnapshotEntry, StorageError,
+    EpochEntry, Flush, Flushed, Log, LogBatch, LogConfig, OpenLog, ProducerSnapshotEntry, Recovery, StorageError,
     list_producer_snapshots, read_epoch_checkpoint, read_producer_snapshot, remove_old_producer_snapshots,
     remove_producer_snapshots_beyond, write_epoch_checkpoint, write_producer_snapshot,
 };
@@ -46,6 +46,9 @@ pub(super) struct Hosted {
     pub(super) unchecked: Reach,
     /// While batches are being written: what the replica processes after that.
     pub(super) inputs_after_append: Option<VecDeque<Input>>,
+    /// The log cleaner has cleaned everything below it.
+    pub(super) cleaned: Offset,
+    pub(super) cleaning: CleaningState,
     /// A [`Save`] is running.
     saving: bool,
     /// Everything below it must become durable.
@@ -54,6 +57,28 @@ pub(super) struct Hosted {
     rolled: bool,
     /// The contents of the epoch checkpoint, as soon as no save is running.
     saved_epochs: Vec<EpochEntry>,
+}
+
+/// What the log cleaner does with a log.
+pub(super) enum CleaningState {
+    Idle {
+        not_before: MonoTime,
+    },
+    Running {
+        number: u64,
+        /// The cleaning ends early once this is dropped.
+        _wanted: tokio::sync::mpsc::Receiver<()>,
+    },
+    /// It has a damaged batch.
+    Uncleanable,
+}
+
+impl CleaningState {
+    pub(super) const READY: CleaningState = CleaningState::Idle { not_before: MonoTime(0) };
+
+    pub(super) fn is_running(&self, wanted: u64) -> bool {
+        matches!(self, CleaningState::Running { number, .. } if *number == wanted)
+    }
 }
 
 /// Writes and syncs what changed since the last save. The replica goes on meanwhile.
@@ -75,7 +100,11 @@ pub(super) async fn open(
     high_watermark: Offset,
 ) -> Result<(Hosted, Observation), StorageError> {
     let disk = env.disk();
-    let (mut log, loaded) = Log::open(env.clone(), dir, log_config, opening).await?;
+    // A snapshot is written after the segments below it were synced, so they cannot have lost their ends. A partition that Kafka has
+    // cleaned then opens whole, even without the checkpoints of its log directory.
+    let cleaned = list_producer_snapshots(disk, dir).await.ok().and_then(|ends| ends.last().copied());
+    let recovery = Recovery { lists_batches: false, cleaned: cleaned.unwrap_or_default() };
+    let (mut log, loaded) = Log::open_with(env.clone(), dir, log_config, opening, recovery).await?;
     let now = env.mono();
     let checkpoint = read_epoch_checkpoint(disk, &dir.join(EPOCHS)).await.unwrap_or_default();
     // The checkpoint is only up to date below the recovery point. Beyond it, the batches decide. An entry there may belong to
@@ -90,7 +119,9 @@ pub(super) async fn open(
     let mut scan = log.scan(decided_by_batches);
     while let Some(batch) = scan.next().await? {
         if let Some(epoch) = batch.leader_epoch {
-            epochs.assign(epoch, batch.base_offset);
+            // Compaction may have removed the first batches.
+            let start = if epochs.latest().is_none() { loaded.log_start } else { batch.base_offset };
+            epochs.assign(epoch, start.min(batch.base_offset));
         }
     }
     // Write down which epochs were dropped. Otherwise they come back at the next start, when the log has grown past their
@@ -99,8 +130,8 @@ pub(super) async fn open(
     if saved_epochs != checkpoint {
         write_epoch_checkpoint(disk, &dir.join(EPOCHS), &saved_epochs).await?;
     }
-    // Remove snapshots beyond the log's end: the log continues with other batches. They exist because a snapshot is synced
-    // before the batches below it, or because the process ended between a truncation and their removal.
+    // Remove snapshots beyond the log's end: the log continues with other batches. They exist because the log was damaged, or because
+    // an earlier release synced a snapshot before the batches below it.
     remove_producer_snapshots_beyond(disk, dir, loaded.log_end).await?;
     let (producers, aborted) =
         replay_producers(env, &log, loaded.log_end, high_watermark, loaded.recovered_from).await?;
@@ -136,6 +167,8 @@ pub(super) async fn open(
         checks: Checks::default(),
         unchecked: Reach::Everything,
         inputs_after_append: None,
+        cleaned: Offset::ZERO,
+        cleaning: CleaningState::READY,
         saving: false,
         flush_to: Offset::ZERO,
         rolled: false,
@@ -244,6 +277,14 @@ impl Hosted {
         Ok(rolled)
     }
 
+    /// Starts a new segment without an append. The old one must then be saved.
+    pub(super) async fn roll(&mut self) -> Result<(), StorageError> {
+        self.log.roll_now().await?;
+        self.rolled = true;
+        self.request_flush(self.log.log_end());
+        Ok(())
+    }
+
     pub(super) fn request_flush(&mut self, to: Offset) {
         self.flush_to = self.flush_to.max(to);
     }
@@ -309,6 +350,7 @@ impl Hosted {
         self.saving = false;
         // The next start then reads no batches.
         self.rolled = true;
+        self.request_flush(self.log.log_end());
         if let Some(save) = self.save() {
             let flushed = save.run(env).await?;
             self.saved(flushed);

@@ -1,7 +1,9 @@
 //! What replicas need from the broker's metadata image and settings.
 
 use crate::config::Config;
-use crate::storage::LogConfig;
+use crate::storage::{IoLimits, LogConfig};
+use broker_core::log::Retention;
+use broker_core::log::compaction::Compaction;
 use broker_core::metadata::{MetadataImage, PartitionRegistration, TopicConfigs};
 use broker_core::partition::{PartitionMetadata, TopicConfig};
 use broker_types::{BrokerEpoch, TopicName};
@@ -26,29 +28,95 @@ pub(super) fn partition_metadata(
         replicas: registration.replicas.clone().into(),
         eligible: eligible.collect(),
         local_broker_epoch,
-        topic: topic_config(TopicConfigs::new(image, topic, config.node_id, &config.given)),
+        topic: topic_config(TopicConfigs::new(image, topic, config.node_id, &config.given), image.cleans_up()),
     }
 }
 
-fn topic_config(configs: TopicConfigs<'_>) -> TopicConfig {
+fn topic_config(configs: TopicConfigs<'_>, compacted: bool) -> TopicConfig {
     TopicConfig {
         min_insync_replicas: u32::try_from(configs.number("min.insync.replicas")).unwrap_or(1),
         max_message_bytes: u32::try_from(configs.number("max.message.bytes")).unwrap_or(u32::MAX),
         flush_messages: not_negative(configs.number("flush.messages")),
         flush_interval: Duration::from_millis(not_negative(configs.number("flush.ms"))),
-        compacted: false,
+        compacted,
     }
 }
 
 pub(super) fn log_config(image: &MetadataImage, config: &Config, topic: &TopicName) -> LogConfig {
     let configs = TopicConfigs::new(image, topic, config.node_id, &config.given);
     let segment_bytes = configs.maybe_number("internal.segment.bytes").unwrap_or(configs.number("segment.bytes"));
+    // The cleaner cannot reach the active segment (KIP-354).
+    let max_lag = if configs.has_policy("compact") { configs.number("max.compaction.lag.ms") } else { i64::MAX };
     LogConfig {
         segment_bytes: not_negative(segment_bytes),
-        segment_ms: Duration::from_millis(not_negative(configs.number("segment.ms"))),
+        segment_ms: Duration::from_millis(not_negative(configs.number("segment.ms").min(max_lag))),
+        segment_jitter: Duration::from_millis(not_negative(configs.number("segment.jitter.ms"))),
         segment_index_bytes: not_negative(configs.number("segment.index.bytes")),
         index_interval_bytes: not_negative(configs.number("index.interval.bytes")),
     }
+}
+
+/// What may be removed from the logs of a topic.
+#[derive(Clone, Copy)]
+pub(super) struct Policy {
+    pub(super) retention: Retention,
+    pub(super) compaction: Option<Compaction>,
+}
+
+pub(super) fn policy(image: &MetadataImage, config: &Config, topic: &TopicName) -> Policy {
+    let configs = TopicConfigs::new(image, topic, config.node_id, &config.given);
+    let limit = |key| Some(configs.number(key)).filter(|limit| *limit >= 0 && configs.has_policy("delete"));
+    let compaction = || Compaction {
+        min_dirty_ppm: millionths(&configs.text("min.cleanable.dirty.ratio")),
+        min_lag_ms: configs.number("min.compaction.lag.ms"),
+        max_lag_ms: configs.number("max.compaction.lag.ms"),
+        delete_retention_ms: configs.number("delete.retention.ms"),
+    };
+    Policy {
+        retention: Retention { ms: limit("retention.ms"), bytes: limit("retention.bytes").map(not_negative) },
+        compaction: configs.has_policy("compact").then(compaction),
+    }
+}
+
+/// How long the files of deleted segments stay.
+pub(super) fn delete_delay(image: &MetadataImage, config: &Config, topic: &TopicName) -> Duration {
+    let configs = TopicConfigs::new(image, topic, config.node_id, &config.given);
+    Duration::from_millis(not_negative(configs.number("file.delete.delay.ms")))
+}
+
+/// The settings of the log cleaner. Its memory and its rate are divided among the threads.
+pub(super) struct CleanerSettings {
+    /// The number of logs that are cleaned at the same time.
+    pub(super) threads: usize,
+    pub(super) backoff: Duration,
+    pub(super) map_bytes: u64,
+    pub(super) load_ppm: u32,
+    pub(super) io: IoLimits,
+}
+
+pub(super) fn cleaner(image: &MetadataImage, config: &Config) -> CleanerSettings {
+    /// Kafka's limit for the map of one thread.
+    const MAX_MAP_BYTES: u64 = i32::MAX as u64;
+    let configs = TopicConfigs::of_broker(image, config.node_id, &config.given);
+    let number = |key| not_negative(configs.number(key));
+    let threads = if config.settings.log_cleaner_enable { number("log.cleaner.threads") } else { 0 };
+    let share = |all: u64| all / threads.max(1);
+    let rate = configs.text("log.cleaner.io.max.bytes.per.second").parse().map_or(u64::MAX, |rate: f64| rate as u64);
+    CleanerSettings {
+        threads: usize::try_from(threads).unwrap_or(usize::MAX),
+        backoff: Duration::from_millis(number("log.cleaner.backoff.ms").max(1)),
+        map_bytes: share(number("log.cleaner.dedupe.buffer.size")).min(MAX_MAP_BYTES),
+        load_ppm: millionths(&configs.text("log.cleaner.io.buffer.load.factor")),
+        io: IoLimits {
+            // The other half is for what remains.
+            read_bytes: usize::try_from(share(number("log.cleaner.io.buffer.size")) / 2).unwrap_or(usize::MAX),
+            bytes_per_second: share(rate),
+        },
+    }
+}
+
+fn millionths(ratio: &str) -> u32 {
+    ratio.parse().map_or(0, |ratio: f64| (ratio * 1e6).round() as u32)
 }
 
 fn not_negative(value: i64) -> u64 {

@@ -1,15 +1,16 @@
 //! The partitions with a replica on this broker.
 
-use super::files::{Files, Ready};
-use super::hosted::Hosted;
+use super::files::{Done, Files, Ready};
+use super::hosted::{CleaningState, Hosted};
 use super::metadata;
 use crate::drivers::checkpoints::OffsetFile;
-use crate::mailbox::replicas::ProducerCounts;
+use crate::mailbox::replicas::{LogStats, ProducerCounts};
 use crate::node::Node;
-use crate::storage::{self, AbortedSearch, Flushed, LogBatch, TimeSearch};
+use crate::storage::{self, AbortedSearch, CleanedSegment, Flushed, LogBatch, TimeSearch};
 use broker_core::log::ProducerSnapshotRow;
 use broker_core::partition::{BatchId, FollowerFetch, Input, Leadership, Output, PartitionMetadata, Reach};
 use broker_env::watch;
+use broker_types::observation::SegmentsDeleted;
 use broker_types::{
     AbortedTransaction, BatchSummary, ErrorCode, LeaderEpoch, MonoTime, Offset, TopicIdPartition, TopicName,
     TopicPartition,
@@ -19,6 +20,7 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
+use tokio::sync::{mpsc, oneshot};
 
 /// The largest decompressed batch that a search by timestamp reads.
 const SEARCH_MAX_BYTES: usize = 64 << 20;
@@ -29,6 +31,8 @@ pub(super) struct Partitions {
     hosted: BTreeMap<TopicIdPartition, Hosted>,
     /// The partitions whose replica is with a job. To others they are not here yet.
     away: BTreeMap<TopicIdPartition, Away>,
+    /// The partitions whose logs cannot be opened.
+    damaged: BTreeMap<TopicIdPartition, TopicPartition>,
     /// When replicas need [`Input::Wakeup`].
     wakeups: BTreeSet<(MonoTime, TopicIdPartition)>,
     /// The leaderships that coordinators subscribed to, also of partitions that are not here.
@@ -56,6 +60,7 @@ impl Partitions {
             files,
             hosted: BTreeMap::new(),
             away: BTreeMap::new(),
+            damaged: BTreeMap::new(),
             moves: 0,
             to_wake: Vec::new(),
             wakeups: BTreeSet::new(),
@@ -70,6 +75,14 @@ impl Partitions {
 
     pub(super) fn contains(&self, partition: TopicIdPartition) -> bool {
         self.hosted.contains_key(&partition)
+    }
+
+    pub(super) fn get(&self, partition: TopicIdPartition) -> Option<&Hosted> {
+        self.hosted.get(&partition)
+    }
+
+    pub(super) fn get_mut(&mut self, partition: TopicIdPartition) -> Option<&mut Hosted> {
+        self.hosted.get_mut(&partition)
     }
 
     pub(super) fn topic(&self, partition: TopicIdPartition) -> Option<&TopicName> {
@@ -103,9 +116,9 @@ impl Partitions {
         std::mem::take(&mut self.to_wake)
     }
 
-    /// Whether a job is opening or changing this partition's log.
+    /// Whether a job is opening or changing this partition's log, or has found it damaged.
     pub(super) fn is_away(&self, partition: TopicIdPartition) -> bool {
-        self.away.contains_key(&partition)
+        self.away.contains_key(&partition) || self.damaged.contains_key(&partition)
     }
 
     /// Whether no replica is with a job.
@@ -117,7 +130,9 @@ impl Partitions {
     pub(super) fn absent(&self, partition: TopicIdPartition) -> ErrorCode {
         // The node's image may be newer than the metadata of the replicas.
         match self.node.image().partition(partition) {
-            Some(_) if self.node.failed.load(Ordering::Relaxed) => ErrorCode::KafkaStorageError,
+            Some(_) if self.node.failed.load(Ordering::Relaxed) || self.damaged.contains_key(&partition) => {
+                ErrorCode::KafkaStorageError
+            }
             Some(_) => ErrorCode::NotLeaderOrFollower,
             None => ErrorCode::UnknownTopicOrPartition,
         }
@@ -216,9 +231,17 @@ impl Partitions {
         counts
     }
 
-    /// The size in bytes of each log that is not with a job.
-    pub(super) fn log_sizes(&self) -> Vec<(TopicPartition, u64)> {
-        self.hosted.values().map(|hosted| (hosted.name.clone(), hosted.log.size())).collect()
+    /// Describes each log that is not with a job.
+    pub(super) fn log_sizes(&self) -> Vec<LogStats> {
+        let stats = |hosted: &Hosted| LogStats {
+            partition: hosted.name.clone(),
+            bytes: hosted.log.size(),
+            segments: hosted.log.segment_count(),
+            log_start: hosted.log.log_start(),
+            log_end: hosted.log.log_end(),
+            is_uncleanable: matches!(hosted.cleaning, CleaningState::Uncleanable),
+        };
+        self.hosted.values().map(stats).collect()
     }
 
     pub(super) fn read(
@@ -302,8 +325,7 @@ impl Partitions {
             }
             Output::LogStartMoved { to } => {
                 if hosted.log.advance_log_start(to) {
-                    let removed = hosted.log.remove_segments_below_start();
-                    self.files.move_log_start(&hosted.name, to, removed);
+                    self.remove_segments(partition, true);
                 }
             }
             Output::CheckpointEpochs => self.files.save(partition, hosted),
@@ -323,6 +345,58 @@ impl Partitions {
         Some(durable)
     }
 
+    // ---- retention and compaction
+
+    /// Deletes the segments that end at or below the start of a log.
+    pub(super) fn remove_old_segments(&mut self, partition: TopicIdPartition) {
+        self.remove_segments(partition, false);
+    }
+
+    fn remove_segments(&mut self, partition: TopicIdPartition, has_moved: bool) {
+        let Some(Hosted { name, log, .. }) = self.hosted.get_mut(&partition) else { return };
+        let removed = log.remove_segments_below_start();
+        if let Some(from) = removed.start() {
+            let (until, active) = (log.first_base(), log.active_base());
+            self.node.observe(SegmentsDeleted { partition, from, until, active }.into());
+        }
+        if has_moved || removed.start().is_some() {
+            self.files.move_log_start(name, log.log_start(), removed);
+        }
+    }
+
+    /// Starts a new segment. Returns `false` if the disk has failed.
+    pub(super) async fn roll(&mut self, partition: TopicIdPartition) -> bool {
+        let Some(hosted) = self.hosted.get_mut(&partition) else { return false };
+        let rolled = self.node.appends.watch(&*self.node.env, hosted.roll()).await;
+        rolled.map(|()| self.files.save(partition, hosted)).inspect_err(|error| self.node.fail_log_dir(error)).is_ok()
+    }
+
+    /// Replaces segments by a cleaned one, unless they were deleted meanwhile. Returns the base offset of the active segment.
+    pub(super) fn replace(
+        &mut self,
+        partition: TopicIdPartition,
+        segment: CleanedSegment,
+        swapped: oneshot::Sender<()>,
+    ) -> Option<Offset> {
+        let (hosted, until) = (self.hosted.get_mut(&partition)?, segment.offsets.end);
+        let swap = hosted.log.replace(segment)?;
+        self.files.swap(hosted, swap, until, swapped);
+        Some(hosted.log.active_base())
+    }
+
+    /// Records that a log is clean below `until`.
+    pub(super) fn cleaned(&mut self, partition: TopicIdPartition, until: Offset) {
+        if let Some(hosted) = self.hosted.get_mut(&partition) {
+            hosted.cleaned = until;
+            self.files.cleaned(&hosted.name, until);
+        }
+    }
+
+    /// Where a cleaning reports.
+    pub(super) fn done(&self) -> mpsc::Sender<Done> {
+        self.files.done()
+    }
+
     // ---- replicas that are with a job
 
     /// Opens the log of a partition, or creates it.
@@ -334,7 +408,9 @@ impl Partitions {
 
     /// Executes an output that changes the whole log. `outputs` are executed after that.
     pub(super) fn change_log(&mut self, partition: TopicIdPartition, change: Output, outputs: Vec<Output>) {
-        let Some(hosted) = self.remove(partition) else { return };
+        let Some(mut hosted) = self.remove(partition) else { return };
+        // A cleaning may have read the records that go.
+        hosted.cleaning = CleaningState::READY;
         let job = self.new_id();
         self.away.insert(partition, Away { name: hosted.name.clone(), job, inputs: Vec::new() });
         self.files.change(partition, job, hosted, change, outputs);
@@ -356,10 +432,17 @@ impl Partitions {
         Some((outputs, input.into_iter().chain(away.inputs).collect()))
     }
 
+    /// Records that a log cannot be opened. Its replica neither leads nor follows, and the others go on.
+    pub(super) fn set_damaged(&mut self, partition: TopicIdPartition, job: u64) {
+        if self.away.get(&partition).is_some_and(|away| away.job == job) {
+            self.damaged.extend(self.away.remove(&partition).map(|away| (partition, away.name)));
+        }
+    }
+
     /// Deletes the log of a partition that has no replica here any more.
     pub(super) fn delete(&mut self, partition: TopicIdPartition) {
-        if let Some(away) = self.away.remove(&partition) {
-            self.files.delete(partition, &away.name, None);
+        if let Some(name) = self.away.remove(&partition).map(|away| away.name).or(self.damaged.remove(&partition)) {
+            self.files.delete(partition, &name, None);
         } else if let Some(hosted) = self.remove(partition) {
             self.publish_leadership(partition);
             self.files.delete(partition, &hosted.name.clone(), Some(hosted));
@@ -409,7 +492,7 @@ impl Partitions {
         if self.node.failed.load(Ordering::Relaxed) {
             return;
         }
-        if let Err(error) = self.files.close(self.hosted.into_values().collect()).await {
+        if let Err(error) = self.files.close(self.hosted.into_values().collect(), !self.damaged.is_empty()).await {
             tracing::error!(%error, "the shutdown is not clean");
         }
     }

@@ -11,13 +11,16 @@
 //!
 //! There are two more differences from Kafka. If a segment beyond the recovery point does not start where the one before it ends, it is
 //! removed with all later ones: the end of the earlier segment never reached the disk. And corrupt bytes in a sealed segment below
-//! the recovery point prevent the start, instead of being removed silently: they were synced, so the disk lost data.
+//! the recovery point are an error, instead of being removed silently: they were synced, so the disk lost data.
 
-use super::{LogConfig, OpenLog};
+use super::{LogConfig, OpenLog, Recovery};
 use crate::storage::batch_scan::ScanError;
 use crate::storage::error::{Doing, StorageError};
 use crate::storage::offset_index::relative;
-use crate::storage::segment::{INDEX, Indexed, LOG, Segment, TIME_INDEX, TXN_INDEX, parse_file_name, remove_files};
+use crate::storage::segment::{
+    FILES, INDEX, Indexed, LOG, Segment, TIME_INDEX, TXN_INDEX, parse_file_name, remove_files,
+};
+use crate::storage::swap::{self, CLEANED, DELETED, SWAP};
 use crate::storage::whole_file::{TEMPORARY, create_dir_durably, remove_if_there};
 use broker_env::{OpenMode, SharedEnv};
 use broker_types::{BatchSummary, Offset};
@@ -26,7 +29,9 @@ use std::io;
 use std::path::Path;
 
 /// Suffixes of files that an interrupted operation left behind.
-const LEFTOVERS: [&str; 4] = [TEMPORARY, ".deleted", ".cleaned", ".swap"];
+const LEFTOVERS: [&str; 4] = [TEMPORARY, DELETED, CLEANED, SWAP];
+/// The files of a log that are not named after an offset.
+const SMALL_FILES: [&str; 2] = ["leader-epoch-checkpoint", "quorum-state"];
 
 pub(super) struct Loaded {
     /// Never empty.
@@ -41,6 +46,7 @@ pub(super) async fn load(
     dir: &Path,
     config: &LogConfig,
     opening: OpenLog,
+    recovery: Recovery,
 ) -> Result<Loaded, StorageError> {
     let (mut bases, with_aborted) = sweep(env, dir).await?;
     // A crash interrupted the deletion of segments below the log's start. The remaining ones need not be adjacent.
@@ -53,6 +59,7 @@ pub(super) async fn load(
         log_start: opening.log_start,
         recovery_point: opening.recovery_point,
         loaded: Loaded { segments: Vec::new(), truncated_bytes: 0, recovered_from: None, batches: Vec::new() },
+        lists_batches: recovery.lists_batches,
         end: None,
         epoch: None,
     };
@@ -66,7 +73,9 @@ pub(super) async fn load(
         // A flush beyond the segment's end happened after the next segment was started, and synced the last index entries. One
         // exactly at its end may have happened before.
         let sealed = opening.clean_shutdown || next.is_some_and(|next| next < opening.recovery_point);
-        let continues = synced || loader.end.is_none_or(|end| end == base);
+        // The end of the previous segment cannot be lost if it was synced.
+        let may_have_gap = base <= opening.recovery_point.max(recovery.cleaned);
+        let continues = synced || loader.end.is_none_or(|end| end == base || end < base && may_have_gap);
         if !continues || !loader.load(segment, next, Vouched { synced, sealed }).await? {
             let from = if continues { number + 1 } else { number };
             loader.loaded.truncated_bytes += remove_from(env, dir, &bases[from..]).await?;
@@ -93,6 +102,7 @@ struct Loader {
     log_start: Offset,
     recovery_point: Offset,
     loaded: Loaded,
+    lists_batches: bool,
     /// The end of the previous segment, if it was read again.
     end: Option<Offset>,
     /// The leader epoch of the last batch that was read again.
@@ -110,8 +120,12 @@ impl Loader {
         let sane = segment.indexes_are_sane(next.is_some());
         let mut whole = true;
         // The indexes do not contain the end of the last segment. Read it from the headers, if they are valid.
-        let rebuild =
-            !vouched.sealed || !sane || (next.is_none() && segment.resume(|_, _| {}).await.is_err_and(is_corrupt));
+        let rebuild = !vouched.sealed
+            || !sane
+            || match next {
+                None => segment.resume(|_, _| {}).await.is_err_and(is_corrupt),
+                Some(_) => segment.read_first_timestamp().await.is_err_and(is_corrupt),
+            };
         if rebuild {
             segment.clear_indexes(vouched.sealed && next.is_some()).await?;
             self.recover(&mut segment).await?;
@@ -157,7 +171,7 @@ impl Loader {
             if end <= self.recovery_point {
                 synced_bytes = segment.size;
             }
-            self.loaded.batches.push(header.summary());
+            self.loaded.batches.extend(self.lists_batches.then(|| header.summary()));
         }
         self.end = Some(end);
         segment.write_again(synced_bytes).await
@@ -172,13 +186,16 @@ fn is_corrupt(error: StorageError) -> bool {
 /// index of aborted transactions.
 async fn sweep(env: &SharedEnv, dir: &Path) -> Result<(Vec<Offset>, BTreeSet<Offset>), StorageError> {
     let disk = env.disk();
-    let entries = match disk.list(dir).await {
+    let mut entries = match disk.list(dir).await {
         Err(error) if error.kind() == io::ErrorKind::NotFound => {
             create_dir_durably(disk, dir).await?;
             Vec::new()
         }
         listed => listed.doing("list", dir)?,
     };
+    if swap::recover(disk, dir, &entries).await? {
+        entries = disk.list(dir).await.doing("list", dir)?;
+    }
     let (mut bases, mut with_aborted) = (Vec::new(), BTreeSet::new());
     for entry in entries.iter().filter(|entry| !entry.is_dir) {
         match parse_file_name(&entry.name) {
@@ -191,14 +208,24 @@ async fn sweep(env: &SharedEnv, dir: &Path) -> Result<(Vec<Offset>, BTreeSet<Off
     }
     bases.sort_unstable();
     for entry in entries.iter().filter(|entry| !entry.is_dir) {
-        let leftover = LEFTOVERS.iter().any(|suffix| entry.name.ends_with(suffix));
+        let leftover = LEFTOVERS.iter().filter_map(|suffix| entry.name.strip_suffix(suffix)).any(is_own);
         let orphan = matches!(parse_file_name(&entry.name),
             Some((base, INDEX | TIME_INDEX | TXN_INDEX)) if bases.binary_search(&base).is_err());
         if leftover || orphan {
             remove_if_there(disk, &dir.join(&entry.name)).await?;
         }
     }
+    // An abandoned swap that reappeared after a power loss would count once its first segment is deleted.
+    if entries.iter().any(|entry| entry.name.ends_with(SWAP)) {
+        disk.sync_dir(dir).await.doing("sync", dir)?;
+    }
     Ok((bases, with_aborted))
+}
+
+/// Whether a log has a file of this name. Others are never removed.
+fn is_own(name: &str) -> bool {
+    parse_file_name(name).is_some_and(|(_, suffix)| FILES.contains(&suffix) || suffix == "snapshot")
+        || SMALL_FILES.contains(&name)
 }
 
 /// Removes segments durably, the latest first. Returns the number of removed bytes.

@@ -1,5 +1,6 @@
 //! Storage on a disk in memory, with power losses.
 
+mod cleaning;
 mod files;
 mod hostile;
 mod log;

@@ -3,21 +3,24 @@
 //! Controllers, brokers and snapshots all use this function, so equal logs give equal images (W-K6). A record that does
 //! not fit is an error and never skipped: the node would continue with metadata that differs from all others
 //! (KAFKA-14275).
+//!
+//! Each subject has a file, which replays its records and writes them for snapshots.
+
+mod brokers;
+mod configs;
+mod features;
+mod topics;
+
+pub use brokers::{BrokerRegistration, ControllerRegistration};
+pub use topics::{PartitionRegistration, TopicImage, UNASSIGNED_DIRECTORY};
 
 use broker_types::{
-    BrokerEpoch, BrokerId, DirectoryId, LeaderEpoch, NodeId, Offset, OffsetAndEpoch, PartitionEpoch, ProducerId,
-    TopicId, TopicIdPartition, TopicName, Uuid,
+    BrokerEpoch, BrokerId, LeaderEpoch, NodeId, Offset, OffsetAndEpoch, ProducerId, TopicId, TopicIdPartition,
+    TopicName,
 };
-use broker_wire::records::metadata::{
-    BrokerRegistrationChangeRecord, ConfigRecord, ConfigResource, Endpoint, FeatureLevelRecord, LeaderRecoveryState,
-    METADATA_VERSION, MetadataRecord, PartitionChangeRecord, PartitionRecord, ProducerIdsRecord, RegisterBrokerRecord,
-    RegisterControllerRecord, SupportedFeature, TopicRecord,
-};
+use broker_wire::records::metadata::{ConfigResource, METADATA_VERSION, MetadataRecord, ProducerIdsRecord};
 use imbl::OrdMap;
 use std::sync::Arc;
-
-/// The directory of a replica whose broker has not chosen one yet (KIP-858).
-pub const UNASSIGNED_DIRECTORY: DirectoryId = Uuid::ZERO;
 
 /// The cluster after a prefix of the metadata log.
 #[derive(Clone, PartialEq, Eq, Hash, Debug)]
@@ -37,165 +40,6 @@ pub struct MetadataImage {
     next_producer_id: ProducerId,
     /// The image before the open metadata transaction, if there is one (KIP-868).
     before_transaction: Option<Arc<MetadataImage>>,
-}
-
-#[derive(Clone, PartialEq, Eq, Hash, Debug)]
-pub struct BrokerRegistration {
-    pub broker: BrokerId,
-    /// Identifies the registration. Larger for each new process of the same broker (W-R22).
-    pub epoch: BrokerEpoch,
-    /// Identifies the process.
-    pub incarnation: Uuid,
-    pub endpoints: Vec<Endpoint>,
-    /// The supported feature levels.
-    pub features: Vec<SupportedFeature>,
-    pub rack: Option<Arc<str>>,
-    /// A fenced broker leads nothing, and is in an ISR only as its last member (W-R5).
-    pub fenced: bool,
-    /// A broker that is shutting down is never elected and joins no ISR (KIP-841). Only a new process ends this state.
-    pub in_controlled_shutdown: bool,
-    /// Its online log directories.
-    pub log_dirs: Vec<DirectoryId>,
-    /// Directories that take no new replicas; `None` if the broker never reported them.
-    pub cordoned_log_dirs: Option<Vec<DirectoryId>>,
-}
-
-impl BrokerRegistration {
-    /// Whether it may lead and join ISRs: it is neither fenced nor shutting down.
-    #[must_use]
-    pub fn is_active(&self) -> bool {
-        !self.fenced && !self.in_controlled_shutdown
-    }
-}
-
-/// One controller's registration (KIP-919).
-#[derive(Clone, PartialEq, Eq, Hash, Debug)]
-pub struct ControllerRegistration {
-    pub controller: NodeId,
-    /// Identifies the process.
-    pub incarnation: Uuid,
-    pub endpoints: Vec<Endpoint>,
-    /// The supported feature levels.
-    pub features: Vec<SupportedFeature>,
-}
-
-#[derive(Clone, PartialEq, Eq, Hash, Debug)]
-pub struct TopicImage {
-    pub id: TopicId,
-    pub name: TopicName,
-    /// The partitions by index, without gaps.
-    pub partitions: OrdMap<i32, Arc<PartitionRegistration>>,
-}
-
-#[derive(Clone, PartialEq, Eq, Hash, Debug)]
-pub struct PartitionRegistration {
-    /// All replicas, preferred leader first. Never empty, without duplicates.
-    pub replicas: Vec<BrokerId>,
-    /// The log directory of each replica, in the order of `replicas`; empty if the log never had them.
-    pub directories: Vec<DirectoryId>,
-    /// In-sync replicas, a subset of `replicas`. Without eligible leader replicas, the last member stays.
-    pub isr: Vec<BrokerId>,
-    /// Replicas that a reassignment removes.
-    pub removing: Vec<BrokerId>,
-    /// Replicas that a reassignment adds.
-    pub adding: Vec<BrokerId>,
-    /// Eligible leader replicas (KIP-966), none of them in the ISR.
-    pub elr: Vec<BrokerId>,
-    /// While the ISR is empty: the last leader. Kafka keeps it in this field, too (KIP-966).
-    pub last_known_elr: Vec<BrokerId>,
-    /// A member of the ISR (W-R3); `None` while there is no leader.
-    pub leader: Option<BrokerId>,
-    /// Whether the leader is still recovering from an unclean election (KIP-704).
-    pub recovery: LeaderRecoveryState,
-    /// Grows by one with each record that sets the leader, even to the same one (W-R2).
-    pub leader_epoch: LeaderEpoch,
-    /// Grows by one with each change (W-R2).
-    pub partition_epoch: PartitionEpoch,
-}
-
-impl PartitionRegistration {
-    fn from_record(record: &PartitionRecord) -> Self {
-        PartitionRegistration {
-            replicas: record.replicas.clone(),
-            directories: record.directories.clone(),
-            isr: record.isr.clone(),
-            removing: record.removing.clone(),
-            adding: record.adding.clone(),
-            elr: record.elr.clone(),
-            last_known_elr: record.last_known_elr.clone(),
-            leader: record.leader,
-            recovery: record.recovery,
-            leader_epoch: record.leader_epoch,
-            partition_epoch: record.partition_epoch,
-        }
-    }
-
-    fn to_record(&self, topic: TopicId, partition: i32) -> PartitionRecord {
-        PartitionRecord {
-            partition,
-            topic,
-            replicas: self.replicas.clone(),
-            isr: self.isr.clone(),
-            removing: self.removing.clone(),
-            adding: self.adding.clone(),
-            leader: self.leader,
-            recovery: self.recovery,
-            leader_epoch: self.leader_epoch,
-            partition_epoch: self.partition_epoch,
-            directories: self.directories.clone(),
-            elr: self.elr.clone(),
-            last_known_elr: self.last_known_elr.clone(),
-        }
-    }
-
-    /// The registration after `change`.
-    #[must_use]
-    pub fn merge(&self, change: &PartitionChangeRecord) -> Self {
-        let mut next = self.clone();
-        // A directory belongs to a replica, not to a position in the list.
-        if let Some(replicas) = &change.replicas
-            && change.directories.is_none()
-            && !self.directories.is_empty()
-        {
-            next.directories = replicas.iter().map(|r| self.directory(*r).unwrap_or(UNASSIGNED_DIRECTORY)).collect();
-        }
-        let set = |field: &mut Vec<BrokerId>, value: &Option<Vec<BrokerId>>| {
-            if let Some(value) = value {
-                field.clone_from(value);
-            }
-        };
-        set(&mut next.replicas, &change.replicas);
-        set(&mut next.isr, &change.isr);
-        set(&mut next.removing, &change.removing);
-        set(&mut next.adding, &change.adding);
-        set(&mut next.elr, &change.elr);
-        set(&mut next.last_known_elr, &change.last_known_elr);
-        if let Some(directories) = &change.directories {
-            next.directories.clone_from(directories);
-        }
-        if let Some(recovery) = change.recovery {
-            next.recovery = recovery;
-        }
-        if let Some(leader) = change.leader {
-            next.leader = leader;
-            next.leader_epoch = next.leader_epoch.next();
-        }
-        next.partition_epoch = next.partition_epoch.next();
-        next
-    }
-
-    /// The first replica.
-    #[must_use]
-    pub fn preferred_leader(&self) -> Option<BrokerId> {
-        self.replicas.first().copied()
-    }
-
-    /// The log directory of `replica`, if it is in the log.
-    #[must_use]
-    pub fn directory(&self, replica: BrokerId) -> Option<DirectoryId> {
-        let at = self.replicas.iter().position(|r| *r == replica)?;
-        self.directories.get(at).copied()
-    }
 }
 
 /// A record that does not fit the image. Fatal, because the log or this node's copy of it is broken.
@@ -404,12 +248,7 @@ impl MetadataImage {
             }
             MetadataRecord::PartitionChange(r) => self.replay_partition_change(r, at)?,
             MetadataRecord::Config(r) => self.replay_config(r),
-            MetadataRecord::FeatureLevel(FeatureLevelRecord { name, level: 0 }) => {
-                self.features.remove(name);
-            }
-            MetadataRecord::FeatureLevel(r) => {
-                self.features.insert(r.name.clone(), r.level);
-            }
+            MetadataRecord::FeatureLevel(r) => self.replay_feature(r),
             MetadataRecord::ProducerIds(r) => self.replay_producer_ids(r, at)?,
             MetadataRecord::NoOp => {}
             MetadataRecord::BeginTransaction { .. } => {
@@ -430,100 +269,6 @@ impl MetadataImage {
         Ok(())
     }
 
-    fn registered(
-        &self,
-        broker: BrokerId,
-        broker_epoch: BrokerEpoch,
-        at: Offset,
-    ) -> Result<&Arc<BrokerRegistration>, ReplayError> {
-        let unknown = ReplayError::UnknownBroker { at, broker, broker_epoch };
-        self.brokers.get(&broker).filter(|registration| registration.epoch == broker_epoch).ok_or(unknown)
-    }
-
-    fn replay_register_broker(&mut self, r: &RegisterBrokerRecord, at: Offset) -> Result<(), ReplayError> {
-        if self.brokers.get(&r.broker).is_some_and(|former| former.epoch > r.broker_epoch) {
-            return Err(ReplayError::Regression { at, what: "a broker's epoch" });
-        }
-        let registration = BrokerRegistration {
-            broker: r.broker,
-            epoch: r.broker_epoch,
-            incarnation: r.incarnation,
-            endpoints: r.endpoints.clone(),
-            features: r.features.clone(),
-            rack: r.rack.clone(),
-            fenced: r.fenced,
-            in_controlled_shutdown: r.in_controlled_shutdown,
-            log_dirs: r.log_dirs.clone(),
-            cordoned_log_dirs: r.cordoned_log_dirs.clone(),
-        };
-        self.brokers.insert(r.broker, Arc::new(registration));
-        Ok(())
-    }
-
-    fn replay_registration_change(
-        &mut self,
-        r: &BrokerRegistrationChangeRecord,
-        at: Offset,
-    ) -> Result<(), ReplayError> {
-        let mut next = BrokerRegistration::clone(self.registered(r.broker, r.broker_epoch, at)?);
-        if let Some(fenced) = r.fenced {
-            next.fenced = fenced;
-        }
-        next.in_controlled_shutdown |= r.in_controlled_shutdown;
-        if !r.log_dirs.is_empty() {
-            next.log_dirs.clone_from(&r.log_dirs);
-        }
-        if let Some(cordoned) = &r.cordoned_log_dirs {
-            next.cordoned_log_dirs = Some(cordoned.clone());
-        }
-        self.brokers.insert(r.broker, Arc::new(next));
-        Ok(())
-    }
-
-    fn replay_register_controller(&mut self, r: &RegisterControllerRecord) {
-        let registration = ControllerRegistration {
-            controller: r.controller,
-            incarnation: r.incarnation,
-            endpoints: r.endpoints.clone(),
-            features: r.features.clone(),
-        };
-        self.controllers.insert(r.controller, Arc::new(registration));
-    }
-
-    fn replay_topic(&mut self, r: &TopicRecord, at: Offset) -> Result<(), ReplayError> {
-        if self.topics_by_name.contains_key(&r.name) || self.topics.contains_key(&r.id) {
-            return Err(ReplayError::TopicExists { at, name: r.name.clone() });
-        }
-        self.topics_by_name.insert(r.name.clone(), r.id);
-        let topic = TopicImage { id: r.id, name: r.name.clone(), partitions: OrdMap::new() };
-        self.topics.insert(r.id, Arc::new(topic));
-        Ok(())
-    }
-
-    fn replay_partition_change(&mut self, r: &PartitionChangeRecord, at: Offset) -> Result<(), ReplayError> {
-        let topic = self.topics.get_mut(&r.topic).ok_or(ReplayError::UnknownTopic { at, topic: r.topic })?;
-        let id = TopicIdPartition { topic: r.topic, partition: r.partition };
-        let Some(partition) = topic.partitions.get(&r.partition) else {
-            return Err(ReplayError::UnknownPartition { at, partition: id });
-        };
-        let merged = Arc::new(partition.merge(r));
-        Arc::make_mut(topic).partitions.insert(r.partition, merged);
-        Ok(())
-    }
-
-    fn replay_config(&mut self, r: &ConfigRecord) {
-        let mut values = self.configs.get(&r.resource).cloned().unwrap_or_default();
-        match &r.value {
-            Some(value) => values.insert(r.key.clone(), value.clone()),
-            None => values.remove(&r.key),
-        };
-        if values.is_empty() {
-            self.configs.remove(&r.resource);
-        } else {
-            self.configs.insert(r.resource.clone(), values);
-        }
-    }
-
     fn replay_producer_ids(&mut self, r: &ProducerIdsRecord, at: Offset) -> Result<(), ReplayError> {
         if r.next < self.next_producer_id {
             return Err(ReplayError::Regression { at, what: "the next producer id" });
@@ -538,46 +283,10 @@ impl MetadataImage {
     pub fn to_records(&self) -> Vec<MetadataRecord> {
         let image = self.visible();
         let mut records = Vec::new();
-        // metadata.version comes first, because it determines how the rest is read.
-        let (first, others): (Vec<_>, Vec<_>) =
-            image.features.iter().partition(|(name, _)| &***name == METADATA_VERSION);
-        for (name, level) in first.into_iter().chain(others) {
-            records.push(MetadataRecord::FeatureLevel(FeatureLevelRecord { name: name.clone(), level: *level }));
-        }
-        for b in image.brokers.values() {
-            records.push(MetadataRecord::RegisterBroker(RegisterBrokerRecord {
-                broker: b.broker,
-                incarnation: b.incarnation,
-                broker_epoch: b.epoch,
-                endpoints: b.endpoints.clone(),
-                features: b.features.clone(),
-                rack: b.rack.clone(),
-                fenced: b.fenced,
-                in_controlled_shutdown: b.in_controlled_shutdown,
-                log_dirs: b.log_dirs.clone(),
-                cordoned_log_dirs: b.cordoned_log_dirs.clone(),
-            }));
-        }
-        for c in image.controllers.values() {
-            records.push(MetadataRecord::RegisterController(RegisterControllerRecord {
-                controller: c.controller,
-                incarnation: c.incarnation,
-                endpoints: c.endpoints.clone(),
-                features: c.features.clone(),
-            }));
-        }
-        for topic in image.topics.values() {
-            records.push(MetadataRecord::Topic(TopicRecord { name: topic.name.clone(), id: topic.id }));
-            for (index, partition) in &topic.partitions {
-                records.push(MetadataRecord::Partition(partition.to_record(topic.id, *index)));
-            }
-        }
-        for (resource, values) in &image.configs {
-            for (key, value) in values {
-                let (resource, key, value) = (resource.clone(), key.clone(), Some(value.clone()));
-                records.push(MetadataRecord::Config(ConfigRecord { resource, key, value }));
-            }
-        }
+        image.write_features(&mut records);
+        image.write_nodes(&mut records);
+        image.write_topics(&mut records);
+        image.write_configs(&mut records);
         if image.next_producer_id > ProducerId(0) {
             let next = image.next_producer_id;
             records.push(MetadataRecord::ProducerIds(ProducerIdsRecord { broker: None, broker_epoch: None, next }));
@@ -648,35 +357,14 @@ impl MetadataImage {
     }
 }
 
-impl PartitionRegistration {
-    fn check_invariants(&self, id: TopicIdPartition) {
-        let PartitionRegistration { replicas, isr, elr, leader, .. } = self;
-        let has_candidate = !isr.is_empty() || !self.last_known_elr.is_empty();
-        assert!(!replicas.is_empty() && has_candidate, "{id}: replicas {replicas:?}, isr {isr:?}");
-        for (list, what) in [(replicas, "replicas"), (isr, "isr"), (elr, "elr")] {
-            let mut sorted = list.clone();
-            sorted.sort_unstable();
-            sorted.dedup();
-            assert_eq!(sorted.len(), list.len(), "{id}: a broker twice in {what} {list:?}");
-            assert!(list.iter().all(|r| replicas.contains(r)), "{id}: {what} {list:?} not in replicas {replicas:?}");
-        }
-        assert!(!elr.iter().any(|r| isr.contains(r)), "{id}: elr {elr:?} and isr {isr:?} overlap");
-        assert!(leader.is_none_or(|l| isr.contains(&l)), "{id}: leader {leader:?} not in isr {isr:?}");
-        assert!(
-            self.directories.is_empty() || self.directories.len() == replicas.len(),
-            "{id}: {} directories for {} replicas",
-            self.directories.len(),
-            replicas.len()
-        );
-        if self.recovery == LeaderRecoveryState::Recovering {
-            assert!(isr.len() <= 1, "{id}: isr {isr:?} grew before the leader recovered");
-        }
-    }
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
+    use broker_types::{PartitionEpoch, Uuid};
+    use broker_wire::records::metadata::{
+        BrokerRegistrationChangeRecord, ConfigRecord, FeatureLevelRecord, LeaderRecoveryState, PartitionChangeRecord,
+        PartitionRecord, TopicRecord,
+    };
 
     const TOPIC: TopicId = Uuid(77);
     const E1: LeaderEpoch = LeaderEpoch(1);

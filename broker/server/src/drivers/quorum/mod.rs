@@ -3,13 +3,18 @@
 //! The controller must see elections, commits and failed appends in the order in which raft reports them, so both
 //! machines share one queue of inputs. As in Kafka, this task waits for its own fsyncs.
 
+mod open;
+mod snapshots;
+
+pub(crate) use open::{MetadataLog, open_log};
+
 use super::channel::Channel;
 use super::deadline::Deadline;
-use crate::mailbox::quorum::QuorumMessage;
+use crate::mailbox::quorum::{QuorumMessage, SnapshotPart};
 use crate::node::Node;
 use crate::protocol::quorum_api;
 use crate::storage::{
-    Log, LogBatch, QuorumStateFile, StorageError, read_slices, write_quorum_state, write_voter_disks,
+    Log, LogBatch, QuorumStateFile, SnapshotFiles, StorageError, read_slices, write_quorum_state, write_voter_disks,
 };
 use broker_core::controller::{self, CommittedBatch, Controller, ControllerResponse, Refusal};
 use broker_core::metadata::MetadataImage;
@@ -17,11 +22,12 @@ use broker_core::raft::{self, BatchId, FetchOutcome, FetchedRecords, LogRange, P
 use broker_env::watch;
 use broker_types::TopicIdPartition;
 use broker_types::observation::{Appended, MetadataContradicted, Truncated};
-use broker_types::{ErrorCode, LeaderEpoch, MonoTime, NodeId, Observation, Offset, ReplicaRole};
+use broker_types::{ErrorCode, LeaderEpoch, MonoTime, NodeId, Observation, Offset, OffsetAndEpoch, ReplicaRole};
 use broker_wire::record_batch::{Compression, RecordBatch, RecordBatchBuilder, split_fetched_batches};
 use broker_wire::records::control::{ControlRecord, LeaderChange, Voter};
 use broker_wire::records::metadata::MetadataRecord;
 use bytes::{Bytes, BytesMut};
+use snapshots::SnapshotWork;
 use std::collections::{BTreeMap, VecDeque};
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -54,6 +60,11 @@ impl From<StorageError> for Failure {
 enum Next {
     Raft(raft::Input),
     Controller(controller::Input),
+    /// More is committed than was replayed.
+    Replay,
+    Snapshot(SnapshotPart),
+    /// The log starts at the end of this snapshot.
+    MoveLogStart(OffsetAndEpoch),
 }
 
 pub(crate) struct Quorum {
@@ -61,6 +72,7 @@ pub(crate) struct Quorum {
     raft: Raft,
     controller: Option<Controller>,
     log: Log,
+    snapshots: SnapshotWork,
     /// The path of `quorum-state`.
     state_file: PathBuf,
     inbox: mpsc::Receiver<QuorumMessage>,
@@ -93,7 +105,7 @@ impl Quorum {
         node: Arc<Node>,
         raft: Raft,
         controller: Option<Controller>,
-        log: Log,
+        MetadataLog { log, image, snapshots, .. }: MetadataLog,
         state_file: PathBuf,
         inbox: mpsc::Receiver<QuorumMessage>,
         publish: Publish,
@@ -112,7 +124,14 @@ impl Quorum {
             };
             peers.insert(voter.id, Peer { fetch: channel(&node), other: channel(&node) });
         }
+        let files = SnapshotFiles { dir: log.dir().to_owned() };
+        let mut next = VecDeque::new();
+        if image.last_offset().is_some() {
+            next.push_back(Next::Raft(raft::Input::SnapshotWritten(image.end())));
+            publish.metadata.send(Arc::new(image.clone()));
+        }
         Quorum {
+            snapshots: SnapshotWork::new(files, snapshots, &node.config.settings, node.env.mono()),
             node,
             raft,
             controller,
@@ -120,9 +139,9 @@ impl Quorum {
             state_file,
             inbox,
             publish,
-            image: MetadataImage::new(),
+            image,
             checked: [MetadataImage::new(), MetadataImage::new()],
-            next: VecDeque::new(),
+            next,
             next_id: 0,
             peers,
             peer_replies: BTreeMap::new(),
@@ -201,6 +220,7 @@ impl Quorum {
                 self.shutting_down.push(done);
                 self.next.push_back(Next::Raft(raft::Input::Shutdown));
             }
+            QuorumMessage::Snapshot(part) => self.next.push_back(Next::Snapshot(part)),
         }
     }
 
@@ -247,33 +267,23 @@ impl Quorum {
     /// Applies the queued inputs, including those that their outputs add.
     async fn work(&mut self) -> Result<(), Failure> {
         while let Some(next) = self.next.pop_front() {
-            let now = self.node.env.mono();
             match next {
-                Next::Raft(input) => {
-                    let fetched = match &input {
-                        raft::Input::Response { response: raft::Response::Fetch(fetch), .. } => match &fetch.outcome {
-                            FetchOutcome::Records(records) => Some(records.id),
-                            _ => None,
-                        },
-                        _ => None,
-                    };
-                    let mut out = std::mem::take(&mut self.raft_out);
-                    self.raft.step(now, input, &mut out);
-                    if self.node.config.check_invariants {
-                        self.raft.check_invariants();
+                Next::Raft(input) => self.step_raft(input).await?,
+                Next::Replay => Box::pin(self.apply(self.raft.high_watermark())).await?,
+                Next::Snapshot(part) => {
+                    if let Some(input) = Box::pin(self.take_part(part)).await? {
+                        Box::pin(self.step_raft(input)).await?;
+                        Box::pin(self.drop_fetched()).await?;
                     }
-                    let node = self.node.clone();
-                    for output in out.drain(..) {
-                        node.metadata_log.watch(&*node.env, self.execute(output)).await?;
-                    }
-                    self.raft_out = out;
-                    // Drop the fetched batches that raft did not append.
-                    fetched.map(|id| self.batches.remove(&id));
+                }
+                Next::MoveLogStart(start) => {
+                    Box::pin(self.step_raft(raft::Input::LogStartMoved(start))).await?;
+                    Box::pin(self.delete_below_start()).await?;
                 }
                 Next::Controller(input) => {
                     let Some(controller) = &mut self.controller else { continue };
                     let mut out = std::mem::take(&mut self.controller_out);
-                    controller.step(now, input, &mut out);
+                    controller.step(self.node.env.mono(), input, &mut out);
                     if self.node.config.check_invariants {
                         controller.check_invariants_since(&mut self.checked);
                     }
@@ -284,6 +294,29 @@ impl Quorum {
                 }
             }
         }
+        Ok(())
+    }
+
+    async fn step_raft(&mut self, input: raft::Input) -> Result<(), Failure> {
+        let fetched = match &input {
+            raft::Input::Response { response: raft::Response::Fetch(fetch), .. } => match &fetch.outcome {
+                FetchOutcome::Records(records) => Some(records.id),
+                _ => None,
+            },
+            _ => None,
+        };
+        let mut out = std::mem::take(&mut self.raft_out);
+        self.raft.step(self.node.env.mono(), input, &mut out);
+        if self.node.config.check_invariants {
+            self.raft.check_invariants();
+        }
+        let node = self.node.clone();
+        for output in out.drain(..) {
+            node.metadata_log.watch(&*node.env, self.execute(output)).await?;
+        }
+        self.raft_out = out;
+        // Drop the fetched batches that raft did not append.
+        fetched.map(|id| self.batches.remove(&id));
         Ok(())
     }
 
@@ -364,9 +397,8 @@ impl Quorum {
             raft::Output::LeaderChanged { current } => {
                 self.publish.leader.send(current);
             }
-            raft::Output::NeedSnapshot { from, snapshot } => {
-                tracing::warn!(%from, ?snapshot, "snapshots of the metadata log are not built yet");
-            }
+            raft::Output::NeedSnapshot { from, snapshot } => self.fetch_snapshot(from, snapshot),
+            raft::Output::LoadSnapshot(_) => Box::pin(self.load_fetched()).await?,
             raft::Output::Observe(fact) => self.observe(fact),
             raft::Output::ShutdownReady => {
                 for done in self.shutting_down.drain(..) {
@@ -469,9 +501,10 @@ impl Quorum {
         }
     }
 
-    /// Replays the newly committed batches, publishes the result, and passes them on to the controller.
+    /// Replays the newly committed batches, publishes the result, and passes them on to the controller. A long log is replayed in
+    /// parts, so that the controller's inputs take bounded memory.
     async fn apply(&mut self, high_watermark: Offset) -> Result<(), Failure> {
-        while self.image.end().offset < high_watermark {
+        if self.image.end().offset < high_watermark {
             let from = self.image.end().offset;
             let bytes = self.read_bytes(from, COMMIT_READ_BYTES, high_watermark).await?;
             let batches = split_fetched_batches(bytes).map_err(|error| self.corrupt(error.to_string()))?;
@@ -494,13 +527,18 @@ impl Quorum {
                     }
                 };
                 self.node.replayed(committed.base, changes);
+                self.snapshots.replayed(batch.size(), batch.header().max_timestamp);
                 if self.controller.is_some() {
                     self.next.push_back(Next::Controller(controller::Input::Committed(committed)));
                 }
             }
         }
+        if self.image.end().offset < high_watermark {
+            self.next.push_back(Next::Replay);
+            return Ok(());
+        }
         self.publish.metadata.send(Arc::new(self.image.visible().clone()));
-        Ok(())
+        Ok(self.maintain_snapshots().await?)
     }
 
     fn observe(&self, fact: Observation) {
