@@ -246,12 +246,15 @@ pub struct Context {
     /// The configuration of single partitions.
     #[serde(with = "crate::jsonl::pairs")]
     pub partitions: BTreeMap<TopicIdPartition, PartitionRules>,
-    /// The highest offset below which an operator requested the deletion of records.
+    /// The highest offset below which an operator requested the deletion of records, or retention was allowed to delete them.
     #[serde(with = "crate::jsonl::pairs", skip_serializing_if = "BTreeMap::is_empty")]
     pub deleted_below: BTreeMap<TopicIdPartition, Offset>,
     /// The highest log start that a replica has reported.
     #[serde(with = "crate::jsonl::pairs", skip_serializing_if = "BTreeMap::is_empty")]
     pub log_starts: BTreeMap<TopicIdPartition, Offset>,
+    /// The highest offset up to which the log cleaner of a replica has rewritten its log.
+    #[serde(with = "crate::jsonl::pairs", skip_serializing_if = "BTreeMap::is_empty")]
+    pub cleaned_below: BTreeMap<TopicIdPartition, Offset>,
     /// Replaced values of `min.insync.replicas` that a broker may still use.
     #[serde(skip)]
     pub former_min_isr: BTreeSet<(TopicIdPartition, NodeId, u32)>,
@@ -394,6 +397,16 @@ impl Context {
     /// Whether retention or an operator may have removed the record at `offset`.
     pub(crate) fn may_trim(&self, partition: TopicIdPartition, offset: Offset) -> bool {
         self.rules(partition).may_be_trimmed || self.deleted_below.get(&partition).is_some_and(|limit| offset < *limit)
+    }
+
+    /// The offset below which some replica has cleaned its log.
+    pub(crate) fn cleaned_until(&self, partition: TopicIdPartition) -> Offset {
+        self.cleaned_below.get(&partition).copied().unwrap_or_default()
+    }
+
+    /// Whether the log cleaner may have rewritten `offset`. With a ledger, its work was observed.
+    pub(crate) fn may_clean(&self, partition: TopicIdPartition, offset: Offset) -> bool {
+        offset < self.cleaned_until(partition) || self.ledger.is_none() && self.rules(partition).compacted
     }
 
     /// The offset below which records were deleted: that was allowed, and a replica did it.

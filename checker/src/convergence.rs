@@ -105,13 +105,13 @@ fn check_high_watermarks(partition: &PartitionEnd, ctx: &Context, out: &mut Find
     }
 }
 
-/// Replicas are equal from the later of their log starts on.
+/// Replicas are equal from the later of their log starts on, and beyond what any of them has cleaned.
 fn check_replicas_equal(partition: &PartitionEnd, ctx: &Context, out: &mut Findings) {
     let Some((first, others)) = partition.replicas.split_first() else { return };
 
     for other in others {
         out.opportunity(REPLICAS_EQUAL, 1);
-        if let Some(difference) = difference(first, other, ctx.trimmed_below(partition.partition), ctx) {
+        if let Some(difference) = difference(first, other, partition.partition, ctx) {
             out.find(REPLICAS_EQUAL, ctx, None, None, || {
                 let name = ctx.partition_name(partition.partition);
                 about(ctx, partition.partition, None, vec![format!("{name}: {difference}"), describe(partition, ctx)])
@@ -120,7 +120,8 @@ fn check_replicas_equal(partition: &PartitionEnd, ctx: &Context, out: &mut Findi
     }
 }
 
-fn difference(left: &ReplicaEnd, right: &ReplicaEnd, deleted: Offset, ctx: &Context) -> Option<String> {
+fn difference(left: &ReplicaEnd, right: &ReplicaEnd, partition: TopicIdPartition, ctx: &Context) -> Option<String> {
+    let (deleted, cleaned) = (ctx.trimmed_below(partition), ctx.cleaned_until(partition));
     let names = || (ctx.node_name(left.node), ctx.node_name(right.node));
     if left.log_end != right.log_end {
         let (left_name, right_name) = names();
@@ -132,7 +133,7 @@ fn difference(left: &ReplicaEnd, right: &ReplicaEnd, deleted: Offset, ctx: &Cont
         let their = right.batches.get(right.batches.partition_point(|their| their.base < our.base));
         their.is_some_and(|their| their.base == our.base && their.leader_epoch != our.leader_epoch)
     });
-    let start = left.log_start.max(right.log_start).max(if has_diverged { deleted } else { Offset::ZERO });
+    let start = left.log_start.max(right.log_start).max(cleaned).max(if has_diverged { deleted } else { Offset::ZERO });
     let above = |replica: &'_ ReplicaEnd| replica.batches.partition_point(|batch| batch.last < start);
     let (mut ours, mut theirs) = (left.batches[above(left)..].iter(), right.batches[above(right)..].iter());
     loop {
@@ -149,8 +150,10 @@ fn difference(left: &ReplicaEnd, right: &ReplicaEnd, deleted: Offset, ctx: &Cont
             }
         }
     }
-    let digests =
-        left.file_digest.zip(right.file_digest).filter(|_| left.log_start == right.log_start && !has_diverged);
+    let digests = left
+        .file_digest
+        .zip(right.file_digest)
+        .filter(|_| (left.log_start, right.log_start) == (start, start) && !has_diverged);
     digests.filter(|(ours, theirs)| ours != theirs).map(|_| {
         let (left, right) = names();
         format!("{left} and {right} have the same batch headers, but different bytes")

@@ -199,7 +199,7 @@ impl<'a> Index<'a> {
         value: ValueId,
         offset: Offset,
     ) -> bool {
-        if !ctx.rules(partition).compacted {
+        if !ctx.may_clean(partition, offset) {
             return false;
         }
         let Some((at, _, send)) = self.sender(partition, value) else { return false };

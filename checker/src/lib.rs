@@ -35,6 +35,7 @@ mod queries;
 mod recorded;
 mod registration;
 mod registry;
+mod removal;
 mod replication;
 mod stability;
 mod storage;
@@ -75,6 +76,7 @@ pub use ordering::lag::{RealtimeLag, realtime_lag};
 pub use recorded::{Judged, Model, Options, judge_text};
 pub use registration::Registration;
 pub use registry::{CHECKS, CheckInfo, Evidence};
+pub use removal::{RemovalRules, StoredBatch, StoredRecord, StoredSegment};
 pub use verdict::{AllowedFinding, CheckOutcome, CheckResult, Progress, Subject, Verdict, Violation, verdict};
 
 #[cfg(test)]

@@ -1,6 +1,7 @@
 //! The white box: checks what brokers and controllers report, while the run goes on.
 
 mod operations;
+mod removals;
 
 use crate::answer::Answer;
 use crate::calls::{Call, FetchedPartition, Received, Sent};
@@ -159,7 +160,13 @@ impl WhiteBox {
             Observation::SegmentsDeleted(fact) => {
                 cleanup::segments_deleted(source, out, partitions.get(fact.partition), fact);
             }
-            Observation::Cleaned(fact) => cleanup::cleaned(source, out, partitions.get(fact.partition), fact),
+            Observation::Cleaned(fact) => {
+                cleanup::cleaned(source, out, partitions.get(fact.partition), fact);
+                let until = self.ctx.cleaned_below.entry(fact.partition).or_default();
+                *until = fact.until.max(*until);
+            }
+            Observation::SnapshotWritten(fact) => partitions.get(fact.partition).has_snapshot(source, fact.end),
+            Observation::SnapshotLoaded(fact) => partitions.get(fact.partition).snapshot_loaded(source, fact),
 
             Observation::BecameLeader(fact) => {
                 self.registrations.became_leader(source, fact);

@@ -341,6 +341,10 @@ checks! {
         "A replica joined the ISR without all committed records",
         "A replica that joins the ISR has every committed record, and all records from before the leader's epoch.",
         "KIP-320, KIP-966 (LeaderCandidateCompleteness)";
+    QUORUM_SNAPSHOT = WhiteBox "quorum-snapshot",
+        "A snapshot of the metadata is wrong or missing",
+        "A snapshot has exactly what a replay of the metadata log gives, and a node deletes only the part of that log that its snapshot covers.",
+        "KIP-630";
     QUORUM_ROLES = WhiteBox "quorum-roles",
         "A controller took a role without the votes for it",
         "A node asks for pre-votes before it becomes a candidate, leads only with votes from a majority, and resigns only if it leads.",
@@ -351,12 +355,16 @@ checks! {
         "KIP-631";
     DELETED_SEGMENTS = WhiteBox "deleted-segments",
         "Retention deleted the wrong segments",
-        "Retention deletes whole, committed segments, the oldest first, and never the active one.",
+        "Retention deletes whole, committed segments that are beyond a limit of time or size, the oldest first, and never the active one.",
         "retention.ms, retention.bytes; KIP-107";
     CLEANED_RANGE = WhiteBox "cleaned-range",
         "The log cleaner rewrote records too early",
         "The log cleaner rewrites only committed records, and never the active segment.",
         "cleanup.policy=compact";
+    CLEANED_RECORDS = WhiteBox "cleaned-records",
+        "The log cleaner removed a record that must stay",
+        "The log cleaner changes no record. It keeps the last committed record of each key, the last batch of each producer, and tombstones and markers until their delete horizon.",
+        "cleanup.policy=compact, min.compaction.lag.ms, delete.retention.ms; KIP-98, KIP-534";
     PRODUCER_SEQUENCE = WhiteBox "producer-sequence",
         "A producer's batches do not continue its sequence",
         "A producer's batches continue its sequence: epochs never decrease, a new epoch starts at 0, and no batch is missing or repeated.",

@@ -31,7 +31,8 @@ pub(crate) fn check(partition: TopicIdPartition, replicas: &[ReplicaEnd], ctx: &
             report(INDEX_ENTRIES, checked, wrong);
         }
         if let Some(snapshots) = &replica.producer_snapshots {
-            let (checked, wrong) = producers::check(replica, snapshots, ctx.producer_expiration_ms.is_some(), deleted);
+            let (expires, cleaned) = (ctx.producer_expiration_ms.is_some(), ctx.cleaned_until(partition));
+            let (checked, wrong) = producers::check(replica, snapshots, expires, deleted, cleaned);
             report(PRODUCER_SNAPSHOT, checked, wrong);
         }
     }

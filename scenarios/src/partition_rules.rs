@@ -1,10 +1,14 @@
 //! What the judge expects of a partition, derived from the settings of its topic and its cluster.
 
-use crate::file::{ConfigValue, Scenario, Topic};
+use crate::file::{Action, Config, ConfigValue, Scenario, Topic};
 use crate::time_limits;
 use broker_types::observation::CoordinatorKind;
-use checker::{Cleanup, Compaction, PartitionRules};
+use checker::{Cleanup, Compaction, PartitionRules, RemovalRules};
 use std::time::Duration;
+
+const DAY_MS: i64 = 86_400_000;
+/// The default of `log.retention.hours`.
+const WEEK_MS: u64 = 604_800_000;
 
 /// The rules for the partitions of a topic, or the brokers' defaults.
 pub(crate) fn partition(scenario: &Scenario, topic: Option<&Topic>) -> PartitionRules {
@@ -23,9 +27,38 @@ pub(crate) fn partition(scenario: &Scenario, topic: Option<&Topic>) -> Partition
         unclean_election: text("unclean.leader.election.enable", "unclean.leader.election.enable").as_deref()
             == Some("true"),
         flush_before_ack: number("flush.messages", "log.flush.interval.messages") == Some(1),
-        may_be_trimmed: cleanup.retention_ms.is_some() || cleanup.retention_bytes.is_some(),
+        // The judge checks each expiry, and then knows up to which offset records may be gone.
+        may_be_trimmed: false,
         compacted: cleanup.compaction.is_some(),
         cleanup,
+    }
+}
+
+/// Whether a topic is compacted at any time, by its own settings or by the cluster's.
+pub(crate) fn may_be_compacted(scenario: &Scenario, name: &str) -> bool {
+    let changes = scenario.actions().filter_map(|action| match action {
+        Action::AlterConfig(change) if change.topic.as_deref().is_none_or(|topic| topic == name) => Some(change.config),
+        _ => None,
+    });
+    let mut topics = scenario.all_topics().filter(|topic| topic.name == name);
+    topics.any(|topic| partition(scenario, Some(topic)).compacted)
+        || changes.into_iter().any(|config| removal(&config, &[&config]).is_compacted)
+}
+
+/// What may be removed from a topic. `brokers` have the defaults, the strongest first.
+pub(crate) fn removal(topic: &Config, brokers: &[&Config]) -> RemovalRules {
+    let either = |topic_key: &str, cluster_key: &str| {
+        topic.get(topic_key).or_else(|| brokers.iter().find_map(|config| config.get(cluster_key))).map(normalized)
+    };
+    let number = |topic_key, cluster_key| either(topic_key, cluster_key)?.to_string().parse().ok();
+    let cleanup = cleanup(either, Duration::MAX);
+    let signed = |ms: u64| i64::try_from(ms).unwrap_or(i64::MAX);
+    RemovalRules {
+        retention_ms: cleanup.retention_ms.map(signed),
+        retention_bytes: cleanup.retention_bytes,
+        is_compacted: cleanup.compaction.is_some(),
+        min_lag_ms: cleanup.compaction.map_or(0, |compaction| signed(compaction.min_lag_ms)),
+        delete_retention_ms: number("delete.retention.ms", "log.cleaner.delete.retention.ms").unwrap_or(DAY_MS),
     }
 }
 
@@ -38,7 +71,7 @@ fn normalized(value: &ConfigValue) -> ConfigValue {
 pub(crate) fn coordinators_topic(scenario: &Scenario, kind: CoordinatorKind) -> PartitionRules {
     let cluster = &scenario.cluster;
     let topic = Topic::new(kind.topic(), cluster.offsets_partitions(), cluster.offsets_replicas());
-    // A run is too short to fill a segment, so the cleaner has nothing to do.
+    // Coordinators write on timers, so the cleaner need not be done at the end.
     let rules = PartitionRules { compacted: true, cleanup: Cleanup::default(), ..partition(scenario, Some(&topic)) };
     match kind {
         CoordinatorKind::Group => rules,
@@ -70,7 +103,10 @@ fn cleanup(either: impl Fn(&str, &str) -> Option<ConfigValue>, longest: Duration
     // The topic's value wins over the brokers' values, and among these the one with the finest unit.
     let scale = |cluster_key, millis: u64| Some(number("retention.ms", cluster_key)?.saturating_mul(millis));
     let retention_ms = text("retention.ms", "log.retention.ms").map_or_else(
-        || scale("log.retention.minutes", 60_000).or_else(|| scale("log.retention.hours", 3_600_000)),
+        || match text("retention.ms", "log.retention.minutes").or(text("retention.ms", "log.retention.hours")) {
+            Some(_) => scale("log.retention.minutes", 60_000).or_else(|| scale("log.retention.hours", 3_600_000)),
+            None => Some(WEEK_MS),
+        },
         |own| own.parse().ok(),
     );
     let dirty_ratio = text("min.cleanable.dirty.ratio", "log.cleaner.min.cleanable.ratio");

@@ -6,6 +6,7 @@ use crate::context::Context;
 use crate::history::{Outcome, ValueId};
 use crate::index::transactions::Fate;
 use crate::index::{Index, PartitionView};
+use crate::ledger::Reason;
 use crate::registry::COMPACTED_LAST_VALUE;
 use crate::verdict::{CheckResult, KafkaCheckResult};
 use broker_types::Offset;
@@ -14,7 +15,8 @@ use std::collections::BTreeMap;
 /// `compacted-last-value`.
 pub(crate) fn check(index: &Index<'_>, ctx: &Context) -> CheckResult {
     let mut result = CheckResult::of(COMPACTED_LAST_VALUE);
-    for view in index.partitions.values().filter(|view| ctx.rules(view.id).compacted) {
+    let is_compacted = |view: &&PartitionView| ctx.rules(view.id).compacted || ctx.cleaned_below.contains_key(&view.id);
+    for view in index.partitions.values().filter(is_compacted) {
         if let Some(found) = committed(index, ctx, view.id) {
             last_values(index, ctx, view, &found, &mut result);
         }
@@ -50,6 +52,7 @@ fn last_values(
             continue;
         }
         let reason = index.trimmed(ctx, partition, offset).or_else(|| index.lost_send(ctx, *at));
+        let reason = reason.or_else(|| lost_successor(index, ctx, view, key, offset));
         result.find(COMPACTED_LAST_VALUE, ctx, reason, Some(op.invoked.0), || {
             let what = match kept {
                 Some(kept) => format!("the last record of key {key} in the log is at offset {kept}"),
@@ -58,6 +61,17 @@ fn last_values(
             vec![index.describe_send(ctx, *at), what]
         });
     }
+}
+
+/// Why a later record of `key` is lost, for which a replica may have removed the one at `offset`.
+fn lost_successor(index: &Index<'_>, ctx: &Context, view: &PartitionView, key: u64, offset: Offset) -> Option<Reason> {
+    let cleaned = ctx.cleaned_until(view.id);
+    let replaces = |at: &&u32| {
+        let (op, send) = index.send(**at);
+        send.key == Some(key) && op.outcome != Outcome::Fail && send.offset.is_none_or(|at| offset < at && at < cleaned)
+    };
+    let reasons = view.sends.iter().filter(|_| offset < cleaned).filter(replaces);
+    reasons.filter_map(|at| index.lost_send(ctx, *at)).find(|reason| reason.loses_committed())
 }
 
 /// The highest possible offset of the last tombstone of each key.

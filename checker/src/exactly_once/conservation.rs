@@ -74,8 +74,15 @@ fn explained(index: &Index<'_>, ctx: &Context, readable: &BTreeSet<u32>) -> Opti
         });
         is_expected != readable.contains(at)
     };
-    let reasons: Option<Vec<Reason>> =
-        index.balances.iter().filter(is_wrong).map(|at| index.wrong_at_the_end(ctx, *at)).collect();
+    // A balance that a later one has replaced needs no reason, and gives none.
+    let is_replaced = |at: u32| {
+        let (_, send) = index.send(at);
+        let is_compacted = |offset| index.may_be_compacted(ctx, send.partition, send.value, offset);
+        !readable.contains(&at) && send.offset.is_some_and(is_compacted)
+    };
+    let reasons = index.balances.iter().filter(is_wrong).map(|at| (*at, index.wrong_at_the_end(ctx, *at)));
+    let reasons = reasons.filter(|(at, reason)| reason.is_some() || !is_replaced(*at));
+    let reasons: Option<Vec<Reason>> = reasons.map(|(_, reason)| reason).collect();
     reasons?.first().copied()
 }
 

@@ -98,7 +98,7 @@ impl Queries {
     fn compare(&self, ctx: &Context, stability: &Stability, call: Call, answer: &Answer) -> Checked {
         let replica = |partition| self.replicas.get(&(call.broker, partition));
         match answer {
-            Answer::Log(answer) => replica(answer.partition)?.check_offset(stability, call, answer),
+            Answer::Log(answer) => replica(answer.partition)?.check_offset(ctx, stability, call, answer),
             Answer::Bounds { partition, log_start, high_watermark } => {
                 replica(*partition)?.check_bounds(call, *log_start, *high_watermark)
             }

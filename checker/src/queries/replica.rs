@@ -79,6 +79,10 @@ impl Replica {
             Observation::LogStart(fact) => {
                 (state.log_start, state.log_end) = (fact.log_start, state.log_end.max(fact.log_start));
             }
+            Observation::SnapshotLoaded(fact) if fact.replaces_log => {
+                self.resize(at, fact.end);
+                (state.log_start, state.high_watermark, state.log_end) = (fact.end, fact.end, fact.end);
+            }
             Observation::HighWatermark(fact) => state.high_watermark = fact.high_watermark,
             Observation::BecameLeader(fact) => {
                 (state.epoch, state.leads_from) = (Some(fact.leader_epoch), Some(fact.start));
@@ -173,7 +177,7 @@ impl Replica {
         results.reduce(Result::and)
     }
 
-    pub(super) fn check_offset(&self, stability: &Stability, call: Call, answer: &LogAnswer) -> Checked {
+    pub(super) fn check_offset(&self, ctx: &Context, stability: &Stability, call: Call, answer: &LogAnswer) -> Checked {
         let LogAnswer { partition, current_epoch, read_committed, query, result, .. } = *answer;
         // These come before the replica gets the request, or from its disk.
         if matches!(result, Err(ErrorCode::UnknownTopicOrPartition | ErrorCode::KafkaStorageError)) {
@@ -186,7 +190,7 @@ impl Replica {
             } else {
                 (high_watermark, high_watermark)
             };
-            self.is_right(state, call, answer, visible)
+            self.is_right(state, call, answer, visible, ctx.cleaned_until(partition))
         };
         self.fits(call, is_right, || {
             let found = match result {
@@ -206,8 +210,15 @@ impl Replica {
         })
     }
 
-    /// The end of what the client may read is from `lowest` to `highest`.
-    fn is_right(&self, state: &State, call: Call, answer: &LogAnswer, (lowest, highest): (Offset, Offset)) -> bool {
+    /// The end of what the client may read is from `lowest` to `highest`. Records below `cleaned` may be gone.
+    fn is_right(
+        &self,
+        state: &State,
+        call: Call,
+        answer: &LogAnswer,
+        (lowest, highest): (Offset, Offset),
+        cleaned: Offset,
+    ) -> bool {
         let result = answer.result;
         let start = match (answer.current_epoch.zip(state.epoch), state.leads_from) {
             _ if state.is_stopping && result.is_err() => return true,
@@ -219,7 +230,8 @@ impl Replica {
         };
         // A new leader cannot know the end of the committed records (KIP-207).
         let nothing = if state.high_watermark < start { Err(ErrorCode::OffsetNotAvailable) } else { Ok(None) };
-        let mut records = answer.records.iter().filter(|record| record.offset >= state.log_start);
+        let is_there = |record: &&Found| record.offset >= cleaned || result == Ok(Some(**record));
+        let mut records = answer.records.iter().filter(|record| record.offset >= state.log_start).filter(is_there);
         let is_unread = |found: Found| {
             found.offset >= state.log_start && answer.records.last().is_none_or(|last| last.offset < found.offset)
         };
@@ -241,7 +253,7 @@ impl Replica {
                     || is_unread(found) && newest.is_none_or(|newest| newest.timestamp < found.timestamp)
             }
             (LogQuery::MaxTimestamp, None) => {
-                result == nothing && (lowest < state.log_end || state.log_start == state.log_end)
+                result == nothing && (lowest < state.log_end || state.log_start.max(cleaned) >= state.log_end)
             }
             (LogQuery::EndOfEpoch(asked), _) if Some(asked) > state.epoch || self.rewritten >= call.sent => {
                 result.is_ok()

@@ -150,6 +150,13 @@ pub(crate) struct BatchIdentity {
     pub(crate) crc: u32,
 }
 
+impl BatchIdentity {
+    /// Whether the log cleaner can have turned this batch into `other`, if it has got as far as `cleaned`.
+    pub(crate) fn may_have_become(self, other: BatchIdentity, cleaned: Offset) -> bool {
+        self.last < cleaned && self == BatchIdentity { crc: self.crc, ..other }
+    }
+}
+
 impl From<&Appended> for BatchIdentity {
     fn from(&Appended { leader_epoch, base, last, crc, .. }: &Appended) -> Self {
         BatchIdentity { leader_epoch, base, last, crc }

@@ -9,6 +9,7 @@ mod elections;
 mod high_watermark;
 mod log;
 mod progress;
+mod snapshots;
 mod terms;
 mod voters;
 
@@ -37,6 +38,8 @@ struct Replica {
     log: Runs,
     /// The log before the last truncation, which is reported before the files change.
     untruncated: Runs,
+    /// Where that truncation ended, unless the log has changed since.
+    truncated_to: Option<Offset>,
     /// This incarnation has reported where its log ends.
     is_end_known: bool,
     /// It may have lost bytes since its log was last loaded.
@@ -51,6 +54,8 @@ struct Replica {
     recovered: Offset,
     /// The leader that it follows, and in which epoch.
     following: Option<(NodeId, LeaderEpoch)>,
+    /// In the metadata log: the end of its newest snapshot.
+    snapshot: Offset,
     /// Where its next batch is expected in [`Batches`].
     hint: usize,
 }
@@ -158,6 +163,7 @@ impl ReplicaSet {
                     incarnation,
                     log: Runs::default(),
                     untruncated: Runs::default(),
+                    truncated_to: None,
                     is_end_known: false,
                     is_lossy: false,
                     verified_to: Offset::ZERO,
@@ -165,6 +171,7 @@ impl ReplicaSet {
                     high_watermark: Offset::ZERO,
                     recovered: Offset::ZERO,
                     following: None,
+                    snapshot: Offset::ZERO,
                     hint: 0,
                 });
                 self.replicas.len() - 1
@@ -312,7 +319,7 @@ impl ReplicaSet {
             replica.is_lossy = true;
             if is_wiped {
                 replica.log.reset(Offset::ZERO);
-                replica.verified_to = Offset::ZERO;
+                (replica.verified_to, replica.snapshot) = (Offset::ZERO, Offset::ZERO);
             }
         }
     }

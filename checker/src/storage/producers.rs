@@ -23,12 +23,15 @@ pub(super) fn check(
     snapshots: &[SnapshotEnd],
     expires: bool,
     deleted: Offset,
+    cleaned: Offset,
 ) -> (u64, Option<String>) {
     let segments = replica.segments.iter().flatten();
     let log_end = segments.map(|segment| segment.base).fold(replica.log_end, Offset::max);
-    let kept_from = replica.batches.first().map_or(log_end, |first| first.base);
+    // Cleaned batches are not those that a snapshot was made from.
+    let kept = &replica.batches[replica.batches.partition_point(|batch| batch.base < cleaned)..];
+    let kept_from = kept.first().map_or(log_end, |first| first.base);
     let leeway = Leeway { kept_from, expires, deleted };
-    let mut batches = replica.batches.iter().peekable();
+    let mut batches = kept.iter().peekable();
     let mut replayed = BTreeMap::new();
     // The producers with a batch that was not deleted.
     let mut required = BTreeSet::new();

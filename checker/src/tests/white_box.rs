@@ -196,6 +196,7 @@ fn observe(ctx: Context, story: &[Event]) -> WhiteBox {
                 judge.received(call, received);
             }
             Says(node, incarnation, fact) => judge.observe(at, NodeId(*node), *incarnation, fact),
+            Event::Keeps(offset) => changes::rewrite(&mut judge, at, *offset),
             Down(node) => judge.node_down(NodeId(*node), at),
             Safe(node, end) => judge.metadata_is_safe(NodeId(*node), Offset(*end)),
             Lost(node, kind) => judge.node_lost(NodeId(*node), at, *kind),

@@ -1,6 +1,7 @@
 //! Which part of the metadata log is safe on the disk of each voter.
 
 use super::DATA;
+use super::replica_files::named;
 use broker_types::observation::Appended;
 use broker_types::{NodeId, Observation, Offset, TopicIdPartition};
 use broker_wire::record_batch::split_fetched_batches;
@@ -16,6 +17,8 @@ impl MetadataDisks {
     pub(super) fn observe(&mut self, node: NodeId, fact: &Observation) {
         let is_changed = match fact {
             Observation::LogLoaded(fact) => fact.partition == TopicIdPartition::METADATA,
+            Observation::SnapshotLoaded(_) => true,
+            Observation::SegmentsDeleted(fact) => fact.partition == TopicIdPartition::METADATA,
             Observation::Appended(Appended { partition: TopicIdPartition::METADATA, base, .. }) => {
                 self.0.get(&node).is_some_and(|(_, _, end)| base < end)
             }
@@ -33,7 +36,14 @@ impl MetadataDisks {
 
     /// Up to which offset, exclusive, a power loss would leave the log as it is.
     pub(super) fn safe_end(&mut self, world: &World, node: NodeId, host: HostId) -> Offset {
-        let (segment, position, end) = self.0.entry(node).or_default();
+        let (segment, position, end) = self.0.entry(node).or_insert_with(|| {
+            // A snapshot is synced before it gets its name, and stands for the records below it.
+            let (disk, folder) = (world.disk_snapshot(host), format!("{DATA}/__cluster_metadata-0/"));
+            let ends = disk.names_after(&folder).filter(|name| name.ends_with(".checkpoint"));
+            let end = ends.filter_map(|name| name.split_once('-')?.0.parse().ok()).max().unwrap_or(0);
+            let segment = named(&disk, &folder, ".log").into_iter().rfind(|base| *base <= end).unwrap_or(end);
+            (Offset(segment), 0, Offset(end))
+        });
         let read = |segment: Offset, position| {
             world.synced_from(host, format!("{DATA}/__cluster_metadata-0/{:020}.log", segment.0), position)
         };
@@ -41,7 +51,7 @@ impl MetadataDisks {
         loop {
             for batch in split_fetched_batches(synced).unwrap_or_default() {
                 *position += batch.size() as u64;
-                *end = batch.summary().end_offset();
+                *end = batch.summary().end_offset().max(*end);
             }
             // The next segment is named after the end of this one.
             synced = read(*end, 0);

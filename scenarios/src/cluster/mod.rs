@@ -9,6 +9,7 @@ mod encoding;
 pub(crate) mod events;
 pub(crate) mod members;
 mod metadata_disks;
+mod removals;
 mod replica_files;
 pub(crate) mod requests;
 mod scan;
@@ -21,7 +22,7 @@ pub use view::{PartitionView, View};
 
 use crate::file::{GroupProtocol, Scenario};
 use broker_server::{Broker, Config, MetadataView};
-use broker_types::observation::HighWatermark;
+use broker_types::observation::{Decided, HighWatermark, SnapshotLoaded, SnapshotWritten};
 use broker_types::{ErrorCode, Mark, NodeId, Observation, Observer, Offset, ReplicaRole, TopicIdPartition, Uuid};
 use checker::{ClientFailure, Conditions, LossKind, WhiteBox};
 use futures_util::FutureExt;
@@ -58,6 +59,7 @@ struct Inner {
     /// What the committed batches of the metadata log changed, by their first offsets.
     replayed: BTreeMap<Offset, Vec<Observation>>,
     disks: MetadataDisks,
+    replays: removals::Replays,
     settings: settings::Settings,
     /// The first offsets of batches that `bit-rot` has damaged.
     damaged: BTreeSet<(NodeId, TopicIdPartition, Offset)>,
@@ -80,6 +82,7 @@ impl Shared {
                 metadata_views: BTreeMap::new(),
                 replayed: BTreeMap::new(),
                 disks: MetadataDisks::default(),
+                replays: removals::Replays::default(),
                 settings: settings::Settings::default(),
                 damaged: BTreeSet::new(),
                 unclean: BTreeSet::new(),
@@ -242,7 +245,7 @@ impl Cluster {
     /// Adds the scenario's nodes to the world without starting them.
     #[must_use]
     pub fn build(world: World, scenario: &Scenario, shared: Arc<Shared>) -> Cluster {
-        shared.settings(|settings| settings.scenario = scenario.clone());
+        shared.settings(|settings| settings.begin(scenario));
         let mut cluster_id = world.entropy("cluster-id");
         use rand_core::Rng;
         let cluster_id = Uuid(u128::from(cluster_id.next_u64()) << 64 | u128::from(cluster_id.next_u64())).to_string();
@@ -460,6 +463,39 @@ struct WorldObserver {
     voters: Arc<[(NodeId, HostId)]>,
 }
 
+impl WorldObserver {
+    /// Shows the judge the files that a fact is about, while they are still there.
+    fn check_files(&self, inner: &mut Inner, fact: &Observation) -> Option<()> {
+        let (judge, node, at) = (inner.judge.as_mut()?, self.node, crate::recorder::moment(self.world.now()));
+        let disk = || self.world.disk_snapshot(self.host);
+        let rules = |id: TopicIdPartition, decided: Decided| {
+            Some(inner.settings.removal_rules(inner.view.names.get(&id.topic)?, node, decided.metadata_end))
+        };
+        match *fact {
+            Observation::Expired(ref fact) => {
+                let segments = removals::segments(&disk(), &inner.view.partition_name(fact.partition));
+                match segments {
+                    Some(segments) => judge.expired(at, node, fact, rules(fact.partition, fact.decided)?, &segments),
+                    // Bit rot has hit a record, and retention does not read it.
+                    None => judge.deletion_requested(fact.partition, fact.until),
+                }
+            }
+            Observation::Cleaned(ref fact) => {
+                let (disk, name) = (disk(), inner.view.partition_name(fact.partition));
+                let (old, new) =
+                    (removals::segments(&disk, &name)?, removals::batches(&disk, &name, fact.from, "log.cleaned")?);
+                judge.rewritten(at, node, fact, rules(fact.partition, fact.decided)?, (&old, &new));
+            }
+            Observation::SnapshotWritten(SnapshotWritten { end, epoch, .. })
+            | Observation::SnapshotLoaded(SnapshotLoaded { end, epoch, .. }) => {
+                judge.snapshot_compared(at, node, end, inner.replays.compare(&disk(), end, epoch)?);
+            }
+            _ => {}
+        }
+        Some(())
+    }
+}
+
 impl Observer for WorldObserver {
     fn observe(&self, fact: Observation) {
         let at = self.world.now();
@@ -490,6 +526,7 @@ impl Observer for WorldObserver {
                 }
                 self.world.metered("judge", || judge.observe(at, self.node, incarnation, &fact));
             }
+            self.check_files(inner, &fact);
         });
     }
 

@@ -64,9 +64,17 @@ pub(super) fn read_replica(disk: &DiskSnapshot, folder: &str, node: NodeId, high
         producer_snapshots: is_whole.then(|| snapshots.collect()),
         last_stable: last_stable(&batches, high_watermark),
         batches,
-        // Brokers do not compact logs yet.
-        cleaned: None,
+        cleaned: cleaned(disk, folder),
     }
+}
+
+/// The entry of a replica in the log cleaner's checkpoint. Its lines are `topic partition offset`.
+fn cleaned(disk: &DiskSnapshot, folder: &str) -> Option<Offset> {
+    let (directory, name) = folder.trim_end_matches('/').rsplit_once('/')?;
+    let (topic, partition) = name.rsplit_once('-')?;
+    let text = disk.read(&format!("{directory}/cleaner-offset-checkpoint"))?;
+    let prefix = format!("{topic} {partition} ");
+    str::from_utf8(&text).ok()?.lines().find_map(|line| line.strip_prefix(&prefix)?.parse().ok()).map(Offset)
 }
 
 /// Where the first transaction begins whose end is not committed, but at most the high watermark. `None` without transactions.
@@ -86,7 +94,7 @@ fn last_stable(batches: &[BatchEnd], high_watermark: Offset) -> Option<Offset> {
 }
 
 /// The offsets in the names of files with this suffix, in order.
-fn named(disk: &DiskSnapshot, folder: &str, suffix: &str) -> Vec<i64> {
+pub(super) fn named(disk: &DiskSnapshot, folder: &str, suffix: &str) -> Vec<i64> {
     let names = disk.names_after(folder).filter_map(|name| name.strip_suffix(suffix)?.parse().ok());
     let mut offsets: Vec<i64> = names.collect();
     offsets.sort_unstable();

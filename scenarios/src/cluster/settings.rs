@@ -5,7 +5,7 @@ use crate::file::{Config, Scenario, Topic};
 use crate::partition_rules;
 use broker_types::observation::ConfigChanged;
 use broker_types::{CoordinatorKind, NodeId, Observation, Offset, TopicIdPartition};
-use checker::{PartitionRules, SimTime, WhiteBox};
+use checker::{PartitionRules, RemovalRules, SimTime, WhiteBox};
 use std::collections::BTreeMap;
 
 #[derive(Default)]
@@ -14,6 +14,10 @@ pub(crate) struct Settings {
     pub(crate) scenario: Scenario,
     topics: BTreeMap<String, Config>,
     brokers: BTreeMap<NodeId, Config>,
+    /// The settings in the files of the nodes.
+    given: Config,
+    /// The changes of settings and the creations of topics, by the first offset of their batch.
+    history: BTreeMap<Offset, Vec<Observation>>,
     /// Until the traffic starts, the judge gets its rules from the scenario alone.
     pub(crate) is_followed: bool,
     /// The first offset of the last batch of the metadata log that changed `min.insync.replicas`.
@@ -21,6 +25,32 @@ pub(crate) struct Settings {
 }
 
 impl Settings {
+    pub(super) fn begin(&mut self, scenario: &Scenario) {
+        (self.scenario, self.given) = (scenario.clone(), scenario.cluster.config.clone());
+    }
+
+    /// What `node` may remove from a topic when it has replayed the metadata below `end`.
+    pub(super) fn removal_rules(&self, name: &str, node: NodeId, end: Offset) -> RemovalRules {
+        let [mut topic, mut own, mut shared] = [(); 3].map(|()| Config::default());
+        for fact in self.history.range(..end).flat_map(|(_, facts)| facts) {
+            let (config, fact) = match fact {
+                Observation::TopicCreated(fact) if fact.name.as_str() == name => {
+                    topic.clear();
+                    continue;
+                }
+                Observation::ConfigChanged(fact) => match (&fact.topic, fact.broker) {
+                    (Some(of), _) if of.as_str() == name => (&mut topic, fact),
+                    (None, Some(broker)) if broker == node => (&mut own, fact),
+                    (None, None) => (&mut shared, fact),
+                    _ => continue,
+                },
+                _ => continue,
+            };
+            change(config, fact);
+        }
+        partition_rules::removal(&topic, &[&own, &shared, &self.given])
+    }
+
     /// Whether a topic, a broker or else the cluster has all these values.
     pub(crate) fn has(&mut self, topic: Option<&str>, broker: Option<NodeId>, wanted: &Config) -> bool {
         let config = self.config(topic, broker);
@@ -36,6 +66,12 @@ impl Settings {
     }
 
     pub(super) fn replayed(&mut self, base: Offset, changes: &[Observation]) {
+        let matters =
+            |fact: &&Observation| matches!(fact, Observation::ConfigChanged(_) | Observation::TopicCreated(_));
+        let kept: Vec<Observation> = changes.iter().filter(matters).cloned().collect();
+        if !kept.is_empty() {
+            self.history.insert(base, kept);
+        }
         let is_min_isr = |fact: &Observation| matches!(fact, Observation::ConfigChanged(fact) if &*fact.key == "min.insync.replicas");
         if self.is_followed && changes.iter().any(is_min_isr) {
             self.min_isr_changed = self.min_isr_changed.max(Some(base));
@@ -62,11 +98,7 @@ impl Settings {
 
     fn changed(&mut self, at: SimTime, fact: &ConfigChanged, view: &View, judge: &mut WhiteBox) {
         let topic = fact.topic.as_ref().map(|topic| topic.as_str());
-        let config = self.config(topic, fact.broker);
-        match fact.value.as_deref() {
-            Some(value) => config.insert(fact.key.to_string(), value.into()),
-            None => config.remove(&*fact.key),
-        };
+        change(self.config(topic, fact.broker), fact);
         if !self.is_followed {
             return;
         }
@@ -96,4 +128,11 @@ impl Settings {
             Topic { config: self.topics.get(name).cloned().unwrap_or_default(), ..Topic::new(name, 1, replicas) };
         self.is_own(name).then(|| partition_rules::partition(&self.scenario, Some(&topic)))
     }
+}
+
+fn change(config: &mut Config, fact: &ConfigChanged) {
+    match fact.value.as_deref() {
+        Some(value) => config.insert(fact.key.to_string(), value.into()),
+        None => config.remove(&*fact.key),
+    };
 }

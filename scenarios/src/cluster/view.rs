@@ -251,6 +251,7 @@ impl View {
             Observation::LogLoaded(fact) => fact.truncated_bytes > 0,
             // A broker that has just registered is fenced already.
             Observation::BrokerFenced(fact) => self.unfenced.get(&fact.broker) == Some(&true),
+            Observation::SnapshotLoaded(fact) => fact.replaces_log,
             Observation::Truncated(_)
             | Observation::QuorumLeader(_)
             | Observation::QuorumResigned(_)
@@ -343,6 +344,14 @@ impl View {
                 let start = self.log_starts.entry(fact.partition).or_default();
                 *start = fact.log_start.max(*start);
             }
+            Observation::Expired(_) => self.mark(Mark::SegmentsExpired),
+            Observation::Cleaned(_) => self.mark(Mark::LogCleaned),
+            Observation::SnapshotLoaded(fact) if fact.replaces_log => {
+                let log = self.partitions.entry(fact.partition).or_default().logs.entry(node).or_default();
+                (log.log_end, log.high_watermark) = (fact.end, fact.end);
+                self.mark(Mark::SnapshotFetched);
+            }
+            Observation::SnapshotLoaded(_) => self.mark(Mark::SnapshotLoaded),
             Observation::Mark(mark) => self.mark(*mark),
             // Only the judge uses the other observations.
             _ => {}

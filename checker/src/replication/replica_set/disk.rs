@@ -24,7 +24,9 @@ impl ReplicaSet {
         let Some(batches) = &self.batches else { return };
         self.compared += 1;
         let batch = BatchIdentity::from(batch);
-        if let Comparison::Differs(known) = batches.compare(batch) {
+        if let Comparison::Differs(known) = batches.compare(batch)
+            && !known.may_have_become(batch, ctx.cleaned_until(self.id))
+        {
             out.find(self.matching(), ctx, None, None, || {
                 vec![
                     format!("{}: {} has {batch} on its disk", ctx.partition_name(self.id), ctx.node_name(node)),
@@ -41,6 +43,9 @@ impl ReplicaSet {
             let mut log = Runs::default();
             log.reset(replica.batches.first().map_or(replica.log_start, |batch| batch.base));
             for batch in &replica.batches {
+                if batch.base < ctx.cleaned_until(self.id) {
+                    log.extend(batch.base, log.last_epoch());
+                }
                 log.extend(batch.last + 1, Some(batch.leader_epoch));
             }
             let differs = log.first_difference(committed, log.start(), committed.end());

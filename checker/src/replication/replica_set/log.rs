@@ -73,6 +73,12 @@ impl ReplicaSet {
         let &Appended { base, last, leader_epoch: epoch, role, .. } = fact;
         let at = self.replica(source);
         self.learn_end(at, base);
+        let cleaned = source.ctx.cleaned_until(self.id);
+        if role == ReplicaRole::Follower && base < cleaned {
+            // Its leader has removed batches. The first one of each epoch stays, so the gap belongs to the epoch before it.
+            let log = &mut self.replicas[at].log;
+            log.extend(base, log.epoch_at(log.end() + -1));
+        }
         let end = self.replicas[at].log.end();
         if base != end || last < base {
             self.mismatch(source, out, base, || {
@@ -99,7 +105,9 @@ impl ReplicaSet {
         }
         let comparison = self.batches.as_mut().map(|batches| batches.add(fact.into(), &mut self.replicas[at].hint));
         self.compared += u64::from(comparison.is_some_and(|comparison| comparison != Comparison::New));
-        if let Some(Comparison::Differs(known)) = comparison {
+        if let Some(Comparison::Differs(known)) = comparison
+            && (role == ReplicaRole::Leader || !known.may_have_become(fact.into(), cleaned))
+        {
             self.mismatch(source, out, base, || {
                 let batch = BatchIdentity::from(fact);
                 vec![
@@ -109,6 +117,7 @@ impl ReplicaSet {
             });
         }
         self.replicas[at].log.extend(last + 1, Some(epoch));
+        self.replicas[at].truncated_to = None;
         let is_new = comparison == Some(Comparison::New);
         if is_new || role == ReplicaRole::Leader {
             self.terms.appended(source, fact, self.coordinator.is_some());
@@ -163,10 +172,16 @@ impl ReplicaSet {
             self.replicas[at].verified_to = to;
             return;
         }
-        self.check_truncation(source, out, at, to, "truncated");
-        self.check_truncation_point(source, out, at, to);
+        // A truncation that ends in a gap of a cleaned log leaves it at the batch before that gap, which is reported next.
+        let replica = &self.replicas[at];
+        if replica.truncated_to != Some(from) || from >= source.ctx.cleaned_until(self.id) {
+            self.check_truncation(source, out, at, to, "truncated");
+            self.check_truncation_point(source, out, at, to);
+            let replica = &mut self.replicas[at];
+            replica.untruncated.clone_from(&replica.log);
+        }
         let replica = &mut self.replicas[at];
-        replica.untruncated.clone_from(&replica.log);
+        replica.truncated_to = Some(to).filter(|_| replica.truncated_to != Some(from));
         replica.log.truncate(to);
         replica.verified_to = replica.verified_to.min(to);
     }
@@ -246,6 +261,9 @@ impl ReplicaSet {
                     format!("its high watermark was {high_watermark}"),
                 ]
             });
+        }
+        if self.is_metadata() {
+            self.check_covered(source, out, at, start);
         }
         self.replicas[at].log.set_start(start);
     }

@@ -63,8 +63,17 @@ fn deleted(from: i64, until: i64, active: i64) -> Event {
 
 #[test]
 fn segments_are_deleted_in_order_up_to_the_active_one_and_the_high_watermark() {
-    let cleaned =
-        Says(2, 0, Observation::Cleaned(Cleaned { partition: partition(1), until: Offset(6), active: Offset(6) }));
+    let cleaned = Says(
+        2,
+        0,
+        Observation::Cleaned(Cleaned {
+            partition: partition(1),
+            until: Offset(6),
+            active: Offset(6),
+            from: Offset::ZERO,
+            decided: Default::default(),
+        }),
+    );
     // The story deleted offsets 0 and 1; the high watermark is 6.
     assert_eq!(after(&[deleted(2, 5, 5), deleted(5, 6, 7), cleaned]), Vec::<String>::new());
     assert_eq!(after(&[deleted(3, 5, 5)]), ["deleted-segments"], "offset 2 is left");
@@ -260,12 +269,15 @@ fn a_paused_coordinator_may_report_late_only_what_its_successor_loaded() {
     use TransactionState::{CompleteAbort, CompleteCommit, Ongoing, PrepareAbort, PrepareCommit};
     let report = |state: TransactionState| transaction("refund", 60, 0, state, &[]);
     let mut story = vec![report(Ongoing), report(PrepareCommit)];
-    story.push(Says(3, 0, coordinates(CoordinatorKind::Transaction, 7)));
-    story.extend([CompleteCommit, Ongoing, PrepareCommit].map(|state| reported_in(7, report(state))));
+    story.push(Says(1, 1, coordinates(CoordinatorKind::Transaction, 7)));
+    for state in [CompleteCommit, Ongoing, PrepareCommit] {
+        let Says(.., fact) = reported_in(7, report(state)) else { unreachable!() };
+        story.push(Says(1, 1, fact));
+    }
     let with = |late| after(&[&story[..], &[report(late)]].concat());
     assert_eq!(with(CompleteCommit), Vec::<String>::new());
-    assert_eq!(with(CompleteAbort), ["producer-epochs", "transaction-state"]);
-    assert_eq!(with(PrepareAbort), ["producer-epochs", "transaction-state"]);
+    assert_eq!(with(CompleteAbort), ["transaction-state", "producer-epochs"]);
+    assert_eq!(with(PrepareAbort), ["transaction-state", "producer-epochs"]);
 }
 
 #[test]

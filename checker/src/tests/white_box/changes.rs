@@ -1,7 +1,8 @@
 //! Elections from outside the ISR, and segments that are deleted or cleaned.
 
 use super::*;
-use broker_types::observation::{Cleaned, LogStart, SegmentsDeleted};
+use crate::{RemovalRules, StoredBatch, StoredRecord, StoredSegment};
+use broker_types::observation::{Cleaned, LogStart, SegmentsDeleted, SnapshotWritten};
 
 fn deletes(until: i64, active: i64) -> Event {
     let (from, until, active) = (Offset(0), Offset(until), Offset(active));
@@ -10,13 +11,40 @@ fn deletes(until: i64, active: i64) -> Event {
 
 fn cleans(until: i64, active: i64) -> Event {
     let (until, active) = (Offset(until), Offset(active));
-    Says(2, 0, Observation::Cleaned(Cleaned { partition: partition(1), until, active }))
+    Says(
+        2,
+        0,
+        Observation::Cleaned(Cleaned {
+            partition: partition(1),
+            until,
+            active,
+            from: Offset::ZERO,
+            decided: Default::default(),
+        }),
+    )
 }
 
 /// Broker 2 deletes a segment of partition 1 and cleans the next ones. Its high watermark is 6, and its log end 8.
 pub(super) fn cleanups() -> Vec<Event> {
     let committed = Says(2, 0, watermark(partition(1), 3, 6, 8, ReplicaRole::Leader));
-    vec![committed, deletes(2, 5), cleans(4, 5)]
+    let snapshot = SnapshotWritten { partition: META, end: Offset(1), epoch: LeaderEpoch(1) };
+    vec![committed, deletes(2, 5), cleans(4, 5), Event::Keeps(3), Says(102, 0, snapshot.into()), starts_metadata_at(1)]
+}
+
+fn starts_metadata_at(offset: i64) -> Event {
+    Says(102, 0, LogStart { partition: META, log_start: Offset(offset) }.into())
+}
+
+pub(super) fn rewrite(judge: &mut WhiteBox, at: SimTime, kept: i64) {
+    let batch = |offset| {
+        let record = StoredRecord { offset: Offset(offset), key: Some(vec![1]), is_tombstone: false, digest: 0 };
+        StoredBatch { base: Offset(offset), last: Offset(offset), records: vec![record], ..StoredBatch::default() }
+    };
+    let old = [StoredSegment { base: Offset(2), batches: vec![batch(2), batch(3)] }];
+    let (from, until, active) = (Offset(2), Offset(4), Offset(5));
+    let fact = Cleaned { partition: partition(1), from, until, active, decided: Default::default() };
+    let rules = RemovalRules { is_compacted: true, ..RemovalRules::default() };
+    judge.rewritten(at, NodeId(2), &fact, rules, (&old, &[batch(kept)]));
 }
 
 pub(super) const CHANGES: &[(&str, &str, Change)] = &[
@@ -39,6 +67,12 @@ pub(super) const CHANGES: &[(&str, &str, Change)] = &[
     ("clean-election", "a partition without a leader gets one from outside the ISR", |story| {
         let elected = [changed(None, 2, 3, &[2]), changed(Some(3), 3, 4, &[3])];
         story.extend(elected.map(|fact| Says(102, 0, fact)));
+    }),
+    ("cleaned-records", "the cleaner keeps the first record of a key instead of the last", |story| {
+        replace(story, &Event::Keeps(3), &[Event::Keeps(2)]);
+    }),
+    ("quorum-snapshot", "a controller deletes more of the metadata log than its snapshot covers", |story| {
+        replace(story, &starts_metadata_at(1), &[starts_metadata_at(2)]);
     }),
     ("deleted-segments", "retention deletes uncommitted records", |story| {
         replace(story, &deletes(2, 5), &[deletes(7, 8)]);

@@ -1,0 +1,116 @@
+//! Reads the files of a node at the moment in which it removes records or reports a snapshot, and passes them to the judge.
+
+use super::DATA;
+use super::replica_files::named;
+use broker_core::metadata::MetadataImage;
+use broker_types::{LeaderEpoch, Offset, OffsetAndEpoch};
+use broker_wire::record_batch::{Record, RecordBatch, split_batches, split_fetched_batches};
+use broker_wire::records::metadata::MetadataRecord;
+use checker::{StoredBatch, StoredRecord, StoredSegment};
+use sim::DiskSnapshot;
+use std::collections::BTreeMap;
+use std::error::Error;
+use std::hash::{Hash, Hasher};
+
+/// The most that the records of one batch may take.
+const BATCH_BYTES: usize = 1 << 30;
+/// The type of an abort marker, in the key of its record.
+const ABORT: [u8; 2] = [0, 0];
+
+/// The segments of a partition; `None` if one is damaged, which other checks report.
+pub(super) fn segments(disk: &DiskSnapshot, partition: &str) -> Option<Vec<StoredSegment>> {
+    let bases = named(disk, &format!("{DATA}/{partition}/"), ".log").into_iter().map(Offset);
+    bases.map(|base| Some(StoredSegment { base, batches: batches(disk, partition, base, "log")? })).collect()
+}
+
+/// The batches in the file of a segment with this suffix.
+pub(super) fn batches(disk: &DiskSnapshot, partition: &str, base: Offset, suffix: &str) -> Option<Vec<StoredBatch>> {
+    let bytes = disk.read(&format!("{DATA}/{partition}/{:020}.{suffix}", base.0))?;
+    split_fetched_batches(bytes).ok()?.iter().map(stored).collect()
+}
+
+fn stored(batch: &RecordBatch) -> Option<StoredBatch> {
+    let summary = batch.summary();
+    let records: Vec<Record> = batch.records(BATCH_BYTES).ok()?.collect::<Result<_, _>>().ok()?;
+    let record = |record: &Record| {
+        let mut digest = xxhash_rust::xxh3::Xxh3::new();
+        (record.timestamp, &record.value).hash(&mut digest);
+        record.headers.iter().for_each(|header| (&header.key, &header.value).hash(&mut digest));
+        StoredRecord {
+            offset: record.offset,
+            key: record.key.as_deref().map(<[u8]>::to_vec),
+            is_tombstone: record.value.is_none(),
+            digest: digest.finish(),
+        }
+    };
+    let key = records.first().and_then(|record| record.key.as_deref());
+    Some(StoredBatch {
+        base: summary.base_offset,
+        last: summary.last_from(summary.base_offset),
+        bytes: summary.size.into(),
+        max_timestamp: summary.max_timestamp,
+        producer: summary.producer.map(|stamp| stamp.id),
+        is_transactional: summary.is_transactional,
+        is_control: summary.is_control,
+        aborts: summary.is_control && key.is_some_and(|key| key.ends_with(&ABORT)),
+        horizon: batch.header().delete_horizon(),
+        records: records.iter().map(record).collect(),
+    })
+}
+
+/// The metadata at the end of each snapshot so far, by a replay of the log. A log begins at one of them, or at offset 0.
+#[derive(Default)]
+pub(super) struct Replays(BTreeMap<Offset, MetadataImage>);
+
+impl Replays {
+    /// Returns the first difference between a snapshot and the replay. Without a result, the records of that replay are not known.
+    pub(super) fn compare(&mut self, disk: &DiskSnapshot, end: Offset, epoch: LeaderEpoch) -> Option<Option<String>> {
+        let folder = format!("{DATA}/__cluster_metadata-0/");
+        if !self.0.contains_key(&end) {
+            let image = self.replay(disk, &folder, end)?;
+            self.0.insert(end, image);
+        }
+        let path = format!("{folder}{:020}-{:010}.checkpoint", end.0, epoch.0);
+        Some(match read_snapshot(disk, &path, OffsetAndEpoch { offset: end, epoch }) {
+            Ok(snapshot) => difference(&snapshot, &self.0[&end]),
+            Err(error) => Some(format!("{path} cannot be read: {error}")),
+        })
+    }
+
+    fn replay(&self, disk: &DiskSnapshot, folder: &str, end: Offset) -> Option<MetadataImage> {
+        let mut image = self.0.range(..end).next_back().map_or_else(MetadataImage::new, |(_, image)| image.clone());
+        let bases = named(disk, folder, ".log");
+        for base in &bases[bases.partition_point(|base| *base <= image.end().offset.0).saturating_sub(1)..] {
+            for batch in split_fetched_batches(disk.read(&format!("{folder}{base:020}.log"))?).ok()? {
+                let summary = batch.summary();
+                if summary.base_offset == image.end().offset && summary.base_offset < end {
+                    let next = OffsetAndEpoch { offset: summary.end_offset(), epoch: summary.leader_epoch? };
+                    image.replay_batch(summary.base_offset, &metadata(&batch).ok()?, next, |_, _| {});
+                }
+            }
+        }
+        (image.end().offset == end).then_some(image)
+    }
+}
+
+fn read_snapshot(disk: &DiskSnapshot, path: &str, end: OffsetAndEpoch) -> Result<MetadataImage, Box<dyn Error>> {
+    let mut records = Vec::new();
+    for batch in split_batches(disk.read(path).ok_or("it does not exist")?)? {
+        records.extend(metadata(&batch)?);
+    }
+    Ok(MetadataImage::from_records(&records, end)?)
+}
+
+fn metadata(batch: &RecordBatch) -> Result<Vec<MetadataRecord>, Box<dyn Error>> {
+    let records = batch.records(BATCH_BYTES)?.filter(|_| !batch.header().is_control());
+    records.map(|record| Ok(MetadataRecord::decode(&record?.value.unwrap_or_default())?)).collect()
+}
+
+fn difference(snapshot: &MetadataImage, replay: &MetadataImage) -> Option<String> {
+    if snapshot == replay {
+        return None;
+    }
+    let (ours, theirs) = (format!("{snapshot:#?}"), format!("{replay:#?}"));
+    let (ours, theirs) = ours.lines().zip(theirs.lines()).find(|(ours, theirs)| ours != theirs).unwrap_or_default();
+    Some(format!("where the snapshot has `{}`, a replay of the log has `{}`", ours.trim(), theirs.trim()))
+}
