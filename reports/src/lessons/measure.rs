@@ -26,6 +26,8 @@ pub enum Measure {
     NoReads,
     /// Partitions that had no consumer in their group for a while.
     PausedPartitions,
+    /// Records that a consumer gets in the end, if it starts at the beginning.
+    ReadableRecords,
 }
 
 impl Measure {
@@ -35,6 +37,7 @@ impl Measure {
         let timeline = &report.timeline;
         match self {
             Measure::LostRecords => lost(timeline) as f64,
+            Measure::ReadableRecords => finally_read(timeline).len() as f64,
             Measure::Duplicates => duplicates(timeline) as f64,
             Measure::TruncatedRecords => truncated(timeline) as f64,
             Measure::NoWrites => {
@@ -56,7 +59,9 @@ impl Measure {
                 let longest = pauses(&report.timeline).into_iter().max().unwrap_or_default();
                 format!("{}, for up to {:.2} s", counted(value as u64, "partition"), longest.as_secs_f64())
             }
-            Measure::LostRecords | Measure::Duplicates | Measure::TruncatedRecords => counted(value as u64, "record"),
+            Measure::LostRecords | Measure::Duplicates | Measure::TruncatedRecords | Measure::ReadableRecords => {
+                counted(value as u64, "record")
+            }
             Measure::Delivery => format!("{value:.3} s"),
             Measure::NoWrites if value == 0.0 => "less than 1 s".to_owned(),
             _ => seconds(Duration::from_secs_f64(value)),

@@ -6,7 +6,7 @@ use reports::RunReport;
 use reports::lessons::{ChoiceShown, LessonPage, Measure, RunShown, lesson_page};
 use serde::Deserialize;
 
-const FILES: [&str; 10] = [
+const FILES: [&str; 11] = [
     include_str!("../../lessons/1-leader-stops.toml"),
     include_str!("../../lessons/2-high-watermark.toml"),
     include_str!("../../lessons/3-acks.toml"),
@@ -17,6 +17,7 @@ const FILES: [&str; 10] = [
     include_str!("../../lessons/8-rebalance.toml"),
     include_str!("../../lessons/9-idempotence.toml"),
     include_str!("../../lessons/10-transactions.toml"),
+    include_str!("../../lessons/11-compaction.toml"),
 ];
 
 /// The number of lessons.

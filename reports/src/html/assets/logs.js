@@ -47,6 +47,8 @@ function offsets(logs, span) {
   const last = Math.max(0, ...logs.flatMap((log) => [log.end, log.removed?.to ?? 0]));
   // High watermarks that are far behind are only named.
   const near = logs.map((log) => log.high).filter((high) => high > last - 60);
+  // So is the end of what was deleted or compacted.
+  near.push(...logs.map((log) => Math.max(log.start, log.cleaned) - 12).filter((edge) => edge > Math.max(0, last - 150)));
   const first = Math.min(last, ...near, ...logs.map((log) => log.end));
   const size = span || 40 * 2 ** Math.ceil(Math.log2(Math.max(40, 1.3 * (last - first + 8)) / 40));
   const step = Math.max(1, Math.floor(size / 5));
@@ -91,6 +93,7 @@ function drawLog({ context, x, cell, view }, log, lost, markers, top) {
   context.strokeRect(x(view.from) + 0.5, top + 0.5, x(view.from + view.span) - x(view.from) - 1, size - 1);
   for (const part of log.parts) records(Math.max(part.from, log.start), part.to, epochColor(part.epoch));
   if (log.removed) records(log.removed.from, log.removed.to, hatch(context));
+  drawCleanup({ context, x, view }, log, top, size);
   for (const record of lost) drawLost({ context, x, view }, log, record, top, size);
   context.textAlign = 'center';
   for (let offset = Math.max(view.from, log.start); offset < log.end && cell >= 9; offset++) {
@@ -104,6 +107,23 @@ function drawLog({ context, x, cell, view }, log, lost, markers, top) {
     context.fillRect(x(view.from) + 4, top + 5, context.measureText(`◂ high watermark ${log.high}`).width + 8, 16);
     label(context, `◂ high watermark ${log.high}`, x(view.from) + 8, top + 13, 300, palette.ink);
   }
+}
+
+/** Names what retention has deleted, and underlines what the log cleaner has compacted. */
+function drawCleanup({ context, x, view }, log, top, size) {
+  if (log.start > view.from) {
+    const room = x(log.start) - x(view.from) - 12;
+    label(context, `deleted below ${log.start}`, x(view.from) + 6, top + 13, room, palette.soft);
+  }
+  const from = Math.max(log.start, view.from);
+  if (log.cleaned <= from) return;
+  const [left, right] = [x(from), x(log.cleaned) - 1];
+  context.fillStyle = palette.card;
+  context.fillRect(left, top + size - 13, right - left, 12);
+  context.fillStyle = palette.ink;
+  context.fillRect(left, top + size - 1, right - left, 2);
+  context.fillRect(right - 2, top + size - 13, 2, 12);
+  label(context, `compacted below ${log.cleaned}`, left + 6, top + size - 7, right - left - 12, palette.ink);
 }
 
 /** Consumers can read up to here. */

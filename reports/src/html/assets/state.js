@@ -33,7 +33,7 @@ class State {
 
   log(node) {
     let log = this.replicas.get(node);
-    if (!log) this.replicas.set(node, (log = { parts: [], start: 0, end: 0, high: 0, removed: null }));
+    if (!log) this.replicas.set(node, (log = { parts: [], start: 0, end: 0, high: 0, cleaned: 0, removed: null }));
     return log;
   }
 
@@ -59,6 +59,7 @@ function cut(log, to) {
   const last = log.parts.at(-1);
   if (last) last.to = Math.min(last.to, to);
   log.end = to;
+  log.cleaned = Math.min(log.cleaned, to);
 }
 
 function append(log, from, to, epoch) {
@@ -85,6 +86,19 @@ const CHANGES = {
   HighWatermark(state, run, i, node, at) {
     state.log(node).high = run.get(i, 'high_watermark');
     state.set(node, 'High watermark', run.get(i, 'high_watermark'), at);
+  },
+  Cleaned(state, run, i, node, at) {
+    const log = state.log(node);
+    log.cleaned = Math.max(log.cleaned, run.get(i, 'until'));
+    state.set(node, 'Compacted below', log.cleaned, at);
+  },
+  SnapshotWritten(state, run, i, node, at) {
+    state.set(node, 'Snapshot', run.get(i, 'end'), at);
+  },
+  SnapshotLoaded(state, run, i, node, at) {
+    const end = run.get(i, 'end');
+    state.set(node, 'Snapshot', end, at);
+    if (run.get(i, 'replaces_log')) Object.assign(state.log(node), { parts: [], start: end, end, high: end, removed: null });
   },
   LogStart(state, run, i, node, at) {
     state.log(node).start = run.get(i, 'log_start');
