@@ -24,8 +24,6 @@ const REGRESSIONS: &str = "regressions";
 const COMPARED_RUNS: u64 = 10;
 /// The fewest runs of the swarm. They find a failure of one run in a hundred with a probability of 95 %.
 const SWARM_RUNS: u64 = 300;
-/// The checks of retention and compaction. The broker has neither, so no run can give them a case.
-const NOT_BUILT: [&str; 4] = ["compacted-last-value", "deleted-segments", "cleaned-range", "cleanup-progress"];
 
 struct Part {
     name: &'static str,
@@ -98,7 +96,6 @@ pub(super) fn verify(args: &VerifyArgs, common: &Common) -> Result<ExitCode, Exi
     let folders = keeper.map(|keeper| keeper.keep(&summary, |witness| by_name[&witness.scenario])).unwrap_or_default();
     let mut campaign = summary.report(&folders, signal.is_some());
     campaign.gaps.extend(gaps(&summary, &parts));
-    campaign.remarks.push(format!("Not required, as log cleanup is not built: {}.", NOT_BUILT.join(", ")));
     let enough = campaign.gaps.is_empty() && signal.is_none();
     let code = if leaks.is_empty() { exit_code(&summary, enough) } else { NOT_DETERMINISTIC };
     campaign.gaps.extend(leaks);
@@ -159,8 +156,7 @@ fn gaps(summary: &Summary, parts: &[PartReport]) -> Vec<String> {
             gaps.push(format!("Too many runs in the {name} part were inconclusive."));
         }
     }
-    let idle = CHECKS.iter().map(|check| check.id).filter(|id| !summary.cases.contains_key(*id));
-    let idle: Vec<&str> = idle.filter(|id| !NOT_BUILT.contains(id)).collect();
+    let idle: Vec<&str> = CHECKS.iter().map(|check| check.id).filter(|id| !summary.cases.contains_key(*id)).collect();
     if !idle.is_empty() {
         let names = if idle.len() <= 10 { format!(": {}", idle.join(", ")) } else { String::new() };
         gaps.push(format!("{} had no case to check{names}.", counted(idle.len() as u64, "guarantee")));
@@ -193,11 +189,7 @@ mod tests {
 
     #[test]
     fn a_pass_needs_enough_runs_and_a_case_for_each_guarantee() {
-        let cases = CHECKS
-            .iter()
-            .filter(|check| !NOT_BUILT.contains(&check.id))
-            .map(|check| (check.id.to_owned(), 1))
-            .collect();
+        let cases = CHECKS.iter().map(|check| (check.id.to_owned(), 1)).collect();
         let mut summary = Summary { runs: 300, cases, ..Summary::default() };
         let code = |summary: &Summary, runs, verdict| {
             let part = PartReport { name: "swarm", verdict, runs, needed: 300, failed: 0 };

@@ -7,9 +7,20 @@ use super::kafka_configs::ConfigScope;
 use super::kafka_configs::check_value;
 use super::scenario::Scenario;
 use super::workload::{AdminChurn, Workload};
-use broker_core::metadata::{Support, TopicKey, UNCLEAN_LEADER_ELECTION};
+use broker_core::metadata::{TopicKey, UNCLEAN_LEADER_ELECTION};
 
 const MIN_ISR: &str = "min.insync.replicas";
+/// The brokers' keys that decide what must be cleaned up at the end of a run.
+const CLEANUP_KEYS: [&str; 8] = [
+    "log.cleanup.policy",
+    "log.retention.ms",
+    "log.retention.bytes",
+    "log.cleaner.min.cleanable.ratio",
+    "log.cleaner.min.compaction.lag.ms",
+    "log.cleaner.max.compaction.lag.ms",
+    "log.cleaner.backoff.ms",
+    "log.cleaner.threads",
+];
 const FLUSH_KEYS: [&str; 2] = ["flush.messages", "log.flush.interval.messages"];
 
 impl Scenario {
@@ -111,16 +122,15 @@ fn check_effect(scope: ConfigScope, key: &str, value: &str) -> Result<(), String
             TopicKey::of_broker_key(key).map(|(known, _)| known).filter(|known| known.is_dynamic(key))
         }
     };
-    match known.map(|known| known.support) {
+    match known {
         None => Err("it cannot change while a broker runs".to_owned()),
-        Some(Support::Stored) => Err("it has no effect, because retention and compaction are not built".to_owned()),
         Some(_) => check_value(scope, key, value),
     }
 }
 
 fn check_change(scenario: &Scenario, change: &AlterConfig, key: &str, value: &str) -> Result<(), String> {
     check_effect(if change.topic.is_some() { ConfigScope::Topic } else { ConfigScope::Broker }, key, value)?;
-    if change.node.is_some() && [MIN_ISR, UNCLEAN_LEADER_ELECTION].contains(&key) {
+    if change.node.is_some() && ([MIN_ISR, UNCLEAN_LEADER_ELECTION].contains(&key) || CLEANUP_KEYS.contains(&key)) {
         return Err("all nodes must use the same value; set it for a topic or the cluster".to_owned());
     }
     let topics = scenario.all_topics().filter(|topic| Some(&topic.name) == change.topic.as_ref());

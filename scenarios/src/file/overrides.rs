@@ -69,7 +69,6 @@ impl Overrides {
                         UNSUPPORTED
                     }
                 }
-                Some(KeyState::Stored) => "left out, old segments are neither deleted nor compacted yet",
                 Some(KeyState::Refused) if !is_supported => UNSUPPORTED,
                 Some(_) => "left out, no effect here",
             };

@@ -135,6 +135,7 @@ fn read_produce<'a>(value: &Value<'a>, references: &References<'a>) -> Option<Pr
         acks,
         idempotence,
         keys: fields.or("keys", defaults.keys, |value| value.integer(0..=1_000_000)),
+        tombstones: fields.or("tombstones", defaults.tombstones, Value::parse),
         value_bytes: fields.or("value-bytes", defaults.value_bytes, |value| {
             let range: ByteRange = match value.raw() {
                 DeValue::Integer(_) => {

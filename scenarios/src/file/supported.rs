@@ -6,7 +6,6 @@ use super::kafka_configs::{ConfigScope, check_value};
 use super::not_built::{WordKind, missing_for, not_built_yet};
 use super::scenario::Scenario;
 use super::target::Target;
-use broker_core::metadata::{Support, TopicKey};
 use std::ops::Range;
 use toml::de::{DeTable, DeValue};
 
@@ -37,19 +36,7 @@ pub fn check_supported(file: &str, text: &str, scenario: &Scenario) -> Result<()
 /// Lines that name the scenario's settings without an effect.
 pub(crate) fn config_warnings(scenario: &Scenario) -> Vec<String> {
     let properties = scenario.cluster.config.iter().map(|(key, value)| (key.clone(), value.to_string())).collect();
-    let mut warnings = broker_server::Config::warnings(&properties);
-    for topic in &scenario.topics {
-        let keys = topic.config.keys().filter_map(|name| TopicKey::find(name));
-        let stored: Vec<_> = keys.filter(|key| key.support == Support::Stored).map(|key| key.name).collect();
-        if !stored.is_empty() {
-            warnings.push(format!(
-                "topic {}: old segments are neither deleted nor compacted yet: {}",
-                topic.name,
-                stored.join(", ")
-            ));
-        }
-    }
-    warnings
+    broker_server::Config::warnings(&properties)
 }
 
 fn find_unsupported(scenario: &Scenario) -> Vec<(Vec<At<'_>>, Diagnostic)> {

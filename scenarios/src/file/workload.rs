@@ -6,7 +6,7 @@ mod transactional;
 pub use fetching::Fetching;
 pub use transactional::{ListAppend, Transactional, Transfer, Transform};
 
-use super::quantity::{ByteRange, Bytes, DurationRange, Rate, SimDuration};
+use super::quantity::{ByteRange, Bytes, DurationRange, Proportion, Rate, SimDuration};
 use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
 use serde::Serialize;
 use std::borrow::Cow;
@@ -76,6 +76,10 @@ pub struct Produce {
     /// The number of different keys. With 0, records have no keys and go to the partitions in turn.
     #[schemars(default = "default_keys", range(max = 1_000_000))]
     pub keys: u32,
+    /// The share of records without a value. In a compacted topic, such a record deletes its key.
+    #[serde(skip_serializing_if = "is_default")]
+    #[schemars(default)]
+    pub tombstones: Proportion,
     /// The size of a value, drawn for each record.
     #[schemars(default = "default_value_bytes")]
     pub value_bytes: ByteRange,
@@ -131,6 +135,7 @@ impl Produce {
             acks: Acks::All,
             idempotence: yes(),
             keys: default_keys(),
+            tombstones: Proportion::default(),
             value_bytes: default_value_bytes(),
             linger: SimDuration::ZERO,
             compression: Compression::None,

@@ -7,6 +7,7 @@ mod recreated;
 mod value;
 
 pub use value::{digest, value_bytes, value_id};
+pub(crate) use value::{record_id, tombstone_header};
 
 use broker_client::{ClientError, ReceivedMetadata, TopicConfig};
 use broker_types::{NodeId, Offset, ProducerEpoch, ProducerId, TopicId, TopicIdPartition, TopicName};
@@ -124,6 +125,15 @@ impl Recorder {
             balance: account.map(|(_, balance)| balance),
         };
         self.push(session, at, None, Outcome::Unknown, OpKind::Send(send))
+    }
+
+    /// Adds the key of a record that is being sent, unless its meaning has given it one.
+    pub(crate) fn keyed(&self, op: OpId, key: Option<&[u8]>, is_tombstone: bool) {
+        self.with(|inner| {
+            if let OpKind::Send(send) = &mut inner.history.ops[usize::try_from(op.0).expect("ours")].kind {
+                (send.key, send.is_tombstone) = (send.key.or(key.map(value::key_id)), is_tombstone);
+            }
+        });
     }
 
     fn push(
@@ -332,7 +342,7 @@ pub fn moment(at: sim::SimTime) -> SimTime {
 pub fn read_of(record: &broker_client::ConsumedRecord) -> Read {
     Read {
         offset: record.offset,
-        value: value_id(record.value.as_deref()),
+        value: record_id(record.value.as_deref(), &record.headers),
         digest: digest(
             record.key.as_deref(),
             record.value.as_deref(),

@@ -1,5 +1,6 @@
 //! Values that identify themselves, so that a record can be recognized when it is read.
 
+use broker_wire::record_batch::RecordHeader;
 use bytes::{BufMut, Bytes, BytesMut};
 use checker::ValueId;
 use xxhash_rust::xxh3::{xxh3_64, xxh3_64_with_seed};
@@ -28,6 +29,22 @@ pub fn value_id(value: Option<&[u8]>) -> Option<ValueId> {
     let (magic, rest) = value.split_first_chunk::<4>()?;
     let (id, _) = rest.split_first_chunk::<8>()?;
     (u32::from_be_bytes(*magic) == MAGIC).then(|| ValueId(u64::from_be_bytes(*id)))
+}
+
+/// A tombstone has no value, so its id is in this header.
+pub(crate) fn tombstone_header(id: ValueId) -> RecordHeader {
+    RecordHeader { key: Bytes::from_static(b"id"), value: Some(value_bytes(id, HEADER)) }
+}
+
+/// The id of a record or a tombstone.
+pub(crate) fn record_id(value: Option<&[u8]>, headers: &[RecordHeader]) -> Option<ValueId> {
+    value_id(value.or_else(|| headers.first()?.value.as_deref()))
+}
+
+/// The number in `key-7`, or else a hash that no such number equals.
+pub(super) fn key_id(key: &[u8]) -> u64 {
+    let number = key.strip_prefix(b"key-").and_then(|digits| str::from_utf8(digits).ok()?.parse::<u32>().ok());
+    number.map_or_else(|| xxh3_64(key) | 1 << 63, u64::from)
 }
 
 /// A hash of everything that a client sets in a record.

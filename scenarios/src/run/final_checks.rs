@@ -9,12 +9,17 @@ use super::readable::{ReadablePartitions, has_transactions};
 use super::rules;
 use crate::cluster::{Cluster, end_state, metadata_ends};
 use crate::file::Isolation;
+use crate::partition_rules;
 use crate::recorder::{Sending, digest, moment, outcome, value_bytes};
 use crate::workload::{self, ProducerIds};
 use broker_client::{Acks, Producer, ProducerConfig, Record};
-use broker_types::{TopicIdPartition, TopicName, TopicPartition, WallTime};
+use broker_types::{Mark, TopicIdPartition, TopicName, TopicPartition, WallTime};
+use bytes::Bytes;
 use checker::{Awaited, Canary, Convergence, EndState, Idle, Outcome};
 use std::time::Duration;
+
+/// For how much longer a run waits for a log cleaner that is still at work.
+const LONGEST_CLEANING: Duration = Duration::from_secs(600);
 
 /// Collects the evidence that a run ends with.
 pub(super) async fn collect(setup: &Setup, recovery: Recovery<'_>) -> Evidence {
@@ -91,6 +96,8 @@ async fn send_canaries(setup: &Setup, is_wanted: impl Fn(&TopicPartition) -> boo
     for topic in setup.topics() {
         let name = TopicName::from(topic.name.as_str());
         let Some(topic_id) = scene.shared.view(|view| view.topic_id(&topic.name)) else { continue };
+        // A compacted topic refuses records without keys.
+        let key = partition_rules::may_be_compacted(&setup.scenario, &topic.name).then(|| Bytes::from("canary"));
         // A step may have added some.
         let partitions = scene.shared.view(|view| view.partition_count(&topic.name));
         for partition in 0..i32::try_from(partitions).unwrap_or(0) {
@@ -103,17 +110,18 @@ async fn send_canaries(setup: &Setup, is_wanted: impl Fn(&TopicPartition) -> boo
             let sending = Sending {
                 partition: TopicIdPartition { topic: topic_id, partition },
                 value,
-                digest: digest(None, Some(&bytes), timestamp, std::iter::empty()),
+                digest: digest(key.as_deref(), Some(&bytes), timestamp, std::iter::empty()),
                 acks: checker::Acks::All,
                 idempotent: true,
             };
             let now = || scene.now();
             let op = scene.recorder.send(session, now(), sending);
+            scene.recorder.keyed(op, key.as_deref(), false);
             let delivery = producer.send(Record {
                 topic: name.clone(),
                 partition: Some(partition),
                 timestamp,
-                key: None,
+                key: key.clone(),
                 value: Some(bytes),
                 headers: Vec::new(),
             });
@@ -142,6 +150,15 @@ async fn send_canaries(setup: &Setup, is_wanted: impl Fn(&TopicPartition) -> boo
 async fn wait_for_cleanup(cluster: &Cluster, time: Duration) -> Idle {
     let clocks = cluster.hosts.values().filter_map(|host| Some(cluster.world.env(*host)?.wall()));
     let WallTime(since_ms) = clocks.min().unwrap_or(WallTime(0));
-    cluster.world.sleep(time).await;
+    // With a small map or a low rate, the cleaner needs many passes.
+    let cleanings = || cluster.shared.view(|view| view.marks.get(&Mark::LogCleaned).copied());
+    let deadline = cluster.world.now() + time + LONGEST_CLEANING;
+    loop {
+        let before = cleanings();
+        cluster.world.sleep(time).await;
+        if cleanings() == before || cluster.world.now() + time > deadline {
+            break;
+        }
+    }
     Idle { since_ms }
 }

@@ -2,7 +2,7 @@
 
 use super::rules;
 use super::time_limits::millis;
-use crate::file::{Bytes, ExpectedVerdict, Rate, Scenario, Topic, Workload};
+use crate::file::{Bytes, Rate, Scenario, Workload};
 use broker_types::observation::CoordinatorKind;
 use std::collections::BTreeMap;
 
@@ -107,13 +107,6 @@ pub(crate) fn unmet_needs(scenario: &Scenario, max_memory: Bytes) -> Vec<String>
         records += load.records;
         bytes += load.bytes;
         replicas += u128::from(topic.partitions) * copies;
-        if let Some(key) = due_cleanup(scenario, topic, load) {
-            unmet.push(format!(
-                "topic {}: `{key}` would remove records during this run, but retention and compaction are not built \
-                 yet; remove the setting from the topic, or its default from the cluster",
-                topic.name
-            ));
-        }
     }
     for kind in rules::coordinators(scenario) {
         let key = match kind {
@@ -138,33 +131,6 @@ fn rounded_up(bytes: u128) -> String {
     if bytes > 1 << 30 { format!("{}GiB", bytes.div_ceil(1 << 30)) } else { format!("{}MiB", bytes.div_ceil(1 << 20)) }
 }
 
-/// The key because of which `cleanup-progress` will expect the topic's first segment to be deleted or compacted.
-fn due_cleanup(scenario: &Scenario, topic: &Topic, load: Load) -> Option<&'static str> {
-    let cleanup = rules::partition(scenario, Some(topic)).cleanup;
-    let partitions = u128::from(topic.partitions.max(1));
-    if load.records <= partitions || scenario.expect.verdict == ExpectedVerdict::Violation {
-        return None;
-    }
-    let own = |key: &str| topic.config.get(key)?.to_string().trim().parse::<u64>().ok();
-    let default_ms = millis(scenario, "log.roll.ms", millis(scenario, "log.roll.hours", 168).saturating_mul(3_600_000));
-    let segment_bytes = own("internal.segment.bytes").or_else(|| own("segment.bytes"));
-    let segment_bytes = segment_bytes.unwrap_or_else(|| millis(scenario, "log.segment.bytes", 1 << 30));
-    let (run_ms, bytes) = (scenario.run.duration.0.as_millis(), (load.bytes / partitions).max(1));
-    let rolls_at = (run_ms * u128::from(segment_bytes) / bytes).min(own("segment.ms").unwrap_or(default_ms).into());
-    let age = run_ms.checked_sub(rolls_at).filter(|age| *age > 0)?;
-    let limits = [
-        ("retention.ms", cleanup.retention_ms, age),
-        ("retention.bytes", cleanup.retention_bytes, bytes.saturating_mul(age) / run_ms),
-        (
-            "cleanup.policy",
-            cleanup.compaction.filter(|one| one.min_dirty_ppm < 1_000_000).map(|one| one.min_lag_ms),
-            age,
-        ),
-    ];
-    let (key, ..) = limits.into_iter().find(|(_, limit, value)| limit.is_some_and(|limit| *value > limit.into()))?;
-    rules::time_for_cleanup(scenario).map(|_| key)
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -182,20 +148,6 @@ mod tests {
         assert!(unmet("", large, MAX_MEMORY).ends_with("--max-memory 252GiB"));
         assert_eq!(unmet("", large, Bytes(252 << 30)), "");
         assert!(unmet("", "rate = '1000000/s', value-bytes = 16", MAX_MEMORY).contains("60000000 records"));
-    }
-
-    #[test]
-    fn cleanup_is_refused_only_if_it_becomes_due() {
-        for (config, key) in [
-            ("retention.ms = 1000, segment.ms = 1000", Some("retention.ms")),
-            ("retention.bytes = 1000, segment.bytes = 1048576", Some("retention.bytes")),
-            ("cleanup.policy = 'compact', segment.ms = 1000", Some("cleanup.policy")),
-            ("retention.ms = 3600000, segment.ms = 1000", None),
-            ("retention.bytes = 1000", None),
-            ("cleanup.policy = 'compact'", None),
-        ] {
-            assert_eq!(unmet(config, "rate = '100/s'", MAX_MEMORY).split('`').nth(1), key, "{config}");
-        }
     }
 
     #[test]

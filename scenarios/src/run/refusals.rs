@@ -2,7 +2,8 @@
 
 use super::failed_boot::too_wide;
 use crate::cluster::properties;
-use crate::file::{ExpectedVerdict, GroupProtocol, Scenario, Workload};
+use crate::file::{ExpectedVerdict, GroupProtocol, Scenario, Topic, Workload};
+use crate::partition_rules;
 use broker_server::Config;
 use broker_types::NodeId;
 
@@ -45,6 +46,7 @@ pub(crate) fn refused_workloads(scenario: &Scenario) -> Vec<String> {
         }
     }
     causes.dedup();
+    causes.extend(scenario.workloads.iter().filter_map(|workload| against_cleanup(scenario, workload)));
     let longest = config.transaction_config().max_timeout;
     for one in scenario.workloads.iter().filter_map(Workload::transactional).filter(|one| one.timeout.0 > longest) {
         let (id, timeout, limit) = (one.id, one.timeout, longest.as_millis());
@@ -52,6 +54,28 @@ pub(crate) fn refused_workloads(scenario: &Scenario) -> Vec<String> {
             .push(format!("transactional id {id}: `timeout` is {timeout}, but transaction.max.timeout.ms is {limit}"));
     }
     causes
+}
+
+/// Why a workload cannot work with the retention or the compaction of its topic.
+fn against_cleanup(scenario: &Scenario, workload: &Workload) -> Option<String> {
+    let is_compacted = |topic: &&String| partition_rules::may_be_compacted(scenario, topic);
+    let expires = |topic: &Topic| {
+        let cleanup = partition_rules::partition(scenario, Some(topic)).cleanup;
+        cleanup.retention_ms.or(cleanup.retention_bytes).is_some()
+    };
+    let (topic, why) = match workload {
+        Workload::Produce(one) if one.keys == 0 => {
+            (Some(&one.topic).filter(is_compacted)?, "it is compacted, and refuses records without keys; set `keys`")
+        }
+        Workload::ListAppend(one) => {
+            (one.topics.iter().find(is_compacted)?, "it is compacted, but `list-append` needs all records of a key")
+        }
+        Workload::Transfer(one) if scenario.all_topics().any(|topic| topic.name == one.topic && expires(topic)) => {
+            (&one.topic, "its records expire, but `transfer` keeps its accounts in them")
+        }
+        _ => return None,
+    };
+    Some(format!("topic {topic}: {why}"))
 }
 
 #[cfg(test)]
@@ -80,6 +104,22 @@ mod tests {
             };
             assert_eq!(causes(accepted), "");
             assert!(causes(refused).contains(key), "{key}");
+        }
+    }
+
+    #[test]
+    fn a_workload_that_cleanup_would_break_is_refused() {
+        for (config, accepted, refused) in [
+            ("cleanup.policy = 'compact'", "produce.topic = 'a'", "produce = { topic = 'a', keys = 0 }"),
+            ("cleanup.policy = 'compact'", "transfer.topic = 'a'", "list-append.topics = ['a']"),
+            ("retention.ms = 5000", "list-append.topics = ['a']", "transfer.topic = 'a'"),
+        ] {
+            let causes = |workload| {
+                let text = format!("name = 't'\n[[topic]]\nname = 'a'\nconfig.{config}\n[[workload]]\n{workload}");
+                refused_workloads(&text.parse().unwrap()).concat()
+            };
+            assert_eq!(causes(accepted), "");
+            assert!(causes(refused).starts_with("topic a: "), "{refused}");
         }
     }
 

@@ -95,5 +95,9 @@ pub(super) fn longest_run(scenario: &Scenario) -> Duration {
 pub(super) fn time_for_cleanup(scenario: &Scenario) -> Option<Duration> {
     let mut topics = scenario.topics.iter();
     let is_needed = topics.any(|topic| partition(scenario, Some(topic)).cleanup != Cleanup::default());
-    time_limits::cleanup_rounds(|key, default| millis(scenario, key, default)).filter(|_| is_needed)
+    // As in Kafka, the cleaner gives up a damaged log until its broker restarts.
+    let may_give_up = scenario.actions().any(|action| action.word() == "bit-rot")
+        || scenario.cluster.config.get("log.cleaner.enable").is_some_and(|value| value.to_string().trim() == "false")
+        || millis(scenario, "log.cleaner.threads", 1) == 0;
+    time_limits::cleanup_rounds(|key, default| millis(scenario, key, default)).filter(|_| is_needed && !may_give_up)
 }

@@ -59,6 +59,25 @@ const PROTOCOLS: &[Protocol] = &[
         requests: &["Produce", "Fetch"],
         changes: OUTAGES,
     },
+    // A log is cleaned up.
+    Protocol {
+        node: |scenario, dice| {
+            let is_on = scenario.cluster.config.contains_key("log.cleaner.backoff.ms");
+            targets::partition(scenario, dice).filter(|_| is_on).map(Target::Leader)
+        },
+        causes: &["slow-disk", "isolate", "pause", "full-disk", "stall-syncs"],
+        events: &["cleaned", "cleaned", "expired", "segments-deleted"],
+        requests: &["Fetch", "EndTxn"],
+        changes: OUTAGES,
+    },
+    // A node falls behind the start of the metadata log.
+    Protocol {
+        node: |scenario, _| scenario.cluster.config.contains_key("metadata.log.segment.ms").then_some(Target::AnyNode),
+        causes: OUTAGES,
+        events: &["snapshot-written", "snapshot-loaded"],
+        requests: &["FetchSnapshot"],
+        changes: TOPIC_CHANGES,
+    },
     // A group rebalances.
     Protocol {
         node: |scenario, dice| targets::group(scenario, dice).map(Target::GroupCoordinator),

@@ -7,6 +7,7 @@
 //! faults come from the schema of scenario files ([`grammar`]), with a value for each field by its type ([`values`]). The
 //! parser decides what is valid, so each draw is a file that a user could have written.
 
+mod cleanup;
 mod cluster;
 mod dice;
 mod episodes;
@@ -37,6 +38,7 @@ pub fn draw(seed: u64) -> Scenario {
     scenario.run.seed = Some(seed);
     workloads::add(&mut scenario, &mut dice("workloads"), safety);
     settings::add(&mut scenario, &mut dice("settings"), safety);
+    cleanup::add(&mut scenario, &mut dice("cleanup"), safety);
     episodes::add(&mut scenario, &mut dice("episodes"), safety);
     faults::add(&mut scenario, &mut dice("faults"), safety);
     let (question, allowed) = match safety {

@@ -23,6 +23,10 @@ const RANGES: &[(&str, u64, u64)] = &[
     ("request.max.bytes", 1 << 20, 1 << 22),
     ("queued.max.request.bytes", 1 << 22, 1 << 24),
     ("internal.segment.bytes", 1 << 15, 1 << 16),
+    ("metadata.log.segment.bytes", 1 << 23, 1 << 24),
+    ("dedupe.buffer.size", 96, 2048),
+    ("io.buffer.size", 256, 1 << 16),
+    ("snapshot.max.bytes", 256, 4096),
     ("segment.bytes", 1 << 20, 1 << 21),
     ("index.bytes", 36, 1024),
     ("index.size.max.bytes", 36, 1024),
@@ -57,6 +61,7 @@ const TOGETHER: &[(u64, &[&str])] = &[
     (40, &["group.consumer.heartbeat.interval.ms", "group.consumer.min.heartbeat.interval.ms"]),
     (45, &["offsets.retention.minutes", "offsets.retention.check.interval.ms"]),
     (20, &["transactional.id.expiration.ms", "transaction.remove.expired.transaction.cleanup.interval.ms"]),
+    (25, &["log.cleaner.dedupe.buffer.size", "controller.quorum.fetch.snapshot.max.bytes"]),
     (30, &["unclean.leader.election.enable", "unclean.leader.election.interval.ms"]),
 ];
 
@@ -130,7 +135,10 @@ pub(super) fn keys(scope: ConfigScope, safety: Safety) -> impl Iterator<Item = &
                 KafkaKey::all().iter().any(|row| row.state == KeyState::Works && row.name == key.name)
             }
         };
-        works && (safety.allows_losses() || !DECIDE_SAFETY.iter().any(|ending| key.name.ends_with(ending)))
+        let is_cleanup = super::cleanup::KEYS.iter().any(|ending| key.name.ends_with(ending));
+        works
+            && !is_cleanup
+            && (safety.allows_losses() || !DECIDE_SAFETY.iter().any(|ending| key.name.ends_with(ending)))
     })
 }
 

@@ -2,7 +2,7 @@
 
 use super::{ProducerIds, Scene};
 use crate::file::{Acks as FileAcks, Compression as FileCompression, Produce};
-use crate::recorder::{Sending, digest, outcome, value_bytes};
+use crate::recorder::{Sending, digest, outcome, tombstone_header, value_bytes};
 use broker_client::{Acks, Producer, ProducerConfig, Record};
 use broker_env::{SharedEnv, Task};
 use broker_types::{TopicIdPartition, TopicName};
@@ -70,23 +70,29 @@ pub fn produce(env: SharedEnv, scene: Scene, workload: Produce, number: u32) -> 
                         }
                     };
                     let key = key.map(|key| Bytes::from(format!("key-{key}")));
-                    let bytes = value_bytes(value, usize::try_from(size).unwrap_or(16));
+                    let is_tombstone = workload.tombstones.ppm > 0 && workload.tombstones.draw(&mut rng);
+                    let (bytes, headers) = match is_tombstone {
+                        true => (None, vec![tombstone_header(value)]),
+                        false => (Some(value_bytes(value, usize::try_from(size).unwrap_or(16))), Vec::new()),
+                    };
+                    let hashed = headers.iter().map(|header| (&header.key[..], header.value.as_deref()));
                     let timestamp = env.wall().0;
                     let sending = Sending {
                         partition: TopicIdPartition { topic: topic_id, partition },
                         value,
-                        digest: digest(key.as_deref(), Some(&bytes), timestamp, std::iter::empty()),
+                        digest: digest(key.as_deref(), bytes.as_deref(), timestamp, hashed),
                         acks,
                         idempotent: workload.idempotence,
                     };
                     let op = scene.recorder.send(session, scene.now(), sending);
+                    scene.recorder.keyed(op, key.as_deref(), is_tombstone);
                     let delivery = producer.send(Record {
                         topic: topic.clone(),
                         partition: Some(partition),
                         timestamp,
                         key,
-                        value: Some(bytes),
-                        headers: Vec::new(),
+                        value: bytes,
+                        headers,
                     });
                     in_flight.push(async move { (op, sending.partition, delivery.await) });
                 }

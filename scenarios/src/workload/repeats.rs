@@ -1,7 +1,7 @@
 //! The requests that Kafka cannot recognize when a client sends them again. The judge lists them in its ledger.
 
 use super::Scene;
-use crate::recorder::value_id;
+use crate::recorder::record_id;
 use broker_wire::Request;
 use broker_wire::messages::convert::from_optional_uuid;
 use broker_wire::record_batch::split_fetched_batches;
@@ -57,5 +57,6 @@ fn values_without_idempotence(bytes: &Bytes) -> Option<Vec<ValueId>> {
 
 fn values(bytes: &Bytes) -> Option<Vec<ValueId>> {
     let batch = split_fetched_batches(bytes.clone()).ok()?.pop()?;
-    Some(batch.records(MAX_BATCH_BYTES).ok()?.filter_map(|record| value_id(record.ok()?.value.as_deref())).collect())
+    let records = batch.records(MAX_BATCH_BYTES).ok()?.flatten();
+    Some(records.filter_map(|record| record_id(record.value.as_deref(), &record.headers)).collect())
 }

@@ -152,6 +152,7 @@ impl<'a> Recorded<'a> {
         let digest = digest(key.as_deref(), Some(&bytes), timestamp, hashed);
         let sending = Sending { partition, value, digest, acks: checker::Acks::All, idempotent: true };
         let op = recorder.send_with(self.session, self.scene.now(), sending, meaning);
+        recorder.keyed(op, key.as_deref(), false);
         let delivery = self.transaction.send(Record {
             topic: to.name.clone(),
             partition: Some(partition.partition),

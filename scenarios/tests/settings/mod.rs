@@ -29,7 +29,13 @@ fn trial(folder: &Path, arguments: &str, code: i32) -> String {
 fn a_stored_run_has_the_settings_but_no_passwords() {
     let folder = folder("");
     let text = trial(folder.path(), &format!("run own.toml --seed 1 --out out {FLAGS}"), 0);
-    for part in [FLAGS, "applied: min.insync.replicas", "cluster: listeners", "4: num.partitons", "ssl.key.password"] {
+    for part in [
+        FLAGS,
+        "applied: log.retention.hours, min.insync.replicas",
+        "cluster: listeners",
+        "4: num.partitons",
+        "ssl.key.password",
+    ] {
         assert!(text.contains(part), "{part}: {text}");
     }
     let stored = std::fs::read_to_string(folder.path().join("out/scenario.toml")).expect("stored");

@@ -74,7 +74,7 @@ fn a_step_that_cannot_run_is_refused_with_its_reason() {
         ("delete-records = { partition = 'idle-0' }\n[[workload]]\ntransfer.topic = 'idle'", "with transactions"),
         ("alter-config = { config.broker.session.timeout.ms = 5000 }", "cannot change while a broker runs"),
         ("alter-config = { node = 'broker-1', config.min.insync.replicas = 2 }", "the same value"),
-        ("alter-config = { topic = 'idle', config.retention.ms = 2 }", "no effect"),
+        ("alter-config = { node = 'broker-1', config.log.retention.ms = 2 }", "the same value"),
         ("alter-config = { topic = 'idle', config.flush.messages = 1 }", "to or from 1"),
     ] {
         let error = read(&format!("[[step]]\nat = '1s'\n{step}")).unwrap_err();
