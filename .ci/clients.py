@@ -25,6 +25,8 @@ from confluent_kafka.admin import AdminClient, ConfigResource, NewPartitions, Of
 from confluent_kafka.admin import NewTopic as ConfluentTopic
 from kafka.admin import NewTopic as PythonTopic
 
+from cleanup import cleanup_checks
+from cleanup_cost import cleanup_cost
 from groups import group_checks
 from testbed import BROKER, TALLY, Dev, Failed, Processes, expect, java, run, until
 from transactions import transaction_checks
@@ -680,7 +682,7 @@ def main():
     parser = argparse.ArgumentParser()
     parser.add_argument("--kills", type=int, default=3)
     parser.add_argument("--records", type=int, default=100_000)
-    parser.add_argument("--only", default="bad-input,dev,processes,groups,transactions,kill,full-disk")
+    parser.add_argument("--only", default="bad-input,dev,processes,groups,transactions,kill,full-disk,cleanup")
     parser.add_argument("--keep", action="store_true", help="leave the folder with data and logs")
     args = parser.parse_args()
     # A shell lets its background jobs ignore Ctrl+C, and their children with them. Our consumers need it.
@@ -703,10 +705,14 @@ def main():
                 kill_checks(folder, args.kills)
             elif part == "full-disk":
                 full_disk_checks(folder)
+            elif part == "cleanup":
+                cleanup_checks(folder)
+            elif part == "cleanup-cost":
+                cleanup_cost(folder)
             elif part == "bad-input":
                 bad_input_checks(folder)
             else:
-                parser.error(f"--only {part}: bad-input, dev, processes, groups, transactions, kill, full-disk")
+                parser.error(f"--only {part}: bad-input, dev, processes, groups, transactions, kill, full-disk, cleanup")
         except Exception as error:
             TALLY.failed += 1
             TALLY.failures.append(f"FAIL the rest of {part} ({type(error).__name__}: {error})")

@@ -4,7 +4,8 @@
 #   .ci/clients.sh                     everything
 #   .ci/clients.sh --kills 20          kills more brokers
 #   .ci/clients.sh --only dev,kill     some parts: bad-input, dev, processes, groups, transactions, kill,
-#                                      full-disk
+#                                      full-disk, cleanup
+#   .ci/clients.sh --only cleanup-cost a benchmark of cleaning beside Apache Kafka; set BROKER to a release build
 #
 # BROKER is the binary to test; by default, it is built from this checkout. The clients are installed in
 # ${CI_CLIENTS_HOME:-~/.cache/kafka-trial-clients}.

@@ -1,0 +1,91 @@
+"""What cleaning and starting cost. It prints figures and checks none, so BROKER should be a release build."""
+
+import datetime
+import re
+import shutil
+import statistics
+import struct
+import time
+
+import confluent_kafka
+from single import Single
+from testbed import run
+
+KEYS, RECORDS, ROUNDS = 500_000, 2_000_000, 5
+BUFFER_MIB = 32
+# Two records a second show that the controller is alive.
+TEN_IDLE_DAYS = 10 * 86_400 * 2
+
+
+def cleaning(name, folder, lines):
+    """The median CPU time of the last three cleanings of equal logs, and the memory that they added."""
+    with Single(name, folder, [f"log.cleaner.dedupe.buffer.size={BUFFER_MIB << 20}"]) as node:
+        for turn in range(ROUNDS):
+            node.create(f"log{turn}", {"segment.bytes": str(32 << 20), "min.cleanable.dirty.ratio": "0"})
+            run(["kcat", "-P", "-b", node.bootstrap, "-t", f"log{turn}", "-K", ":", "-l", str(lines)], timeout=600)
+    with node:
+        time.sleep(5)
+        before, costs = node.peak_mib(), []
+        for turn in range(ROUNDS):
+            began = node.cpu()
+            node.alter(f"log{turn}", {"cleanup.policy": "compact"})
+            node.await_cleaning(f"log{turn}")
+            costs.append(node.cpu() - began)
+        added = node.peak_mib() - before
+    shutil.rmtree(node.data)
+    return statistics.median(costs[-3:]), added
+
+
+def coordinator_load(folder, commits):
+    """The median time from the start of a leadership until the offsets of 100 partitions are loaded."""
+    node = Single("ours", folder, ["offsets.topic.segment.bytes=1048576"])
+    with node:
+        node.create("read", {}, partitions=100)
+        consumer = confluent_kafka.Consumer(node.config(group_id="group"))
+        for offset in range(commits):
+            offsets = [confluent_kafka.TopicPartition("read", partition, offset) for partition in range(100)]
+            consumer.commit(offsets=offsets, asynchronous=False)
+        consumer.close()
+        node.await_cleaning("__consumer_offsets")
+    for _ in range(ROUNDS):
+        with node:
+            time.sleep(1)
+    log = (node.folder / "ours.err").read_text()
+    times = [[datetime.datetime.fromisoformat(time) for time in re.findall(rf"^(\S+) .*{what}", log, re.M)][-ROUNDS:]
+             for what in ("became leader.*__consumer_offsets-0", "coordinator loaded __consumer_offsets-0")]
+    return statistics.median((end - start).total_seconds() for start, end in zip(*times, strict=True))
+
+
+def old_controller(folder):
+    """The most memory that a node needs to start from a metadata log without snapshots."""
+    node = Single("ours", folder)
+    with node:
+        time.sleep(2)
+    segment = max((node.data / "__cluster_metadata-0").glob("*.log"))
+    data, batches = segment.read_bytes(), []
+    while data:
+        size = 12 + struct.unpack(">i", data[8:12])[0]
+        batches.append(data[:size])
+        data = data[size:]
+    idle, last = min(batches, key=len), batches[-1]
+    end = struct.unpack(">q", last[:8])[0] + struct.unpack(">i", last[23:27])[0] + 1
+    # The checksum does not cover the offset.
+    with segment.open("ab") as file:
+        file.writelines(struct.pack(">q", offset) + idle[8:] for offset in range(end, end + TEN_IDLE_DAYS))
+    (node.data / ".kafka_cleanshutdown").unlink()
+    with node:
+        assert segment.stat().st_size > TEN_IDLE_DAYS * len(idle), "the log has lost its end"
+        return node.peak_mib()
+
+
+def cleanup_cost(folder):
+    lines = folder / "records.txt"
+    with lines.open("w") as file:
+        file.writelines(f"key-{number * 7919 % KEYS:012}:{number:0100}\n" for number in range(RECORDS))
+    (ours, memory), (kafka, _) = (cleaning(name, folder, lines) for name in ("ours", "kafka"))
+    print(f"cleaning {RECORDS:,} records with {KEYS:,} keys: {ours:.2f} CPU-s, Kafka {kafka:.2f}, ratio {ours / kafka:.2f}")
+    print(f"memory for cleaning: {memory:.0f} MiB with log.cleaner.dedupe.buffer.size of {BUFFER_MIB} MiB")
+    few, many = (coordinator_load(folder / str(commits), commits) for commits in (2_000, 20_000))
+    print(f"loading a coordinator after 2,000 and 20,000 commits: {few * 1000:.1f} and {many * 1000:.1f} ms, "
+          f"ratio {many / few:.2f}")
+    print(f"starting from ten idle days of metadata without a snapshot: {old_controller(folder / 'old'):.0f} MiB")
