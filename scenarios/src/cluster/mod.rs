@@ -63,6 +63,8 @@ struct Inner {
     settings: settings::Settings,
     /// The first offsets of batches that `bit-rot` has damaged.
     damaged: BTreeSet<(NodeId, TopicIdPartition, Offset)>,
+    /// The logs that the current process of each node has opened.
+    opened: BTreeSet<(NodeId, TopicIdPartition)>,
     /// Nodes whose next process cannot prove a clean shutdown of their last registration.
     unclean: BTreeSet<NodeId>,
 }
@@ -85,6 +87,7 @@ impl Shared {
                 replays: removals::Replays::default(),
                 settings: settings::Settings::default(),
                 damaged: BTreeSet::new(),
+                opened: BTreeSet::new(),
                 unclean: BTreeSet::new(),
             }),
         })
@@ -106,6 +109,13 @@ impl Shared {
     /// Records that the recovery of a log may end it at this batch.
     pub(crate) fn damaged(&self, node: NodeId, partition: TopicIdPartition, base: Offset) {
         self.with(|inner| inner.damaged.insert((node, partition, base)));
+    }
+
+    /// Whether a partition exists, and the process of one of its replicas has not opened its log.
+    pub(crate) fn is_offline(&self, node: NodeId, partition: TopicIdPartition) -> bool {
+        let exists =
+            |inner: &Inner| inner.view.partitions.get(&partition).is_some_and(|state| !state.replicas.is_empty());
+        self.with(|inner| exists(inner) && !inner.opened.contains(&(node, partition)))
     }
 
     pub(crate) fn events<T>(&self, act: impl FnOnce(&mut events::Events) -> T) -> T {
@@ -340,6 +350,7 @@ struct Running {
 impl Running {
     fn start(world: &World, shared: &Arc<Shared>, node: NodeId) -> Self {
         shared.with(|inner| inner.view.process(world.now(), node, true));
+        shared.with(|inner| inner.opened.retain(|(other, _)| *other != node));
         let is_clean = shared.with(|inner| inner.unclean.insert(node));
         shared.judge(|judge| judge.node_started(node, is_clean));
         Running { world: world.clone(), shared: shared.clone(), node }
@@ -508,6 +519,9 @@ impl Observer for WorldObserver {
                 events.held.push(self.host);
             }
             inner.disks.observe(self.node, &fact);
+            if let Observation::LogLoaded(log) = &fact {
+                inner.opened.insert((self.node, log.partition));
+            }
             if let Some(judge) = &mut inner.judge {
                 if let Observation::HighWatermark(HighWatermark { partition, role: ReplicaRole::Leader, .. }) = fact
                     && partition == TopicIdPartition::METADATA

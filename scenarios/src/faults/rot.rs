@@ -88,9 +88,10 @@ impl Faults<'_> {
         self.count(record, "bits flipped");
     }
 
-    /// Restores the damaged batches of a fault, unless the node has removed them.
+    /// Restores the damaged batches of a fault, unless the node has removed them. A broker that has given up a log is restarted.
     pub(super) fn repair(&mut self, record: usize) {
-        let world = &self.cluster.world;
+        let (world, shared) = (&self.cluster.world, &self.cluster.shared);
+        let mut stopping = Vec::new();
         for rot in self.rotting.extract_if(.., |rot| rot.record == record) {
             let host = self.cluster.hosts[&rot.node];
             for Flip { path, position, bit, bytes } in rot.flips.into_iter().rev() {
@@ -98,6 +99,10 @@ impl Faults<'_> {
                     world.flip_bit(host, &path, bit);
                 }
             }
+            if shared.is_offline(rot.node, rot.partition) && shared.ask_to_stop(rot.node) {
+                stopping.push(rot.node);
+            }
         }
+        stopping.into_iter().for_each(|node| self.start(None, node));
     }
 }

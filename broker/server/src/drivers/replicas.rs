@@ -479,6 +479,7 @@ impl Replicas {
             }
             Done::Damaged { partition, job } => {
                 self.partitions.set_damaged(partition, job);
+                self.partitions.make_way(&self.image);
                 self.report_applied();
             }
             Done::Cleaning(ticket, progress) => self.cleaning_progressed(ticket, progress),
@@ -507,6 +508,7 @@ impl Replicas {
         self.image = image;
         if !delta.is_empty() {
             self.apply(&delta, first);
+            self.partitions.make_way(&self.image);
         }
         self.report_applied();
     }

@@ -119,7 +119,7 @@ impl Quorum {
                 Some(raft::Input::SnapshotFetched(snapshot.id))
             }
             SnapshotPart::Failed(id) => {
-                work.not_before = work.not_before + RETRY;
+                work.not_before += RETRY;
                 work.files.abandon(disk, id).await?;
                 None
             }

@@ -8,6 +8,7 @@ use crate::mailbox::replicas::{LogStats, ProducerCounts};
 use crate::node::Node;
 use crate::storage::{self, AbortedSearch, CleanedSegment, Flushed, LogBatch, TimeSearch};
 use broker_core::log::ProducerSnapshotRow;
+use broker_core::metadata::MetadataImage;
 use broker_core::partition::{BatchId, FollowerFetch, Input, Leadership, Output, PartitionMetadata, Reach};
 use broker_env::watch;
 use broker_types::observation::SegmentsDeleted;
@@ -430,6 +431,18 @@ impl Partitions {
         schedule(&mut self.wakeups, partition, &mut hosted);
         self.hosted.insert(partition, hosted);
         Some((outputs, input.into_iter().chain(away.inputs).collect()))
+    }
+
+    /// Stops the node if it leads a damaged log that another replica could lead. The controller moves a leadership only then.
+    pub(super) fn make_way(&self, image: &MetadataImage) {
+        let own = self.node.config.node_id;
+        for (partition, name) in &self.damaged {
+            let Some(state) = image.partition(*partition).filter(|state| state.leader == Some(own)) else { continue };
+            if state.isr.iter().chain(&state.elr).any(|other| *other != own) {
+                tracing::error!(partition = %name, "the node stops, so that a replica with a whole log can lead");
+                self.node.fail();
+            }
+        }
     }
 
     /// Records that a log cannot be opened. Its replica neither leads nor follows, and the others go on.
