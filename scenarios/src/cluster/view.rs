@@ -131,7 +131,8 @@ impl View {
     pub fn partition_count(&self, topic: &str) -> usize {
         let Some(id) = self.topic_id(topic) else { return 0 };
         let partitions = self.partitions.range(TopicIdPartition { topic: id, partition: 0 }..);
-        partitions.take_while(|(partition, _)| partition.topic == id).count()
+        // Without replicas, only a client has named it, for example with the partition count of a former topic.
+        partitions.take_while(|(partition, state)| partition.topic == id && !state.replicas.is_empty()).count()
     }
 
     /// The current value of a predicate's subject; `None` if it has none yet.
