@@ -191,7 +191,7 @@ impl<'a> Index<'a> {
     }
 
     /// Whether compaction may have removed `value` from `offset`: a later record may have its key, its transaction may
-    /// not have committed, or it is a tombstone. If its key is unknown, it may.
+    /// not have committed or have lost its marker, or it is a tombstone. If its key is unknown, it may.
     pub(crate) fn may_be_compacted(
         &self,
         ctx: &Context,
@@ -205,7 +205,10 @@ impl<'a> Index<'a> {
         let Some((at, _, send)) = self.sender(partition, value) else { return false };
         let counts = self.transactions.of(at).is_none_or(|transaction| transaction.fate == Fate::Committed);
         let last = |key: u64| self.partitions.get(&partition).and_then(|view| view.last_of_key.get(&key));
-        !counts || send.is_tombstone || send.key.is_none_or(|key| last(key).is_some_and(|last| *last > offset))
+        !counts
+            || send.is_tombstone
+            || send.key.is_none_or(|key| last(key).is_some_and(|last| *last > offset))
+            || self.misdecided_record(ctx, at, offset).is_some()
     }
 
     pub(crate) fn op(&self, at: u32) -> &'a Op {

@@ -51,8 +51,7 @@ fn last_values(
         if is_deleted || kept.is_some_and(|kept| kept >= offset) {
             continue;
         }
-        let reason = index.trimmed(ctx, partition, offset).or_else(|| index.lost_send(ctx, *at));
-        let reason = reason.or_else(|| lost_successor(index, ctx, view, key, offset));
+        let reason = index.wrong_at_the_end(ctx, *at).or_else(|| lost_successor(index, ctx, view, key, offset));
         result.find(COMPACTED_LAST_VALUE, ctx, reason, Some(op.invoked.0), || {
             let what = match kept {
                 Some(kept) => format!("the last record of key {key} in the log is at offset {kept}"),
@@ -71,7 +70,7 @@ fn lost_successor(index: &Index<'_>, ctx: &Context, view: &PartitionView, key: u
         send.key == Some(key) && op.outcome != Outcome::Fail && send.offset.is_none_or(|at| offset < at && at < cleaned)
     };
     let reasons = view.sends.iter().filter(|_| offset < cleaned).filter(replaces);
-    reasons.filter_map(|at| index.lost_send(ctx, *at)).find(|reason| reason.loses_committed())
+    reasons.filter_map(|at| index.wrong_at_the_end(ctx, *at)).find(|reason| reason.loses_committed())
 }
 
 /// The highest possible offset of the last tombstone of each key.

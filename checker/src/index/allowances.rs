@@ -76,9 +76,11 @@ impl Index<'_> {
         offset: Offset,
         at: u32,
     ) -> Option<Reason> {
+        // A follower still serves the records of a leader that is gone, until the next one begins.
+        let is_from_follower = matches!(&self.op(at).kind, OpKind::Poll(poll) if poll.is_from_follower);
         ctx.listed(|entry| {
             committed_offsets(entry, partition).is_some_and(|lost| lost.contains(&offset))
-                && self.op(at).invoked <= entry.until
+                && (self.op(at).invoked <= entry.until || is_from_follower && self.op(at).invoked <= entry.at)
         })
     }
 

@@ -83,6 +83,7 @@ impl Replica {
                 self.resize(at, fact.end);
                 (state.log_start, state.high_watermark, state.log_end) = (fact.end, fact.end, fact.end);
             }
+            Observation::SnapshotLoaded(fact) => state.high_watermark = fact.end,
             Observation::HighWatermark(fact) => state.high_watermark = fact.high_watermark,
             Observation::BecameLeader(fact) => {
                 (state.epoch, state.leads_from) = (Some(fact.leader_epoch), Some(fact.start));

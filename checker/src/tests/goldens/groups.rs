@@ -450,3 +450,32 @@ fn a_former_owner_may_not_commit_while_it_learns_of_its_loss() {
     commit.invoked = loss.invoked;
     assert!(fired(&judge(&history, &ctx())).contains(&"double-ownership"));
 }
+
+#[test]
+fn a_consumer_may_go_back_to_a_lost_record_that_a_follower_still_had() {
+    let fails = |is_from_follower, lost_at| {
+        let poll = |at, after_seek| {
+            let OpKind::Poll(poll) = read(0, at, at, &[], false) else { unreachable!() };
+            OpKind::Poll(Poll { is_from_follower, after_seek, ..poll })
+        };
+        let story = Story::new().send(1, Acks::All, 1, 0).op(5, OK, poll(1, true)).op(5, OK, poll(0, false));
+        let lost = crate::Lost::Records { partition: partition(0), offsets: Offset(0)..Offset(1), leader: NodeId(2) };
+        let loss = crate::LedgerEntry::instant(crate::SimTime(lost_at), crate::Reason::LossBeyondBudget, lost);
+        let ledger = Some(vec![crate::LedgerEntry { since: crate::SimTime(0), until: crate::SimTime(1), ..loss }]);
+        fired(&judge(&story.history, &Context { ledger, ..ctx() })).contains(&"nonmonotonic-poll")
+    };
+    assert_eq!([fails(true, u64::MAX), fails(false, u64::MAX), fails(true, 1)], [false, true, true]);
+}
+
+#[test]
+fn with_a_ledger_a_record_may_be_missing_only_where_a_replica_has_cleaned() {
+    let fails = |cleaned| {
+        let keyed = |value, offset| OpKind::Send(Send { key: Some(1), ..send(2, value, offset) });
+        let story =
+            Story::new().op(1, OK, keyed(1, 0)).op(1, OK, keyed(2, 1)).op(9, OK, read(2, 0, 2, &[(1, 2)], true));
+        let cleaned_below = [(partition(2), Offset(cleaned))].into();
+        let ctx = Context { cleaned_below, ledger: Some(Vec::new()), conserved_total: None, ..ctx() };
+        fired(&judge(&story.history, &ctx)).contains(&"lost-write")
+    };
+    assert_eq!([0, 2].map(fails), [true, false]);
+}
