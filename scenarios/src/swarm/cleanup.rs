@@ -44,6 +44,14 @@ pub(super) fn add(scenario: &mut Scenario, dice: &mut Dice, safety: Safety) {
     // This also makes the coordinators' topics roll.
     set(config, "log.roll.ms", dice.spread(run / 50, run / 6));
     config.insert("log.cleaner.min.cleanable.ratio".to_owned(), dice.of(["0.01", "0.1", "0.5"]).into());
+    // A pass then ends inside a segment.
+    if dice.percent(40) {
+        set(config, "log.cleaner.dedupe.buffer.size", dice.spread(96, 400));
+    }
+    // A pass then writes several segments, because their indexes do not fit into one.
+    if dice.percent(40) {
+        set(config, "log.index.size.max.bytes", dice.between(36, 60));
+    }
     // A replica that has lost data can miss a deletion.
     if matches!(safety, Safety::KeptPages | Safety::Flushed) && dice.percent(70) {
         set(config, "log.cleaner.delete.retention.ms", dice.spread(run / 50, run / 3));
