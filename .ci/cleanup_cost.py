@@ -51,7 +51,7 @@ def coordinator_load(folder, commits):
         with node:
             time.sleep(1)
     log = (node.folder / "ours.err").read_text()
-    times = [[datetime.datetime.fromisoformat(time) for time in re.findall(rf"^(\S+) .*{what}", log, re.M)][-ROUNDS:]
+    times = [[datetime.datetime.fromisoformat(at) for at in re.findall(rf"(?m)^(\S+) .*{what}", log)][-ROUNDS:]
              for what in ("became leader.*__consumer_offsets-0", "coordinator loaded __consumer_offsets-0")]
     return statistics.median((end - start).total_seconds() for start, end in zip(*times, strict=True))
 
