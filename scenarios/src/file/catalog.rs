@@ -170,6 +170,7 @@ const CATALOG: &[(&str, &str)] = embedded![
     "regressions/core-without-transaction-log",
     "regressions/crash-before-producer-id",
     "regressions/crash-during-automatic-commit",
+    "regressions/damaged-log-at-restart",
     "regressions/deleted-largest-timestamp",
     "regressions/expiry-before-committed-removal",
     "regressions/failed-deletion-of-group",
