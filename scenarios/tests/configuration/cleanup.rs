@@ -99,7 +99,10 @@ fn keys_govern_the_log_cleaner() {
     // A small buffer is written before the segment is complete.
     let slow = ONE.with("log.roll.ms=500\nlog.cleaner.backoff.ms=1000\nlog.cleanup.policy=compact\nlog.cleaner.io.max.bytes.per.second=1000");
     shows!("log.cleaner.io.buffer.size=64", slow, |c| {
-        write(c, "abcdefghij", 0).await;
+        for key in ["a", "b", "c", "d", "e", "f"] {
+            write(c, key, 0).await;
+        }
+        write(c, "g", -5000).await;
         let mut sizes = std::collections::BTreeSet::new();
         for _ in 0..1000 {
             c.sleep(10).await;
