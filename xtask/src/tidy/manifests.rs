@@ -40,7 +40,17 @@ const ALLOWED: &[(&str, &[&str])] = &[
     ("broker-types", &["serde"]),
     (
         "broker-core",
-        &["bytes", "imbl", "rand_chacha", "rand_core", "regex-automata", "regex-syntax", "thiserror", "tracing"],
+        &[
+            "bytes",
+            "imbl",
+            "rand_chacha",
+            "rand_core",
+            "regex-automata",
+            "regex-syntax",
+            "thiserror",
+            "tracing",
+            "xxhash-rust",
+        ],
     ),
     ("checker", &["serde", "serde_json"]),
     ("checker-histories", &["petgraph", "serde"]),
