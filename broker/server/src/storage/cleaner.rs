@@ -2,7 +2,7 @@
 
 use super::batch_scan::ScanError;
 use super::error::{Doing, StorageError};
-use super::log::LogConfig;
+use super::log_config::LogConfig;
 use super::segment::{FILES, LogBatch, Segment, SegmentView, file_name, scan_error};
 use super::swap::CLEANED;
 use super::whole_file::{remove_if_there, with_suffix};

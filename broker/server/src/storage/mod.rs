@@ -18,6 +18,7 @@ mod cleaner;
 mod error;
 mod index_file;
 mod log;
+mod log_config;
 mod log_dir;
 mod offset_index;
 mod producer_snapshot;

@@ -1,28 +1,11 @@
 //! The task of one cleaning. It reads and writes beside the traffic, and hands each new segment to the replicas' task.
 
-use super::files::Done;
+use super::files::{Done, Progress, Ticket};
 use crate::node::Node;
-use crate::storage::{CleanedSegment, Cleaning, StorageError};
-use broker_types::observation::Decided;
-use broker_types::{Offset, TopicIdPartition, TopicPartition};
+use crate::storage::{Cleaning, StorageError};
+use broker_types::Offset;
 use std::sync::Arc;
 use tokio::sync::{mpsc, oneshot};
-
-/// Identifies a cleaning.
-#[derive(Clone)]
-pub(super) struct Ticket {
-    pub(super) partition: TopicIdPartition,
-    pub(super) name: TopicPartition,
-    pub(super) number: u64,
-    pub(super) decided: Decided,
-}
-
-pub(super) enum Progress {
-    /// `swapped` gets a message once the segment has durably replaced the old ones. It is dropped if the log has changed meanwhile.
-    Written { segment: Box<CleanedSegment>, swapped: oneshot::Sender<()> },
-    /// With the offset up to which the log is clean; `None` if the cleaning was abandoned.
-    Ended(Result<Option<Offset>, StorageError>),
-}
 
 pub(super) async fn run(node: Arc<Node>, ticket: Ticket, mut cleaning: Cleaning, done: mpsc::Sender<Done>) {
     let began = node.env.mono();

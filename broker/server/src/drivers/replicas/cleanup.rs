@@ -3,7 +3,8 @@
 //! Retention runs in the replicas' task, because it only moves a log's start. Each cleaning runs in a task of its own
 //! ([`cleaner`](super::cleaner)), and returns here for each segment that it has written.
 
-use super::cleaner::{self, Progress, Ticket};
+use super::cleaner;
+use super::files::{Progress, Ticket};
 use super::hosted::{CleaningState, Hosted};
 use super::metadata::{CleanerSettings, Policy};
 use super::{Replicas, metadata};

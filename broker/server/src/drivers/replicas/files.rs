@@ -4,7 +4,6 @@
 //! jobs. A job that changes a log takes the replica along and returns it with [`Done::Ready`]. All others work on copies, and the
 //! replica goes on.
 
-use super::cleaner::{Progress, Ticket};
 use super::hosted::{self, Hosted};
 use super::jobs::Jobs;
 use super::metadata;
@@ -12,10 +11,11 @@ use crate::drivers::checkpoints::{Checkpoints, OffsetFile};
 use crate::node::Node;
 use crate::race::{First, race};
 use crate::storage::{
-    CleanShutdown, Flushed, LogDir, LogDirContents, OpenLog, RemovedSegments, StorageError, Swap,
+    CleanShutdown, CleanedSegment, Flushed, LogDir, LogDirContents, OpenLog, RemovedSegments, StorageError, Swap,
     remove_producer_snapshots_below, remove_retired,
 };
 use broker_core::partition::{Input, Output, ReplicaConfig};
+use broker_types::observation::Decided;
 use broker_types::planted::{Bug, planted};
 use broker_types::{Offset, TopicId, TopicIdPartition, TopicPartition};
 use std::collections::BTreeMap;
@@ -36,6 +36,22 @@ pub(super) struct Files {
     found: BTreeMap<TopicPartition, Found>,
     /// The last shutdown was clean.
     was_clean: bool,
+}
+
+/// Identifies a cleaning.
+#[derive(Clone)]
+pub(super) struct Ticket {
+    pub(super) partition: TopicIdPartition,
+    pub(super) name: TopicPartition,
+    pub(super) number: u64,
+    pub(super) decided: Decided,
+}
+
+pub(super) enum Progress {
+    /// `swapped` gets a message once the segment has durably replaced the old ones. It is dropped if the log has changed meanwhile.
+    Written { segment: Box<CleanedSegment>, swapped: oneshot::Sender<()> },
+    /// With the offset up to which the log is clean; `None` if the cleaning was abandoned.
+    Ended(Result<Option<Offset>, StorageError>),
 }
 
 /// The end of a job.
