@@ -17,6 +17,7 @@ use broker_wire::record_batch::{
 use bytes::Bytes;
 use std::ops::Range;
 use std::path::PathBuf;
+use std::task::Poll;
 use std::time::Duration;
 
 /// The largest decompressed batch that the cleaner reads.
@@ -207,7 +208,7 @@ impl Cleaning {
         if due > self.env.mono() {
             self.env.timer(due).await;
         } else {
-            tokio::task::yield_now().await;
+            yield_now().await;
         }
         if (self.goes_on)() { Ok(()) } else { Err(std::io::ErrorKind::Interrupted.into()).doing("clean", &self.dir) }
     }
@@ -220,4 +221,17 @@ impl Cleaning {
 
 fn keyed<'a>(record: &UnpackedRecord<'a>) -> Keyed<'a> {
     Keyed { offset: record.offset, key: record.key, is_tombstone: record.is_tombstone }
+}
+
+/// Lets the other tasks run once, on any executor.
+async fn yield_now() {
+    let mut has_yielded = false;
+    std::future::poll_fn(|cx| {
+        if std::mem::replace(&mut has_yielded, true) {
+            return Poll::Ready(());
+        }
+        cx.waker().wake_by_ref();
+        Poll::Pending
+    })
+    .await;
 }
