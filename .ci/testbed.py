@@ -13,6 +13,8 @@ from confluent_kafka.admin import AdminClient
 
 BROKER = os.environ["BROKER"]
 KAFKA_LIBS = os.environ["KAFKA_LIBS"]
+# The clients send fixed timestamps, which are older than the default retention.
+KEEP_RECORDS = "log.retention.ms=-1"
 
 
 # ---------------------------------------------------------------- checks
@@ -142,7 +144,7 @@ class Dev:
 
     def start(self):
         args = [BROKER, "dev", "--port", str(self.ports[0]), "--dir", str(self.data)]
-        for override in ["log.segment.bytes=1048576", "log.index.interval.bytes=512"]:
+        for override in ["log.segment.bytes=1048576", "log.index.interval.bytes=512", KEEP_RECORDS]:
             args += ["--override", override]
         self.process = Process("dev", [*args, "--log", "warn"], self.folder)
         self.process.wait_for("are ready after")
@@ -201,6 +203,7 @@ class Processes:
                 "default.replication.factor=3",
                 "min.insync.replicas=2",
                 "log.segment.bytes=1048576",
+                KEEP_RECORDS,
                 *overrides,
             ]
             self.properties(id).write_text("\n".join(lines) + "\n")
