@@ -81,7 +81,9 @@ pub(super) struct Classic {
     joins_again: bool,
     /// The topics that this member assigned as the leader.
     assigned: BTreeMap<TopicName, (Option<TopicId>, i32)>,
-    /// This leader took over an assignment that it has not seen (KIP-814).
+    /// The last generation that this member led.
+    led: Option<i32>,
+    /// This leader took over an assignment that it has not seen (KIP-814), or sent two for one generation, of which either may win.
     has_unseen_assignment: bool,
     /// The DescribeGroups in flight that shows it.
     describing: Option<u64>,
@@ -104,6 +106,7 @@ impl Classic {
             is_silent: false,
             joins_again: false,
             assigned: BTreeMap::new(),
+            led: None,
             has_unseen_assignment: false,
             describing: None,
         }
@@ -164,6 +167,7 @@ impl Classic {
             self.assigned.clear();
             return self.sync(context, response.generation, protocol, Vec::new());
         }
+        self.has_unseen_assignment |= self.led.replace(response.generation) == Some(response.generation);
         self.state = State::Assigning {
             generation: response.generation,
             protocol,

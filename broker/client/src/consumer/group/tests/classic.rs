@@ -91,6 +91,23 @@ fn a_new_member_joins_with_its_id_and_assigns_as_the_leader() {
 }
 
 #[test]
+fn a_leader_that_assigned_a_generation_twice_asks_which_assignment_won() {
+    let asks = |second: i32| {
+        let mut member = Member::subscribed(config(Assignor::Range));
+        member.join(1, "a", ErrorCode::None);
+        member.sync(&[], ErrorCode::CoordinatorLoadInProgress);
+        member.later(1000);
+        member.join(second, "a", ErrorCode::None);
+        member.sync(&[0], ErrorCode::None);
+        member.locate(None);
+        member.poll();
+        member.stay(4000);
+        member.waiting().contains(&ApiKey::DescribeGroups)
+    };
+    assert_eq!([asks(1), asks(2)], [true, false]);
+}
+
+#[test]
 fn an_eager_member_joins_again_after_the_application_gave_everything_up() {
     let mut member = Member::with(config(Assignor::Range), &[0, 1]);
     member.later(3000);
