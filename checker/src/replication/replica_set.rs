@@ -50,6 +50,8 @@ struct Replica {
     led: Option<(LeaderEpoch, Offset)>,
     /// The last high watermark that this incarnation reported.
     high_watermark: Offset,
+    /// The highest one, as far as the log was not truncated since. A follower's high watermark goes back with a new leader's.
+    settled: Offset,
     /// The high watermark with which its log was loaded.
     recovered: Offset,
     /// The leader that it follows, and in which epoch.
@@ -169,6 +171,7 @@ impl ReplicaSet {
                     verified_to: Offset::ZERO,
                     led: None,
                     high_watermark: Offset::ZERO,
+                    settled: Offset::ZERO,
                     recovered: Offset::ZERO,
                     following: None,
                     snapshot: Offset::ZERO,
@@ -180,7 +183,7 @@ impl ReplicaSet {
         let replica = &mut self.replicas[at];
         if replica.incarnation != incarnation {
             (replica.incarnation, replica.is_end_known, replica.led) = (incarnation, false, None);
-            (replica.high_watermark, replica.following) = (Offset::ZERO, None);
+            (replica.high_watermark, replica.settled, replica.following) = (Offset::ZERO, Offset::ZERO, None);
         }
         at
     }
@@ -346,7 +349,7 @@ impl ReplicaSet {
         let replica = self.replicas.iter().find(|replica| replica.node == node);
         replica.map_or(Offset::ZERO, |replica| {
             let led = replica.led.map_or(Offset::ZERO, |(_, to)| to);
-            led.max(replica.recovered).max(replica.high_watermark)
+            led.max(replica.recovered).max(replica.settled)
         })
     }
 

@@ -16,6 +16,7 @@ impl ReplicaSet {
         self.learn_end(at, log_end);
         self.watermarks += 1;
         let former = std::mem::replace(&mut self.replicas[at].high_watermark, to).max(self.replicas[at].recovered);
+        self.replicas[at].settled = self.replicas[at].settled.max(to);
         let end = self.replicas[at].log.end().min(log_end);
         if to > end {
             self.wrong_watermark(source, out, fact, || format!("its log ended at offset {end}"));

@@ -183,6 +183,7 @@ impl ReplicaSet {
         let replica = &mut self.replicas[at];
         replica.truncated_to = Some(to).filter(|_| replica.truncated_to != Some(from));
         replica.log.truncate(to);
+        replica.settled = replica.settled.min(to);
         replica.verified_to = replica.verified_to.min(to);
     }
 
