@@ -3,6 +3,7 @@
 mod answers;
 mod boundaries;
 mod cluster;
+mod compacted;
 mod groups;
 mod transactions;
 

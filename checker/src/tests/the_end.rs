@@ -269,3 +269,15 @@ fn replicas_may_have_diverged_only_in_deleted_records() {
     };
     assert_eq!([differ(5, 5, 1), differ(4, 5, 1), differ(5, 4, 1), differ(5, 5, 0)], [false, true, true, true]);
 }
+
+#[test]
+fn replicas_may_differ_only_in_batches_that_were_cleaned() {
+    let fails = |cleaned: i64| {
+        let mut end = well();
+        // Offsets 5 to 8.
+        end.partitions[0].replicas[1].batches[1].crc = 99;
+        let ctx = crate::Context { cleaned_below: [(partition(0), Offset(cleaned))].into(), ..Default::default() };
+        fired(&converged(&end, &ctx)).contains(&"replicas-equal")
+    };
+    assert_eq!([9, 8].map(fails), [false, true]);
+}

@@ -3,6 +3,7 @@
 
 mod boundaries;
 mod changes;
+mod cleaned;
 mod coordinator_answers;
 mod deposed;
 mod excuses;

@@ -321,3 +321,13 @@ fn files_may_leave_out_only_what_an_operator_deleted() {
     };
     assert_eq!([failed(9), failed(8)], [[false; 2], [true; 2]]);
 }
+
+#[test]
+fn a_snapshot_may_differ_only_about_batches_that_were_cleaned() {
+    let fails = |cleaned: i64| {
+        let ctx = Context { cleaned_below: [(partition(1), Offset(cleaned))].into(), ..Context::default() };
+        // The last batch of producer 7 is at offsets 10 to 12.
+        fired(&judge(|end| last(end, 1).sequence = 1, &ctx)).contains(&"producer-snapshot")
+    };
+    assert_eq!([13, 10].map(fails), [false, true]);
+}
