@@ -46,8 +46,10 @@ pub(crate) async fn open_log(node: &Node, dir: &Path) -> Result<MetadataLog, Sto
     let (end, last_epoch) = (log.log_end(), epochs.last().map(|last| last.epoch));
     let partition = TopicIdPartition::METADATA;
     let (log_start, truncated_bytes) = (start.offset.min(end), loaded.truncated_bytes);
+    // A snapshot beyond the log's end stands for all of it.
+    let (log_start, log_end) = if end < newest.offset { (newest.offset, newest.offset) } else { (log_start, end) };
     let high_watermark = log_start;
-    node.observe(LogLoaded { partition, log_start, log_end: end, high_watermark, truncated_bytes, last_epoch }.into());
+    node.observe(LogLoaded { partition, log_start, log_end, high_watermark, truncated_bytes, last_epoch }.into());
     epochs.retain(|entry| entry.epoch >= start.epoch);
     let mut view = LogView::recovered(start, end, end, epochs);
     // The process ended after it had stored the leader's snapshot, and before it had removed its log.
