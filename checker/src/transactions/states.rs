@@ -49,6 +49,8 @@ fn is_before(old: &TransactionChanged, new: &TransactionChanged) -> bool {
         PrepareCommit => new.state == CompleteCommit,
         PrepareAbort => new.state == CompleteAbort,
         PrepareEpochFence => matches!(new.state, PrepareAbort | CompleteAbort),
+        // The next transaction begins in the epoch in which this one completed.
+        CompleteCommit | CompleteAbort => new.state == Ongoing,
         _ => false,
     }
 }
