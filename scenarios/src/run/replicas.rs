@@ -35,7 +35,11 @@ impl<'a> CatchUp<'a> {
                 self.note_progress(view, goal.as_ref());
                 missing_member(view, core).or_else(|| {
                     let end = |(id, state): (_, &PartitionView)| Some((id, state.logs.get(&state.leader?)?.log_end));
-                    let goal = goal.unwrap_or_else(|| partitions(view).filter_map(end).collect());
+                    // A new leader can lack records that were written with acks=1.
+                    let lower = |(id, end): (_, Offset)| {
+                        Some((id, goal.as_ref().map_or(Some(&end), |goal| goal.get(&id))?.min(&end).to_owned()))
+                    };
+                    let goal = partitions(view).filter_map(end).filter_map(lower).collect();
                     missing_records(view, core, self.goal.insert(goal))
                 })
             })
