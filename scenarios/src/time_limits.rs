@@ -1,6 +1,6 @@
 //! How long the phases of a run may take, in simulated time.
 
-use crate::file::{ConfigValue, Scenario};
+use crate::file::{ConfigValue, GroupProtocol, Scenario};
 use checker::Patience;
 use std::time::Duration;
 
@@ -33,6 +33,16 @@ pub(crate) fn groups(scenario: &Scenario) -> Duration {
         group.session_timeout.0 + group.max_poll_interval.0 * 2 + Duration::from_secs(60)
     });
     limits.max().unwrap_or_default()
+}
+
+/// The longest session of a member; `None` without groups. With KIP-848, a setting of the brokers wins over the workload's.
+pub(crate) fn longest_session(scenario: &Scenario) -> Option<Duration> {
+    let sessions =
+        scenario.memberships().map(|(_, group)| match millis(scenario, "group.consumer.session.timeout.ms", 0) {
+            ms @ 1.. if group.protocol == GroupProtocol::Consumer => Duration::from_millis(ms),
+            _ => group.session_timeout.0,
+        });
+    sessions.max()
 }
 
 /// For the transactions of crashed producers to end: their timeout, two checks of the coordinator, and the markers.
@@ -114,6 +124,18 @@ pub(crate) fn millis(scenario: &Scenario, key: &str, default: u64) -> u64 {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn the_brokers_decide_the_session_only_with_the_new_protocol() {
+        let session = |protocol: &str| {
+            let text = format!(
+                "name = 't'\ncluster.config = {{ 'group.consumer.session.timeout.ms' = 50000 }}\n[[topic]]\nname = 't'\n\
+                 [[workload]]\nconsume = {{ topic = 't', group = 'g', protocol = '{protocol}', session-timeout = '10s' }}"
+            );
+            longest_session(&text.parse().unwrap()).map(|time| time.as_secs())
+        };
+        assert_eq!(["classic", "consumer"].map(session), [Some(10), Some(50)]);
+    }
 
     #[test]
     fn brokers_get_three_rounds_of_cleanup_but_at_most_a_day() {

@@ -95,7 +95,7 @@ pub(super) async fn finish(setup: &Setup) -> GroupResults {
 
 /// As in Kafka, a consumer sends LeaveGroup once, and only to the coordinator that it knows. It has one session to find a new one.
 async fn wait_until_coordinators_are_found(setup: &Setup) {
-    let session = setup.scenario.memberships().map(|(_, group)| group.session_timeout.0).max();
+    let session = time_limits::longest_session(&setup.scenario);
     let rest = || {
         let moved = setup.scene.shared.view(|view| view.groups_loaded)?;
         (moved + session?).checked_sub(Duration::from_nanos(setup.scene.now().0))
@@ -109,7 +109,7 @@ async fn wait_until_coordinators_are_found(setup: &Setup) {
 /// When the sessions end of members that cannot leave: their coordinator has just moved, or a late request has just created them.
 fn sessions_end(setup: &Setup) -> Option<SimTime> {
     let now = setup.cluster.world.now();
-    let session = setup.scenario.memberships().map(|(_, group)| group.session_timeout.0).max()?;
+    let session = time_limits::longest_session(&setup.scenario)?;
     let moved = setup.scene.shared.view(|view| view.groups_loaded);
     let moved = moved.map(|moved| Duration::from_nanos(setup.scene.now().0).saturating_sub(moved));
     let joined = setup.cluster.requests.since_late_arrival(now, &JOINING);
