@@ -6,6 +6,22 @@ use crate::index::Index;
 use crate::verdict::{CheckResult, KafkaCheckResult};
 use crate::{exactly_once, groups, linearizability, ordering, replication};
 
+/// The checks that a history from requests and responses has no evidence for.
+pub const NOT_ON_THE_WIRE: [&str; 9] = [
+    // They need the calls of the application: what is fetched need not be delivered.
+    "poll-skip",
+    "nonmonotonic-poll",
+    "group-delivery",
+    "unresolved-op",
+    // They need the meaning of records.
+    "transform-once",
+    "conservation",
+    "transaction-cycle",
+    // They need every change, and a cluster also makes some by itself.
+    "linearizable-topic",
+    "config-answers",
+];
+
 /// Runs every check that needs only a history. Each returns a result, even without opportunities.
 #[must_use]
 pub fn judge(history: &History, ctx: &Context) -> Vec<CheckResult> {
@@ -29,6 +45,10 @@ pub fn judge(history: &History, ctx: &Context) -> Vec<CheckResult> {
     results.extend(linearizability::cluster::check(&index, ctx));
     results.extend(linearizability::answers::check(&index, ctx));
     results.push(unresolved(&index, ctx));
+    for result in results.iter_mut().filter(|result| ctx.is_from_wire && NOT_ON_THE_WIRE.contains(&result.id.as_str()))
+    {
+        *result = CheckResult::new(&result.id);
+    }
     crate::registry::sort(&mut results);
     results
 }

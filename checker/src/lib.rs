@@ -69,7 +69,7 @@ pub use history::{
     Revoke, Send, SessionId, SimTime, TailRead, TopicAsk, TopicRequest, ValueId,
 };
 pub use jsonl::{read_history, read_recording, write_history, write_recording, write_recording_to};
-pub use judge::{judge, judge_log};
+pub use judge::{NOT_ON_THE_WIRE, judge, judge_log};
 pub use ledger::{LedgerEntry, Lost, Reason};
 pub use observed::WhiteBox;
 pub use ordering::lag::{RealtimeLag, realtime_lag};

@@ -34,7 +34,9 @@ pub struct Limits {
 }
 
 impl Limits {
-    fn of(request: &Request) -> Option<Limits> {
+    /// Returns `None` for a request that has no timeout of its own.
+    #[must_use]
+    pub fn of(request: &Request) -> Option<Limits> {
         let count = |value: i32| u64::try_from(value).unwrap_or(0);
         let (timeout_ms, max_bytes, max_partition_bytes) = match request {
             Request::Produce(request) => (request.timeout_ms, 0, 0),
