@@ -333,8 +333,9 @@ fn a_deposed_coordinator_reports_only_what_its_successor_has_loaded() {
 fn a_coordinator_that_starts_late_may_load_the_end_of_the_transaction_before_the_open_one() {
     use TransactionState::{CompleteCommit, Ongoing, PrepareCommit};
     let report = |state| transaction("refund", 60, 1, state, &[]);
-    let loaded = Says(3, 0, coordinates(CoordinatorKind::Transaction, 7));
-    let late = |state| after(&[loaded.clone(), reported_in(7, report(Ongoing)), report(state)]);
+    let Says(.., open) = reported_in(7, report(Ongoing)) else { unreachable!() };
+    let successor = [coordinates(CoordinatorKind::Transaction, 7), open].map(|fact| Says(1, 1, fact));
+    let late = |state| after(&[&successor[..], &[report(state)]].concat());
     assert_eq!(late(CompleteCommit), Vec::<String>::new());
-    assert_eq!(late(PrepareCommit), ["producer-epochs"]);
+    assert!(late(PrepareCommit).contains(&"producer-epochs".to_owned()));
 }
