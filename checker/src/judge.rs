@@ -7,7 +7,7 @@ use crate::verdict::{CheckResult, KafkaCheckResult};
 use crate::{exactly_once, groups, linearizability, ordering, replication};
 
 /// The checks that a history from requests and responses has no evidence for.
-pub const NOT_ON_THE_WIRE: [&str; 9] = [
+pub const NOT_ON_THE_WIRE: [&str; 7] = [
     // They need the calls of the application: what is fetched need not be delivered.
     "poll-skip",
     "nonmonotonic-poll",
@@ -17,9 +17,6 @@ pub const NOT_ON_THE_WIRE: [&str; 9] = [
     "transform-once",
     "conservation",
     "transaction-cycle",
-    // They need every change, and a cluster also makes some by itself.
-    "linearizable-topic",
-    "config-answers",
 ];
 
 /// Runs every check that needs only a history. Each returns a result, even without opportunities.

@@ -47,6 +47,8 @@ pub struct CampaignReport {
     pub cases: BTreeMap<String, u64>,
     /// Every kind of fault, also those that no run had.
     pub faults: BTreeMap<String, FaultRuns>,
+    /// The runs had an application, which is not deterministic, so none was repeated.
+    pub has_outside_clients: bool,
 }
 
 impl CampaignReport {
@@ -166,7 +168,9 @@ pub fn text(report: &CampaignReport) -> String {
     let _ = writeln!(text, "{}", result(report));
     let (repeated, different) = report.repeated;
     let repeated = counted(repeated, "run");
-    let _ = writeln!(text, "{repeated} repeated in another process, {different} with another fingerprint");
+    if !report.has_outside_clients {
+        let _ = writeln!(text, "{repeated} repeated in another process, {different} with another fingerprint");
+    }
     report.gaps.iter().chain(&report.remarks).for_each(|remark| text.push_str(&format!("{remark}\n")));
     for note in notes(report).iter().map(|note| wrapped(note, 0)) {
         if text.lines().count() + note.lines().count() >= LINES {

@@ -33,13 +33,17 @@ pub(crate) fn phrase(fault: &FaultLine, timeline: &Timeline) -> String {
     let (target, one) = (&fault.target, nodes.len() <= 1);
     let verb = |singular: &str, plural: &str| format!("{who} {}", if one { singular } else { plural });
     match fault.kind.as_str() {
+        "kill-command" => verb("is killed", "are killed"),
+        "hold-requests" => format!("requests are held: {target}"),
+        "refuse-requests" => format!("requests are refused: {target}"),
+        "skip-time" => format!("the cluster skips {target}"),
         "crash" | "crash-client" | "crash-producer" => verb("crashes", "crash"),
         "power-loss" => verb("loses power", "lose power"),
         "wipe" => verb("loses its disk", "lose their disks"),
         "shutdown" => verb("shuts down", "shut down"),
-        "restart" | "restart-consumer" | "restart-producer" => verb("restarts", "restart"),
+        "restart" | "restart-command" | "restart-consumer" | "restart-producer" => verb("restarts", "restart"),
         "rolling-restart" => verb("restarts", "restart one after the other"),
-        "pause" | "pause-client" | "pause-producer" => verb("stands still", "stand still"),
+        "pause" | "pause-command" | "pause-client" | "pause-producer" => verb("stands still", "stand still"),
         "join-group" => verb("joins", "join"),
         "leave-group" => verb("leaves", "leave"),
         "isolate" => verb("is cut off from all others", "are cut off from all others"),

@@ -40,6 +40,7 @@ pub fn run_json(report: &RunReport) -> Value {
             "to_ms": ms(outage.to),
         })).collect::<Vec<_>>(),
         "groups": groups::groups_json(&timeline.clients.groups),
+        "application": timeline.application,
         "bug": report.bug,
         "known": report.known,
         "reproduce": report.reproduce,

@@ -42,6 +42,9 @@ pub fn render(report: &RunReport, color: bool, verbose: bool) -> String {
             events(&mut text, timeline, if verbose { usize::MAX } else { SHORT_STORY });
         }
     }
+    for line in &timeline.application {
+        let _ = writeln!(text, "{}", wrapped(&printable_line(line), 2));
+    }
     for line in outages::lines(timeline).into_iter().chain(groups::lines(&timeline.clients.groups, verbose)) {
         let _ = writeln!(text, "{}", wrapped(&line, 2));
     }

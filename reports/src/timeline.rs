@@ -41,6 +41,9 @@ pub struct Timeline {
     pub coordinated: BTreeMap<(CoordinatorKind, String), TopicIdPartition>,
     /// The rules of partitions, the names of clients, and the ledger of losses.
     pub context: Context,
+    /// Sentences about outside clients and their command.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub application: Vec<String>,
 }
 
 /// Writes a map as a list of pairs, because keys of JSON objects must be strings.

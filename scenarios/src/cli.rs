@@ -1,5 +1,9 @@
 //! The command line of `trial`.
 
+mod outside;
+
+pub use outside::{ApplicationArgs, Expectation, HuntArgs, ServeArgs};
+
 use clap::{Args, Parser, Subcommand, ValueEnum};
 use std::num::NonZeroUsize;
 use std::path::PathBuf;
@@ -51,9 +55,9 @@ pub enum Format {
     Text,
     /// One JSON value.
     Json,
-    /// `explore` and `merge` only: XML for CI servers. A test case is a guarantee in a scenario.
+    /// `explore`, `merge` and `hunt` only: XML for CI servers. A test case is a guarantee in a scenario.
     Junit,
-    /// `explore` and `merge` only: annotations for GitHub Actions. The job also gets a summary.
+    /// `explore`, `merge` and `hunt` only: annotations for GitHub Actions. The job also gets a summary.
     Github,
 }
 
@@ -101,6 +105,10 @@ pub enum Command {
     Learn(LearnArgs),
     /// Runs workloads against a real Kafka cluster and checks what its clients saw.
     Torture(TortureArgs),
+    /// Runs the simulated cluster in real time, for your own application in any language.
+    Serve(ServeArgs),
+    /// Runs your application under drawn faults, and finds the ones that break it.
+    Hunt(HuntArgs),
     /// Runs many seeds and groups the failures.
     Explore(ExploreArgs),
     /// Joins the shards that `explore --out` wrote into the results of one campaign.
@@ -265,6 +273,9 @@ pub struct RunArgs {
     pub open: bool,
     #[command(flatten)]
     pub settings: SettingArgs,
+    /// Judges the history that is built from requests and responses, as `serve` does, instead of that of the workloads.
+    #[arg(long)]
+    pub from_wire: bool,
     /// Writes no files. For runs whose result another process reads.
     #[arg(long, hide = true, conflicts_with_all = ["out", "log", "open"])]
     pub no_files: bool,

@@ -106,8 +106,13 @@ fn a_schema_rejects_missing_and_unknown_keys() {
     let (run, _) = trial(&["run", "smoke", "--seed", "1"]);
     let schema = schema("run");
     assert!(schema.is_valid(&run));
-    // The files of earlier releases lack these two, and stay valid.
-    for key in run.as_object().expect("an object").keys().filter(|key| !["commit", "allowed"].contains(&key.as_str())) {
+    // The files of earlier releases lack these, and stay valid.
+    for key in run
+        .as_object()
+        .expect("an object")
+        .keys()
+        .filter(|key| !["commit", "allowed", "application"].contains(&key.as_str()))
+    {
         let mut less = run.clone();
         less.as_object_mut().expect("an object").remove(key);
         assert!(!schema.is_valid(&less), "without {key}");

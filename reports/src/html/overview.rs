@@ -40,6 +40,9 @@ pub(super) fn verdict(report: &RunReport, lost: &[LostRecord]) -> String {
     if let Some(reason) = reason.as_ref().or(report.reasons.first()) {
         let _ = write!(html, "<p class=\"reason\">{}</p>", Linked(reason));
     }
+    if !report.timeline.application.is_empty() {
+        let _ = write!(html, "<p class=\"question\">{}</p>", Text(&report.timeline.application.join(" ")));
+    }
     for allowance in allowed {
         let _ = write!(html, "<p class=\"notice allowed\"><strong>{}</strong>", Text(&allowance.summary()));
         for line in allowance.explanation(&report.timeline.context, false) {

@@ -15,6 +15,8 @@ pub(crate) struct Happened {
     /// `None` for a mark that a client reached.
     pub(crate) node: Option<NodeId>,
     pub(crate) partition: Option<TopicIdPartition>,
+    /// The API key of a request or a response.
+    pub(crate) api: Option<i16>,
 }
 
 #[derive(Clone, Debug, Default)]
@@ -30,13 +32,20 @@ pub(crate) struct Events {
 
 impl Events {
     pub(super) fn add(&mut self, kind: EventKind) {
-        if self.watched.contains(&kind) {
-            let (node, partition) = self.source;
-            self.happened.push(Happened { kind, node, partition });
+        let (node, partition) = self.source;
+        self.announce(Happened { kind, node, partition, api: None });
+    }
+
+    /// Returns whether a step waits for events of this kind.
+    pub(crate) fn announce(&mut self, event: Happened) -> bool {
+        let is_watched = self.watched.contains(&event.kind);
+        if is_watched {
+            self.happened.push(event);
             if let Some(runner) = self.runner.take() {
                 runner.wake();
             }
         }
+        is_watched
     }
 
     /// Ready if a watched event has happened.

@@ -5,6 +5,7 @@
 
 pub(crate) mod capture;
 pub mod core;
+pub(crate) mod desk;
 mod encoding;
 pub(crate) mod events;
 pub(crate) mod members;
@@ -61,6 +62,7 @@ struct Inner {
     disks: MetadataDisks,
     replays: removals::Replays,
     settings: settings::Settings,
+    desk: desk::Desk,
     /// The first offsets of batches that `bit-rot` has damaged.
     damaged: BTreeSet<(NodeId, TopicIdPartition, Offset)>,
     /// The logs that the current process of each node has opened.
@@ -86,6 +88,7 @@ impl Shared {
                 disks: MetadataDisks::default(),
                 replays: removals::Replays::default(),
                 settings: settings::Settings::default(),
+                desk: desk::Desk::default(),
                 damaged: BTreeSet::new(),
                 opened: BTreeSet::new(),
                 unclean: BTreeSet::new(),
@@ -104,6 +107,10 @@ impl Shared {
 
     pub(crate) fn settings<T>(&self, act: impl FnOnce(&mut settings::Settings) -> T) -> T {
         self.with(|inner| act(&mut inner.settings))
+    }
+
+    pub(crate) fn desk<T>(&self, act: impl FnOnce(&mut desk::Desk) -> T) -> T {
+        self.with(|inner| act(&mut inner.desk))
     }
 
     /// Records that the recovery of a log may end it at this batch.
@@ -136,6 +143,10 @@ impl Shared {
     /// Counts a record that was acknowledged to its producer.
     pub fn acked(&self, partition: TopicIdPartition) {
         self.with(|inner| inner.view.acked(partition));
+    }
+
+    pub(crate) fn acked_many(&self, partition: TopicIdPartition, records: usize) {
+        self.with(|inner| inner.view.partitions.entry(partition).or_default().acked += records as u64);
     }
 
     /// Counts an error that a producer got.
@@ -255,7 +266,8 @@ impl Cluster {
     /// Adds the scenario's nodes to the world without starting them.
     #[must_use]
     pub fn build(world: World, scenario: &Scenario, shared: Arc<Shared>) -> Cluster {
-        shared.settings(|settings| settings.begin(scenario));
+        let ports = shared.desk(|desk| desk.ports.clone());
+        shared.settings(|settings| settings.begin(scenario, !ports.is_empty()));
         let mut cluster_id = world.entropy("cluster-id");
         use rand_core::Rng;
         let cluster_id = Uuid(u128::from(cluster_id.next_u64()) << 64 | u128::from(cluster_id.next_u64())).to_string();
@@ -267,7 +279,10 @@ impl Cluster {
         let voters: Arc<[_]> = scenario.cluster.controller_ids().map(|node| (node, hosts[&node])).collect();
         for (node, host) in &hosts {
             let (world, shared, voters) = (world.clone(), shared.clone(), voters.clone());
-            let properties = properties(scenario, *node);
+            let mut properties = properties(scenario, *node);
+            if let Some(port) = ports.get(node) {
+                add_outside_listener(&mut properties, *node, *port);
+            }
             let (node, host, cluster_id) = (*node, *host, cluster_id.clone());
             let again = world.clone();
             again.set_boot(
@@ -323,7 +338,7 @@ impl Cluster {
         let racks =
             hosts.keys().filter_map(|node| Some((*node, scenario.cluster.rack_of(*node)?.to_owned()))).collect();
         let voters = scenario.cluster.controller_ids().collect();
-        let requests = RequestFaults::watch(&world, scenario);
+        let requests = RequestFaults::watch(&world, scenario, !ports.is_empty());
         Cluster { world, hosts, racks, voters, shared, requests }
     }
 
@@ -450,6 +465,19 @@ pub(crate) fn properties(scenario: &Scenario, node: NodeId) -> BTreeMap<String, 
         properties.insert("broker.rack".to_owned(), rack.to_owned());
     }
     properties
+}
+
+/// Adds a listener whose advertised address is the broker's real port, so that no response has to be rewritten.
+fn add_outside_listener(properties: &mut BTreeMap<String, String>, node: NodeId, port: u16) {
+    let name = node_name(node);
+    for (key, value) in [
+        ("listeners", format!("{},OUTSIDE://{name}:{}", properties["listeners"], desk::OUTSIDE_PORT)),
+        ("advertised.listeners", format!("PLAINTEXT://{name}:{BROKER_PORT},OUTSIDE://127.0.0.1:{port}")),
+        ("listener.security.protocol.map", "PLAINTEXT:PLAINTEXT,CONTROLLER:PLAINTEXT,OUTSIDE:PLAINTEXT".to_owned()),
+        ("inter.broker.listener.name", "PLAINTEXT".to_owned()),
+    ] {
+        properties.insert(key.to_owned(), value);
+    }
 }
 
 /// The error of the first node that would not start with its whole configuration.

@@ -52,9 +52,9 @@ impl RequestFault {
 pub struct RequestFaults(Arc<Mutex<Vec<RequestFault>>>);
 
 impl RequestFaults {
-    /// Starts to watch the network if the scenario has such a fault. Call it before the first connection exists: a watcher
+    /// Starts to watch the network if the run can have such a fault. Call it before the first connection exists: a watcher
     /// that starts in the middle of a message cannot find the next one.
-    pub fn watch(world: &World, scenario: &Scenario) -> Self {
+    pub fn watch(world: &World, scenario: &Scenario, takes_new_steps: bool) -> Self {
         let faults = RequestFaults::default();
         let is_needed = scenario.actions().any(|action| {
             matches!(
@@ -62,7 +62,7 @@ impl RequestFaults {
                 Action::DropRequest(_) | Action::DelayRequest(_) | Action::DropResponse(_) | Action::DelayResponse(_)
             )
         });
-        if is_needed {
+        if is_needed || takes_new_steps {
             world.set_tap(Box::new(Watcher { faults: faults.clone(), connections: BTreeMap::new(), capture: None }));
         }
         faults

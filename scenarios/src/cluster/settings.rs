@@ -18,6 +18,8 @@ pub(crate) struct Settings {
     given: Config,
     /// The changes of settings and the creations of topics, by the first offset of their batch.
     history: BTreeMap<Offset, Vec<Observation>>,
+    /// Their topics are judged, too.
+    has_outside_clients: bool,
     /// Until the traffic starts, the judge gets its rules from the scenario alone.
     pub(crate) is_followed: bool,
     /// The first offset of the last batch of the metadata log that changed `min.insync.replicas`.
@@ -25,7 +27,8 @@ pub(crate) struct Settings {
 }
 
 impl Settings {
-    pub(super) fn begin(&mut self, scenario: &Scenario) {
+    pub(super) fn begin(&mut self, scenario: &Scenario, has_outside_clients: bool) {
+        self.has_outside_clients = has_outside_clients;
         (self.scenario, self.given) = (scenario.clone(), scenario.cluster.config.clone());
     }
 
@@ -115,7 +118,7 @@ impl Settings {
         self.scenario.all_topics().any(|topic| topic.name == name)
     }
 
-    /// `None` for a deleted topic, and for one that a client created.
+    /// `None` for a deleted topic, and for one that a workload created.
     fn rules(&self, view: &View, id: TopicIdPartition) -> Option<PartitionRules> {
         let name = view.names.get(&id.topic).filter(|name| view.topic_id(name) == Some(id.topic))?;
         if let Some(kind) =
@@ -126,7 +129,8 @@ impl Settings {
         let replicas = u32::try_from(view.partitions.get(&id)?.replicas.len()).ok()?;
         let topic =
             Topic { config: self.topics.get(name).cloned().unwrap_or_default(), ..Topic::new(name, 1, replicas) };
-        self.is_own(name).then(|| partition_rules::partition(&self.scenario, Some(&topic)))
+        (self.has_outside_clients || self.is_own(name))
+            .then(|| partition_rules::partition(&self.scenario, Some(&topic)))
     }
 }
 

@@ -376,6 +376,26 @@ impl View {
         }
     }
 
+    /// The state of each group.
+    pub(crate) fn group_states(&self) -> impl Iterator<Item = (&GroupId, GroupState)> {
+        self.groups.iter().map(|(name, group)| (name, group.state))
+    }
+
+    /// The topics that exist, without Kafka's internal ones.
+    pub(crate) fn topics(&self) -> Vec<crate::file::Topic> {
+        let is_internal =
+            |name: &str| [CoordinatorKind::Group, CoordinatorKind::Transaction].iter().any(|kind| kind.topic() == name);
+        let topics = self.ids.keys().filter(|name| !is_internal(name)).filter_map(|name| {
+            let (partitions, replicas) = (self.partition_count(name), self.partition(name, 0)?.replicas.len());
+            Some(crate::file::Topic::new(name, partitions.try_into().ok()?, replicas.try_into().ok()?))
+        });
+        topics.filter(|topic| topic.partitions > 0).collect()
+    }
+
+    pub(crate) fn has_open_transactions(&self) -> bool {
+        !self.open_transactions.is_empty()
+    }
+
     pub(crate) fn has_open_transaction(&self, partition: TopicIdPartition) -> bool {
         self.open_transactions.values().any(|partitions| partitions.contains(&partition))
     }

@@ -1,5 +1,6 @@
 //! The commands of `trial`.
 
+mod application;
 mod bench;
 mod bugs;
 mod check;
@@ -7,6 +8,7 @@ mod compare;
 mod doctor;
 mod explain;
 mod explore;
+mod hunt;
 mod learn;
 mod merge;
 mod recorded;
@@ -14,6 +16,7 @@ mod replay;
 mod run;
 mod scenario;
 mod selection;
+mod serve;
 mod settings;
 mod shrink;
 mod stored;
@@ -41,9 +44,9 @@ pub fn main(cli: Cli) -> ExitCode {
     let common = cli.common;
     crate::output::allow_color(color(&common));
     if matches!(common.format, Format::Junit | Format::Github)
-        && !matches!(cli.command, Command::Explore(_) | Command::Merge(_))
+        && !matches!(cli.command, Command::Explore(_) | Command::Merge(_) | Command::Hunt(_))
     {
-        eprintln!("trial: only `explore` and `merge` have the formats junit and github; use --format json");
+        eprintln!("trial: only `explore`, `merge` and `hunt` have the formats junit and github; use --format json");
         return ExitCode::from(USAGE);
     }
     match cli.command {
@@ -72,6 +75,8 @@ pub fn main(cli: Cli) -> ExitCode {
         Command::Diff(args) => code(compare::diff(&args)),
         Command::Export(args) => code(compare::export(&args)),
         Command::Explore(args) => explore::explore(&args, &common).unwrap_or_else(|code| code),
+        Command::Serve(args) => serve::serve(&args, &common).unwrap_or_else(|code| code),
+        Command::Hunt(args) => hunt::hunt(&args, &common).unwrap_or_else(|code| code),
         Command::Merge(args) => merge::merge(&args, &common).unwrap_or_else(|code| code),
         Command::Verify(args) => verify::verify(&args, &common).unwrap_or_else(|code| code),
         Command::Worker => code(explore::worker()),

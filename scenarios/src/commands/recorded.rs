@@ -2,11 +2,13 @@
 //!
 //! It has the timeline, which any later build can show, and the scenario and seed, with which the same build runs it again.
 
-use super::selection::{load_scenario, selected_bug};
+use super::selection::{load_scenario_for, selected_bug};
 use super::{INVALID_FILE, STALE};
-use crate::file::{Loaded, Scenario};
+use crate::file::{Clients, Loaded, Scenario};
+use crate::outside::{MAX_SIZE, Outside, RECORDING, Recording};
 use crate::rerun::{checkpoints_text, first_difference, read_checkpoints};
 use crate::run::Options;
+use crate::serve::Served;
 use reports::RunReport;
 use serde_json::Value;
 use sim::trace::Checkpoint;
@@ -49,6 +51,9 @@ pub(super) struct Recorded {
     /// In hex.
     fingerprint: String,
     checkpoints: Vec<Checkpoint>,
+    /// The inputs of outside clients, and the command that repeats them.
+    outside: Option<(Recording, String)>,
+    from_wire: bool,
 }
 
 /// Writes the files of a run. `until` is when its clients and faults ended early.
@@ -67,6 +72,30 @@ pub(super) fn save(
     std::fs::write(out.join(RESULTS), format!("{:#}\n", reports::run_json(report)))?;
     reports::stored::write(report, &mut File::create(out.join(TIMELINE))?)?;
     save_page(report, out)
+}
+
+/// Writes the files of a run with outside clients. From then on, its report names the command that repeats it.
+pub(super) fn save_served(served: &mut Served, scenario: &Scenario, out: &Path) -> std::io::Result<()> {
+    served.report.reproduce = replay_command(out);
+    save(&served.report, &served.checkpoints, scenario, None, out)?;
+    std::fs::write(out.join(RECORDING), served.recording.encode())
+}
+
+fn replay_command(folder: &Path) -> String {
+    format!("{} replay {}", crate::shell::program(), crate::shell::quote_path(folder))
+}
+
+/// Returns `None` if the run had no outside clients.
+fn read_recording(folder: &Path, results: &Value) -> Result<Option<Recording>, ExitCode> {
+    let is_served = results["reproduce"]
+        .as_str()
+        .is_some_and(|line| line.trim_start_matches("cargo ").starts_with("trial replay "));
+    if !is_served && !folder.join(RECORDING).exists() {
+        return Ok(None);
+    }
+    let mut bytes = Vec::new();
+    let read = open(folder, RECORDING)?.take(2 * MAX_SIZE).read_to_end(&mut bytes).map_err(|error| error.to_string());
+    read.and_then(|_| Recording::decode(&bytes)).map(Some).map_err(|why| invalid(folder, RECORDING, why))
 }
 
 /// Writes the report for a browser and for a terminal.
@@ -117,7 +146,9 @@ impl Recorded {
             return Err(invalid(folder, RESULTS, "it has no seed or no fingerprint"));
         };
         let file = folder.join(SCENARIO).to_string_lossy().into_owned();
-        let Loaded { scenario, text: source, .. } = load_scenario(&file, false)?;
+        let outside = read_recording(folder, &results)?.map(|recording| (recording, replay_command(folder)));
+        let clients = if outside.is_some() { Clients::Outside } else { Clients::Own };
+        let Loaded { scenario, text: source, .. } = load_scenario_for(clients, &file, false)?;
         let in_catalog = crate::file::find(&scenario.name).filter(|found| found.scenario == scenario);
         Ok(Recorded {
             named: if in_catalog.is_some() { scenario.name.clone() } else { file.clone() },
@@ -128,6 +159,8 @@ impl Recorded {
             commit: text("commit").unwrap_or("unknown").to_owned(),
             fingerprint: fingerprint.to_owned(),
             checkpoints: read_checkpoints(&read_text(folder, CHECKPOINTS)?),
+            outside,
+            from_wire: text("reproduce").is_some_and(|line| line.split(' ').any(|word| word == "--from-wire")),
         })
     }
 
@@ -155,7 +188,7 @@ impl Recorded {
     /// The exit code, after the error was printed.
     pub(super) fn run_unchanged(&self, folder: &Path, capture: Option<PathBuf>) -> Result<RunReport, ExitCode> {
         let options = Options { capture, ..self.options()? };
-        let (report, checkpoints) = crate::run::run_traced(&self.scenario, self.seed, &options);
+        let (report, checkpoints) = self.run_with(&options);
         let Some(how) = self.difference(&report, &checkpoints) else { return Ok(report) };
         eprintln!("trial: this build runs the seed differently than the one that wrote {}: {how}", folder.display());
         eprintln!("       check out the same commit ({}), or run the seed again: {}", self.commit, report.reproduce);
@@ -163,13 +196,24 @@ impl Recorded {
     }
 
     fn options(&self) -> Result<Options, ExitCode> {
-        Ok(Options { named: self.named.clone(), bug: selected_bug(self.bug.as_deref())?, ..Options::default() })
+        let flags = self.from_wire.then(|| "--from-wire".to_owned()).into_iter().collect();
+        let bug = selected_bug(self.bug.as_deref())?;
+        Ok(Options { named: self.named.clone(), bug, flags, from_wire: self.from_wire, ..Options::default() })
     }
 
     /// Runs it again, up to `until` if that is earlier.
     pub(super) fn run(&self, until: Option<Duration>) -> Result<(RunReport, Vec<Checkpoint>), ExitCode> {
         let options = Options { until, ..self.options()? };
-        Ok(crate::run::run_traced(&self.scenario, self.seed, &options))
+        Ok(self.run_with(&options))
+    }
+
+    fn run_with(&self, options: &Options) -> (RunReport, Vec<Checkpoint>) {
+        let outside = self.outside.as_ref().map(|(recording, _)| Outside::replay(recording.clone(), options.until));
+        let (mut report, checkpoints) = crate::run::run_with(&self.scenario, self.seed, options, outside);
+        if let Some((_, command)) = &self.outside {
+            report.reproduce.clone_from(command);
+        }
+        (report, checkpoints)
     }
 
     /// Where the new run starts to differ from the recorded one; `None` if they are the same.

@@ -50,10 +50,11 @@ pub(super) fn run(args: &RunArgs, common: &Common) -> ExitCode {
         Ok(bug) => bug,
         Err(code) => return code,
     };
-    let out = match out_dir(args, &scenario.name, seed) {
-        Ok(out) => out,
-        Err(code) => return code,
-    };
+    let out =
+        match if args.no_files { Ok(PathBuf::new()) } else { new_folder(args.out.as_deref(), &scenario.name, seed) } {
+            Ok(out) => out,
+            Err(code) => return code,
+        };
     if !common.quiet {
         eprintln!("{} · seed {seed:016x}", scenario.name);
     }
@@ -62,7 +63,8 @@ pub(super) fn run(args: &RunArgs, common: &Common) -> ExitCode {
         events: args.events.clone(),
         history: (!args.no_files).then(|| out.join(super::check::HISTORY)),
         named: args.scenario.clone(),
-        flags: settings.flags,
+        flags: settings.flags.into_iter().chain(args.from_wire.then(|| "--from-wire".to_owned())).collect(),
+        from_wire: args.from_wire,
         log: args.log.clone().map(|filter| (filter, out.join("all.log"))),
         bug,
         ..Options::default()
@@ -115,14 +117,13 @@ fn default_dir(name: &str, seed: u64) -> PathBuf {
 }
 
 /// The folder for the run's files. The default one is replaced; one given by `--out` must not exist.
-fn out_dir(args: &RunArgs, name: &str, seed: u64) -> Result<PathBuf, ExitCode> {
-    match &args.out {
+pub(super) fn new_folder(out: Option<&Path>, name: &str, seed: u64) -> Result<PathBuf, ExitCode> {
+    match out {
         Some(dir) if dir.exists() => {
             eprintln!("trial: {} already exists; choose a new folder or omit --out", dir.display());
             Err(ExitCode::from(super::USAGE))
         }
-        Some(dir) => Ok(dir.clone()),
-        None if args.no_files => Ok(PathBuf::new()),
+        Some(dir) => Ok(dir.to_owned()),
         None => {
             let dir = default_dir(name, seed);
             let _ = std::fs::remove_dir_all(&dir);

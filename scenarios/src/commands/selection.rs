@@ -1,7 +1,7 @@
 //! The scenario and the planted bug that the command line names.
 
 use super::{INVALID_FILE, NOTHING_SELECTED, USAGE};
-use crate::file::{self, Diagnostics, Loaded};
+use crate::file::{self, Clients, Diagnostics, Loaded};
 use crate::planted_bugs::PLANTED_BUGS;
 use crate::run::MUSEUM;
 use broker_types::planted::{BUILT_IN, Bug};
@@ -13,6 +13,10 @@ use std::process::ExitCode;
 /// # Errors
 /// The exit code, after the error was printed.
 pub(super) fn load_scenario(named: &str, color: bool) -> Result<Loaded, ExitCode> {
+    load_scenario_for(Clients::Own, named, color)
+}
+
+pub(super) fn load_scenario_for(clients: Clients, named: &str, color: bool) -> Result<Loaded, ExitCode> {
     let path = Path::new(named);
     let is_file = path.extension().is_some() || path.components().count() > 1 || path.is_file();
     if !is_file {
@@ -24,7 +28,7 @@ pub(super) fn load_scenario(named: &str, color: bool) -> Result<Loaded, ExitCode
         eprintln!("       `trial scenario list` lists the catalog; for a file, write the extension: `{named}.toml`");
         return Err(ExitCode::from(NOTHING_SELECTED));
     }
-    match file::check(path) {
+    match file::check_for(clients, path) {
         Ok(loaded) => {
             warn(&loaded);
             Ok(loaded)

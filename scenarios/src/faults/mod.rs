@@ -4,6 +4,7 @@ mod clients;
 mod conditions;
 mod features;
 mod operations;
+mod outside;
 mod rot;
 mod targets;
 mod triggers;
@@ -60,6 +61,8 @@ struct Record {
     parts: Vec<FaultId>,
     /// Index of a fault of a single request.
     request: Option<usize>,
+    /// Index of a fault of outside clients.
+    outside: Option<usize>,
     /// Effects that are counted here.
     own: BTreeMap<String, u64>,
 }
@@ -142,8 +145,8 @@ impl<'a> Faults<'a> {
             cluster,
             scene,
             admin,
-            fired: vec![false; schedule.steps.len()],
-            steps: schedule.steps,
+            fired: Vec::new(),
+            steps: Vec::new(),
             due: BTreeMap::new(),
             planned: 0,
             waiting: Vec::new(),
@@ -158,17 +161,20 @@ impl<'a> Faults<'a> {
             clients,
             chance: cluster.world.entropy("faults"),
         };
-        for index in 0..faults.steps.len() {
-            match &faults.steps[index].trigger {
-                Trigger::At(at) => {
-                    let at = zero + at.0;
-                    faults.plan(at, Due::Fire(index));
-                }
-                Trigger::When(_) => faults.waiting.push(index),
-                Trigger::On(on) => faults.listening.push((index, on.clone())),
-            }
-        }
+        schedule.steps.into_iter().for_each(|step| faults.add(step, zero));
         faults
+    }
+
+    /// Adds a step. Its time counts from `zero`.
+    pub(crate) fn add(&mut self, step: ScheduledStep, zero: SimTime) {
+        let index = self.steps.len();
+        match &step.trigger {
+            Trigger::At(at) => self.plan(zero + at.0, Due::Fire(index)),
+            Trigger::When(_) => self.waiting.push(index),
+            Trigger::On(on) => self.listening.push((index, on.clone())),
+        }
+        self.steps.push(step);
+        self.fired.push(false);
     }
 
     fn plan(&mut self, at: SimTime, what: Due) {
@@ -222,6 +228,7 @@ impl<'a> Faults<'a> {
     fn end(&mut self, record: usize) {
         let now = self.cluster.world.now();
         self.repair(record);
+        self.end_interference(record);
         for part in self.records[record].parts.clone() {
             self.cluster.world.remove(part);
         }
@@ -312,6 +319,7 @@ impl<'a> Faults<'a> {
             step: step.step,
             parts: Vec::new(),
             request: None,
+            outside: None,
             own: BTreeMap::new(),
         });
         self.records.len() - 1
@@ -355,6 +363,9 @@ impl<'a> Faults<'a> {
             Origin::Nemesis { .. } => None,
         };
         let step = Fired { word: action.word(), required, lasts: action.lasts().map(|lasts| lasts.0), step };
+        if self.interfere(&step, &action) {
+            return;
+        }
         match action {
             Action::Crash(fault) => self.stop(&step, &fault.node, Stop::Crash),
             Action::PowerLoss(fault) => self.stop(&step, &fault.node, Stop::PowerLoss),
@@ -621,6 +632,10 @@ impl<'a> Faults<'a> {
                 {
                     effects.insert(fault.effect().to_owned(), 1);
                     to = Some(hit_at + fault.delay.unwrap_or_default());
+                }
+                if let Some(fault) = record.outside.map(|index| self.cluster.shared.desk(|desk| desk.faults[index])) {
+                    effects.insert(fault.effect().to_owned(), fault.hits);
+                    to = fault.ended;
                 }
                 FaultLine {
                     kind: record.word.to_owned(),

@@ -50,7 +50,7 @@ impl Faults<'_> {
             self.cluster.world.resume(host);
         }
         for event in happened {
-            if let Happened { kind: APPENDED, node: Some(node), partition: Some(partition) } = event {
+            if let Happened { kind: APPENDED, node: Some(node), partition: Some(partition), .. } = event {
                 self.rot_appended(node, partition);
             }
             self.event_node = event.node;
@@ -65,6 +65,7 @@ impl Faults<'_> {
         let shared = &self.cluster.shared;
         let name = || event.partition.map(|id| shared.judge(|judge| judge.context().partition_name(id)))?;
         on.event == event.kind
+            && (on.api.is_any() || event.api == Some(on.api.key))
             && on.partition.as_ref().is_none_or(|partition| name() == Some(partition.0.to_string()))
             && on
                 .node

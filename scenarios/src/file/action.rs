@@ -8,6 +8,7 @@ use super::body::Body;
 use super::cluster::Topic;
 use super::event::Event;
 use super::nemesis_rule::*;
+use super::outside::{CommandDown, CommandPause, HoldRequests, RefuseRequests, SkipTime};
 use super::predicate::Predicate;
 use super::quantity::{DurationRange, SimDuration};
 use super::target::{Target, Targets};
@@ -187,6 +188,12 @@ actions! {
     "restart-producer" RestartProducer(ProducerOnly) [Repeat<DrawnProducer>] Nothing "the process of one producer of the topic ends and starts again at once";
     "pause-producer" PauseProducer(ProducerPause) [Repeat<DrawnProducerPause>] Nothing "one producer of the topic stands still";
     "crash-producer" CrashProducer(ProducerCrash) [Repeat<DrawnProducerCrash>] Nothing "the process of one producer of the topic ends at once, without ending its transaction";
+    "hold-requests" HoldRequests(HoldRequests) [] Nothing "only in `trial serve`: requests of outside clients wait, and are lost if their connection closes";
+    "refuse-requests" RefuseRequests(RefuseRequests) [] Nothing "only in `trial serve`: the next requests of outside clients get an error, and reach no broker";
+    "kill-command" KillCommand(CommandDown) [] Nothing "only in `trial serve`: the command and its children get SIGKILL";
+    "restart-command" RestartCommand(CommandDown) [] Nothing "only in `trial serve`: the command gets SIGTERM, and starts again";
+    "pause-command" PauseCommand(CommandPause) [] Nothing "only in `trial serve`: the command stands still, as in a long garbage collection";
+    "skip-time" SkipTime(SkipTime) [] Nothing "only in `trial serve`: time passes at full speed in the cluster, which receives nothing from outside clients";
     "heal" Heal(NoArguments) [] Nothing "every fault ends now";
     "check" Check(NoArguments) [] Nothing "every check of the cluster's state runs now";
 }

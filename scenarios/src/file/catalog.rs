@@ -1,9 +1,10 @@
 //! The scenarios that come with the program, and loading scenarios for the command line.
 
+use super::clients::Clients;
 use super::diagnostics::{Diagnostic, DiagnosticKind, Diagnostics};
-use super::read::{MAX_FILE_BYTES, parse, parse_bytes};
+use super::read::{MAX_FILE_BYTES, parse, parse_bytes_for};
 use super::scenario::Scenario;
-use super::supported::check_supported;
+use super::supported::check_supported_for;
 use super::words;
 use serde::Serialize;
 use std::io::Read;
@@ -308,6 +309,10 @@ fn name_of(path: &'static str) -> &'static str {
 ///
 /// Every error in the file. A file that cannot be read is one error without a position.
 pub fn check(path: &Path) -> Result<Loaded, Diagnostics> {
+    check_for(Clients::Own, path)
+}
+
+pub(crate) fn check_for(clients: Clients, path: &Path) -> Result<Loaded, Diagnostics> {
     let file = path.display().to_string();
     let unreadable = |why: std::io::Error| {
         Diagnostics::new(
@@ -320,9 +325,9 @@ pub fn check(path: &Path) -> Result<Loaded, Diagnostics> {
     // Stops one byte after the limit, because some devices never end.
     let limit = u64::try_from(MAX_FILE_BYTES).unwrap_or(u64::MAX) + 1;
     open(path).map_err(&unreadable)?.take(limit).read_to_end(&mut bytes).map_err(&unreadable)?;
-    let scenario = parse_bytes(&file, &bytes)?;
+    let scenario = parse_bytes_for(clients, &file, &bytes)?;
     let text = String::from_utf8_lossy(&bytes).into_owned();
-    check_supported(&file, &text, &scenario)?;
+    check_supported_for(clients, &file, &text, &scenario)?;
     Ok(Loaded { scenario, file, text })
 }
 

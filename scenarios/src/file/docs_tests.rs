@@ -49,7 +49,7 @@ fn tables() -> Vec<String> {
         predicates.map(|(word, meaning)| vec![quoted(&word), meaning.to_string(), needs(WordKind::Predicate, &word)]);
     let marks = Mark::ALL.iter().map(|mark| vec![quoted(mark.name()), mark.meaning().to_string(), String::new()]);
     let planned = not_built(WordKind::Mark).map(|(mark, needs)| vec![quoted(mark), String::new(), needs.to_string()]);
-    let facts = EventKind::all().filter(|kind| matches!(kind, EventKind::Observation(_)));
+    let facts = EventKind::all().filter(|kind| !matches!(kind, EventKind::Mark(_)));
     let facts: Vec<String> = facts.map(|kind| quoted(&kind.to_string())).collect();
     vec![
         table(&["events besides the marks"], [vec![facts.join(", ")]]),

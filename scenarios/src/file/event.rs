@@ -1,5 +1,6 @@
 //! Events that a step can fire on: `on = { event = "transaction-marker", nth = 3 }`.
 
+use super::api::Api;
 use super::body::Body;
 use super::partition_name::PartitionName;
 use super::target::Target;
@@ -23,6 +24,10 @@ pub struct Event {
     /// Only events of this partition count.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub partition: Option<PartitionName>,
+    /// With `request` or `response`: only those of this API count.
+    #[serde(skip_serializing_if = "Api::is_any")]
+    #[schemars(default = "Api::any")]
+    pub api: Api,
     /// 1 is the first one.
     #[schemars(default = "super::arguments::one", range(min = 1, max = 1_000_000))]
     pub nth: u32,
@@ -40,8 +45,15 @@ impl Event {
             Some(node)
         });
         let partition = body.fields.get("partition").and_then(|_| body.partition());
-        let nth = body.nth();
-        Some(Event { event: event?, node, partition, nth: nth? })
+        let (api, nth) = (body.api(), body.nth());
+        let (unused, help) = match event? {
+            EventKind::Request | EventKind::Response => ("partition", "a request can have several partitions"),
+            _ => ("api", "only `request` and `response` have an API"),
+        };
+        if let Some(value) = body.fields.get(unused) {
+            value.contradicts(format!("`{unused}` cannot be combined with this event"), help);
+        }
+        Some(Event { event: event?, node, partition, api: api?, nth: nth? })
     }
 }
 
@@ -52,16 +64,25 @@ pub enum EventKind {
     Mark(Mark),
     /// One of [`Observation::NAMES`].
     Observation(&'static str),
+    /// A request of an outside client is about to go to its broker.
+    Request,
+    /// A response is about to reach an outside client.
+    Response,
 }
 
 impl EventKind {
-    /// All marks, then all observations that do not have the name of a mark.
+    /// All marks, then all observations that do not have the name of a mark, then the events of outside clients.
     pub fn all() -> impl Iterator<Item = EventKind> {
         let observations = Observation::NAMES.iter().copied().map(EventKind::Observation).filter(|kind| {
             let word = kind.to_string();
             word != "mark" && Mark::ALL.iter().all(|mark| mark.name() != word)
         });
-        Mark::ALL.iter().copied().map(EventKind::Mark).chain(observations)
+        Mark::ALL
+            .iter()
+            .copied()
+            .map(EventKind::Mark)
+            .chain(observations)
+            .chain([EventKind::Request, EventKind::Response])
     }
 
     fn words() -> Vec<String> {
@@ -73,6 +94,8 @@ impl fmt::Display for EventKind {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             EventKind::Mark(mark) => mark.fmt(f),
+            EventKind::Request => f.write_str("request"),
+            EventKind::Response => f.write_str("response"),
             EventKind::Observation(name) => name.char_indices().try_for_each(|(at, letter)| {
                 let hyphen = if at > 0 && letter.is_ascii_uppercase() { "-" } else { "" };
                 write!(f, "{hyphen}{}", letter.to_ascii_lowercase())
@@ -105,6 +128,6 @@ impl JsonSchema for EventKind {
     }
 
     fn json_schema(_: &mut SchemaGenerator) -> Schema {
-        json_schema!({ "description": "A mark, or a fact that a node reports.", "enum": EventKind::words() })
+        json_schema!({ "description": "A mark, a fact that a node reports, or a message of an outside client.", "enum": EventKind::words() })
     }
 }

@@ -8,10 +8,10 @@
 //! | file | contents |
 //! |---|---|
 //! | action.rs | the table of all faults and operations |
-//! | arguments.rs nemesis_rule.rs | their arguments in a `[[step]]` and in a `[[nemesis]]` |
+//! | arguments.rs outside.rs nemesis_rule.rs | their arguments in a `[[step]]` and in a `[[nemesis]]` |
 //! | scenario.rs cluster.rs run.rs workload.rs config_value.rs | the other types |
 //! | quantity.rs units.rs target.rs partition_name.rs predicate.rs marks.rs event.rs api.rs | values that are written as strings |
-//! | read.rs read_action.rs body.rs read_workload.rs read_values.rs table.rs references.rs words.rs | reading |
+//! | read.rs read_action.rs body.rs read_workload.rs read_values.rs table.rs references.rs clients.rs words.rs | reading |
 //! | kafka_configs.rs | Kafka's configuration keys and their values |
 //! | overrides.rs | settings from the command line |
 //! | write.rs document.rs schema.rs | writing; changing any field; the JSON schema |
@@ -23,6 +23,7 @@ mod api;
 mod arguments;
 mod body;
 mod catalog;
+mod clients;
 mod cluster;
 mod config_value;
 mod diagnostics;
@@ -33,6 +34,7 @@ mod marks;
 mod nemesis_rule;
 mod not_built;
 mod operations;
+mod outside;
 mod overrides;
 mod partition_name;
 mod predicate;
@@ -55,7 +57,9 @@ mod write;
 pub use action::{ACTIONS, Action, ActionInfo, Cost, NemesisRule, Pool, Step, Trigger};
 pub use api::Api;
 pub use arguments::*;
+pub(crate) use catalog::check_for;
 pub use catalog::{CatalogEntry, Loaded, check, find, list_catalog, nearest_name, new_template};
+pub(crate) use clients::Clients;
 pub use cluster::{Cluster, Config, Topic};
 pub use config_value::ConfigValue;
 pub use diagnostics::{Diagnostic, DiagnosticKind, Diagnostics};
@@ -66,18 +70,21 @@ pub use kafka_configs::{ConfigKey, ConfigScope, config_keys};
 pub use marks::NamedMark;
 pub use nemesis_rule::*;
 pub use not_built::{NOT_BUILT, WordKind};
+pub use outside::{CommandDown, CommandPause, HoldRequests, RefuseRequests, SkipTime};
+pub(crate) use outside::{LONGEST_SKIP, OUTSIDE_ACTIONS};
 pub(crate) use overrides::Overrides;
 pub use partition_name::PartitionName;
 pub use predicate::{Comparison, PartitionGauge, Predicate, Subject};
 pub use quantity::{
     ByteRange, ByteRate, Bytes, DurationRange, Proportion, Rate, SignedDuration, SignedRange, SimDuration,
 };
+pub(crate) use read::parse_for;
 pub use read::{MAX_FILE_BYTES, parse, parse_bytes, parse_seed};
 pub use run::{Budget, Heal, Run};
 pub use scenario::*;
 pub use schema::schema;
 pub use supported::check_supported;
-pub(crate) use supported::config_warnings;
+pub(crate) use supported::{check_supported_for, config_warnings};
 pub use target::{FIRST_CONTROLLER_ID, TARGETS, Target, Targets, broker_id};
 pub use workload::*;
 

@@ -1,5 +1,6 @@
 //! Reads a scenario file.
 
+use super::clients::Clients;
 use super::cluster::{Cluster, Config, Topic};
 use super::diagnostics::{Diagnostic, DiagnosticKind, Diagnostics};
 use super::kafka_configs::ConfigScope;
@@ -27,13 +28,17 @@ pub const MAX_FILE_BYTES: usize = 1 << 20;
 ///
 /// Every error in the file.
 pub fn parse(file: &str, text: &str) -> Result<Scenario, Diagnostics> {
+    parse_for(Clients::Own, file, text)
+}
+
+pub(crate) fn parse_for(clients: Clients, file: &str, text: &str) -> Result<Scenario, Diagnostics> {
     if text.len() > MAX_FILE_BYTES {
         let message = format!("the file is too long: {} bytes, at most {MAX_FILE_BYTES} are allowed", text.len());
         return Err(Diagnostics::new(file, "", vec![Diagnostic::new(DiagnosticKind::Syntax, None, message)]));
     }
     let (document, syntax) = DeTable::parse_recoverable(text);
     let errors = Errors::default();
-    let scenario = read_scenario(Fields::of_document(&document, &errors));
+    let scenario = read_scenario(Fields::of_document(&document, &errors), clients);
     let mut errors = errors.into_vec();
     if !syntax.is_empty() {
         // A broken line may contain the key or the name that seems to be missing. So only errors in the remaining lines are
@@ -58,8 +63,12 @@ pub fn parse(file: &str, text: &str) -> Result<Scenario, Diagnostics> {
 ///
 /// As [`parse`]; also if the bytes are not UTF-8.
 pub fn parse_bytes(file: &str, bytes: &[u8]) -> Result<Scenario, Diagnostics> {
+    parse_bytes_for(Clients::Own, file, bytes)
+}
+
+pub(super) fn parse_bytes_for(clients: Clients, file: &str, bytes: &[u8]) -> Result<Scenario, Diagnostics> {
     match std::str::from_utf8(bytes) {
-        Ok(text) => parse(file, text),
+        Ok(text) => parse_for(clients, file, text),
         Err(error) => {
             let line = bytes[..error.valid_up_to()].iter().filter(|byte| **byte == b'\n').count() + 1;
             let message = format!("invalid UTF-8 at byte {} (line {line})", error.valid_up_to());
@@ -90,8 +99,8 @@ fn line_of(text: &str, span: Range<usize>) -> Range<usize> {
     start..end
 }
 
-fn read_scenario(mut fields: Fields<'_>) -> Scenario {
-    let references = References::default();
+fn read_scenario(mut fields: Fields<'_>, clients: Clients) -> Scenario {
+    let references = References::of(clients);
     let name = fields.need("name", "give it a name: `name = \"leader-crash\"`").and_then(|value| read_name(&value));
     let question = fields.or("question", String::new(), |value| value.text().map(str::to_string));
     let answer = fields.or("answer", default_answer(&question), |value| value.text().map(str::to_string));

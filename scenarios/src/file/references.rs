@@ -2,6 +2,7 @@
 //!
 //! The reader notes each name, and looks them up after it has read the whole file. So the order of sections does not matter.
 
+use super::clients::Clients;
 use super::cluster::{Cluster, Topic};
 use super::diagnostics::{Diagnostic, DiagnosticKind};
 use super::table::Value;
@@ -38,6 +39,7 @@ pub(super) enum Reference {
 /// The names that the file uses, and those that it defines.
 #[derive(Default)]
 pub(super) struct References<'a> {
+    pub(super) clients: Clients,
     noted: RefCell<Vec<(Value<'a>, Reference)>>,
     /// Includes topics that steps create.
     pub(super) topics: RefCell<Vec<Topic>>,
@@ -58,6 +60,10 @@ fn writes(workload: &Workload, topic: &String) -> bool {
 }
 
 impl<'a> References<'a> {
+    pub(super) fn of(clients: Clients) -> Self {
+        References { clients, ..References::default() }
+    }
+
     pub(super) fn note(&self, value: &Value<'a>, reference: Reference) {
         self.noted.borrow_mut().push((value.clone(), reference));
     }
@@ -75,7 +81,7 @@ impl<'a> References<'a> {
                 }
                 Reference::Group(group) => self.check_group(value, group),
                 Reference::Written(topic) => {
-                    if !workloads.iter().any(|workload| writes(workload, topic)) {
+                    if self.clients == Clients::Own && !workloads.iter().any(|workload| writes(workload, topic)) {
                         let message = format!("no workload writes to topic `{}`", words::shortened(topic));
                         value.contradicts(message, "name the topic of a producer");
                     }
@@ -92,6 +98,9 @@ impl<'a> References<'a> {
         }
         if let Some((_, partitions)) = internal_topics(cluster).into_iter().find(|(internal, _)| *internal == name) {
             return Some((u32::MAX, partitions));
+        }
+        if self.clients == Clients::Outside {
+            return None;
         }
         let mut names: Vec<&str> = topics.iter().map(|topic| topic.name.as_str()).collect();
         names.dedup();
@@ -124,7 +133,7 @@ impl<'a> References<'a> {
 
     fn check_group(&self, value: &Value<'a>, group: &str) {
         let groups = self.groups.borrow();
-        if groups.iter().any(|known| known == group) {
+        if self.clients != Clients::Own || groups.iter().any(|known| known == group) {
             return;
         }
         let help = if groups.is_empty() {

@@ -1,9 +1,13 @@
 //! Finds the parts of a scenario that this version cannot run yet.
 
+use super::action::Trigger;
+use super::clients::Clients;
 use super::cluster::Config;
 use super::diagnostics::{Diagnostic, DiagnosticKind, Diagnostics};
+use super::event::EventKind;
 use super::kafka_configs::{ConfigScope, check_value};
 use super::not_built::{WordKind, missing_for, not_built_yet};
+use super::outside::OUTSIDE_ACTIONS;
 use super::scenario::Scenario;
 use super::target::Target;
 use std::ops::Range;
@@ -21,7 +25,19 @@ enum At<'a> {
 ///
 /// Every word that is not built yet, with its position.
 pub fn check_supported(file: &str, text: &str, scenario: &Scenario) -> Result<(), Diagnostics> {
-    let found = find_unsupported(scenario);
+    check_supported_for(Clients::Own, file, text, scenario)
+}
+
+pub(crate) fn check_supported_for(
+    clients: Clients,
+    file: &str,
+    text: &str,
+    scenario: &Scenario,
+) -> Result<(), Diagnostics> {
+    let mut found = find_unsupported(scenario);
+    if clients == Clients::Own {
+        found.extend(needs_outside_clients(scenario));
+    }
     if found.is_empty() {
         return Ok(());
     }
@@ -37,6 +53,20 @@ pub fn check_supported(file: &str, text: &str, scenario: &Scenario) -> Result<()
 pub(crate) fn config_warnings(scenario: &Scenario) -> Vec<String> {
     let properties = scenario.cluster.config.iter().map(|(key, value)| (key.clone(), value.to_string())).collect();
     broker_server::Config::warnings(&properties)
+}
+
+fn needs_outside_clients(scenario: &Scenario) -> impl Iterator<Item = (Vec<At<'_>>, Diagnostic)> {
+    scenario.steps.iter().enumerate().filter_map(|(index, step)| {
+        let (key, word) = match &step.trigger {
+            _ if OUTSIDE_ACTIONS.contains(&step.action.word()) => (step.action.word(), step.action.word().to_owned()),
+            Trigger::On(on) if matches!(on.event, EventKind::Request | EventKind::Response) => {
+                ("on", on.event.to_string())
+            }
+            _ => return None,
+        };
+        let error = Diagnostic::new(DiagnosticKind::Unsupported, None, format!("`{word}` needs outside clients"));
+        Some((vec![At::Key("step"), At::Item(index), At::Key(key)], error.help("run this file with `trial serve`")))
+    })
 }
 
 fn find_unsupported(scenario: &Scenario) -> Vec<(Vec<At<'_>>, Diagnostic)> {

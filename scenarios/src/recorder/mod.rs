@@ -5,6 +5,7 @@ mod names;
 mod polls;
 mod recreated;
 mod value;
+pub(crate) mod wire;
 
 pub use value::{digest, value_bytes, value_id};
 pub(crate) use value::{record_id, tombstone_header};
@@ -27,6 +28,8 @@ pub struct Recorder {
     inner: Arc<Mutex<Inner>>,
     /// The client that new sessions belong to; `None` for the runner.
     client: Option<Arc<str>>,
+    /// The history that is built from requests and responses, if the run is judged by that one.
+    wire: Option<Arc<Mutex<wire::Wire>>>,
 }
 
 #[derive(Default)]
@@ -73,6 +76,16 @@ pub enum Meaning {
 impl Recorder {
     fn with<T>(&self, act: impl FnOnce(&mut Inner) -> T) -> T {
         act(&mut self.inner.lock().expect("one thread per world"))
+    }
+
+    /// A recorder that also builds a history from requests and responses.
+    pub(crate) fn with_wire() -> Self {
+        Recorder { wire: Some(Arc::default()), ..Recorder::default() }
+    }
+
+    /// Returns `None` if it builds no such history.
+    pub(crate) fn wire<T>(&self, act: impl FnOnce(&mut wire::Wire) -> T) -> Option<T> {
+        Some(act(&mut self.wire.as_ref()?.lock().expect("one thread per world")))
     }
 
     /// Starts a session: the operations of one client, one after the other.

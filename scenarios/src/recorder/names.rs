@@ -8,7 +8,7 @@ use std::collections::{BTreeMap, BTreeSet};
 impl Recorder {
     /// A recorder for the same history, whose new sessions belong to this client.
     pub(crate) fn of_client(&self, name: &str) -> Recorder {
-        Recorder { inner: self.inner.clone(), client: Some(name.into()) }
+        Recorder { client: Some(name.into()), ..self.clone() }
     }
 
     /// The name of this client's host.

@@ -9,10 +9,11 @@ use crate::cluster::capture::address;
 use crate::cluster::{Cluster, bootstrap};
 use crate::faults::{Faults, new_topic};
 use crate::file::{self, Scenario, Workload};
+use crate::outside::Outside;
 use crate::recorder::{START, moment};
 use crate::workload::{self, Scene};
 use broker_client::{ProducerConfig, TransactionalConfig, TransactionalProducer};
-use broker_env::{SharedEnv, watch};
+use broker_env::{SharedEnv, Task, watch};
 use broker_types::observation::{CoordinatorKind, FeatureChanged};
 use broker_types::{ErrorCode, GroupId, TopicId, TopicIdPartition};
 use checker::{PartitionRules, TopicAsk};
@@ -34,6 +35,7 @@ pub(super) struct Setup {
     /// The runner's own client host. No fault affects it.
     pub(super) admin: SharedEnv,
     pub(super) status: Arc<Status>,
+    pub(super) outside: Option<Arc<Outside>>,
     notes: Arc<Mutex<Notes>>,
 }
 
@@ -42,11 +44,14 @@ impl Setup {
         self.notes.lock().expect("a world has one thread")
     }
 
-    /// The scenario's topics that exist, each once.
-    pub(super) fn topics(&self) -> Vec<&file::Topic> {
+    /// The scenario's topics that exist, each once. With outside clients, their topics too.
+    pub(super) fn topics(&self) -> Vec<file::Topic> {
+        if self.outside.is_some() {
+            return self.scene.shared.view(|view| view.topics());
+        }
         let mut seen = std::collections::BTreeSet::new();
         let exists = |name: &str| self.scene.shared.view(|view| view.topic_id(name).is_some());
-        self.scenario.all_topics().filter(|topic| exists(&topic.name) && seen.insert(&topic.name)).collect()
+        self.scenario.all_topics().filter(|topic| exists(&topic.name) && seen.insert(&topic.name)).cloned().collect()
     }
 
     pub(super) fn note_faults(&self, faults: &Faults<'_>) {
@@ -87,7 +92,11 @@ pub(super) fn world_config(scenario: &Scenario) -> sim::Config {
 
 /// Starts the cluster's nodes and adds the hosts of the clients, which start later.
 pub(super) fn start_nodes(world: World, scenario: Scenario, options: &Options, notes: Arc<Mutex<Notes>>) -> Setup {
-    let Notes { shared, recorder, .. } = notes.lock().expect("a world has one thread").clone();
+    let Notes { shared, recorder, outside, .. } = notes.lock().expect("a world has one thread").clone();
+    if let Some(outside) = &outside {
+        shared
+            .desk(|desk| desk.ports = scenario.cluster.broker_ids().zip(outside.plan.ports.iter().copied()).collect());
+    }
     if scenario.network.loss.ppm > 0 || scenario.network.bandwidth.is_some() {
         let (shared, scenario) = (shared.clone(), scenario.clone());
         world.on_longest_delay(move |delay| {
@@ -105,7 +114,8 @@ pub(super) fn start_nodes(world: World, scenario: Scenario, options: &Options, n
     };
     let captured = options.capture.as_deref().map(|file| (file, cluster.requests.capture(&world, file)));
     cluster.start_all();
-    let clients = workload::add_hosts(&world, &scenario, &options.workloads, &scene);
+    let mut clients = workload::add_hosts(&world, &scenario, &options.workloads, &scene);
+    clients.extend(outside.clone().map(|outside| add_outside_host(&world, &scene, outside)));
     let admin = world.add_node("admin", Arc::new(|_, _| Box::pin(std::future::pending())));
     if let Some((file, captured)) = captured
         && let Err(error) = captured.and_then(|()| name_hosts(&cluster, file, clients.iter().chain([&admin])))
@@ -114,7 +124,24 @@ pub(super) fn start_nodes(world: World, scenario: Scenario, options: &Options, n
     }
     world.start(admin);
     let admin = world.env(admin).expect("just started");
-    Setup { scenario, cluster, scene, clients, stop, admin, status: options.status.clone(), notes }
+    Setup { scenario, cluster, scene, clients, stop, admin, status: options.status.clone(), outside, notes }
+}
+
+/// Adds the host of all outside clients, without starting it.
+fn add_outside_host(world: &World, scene: &Scene, outside: Arc<Outside>) -> HostId {
+    let host = world.add_node("application", Arc::new(|_, _| Box::pin(async {})));
+    let (own, scene) = (world.clone(), scene.clone());
+    let boot = move |env, _| -> Task {
+        let (bridge, scene) =
+            (crate::outside::run(own.clone(), (host, env), scene.clone(), outside.clone()), scene.clone());
+        Box::pin(async move {
+            bridge.await;
+            scene.shared.client_done();
+            std::future::pending::<()>().await;
+        })
+    };
+    world.set_boot(host, Arc::new(boot));
+    host
 }
 
 /// Writes the names of all hosts beside a capture of the network.

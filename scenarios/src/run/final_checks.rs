@@ -43,7 +43,7 @@ pub(super) async fn collect(setup: &Setup, recovery: Recovery<'_>) -> Evidence {
         };
         let mut complete = read(Isolation::ReadUncommitted).await;
         // Other readers see aborted records, too.
-        if has_transactions(scenario, topic) {
+        if has_transactions(setup, &topic) {
             let committed = read(Isolation::ReadCommitted).await;
             complete.retain(|partition| committed.contains(partition));
         }
@@ -97,7 +97,8 @@ async fn send_canaries(setup: &Setup, is_wanted: impl Fn(&TopicPartition) -> boo
         let name = TopicName::from(topic.name.as_str());
         let Some(topic_id) = scene.shared.view(|view| view.topic_id(&topic.name)) else { continue };
         // A compacted topic refuses records without keys.
-        let key = partition_rules::may_be_compacted(&setup.scenario, &topic.name).then(|| Bytes::from("canary"));
+        let needs_key = setup.outside.is_some() || partition_rules::may_be_compacted(&setup.scenario, &topic.name);
+        let key = needs_key.then(|| Bytes::from("canary"));
         // A step may have added some.
         let partitions = scene.shared.view(|view| view.partition_count(&topic.name));
         for partition in 0..i32::try_from(partitions).unwrap_or(0) {

@@ -22,8 +22,7 @@ pub(super) fn judge(
     mut evidence: Evidence,
     panics: &[NodePanic],
 ) {
-    let history = evidence.recorder.take();
-    evidence.context.sessions = evidence.recorder.names(&history);
+    let (history, remarks) = history(&mut evidence, moment(sim::SimTime::from_millis(report.simulated_ms + 1)));
     if let Some(file) = &options.history {
         let folder = file.parent().map_or(Ok(()), std::fs::create_dir_all);
         let write = |()| checker::write_recording_to(&evidence.context, &history, &mut std::fs::File::create(file)?);
@@ -34,6 +33,11 @@ pub(super) fn judge(
     let mut checks = evidence.checks;
     checks.extend(checker::judge(&history, &evidence.context));
     checks.push(no_panic(panics));
+    let cluster_failed = checks.iter().any(|check| check.outcome == CheckOutcome::Violation);
+    let judged = evidence.outside.as_ref().map(|outside| outside.judge(&history, &evidence.context, cluster_failed));
+    let (of_application, gaps, lines) =
+        judged.map(|judged| (judged.checks, judged.gaps, judged.lines)).unwrap_or_default();
+    checks.extend(of_application);
     checks.sort_by(|a, b| a.id.cmp(&b.id));
     let (acked, read) = evidence.recorder.counts();
     report.marks =
@@ -52,12 +56,16 @@ pub(super) fn judge(
         faults_without_effect: evidence.without_effect,
     };
     (report.verdict, report.reasons) = checker::verdict(&checks, &progress);
+    if report.verdict != Verdict::Violation && !gaps.is_empty() {
+        report.verdict = Verdict::Inconclusive;
+        report.reasons.splice(..0, gaps);
+    }
     report.violations = checks.iter().flat_map(|check| check.violations.clone()).collect();
     report.checks = checks
         .iter()
         .map(|check| CheckLine { turned_off: turned_off(check, scenario, &evidence.context), ..check.into() })
         .collect();
-    if report.verdict == Verdict::Violation {
+    if cluster_failed {
         let is_intended = scenario.tags.iter().any(|tag| tag == "fails-on-purpose");
         report.known = planted_bugs::known(options.bug, is_intended, &report.violations);
     }
@@ -79,10 +87,25 @@ pub(super) fn judge(
         nodes: evidence.context.nodes.clone(),
         context: evidence.context,
         topics: view.names,
+        application: [lines, remarks].concat(),
     };
     if let Some(limit) = reports::known_limit(report).filter(|_| options.bug.is_none()) {
         report.known = format!("The hanging transaction is known. {limit}");
     }
+}
+
+/// Takes the history that is judged, and names its sessions. Also returns what that history lacks.
+fn history(evidence: &mut Evidence, end: SimTime) -> (History, Vec<String>) {
+    let Some(wire) = evidence.recorder.wire(std::mem::take) else {
+        let history = evidence.recorder.take();
+        evidence.context.sessions = evidence.recorder.names(&history);
+        return (history, Vec::new());
+    };
+    let finished =
+        evidence.shared.view(|view| wire.finish(&view.names, |id| view.topic_id(&view.names[&id]) == Some(id), end));
+    (evidence.context.sessions, evidence.context.is_from_wire) = (finished.sessions, true);
+    let remark = |name| format!("What clients saw of {name} is not judged, because several topics had that name.");
+    (finished.history, finished.ambiguous.into_iter().map(remark).collect())
 }
 
 /// Why a check could not fail in this run; `None` if it was on.
@@ -97,6 +120,7 @@ fn turned_off(check: &CheckResult, scenario: &Scenario, context: &Context) -> Op
     let needs_patience = times_a_coordinator || matches!(check.id.as_str(), "commit-progress" | "answer-in-time");
     let why = match check.id.as_str() {
         _ if check.outcome != CheckOutcome::Vacuous => return None,
+        id if context.is_from_wire && checker::NOT_ON_THE_WIRE.contains(&id) => "requests and responses do not show it",
         _ if needs_patience && context.patience.is_none() => "this network can delay messages for too long",
         _ if times_a_coordinator && context.coordinator_timers.is_none() => {
             "the timeouts of the coordinators are unknown"

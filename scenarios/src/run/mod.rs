@@ -1,7 +1,7 @@
 //! One scenario, one seed, one verdict.
 //!
 //! A run is a sequence of phases, each a function from the result of the phase before it: [`boot`] starts the nodes and
-//! creates the topics; [`traffic`] lets clients work while faults happen; [`heal`] ends the faults and waits until all
+//! creates the topics; [`traffic`] lets clients work while faults happen, or [`served`] with outside clients; [`heal`] ends the faults and waits until all
 //! replicas are in sync; [`final_checks`] reads and compares everything once more. These phases run in a simulated world.
 //! [`outcome`] judges the evidence that they return.
 
@@ -19,6 +19,7 @@ mod readable;
 mod refusals;
 mod replicas;
 mod rules;
+mod served;
 #[cfg(test)]
 mod tests;
 
@@ -32,6 +33,8 @@ pub(crate) use refusals::refused_workloads;
 
 use crate::file::Scenario;
 use crate::nemesis::{Origin, Schedule, resolve};
+use crate::outside::Outside;
+use crate::recorder::Recorder;
 use crate::time_limits;
 use boot::Setup;
 use evidence::Evidence;
@@ -48,19 +51,36 @@ pub fn run(scenario: &Scenario, seed: u64, options: &Options) -> RunReport {
 /// Runs a scenario and also returns the checkpoints of its trace. The last one is the end of the run.
 #[must_use]
 pub fn run_traced(scenario: &Scenario, seed: u64, options: &Options) -> (RunReport, Vec<Checkpoint>) {
+    run_with(scenario, seed, options, None)
+}
+
+/// The same with outside clients, if there are any.
+pub(crate) fn run_with(
+    scenario: &Scenario,
+    seed: u64,
+    options: &Options,
+    outside: Option<Arc<Outside>>,
+) -> (RunReport, Vec<Checkpoint>) {
     let mut scenario = scenario.clone();
-    if let Some(until) = options.until {
+    if let Some(until) = options.until.filter(|_| outside.is_none()) {
         scenario.run.duration.0 = scenario.run.duration.0.min(until);
     }
     let schedule = schedule(&scenario, seed);
     let (run_scenario, run_options) = (scenario.clone(), options.clone());
-    let notes = Notes::new(rules::context(&scenario, &schedule));
+    let mut notes = Notes::new(rules::context(&scenario, &schedule));
+    if options.from_wire || outside.is_some() {
+        notes.recorder = Recorder::with_wire();
+    }
+    notes.outside.clone_from(&outside);
     if options.without_observations {
         notes.shared.keep_no_observations();
     }
     let notes = Arc::new(Mutex::new(notes));
     let run_notes = notes.clone();
     let mut config = boot::world_config(&scenario);
+    if let Some(outside) = &outside {
+        served::adapt(&mut config, &outside.plan);
+    }
     if options.events.is_none() {
         config.trace_bytes = 0;
     }
@@ -74,6 +94,8 @@ pub fn run_traced(scenario: &Scenario, seed: u64, options: &Options) -> (RunRepo
         let _logger = run_options.log.as_ref().and_then(|(filter, dir)| crate::logs::start(filter, dir, &world));
         phases(&boot::start_nodes(world, run_scenario, &run_options, run_notes), schedule).await
     });
+    // If the cluster never got ready, the gate still waits.
+    drop(outside.and_then(|outside| outside.take_source()));
     options.status.enter(Phase::Judge);
     let checkpoints = outcome::checkpoints(&ended.trace);
     let notes = notes.lock().unwrap_or_else(PoisonError::into_inner);
@@ -90,8 +112,17 @@ async fn phases(setup: &Setup, schedule: Schedule) -> Evidence {
         return not_ready.evidence(&setup.scenario, &setup.notes(), setup.scene.now());
     }
     let has_draws = schedule.steps.iter().any(|step| matches!(step.origin, Origin::Nemesis { .. }));
-    let faults = traffic::run(setup, schedule).await;
+    let faults = match &setup.outside {
+        None => traffic::run(setup, schedule).await,
+        Some(outside) => match served::fill(setup, outside).await {
+            Ok(()) => served::run(setup, schedule, outside).await,
+            Err(why) => return setup.notes().cut_off(&setup.scenario, setup.scene.now(), Default::default(), why),
+        },
+    };
     let recovery = heal::heal(setup, faults).await;
+    if setup.outside.is_some() {
+        served::wait_for_transactions(setup).await;
+    }
     let mut evidence = final_checks::collect(setup, recovery).await;
     if !has_draws && !setup.scenario.nemesis.is_empty() {
         let why = "no nemesis fired: the run is shorter than `every`, or `budget` in `[run]` allows none of the faults";

@@ -34,6 +34,8 @@ pub struct Options {
     pub bug: Option<Bug>,
     /// Leaves [`reports::Timeline::observed`] empty, which only stories and pages need. The run and its verdict stay the same.
     pub without_observations: bool,
+    /// Judges the history that is built from requests and responses, as for outside clients. The run stays the same.
+    pub from_wire: bool,
     /// Updated while the run goes on.
     pub status: Arc<Status>,
 }

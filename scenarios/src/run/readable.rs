@@ -4,7 +4,7 @@
 //! transactions have had time to end.
 
 use super::boot::Setup;
-use crate::file::{Scenario, Topic, Workload};
+use crate::file::{Topic, Workload};
 use crate::time_limits;
 use broker_client::{Client, IsolationLevel, OffsetSpec};
 use broker_types::{Offset, TopicIdPartition, TopicPartition};
@@ -17,10 +17,11 @@ const PAUSE: Duration = Duration::from_millis(100);
 /// The most time for one answer.
 const ANSWER: Duration = Duration::from_secs(10);
 
-pub(super) fn has_transactions(scenario: &Scenario, topic: &Topic) -> bool {
+/// Outside clients may have some in any topic.
+pub(super) fn has_transactions(setup: &Setup, topic: &Topic) -> bool {
     let is_output =
         |one: &Workload| one.transactional().is_some_and(|transactions| transactions.topics.contains(&topic.name));
-    scenario.workloads.iter().any(is_output)
+    setup.outside.is_some() || setup.scenario.workloads.iter().any(is_output)
 }
 
 /// What the leaders of partitions with transactions said last.
@@ -35,7 +36,7 @@ impl<'a> ReadablePartitions<'a> {
         let client = setup.scene.client(setup.admin.clone(), "final-reader");
         let mut asked = ReadablePartitions { setup, client, all: BTreeMap::new() };
         let view = &setup.scene.shared;
-        for topic in setup.topics().into_iter().filter(|topic| has_transactions(&setup.scenario, topic)) {
+        for topic in setup.topics().into_iter().filter(|topic| has_transactions(setup, topic)) {
             let Some(id) = view.view(|view| view.topic_id(&topic.name)) else { continue };
             for index in 0..view.view(|view| view.partition_count(&topic.name)) {
                 let partition = i32::try_from(index).unwrap_or(0);

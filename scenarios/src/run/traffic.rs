@@ -29,7 +29,7 @@ pub(super) async fn run(setup: &Setup, schedule: Schedule) -> Faults<'_> {
     loop {
         let now = world.now();
         while let Some((_, condition)) = conditions.next_if(|(time, _)| start + time.0 <= now) {
-            check(setup.notes().expected_by.get_or_insert_with(|| CheckResult::new("expected-by")), setup, condition);
+            check(setup, condition);
         }
         if now >= end {
             return faults;
@@ -44,7 +44,9 @@ pub(super) async fn run(setup: &Setup, schedule: Schedule) -> Faults<'_> {
 }
 
 /// Checks a condition that must hold now.
-fn check(result: &mut CheckResult, setup: &Setup, condition: &Predicate) {
+pub(super) fn check(setup: &Setup, condition: &Predicate) {
+    let mut notes = setup.notes();
+    let result = notes.expected_by.get_or_insert_with(|| CheckResult::new("expected-by"));
     let reading = setup.scene.shared.view(|view| view.reading(&condition.subject));
     result.opportunity(1);
     if !reading.is_some_and(|reading| condition.holds(reading)) {

@@ -108,7 +108,7 @@ fn creation_after(scenario: &Scenario, step: &Step, dice: &mut Dice) -> Option<S
 /// A line with `at`, `when` or `on`.
 pub(super) fn trigger(scenario: &Scenario, dice: &mut Dice) -> String {
     // Predicates cover the marks.
-    let facts = EventKind::all().filter(|kind| !matches!(kind, EventKind::Mark(_)));
+    let facts = EventKind::all().filter(|kind| matches!(kind, EventKind::Observation(_)));
     if let Some(event) = dice.pick(facts).filter(|_| dice.percent(20)) {
         return format!("on = {{ event = '{event}', nth = {} }}", dice.spread(1, 12));
     }

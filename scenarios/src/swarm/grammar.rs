@@ -22,7 +22,9 @@ pub(super) fn workloads() -> Vec<Word> {
 }
 
 pub(super) fn steps() -> Vec<Word> {
-    words("step", &SCHEMA["definitions"]["Step"]["allOf"][1])
+    let mut steps = words("step", &SCHEMA["definitions"]["Step"]["allOf"][1]);
+    steps.retain(|step| !file::OUTSIDE_ACTIONS.contains(&step.name));
+    steps
 }
 
 pub(super) fn nemeses() -> Vec<Word> {

@@ -22,7 +22,7 @@ mod values;
 mod workloads;
 
 use crate::file::{Allowed, Loaded, Scenario};
-use dice::Dice;
+pub(crate) use dice::Dice;
 use safety::Safety;
 
 /// The name of every drawn scenario, also on the command line.

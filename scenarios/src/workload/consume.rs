@@ -12,6 +12,9 @@ use checker::{Context, TailRead};
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+/// The client id of the final reads.
+pub(super) const FINAL_READER: &str = "final-reader";
+
 const POLL: Duration = Duration::from_millis(500);
 /// `max.partition.fetch.bytes` of such a reader. Responses have to arrive in time even over narrow links.
 const PORTION: i32 = 64 << 10;
@@ -133,7 +136,7 @@ pub async fn read_to_end(
     isolation: Isolation,
     deadline: MonoTime,
 ) -> Vec<TopicIdPartition> {
-    let client = scene.client(env.clone(), "final-reader");
+    let client = scene.client(env.clone(), FINAL_READER);
     let reading = Reading { topic, isolation, deadline, is_final: true };
     let mut complete = read_all(&env, &scene, &client, &reading, |_| {}).await;
     if isolation == Isolation::ReadCommitted

@@ -17,20 +17,24 @@ mod subscription;
 mod transactional;
 mod transfer;
 mod transform;
+mod witness;
 
 pub use crate::time_limits::LONGEST_READ;
 pub use consume::read_to_end;
 pub(crate) use consume::unread;
 pub use custom::{CustomClient, SendAs, Session};
 pub use producer_ids::ProducerIds;
+pub(crate) use witness::{Witness, Witnessed};
 
 use crate::cluster::Shared;
 use crate::cluster::members::planned;
 use crate::file::{Scenario, Workload};
 use crate::recorder::Recorder;
+use crate::recorder::wire::Origin;
 use broker_client::{Client, ClientConfig, ClientError, TopicMetadata};
 use broker_env::{SharedEnv, Task, watch};
-use broker_types::TopicName;
+use broker_types::{NodeId, TopicName};
+use broker_wire::Request;
 use checker::SimTime;
 use sim::{HostId, World};
 use std::collections::BTreeMap;
@@ -81,8 +85,7 @@ impl Scene {
             let (asked, now) = (consume::asked_at(&env, &scene)(received.asked_at), scene.now());
             scene.recorder.metadata(session, asked, now, received);
         });
-        client.on_call(calls::listener(self.clone(), client_id.clone()));
-        client.on_request(repeats::listener(self.clone()));
+        self.listen(&client, &client_id, u64::from(session.0));
         let scene = self.clone();
         client.on_exchange(move |exchange| {
             let now = scene.now();
@@ -94,6 +97,34 @@ impl Scene {
             }
         });
         client
+    }
+
+    /// Shows the requests of a client to the judge, and to the history from the wire if there is one. `peer` is unique.
+    fn listen(&self, client: &Client, client_id: &str, peer: u64) {
+        let (calls, repeats) = (calls::listener(self.clone(), client_id.to_owned()), repeats::listener(self.clone()));
+        if self.recorder.wire(|_| ()).is_none() {
+            client.on_call(calls);
+            return client.on_request(repeats);
+        }
+        let is_final = client_id == consume::FINAL_READER;
+        let origin = Origin { peer, broker: NodeId(0), client: client_id.into(), is_final };
+        let (scene, unanswered) = (self.clone(), origin.clone());
+        client.on_request(move |request| match request {
+            Request::Produce(produce) if produce.acks == 0 => drop(scene.asked_on_wire(&unanswered, request)),
+            // On the wire, a batch without a producer id is a new one each time.
+            Request::Produce(_) => {}
+            _ => repeats(request),
+        });
+        let scene = self.clone();
+        client.on_call(move |node, request| {
+            // Clients give bootstrap servers negative ids: -1 is broker 1.
+            let pending = scene.asked_on_wire(&Origin { broker: NodeId(node.0.abs()), ..origin.clone() }, request);
+            let (scene, listener) = (scene.clone(), calls(node, request));
+            Some(Box::new(move |response| {
+                pending.iter().for_each(|pending| scene.answered_on_wire(pending, response));
+                listener.into_iter().for_each(|listener| listener(response));
+            }))
+        });
     }
 
     /// The default configuration of a client.

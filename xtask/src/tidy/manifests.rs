@@ -101,7 +101,8 @@ pub(super) fn check(file: &str, text: &str) -> Vec<Finding> {
         if name == "broker-server" && BINARY_ONLY.contains(&dependency.as_str()) && !optional {
             find(format!("only the binary of broker-server may use {dependency}: make it optional"));
         }
-        if dependency == "tokio" && spec.get("features").is_some() {
+        // `trial serve` starts processes.
+        if dependency == "tokio" && name != "scenarios" && spec.get("features").is_some() {
             find("libraries may only use the features `sync` and `io-util` of tokio".to_owned());
         }
     }

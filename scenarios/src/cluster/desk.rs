@@ -1,0 +1,77 @@
+//! What the runner and the bridge to outside clients leave for each other.
+
+use broker_types::{ErrorCode, NodeId};
+use sim::SimTime;
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+/// The port of each broker's listener for outside clients, in the simulated network.
+pub(crate) const OUTSIDE_PORT: u16 = 9094;
+
+/// What a fault does to outside clients.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(crate) enum Interference {
+    /// Requests with this API key wait; all if it is negative.
+    Hold(i16),
+    /// The next `times` requests with this API key get an error.
+    Refuse {
+        api: i16,
+        error: ErrorCode,
+        times: u32,
+    },
+    /// The command ends, by SIGKILL or by SIGTERM, and stays down while the fault lasts.
+    Stop {
+        is_kill: bool,
+        until: Option<SimTime>,
+    },
+    Pause,
+    Skip(Duration),
+}
+
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct OutsideFault {
+    pub(crate) what: Interference,
+    /// The bridge has not seen it yet.
+    pub(crate) is_new: bool,
+    pub(crate) ended: Option<SimTime>,
+    /// How often it had its effect.
+    pub(crate) hits: u64,
+}
+
+impl OutsideFault {
+    /// The name of its effect in reports.
+    pub(crate) fn effect(&self) -> &'static str {
+        match self.what {
+            Interference::Hold(_) => "requests held",
+            Interference::Refuse { .. } => "requests refused",
+            Interference::Stop { .. } => "commands stopped",
+            Interference::Pause => "commands paused",
+            Interference::Skip(_) => "times skipped",
+        }
+    }
+}
+
+#[derive(Default)]
+pub(crate) struct Desk {
+    /// The real port that each broker advertises. Empty in a run without outside clients.
+    pub(crate) ports: BTreeMap<NodeId, u16>,
+    /// In the order of their start.
+    pub(crate) faults: Vec<OutsideFault>,
+    /// When the first client connected.
+    pub(crate) first_contact: Option<SimTime>,
+    /// The runner has seen that, and has started the schedule. Requests wait until then.
+    pub(crate) has_schedule: bool,
+    /// Steps in JSON that the runner has to start, each with the number of its request.
+    pub(crate) steps: Vec<(u64, String)>,
+    /// The faults that they started, or why they are invalid.
+    pub(crate) answers: Vec<(u64, Result<serde_json::Value, String>)>,
+    /// All faults that have started are over, and all nodes work.
+    pub(crate) is_calm: bool,
+}
+
+impl Desk {
+    /// The faults that have not ended.
+    pub(crate) fn active(&mut self) -> impl Iterator<Item = &mut OutsideFault> {
+        self.faults.iter_mut().filter(|fault| fault.ended.is_none())
+    }
+}

@@ -1,0 +1,217 @@
+//! `trial hunt`.
+
+use super::application::{Application, prepare};
+use super::explore::{jobs, publish};
+use super::{INCONCLUSIVE, TRY_AGAIN, progress, recorded};
+use crate::cli::{Common, HuntArgs, Progress};
+use crate::explore::{Done, Ending, Identity, Summary, seed_of};
+use crate::file::{Step, Trigger};
+use crate::hunt::{Attempt, Hunter, Rate};
+use crate::shell::{program, quote, quote_path};
+use checker::Verdict;
+use reports::text::{counted, list};
+use serde_json::{Value, json};
+use std::collections::BTreeMap;
+use std::path::Path;
+use std::process::ExitCode;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::Duration;
+
+/// The default time limit of one run.
+const RUN_TIME: Duration = Duration::from_secs(120);
+
+/// What the command printed, in the folder of a run.
+const LOG: &str = "command.log";
+
+/// The runs so far.
+#[derive(Default)]
+struct Tally {
+    summary: Summary,
+    /// For each kind of failure, its check and the run with the fewest faults.
+    witnesses: BTreeMap<String, (String, Attempt)>,
+    /// The number of runs in which a fault had an effect.
+    hit: u64,
+}
+
+impl Tally {
+    fn add(&mut self, attempt: Attempt) {
+        let report = &attempt.served.report;
+        let done = Done {
+            k: self.summary.runs,
+            scenario: report.scenario.clone(),
+            seed: report.seed,
+            ending: Ending::Judged(Box::new(report.clone())),
+            compared: None,
+            command: String::new(),
+            took: attempt.took,
+        };
+        self.summary.take(&done);
+        self.hit +=
+            u64::from(report.timeline.faults.iter().any(|fault| fault.effects.values().any(|count| *count > 0)));
+        let known = self.witnesses.get(&done.signature());
+        if !done.is_good() && known.is_none_or(|(_, known)| attempt.scenario.steps.len() < known.scenario.steps.len()) {
+            self.witnesses.insert(done.signature(), (done.check(), attempt));
+        }
+    }
+}
+
+pub(super) fn hunt(args: &HuntArgs, common: &Common) -> Result<ExitCode, ExitCode> {
+    let Application { scenario, options, service } = prepare(&args.application, common, RUN_TIME)?;
+    let (words, may_restart) = (args.command.clone(), service.copies.is_some() && !args.no_kills);
+    let hunter = Arc::new(Hunter { scenario, options, service, words, jobs: jobs(args.jobs), may_restart });
+    let say = |line: String| {
+        if progress(common) != Progress::None {
+            eprintln!("{line}");
+        }
+    };
+    let mut tally = search(&hunter, args, &say).map_err(|why| {
+        eprintln!("trial: {why}");
+        ExitCode::from(TRY_AGAIN)
+    })?;
+    let dir = args.out.as_deref().unwrap_or(Path::new("target/trial"));
+    let (mut folders, mut rates) = (BTreeMap::new(), BTreeMap::new());
+    for (signature, (check, mut attempt)) in std::mem::take(&mut tally.witnesses) {
+        let mut sentence = String::new();
+        if attempt.served.report.verdict == Verdict::Violation && !attempt.scenario.steps.is_empty() {
+            say(format!("{check} fails: removing the faults that it does not need"));
+            attempt = hunter.shrink(attempt, &check);
+            say(format!("{check}: {} with what is left, and as many without", counted(args.tries, "run")));
+            let (seed, steps) = (attempt.served.report.seed, &attempt.scenario.steps);
+            let [with, without] = [&steps[..], &[]].map(|steps| hunter.rate(seed, steps, &check, args.tries, false).0);
+            sentence = rate_sentence(steps, with, without);
+            rates.insert(signature.clone(), json!({ "with": with, "without": without, "faults": steps }));
+        } else if attempt.scenario.steps.is_empty() {
+            sentence = "That happened without any fault, so none was drawn.".to_owned();
+        }
+        let folder = dir.join(format!("{}-{:016x}", attempt.scenario.name, attempt.served.report.seed));
+        match keep(&mut attempt, &folder) {
+            Ok(()) => drop(folders.insert(signature.clone(), folder.display().to_string())),
+            Err(error) => eprintln!("trial: {}: {error}", folder.display()),
+        }
+        let (report, Some(failure)) = (&attempt.served.report, tally.summary.failures.get_mut(&signature)) else {
+            continue;
+        };
+        let why =
+            reports::failure(report).or_else(|| Some(format!("{}.", report.reasons.first()?))).unwrap_or_default();
+        let witness = &mut failure.witness;
+        (witness.seed, witness.fingerprint, witness.events) = (report.seed, Some(report.fingerprint), report.events);
+        (witness.why, witness.reproduce) =
+            (format!("{why} {sentence}").trim_end().to_owned(), serve_command(args, &attempt, &folder));
+    }
+    Ok(finish(&hunter, args, common, &tally, (folders, rates), dir))
+}
+
+/// One run without faults, and the others if that one passes.
+fn search(hunter: &Arc<Hunter>, args: &HuntArgs, say: &dyn Fn(String)) -> Result<Tally, String> {
+    let mut tally = Tally::default();
+    say(format!("one run without faults, then {} with drawn ones, {} at a time", args.runs, hunter.jobs));
+    let plain = hunter.attempt(seed_of(args.campaign, 0), Vec::new())?;
+    let requests = plain.served.requests.clone();
+    if hunter.is_interrupted() {
+        return Ok(tally);
+    }
+    tally.add(plain);
+    let (stop, mut error) = (Arc::new(AtomicBool::new(!tally.witnesses.is_empty())), None);
+    // Each run must end before this returns, or its command would stay.
+    for attempt in hunter.draws((args.campaign, args.runs), requests, &stop) {
+        match attempt {
+            Ok(_) if hunter.is_interrupted() => {}
+            Ok(attempt) => {
+                let words: Vec<&str> = attempt.scenario.steps.iter().map(|step| step.action.word()).take(6).collect();
+                let verdict = attempt.served.report.verdict;
+                say(format!("run {} of {}: {verdict} · {}", tally.summary.runs, args.runs, words.join(", ")));
+                tally.add(attempt);
+            }
+            Err(why) => error = Some(why),
+        }
+        let has_enough = args.fail_fast && tally.summary.violations > 0;
+        stop.fetch_or(has_enough || error.is_some() || hunter.is_interrupted(), Ordering::Relaxed);
+    }
+    error.map_or(Ok(tally), Err)
+}
+
+fn rate_sentence(steps: &[Step], with: Rate, without: Rate) -> String {
+    let faults = steps.iter().map(|step| match &step.trigger {
+        Trigger::On(on) if !on.api.is_any() => format!("{} at {} {} {}", step.action.word(), on.api, on.event, on.nth),
+        Trigger::At(at) => format!("{} at {at}", step.action.word()),
+        _ => step.action.word().to_owned(),
+    });
+    let (this, it) = if steps.len() == 1 { ("this fault", "it") } else { ("these faults", "them") };
+    format!(
+        "It fails {} of {} times with {this}, {} of {} without {it}: {}.",
+        with.failed,
+        with.runs,
+        without.failed,
+        without.runs,
+        list(&faults.collect::<Vec<_>>())
+    )
+}
+
+fn keep(attempt: &mut Attempt, folder: &Path) -> std::io::Result<()> {
+    recorded::save_served(&mut attempt.served, &attempt.scenario, folder)?;
+    let timeline = &attempt.served.report.timeline;
+    checker::write_recording_to(
+        &timeline.context,
+        &timeline.history,
+        &mut std::fs::File::create(folder.join(super::check::HISTORY))?,
+    )?;
+    std::fs::copy(attempt.log.path(), folder.join(LOG)).map(drop)
+}
+
+/// The command that runs the application again under the faults of a run. Its scenario has the topics, the settings and the seed.
+fn serve_command(args: &HuntArgs, attempt: &Attempt, folder: &Path) -> String {
+    let given = &args.application;
+    let expectation = given.expect.and_then(|expectation| clap::ValueEnum::to_possible_value(&expectation));
+    let flags = [
+        ("copies", given.copies.as_ref().map(|(input, output)| quote(&format!("{input}:{output}")))),
+        ("expect", expectation.map(|value| value.get_name().to_owned())),
+        ("input", given.input.as_ref().map(quote_path)),
+        ("records", given.records.map(|count| count.to_string())),
+        ("restarts", (attempt.restarts > 0).then(|| attempt.restarts.to_string())),
+        ("time-limit", given.time_limit.map(|limit| format!("{}ms", limit.as_millis()))),
+        ("bug", given.bug.as_deref().map(quote)),
+    ];
+    let flags: String = flags.into_iter().filter_map(|(name, value)| Some(format!(" --{name} {}", value?))).collect();
+    let words: Vec<String> = args.command.iter().map(|word| quote(&word.to_string_lossy())).collect();
+    format!(
+        "{} serve {} --port 0{flags} -- {}",
+        program(),
+        quote_path(folder.join(recorded::SCENARIO)),
+        words.join(" ")
+    )
+}
+
+fn finish(
+    hunter: &Hunter,
+    args: &HuntArgs,
+    common: &Common,
+    tally: &Tally,
+    (folders, mut rates): (BTreeMap<String, String>, BTreeMap<String, Value>),
+    dir: &Path,
+) -> ExitCode {
+    let (summary, signal) = (&tally.summary, hunter.service.signal.load(Ordering::Relaxed));
+    let mut report = summary.report(&folders, signal != 0);
+    (report.faults, report.has_outside_clients) = (summary.faults.clone(), true);
+    let is_unproven = tally.hit == 0 && summary.failures.is_empty();
+    let lines = if is_unproven { &mut report.gaps } else { &mut report.remarks };
+    lines.push(format!("Faults had an effect in {}.", counted(tally.hit, "run")));
+    let identity = Identity {
+        campaign: args.campaign,
+        runs: Some(args.runs + 1),
+        shard: (0, 1),
+        bug: hunter.options.bug.map(|bug| bug.id().to_owned()),
+        scenarios: vec![hunter.scenario.name.clone()],
+    };
+    let mut json = summary.json_of(&identity, &folders, signal != 0);
+    for failure in json["failures"].as_array_mut().into_iter().flatten() {
+        failure["rate"] = failure["signature"].as_str().and_then(|signature| rates.remove(signature)).into();
+    }
+    publish::print(&report, &json, common.format);
+    publish::save_page(dir, "hunt", &reports::campaign_page("hunt", &report), common);
+    ExitCode::from(match summary.exit_code() {
+        0 | 4 if signal != 0 => u8::try_from(128 + signal).unwrap_or(INCONCLUSIVE),
+        0 if is_unproven => INCONCLUSIVE,
+        code => code,
+    })
+}

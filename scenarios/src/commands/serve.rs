@@ -1,0 +1,73 @@
+//! `trial serve`.
+
+use super::application::{Application, prepare};
+use super::run::{new_folder, print, random_seed};
+use super::{TRY_AGAIN, USAGE, color, recorded};
+use crate::cli::{Common, Format, ServeArgs};
+use crate::outside::LONGEST_VISIT;
+use crate::serve::{Addresses, Command, Destination};
+use reports::text::seconds;
+use std::io::Write;
+use std::os::unix::fs::OpenOptionsExt;
+use std::path::Path;
+use std::process::ExitCode;
+use std::sync::atomic::Ordering;
+use std::time::Duration;
+
+/// The default time limit of a command.
+const COMMAND_TIME: Duration = Duration::from_secs(600);
+
+pub(super) fn serve(args: &ServeArgs, common: &Common) -> Result<ExitCode, ExitCode> {
+    if let Some(file) = args.addresses.as_ref().filter(|file| file.exists()) {
+        eprintln!("trial: {} already exists; choose a new file for --addresses", file.display());
+        return Err(ExitCode::from(USAGE));
+    }
+    let has_command = !args.command.is_empty();
+    let Application { scenario, mut options, mut service } =
+        prepare(&args.application, common, if has_command { COMMAND_TIME } else { LONGEST_VISIT })?;
+    let seed = args.seed.or(scenario.run.seed).unwrap_or_else(random_seed);
+    let out = new_folder(args.out.as_deref(), &scenario.name, seed)?;
+    options.history = Some(out.join(super::check::HISTORY));
+    options.log = args.log.clone().map(|filter| (filter, out.join("all.log")));
+    let prints_to = if common.format == Format::Json { Destination::Stderr } else { Destination::Own };
+    (service.port, service.command) =
+        (args.port, has_command.then(|| Command { words: args.command.clone(), prints_to }));
+    let ready = |addresses: &Addresses| {
+        if !common.quiet {
+            eprintln!("{} · seed {seed:016x}", scenario.name);
+            eprintln!("Bootstrap servers  {}\nControl            {}", addresses.bootstrap_servers, addresses.control);
+            if !has_command {
+                eprintln!("Ctrl+C heals the cluster and judges the run.");
+            }
+        }
+        if let Some(file) = &args.addresses
+            && let Err(error) = write_addresses(file, addresses)
+        {
+            eprintln!("trial: {}: {error}", file.display());
+            service.signal.store(1, Ordering::Relaxed);
+        }
+    };
+    let mut served = crate::serve::serve(&scenario, seed, &options, &service, &ready).map_err(|why| {
+        eprintln!("trial: {why}");
+        ExitCode::from(TRY_AGAIN)
+    })?;
+    let saved = recorded::save_served(&mut served, &scenario, &out);
+    print(&served.report, common, color(common));
+    if !served.given_up.is_zero() && !common.quiet {
+        eprintln!("note: the machine was busy, so the cluster's clock fell {} behind", seconds(served.given_up));
+    }
+    match saved {
+        Err(error) => eprintln!("trial: {}: {error}", out.display()),
+        Ok(()) if common.quiet || common.format != Format::Text => {}
+        Ok(()) => outln!("Look closer  {}", out.join(recorded::PAGE).display()),
+    }
+    Ok(ExitCode::from(served.report.exit_code()))
+}
+
+/// Only its owner can read the file, because it has the token. It appears whole.
+fn write_addresses(file: &Path, addresses: &Addresses) -> std::io::Result<()> {
+    let part = file.with_added_extension(format!("{}.part", std::process::id()));
+    let mut opened = std::fs::File::options().write(true).create_new(true).mode(0o600).open(&part)?;
+    writeln!(opened, "{}", serde_json::to_string(addresses)?)?;
+    std::fs::rename(part, file)
+}

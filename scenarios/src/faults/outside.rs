@@ -1,0 +1,69 @@
+//! Faults of outside clients and of their command. The bridge carries them out.
+
+use super::{Faults, Fired};
+use crate::cluster::desk::{Interference, OutsideFault};
+use crate::file::Action;
+use crate::nemesis::ScheduledStep;
+use reports::FaultLine;
+use std::time::Duration;
+
+impl Faults<'_> {
+    /// Starts `action` if it hits outside clients. Faults of the workloads' clients hit the command, which takes their place.
+    pub(super) fn interfere(&mut self, step: &Fired, action: &Action) -> bool {
+        if self.cluster.shared.desk(|desk| desk.ports.is_empty()) {
+            return false;
+        }
+        let now = self.cluster.world.now();
+        let stop = |is_kill, down: Option<Duration>| {
+            (Interference::Stop { is_kill, until: down.map(|down| now + down) }, "the command".to_owned(), down)
+        };
+        let (what, target, lasts) = match action {
+            Action::HoldRequests(hold) => (Interference::Hold(hold.api.key), hold.api.to_string(), step.lasts),
+            Action::RefuseRequests(fault) => {
+                let what = Interference::Refuse { api: fault.api.key, error: fault.error, times: fault.times };
+                (what, format!("{} with {}", fault.api, fault.error.name()), None)
+            }
+            Action::KillCommand(_) | Action::CrashClient(_) | Action::CrashProducer(_) => stop(true, step.lasts),
+            Action::RestartProducer(_) => stop(true, Some(Duration::ZERO)),
+            Action::RestartCommand(_) | Action::RestartConsumer(_) => stop(false, Some(step.lasts.unwrap_or_default())),
+            Action::PauseCommand(_) | Action::PauseClient(_) | Action::PauseProducer(_) => {
+                (Interference::Pause, "the command".to_owned(), step.lasts)
+            }
+            Action::SkipTime(skip) => (Interference::Skip(skip.by.0), skip.by.to_string(), Some(skip.by.0)),
+            _ => return false,
+        };
+        let record = self.record(step, target);
+        self.records[record].outside = Some(self.cluster.shared.desk(|desk| {
+            desk.faults.push(OutsideFault { what, is_new: true, ended: None, hits: 0 });
+            desk.faults.len() - 1
+        }));
+        self.end_after(record, lasts);
+        true
+    }
+
+    pub(super) fn end_interference(&self, record: usize) {
+        if let Some(index) = self.records[record].outside {
+            let now = self.cluster.world.now();
+            self.cluster.shared.desk(|desk| *desk.faults[index].ended.get_or_insert(now));
+        }
+    }
+
+    /// Whether all faults that have started are over, and all nodes work. A fault that waits for a request harms nothing.
+    pub(crate) fn is_calm(&mut self) -> bool {
+        let waits = |word| {
+            ["refuse-requests", "drop-request", "drop-response", "delay-request", "delay-response"].contains(word)
+        };
+        self.records.iter().all(|record| record.to.is_some() || waits(&record.word))
+            && self.conditions().down.is_empty()
+    }
+
+    /// The faults that have started since there were `before`.
+    pub(crate) fn since(&self, before: usize) -> Vec<FaultLine> {
+        self.account().0.split_off(before)
+    }
+
+    /// The steps that have not fired.
+    pub(crate) fn unfired(&self) -> impl Iterator<Item = &ScheduledStep> {
+        self.steps.iter().zip(&self.fired).filter(|(_, has_fired)| !**has_fired).map(|(step, _)| step)
+    }
+}

@@ -1,0 +1,159 @@
+//! Runs an application under drawn faults, and reduces a failure to the faults that it needs.
+//!
+//! The application is not deterministic, so each question about a set of faults is answered by several runs.
+
+mod draw;
+
+use crate::explore::{in_parallel, seed_of};
+use crate::file::{Action, NoArguments, Scenario, SimDuration, Step, Trigger};
+use crate::run::Options;
+use crate::serve::{Command, Destination, Served, Service};
+use broker_wire::ApiKey;
+use std::collections::BTreeMap;
+use std::ffi::OsString;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::mpsc::Receiver;
+use std::time::Duration;
+use tempfile::NamedTempFile;
+
+/// How often a command may fail after a fault that Kafka's clients cannot hide from it.
+const RESTARTS: u32 = 3;
+
+/// How many runs must pass before a fault counts as needed.
+const NEEDED_TRIES: u64 = 3;
+
+/// Drawn faults end by themselves. Kills skip so much time that the end of a shorter scenario would heal later faults.
+const DURATION: SimDuration = SimDuration::from_secs(600);
+
+pub(crate) struct Hunter {
+    pub(crate) scenario: Scenario,
+    pub(crate) options: Options,
+    pub(crate) service: Service,
+    pub(crate) words: Vec<OsString>,
+    pub(crate) jobs: usize,
+    /// Faults may end the command, which then starts again.
+    pub(crate) may_restart: bool,
+}
+
+/// One run of the application.
+pub(crate) struct Attempt {
+    pub(crate) scenario: Scenario,
+    pub(crate) served: Served,
+    pub(crate) restarts: u32,
+    /// What the command printed.
+    pub(crate) log: NamedTempFile,
+    pub(crate) took: Duration,
+}
+
+impl Attempt {
+    fn fails(&self, check: &str) -> bool {
+        self.served.report.violations.iter().any(|violation| violation.check == check)
+    }
+}
+
+/// How many of some runs failed.
+#[derive(Clone, Copy, Default, Debug, serde::Serialize)]
+pub(crate) struct Rate {
+    pub(crate) failed: u64,
+    pub(crate) runs: u64,
+}
+
+impl Hunter {
+    pub(crate) fn is_interrupted(&self) -> bool {
+        self.service.signal.load(Ordering::Relaxed) != 0
+    }
+
+    /// Runs the application once, with these faults only.
+    ///
+    /// # Errors
+    /// The machine has failed.
+    pub(crate) fn attempt(&self, seed: u64, steps: Vec<Step>) -> Result<Attempt, String> {
+        let is_fatal = |step: &Step| match &step.action {
+            Action::RefuseRequests(fault) => !fault.error.is_retriable(),
+            action => matches!(action, Action::SkipTime(_)),
+        };
+        let restarts = self.service.restarts.max(if steps.iter().any(is_fatal) { RESTARTS } else { 0 });
+        let mut scenario = Scenario { steps, nemesis: Vec::new(), ..self.scenario.clone() };
+        (scenario.run.duration, scenario.run.seed) = (scenario.run.duration.max(DURATION), Some(seed));
+        scenario.expect.marks.clear();
+        let log = NamedTempFile::new().map_err(|error| format!("no file for the command's output: {error}"))?;
+        let command = Command { words: self.words.clone(), prints_to: Destination::File(log.path().to_owned()) };
+        let service = Service { command: Some(command), restarts, ..self.service.clone() };
+        let options = Options { bug: self.options.bug, ..Options::default() };
+        let began = crate::bench::real_time();
+        let served = crate::serve::serve(&scenario, seed, &options, &service, &|_| {})?;
+        Ok(Attempt { scenario, served, restarts, log, took: crate::bench::real_time() - began })
+    }
+
+    /// Runs the scenario's own faults together with drawn ones. `requests` are those of a run without faults.
+    pub(crate) fn draws(
+        self: &Arc<Self>,
+        (campaign, runs): (u64, u64),
+        requests: BTreeMap<ApiKey, u64>,
+        stop: &Arc<AtomicBool>,
+    ) -> Receiver<Result<Attempt, String>> {
+        let hunter = self.clone();
+        in_parallel(self.jobs, Some(runs), stop, move |k| {
+            let (seed, scenario) = (seed_of(campaign, k + 1), &hunter.scenario);
+            let mut steps = crate::run::schedule(scenario, seed).written_into(scenario).steps;
+            if !steps.is_empty() {
+                steps.push(Step {
+                    trigger: Trigger::At(scenario.run.duration),
+                    action: Action::Heal(NoArguments {}),
+                    required: false,
+                });
+            }
+            steps.extend(draw::steps(seed, k, &requests, hunter.may_restart));
+            steps.iter_mut().for_each(|step| step.required = false);
+            hunter.attempt(seed, steps)
+        })
+    }
+
+    /// Runs these faults `runs` times, or until one fails if `once`. Returns how often `check` failed, and one such run.
+    pub(crate) fn rate(
+        self: &Arc<Self>,
+        seed: u64,
+        steps: &[Step],
+        check: &str,
+        runs: u64,
+        once: bool,
+    ) -> (Rate, Option<Attempt>) {
+        let (hunter, steps, stop) = (self.clone(), steps.to_vec(), Arc::new(AtomicBool::new(self.is_interrupted())));
+        let (mut rate, mut witness) = (Rate::default(), None);
+        for attempt in in_parallel(self.jobs, Some(runs), &stop, move |_| hunter.attempt(seed, steps.clone()))
+            .into_iter()
+            .flatten()
+        {
+            if self.is_interrupted() {
+                stop.store(true, Ordering::Relaxed);
+                continue;
+            }
+            rate.runs += 1;
+            if attempt.fails(check) {
+                rate.failed += 1;
+                witness.get_or_insert(attempt);
+                stop.fetch_or(once, Ordering::Relaxed);
+            }
+        }
+        (rate, witness)
+    }
+
+    /// Removes faults while `check` still fails: first halves, at last single ones.
+    pub(crate) fn shrink(self: &Arc<Self>, mut best: Attempt, check: &str) -> Attempt {
+        let mut size = best.scenario.steps.len().div_ceil(2);
+        while size > 0 {
+            let mut from = 0;
+            while from < best.scenario.steps.len() && best.scenario.steps.len() > size {
+                let mut steps = best.scenario.steps.clone();
+                steps.drain(from..steps.len().min(from + size));
+                match self.rate(best.served.report.seed, &steps, check, NEEDED_TRIES, true).1 {
+                    Some(smaller) => best = smaller,
+                    None => from += size,
+                }
+            }
+            size = if size > 1 { size.div_ceil(2) } else { 0 };
+        }
+        best
+    }
+}

@@ -1,0 +1,172 @@
+//! Decides when the command starts, stands still and ends. The gate has its process.
+
+use super::{Ending, Exit, Order, Output, Stop, Visit};
+use crate::cluster::desk::{Desk, Interference, OutsideFault};
+use crate::file::LONGEST_SKIP;
+use crate::recorder::moment;
+use sim::SimTime;
+use std::time::Duration;
+
+/// How long a failed command stays down: longer than the default session of a group's member.
+const AFTER_FAILURE: Duration = Duration::from_secs(50);
+
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+enum State {
+    /// The run has no command.
+    Absent,
+    Down,
+    Running,
+    Paused,
+    /// It has got a signal, so any exit is expected.
+    Signaled,
+}
+
+pub(super) struct Command {
+    state: State,
+    restarts: u32,
+    not_before: SimTime,
+    /// Why the run ends, once the process has.
+    ending: Option<Ending>,
+    /// The failures after which it was started again.
+    survived: Vec<(checker::SimTime, Exit)>,
+    /// When it last exited.
+    exited: checker::SimTime,
+}
+
+impl Command {
+    pub(super) fn new(exists: bool, restarts: u32) -> Self {
+        let state = if exists { State::Down } else { State::Absent };
+        Command {
+            state,
+            restarts,
+            not_before: SimTime(0),
+            ending: None,
+            survived: Vec::new(),
+            exited: checker::SimTime(0),
+        }
+    }
+
+    pub(super) fn works(&self) -> bool {
+        self.state == State::Running
+    }
+
+    /// `None` while the run goes on.
+    pub(super) fn ending(&self) -> Option<&Ending> {
+        self.ending.as_ref().filter(|_| matches!(self.state, State::Down | State::Absent))
+    }
+
+    pub(super) fn finish(&mut self, visit: &mut Visit) {
+        visit.ending = Some(self.ending.take().unwrap_or(Ending::Stopped(Stop::Asked)));
+        (visit.survived, visit.exited) = (std::mem::take(&mut self.survived), self.exited);
+    }
+
+    pub(super) fn fault_started(&mut self, fault: &mut OutsideFault, out: &mut Vec<Output>) {
+        if !matches!(self.state, State::Running | State::Paused) {
+            return;
+        }
+        match fault.what {
+            Interference::Stop { is_kill, .. } => {
+                self.signal(if is_kill { Order::Kill } else { Order::Terminate }, out);
+            }
+            Interference::Pause => {}
+            _ => return,
+        }
+        fault.hits = 1;
+    }
+
+    fn signal(&mut self, order: Order, out: &mut Vec<Output>) {
+        self.state = State::Signaled;
+        out.push(Output::Order(order));
+    }
+
+    /// Follows the faults that last. If the command is down for a known time, returns when that ends.
+    pub(super) fn advance(&mut self, now: SimTime, desk: &mut Desk, out: &mut Vec<Output>) -> Option<SimTime> {
+        let (mut is_paused, mut down_until) = (false, Some(self.not_before));
+        let mut is_down = now < self.not_before;
+        for fault in desk.active() {
+            match fault.what {
+                Interference::Pause => is_paused = true,
+                Interference::Stop { until, .. } => {
+                    (is_down, down_until) = (true, down_until.zip(until).map(|(a, b)| a.max(b)));
+                }
+                _ => {}
+            }
+        }
+        let (state, order) = match self.state {
+            State::Down if self.ending.is_some() => return None,
+            State::Down if is_down => return down_until.filter(|until| *until <= now + LONGEST_SKIP.0),
+            State::Down => (State::Running, Order::Start),
+            State::Running if is_paused => (State::Paused, Order::Pause),
+            State::Paused if !is_paused => (State::Running, Order::Resume),
+            _ => return None,
+        };
+        self.state = state;
+        out.push(Output::Order(order));
+        None
+    }
+
+    pub(super) fn exited(&mut self, now: SimTime, exit: Exit) {
+        let was_expected = !matches!(self.state, State::Running | State::Paused);
+        if self.state != State::Absent {
+            (self.state, self.exited) = (State::Down, moment(now));
+        }
+        match exit {
+            _ if was_expected => {}
+            Exit::Code(1..) | Exit::Signal(_) if self.restarts > 0 => {
+                (self.restarts, self.not_before) = (self.restarts - 1, now + AFTER_FAILURE);
+                self.survived.push((moment(now), exit));
+            }
+            exit => self.ending = Some(Ending::Exited(exit)),
+        }
+    }
+
+    /// The first reason counts.
+    pub(super) fn stop(&mut self, why: Stop, out: &mut Vec<Output>) {
+        self.ending.get_or_insert(Ending::Stopped(why));
+        if matches!(self.state, State::Running | State::Paused) {
+            self.signal(Order::Terminate, out);
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn orders(command: &mut Command, seconds: u64, desk: &mut Desk) -> Vec<Order> {
+        let mut out = Vec::new();
+        for fault in desk.faults.iter_mut().filter(|fault| fault.is_new) {
+            fault.is_new = false;
+            command.fault_started(fault, &mut out);
+        }
+        command.advance(SimTime::from_secs(seconds), desk, &mut out);
+        out.into_iter()
+            .filter_map(|output| if let Output::Order(order) = output { Some(order) } else { None })
+            .collect()
+    }
+
+    #[test]
+    fn a_killed_command_starts_again_when_the_fault_ends_and_its_next_failure_counts() {
+        let (mut command, mut desk) = (Command::new(true, 0), Desk::default());
+        assert_eq!(orders(&mut command, 0, &mut desk), [Order::Start]);
+        let what = Interference::Stop { is_kill: true, until: None };
+        desk.faults.push(OutsideFault { what, is_new: true, ended: None, hits: 0 });
+        assert_eq!(orders(&mut command, 1, &mut desk), [Order::Kill]);
+        command.exited(SimTime::from_secs(1), Exit::Signal(9));
+        assert_eq!((orders(&mut command, 2, &mut desk), command.ending()), (vec![], None));
+        desk.faults[0].ended = Some(SimTime::from_secs(3));
+        assert_eq!(orders(&mut command, 3, &mut desk), [Order::Start]);
+        command.exited(SimTime::from_secs(4), Exit::Code(3));
+        assert_eq!(command.ending(), Some(&Ending::Exited(Exit::Code(3))));
+    }
+
+    #[test]
+    fn a_failed_command_is_started_only_as_often_as_allowed() {
+        let (mut command, mut desk) = (Command::new(true, 1), Desk::default());
+        orders(&mut command, 0, &mut desk);
+        command.exited(SimTime::from_secs(1), Exit::Code(1));
+        assert_eq!([50, 51].map(|at| orders(&mut command, at, &mut desk)), [vec![], vec![Order::Start]]);
+        command.exited(SimTime::from_secs(52), Exit::Code(1));
+        assert_eq!(command.ending(), Some(&Ending::Exited(Exit::Code(1))));
+    }
+}

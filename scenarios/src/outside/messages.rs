@@ -1,0 +1,87 @@
+//! What the gate and the bridge tell each other. A connection is a number that the gate chooses.
+
+use crate::file::Predicate;
+use broker_types::NodeId;
+use bytes::Bytes;
+use serde::{Deserialize, Serialize};
+use serde_json::Value;
+
+/// Something that changes the world. Recordings store these, so add variants only at the end.
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
+pub(crate) enum Input {
+    Open(u64, NodeId),
+    /// A whole request, without its length.
+    Frame(u64, Bytes),
+    Close(u64),
+    /// A step in JSON, with the number of its control request.
+    Step(u64, String),
+    Exited(Exit),
+    Stop(Stop),
+}
+
+/// How a process of the command ended.
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
+pub(crate) enum Exit {
+    Code(i32),
+    Signal(i32),
+    NotStarted(String),
+}
+
+/// Why the run has to end although the command may still work.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
+pub(crate) enum Stop {
+    /// By a signal or a control request.
+    Asked,
+    TimeLimit,
+    SizeLimit,
+    CaughtUp,
+}
+
+/// A question about the cluster. It changes nothing, and is not recorded.
+#[derive(Clone, Debug)]
+pub(crate) enum Query {
+    State,
+    Reading(Predicate),
+}
+
+#[derive(Clone, Debug)]
+pub(crate) enum Output {
+    /// The cluster has its topics and its input.
+    Ready,
+    /// A whole response, with its length.
+    Frame(u64, Bytes),
+    /// A request of this size has left the bridge.
+    Taken(u64, usize),
+    Close(u64),
+    /// The answer to a step or a query.
+    Answer(u64, Result<Value, String>),
+    Order(Order),
+}
+
+/// What the gate has to do with the command and its children.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(crate) enum Order {
+    Start,
+    Kill,
+    /// SIGTERM, and SIGKILL a while later.
+    Terminate,
+    Pause,
+    Resume,
+}
+
+/// The bridge waits for a [`Grant`].
+pub(crate) struct Exchange {
+    /// Simulated milliseconds since the cluster was ready.
+    pub(crate) tick: u64,
+    pub(crate) outputs: Vec<Output>,
+    /// The world has run at full speed since the last exchange.
+    pub(crate) has_skipped: bool,
+}
+
+#[derive(Default)]
+pub(crate) struct Grant {
+    pub(crate) inputs: Vec<Input>,
+    pub(crate) queries: Vec<(u64, Query)>,
+    /// The world may go on up to this tick, unless it has outputs before.
+    pub(crate) until: u64,
+}

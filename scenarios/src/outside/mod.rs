@@ -1,0 +1,68 @@
+//! Outside clients in the simulated world: the half that is deterministic.
+//!
+//! The [`bridge`] is the process of one simulated host. Each simulated millisecond, it hands its outputs to a [`Source`] and gets
+//! inputs. The source is either the gate in [`crate::serve`], which has the sockets and the real clock, or a [`Recording`] of its
+//! inputs. The world cannot tell them apart, so a recording replays exactly.
+
+mod bridge;
+mod command;
+mod copies;
+mod input;
+mod link;
+mod messages;
+mod progress;
+mod recording;
+mod refusal;
+mod state;
+mod summary;
+
+pub(crate) use bridge::run;
+pub(crate) use copies::{Copies, Guarantee};
+pub(crate) use input::{MAX_RECORDS, generated_records, read_records};
+pub(crate) use messages::{Exchange, Exit, Grant, Input, Order, Output, Query, Stop};
+pub(crate) use recording::{LONGEST_VISIT, MAX_SIZE, Plan, RECORDING, Recording};
+pub(crate) use summary::{Ending, Visit};
+
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError, mpsc};
+
+/// Where the inputs of the bridge come from.
+pub(crate) enum Source {
+    Gate(tokio::sync::mpsc::UnboundedSender<Exchange>, mpsc::Receiver<Grant>),
+    /// The inputs that are still to come with their ticks, and the last tick.
+    Replay(std::collections::VecDeque<(u64, Input)>, u64),
+}
+
+/// The outside clients of one run.
+pub(crate) struct Outside {
+    pub(crate) plan: Plan,
+    source: Mutex<Option<Source>>,
+    visit: Mutex<Visit>,
+}
+
+impl Outside {
+    pub(crate) fn new(plan: Plan, source: Source) -> Arc<Self> {
+        Arc::new(Outside { plan, source: Mutex::new(Some(source)), visit: Mutex::default() })
+    }
+
+    /// Repeats a recording, but only up to `until`.
+    pub(crate) fn replay(recording: Recording, until: Option<std::time::Duration>) -> Arc<Self> {
+        let until = until.map_or(u64::MAX, |until| u64::try_from(until.as_millis()).unwrap_or(u64::MAX));
+        Outside::new(recording.plan, Source::Replay(recording.inputs.into(), recording.last_tick.min(until)))
+    }
+
+    /// What has happened so far. It outlives the world.
+    pub(crate) fn visit(&self) -> MutexGuard<'_, Visit> {
+        self.visit.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// Takes the source. When it is dropped, the gate ends.
+    pub(crate) fn take_source(&self) -> Option<Source> {
+        self.source.lock().unwrap_or_else(PoisonError::into_inner).take()
+    }
+
+    /// Takes what is needed to repeat the run.
+    pub(crate) fn take_recording(&self) -> Recording {
+        let mut visit = self.visit();
+        Recording { plan: self.plan.clone(), inputs: std::mem::take(&mut visit.inputs), last_tick: visit.last_tick }
+    }
+}

@@ -1,0 +1,96 @@
+//! Decides when a command that copies records has caught up.
+
+use super::Copies;
+use crate::recorder::wire::{News, key_id};
+use crate::workload::Scene;
+use broker_types::{Offset, TopicId, TopicIdPartition};
+use std::collections::{BTreeMap, BTreeSet};
+
+/// How long the command must be quiet, in ticks, when it has written and committed everything: it may still repeat something.
+const WHEN_DONE: u64 = 1000;
+/// When it has committed everything, but keys are missing: its producer may still have them.
+const WHEN_COMMITTED: u64 = 5000;
+/// When it has written everything, but has not committed it: automatic commits come every five seconds.
+const WHEN_WRITTEN: u64 = 10_000;
+
+pub(super) struct Progress {
+    output: Option<TopicId>,
+    unwritten: BTreeSet<u64>,
+    /// The end of each partition of the input that is not committed yet.
+    uncommitted: BTreeMap<TopicIdPartition, Offset>,
+    last_work: u64,
+    /// The last tick with a fault.
+    last_trouble: u64,
+}
+
+impl Progress {
+    /// The input must be complete.
+    pub(super) fn new(copies: &Copies, scene: &Scene) -> Self {
+        let mut uncommitted = BTreeMap::new();
+        let (input, output, partitions) = scene.shared.view(|view| {
+            (view.topic_id(&copies.input), view.topic_id(&copies.output), view.partition_count(&copies.input))
+        });
+        for (topic, index) in input.into_iter().cycle().zip(0..copies.records.len()) {
+            let partition = TopicIdPartition { topic, partition: Copies::partition_of(index, partitions) };
+            uncommitted.entry(partition).or_insert(Offset::ZERO).0 += 1;
+        }
+        let unwritten = copies.records.iter().map(|(key, _)| key_id(key)).collect();
+        Progress { output, unwritten, uncommitted, last_work: 0, last_trouble: 0 }
+    }
+
+    pub(super) fn has_caught_up(&mut self, tick: u64, news: &[News], is_busy: bool, is_calm: bool) -> bool {
+        let mut has_worked = is_busy;
+        for one in news {
+            match one {
+                News::Acked(partition, keys) => {
+                    has_worked = true;
+                    for key in keys.iter().flatten().filter(|_| Some(partition.topic) == self.output) {
+                        self.unwritten.remove(key);
+                    }
+                }
+                News::Committed(offsets) => {
+                    for (partition, offset) in offsets {
+                        if self.uncommitted.get(partition).is_some_and(|end| offset >= end) {
+                            has_worked |= self.uncommitted.remove(partition).is_some();
+                        }
+                    }
+                }
+                News::Refused(_) => has_worked = true,
+            }
+        }
+        self.last_work = if has_worked { tick } else { self.last_work };
+        self.last_trouble = if is_calm { self.last_trouble } else { tick };
+        let calm_since = self.last_work.max(self.last_trouble);
+        match (self.unwritten.is_empty(), self.uncommitted.is_empty()) {
+            (true, true) => tick >= self.last_work + WHEN_DONE,
+            (false, true) => tick >= calm_since + WHEN_COMMITTED,
+            (true, false) => tick >= calm_since + WHEN_WRITTEN,
+            (false, false) => false,
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// The first tick at which the command is stopped. Its last news come at tick 0, and faults end at tick 2,000.
+    fn stopped_at(keys: &[u64], committed: i64) -> Option<u64> {
+        let [input, output] = [1, 2].map(|id| TopicIdPartition { topic: broker_types::Uuid(id), partition: 0 });
+        let (unwritten, uncommitted) = ([7, 8].into(), [(input, Offset(2))].into());
+        let mut progress =
+            Progress { output: Some(output.topic), unwritten, uncommitted, last_work: 0, last_trouble: 0 };
+        let news = [
+            News::Acked(output, keys.iter().copied().map(Some).collect()),
+            News::Committed(vec![(input, Offset(committed))]),
+        ];
+        (0..20_000)
+            .find(|tick| progress.has_caught_up(*tick, if *tick == 0 { &news } else { &[] }, false, *tick > 2000))
+    }
+
+    #[test]
+    fn a_command_that_lacks_keys_or_commits_gets_time_after_the_last_fault() {
+        let stops = [stopped_at(&[7, 8], 2), stopped_at(&[7], 2), stopped_at(&[7, 8], 1), stopped_at(&[7], 1)];
+        assert_eq!(stops, [Some(1000), Some(7000), Some(12_000), None]);
+    }
+}

@@ -1,0 +1,83 @@
+//! The file with which `trial replay` repeats a run with outside clients.
+//!
+//! It has [`MAGIC`], a version byte, a [`Recording`] in the format of postcard, and an XXH3 of all that in eight bytes.
+
+use super::{Copies, Input};
+use serde::{Deserialize, Serialize};
+use std::time::Duration;
+use xxhash_rust::xxh3::xxh3_64;
+
+/// Its name in the folder of a run.
+pub(crate) const RECORDING: &str = "outside.bin";
+
+/// The most simulated time with outside clients.
+pub(crate) const LONGEST_VISIT: Duration = Duration::from_secs(12 * 3600);
+
+/// The highest value of `--max-size`.
+pub(crate) const MAX_SIZE: u64 = 16 << 30;
+
+const MAGIC: &[u8] = b"kafka-trial outside\n";
+const VERSION: u8 = 1;
+
+/// What decides a run with outside clients, besides its scenario, its seed and its inputs.
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
+pub(crate) struct Plan {
+    /// The real port of each broker.
+    pub(crate) ports: Vec<u16>,
+    /// The real date, in milliseconds. Brokers refuse records from their future.
+    pub(crate) wall_ms: i64,
+    pub(crate) has_command: bool,
+    /// How often a failed command is started again.
+    pub(crate) restarts: u32,
+    /// The limit of the recording and the history together.
+    pub(crate) max_bytes: u64,
+    pub(crate) copies: Option<Copies>,
+}
+
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
+pub(crate) struct Recording {
+    pub(crate) plan: Plan,
+    /// Each with its tick.
+    pub(crate) inputs: Vec<(u64, Input)>,
+    pub(crate) last_tick: u64,
+}
+
+impl Recording {
+    pub(crate) fn encode(&self) -> Vec<u8> {
+        let mut bytes = postcard::to_extend(self, [MAGIC, &[VERSION]].concat()).expect("a vector grows");
+        bytes.extend(xxh3_64(&bytes).to_le_bytes());
+        bytes
+    }
+
+    /// # Errors
+    /// Why the bytes are not a recording.
+    pub(crate) fn decode(bytes: &[u8]) -> Result<Self, String> {
+        let damaged = || "it is damaged or cut off".to_owned();
+        match bytes.strip_prefix(MAGIC).ok_or("it is not a recording of `trial serve`")?.first() {
+            Some(&VERSION) => {}
+            Some(other) => return Err(format!("it has version {other}, but this build reads version {VERSION}")),
+            None => return Err(damaged()),
+        }
+        let (content, sum) = bytes.split_last_chunk().ok_or_else(damaged)?;
+        let content = content.get(MAGIC.len() + 1..).filter(|_| xxh3_64(content) == u64::from_le_bytes(*sum));
+        postcard::from_bytes(content.ok_or_else(damaged)?).map_err(|_| damaged())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_recording_reads_back_and_any_damage_is_found() {
+        let plan = Plan { ports: vec![9092], wall_ms: 7, has_command: true, restarts: 0, max_bytes: 99, copies: None };
+        let recording = Recording { plan, inputs: vec![(3, Input::Frame(1, "abc".into()))], last_tick: 5 };
+        let bytes = recording.encode();
+        assert_eq!(Recording::decode(&bytes), Ok(recording));
+        for at in 0..bytes.len() {
+            let mut changed = bytes.clone();
+            changed[at] ^= 4;
+            assert!(Recording::decode(&changed).is_err() && Recording::decode(&bytes[..at]).is_err(), "byte {at}");
+        }
+    }
+}

@@ -1,0 +1,211 @@
+//! Produce: each batch becomes one send for each of its records.
+
+use super::{Attempts, MAX_BATCH_BYTES, News, Origin, Owner, Pending, Wire, key_id};
+use crate::recorder::digest;
+use broker_types::{ErrorCode, Offset, ProducerStamp, TopicIdPartition};
+use broker_wire::Response;
+use broker_wire::messages::ProduceRequest;
+use broker_wire::messages::convert::{from_error_code, from_offset, from_optional_uuid};
+use broker_wire::record_batch::{Record, RecordBatch, split_fetched_batches};
+use checker::{Acks, OpKind, Outcome, Send, SimTime, ValueId};
+use std::collections::BTreeMap;
+use xxhash_rust::xxh3::xxh3_64;
+
+/// A batch and its retries.
+pub(super) struct Batch {
+    pub(super) partition: TopicIdPartition,
+    /// Index of the send of its first record. The others follow it.
+    pub(super) first: usize,
+    pub(super) records: Vec<Digests>,
+    /// Those of retries that differ, for example in their timestamps. The broker compares only sequence numbers.
+    pub(super) variants: Vec<Vec<Digests>>,
+    pub(super) attempts: Attempts,
+    pub(super) offset: Option<Offset>,
+    /// Index of the operation that began its transaction.
+    transaction: Option<usize>,
+}
+
+/// A producer id, an epoch and a sequence number.
+pub(super) type Stamp = (i64, i16, Option<i32>);
+
+#[derive(Default)]
+pub(super) struct Sends {
+    pub(super) batches: Vec<Batch>,
+    /// Indexes of the batches that have a producer id.
+    pub(super) stamped: BTreeMap<(TopicIdPartition, Stamp), Vec<usize>>,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(super) struct Digests {
+    pub(super) whole: u64,
+    /// Without the timestamp, which a topic can replace.
+    pub(super) content: u64,
+}
+
+impl Digests {
+    pub(super) fn of(record: &Record) -> Self {
+        let headers = record.headers.iter().map(|header| (&header.key[..], header.value.as_deref()));
+        let content = digest(record.key.as_deref(), record.value.as_deref(), 0, headers);
+        Digests { whole: content ^ xxh3_64(&record.timestamp.to_le_bytes()), content }
+    }
+}
+
+impl Batch {
+    /// Whether an attempt had a record with this digest at this position.
+    pub(super) fn has(&self, delta: usize, digest: u64, has_append_time: bool) -> bool {
+        let mut records = [&self.records].into_iter().chain(&self.variants).filter_map(|records| records.get(delta));
+        records.any(|record| digest == if has_append_time { record.content } else { record.whole })
+    }
+}
+
+pub(super) fn stamp(producer: ProducerStamp) -> Stamp {
+    (producer.id.0, producer.epoch.0, producer.base_sequence)
+}
+
+/// Errors that a broker returns before it uses the log. After any other, the batch may be in it.
+fn is_definite(error: ErrorCode) -> bool {
+    use ErrorCode::*;
+    matches!(
+        error,
+        NotEnoughReplicas
+            | OutOfOrderSequenceNumber
+            | UnknownProducerId
+            | InvalidProducerEpoch
+            | ProducerFenced
+            | InvalidProducerIdMapping
+            | InvalidTxnState
+            | CorruptMessage
+            | MessageTooLarge
+            | RecordListTooLarge
+            | InvalidRequiredAcks
+            | InvalidTimestamp
+            | InvalidRecord
+    )
+}
+
+impl Wire {
+    /// Returns the indexes of the request's batches.
+    pub(super) fn produce(&mut self, origin: &Origin, at: SimTime, request: &ProduceRequest) -> Vec<usize> {
+        let acks = match request.acks {
+            0 => Acks::None,
+            1 => Acks::Leader,
+            _ => Acks::All,
+        };
+        let mut indexes = Vec::new();
+        for data in &request.topic_data {
+            let topic = self.topic(from_optional_uuid(data.topic_id), data.name.as_str());
+            for one in &data.partition_data {
+                // A broker accepts only one batch for a partition, and no invalid one.
+                let batch = one.records.clone().and_then(|bytes| split_fetched_batches(bytes).ok()?.into_iter().next());
+                let partition = TopicIdPartition { topic, partition: one.index };
+                indexes.extend(batch.and_then(|batch| self.attempt(origin, at, (partition, acks), &batch)));
+            }
+        }
+        if acks == Acks::None {
+            indexes.iter().for_each(|index| self.batch_ended(*index, at, Some((ErrorCode::None, None))));
+        }
+        indexes
+    }
+
+    fn attempt(
+        &mut self,
+        origin: &Origin,
+        at: SimTime,
+        (partition, acks): (TopicIdPartition, Acks),
+        batch: &RecordBatch,
+    ) -> Option<usize> {
+        let records: Vec<Record> = batch.records(MAX_BATCH_BYTES).ok()?.collect::<Result<_, _>>().ok()?;
+        let digests: Vec<Digests> = records.iter().map(Digests::of).collect();
+        let producer = batch.summary().producer;
+        let session = match producer {
+            Some(producer) => self.session(origin, Owner::Producer(producer.id, producer.epoch)),
+            None => self.connection(origin),
+        };
+        if let Some(index) = producer.and_then(|producer| {
+            let earlier = *self.sends.stamped.get(&(partition, stamp(producer)))?.last()?;
+            let Batch { records, attempts, transaction, .. } = &self.sends.batches[earlier];
+            // The sequence numbers of a rejected batch are free for other records, and for the next transaction.
+            let is_free = attempts.outcome() == Outcome::Fail
+                && (*records != digests || *transaction != self.transactions.open(session));
+            (records.len() == digests.len() && !is_free).then_some(earlier)
+        }) {
+            let batch = &mut self.sends.batches[index];
+            batch.attempts.open += 1;
+            if batch.records != digests && !batch.variants.contains(&digests) {
+                batch.variants.push(digests);
+            }
+            return Some(index);
+        }
+        let transactional = producer.filter(|_| batch.header().is_transactional());
+        let transaction = transactional.map(|producer| self.join_transaction(session, at, producer.epoch));
+        let (index, first) = (self.sends.batches.len(), self.ops.len());
+        for (record, digests) in records.iter().zip(&digests) {
+            let send = Send {
+                partition,
+                value: ValueId(self.ops.len() as u64 + 1),
+                digest: digests.whole,
+                acks,
+                idempotent: producer.is_some(),
+                offset: None,
+                error: None,
+                source: None,
+                key: record.key.as_deref().map(key_id),
+                is_tombstone: record.value.is_none(),
+                balance: None,
+            };
+            self.begin(session, at, OpKind::Send(send));
+        }
+        let attempts = Attempts { open: 1, ..Attempts::default() };
+        self.sends.batches.push(Batch {
+            partition,
+            first,
+            records: digests,
+            variants: Vec::new(),
+            attempts,
+            offset: None,
+            transaction,
+        });
+        if let Some(producer) = producer {
+            self.sends.stamped.entry((partition, stamp(producer))).or_default().push(index);
+        }
+        Some(index)
+    }
+
+    pub(super) fn produced(&mut self, pending: &Pending, at: SimTime, response: Option<&Response>) {
+        let mut results = BTreeMap::new();
+        if let Some(Response::Produce(body)) = response {
+            for data in &body.responses {
+                let topic = self.topic(from_optional_uuid(data.topic_id), data.name.as_str());
+                for one in &data.partition_responses {
+                    let result = (from_error_code(one.error_code), from_offset(one.base_offset));
+                    results.insert(TopicIdPartition { topic, partition: one.index }, result);
+                }
+            }
+        }
+        for index in &pending.entries {
+            self.batch_ended(*index, at, results.get(&self.sends.batches[*index].partition).copied());
+        }
+    }
+
+    fn batch_ended(&mut self, index: usize, at: SimTime, result: Option<(ErrorCode, Option<Offset>)>) {
+        let batch = &mut self.sends.batches[index];
+        let was_ok = batch.attempts.is_ok;
+        batch.attempts.ended(at, result.map(|(error, _)| error), is_definite);
+        match result {
+            Some((ErrorCode::None, _)) if was_ok => {}
+            Some((ErrorCode::None, offset)) => {
+                batch.offset = offset;
+                self.announce(|wire| {
+                    let batch = &wire.sends.batches[index];
+                    let keys = wire.ops[batch.first..][..batch.records.len()].iter().map(|op| match &op.kind {
+                        OpKind::Send(send) => send.key,
+                        _ => None,
+                    });
+                    News::Acked(batch.partition, keys.collect())
+                });
+            }
+            Some((error, _)) => self.announce(|_| News::Refused(error)),
+            None => {}
+        }
+    }
+}

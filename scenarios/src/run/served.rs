@@ -1,0 +1,185 @@
+//! The second phase with outside clients: they work while faults happen, for as long as they want.
+
+use super::boot::Setup;
+use super::time_limits;
+use crate::faults::Faults;
+use crate::file::{self, Action, Clients, Diagnostics, NoArguments, Scenario, SimDuration, Step, Trigger};
+use crate::nemesis::{Origin, Schedule, ScheduledStep};
+use crate::outside::{Copies, LONGEST_VISIT, Outside, Plan};
+use crate::recorder::START;
+use broker_client::{Producer, ProducerConfig, Record};
+use broker_types::WallTime;
+use serde_json::{Value, json};
+use std::time::Duration;
+
+/// How often the runner looks for new steps.
+const POLL: Duration = Duration::from_millis(20);
+
+/// The most steps from the control interface.
+const MAX_STEPS: usize = 10_000;
+
+/// The most bytes of the input that are on their way at once.
+const IN_FLIGHT_BYTES: usize = 1 << 20;
+
+/// Lets the world begin at the real date, and last as long as its clients need.
+pub(super) fn adapt(config: &mut sim::Config, plan: &Plan) {
+    config.clock.start = WallTime(plan.wall_ms.saturating_sub(i64::try_from(START.as_millis()).unwrap_or(0)));
+    config.poll_limit = None;
+    config.time_limit = config.time_limit.map(|limit| limit + LONGEST_VISIT);
+}
+
+/// Fills the input topic of `--copies`.
+///
+/// # Errors
+/// Why the cluster did not take it.
+pub(super) async fn fill(setup: &Setup, outside: &Outside) -> Result<(), String> {
+    // From now on, acknowledged records count for predicates.
+    setup.scene.recorder.wire(|wire| wire.take_news());
+    let Some(copies) = &outside.plan.copies else { return Ok(()) };
+    let client = setup.scene.client(setup.admin.clone(), "input");
+    let producer = Producer::new(&client, ProducerConfig::default());
+    let partitions = setup.scene.shared.view(|view| view.partition_count(&copies.input));
+    let (mut deliveries, mut bytes) = (Vec::new(), 0);
+    for (index, (key, value)) in copies.records.iter().cloned().enumerate() {
+        bytes += key.len() + value.len() + 100;
+        deliveries.push(producer.send(Record {
+            topic: copies.input.as_str().into(),
+            partition: Some(Copies::partition_of(index, partitions)),
+            timestamp: setup.admin.wall().0,
+            key: Some(key),
+            value: Some(value),
+            headers: Vec::new(),
+        }));
+        if bytes >= IN_FLIGHT_BYTES || index + 1 == copies.records.len() {
+            bytes = 0;
+            for delivery in deliveries.drain(..) {
+                delivery
+                    .await
+                    .map_err(|error| format!("{} could not be filled: {}", copies.input, error.code.name()))?;
+            }
+        }
+    }
+    Ok(())
+}
+
+/// Starts the bridge, and executes the schedule until the clients are done. Its times count from their first connection.
+pub(super) async fn run<'a>(setup: &'a Setup, mut schedule: Schedule, outside: &Outside) -> Faults<'a> {
+    let Setup { cluster, scene, scenario, .. } = setup;
+    let (world, shared) = (&cluster.world, &scene.shared);
+    let mut faults =
+        Faults::new(cluster, scene, setup.admin.clone(), Schedule::default(), world.now(), setup.clients.clone());
+    if !schedule.steps.is_empty() {
+        let heal =
+            Step { trigger: Trigger::At(scenario.run.duration), action: Action::Heal(NoArguments {}), required: false };
+        schedule.steps.push(scheduled(heal, scenario.steps.len()));
+    }
+    for host in &setup.clients {
+        world.start(*host);
+    }
+    let mut conditions = scenario.expect.by.iter().peekable();
+    let mut controlled = 0;
+    while outside.visit().ending.is_none() && setup.clients.iter().all(|host| world.is_up(*host)) {
+        let now = world.now();
+        if let Some(zero) = shared.desk(|desk| desk.first_contact) {
+            schedule.steps.drain(..).for_each(|step| faults.add(step, zero));
+            shared.desk(|desk| desk.has_schedule = true);
+            while let Some((_, condition)) = conditions.next_if(|(time, _)| zero + time.0 <= now) {
+                super::traffic::check(setup, condition);
+            }
+        }
+        for (id, text) in shared.desk(|desk| std::mem::take(&mut desk.steps)) {
+            let (before, step) = (faults.started(), read_step(setup, &text));
+            let answer = match step {
+                Ok(_) if controlled >= MAX_STEPS => Err(format!("a run takes at most {MAX_STEPS} steps")),
+                Ok(step) => {
+                    controlled += 1;
+                    faults.add(scheduled(step, scenario.steps.len() + controlled), now);
+                    faults.run_until(now).await;
+                    Ok(started(&faults, before))
+                }
+                Err(why) => Err(why),
+            };
+            shared.desk(|desk| desk.answers.push((id, answer)));
+        }
+        faults.run_until(now + POLL).await;
+        if outside.plan.copies.is_some() {
+            let is_calm = faults.is_calm();
+            shared.desk(|desk| desk.is_calm = is_calm);
+        }
+        if faults.started() > setup.notes().faults.len() {
+            setup.note_faults(&faults);
+        }
+    }
+    schedule.steps.drain(..).for_each(|step| faults.add(step, world.now()));
+    let mut visit = outside.visit();
+    visit.remarks.extend(faults.unfired().filter_map(never_fired));
+    visit.gaps.extend(
+        conditions.map(|(time, condition)| format!("the clients were done before `{condition}` was due at {time}")),
+    );
+    faults
+}
+
+/// Waits until the transactions of clients that are gone have timed out.
+pub(super) async fn wait_for_transactions(setup: &Setup) {
+    let (world, scene) = (&setup.cluster.world, &setup.scene);
+    let longest = scene.recorder.wire(|wire| wire.longest_transaction()).unwrap_or_default();
+    let deadline = world.now() + longest + time_limits::open_transactions(&setup.scenario);
+    let _ = world
+        .wait_for(deadline, Duration::from_millis(100), || !scene.shared.view(|view| view.has_open_transactions()))
+        .await;
+}
+
+fn scheduled(step: Step, index: usize) -> ScheduledStep {
+    ScheduledStep {
+        trigger: step.trigger,
+        action: step.action,
+        required: step.required,
+        origin: Origin::Step { index },
+    }
+}
+
+fn never_fired(step: &ScheduledStep) -> Option<String> {
+    let why = match &step.trigger {
+        _ if matches!(step.action, Action::Heal(_)) || matches!(step.origin, Origin::Nemesis { .. }) => return None,
+        Trigger::At(at) => format!("the clients were done before {at}"),
+        Trigger::When(predicate) => format!("`{predicate}` was never true"),
+        Trigger::On(on) if on.api.is_any() => format!("there was no {} number {}", on.event, on.nth),
+        Trigger::On(on) => format!("there was no {} {} number {}", on.api, on.event, on.nth),
+    };
+    Some(format!("{} never fired: {why}.", step.action.word()))
+}
+
+fn started(faults: &Faults<'_>, before: usize) -> Value {
+    let lines = faults.since(before).into_iter().map(|fault| {
+        let nodes: Vec<String> = fault.nodes.into_iter().map(crate::cluster::node_name).collect();
+        json!({ "kind": fault.kind, "target": fault.target, "nodes": nodes })
+    });
+    json!({ "started": lines.collect::<Vec<_>>() })
+}
+
+/// Reads a `[[step]]` from JSON, for the topics that exist now. Without a trigger, it fires at once.
+fn read_step(setup: &Setup, json: &str) -> Result<Step, String> {
+    let mut step: toml::Table = serde_json::from_str(json).map_err(|error| {
+        format!("expected a step as a JSON object, such as {{\"crash\": {{\"node\": \"broker-1\"}}}}: {error}")
+    })?;
+    if !["at", "when", "on"].iter().any(|key| step.contains_key(*key)) {
+        step.insert("at".to_owned(), SimDuration::ZERO.to_string().into());
+    }
+    let topics = setup.scene.shared.view(|view| view.topics());
+    let context =
+        Scenario { name: "control".to_owned(), cluster: setup.scenario.cluster.clone(), topics, ..Scenario::default() };
+    let document = toml::Table::from_iter([("step".to_owned(), vec![step].into())]);
+    let text = format!("{}\n{document}", context.to_toml());
+    let mut read = file::parse_for(Clients::Running, "control", &text).map_err(|errors| messages(&errors))?;
+    file::check_supported_for(Clients::Running, "control", &text, &read).map_err(|errors| messages(&errors))?;
+    read.steps.pop().ok_or_else(|| "the request has no step".to_owned())
+}
+
+/// The errors without their positions, which are those of a text that the client has not seen.
+fn messages(errors: &Diagnostics) -> String {
+    let lines = errors.errors.iter().map(|error| {
+        let parts = [&error.message, &error.label].into_iter().chain(&error.help).filter(|part| !part.is_empty());
+        parts.cloned().collect::<Vec<_>>().join("; ")
+    });
+    lines.collect::<Vec<_>>().join("\n")
+}

@@ -1,0 +1,28 @@
+//! What the tasks of the real world share.
+
+use crate::outside::{Input, Query};
+use broker_types::NodeId;
+use serde_json::Value;
+use tokio::sync::oneshot;
+
+/// Where clients find the cluster.
+#[derive(Clone, Debug, serde::Serialize)]
+pub(crate) struct Addresses {
+    pub(crate) bootstrap_servers: String,
+    /// It has the token.
+    pub(crate) control: String,
+    /// An empty folder for the command's own state. It stays when the command starts again.
+    #[serde(skip)]
+    pub(super) folder: std::path::PathBuf,
+}
+
+pub(super) type Reply = oneshot::Sender<Result<Value, String>>;
+
+/// What they send to the gate.
+pub(super) enum Event {
+    Accepted(NodeId, tokio::net::TcpStream),
+    Input(Input),
+    /// A step in JSON.
+    Step(String, Reply),
+    Query(Query, Reply),
+}

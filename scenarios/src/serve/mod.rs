@@ -1,0 +1,109 @@
+//! Outside clients in the simulated world: the half that is real. It has the sockets, the command's process, the control interface
+//! and the clock, and runs beside the world's thread. See [`crate::outside`] for the other half.
+#![allow(clippy::disallowed_methods, reason = "this module is the real world of a run")]
+
+mod control;
+mod events;
+mod gate;
+mod process;
+mod sockets;
+
+pub(crate) use events::Addresses;
+pub(crate) use process::{Command, Destination};
+
+use crate::file::Scenario;
+use crate::outside::{Copies, Outside, Plan, Recording, Source};
+use crate::run::Options;
+use broker_wire::ApiKey;
+use reports::RunReport;
+use sim::trace::Checkpoint;
+use std::collections::BTreeMap;
+use std::net::{Ipv4Addr, TcpListener};
+use std::sync::Arc;
+use std::sync::atomic::AtomicUsize;
+use std::time::{Duration, SystemTime};
+
+/// How to serve a scenario.
+#[derive(Clone)]
+pub(crate) struct Service {
+    /// The port of the first broker; the others follow it. 0 selects free ports.
+    pub(crate) port: u16,
+    pub(crate) command: Option<Command>,
+    pub(crate) restarts: u32,
+    /// In real time.
+    pub(crate) time_limit: Duration,
+    pub(crate) max_bytes: u64,
+    pub(crate) copies: Option<Copies>,
+    /// The run ends when this is not zero.
+    pub(crate) signal: Arc<AtomicUsize>,
+}
+
+/// A finished run.
+pub(crate) struct Served {
+    pub(crate) report: RunReport,
+    pub(crate) checkpoints: Vec<Checkpoint>,
+    pub(crate) recording: Recording,
+    /// The number of requests that outside clients sent.
+    pub(crate) requests: BTreeMap<ApiKey, u64>,
+    /// The time by which the world fell behind the real clock.
+    pub(crate) given_up: Duration,
+}
+
+/// Runs a scenario in real time. Calls `ready` when clients can connect.
+///
+/// # Errors
+/// The machine has no port or no thread for it.
+pub(crate) fn serve(
+    scenario: &Scenario,
+    seed: u64,
+    options: &Options,
+    service: &Service,
+    ready: &dyn Fn(&Addresses),
+) -> Result<Served, String> {
+    let listeners = (0..scenario.cluster.brokers).map(|index| match service.port {
+        0 => listen(0),
+        first => {
+            listen(u16::try_from(u32::from(first) + index).map_err(|_| format!("--port {first} leaves too few ports"))?)
+        }
+    });
+    let (listeners, ports): (Vec<_>, Vec<_>) = listeners.collect::<Result<_, _>>()?;
+    let control = control::Server::new(listen(0)?)?;
+    let servers: Vec<String> = ports.iter().map(|port| format!("127.0.0.1:{port}")).collect();
+    let folder = tempfile::tempdir().map_err(|error| format!("no folder for the command: {error}"))?;
+    let addresses =
+        Addresses { bootstrap_servers: servers.join(","), control: control.url(), folder: folder.path().to_owned() };
+    let now = SystemTime::now().duration_since(SystemTime::UNIX_EPOCH).unwrap_or_default();
+    let plan = Plan {
+        ports,
+        wall_ms: i64::try_from(now.as_millis()).unwrap_or(0),
+        has_command: service.command.is_some(),
+        restarts: service.restarts,
+        max_bytes: service.max_bytes,
+        copies: service.copies.clone(),
+    };
+    let ((to_gate, from_world), (to_world, from_gate)) =
+        (tokio::sync::mpsc::unbounded_channel(), std::sync::mpsc::channel());
+    let outside = Outside::new(plan, Source::Gate(to_gate, from_gate));
+    let runtime =
+        tokio::runtime::Builder::new_current_thread().enable_all().build().map_err(|error| error.to_string())?;
+    std::thread::scope(|scope| {
+        let world = scope.spawn(|| crate::run::run_with(scenario, seed, options, Some(outside.clone())));
+        let gate = gate::Gate::new(service, &addresses, ready);
+        let given_up = runtime.block_on(gate.run(listeners, control, from_world, to_world));
+        // Closes all sockets, so that no client waits for the verdict.
+        drop(runtime);
+        let (report, checkpoints) = world.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic));
+        let requests = outside.visit().requests.clone();
+        Ok(Served { report, checkpoints, recording: outside.take_recording(), requests, given_up })
+    })
+}
+
+/// Listens on the loopback interface, and returns the port.
+fn listen(port: u16) -> Result<(TcpListener, u16), String> {
+    let bound = TcpListener::bind((Ipv4Addr::LOCALHOST, port)).and_then(|listener| {
+        listener.set_nonblocking(true)?;
+        let port = listener.local_addr()?.port();
+        Ok((listener, port))
+    });
+    bound.map_err(|error| format!("cannot listen on 127.0.0.1:{port}: {error}; `--port 0` selects free ports"))
+}
