@@ -25,6 +25,7 @@ from confluent_kafka.admin import AdminClient, ConfigResource, NewPartitions, Of
 from confluent_kafka.admin import NewTopic as ConfluentTopic
 from kafka.admin import NewTopic as PythonTopic
 
+from applications import application_checks, serve_cost
 from cleanup import cleanup_checks
 from cleanup_cost import cleanup_cost
 from groups import group_checks
@@ -682,7 +683,7 @@ def main():
     parser = argparse.ArgumentParser()
     parser.add_argument("--kills", type=int, default=3)
     parser.add_argument("--records", type=int, default=100_000)
-    parser.add_argument("--only", default="bad-input,dev,processes,groups,transactions,kill,full-disk,cleanup")
+    parser.add_argument("--only", default="bad-input,dev,processes,groups,transactions,kill,full-disk,cleanup,applications")
     parser.add_argument("--keep", action="store_true", help="leave the folder with data and logs")
     args = parser.parse_args()
     # A shell lets its background jobs ignore Ctrl+C, and their children with them. Our consumers need it.
@@ -709,10 +710,14 @@ def main():
                 cleanup_checks(folder)
             elif part == "cleanup-cost":
                 cleanup_cost(folder)
+            elif part in ("applications", "some-applications"):
+                application_checks(folder, part == "some-applications")
+            elif part == "serve-cost":
+                serve_cost(folder)
             elif part == "bad-input":
                 bad_input_checks(folder)
             else:
-                parser.error(f"--only {part}: bad-input, dev, processes, groups, transactions, kill, full-disk, cleanup")
+                parser.error(f"--only {part}: bad-input, dev, processes, groups, transactions, kill, full-disk, cleanup, applications")
         except Exception as error:
             TALLY.failed += 1
             TALLY.failures.append(f"FAIL the rest of {part} ({type(error).__name__}: {error})")

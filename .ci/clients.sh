@@ -4,10 +4,11 @@
 #   .ci/clients.sh                     everything
 #   .ci/clients.sh --kills 20          kills more brokers
 #   .ci/clients.sh --only dev,kill     some parts: bad-input, dev, processes, groups, transactions, kill,
-#                                      full-disk, cleanup
+#                                      full-disk, cleanup, applications, some-applications
 #   .ci/clients.sh --only cleanup-cost a benchmark of cleaning beside Apache Kafka; set BROKER to a release build
+#   .ci/clients.sh --only serve-cost   a benchmark of `trial serve` beside `broker dev`; set BROKER and TRIAL likewise
 #
-# BROKER is the binary to test; by default, it is built from this checkout. The clients are installed in
+# BROKER and TRIAL are the binaries to test; by default, they are built from this checkout. The clients are installed in
 # ${CI_CLIENTS_HOME:-~/.cache/kafka-trial-clients}.
 set -euo pipefail
 
@@ -30,7 +31,7 @@ install() {
 }
 install kcat=kcat javac=default-jdk-headless mvn=maven node=nodejs npm=npm
 
-wanted='kafka-python==3.0.12 confluent-kafka==2.16.1 lz4==4.4.5 python-snappy==0.7.3 zstandard==0.25.0'
+wanted='kafka-python==3.0.12 confluent-kafka==2.16.1 lz4==4.4.5 python-snappy==0.7.3 zstandard==0.25.0 pytest==8.4.2'
 if [ "$(cat "$home/venv/wanted" 2>/dev/null)" != "$wanted" ]; then
   rm -rf "$home/venv"
   python3 -m venv "$home/venv"
@@ -56,6 +57,16 @@ if [ "$(cat "$home/kafka/stamp" 2>/dev/null)" != "$stamp" ]; then
   echo "$stamp" > "$home/kafka/stamp"
 fi
 export KAFKA_LIBS=$home/kafka/libs
+
+export JUNIT=$home/junit/junit-platform-console-standalone-1.11.4.jar
+[ -f "$JUNIT" ] || (cd "$here/kafka" && mvn -B -q dependency:copy -DoutputDirectory="$home/junit" \
+  -Dartifact=org.junit.platform:junit-platform-console-standalone:1.11.4 >&2)
+
+if [ -z "${TRIAL:-}" ] && [[ $* = *applications* || $* = *serve-cost* || $* != *--only* ]]; then
+  (cd "$here/.." && cargo build -q --release -p scenarios --bin trial)
+  TRIAL=$(cd "$here/.." && readlink -f "${CARGO_TARGET_DIR:-target}/release/trial")
+fi
+export TRIAL
 
 if [ -z "${BROKER:-}" ]; then
   (cd "$here/.." && cargo build -q -p broker-server --bin broker)

@@ -49,6 +49,16 @@ for part in "$@"; do
       python3 -m venv venv
       venv/bin/pip install -q --no-index --disable-pip-version-check "$CARGO_TARGET_DIR"/dist/*.whl
       use "$work/venv/bin"
+      # The manual's program and the example test, as a user of the wheel runs them.
+      venv/bin/pip install -q --disable-pip-version-check pytest confluent-kafka
+      mkdir own
+      sed -n '/^import os$/,/^        consumer.commit/p' "$root/docs/YOUR-APPLICATION.md" >own/billing.py
+      cp "$root/scenarios/examples/tests/test_failover.py" own
+      (
+        cd own && ../venv/bin/pytest -q
+        ../venv/bin/trial hunt --fail-fast --copies orders:invoices --expect at-least-once -- ../venv/bin/python billing.py >found || true
+        grep 'The application lost records' found
+      )
       ;;
     project)
       cp -r "$root/scenarios/examples/project" .
