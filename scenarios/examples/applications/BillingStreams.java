@@ -18,8 +18,9 @@ public class BillingStreams {
             "processing.guarantee", "exactly_once_v2",
             // Runs in parallel must not share their state.
             "state.dir", System.getenv("KAFKA_TRIAL_DIR"))));
+        // Not at ERROR: by then the last thread may have ended, and the JVM with it, with exit code 0.
         streams.setStateListener((state, former) -> {
-            if (state == KafkaStreams.State.ERROR) {
+            if (state == KafkaStreams.State.PENDING_ERROR) {
                 Runtime.getRuntime().halt(1);
             }
         });
