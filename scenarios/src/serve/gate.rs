@@ -15,6 +15,8 @@ use tokio::time::{Instant, sleep_until, timeout_at};
 
 /// After this long without traffic, the gate also sleeps that long, and the world catches up afterwards.
 const IDLE: Duration = Duration::from_millis(20);
+/// How long an idle gate sleeps while no client is connected, so that nobody waits for a response.
+const UNVISITED: Duration = Duration::from_millis(100);
 /// How far the world may be ahead, so that a request need not wait for the next real millisecond.
 const LEAD: Duration = Duration::from_millis(3);
 /// A world that is later than this gives the time up. Otherwise a busy machine would end sessions.
@@ -114,7 +116,8 @@ impl<'a> Gate<'a> {
             (self.anchor, due) = ((tick, now), now);
         }
         let is_idle = now > self.last_traffic + IDLE;
-        let latest = if is_idle { due + IDLE } else { due - LEAD / 2 };
+        let nap = if self.sockets.is_empty() && self.replies.is_empty() { UNVISITED } else { IDLE };
+        let latest = if is_idle { due + nap } else { due - LEAD / 2 };
         let mut grant = Grant::default();
         if latest <= now {
             // The tasks of the sockets share this thread.
