@@ -21,6 +21,8 @@ pub(super) struct Batch {
     pub(super) variants: Vec<Vec<Digests>>,
     pub(super) attempts: Attempts,
     pub(super) offset: Option<Offset>,
+    /// That of its first attempt.
+    producer: Option<ProducerStamp>,
     /// Index of the operation that began its transaction.
     transaction: Option<usize>,
 }
@@ -33,6 +35,8 @@ pub(super) struct Sends {
     pub(super) batches: Vec<Batch>,
     /// Indexes of the batches that have a producer id.
     pub(super) stamped: BTreeMap<(TopicIdPartition, Stamp), Vec<usize>>,
+    /// Indexes of the batches of a producer id that were refused as out of order, although they may be in the log.
+    out_of_order: BTreeMap<(TopicIdPartition, i64), Vec<usize>>,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -55,6 +59,27 @@ impl Batch {
     pub(super) fn has(&self, delta: usize, digest: u64, has_append_time: bool) -> bool {
         let mut records = [&self.records].into_iter().chain(&self.variants).filter_map(|records| records.get(delta));
         records.any(|record| digest == if has_append_time { record.content } else { record.whole })
+    }
+}
+
+impl Sends {
+    /// The batch that this one repeats in a new epoch, as a producer does after `OUT_OF_ORDER_SEQUENCE_NUMBER` (KIP-360).
+    fn renumbered(
+        &mut self,
+        partition: TopicIdPartition,
+        producer: ProducerStamp,
+        records: &[Digests],
+    ) -> Option<usize> {
+        let refused = self.out_of_order.get_mut(&(partition, producer.id.0))?;
+        let position = refused.iter().position(|index| {
+            let batch = &self.batches[*index];
+            let is_older = batch.producer.is_some_and(|first| first.epoch < producer.epoch);
+            is_older && !batch.attempts.is_ok && batch.records == records
+        })?;
+        let index = refused.remove(position);
+        self.batches[index].attempts.open += 1;
+        self.stamped.entry((partition, stamp(producer))).or_default().push(index);
+        Some(index)
     }
 }
 
@@ -136,6 +161,9 @@ impl Wire {
             }
             return Some(index);
         }
+        if let Some(index) = producer.and_then(|producer| self.sends.renumbered(partition, producer, &digests)) {
+            return Some(index);
+        }
         let transactional = producer.filter(|_| batch.header().is_transactional());
         let transaction = transactional.map(|producer| self.join_transaction(session, at, producer.epoch));
         let (index, first) = (self.sends.batches.len(), self.ops.len());
@@ -163,6 +191,7 @@ impl Wire {
             variants: Vec::new(),
             attempts,
             offset: None,
+            producer,
             transaction,
         });
         if let Some(producer) = producer {
@@ -191,6 +220,15 @@ impl Wire {
         let batch = &mut self.sends.batches[index];
         let was_ok = batch.attempts.is_ok;
         batch.attempts.ended(at, result.map(|(error, _)| error), is_definite);
+        if batch.attempts.error == Some(ErrorCode::OutOfOrderSequenceNumber)
+            && batch.attempts.is_doubtful
+            && let (Some(producer), None) = (batch.producer, batch.transaction)
+        {
+            let refused = self.sends.out_of_order.entry((batch.partition, producer.id.0)).or_default();
+            if !refused.contains(&index) {
+                refused.push(index);
+            }
+        }
         match result {
             Some((ErrorCode::None, _)) if was_ok => {}
             Some((ErrorCode::None, offset)) => {
