@@ -21,7 +21,7 @@ pub(super) struct Batch {
     pub(super) variants: Vec<Vec<Digests>>,
     pub(super) attempts: Attempts,
     pub(super) offset: Option<Offset>,
-    /// That of its first attempt.
+    /// The last one that it was sent with.
     producer: Option<ProducerStamp>,
     /// Index of the operation that began its transaction.
     transaction: Option<usize>,
@@ -35,7 +35,7 @@ pub(super) struct Sends {
     pub(super) batches: Vec<Batch>,
     /// Indexes of the batches that have a producer id.
     pub(super) stamped: BTreeMap<(TopicIdPartition, Stamp), Vec<usize>>,
-    /// Indexes of the batches of a producer id that were refused as out of order, although they may be in the log.
+    /// Indexes of the batches of a producer id that may be in the log, when one was last refused as out of order.
     out_of_order: BTreeMap<(TopicIdPartition, i64), Vec<usize>>,
 }
 
@@ -63,6 +63,15 @@ impl Batch {
 }
 
 impl Sends {
+    /// After this batch was refused as out of order, its producer can renumber all that wait in the partition.
+    fn lose_order(&mut self, index: usize) {
+        let Batch { partition, producer: Some(producer), transaction: None, .. } = self.batches[index] else { return };
+        let at = |sequence| (partition, (producer.id.0, producer.epoch.0, sequence));
+        let sent = self.stamped.range(at(None)..=at(Some(i32::MAX))).flat_map(|(_, indexes)| indexes).copied();
+        let doubtful = sent.filter(|index| self.batches[*index].attempts.outcome() == Outcome::Unknown).collect();
+        self.out_of_order.insert((partition, producer.id.0), doubtful);
+    }
+
     /// The batch that this one repeats in a new epoch, as a producer does after `OUT_OF_ORDER_SEQUENCE_NUMBER` (KIP-360).
     fn renumbered(
         &mut self,
@@ -73,11 +82,12 @@ impl Sends {
         let refused = self.out_of_order.get_mut(&(partition, producer.id.0))?;
         let position = refused.iter().position(|index| {
             let batch = &self.batches[*index];
-            let is_older = batch.producer.is_some_and(|first| first.epoch < producer.epoch);
+            let is_older = batch.producer.is_some_and(|last| last.epoch < producer.epoch);
             is_older && !batch.attempts.is_ok && batch.records == records
         })?;
         let index = refused.remove(position);
         self.batches[index].attempts.open += 1;
+        self.batches[index].producer = Some(producer);
         self.stamped.entry((partition, stamp(producer))).or_default().push(index);
         Some(index)
     }
@@ -220,15 +230,6 @@ impl Wire {
         let batch = &mut self.sends.batches[index];
         let was_ok = batch.attempts.is_ok;
         batch.attempts.ended(at, result.map(|(error, _)| error), is_definite);
-        if batch.attempts.error == Some(ErrorCode::OutOfOrderSequenceNumber)
-            && batch.attempts.is_doubtful
-            && let (Some(producer), None) = (batch.producer, batch.transaction)
-        {
-            let refused = self.sends.out_of_order.entry((batch.partition, producer.id.0)).or_default();
-            if !refused.contains(&index) {
-                refused.push(index);
-            }
-        }
         match result {
             Some((ErrorCode::None, _)) if was_ok => {}
             Some((ErrorCode::None, offset)) => {
@@ -242,7 +243,12 @@ impl Wire {
                     News::Acked(batch.partition, keys.collect())
                 });
             }
-            Some((error, _)) => self.announce(|_| News::Refused(error)),
+            Some((error, _)) => {
+                if error == ErrorCode::OutOfOrderSequenceNumber {
+                    self.sends.lose_order(index);
+                }
+                self.announce(|_| News::Refused(error));
+            }
             None => {}
         }
     }
