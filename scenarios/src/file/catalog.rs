@@ -217,6 +217,7 @@ const CATALOG: &[(&str, &str)] = embedded![
     "regressions/static-member-restarts",
     "regressions/throttle-outlasts-its-end",
     "regressions/truncated-marker",
+    "regressions/truncation-into-a-gap",
     "regressions/trimmed-open-transaction",
     "regressions/uncommitted-downgrade",
     "regressions/unsynced-voter",

@@ -346,6 +346,7 @@ pub enum Input {
     /// Retention has found that the segments below `until` have expired.
     Expired { until: Offset },
     /// After [`Output::Truncate`], the log ends earlier than requested, because compaction had removed the batches in between.
+    /// It must be the next input, and replaces an [`Output::FetchFrom`] that followed the truncation.
     TruncatedFurther { to: Offset },
 }
 

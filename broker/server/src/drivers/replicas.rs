@@ -465,7 +465,13 @@ impl Replicas {
         match done {
             Done::Ready(ready) => {
                 let partition = ready.partition;
-                let Some((mut outputs, inputs)) = self.partitions.put_back(*ready) else { return };
+                let Some((mut outputs, mut inputs)) = self.partitions.put_back(*ready) else { return };
+                if let Some(Input::TruncatedFurther { .. }) = inputs.first() {
+                    // The remaining outputs assume a longer log. Their fetch, or the one that follows the reload of the
+                    // producers, would acknowledge offsets that this replica no longer has.
+                    outputs.retain(|output| !matches!(output, Output::FetchFrom { .. }));
+                    self.partitions.step(partition, inputs.remove(0), &mut outputs);
+                }
                 self.execute_all(partition, &mut outputs);
                 self.inputs.extend(inputs);
                 self.process_inputs(partition);
