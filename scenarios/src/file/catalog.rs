@@ -188,6 +188,7 @@ const CATALOG: &[(&str, &str)] = embedded![
     "regressions/last-subscriber-leaves",
     "regressions/late-fetch-response",
     "regressions/late-registration",
+    "regressions/leader-assigns-twice",
     "regressions/leader-gone-for-good",
     "regressions/long-transaction-timeout",
     "regressions/nearby-replica-without-record",
