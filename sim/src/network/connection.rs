@@ -181,7 +181,7 @@ impl Net {
         packets: impl Iterator<Item = (Bytes, bool)>,
         len: usize,
         wakes: &mut Wakes,
-    ) {
+    ) -> SimTime {
         let (from_host, to_host) = (conn.ends[other(to)].host, conn.ends[to].host);
         let at = if conn.held[to] {
             self.count_blocked(from_host, to_host, "bytes-blocked", len as u64);
@@ -206,6 +206,7 @@ impl Net {
         if let Some(front) = end.inbox.front().map(|packet| packet.at) {
             end.wake_reader_at(front, now, wakes);
         }
+        at
     }
 
     /// Sends a reset to `to` at `then`, which can be later than now.

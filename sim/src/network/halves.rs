@@ -274,8 +274,9 @@ impl Net {
         let offset = conn.ends[side].sent;
         conn.ends[side].sent += len as u64;
         let (from_host, to_host) = (conn.ends[side].host, conn.ends[other(side)].host);
+        let is_tapped = from_host != to_host && len > 0;
         let verdict = match &mut self.tap {
-            Some(tap) if from_host != to_host && len > 0 => tap.on_send(&Sent {
+            Some(tap) if is_tapped => tap.on_send(&Sent {
                 at: now,
                 connection: conn.id,
                 from: from_host,
@@ -291,11 +292,15 @@ impl Net {
             TapVerdict::Delay(by) => SimTime(crate::seed::nanos(by)),
             _ => SimTime(0),
         };
+        let mut arrival = SimTime::NEVER;
         match verdict {
             TapVerdict::Swallow | TapVerdict::Reset => {}
             _ if len == 0 => {}
             _ if closed => self.write_to_closed(now, &mut conn, side, wakes),
-            _ => self.post(now, &mut conn, other(side), delay, parts.into_packets(), len, wakes),
+            _ => arrival = self.post(now, &mut conn, other(side), delay, parts.into_packets(), len, wakes),
+        }
+        if let Some(tap) = self.tap.as_mut().filter(|_| is_tapped) {
+            tap.on_sent((arrival != SimTime::NEVER).then_some(arrival));
         }
         self.conns[slot] = Some(conn);
         if verdict == TapVerdict::Reset {

@@ -98,6 +98,12 @@ impl NetworkFault {
         blocked.then_some(LinkFault::Block)
     }
 
+    /// Whether this fault affects packets or connections in this direction.
+    #[must_use]
+    pub fn affects_direction(&self, from: HostId, to: HostId) -> bool {
+        self.on_link(from, to).is_some() || self.resets(from, to)
+    }
+
     /// Whether this fault affects packets or connections between two hosts, in either direction.
     #[must_use]
     pub fn affects(&self, a: HostId, b: HostId) -> bool {

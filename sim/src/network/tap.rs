@@ -57,6 +57,9 @@ pub trait NetworkTap: Send {
     /// Decides about one write. The network does not record the decision.
     fn on_send(&mut self, sent: &Sent<'_>) -> TapVerdict;
 
+    /// Reports when the write of the last `on_send` arrives. `None` if it is lost, or waits behind a cut link.
+    fn on_sent(&mut self, _arrival: Option<SimTime>) {}
+
     /// Reports that a connection is closed.
     fn on_close(&mut self, _connection: ConnectionId) {}
 }
