@@ -24,6 +24,52 @@ pub(crate) fn merged(faults: &[FaultLine]) -> Vec<FaultLine> {
     merged
 }
 
+/// Whether this step is ordinary work of operators or clients, so that nothing has to recover from it.
+pub(crate) fn is_operation(fault: &FaultLine) -> bool {
+    const OPERATIONS: [&str; 10] = [
+        "join-group",
+        "leave-group",
+        "restart-consumer",
+        "create-topic",
+        "delete-topic",
+        "add-partitions",
+        "alter-config",
+        "delete-records",
+        "elect-leader",
+        "set-transaction-version",
+    ];
+    OPERATIONS.contains(&fault.kind.as_str())
+}
+
+/// Whether no packet passes the links of this fault.
+pub(crate) fn is_cut(fault: &FaultLine) -> bool {
+    matches!(fault.kind.as_str(), "partition" | "isolate")
+}
+
+/// The names of the nodes that it hit, or of the client with which its target begins.
+pub(crate) fn hosts(fault: &FaultLine, timeline: &Timeline) -> Vec<String> {
+    match fault.target.split_once(" of ") {
+        _ if fault.target == "the command" => vec!["application".to_owned()],
+        Some((client, _)) if fault.nodes.is_empty() => vec![client.to_owned()],
+        _ => fault.nodes.iter().map(|node| timeline.node_name(*node)).collect(),
+    }
+}
+
+/// The end of a fault as a sentence without a period. `None` if the end changes nothing that a picture shows.
+pub(crate) fn ending(fault: &FaultLine, timeline: &Timeline) -> Option<String> {
+    let hosts = hosts(fault, timeline);
+    let (who, s) = (list(&hosts), if hosts.len() == 1 { "s" } else { "" });
+    Some(match fault.kind.as_str() {
+        "crash" | "power-loss" | "wipe" | "shutdown" | "crash-client" | "crash-producer" => {
+            format!("{who} start{s} again")
+        }
+        "pause" | "pause-client" | "pause-producer" => format!("{who} continue{s}"),
+        _ if is_cut(fault) => "the cut links work again".to_owned(),
+        _ if !fault.links.is_empty() => "the disturbed links work normally again".to_owned(),
+        _ => return None,
+    })
+}
+
 /// The fault as a sentence without a period: `broker-1 crashes`.
 #[must_use]
 pub(crate) fn phrase(fault: &FaultLine, timeline: &Timeline) -> String {

@@ -3,12 +3,17 @@
 //! A line states what a node reported, and no cause of it: causes need proof, which the evidence of the checks has.
 
 mod concern;
+mod moments;
+mod owners;
 mod replicas;
+mod rules;
 
 pub(crate) use concern::Concern;
+pub(crate) use moments::{Moment, moments};
+pub(crate) use owners::Owners;
 pub(crate) use replicas::Replicas;
 
-use crate::fault::{merged, phrase};
+use crate::fault::{is_operation, merged, phrase};
 use crate::text::{counted, list, moment, number, seconds};
 use crate::{Event, FaultLine, Outcomes, Timeline, What};
 use broker_types::observation::{GroupChanged, GroupState};
@@ -33,11 +38,11 @@ enum Importance {
     Turn,
     /// Logs or the quorum changed.
     Change,
-    /// An ISR lost a member.
+    /// An ISR lost a member, or a partition moved to another consumer.
     IsrShrink,
     /// A replica or broker is back, or gone.
     Membership,
-    /// Routine after a crash.
+    /// Routine after a crash, or in a rebalance.
     Routine,
 }
 
@@ -52,24 +57,32 @@ struct Line {
     partitions: Vec<TopicIdPartition>,
     /// The text after the partitions.
     after: String,
+    /// The rule of Kafka behind it; see [`rules`].
+    why: String,
 }
 
 /// The story in at most `max_lines` events, and a sentence about the recovery.
 #[must_use]
 pub fn story(timeline: &Timeline, max_lines: usize) -> Vec<String> {
     let lines = lines(timeline);
-    let mut kept: Vec<usize> = (0..lines.len()).collect();
-    kept.sort_by_key(|index| lines[*index].importance);
-    kept.truncate(max_lines);
-    kept.sort_unstable();
+    let kept = kept(&lines, max_lines);
     let omitted = lines.len() - kept.len();
-    let kept = kept.into_iter().map(|index| &lines[index]);
-    let mut story: Vec<String> = kept.map(|line| format!("{:>9}  {}", moment(line.at), text(line, timeline))).collect();
+    let mut story: Vec<String> =
+        kept.into_iter().map(|line| format!("{:>9}  {}", moment(line.at), text(line, timeline))).collect();
     if omitted > 0 {
         story.push(format!("{:>9}  {}; -v lists all", "…", counted(omitted as u64, "more event")));
     }
     story.extend(recovery(timeline));
     story
+}
+
+/// The most important lines, in order of time.
+fn kept(lines: &[Line], max_lines: usize) -> Vec<&Line> {
+    let mut kept: Vec<usize> = (0..lines.len()).collect();
+    kept.sort_by_key(|index| lines[*index].importance);
+    kept.truncate(max_lines);
+    kept.sort_unstable();
+    kept.into_iter().map(|index| &lines[index]).collect()
 }
 
 /// The events of what is concerned, and the important ones of whole nodes, faults excluded.
@@ -111,7 +124,16 @@ fn lines(timeline: &Timeline) -> Vec<Line> {
     let faults = faults.iter().map(|one| fault(one, timeline));
     let replicas = Replicas::of(timeline);
     let events = causes_first(timeline).into_iter().flat_map(|event| self::event(event, timeline, &replicas));
-    let mut all: Vec<Line> = faults.chain(events).collect();
+    let remarks = timeline.remarks.iter().map(|remark| Line {
+        at: remark.at,
+        last: remark.at,
+        importance: Importance::Danger,
+        before: remark.text.clone(),
+        partitions: Vec::new(),
+        after: String::new(),
+        why: remark.why.clone(),
+    });
+    let mut all: Vec<Line> = faults.chain(events).chain(Owners::of(timeline).lines()).chain(remarks).collect();
     // The sort is stable: of a fault and an event at the same time, the fault comes first.
     all.sort_by_key(|line| line.at);
     let mut lines: Vec<Line> = Vec::new();
@@ -154,6 +176,7 @@ fn fault(fault: &FaultLine, timeline: &Timeline) -> Line {
         before: format!("{}{until}", phrase(fault, timeline)),
         partitions: Vec::new(),
         after: String::new(),
+        why: rules::of_fault(fault).to_owned(),
     }
 }
 
@@ -167,6 +190,7 @@ fn event(event: &Event, timeline: &Timeline, replicas: &Replicas<'_>) -> Vec<Lin
         before,
         partitions: event.partition.into_iter().collect(),
         after,
+        why: rules::of_event(event).to_owned(),
     };
     let one = |importance, before| vec![line(importance, before, String::new())];
     match &event.what {
@@ -201,7 +225,9 @@ fn event(event: &Event, timeline: &Timeline, replicas: &Replicas<'_>) -> Vec<Lin
             changes
                 .map(|(importance, nodes, verb, after)| {
                     let s = if nodes.len() == 1 { "s" } else { "" };
-                    line(importance, format!("{} {verb}{s} the ISR of ", names(&nodes)), after.unwrap_or_default())
+                    let line =
+                        line(importance, format!("{} {verb}{s} the ISR of ", names(&nodes)), after.unwrap_or_default());
+                    if verb == "join" { Line { why: rules::JOINS_ISR.to_owned(), ..line } } else { line }
                 })
                 .collect()
         }
@@ -259,13 +285,13 @@ fn event(event: &Event, timeline: &Timeline, replicas: &Replicas<'_>) -> Vec<Lin
 /// When the last fault ended, and since when all replicas were in sync.
 fn recovery(timeline: &Timeline) -> Option<String> {
     let in_sync = timeline.in_sync.filter(|_| timeline.events_dropped == 0)?;
-    let lasting: Vec<String> =
-        timeline.faults.iter().filter(|fault| fault.to.is_none()).map(|fault| fault.target.clone()).collect();
+    let faults = || timeline.faults.iter().filter(|fault| !is_operation(fault));
+    let lasting: Vec<String> = faults().filter(|fault| fault.to.is_none()).map(|fault| fault.target.clone()).collect();
     if !lasting.is_empty() {
         let at = seconds(in_sync);
         return Some(format!("The faults of {} did not end; all other replicas were in sync at {at}.", list(&lasting)));
     }
-    let ended = timeline.faults.iter().filter_map(|fault| fault.to).max()?;
+    let ended = faults().filter_map(|fault| fault.to).max()?;
     let changes = timeline.events.iter().filter(|event| matches!(event.what, What::IsrChanged { .. }));
     // Once all replicas are in sync, the ISRs do not change any more.
     let complete = changes.map(|event| event.at).filter(|at| *at <= in_sync).max();

@@ -331,6 +331,7 @@ mod tests {
             effects: [("nodes stopped".to_owned(), 1), ("writes lost".to_owned(), 0)].into(),
             required: true,
             step: None,
+            links: Vec::new(),
         };
         let slow_disk = FaultLine {
             kind: "slow-disk".to_owned(),
@@ -341,6 +342,7 @@ mod tests {
             effects: [].into(),
             required: false,
             step: None,
+            links: Vec::new(),
         };
         let partition = TopicIdPartition { topic: Uuid(7), partition: 0 };
         let elected = What::LeaderChanged {

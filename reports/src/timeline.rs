@@ -1,5 +1,6 @@
 //! What happened in a run, as data. Every text about a run is generated from its [`Timeline`].
 
+use crate::Traffic;
 use broker_types::{CoordinatorKind, LeaderEpoch, NodeId, Observation, TopicId, TopicIdPartition};
 use checker::{Context, GroupGaps, History};
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
@@ -44,6 +45,22 @@ pub struct Timeline {
     /// Sentences about outside clients and their command.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub application: Vec<String>,
+    /// The voters of the metadata quorum.
+    pub voters: Vec<NodeId>,
+    /// A sample of the messages between hosts.
+    pub traffic: Traffic,
+    /// Further lines of the story: the subject of a lesson.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub remarks: Vec<Remark>,
+}
+
+/// A line that every story of its run has.
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
+pub struct Remark {
+    pub at: Duration,
+    pub text: String,
+    /// The rule of Kafka behind it.
+    pub why: String,
 }
 
 /// Writes a map as a list of pairs, because keys of JSON objects must be strings.
@@ -122,6 +139,9 @@ pub struct FaultLine {
     pub required: bool,
     /// The `[[step]]` that it comes from, counted from 0. `None` if it was drawn from the seed.
     pub step: Option<usize>,
+    /// The links that it cut or disturbed, each from a sender to a receiver. [`checker::Conditions::CLIENTS`] stands for all clients.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub links: Vec<(NodeId, NodeId)>,
 }
 
 /// What clients requested and got.

@@ -234,6 +234,9 @@ pub enum ExportFormat {
 pub struct LearnArgs {
     /// The number of a lesson. Without it, all lessons are listed.
     pub number: Option<usize>,
+    /// Runs all lessons, and writes them to this folder as a static site. It begins at index.html.
+    #[arg(long, value_name = "DIR", conflicts_with = "number")]
+    pub out: Option<PathBuf>,
 }
 
 /// `trial explain`.

@@ -3,8 +3,9 @@
 use super::lost::LostRecord;
 use super::shown::{Shown, returned};
 use super::tape::Tape;
+use crate::fault::{hosts, is_cut};
 use crate::{Observed, ProcessChange, RunReport, Timeline};
-use broker_types::{NodeId, TopicId, Uuid};
+use broker_types::{NodeId, Observation, TopicId, Uuid};
 use checker::{Op, SessionId};
 use serde::Serialize;
 use serde_json::{Value, json};
@@ -28,18 +29,14 @@ pub(super) fn data(report: &RunReport, shown: &Shown<'_>, lost: &[LostRecord]) -
     let tape = tape(timeline, shown, &mut actors);
     let topics: Vec<Value> = tape.topics().iter().map(|id| json!(topic_name(timeline, Uuid(*id)))).collect();
     let (columns, bytes) = tape.finish()?;
-    let us = |time: Duration| u64::try_from(time.as_micros()).unwrap_or(u64::MAX);
     let head = json!({
         "nodes": timeline.nodes.iter().map(|(id, name)| json!({ "id": id, "name": name })).collect::<Vec<_>>(),
         "sessions": actors.sessions.keys().map(|id| timeline.context.session_name(*id)).collect::<Vec<_>>(),
         "topics": topics,
         "columns": columns,
-        "faults": timeline.faults.iter().map(|fault| json!({
-            "kind": fault.kind,
-            "target": fault.target,
-            "from": us(fault.from),
-            "to": fault.to.map(us),
-        })).collect::<Vec<_>>(),
+        "faults": faults(timeline),
+        "voters": voters(timeline),
+        "hosts": timeline.traffic.hosts,
         "violations": report.violations.iter().filter_map(|violation| Some(json!({
             "check": violation.check,
             "at": violation.at_ns? / 1000,
@@ -53,6 +50,38 @@ pub(super) fn data(report: &RunReport, shown: &Shown<'_>, lost: &[LostRecord]) -
         })).collect::<Vec<_>>(),
     });
     Ok((head, bytes))
+}
+
+pub(super) fn us(time: Duration) -> u64 {
+    u64::try_from(time.as_micros()).unwrap_or(u64::MAX)
+}
+
+pub(crate) fn faults(timeline: &Timeline) -> Vec<Value> {
+    let all = timeline.faults.iter().map(|fault| {
+        json!({
+            "kind": fault.kind,
+            "target": fault.target,
+            "from": us(fault.from),
+            "to": fault.to.map(us),
+            "hosts": if fault.links.is_empty() { hosts(fault, timeline) } else { Vec::new() },
+            "links": fault.links,
+            "is_cut": is_cut(fault),
+        })
+    });
+    all.collect()
+}
+
+/// Timelines of older builds lack the voters, but have their votes.
+fn voters(timeline: &Timeline) -> Vec<String> {
+    let has_voted = |node: NodeId| {
+        let is_vote = |fact: &Observation| matches!(fact, Observation::QuorumVote(_) | Observation::QuorumLeader(_));
+        timeline.observed.iter().any(|one| one.node == node && is_vote(&one.fact))
+    };
+    let is_voter = |node: NodeId, name: &str| match timeline.voters.is_empty() {
+        true => name.starts_with("controller") || has_voted(node),
+        false => timeline.voters.contains(&node),
+    };
+    timeline.nodes.iter().filter(|(node, name)| is_voter(**node, name)).map(|(_, name)| name.clone()).collect()
 }
 
 /// The indexes of nodes and clients in the columns: nodes first, then clients.

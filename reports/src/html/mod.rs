@@ -9,33 +9,29 @@ mod escape;
 mod lost;
 mod overview;
 mod picture;
+mod plots;
+pub(crate) mod scripts;
 mod shown;
 mod tape;
+mod traffic;
 
 use crate::{RunReport, Timeline};
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use broker_types::{TopicIdPartition, TopicName};
+pub(crate) use data::faults;
 pub(crate) use escape::Text;
 use escape::json_in_script;
 use lost::LostRecord;
+use serde_json::json;
 use shown::Shown;
 use std::collections::BTreeMap;
 use std::time::Duration;
 
 const TEMPLATE: &str = include_str!("assets/page.html");
-const STYLE: &str = include_str!("assets/style.css");
-const SCRIPTS: &[&str] = &[
-    include_str!("assets/data.js"),
-    include_str!("assets/canvas.js"),
-    include_str!("assets/state.js"),
-    include_str!("assets/logs.js"),
-    include_str!("assets/lanes.js"),
-    include_str!("assets/subjects.js"),
-    include_str!("assets/messages.js"),
-    include_str!("assets/tables.js"),
-    include_str!("assets/main.js"),
-];
+/// The page has this many messages, and one more for each few events.
+const LEAST_MESSAGES: usize = 2_500;
+const EVENTS_PER_MESSAGE: usize = 12;
 
 /// The page of one run.
 pub fn page(report: &RunReport) -> std::io::Result<String> {
@@ -49,11 +45,17 @@ pub fn page(report: &RunReport) -> std::io::Result<String> {
     let (mut head, events) = data::data(report, &shown, &lost)?;
     let focus = focus.map(|partition| timeline.partition_name(partition));
     head["focus"] = focus.clone().into();
+    let moments = overview::moments(report);
+    let limit = LEAST_MESSAGES + (shown.observed.len() + shown.ops.len()) / EVENTS_PER_MESSAGE;
+    let (traffic, messages) = traffic::tape(&timeline.traffic.messages, &moments, limit).finish()?;
+    let (step, plots) = plots::plots(timeline, end);
+    (head["traffic"], head["moments"]) = (traffic, json!(moments));
+    (head["plots"], head["plot_step"]) = (json!(plots), data::us(step).into());
     let parts: BTreeMap<&str, String> = [
         // The scripts of the page have this number, and scripts in a text cannot know it.
         ("nonce", format!("{:032x}", report.fingerprint)),
         ("title", Text(&format!("{} · {}", report.scenario, report.verdict)).to_string()),
-        ("style", STYLE.to_owned()),
+        ("style", scripts::style()),
         ("verdict", overview::verdict(report, &lost)),
         ("reproduce", overview::reproduce(report)),
         ("life", overview::life(report)),
@@ -65,10 +67,17 @@ pub fn page(report: &RunReport) -> std::io::Result<String> {
         ("left_out", left_out),
         ("head", json_in_script(&head)),
         ("events", STANDARD.encode(events)),
-        ("scripts", SCRIPTS.concat()),
+        ("messages", STANDARD.encode(messages)),
+        ("scripts", STANDARD.encode(gzip(scripts::of_report().as_bytes())?)),
     ]
     .into();
     Ok(fill(TEMPLATE, &parts))
+}
+
+fn gzip(bytes: &[u8]) -> std::io::Result<Vec<u8>> {
+    let mut zip = flate2::write::GzEncoder::new(Vec::new(), flate2::Compression::new(6));
+    std::io::Write::write_all(&mut zip, bytes)?;
+    zip.finish()
 }
 
 /// Replaces each `{{name}}` in the template. The inserted parts are not searched.

@@ -114,7 +114,8 @@ pub(super) fn life(report: &RunReport) -> String {
     if steps.is_empty() {
         return String::new();
     }
-    let mut html = format!("<h2>The life of the record {}</h2><ol class=\"story\">", Text(&record.to_string()));
+    let mut html =
+        format!("<h2>The life of the record {}</h2><ol class=\"story\" id=\"life\">", Text(&record.to_string()));
     for step in steps {
         let _ = write!(html, "<li><span>{}</span> {}</li>", Linked(&moment(step.at)), Linked(&step.text));
     }
@@ -124,7 +125,7 @@ pub(super) fn life(report: &RunReport) -> String {
 
 /// The events that mattered, in order of time.
 pub(super) fn story(report: &RunReport) -> String {
-    let mut html = String::from("<ol class=\"story\">");
+    let mut html = String::from("<ol class=\"story\" id=\"story\">");
     for line in story::story(&report.timeline, STORY) {
         let line = line.trim();
         let _ = match line.split_once("  ") {
@@ -136,8 +137,20 @@ pub(super) fn story(report: &RunReport) -> String {
     html
 }
 
-/// The evidence of the first violation and the first allowed finding of each check.
-pub(super) fn violations(report: &RunReport) -> String {
+/// Where the page stops when it plays: the story, and the first violation of the first checks that failed.
+pub(super) fn moments(report: &RunReport) -> Vec<story::Moment> {
+    let mut moments = story::moments(&report.timeline, STORY);
+    moments.extend(first_violations(report).into_iter().take(3).filter_map(|violation| {
+        let text = format!("the check {} fails", violation.check);
+        let why = format!("It requires: {}", violation.guarantee);
+        Some(story::Moment::new(Duration::from_nanos(violation.at_ns?), text, &why))
+    }));
+    moments.sort_by_key(|moment| moment.at);
+    moments
+}
+
+/// The first violation of each check, in order of time.
+fn first_violations(report: &RunReport) -> Vec<&Violation> {
     let mut first: Vec<&Violation> = Vec::new();
     for violation in &report.violations {
         if !first.iter().any(|other| other.check == violation.check) {
@@ -145,8 +158,13 @@ pub(super) fn violations(report: &RunReport) -> String {
         }
     }
     first.sort_by_key(|violation| violation.at_ns.unwrap_or(u64::MAX));
+    first
+}
+
+/// The evidence of the first violation and the first allowed finding of each check.
+pub(super) fn violations(report: &RunReport) -> String {
     let mut html = String::new();
-    for violation in first {
+    for violation in first_violations(report) {
         let Violation { check, guarantee, evidence, .. } = violation;
         let total = report.checks.iter().find(|line| line.id == *check).map_or(1, |line| line.violations);
         let _ = write!(html, "<details><summary><code>{}</code> {}</summary><ul>", Text(check), Text(guarantee));

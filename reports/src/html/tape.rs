@@ -9,7 +9,6 @@ use cell::Cell;
 use serde::Serialize;
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
-use std::io::Write;
 use std::time::Duration;
 
 /// Stands for a missing value, as in Kafka's protocol. Fields for which -1 could be a value are never missing.
@@ -148,9 +147,7 @@ impl Tape {
             }
             tables.push(json!({ "kind": table.kind, "rows": table.rows, "columns": columns }));
         }
-        let mut zip = flate2::write::GzEncoder::new(Vec::new(), flate2::Compression::new(6));
-        zip.write_all(&bytes)?;
-        Ok((json!({ "events": self.at.len, "tables": tables, "texts": self.texts.list }), zip.finish()?))
+        Ok((json!({ "events": self.at.len, "tables": tables, "texts": self.texts.list }), super::gzip(&bytes)?))
     }
 
     fn table(&mut self, kind: &'static str) -> usize {

@@ -120,6 +120,7 @@ fn report(topic: &str) -> RunReport {
         effects: [].into(),
         required: true,
         step: None,
+        links: Vec::new(),
     };
     let timeline = Timeline {
         events: vec![Event { at: ms(5_000), node: NodeId(101), partition: Some(PARTITION), what: elected }],
@@ -232,9 +233,11 @@ fn names_cannot_add_elements_or_scripts() {
     report.reasons = vec![hostile.to_owned()];
     report.reproduce = hostile.to_owned();
     report.timeline.clients.errors = [(hostile.to_owned(), 1)].into();
+    report.timeline.traffic.hosts = vec![hostile.to_owned()];
+    assert_eq!(crate::live::page(hostile, 7).matches("<script").count(), 1);
     let harmless = page(&self::report("orders")).expect("a page");
     let page = page(&report).expect("a page");
-    for sign in ["<script", "</script", "<!--", "class Explorer"] {
+    for sign in ["<script", "</script", "<!--", "DecompressionStream"] {
         assert_eq!(page.matches(sign).count(), harmless.matches(sign).count(), "{sign}");
     }
 }
@@ -264,4 +267,38 @@ fn a_long_run_says_what_was_left_out() {
     assert!(text.contains("Logs and clients are shown every 10 ms."), "{text}");
     assert!(text.contains("5 observations") && text.contains("--until 30s"), "{text}");
     assert!(page.len() < 1_500_000, "{} bytes", page.len());
+}
+
+#[test]
+fn plots_count_acknowledgements_and_follow_the_lag_of_a_group() {
+    use broker_types::observation::{HighWatermark, OffsetCommitted};
+    let mut timeline = report("orders").timeline;
+    let (leader_epoch, role) = (LeaderEpoch(0), ReplicaRole::Leader);
+    let high = |end| HighWatermark {
+        partition: PARTITION,
+        leader_epoch,
+        high_watermark: Offset(end),
+        log_end: Offset(end),
+        role,
+    };
+    let commit = |offset| OffsetCommitted {
+        group: "billing".into(),
+        partition: PARTITION,
+        offset: Offset(offset),
+        coordinator_epoch: leader_epoch,
+        member: None,
+        epoch: 1,
+    };
+    timeline.observed = vec![
+        observed(0, 1, high(10)),
+        observed(150, 1, commit(4)),
+        observed(250, 1, high(30)),
+        observed(350, 1, commit(30)),
+    ];
+    let (step, plots) = plots::plots(&timeline, ms(10_000));
+    assert_eq!(step, ms(100));
+    let sends =
+        timeline.history.ops.iter().filter(|op| matches!(op.kind, OpKind::Send(_)) && op.outcome == Outcome::Ok);
+    assert_eq!(plots[0].values.iter().flatten().sum::<f64>() / 10.0, sends.count() as f64);
+    assert_eq!(plots[2].values[..4], [None, Some(6.0), Some(26.0), Some(0.0)]);
 }

@@ -3,7 +3,7 @@
 use crate::text::{counted, seconds};
 use crate::{RunReport, Timeline, outages};
 use broker_types::{Observation, Offset, TopicIdPartition};
-use checker::{Gap, OpKind, Outcome, SimTime, ValueId};
+use checker::{Gap, Op, OpKind, Outcome, SimTime, ValueId};
 use serde::Deserialize;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -36,7 +36,7 @@ impl Measure {
     pub fn of(self, report: &RunReport) -> f64 {
         let timeline = &report.timeline;
         match self {
-            Measure::LostRecords => lost(timeline) as f64,
+            Measure::LostRecords => lost(timeline).len() as f64,
             Measure::ReadableRecords => finally_read(timeline).len() as f64,
             Measure::Duplicates => duplicates(timeline) as f64,
             Measure::TruncatedRecords => truncated(timeline) as f64,
@@ -44,8 +44,8 @@ impl Measure {
                 let outages = outages::outages(&timeline.history);
                 outages.values().map(|outage| (outage.to - outage.from).as_secs_f64()).fold(0.0, f64::max)
             }
-            Measure::Delivery => delivery(timeline).as_secs_f64(),
-            Measure::NoReads => no_reads(timeline).as_secs_f64(),
+            Measure::Delivery => median_delivery(timeline).map_or(0.0, |one| one.delay().as_secs_f64()),
+            Measure::NoReads => no_reads(timeline).map_or(0.0, |(from, to)| (to - from).as_secs_f64()),
             Measure::PausedPartitions => pauses(timeline).len() as f64,
         }
     }
@@ -81,7 +81,7 @@ fn pauses(timeline: &Timeline) -> Vec<Duration> {
 }
 
 /// The offsets of each value that the final reads returned.
-fn finally_read(timeline: &Timeline) -> BTreeMap<(TopicIdPartition, ValueId), BTreeSet<Offset>> {
+pub(super) fn finally_read(timeline: &Timeline) -> BTreeMap<(TopicIdPartition, ValueId), BTreeSet<Offset>> {
     let mut found: BTreeMap<(TopicIdPartition, ValueId), BTreeSet<Offset>> = BTreeMap::new();
     for op in &timeline.history.ops {
         if let OpKind::Poll(poll) = &op.kind
@@ -97,12 +97,13 @@ fn finally_read(timeline: &Timeline) -> BTreeMap<(TopicIdPartition, ValueId), BT
     found
 }
 
-fn lost(timeline: &Timeline) -> usize {
+/// The acknowledged sends whose records are missing in the end.
+pub(super) fn lost(timeline: &Timeline) -> Vec<&Op> {
     let found = finally_read(timeline);
     let acked = timeline.history.ops.iter().filter(|op| op.outcome == Outcome::Ok);
     let is_lost =
         |kind: &OpKind| matches!(kind, OpKind::Send(send) if !found.contains_key(&(send.partition, send.value)));
-    acked.filter(|op| is_lost(&op.kind)).count()
+    acked.filter(|op| is_lost(&op.kind)).collect()
 }
 
 fn duplicates(timeline: &Timeline) -> usize {
@@ -117,39 +118,52 @@ fn truncated(timeline: &Timeline) -> i64 {
     records.sum()
 }
 
-fn delivery(timeline: &Timeline) -> Duration {
+/// The way of one record from its producer to the first consumer.
+#[derive(Clone, Copy)]
+pub(super) struct Delivery {
+    pub(super) partition: TopicIdPartition,
+    pub(super) offset: Offset,
+    pub(super) acked: Duration,
+    pub(super) read: Duration,
+}
+
+impl Delivery {
+    fn delay(self) -> Duration {
+        self.read.saturating_sub(self.acked)
+    }
+}
+
+pub(super) fn median_delivery(timeline: &Timeline) -> Option<Delivery> {
     let mut acked: BTreeMap<(TopicIdPartition, ValueId), SimTime> = BTreeMap::new();
     for op in &timeline.history.ops {
         if let (OpKind::Send(send), Outcome::Ok, Some(returned)) = (&op.kind, op.outcome, op.returned) {
             acked.insert((send.partition, send.value), returned);
         }
     }
-    let mut delays = Vec::new();
+    let mut all = Vec::new();
     for op in &timeline.history.ops {
         let (OpKind::Poll(poll), Some(returned)) = (&op.kind, op.returned) else { continue };
-        for value in poll.records.iter().filter_map(|read| read.value) {
+        for (offset, value) in poll.records.iter().filter_map(|read| Some((read.offset, read.value?))) {
             if let Some(at) = acked.remove(&(poll.partition, value)).filter(|_| !poll.is_final) {
-                delays.push(returned.0.saturating_sub(at.0));
+                let (acked, read) = (Duration::from_nanos(at.0), Duration::from_nanos(returned.0));
+                all.push(Delivery { partition: poll.partition, offset, acked, read });
             }
         }
     }
-    delays.sort_unstable();
-    Duration::from_nanos(delays.get(delays.len() / 2).copied().unwrap_or_default())
+    all.sort_by_key(|one| one.delay());
+    all.get(all.len() / 2).copied()
 }
 
-/// Does not count partitions that groups read: their members also wait for each other.
-fn no_reads(timeline: &Timeline) -> Duration {
+/// The start and the end of the longest time without a record. Does not count partitions that groups read: their members also wait
+/// for each other.
+pub(super) fn no_reads(timeline: &Timeline) -> Option<(Duration, Duration)> {
     let of_groups = timeline.clients.groups.iter().flat_map(|group| &group.partitions);
     let of_groups: BTreeSet<&str> = of_groups.map(|partition| partition.partition.as_str()).collect();
-    let mut last = None;
-    let mut longest = 0;
-    for op in &timeline.history.ops {
-        let (OpKind::Poll(poll), Some(returned)) = (&op.kind, op.returned) else { continue };
+    let reads = timeline.history.ops.iter().filter_map(|op| {
+        let OpKind::Poll(poll) = &op.kind else { return None };
         let is_in_group = of_groups.contains(timeline.partition_name(poll.partition).as_str());
-        if !poll.is_final && !is_in_group && !poll.records.is_empty() {
-            longest = longest.max(returned.0.saturating_sub(last.unwrap_or(returned.0)));
-            last = Some(returned.0);
-        }
-    }
-    Duration::from_nanos(longest)
+        op.returned.filter(|_| !poll.is_final && !is_in_group && !poll.records.is_empty())
+    });
+    let reads: Vec<Duration> = reads.map(|at| Duration::from_nanos(at.0)).collect();
+    reads.windows(2).map(|pair| (pair[0], pair[1].max(pair[0]))).max_by_key(|(from, to)| *to - *from)
 }

@@ -1,8 +1,9 @@
 //! A lesson as one HTML file: a question, the answers with their reasons, and the real runs to look at.
 
 mod measure;
+mod subject;
 
-use crate::html::{Text, fill};
+use crate::html::{Text, fill, scripts};
 use crate::{RunReport, page};
 pub use measure::Measure;
 use std::collections::BTreeMap;
@@ -45,6 +46,28 @@ pub struct RunShown<'a> {
 /// # Errors
 /// If the events of a run cannot be compressed.
 pub fn lesson_page(lesson: &LessonPage<'_>) -> std::io::Result<String> {
+    render(lesson, String::new())
+}
+
+/// The same as the file `NUMBER.html` of a site with `count` lessons, with links to [`index_page`] and to the next lesson.
+///
+/// # Errors
+/// If the events of a run cannot be compressed.
+pub fn site_page(lesson: &LessonPage<'_>, number: usize, count: usize) -> std::io::Result<String> {
+    let next = if number < count { format!("<a href=\"{}.html\">Next lesson</a>", number + 1) } else { String::new() };
+    render(lesson, format!("<a href=\"index.html\">All lessons</a>{next}"))
+}
+
+/// The file `index.html` of a site. Each lesson has its title and its question.
+#[must_use]
+pub fn index_page(lessons: &[(&str, &str)]) -> String {
+    let items = (1..).zip(lessons).map(|(number, (title, question))| {
+        format!("<li><a href=\"{number}.html\">{}</a><br>{}</li>\n", Text(title), Text(question))
+    });
+    fill(include_str!("index.html"), &[("style", scripts::style()), ("lessons", items.collect())].into())
+}
+
+fn render(lesson: &LessonPage<'_>, links: String) -> std::io::Result<String> {
     let on_one_line = |text: &str| text.trim().replace('\n', " ");
     let paragraphs = |text: &str| -> String {
         text.trim().split("\n\n").map(|paragraph| format!("<p>{}</p>\n", Text(&on_one_line(paragraph)))).collect()
@@ -53,16 +76,18 @@ pub fn lesson_page(lesson: &LessonPage<'_>) -> std::io::Result<String> {
         let (class, word) = if choice.is_right { ("right", "Right.") } else { ("wrong", "No.") };
         let (text, why) = (Text(choice.text), on_one_line(choice.why));
         let why = Text(&why);
-        format!("<details class=\"{class}\"><summary>{text}</summary><p><b>{word}</b> {why}</p></details>\n")
+        format!(
+            "<details class=\"{class}\" name=\"choice\"><summary>{text}</summary><p><b>{word}</b> {why}</p></details>\n"
+        )
     });
     let mut runs = String::new();
     for run in &lesson.runs {
-        let asked = if run.is_asked { ", as in the question" } else { "" };
+        let (asked, mark) = if run.is_asked { (", as in the question", " data-asked") } else { ("", "") };
         let (setting, value, outcome) = (Text(lesson.setting), Text(run.value), Text(&run.outcome));
         let frame = page(run.report)?.replace('&', "&amp;").replace('"', "&quot;");
         runs.push_str(&format!(
             "<details class=\"run\"><summary>{setting} = <b>{value}</b>{asked}</summary>\n<p>Result: <b>{outcome}</b></p>\n\
-             <iframe title=\"{setting} = {value}\" srcdoc=\"{frame}\"></iframe></details>\n"
+             <iframe title=\"{setting} = {value}{asked}\" data-outcome=\"{outcome}\"{mark} srcdoc=\"{frame}\"></iframe></details>\n"
         ));
     }
     let parts: BTreeMap<&str, String> = [
@@ -72,6 +97,9 @@ pub fn lesson_page(lesson: &LessonPage<'_>) -> std::io::Result<String> {
         ("choices", choices.collect()),
         ("conclusion", paragraphs(lesson.conclusion)),
         ("runs", runs),
+        ("links", links),
+        ("style", scripts::style()),
+        ("scripts", scripts::of_lesson()),
     ]
     .into();
     Ok(fill(TEMPLATE, &parts))

@@ -79,6 +79,7 @@ fn crash(node: i32, from_ms: u64) -> crate::FaultLine {
         effects: BTreeMap::new(),
         required: false,
         step: None,
+        links: Vec::new(),
     }
 }
 

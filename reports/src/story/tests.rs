@@ -53,6 +53,7 @@ fn fault(kind: &str, from: u64, to: u64) -> FaultLine {
         effects: [].into(),
         required: true,
         step: None,
+        links: Vec::new(),
     }
 }
 
@@ -156,4 +157,49 @@ fn clients_are_summed_up_by_outcome() {
     timeline.clients.errors = [("OUT_OF_ORDER_SEQUENCE_NUMBER".to_owned(), 26)].into();
     timeline.clients.lag = Some(crate::Lag { behind: at(7_418), partition: orders(0), at: at(23_169) });
     insta::assert_snapshot!(clients(&timeline));
+}
+
+#[test]
+fn a_rebalance_names_the_partitions_that_move_and_is_not_a_fault() {
+    use checker::{Assign, GroupProtocol, Op, OpId, OpKind, Outcome, Revoke, SessionId, SimTime};
+    let group = || "billing".to_owned();
+    let partitions = |numbers: &[i32]| numbers.iter().copied().map(orders).collect();
+    let assign = |numbers| {
+        let (protocol, partitions) = (GroupProtocol::Consumer, partitions(numbers));
+        OpKind::Assign(Assign { group: group(), generation: 1, protocol, instance: None, partitions })
+    };
+    let revoke = |numbers| OpKind::Revoke(Revoke { group: group(), partitions: partitions(numbers) });
+    let ops = [
+        (10, 1, assign(&[0, 1, 2])),
+        (2_000, 1, revoke(&[0, 1, 2])),
+        (2_100, 1, assign(&[0])),
+        (2_200, 2, assign(&[1, 2])),
+        (9_000, 2, revoke(&[1, 2])),
+    ];
+    let mut timeline = Timeline { events: Vec::new(), ..paused() };
+    timeline.faults =
+        vec![FaultLine { target: "member-2".to_owned(), nodes: Vec::new(), ..fault("join-group", 1_000, 1_000) }];
+    timeline.context.sessions = [1, 2].map(|number| (SessionId(number), format!("member-{number}"))).into();
+    timeline.history.ops.extend(ops.map(|(ms, session, kind): (u64, u32, OpKind)| {
+        let at = SimTime(ms * 1_000_000);
+        Op { id: OpId(ms), session: SessionId(session), invoked: at, returned: Some(at), outcome: Outcome::Ok, kind }
+    }));
+    let expected = [
+        "   1.000s  member-2 joins",
+        "   2.000s  member-1 gives up orders-0, orders-1 and orders-2",
+        "   2.100s  member-1 gets orders-0 back",
+        "   2.200s  member-2 takes over orders-1 and orders-2 from member-1",
+    ];
+    assert_eq!(story(&timeline, 8), expected);
+    assert_eq!(Owners::of(&timeline).current().collect::<Vec<_>>(), [("billing", orders(0), SessionId(1))]);
+}
+
+#[test]
+fn each_moment_has_a_rule_and_points_to_its_line_of_the_story() {
+    let (timeline, lines) = (paused(), story(&paused(), 60));
+    let moments = moments(&timeline, 60);
+    assert!(moments.iter().any(|one| one.text == "broker-3 continues" && one.line.is_none()), "{moments:#?}");
+    assert!(moments.is_sorted_by_key(|one| one.at) && moments.iter().all(|one| !one.why.is_empty()), "{moments:#?}");
+    let in_story: Vec<_> = moments.iter().filter_map(|one| Some((&lines[one.line?], &one.text))).collect();
+    assert!(in_story.len() > 3 && in_story.iter().all(|(line, text)| line.ends_with(*text)), "{in_story:#?}");
 }

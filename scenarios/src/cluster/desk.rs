@@ -1,6 +1,8 @@
 //! What the runner and the bridge to outside clients leave for each other.
 
+use crate::file::{Scenario, Step};
 use broker_types::{ErrorCode, NodeId};
+use reports::FaultLine;
 use sim::SimTime;
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -67,6 +69,12 @@ pub(crate) struct Desk {
     pub(crate) answers: Vec<(u64, Result<serde_json::Value, String>)>,
     /// All faults that have started are over, and all nodes work.
     pub(crate) is_calm: bool,
+    /// The scenario that runs.
+    pub(crate) scenario: Scenario,
+    /// The steps that the runner has taken on, each with the time from which its `at` counts.
+    pub(crate) script: Vec<(SimTime, Step)>,
+    /// All faults so far. The runner renews them when one starts or ends.
+    pub(crate) account: Vec<FaultLine>,
 }
 
 impl Desk {

@@ -15,6 +15,7 @@ mod replica_files;
 pub(crate) mod requests;
 mod scan;
 mod settings;
+pub(crate) mod traffic;
 pub mod view;
 
 pub use encoding::{OBSERVATION, decode, encode};
@@ -45,6 +46,7 @@ pub struct Shared {
     inner: Mutex<Inner>,
     /// The consumers of groups.
     pub members: Members,
+    sample: traffic::Sample,
 }
 
 struct Inner {
@@ -76,6 +78,7 @@ impl Shared {
     pub fn new(judge: WhiteBox) -> Arc<Self> {
         Arc::new(Shared {
             members: Members::default(),
+            sample: traffic::Sample::default(),
             inner: Mutex::new(Inner {
                 view: View::default(),
                 judge: Some(judge),
@@ -132,6 +135,11 @@ impl Shared {
     /// See [`crate::run::Options::without_observations`].
     pub(crate) fn keep_no_observations(&self) {
         self.with(|inner| inner.view.without_observations = true);
+    }
+
+    /// The messages between hosts. `None` in a run without observations.
+    pub(crate) fn sample(&self) -> Option<traffic::Sample> {
+        self.with(|inner| !inner.view.without_observations).then(|| self.sample.clone())
     }
 
     /// Takes the state of the cluster, after the run.
@@ -338,7 +346,7 @@ impl Cluster {
         let racks =
             hosts.keys().filter_map(|node| Some((*node, scenario.cluster.rack_of(*node)?.to_owned()))).collect();
         let voters = scenario.cluster.controller_ids().collect();
-        let requests = RequestFaults::watch(&world, scenario, !ports.is_empty());
+        let requests = RequestFaults::watch(&world, scenario, !ports.is_empty(), shared.sample());
         Cluster { world, hosts, racks, voters, shared, requests }
     }
 

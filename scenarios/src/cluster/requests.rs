@@ -1,12 +1,14 @@
 //! Drops or delays a single request or response.
 //!
 //! The simulator shows each write on a connection between two hosts to a [`Watcher`], which finds the beginning of Kafka's
-//! messages in it. A scenario without such a fault has no watcher. A request that a node sends to itself never crosses the
-//! network, so it cannot be hit.
+//! messages in it. It also feeds the sample of the timeline; a run that needs neither has no watcher. A request that a node sends
+//! to itself never crosses the network, so it cannot be hit.
 
 use super::capture::Capture;
+use super::traffic::{self, Sample};
 use crate::file::{Action, Api, Scenario};
 use bytes::Bytes;
+use reports::Flow;
 use sim::{ConnectionId, HostId, NetworkTap, Sent, SimTime, TapVerdict, World};
 use std::collections::{BTreeMap, VecDeque};
 use std::io;
@@ -54,7 +56,7 @@ pub struct RequestFaults(Arc<Mutex<Vec<RequestFault>>>);
 impl RequestFaults {
     /// Starts to watch the network if the run can have such a fault. Call it before the first connection exists: a watcher
     /// that starts in the middle of a message cannot find the next one.
-    pub fn watch(world: &World, scenario: &Scenario, takes_new_steps: bool) -> Self {
+    pub fn watch(world: &World, scenario: &Scenario, takes_new_steps: bool, sample: Option<Sample>) -> Self {
         let faults = RequestFaults::default();
         let is_needed = scenario.actions().any(|action| {
             matches!(
@@ -62,8 +64,8 @@ impl RequestFaults {
                 Action::DropRequest(_) | Action::DelayRequest(_) | Action::DropResponse(_) | Action::DelayResponse(_)
             )
         });
-        if is_needed || takes_new_steps {
-            world.set_tap(Box::new(Watcher { faults: faults.clone(), connections: BTreeMap::new(), capture: None }));
+        if is_needed || takes_new_steps || sample.is_some() {
+            world.set_tap(Box::new(Watcher { faults: faults.clone(), sample, ..Watcher::default() }));
         }
         faults
     }
@@ -72,9 +74,9 @@ impl RequestFaults {
     ///
     /// # Errors
     /// If the file cannot be created.
-    pub fn capture(&self, world: &World, file: &Path) -> io::Result<()> {
+    pub fn capture(&self, world: &World, file: &Path, sample: Option<Sample>) -> io::Result<()> {
         let capture = Some(Capture::create(file)?);
-        world.set_tap(Box::new(Watcher { faults: self.clone(), connections: BTreeMap::new(), capture }));
+        world.set_tap(Box::new(Watcher { faults: self.clone(), capture, sample, ..Watcher::default() }));
         Ok(())
     }
 
@@ -124,10 +126,14 @@ impl RequestFaults {
 }
 
 /// Finds Kafka's messages in the bytes between hosts.
+#[derive(Default)]
 struct Watcher {
     faults: RequestFaults,
     connections: BTreeMap<ConnectionId, Exchange>,
     capture: Option<Capture>,
+    sample: Option<Sample>,
+    /// The messages of the last write, until their arrival is known.
+    sending: Vec<(SimTime, Flow)>,
 }
 
 #[derive(Default)]
@@ -164,6 +170,7 @@ impl NetworkTap for Watcher {
         };
         let mut verdict = TapVerdict::Pass;
         for api_key in api_keys {
+            self.sending.extend(traffic::flow(sent, api_key).map(|flow| (sent.at, flow)));
             for fault in self.faults.lock().iter_mut().filter(|fault| {
                 fault.countdown > 0
                     && fault.message == message
@@ -182,6 +189,12 @@ impl NetworkTap for Watcher {
             }
         }
         verdict
+    }
+
+    fn on_sent(&mut self, arrival: Option<SimTime>) {
+        for (at, flow) in self.sending.drain(..) {
+            self.sample.iter().for_each(|sample| sample.add(at, arrival, flow));
+        }
     }
 
     fn on_close(&mut self, connection: ConnectionId) {
@@ -252,7 +265,7 @@ mod tests {
         for fault in faults {
             list.start(fault.clone());
         }
-        Watcher { faults: list, connections: BTreeMap::new(), capture: None }
+        Watcher { faults: list, ..Watcher::default() }
     }
 
     fn fault(message: Message, api_key: i16, nth: u32, delay: Option<Duration>) -> RequestFault {

@@ -5,14 +5,20 @@ use crate::cli::{Common, LearnArgs, Progress};
 use crate::lessons::{self, Finished, Lesson, lesson};
 use reports::terminal;
 use reports::text::labeled;
-use std::io::{BufRead, IsTerminal, Write};
+use std::io::{BufRead, IsTerminal, Read, Write};
 use std::path::Path;
 use std::process::ExitCode;
 
 /// Where the pages are written.
 const FOLDER: &str = "target/trial/lessons";
+const INDEX: &str = "index.html";
+/// All pages of lessons have this near their start.
+const GENERATOR: &str = "<meta name=\"generator\" content=\"trial learn\">";
 
 pub(super) fn learn(args: &LearnArgs, common: &Common) -> ExitCode {
+    if let Some(folder) = &args.out {
+        return saved(folder, &folder.join(INDEX), write_site(folder, progress(common)));
+    }
     let Some(number) = args.number else {
         list();
         return ExitCode::SUCCESS;
@@ -55,6 +61,7 @@ fn list() {
         outln!("  {number:>2}  {}", lesson.title);
     }
     outln!("\nBegin with `trial learn 1`. A lesson takes about five minutes, and the order does not matter.");
+    outln!("For a browser, `trial learn --out DIR` writes all of them as pages.");
 }
 
 fn paragraphs(text: &str) {
@@ -102,17 +109,48 @@ fn answer(lesson: &Lesson, runs: &[Finished], chosen: Option<usize>) {
 
 fn save(lesson: &Lesson, number: usize, runs: &[Finished]) -> ExitCode {
     let path = Path::new(FOLDER).join(format!("{number}.html"));
-    let saved = lesson.page(runs).and_then(|page| {
+    let written = lesson.page(runs).and_then(|page| {
         std::fs::create_dir_all(FOLDER)?;
         std::fs::write(&path, page)
     });
-    match saved {
+    saved(&path, &path, written)
+}
+
+/// Replaces the pages of an earlier site, but no other file.
+fn write_site(folder: &Path, show: Progress) -> std::io::Result<()> {
+    let all: Vec<Lesson> = (1..).map_while(lesson).collect();
+    let titles: Vec<(&str, &str)> =
+        all.iter().map(|lesson| (lesson.title.as_str(), lesson.question.as_str())).collect();
+    let names = (1..=all.len()).map(|number| format!("{number}.html")).chain([INDEX.to_owned()]);
+    if let Some(name) = names.into_iter().find(|name| is_foreign(&folder.join(name))) {
+        return Err(std::io::Error::other(format!(
+            "{name} exists, and is not a page of the lessons; choose another folder"
+        )));
+    }
+    std::fs::create_dir_all(folder)?;
+    for (number, lesson) in (1..).zip(&all) {
+        if show != Progress::None {
+            eprintln!("Running lesson {number} of {} ...", all.len());
+        }
+        std::fs::write(folder.join(format!("{number}.html")), lesson.site_page(&lesson.run(|_| {}))?)?;
+    }
+    std::fs::write(folder.join(INDEX), reports::lessons::index_page(&titles))
+}
+
+fn is_foreign(path: &Path) -> bool {
+    let mut start = String::new();
+    let read = |file: std::fs::File| file.take(200).read_to_string(&mut start);
+    path.exists() && !(path.is_file() && std::fs::File::open(path).and_then(read).is_ok() && start.contains(GENERATOR))
+}
+
+fn saved(target: &Path, page: &Path, written: std::io::Result<()>) -> ExitCode {
+    match written {
         Ok(()) => {
-            outln!("Look at the runs  {}", path.display());
+            outln!("Look at the runs  {}", page.display());
             ExitCode::SUCCESS
         }
         Err(error) => {
-            eprintln!("trial: {}: {error}", path.display());
+            eprintln!("trial: {}: {error}", target.display());
             ExitCode::FAILURE
         }
     }

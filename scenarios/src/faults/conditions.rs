@@ -91,6 +91,14 @@ impl Faults<'_> {
         Conditions { cut: self.cut.links.clone(), leaky: self.cut.leaky.clone(), ..conditions }
     }
 
+    /// The senders and receivers between which a fault has an effect. Every fault treats all clients alike.
+    pub(super) fn links_of(&self, fault: &NetworkFault) -> Vec<(NodeId, NodeId)> {
+        let clients = self.clients.first().map(|host| (Conditions::CLIENTS, *host));
+        let ends = || self.cluster.hosts.iter().map(|(node, host)| (*node, *host)).chain(clients);
+        let pairs = ends().flat_map(|from| ends().map(move |to| (from, to)));
+        pairs.filter(|(from, to)| fault.affects_direction(from.1, to.1)).map(|(from, to)| (from.0, to.0)).collect()
+    }
+
     fn cut_links(&self, network: &[NetworkFault], silent: &[HostId]) -> BTreeSet<(NodeId, NodeId)> {
         let (nodes, mut cut) = (&self.cluster.hosts, BTreeSet::new());
         let is_cut = |a: &HostId, b: &HostId| {

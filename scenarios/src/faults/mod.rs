@@ -65,6 +65,8 @@ struct Record {
     outside: Option<usize>,
     /// Effects that are counted here.
     own: BTreeMap<String, u64>,
+    /// See [`FaultLine::links`].
+    links: Vec<(NodeId, NodeId)>,
 }
 
 /// Something that is planned for a time. Steps and records are given by their index.
@@ -321,6 +323,7 @@ impl<'a> Faults<'a> {
             request: None,
             outside: None,
             own: BTreeMap::new(),
+            links: Vec::new(),
         });
         self.records.len() - 1
     }
@@ -351,6 +354,10 @@ impl<'a> Faults<'a> {
     }
 
     fn install(&mut self, record: usize, fault: impl Into<Fault>) {
+        let fault = fault.into();
+        if let Fault::Network(fault) = &fault {
+            self.records[record].links = self.links_of(fault);
+        }
         let part = self.cluster.world.install(fault);
         self.records[record].parts.push(part);
     }
@@ -550,6 +557,11 @@ impl<'a> Faults<'a> {
             return;
         }
         world.start(host);
+        // A node that was down for good is back.
+        let is_stop = |word| matches!(word, "crash" | "power-loss" | "wipe" | "shutdown");
+        for stop in self.records.iter_mut().filter(|stop| is_stop(stop.word) && stop.nodes == [node]) {
+            stop.to.get_or_insert(now);
+        }
         self.count(record, "nodes started");
         nodes.pop_front();
         let pause = pause.max(Duration::from_millis(50));
@@ -646,6 +658,7 @@ impl<'a> Faults<'a> {
                     effects,
                     required: record.required,
                     step: record.step,
+                    links: record.links.clone(),
                 }
             })
             .collect();

@@ -3,7 +3,7 @@
 use crate::file::{self, Scenario};
 use crate::run::{self, Options};
 use reports::RunReport;
-use reports::lessons::{ChoiceShown, LessonPage, Measure, RunShown, lesson_page};
+use reports::lessons::{ChoiceShown, LessonPage, Measure, RunShown, lesson_page, site_page};
 use serde::Deserialize;
 
 const FILES: [&str; 11] = [
@@ -137,6 +137,7 @@ impl Lesson {
             progress(value.name());
             let mut report = run::run(&self.scenario(value), self.seed, &Options::default());
             report.reproduce = format!("{} learn {}", crate::shell::program(), self.number);
+            report.timeline.remarks = self.measure.remarks(&report.timeline);
             let measured = self.measure.of(&report);
             Finished {
                 value: value.name().to_owned(),
@@ -169,9 +170,18 @@ impl Lesson {
     /// # Errors
     /// If the events of a run cannot be compressed.
     pub fn page(&self, runs: &[Finished]) -> std::io::Result<String> {
+        lesson_page(&self.shown(runs))
+    }
+
+    /// The same with links to the other pages of a site.
+    pub(crate) fn site_page(&self, runs: &[Finished]) -> std::io::Result<String> {
+        site_page(&self.shown(runs), self.number, COUNT)
+    }
+
+    fn shown<'a>(&'a self, runs: &'a [Finished]) -> LessonPage<'a> {
         let right = self.right(runs);
         let choices = self.choices.iter().enumerate();
-        lesson_page(&LessonPage {
+        LessonPage {
             title: &self.title,
             setup: &self.setup,
             question: &self.question,
@@ -193,7 +203,7 @@ impl Lesson {
                     report: &run.report,
                 })
                 .collect(),
-        })
+        }
     }
 }
 
@@ -213,6 +223,9 @@ mod tests {
             let _ = writeln!(text, "  {}", lesson.choices[right].text);
             for run in &runs {
                 let _ = writeln!(text, "  {} = {}: {}", lesson.setting.name, run.value, run.outcome);
+                for remark in run.report.timeline.remarks.iter().filter(|_| run.is_asked) {
+                    let _ = writeln!(text, "    {}", remark.text.replace(|char: char| char.is_ascii_digit(), ""));
+                }
                 assert_eq!(run.report.exit_code(), 0, "{}: {:?}", lesson.title, run.report.reasons);
             }
             let matching = lesson.choices.iter().filter(|choice| choice.fits(asked(&runs)));

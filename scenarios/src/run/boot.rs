@@ -94,8 +94,9 @@ pub(super) fn world_config(scenario: &Scenario) -> sim::Config {
 pub(super) fn start_nodes(world: World, scenario: Scenario, options: &Options, notes: Arc<Mutex<Notes>>) -> Setup {
     let Notes { shared, recorder, outside, .. } = notes.lock().expect("a world has one thread").clone();
     if let Some(outside) = &outside {
-        shared
-            .desk(|desk| desk.ports = scenario.cluster.broker_ids().zip(outside.plan.ports.iter().copied()).collect());
+        let ports = scenario.cluster.broker_ids().zip(outside.plan.ports.iter().copied()).collect();
+        shared.desk(|desk| (desk.ports, desk.scenario) = (ports, scenario.clone()));
+        shared.desk(|desk| desk.scenario.run.seed = Some(world.seed().0));
     }
     if scenario.network.loss.ppm > 0 || scenario.network.bandwidth.is_some() {
         let (shared, scenario) = (shared.clone(), scenario.clone());
@@ -112,7 +113,8 @@ pub(super) fn start_nodes(world: World, scenario: Scenario, options: &Options, n
         stop: stopping,
         bootstrap: bootstrap(&scenario),
     };
-    let captured = options.capture.as_deref().map(|file| (file, cluster.requests.capture(&world, file)));
+    let captured =
+        options.capture.as_deref().map(|file| (file, cluster.requests.capture(&world, file, scene.shared.sample())));
     cluster.start_all();
     let mut clients = workload::add_hosts(&world, &scenario, &options.workloads, &scene);
     clients.extend(outside.clone().map(|outside| add_outside_host(&world, &scene, outside)));
@@ -121,6 +123,9 @@ pub(super) fn start_nodes(world: World, scenario: Scenario, options: &Options, n
         && let Err(error) = captured.and_then(|()| name_hosts(&cluster, file, clients.iter().chain([&admin])))
     {
         eprintln!("trial: {}: {error}", file.display());
+    }
+    if let Some(sample) = scene.shared.sample() {
+        sample.lock().traffic.hosts = world.hosts().into_iter().map(|host| world.name(host)).collect();
     }
     world.start(admin);
     let admin = world.env(admin).expect("just started");

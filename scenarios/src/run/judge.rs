@@ -70,6 +70,7 @@ pub(super) fn judge(
         report.known = planted_bugs::known(options.bug, is_intended, &report.violations);
     }
     let clients = client_results(&history, &evidence.context, evidence.shared.refusals());
+    let traffic = evidence.shared.sample().map(|sample| std::mem::take(&mut sample.lock().traffic)).unwrap_or_default();
     let view = evidence.shared.take_view();
     report.timeline = Timeline {
         coordinated: view.coordinated(),
@@ -88,6 +89,9 @@ pub(super) fn judge(
         context: evidence.context,
         topics: view.names,
         application: [lines, remarks].concat(),
+        voters: scenario.cluster.controller_ids().collect(),
+        traffic,
+        remarks: Vec::new(),
     };
     if let Some(limit) = reports::known_limit(report).filter(|_| options.bug.is_none()) {
         report.known = format!("The hanging transaction is known. {limit}");

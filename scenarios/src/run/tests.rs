@@ -79,5 +79,42 @@ fn a_run_without_observations_has_the_same_results() {
     let lean = super::run(&scenario, 1, &Options { without_observations: true, ..Options::default() });
     assert_eq!(reports::failure(&lean).unwrap(), reports::failure(&whole).unwrap());
     assert!(!std::mem::take(&mut whole.timeline.observed).is_empty());
+    assert!(!std::mem::take(&mut whole.timeline.traffic).messages.is_empty());
     assert_eq!(format!("{lean:?}"), format!("{whole:?}"));
+}
+
+#[test]
+fn the_timeline_has_real_messages_and_the_direction_of_a_cut_link() {
+    use broker_types::NodeId;
+    use reports::MessageKind::{BrokerHeartbeat, Fetch, MetadataFetch, Produce};
+    let scenario = r#"
+        name = "one-way"
+        network = { latency = "2ms..3ms" }
+        topic = [{ name = "orders" }]
+        workload = [{ produce = { topic = "orders", rate = "20/s" } }]
+        step = [{ at = "1s", partition = { from = "broker-1", to = "broker-2", for = "1s" }, required = false },
+                { at = "3s", isolate = { node = "leader(orders-0)", for = "1s" } }]
+        run = { duration = "5s" }
+    "#;
+    let timeline = super::run(&scenario.parse().unwrap(), 1, &Options::default()).timeline;
+    assert_eq!(timeline.faults[0].links, [(NodeId(1), NodeId(2))]);
+    assert!(timeline.faults[1].links.contains(&(checker::Conditions::CLIENTS, timeline.faults[1].nodes[0])));
+    let (hosts, messages) = (&timeline.traffic.hosts, &timeline.traffic.messages);
+    let early = || messages.iter().filter(|one| one.at_us < 1_000_000);
+    assert!(early().all(|one| one.took_us.is_some_and(|took| (2_000..10_000).contains(&took))));
+    for kind in [Produce, Fetch, MetadataFetch, BrokerHeartbeat] {
+        assert!(
+            [true, false]
+                .iter()
+                .all(|is| messages.iter().any(|one| (one.flow.kind, one.flow.is_response) == (kind, *is))),
+            "{kind:?}"
+        );
+    }
+    let is_blocked =
+        |one: &&reports::Message| one.took_us.is_none() && one.flow.kind == Produce && !one.flow.is_response;
+    let blocked = messages.iter().find(is_blocked).expect("the producer writes to the isolated leader");
+    assert!(
+        hosts[blocked.flow.from as usize] == "producer-1" && (3_000_000..4_000_000).contains(&blocked.at_us),
+        "{blocked:?}"
+    );
 }

@@ -155,13 +155,20 @@ class Reader {
   }
 }
 
-async function readRun() {
-  const head = JSON.parse(document.getElementById('run').textContent);
-  const text = atob(document.getElementById('events').textContent);
+async function readRun(page = document) {
+  const head = JSON.parse(page.getElementById('run').textContent);
+  const run = new Run(head, await unpack(page.getElementById('events').textContent));
+  const messages = await unpack(page.getElementById('messages').textContent);
+  run.traffic = new Run({ columns: head.traffic, nodes: [], sessions: head.hosts }, messages);
+  return run;
+}
+
+async function unpack(base64) {
+  const text = atob(base64);
   const packed = new Uint8Array(text.length);
   for (let i = 0; i < text.length; i++) packed[i] = text.charCodeAt(i);
   const stream = new Blob([packed]).stream().pipeThrough(new DecompressionStream('gzip'));
-  return new Run(head, new Uint8Array(await new Response(stream).arrayBuffer()));
+  return new Uint8Array(await new Response(stream).arrayBuffer());
 }
 
 /** Words for an event: its kind and its fields. */

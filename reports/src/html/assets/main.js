@@ -1,9 +1,10 @@
 /** Puts the page together: one moment and one partition, which all drawings show. */
 
 const KEYS = [
+  ['space', 'play and pause'],
   ['←  →', 'previous and next event of the partition'],
   ['[  ]', 'previous and next fault'],
-  ['n  p', 'next and previous line of the story'],
+  ['n  p', 'next and previous moment of the story'],
   ['v', 'next violation'],
   ['+  −  0', 'zoom in, zoom out, whole run'],
   ['/', 'filter events'],
@@ -17,6 +18,9 @@ class Explorer {
     this.view = new TimeView(run.end);
     this.mapBack = new Background();
     this.lanesBack = new Background();
+    this.plotsBack = new Background();
+    this.player = new Player(run.moments, run.end, () => this.moved());
+    this.stage = new Stage(run, document.getElementById('story'));
     this.list = new EventList(run, (time) => this.show(time));
     this.build();
     this.follow();
@@ -24,6 +28,7 @@ class Explorer {
     const focus = run.partitions.find(({ name }) => name === (linked.partition ?? run.focus)) ?? run.partitions[0];
     this.choose(focus.index);
     this.show(linked.time ?? this.firstMoment());
+    this.player.isUntouched = linked.time === null;
   }
 
   build() {
@@ -42,6 +47,8 @@ class Explorer {
       role: 'img',
       ariaLabel: 'Leaders, clients, groups, transactions and controllers over time',
     });
+    this.plots = element('canvas', { role: 'img', ariaLabel: 'Acknowledged records, latency and lag over time' });
+    this.values = element('p', { className: 'soft' });
     this.legend = element('p', { className: 'legend' });
     this.states = element('table');
     this.hint = element('p', { className: 'soft' });
@@ -66,31 +73,32 @@ class Explorer {
       element('button', { textContent, title, ariaLabel: title, onclick });
     const panel = (title, ...content) =>
       element('div', { className: 'panel' }, element('h2', { textContent: title }), ...content);
-    document.getElementById('explorer').append(
+    document.getElementById('bar').append(
       element(
         'div',
-        { className: 'bar' },
-        element(
-          'div',
-          { className: 'controls' },
-          this.select,
-          button('◀', 'Previous event (←)', () => this.step(-1)),
-          button('▶', 'Next event (→)', () => this.step(1)),
-          this.clock,
-          this.event,
-          button('−', 'Zoom out (−)', () => this.zoom(2)),
-          button('+', 'Zoom in (+)', () => this.zoom(0.5)),
-          button('?', 'Keys (?)', () => this.help.showModal()),
-        ),
-        this.map,
+        { className: 'controls' },
+        ...this.player.controls,
+        this.clock,
+        this.select,
+        button('‹', 'Previous event (←)', () => this.step(-1)),
+        button('›', 'Next event (→)', () => this.step(1)),
+        this.event,
+        button('−', 'Zoom out (−)', () => this.zoom(2)),
+        button('+', 'Zoom in (+)', () => this.zoom(0.5)),
+        button('?', 'Keys (?)', () => this.help.showModal()),
       ),
+      this.map,
+    );
+    document.getElementById('stage').append(this.stage.root, clusterLegend());
+    document.getElementById('explorer').append(
       panel('The log of each replica at this moment', this.logs, this.legend),
+      ...(run.plots.length ? [panel('What clients got', this.plots, this.values)] : []),
       panel('Over time', this.lanes, this.hint),
       panel('What each node reports at this moment', element('div', { className: 'states' }, this.states)),
       panel('All events', element('p', { className: 'controls' }, this.list.filter, this.list.count), this.list.rows),
       this.help,
     );
-    document.getElementById('explorer').hidden = false;
+    for (const id of ['bar', 'stage', 'explorer']) document.getElementById(id).hidden = false;
     document.getElementById('picture').hidden = true;
     const command = document.getElementById('command');
     const copy = button('Copy', 'Copy the command', async () => {
@@ -106,7 +114,7 @@ class Explorer {
       this.choose(Number(this.select.value));
       this.show(this.time);
     };
-    for (const canvas of [this.map, this.lanes]) {
+    for (const canvas of [this.map, this.plots, this.lanes]) {
       const view = () => (canvas === this.map ? new TimeView(this.run.end) : this.view);
       const drag = (event) => {
         if (event.buttons & 1) this.show(view().time(event.offsetX, canvas.clientWidth));
@@ -144,19 +152,17 @@ class Explorer {
 
   key(event) {
     if (event.ctrlKey || event.metaKey || event.altKey || /INPUT|SELECT/.test(event.target.tagName)) return;
+    if (event.key === ' ' && /BUTTON|SUMMARY/.test(event.target.tagName)) return;
     const starts = this.run.faults.map((fault) => fault.from).sort((a, b) => a - b);
-    const story = [...document.querySelectorAll('.story a:first-child')]
-      .map((link) => linkTime(link.hash))
-      .filter((time) => time !== null)
-      .sort((a, b) => a - b);
     const violations = this.run.violations.map(({ at }) => at).sort((a, b) => a - b);
     const keys = {
+      ' ': () => this.player.toggle.click(),
       ArrowLeft: () => this.step(-1),
       ArrowRight: () => this.step(1),
       '[': () => this.jump(starts, -1),
       ']': () => this.jump(starts, 1),
-      n: () => this.jump(story, 1),
-      p: () => this.jump(story, -1),
+      n: () => this.player.step(1),
+      p: () => this.player.step(-1),
       v: () => this.jump(violations, 1, true),
       '+': () => this.zoom(0.5),
       '-': () => this.zoom(2),
@@ -189,6 +195,7 @@ class Explorer {
     this.partition = partition;
     this.select.value = partition;
     this.history = new History(run, partition);
+    this.stage.scenes.choose(name);
     this.messages = findMessages(run, partition);
     this.groups = [
       {
@@ -293,7 +300,12 @@ class Explorer {
   }
 
   show(time) {
-    this.time = Math.max(0, Math.min(this.run.end, time));
+    if (time === this.time) this.moved();
+    else this.player.seek(time);
+  }
+
+  moved() {
+    this.time = this.player.time;
     this.view.include(this.time);
     if (!this.isWaiting)
       requestAnimationFrame(() => {
@@ -308,13 +320,15 @@ class Explorer {
     const state = history.at(time);
     this.clock.textContent = clock(time);
     const last = history.steps[history.until(time, history.steps) - 1];
-    this.event.textContent = last === undefined ? '' : `${run.actors[run.who[last]]}: ${describe(run, last)}`;
+    const event = last === undefined ? '' : `${run.actors[run.who[last]]}: ${describe(run, last)}`;
+    this.event.textContent = this.player.frame ? this.player.pace.word(time) : event;
     this.event.title = this.event.textContent;
     this.map.ariaValueText = this.clock.textContent;
     this.drawTimes();
     drawLogs(this.logs, history, state, time, 0);
     fillStates(this.states, run, state, run.partitions[this.partition].name);
-    this.markStory();
+    this.stage.draw(this.player);
+    this.markLife();
     // The rest follows when the movement has paused. Browsers also limit how often the address may change.
     clearTimeout(this.settling);
     this.settling = setTimeout(() => {
@@ -340,16 +354,19 @@ class Explorer {
       return lanesHeight(groups);
     });
     drawCursor(lanes.context, view, time, lanes.width, 16, lanes.height);
+    const plots = this.plotsBack.paint(this.plots, [view.from, view.to, groups], (canvas, width) =>
+      drawPlots(canvas, width, view, run),
+    );
+    drawCursor(plots.context, view, time, plots.width, 16, plots.height);
+    this.values.textContent = plotValues(run, time);
   }
 
-  /** Highlights the last line of the story until now. */
-  markStory() {
-    const lines = (this.story ??= [...document.querySelectorAll('.story li')].map((line) => ({
-      line,
-      time: linkTime(line.querySelector('span a')?.hash ?? ''),
-    })));
-    const now = lines.findLast((one) => one.time !== null && one.time - 999 <= this.time);
-    for (const one of lines) one.line.classList.toggle('now', one === now);
+  /** Highlights the last line in the life of the record until now. */
+  markLife() {
+    const life = document.getElementById('life');
+    if (!life) return;
+    const times = (this.lifeTimes ??= [...life.children].map((line) => linkTime(line.querySelector('a')?.hash ?? '')));
+    markLine(life, times.findLastIndex((time) => time !== null && time - 999 <= this.time));
   }
 
   link() {

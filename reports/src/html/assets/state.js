@@ -10,6 +10,8 @@ class State {
     this.epoch = -1;
     this.version = -1;
     this.isr = [];
+    this.eligible = [];
+    this.assigned = [];
     /** The last acknowledged offset. */
     this.acknowledged = -1;
     /** The last stable offset that a consumer got. */
@@ -127,7 +129,9 @@ const CHANGES = {
     state.leader = run.nodeIndex.get(run.get(i, 'leader')) ?? -1;
     state.epoch = run.get(i, 'leader_epoch');
     state.isr = run.list(i, 'isr').map((id) => run.nodeIndex.get(id));
-    for (const id of run.list(i, 'replicas')) state.log(run.nodeIndex.get(id));
+    state.eligible = run.list(i, 'elr').map((id) => run.nodeIndex.get(id));
+    state.assigned = run.list(i, 'replicas').map((id) => run.nodeIndex.get(id));
+    for (const node of state.assigned) state.log(node);
   },
   TransactionMarker(state, run, i) {
     state.markers.set(run.get(i, 'offset'), run.get(i, 'commit') ? 'C' : 'A');

@@ -1,0 +1,120 @@
+/** A lesson: it opens on the cluster, and plays two of its runs side by side once the learner has chosen an answer. */
+
+import { clusterLegend } from './cluster.js';
+import { clock, element, readRun } from './older.js';
+import { Player } from './player.js';
+import { Stage, momentKey } from './stage.js';
+
+/** @typedef {{ title: string, outcome: string, run: import('./older.js').Run, story: Element }} Variant */
+
+/** One half of the comparison. */
+class Side {
+  /** @param {Variant[]} variants @param {number} first @param {() => void} onChange */
+  constructor(variants, first, onChange) {
+    const options = variants.map(({ title }, index) => element('option', { text: title, selected: index === first }));
+    this.select = element('select', { ariaLabel: 'Setting' }, ...options);
+    this.select.onchange = () => {
+      this.stage = this.#load();
+      onChange();
+    };
+    this.variants = variants;
+    this.root = element('section', { className: 'side' });
+    this.outcome = element('span');
+    this.content = element('div');
+    this.root.append(element('p', { className: 'controls after' }, this.select, this.outcome), this.content);
+    this.stage = this.#load();
+  }
+
+  #load() {
+    const { run, story: lines, outcome } = this.variants[this.select.selectedIndex];
+    const story = element(
+      'ol',
+      { className: 'story after' },
+      ...[...lines.children].map((line) => line.cloneNode(true)),
+    );
+    const stage = new Stage(run, story);
+    stage.scenes.choose(run.focus ?? run.partitions[0].name);
+    this.outcome.replaceChildren('Result: ', element('b', {}, outcome));
+    this.content.replaceChildren(stage.root, story);
+    return stage;
+  }
+}
+
+class Lesson {
+  /** @param {Variant[]} variants @param {number} asked */
+  constructor(variants, asked) {
+    this.bar = element('p', { className: 'controls after' });
+    this.clock = element('output');
+    this.slider = element('input', { type: 'range', ariaLabel: 'Time', step: 'any' });
+    this.slider.oninput = () => this.player.seek(Number(this.slider.value));
+    const compare = () => {
+      this.player.pause();
+      this.player = this.#newPlayer();
+      this.player.play();
+    };
+    this.sides = [asked, asked === 0 ? 1 : 0].map((index) => new Side(variants, index, compare));
+    const sides = element('div', { className: 'sides' }, ...this.sides.map((side) => side.root));
+    document.getElementById('runs')?.append(this.bar, sides, clusterLegend());
+    this.player = this.#newPlayer();
+    // The picture must not give the answer away.
+    const firstFault = variants[asked].run.faults[0]?.from ?? 0;
+    this.player.time = firstFault > 5e5 ? firstFault - 1e5 : 1e6;
+    this.draw();
+    for (const choice of document.querySelectorAll('.choices details'))
+      choice.addEventListener('toggle', () => this.#begin());
+    window.onresize = () => this.draw();
+    sides.onclick = (event) => {
+      const time = /t=([\d.]+)s/.exec(event.target instanceof HTMLAnchorElement ? event.target.hash : '');
+      if (!time) return;
+      event.preventDefault();
+      this.player.seek(Number(time[1]) * 1e6 + 999);
+    };
+  }
+
+  #begin() {
+    if (document.body.classList.contains('chosen')) return;
+    document.body.classList.add('chosen');
+    this.player.play();
+  }
+
+  /** One clock for both runs, which stops at the moments of either. */
+  #newPlayer() {
+    const runs = this.sides.map((side) => side.stage.scenes.run);
+    const moments = new Map(runs.flatMap((run) => run.moments).map((moment) => [momentKey(moment), moment]));
+    const end = Math.max(...runs.map((run) => run.end));
+    const player = new Player(
+      [...moments.values()].sort((a, b) => a.at - b.at),
+      end,
+      () => this.draw(),
+    );
+    this.slider.max = `${end}`;
+    this.bar.replaceChildren(...player.controls, this.clock, this.slider);
+    return player;
+  }
+
+  draw() {
+    const { player } = this;
+    this.clock.textContent = this.slider.ariaValueText = clock(player.time);
+    this.slider.value = `${player.time}`;
+    for (const side of this.sides) side.stage.draw(player);
+  }
+}
+
+async function startLesson() {
+  const frames = [...document.querySelectorAll('iframe')];
+  const variants = frames.map(async (frame) => {
+    const page = new DOMParser().parseFromString(frame.srcdoc, 'text/html');
+    const story = page.getElementById('story') ?? element('ol');
+    return { title: frame.title, outcome: frame.dataset.outcome ?? '', run: await readRun(page), story };
+  });
+  const all = await Promise.all(variants);
+  document.body.classList.add('drawn');
+  Object.assign(window, {
+    lesson: new Lesson(
+      all,
+      frames.findIndex((frame) => 'asked' in frame.dataset),
+    ),
+  });
+}
+
+startLesson();

@@ -1,0 +1,96 @@
+// The types of what the modules use from the scripts that are not modules. scripts.rs joins both into one scope.
+
+export interface Moment {
+  at: number;
+  text: string;
+  why: string;
+  line?: number;
+}
+/** `links` has pairs of node ids; -1 stands for all clients. */
+export interface Fault {
+  kind: string;
+  from: number;
+  to: number | null;
+  hosts: string[];
+  links: number[][];
+  is_cut: boolean;
+}
+export interface Plot {
+  title: string;
+  unit: string;
+  is_log: boolean;
+  values: (number | null)[];
+}
+export interface Log {
+  start: number;
+  end: number;
+  high: number;
+  cleaned: number;
+  parts: { from: number; to: number; epoch: number }[];
+  removed: { from: number; to: number } | null;
+}
+
+export class Run {
+  count: number;
+  end: number;
+  at: Float64Array;
+  who: Float64Array;
+  nodes: { id: number; name: string }[];
+  actors: string[];
+  voters: string[];
+  hosts: string[];
+  nodeIndex: Map<number, number>;
+  partitions: { index: number; name: string }[];
+  focus: string | null;
+  faults: Fault[];
+  moments: Moment[];
+  plots: Plot[];
+  plot_step: number;
+  lost: { partition: string; offset: number; leader_epoch: number | null; acknowledged: number }[];
+  /** The sample of the messages. Its actors are `hosts`. */
+  traffic: Run;
+  get(event: number, field: string): number;
+  text(event: number, field: string): string;
+  partitionList(event: number, field: string): number[];
+}
+export interface State {
+  replicas: Map<number, Log>;
+  assigned: number[];
+  isr: number[];
+  eligible: number[];
+  leader: number;
+  epoch: number;
+  version: number;
+}
+export class History {
+  constructor(run: Run, partition: number);
+  at(time: number): State;
+}
+export class TimeView {
+  constructor(end: number);
+  from: number;
+  to: number;
+  x(time: number, width: number): number;
+}
+
+export const LANE_LEFT: number;
+export const BOLD: string;
+export const PLAIN: string;
+export const palette: Record<'card' | 'ink' | 'soft' | 'line' | 'link', string>;
+export function readRun(page?: Document): Promise<Run>;
+export function clock(time: number): string;
+export function eachEvent(
+  run: Run,
+  kinds: string[],
+  use: (event: number, kind: string, at: number, who: number) => void,
+): void;
+export function element<Name extends keyof HTMLElementTagNameMap>(
+  name: Name,
+  properties?: Partial<HTMLElementTagNameMap[Name]>,
+  ...children: (Node | string)[]
+): HTMLElementTagNameMap[Name];
+type Pen = CanvasRenderingContext2D;
+export function begin(canvas: HTMLCanvasElement, height: number, width?: number): { context: Pen; width: number };
+export function label(context: Pen, text: string, x: number, y: number, space: number, color: string): void;
+export function drawFaults(context: Pen, run: Run, view: TimeView, width: number, top: number, height: number): void;
+export function drawTicks(context: Pen, view: TimeView, width: number): void;

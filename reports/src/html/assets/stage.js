@@ -1,0 +1,70 @@
+/** One run as it plays: the sentence of the moment above the picture of the cluster, and its line in the story. */
+
+import { ClusterPicture } from './cluster.js';
+import { clock, element } from './older.js';
+import { Scenes } from './scene.js';
+
+/** @typedef {import('./older.js').Moment} Moment */
+
+const CALM =
+  'Producers write to the leader of a partition, followers and consumers fetch from it, and brokers send heartbeats to the active controller.';
+
+/** @param {Moment} moment */
+export const momentKey = ({ at, text }) => `${at} ${text}`;
+
+/** What is happening, and why. */
+export class Caption {
+  constructor() {
+    this.root = element('p', { className: 'caption', ariaLive: 'polite' });
+    this.shown = '';
+  }
+
+  /** @param {Moment | undefined} moment */
+  show(moment) {
+    const key = moment ? momentKey(moment) : 'calm';
+    if (key === this.shown) return;
+    this.shown = key;
+    const what = moment ? `${clock(moment.at)}: ${moment.text}.` : 'The cluster works.';
+    this.root.replaceChildren(element('b', {}, what), ` ${moment?.why ?? CALM}`);
+  }
+}
+
+/**
+ * Highlights a line of a story, and scrolls only its list.
+ * @param {Element} story @param {number} index
+ */
+export function markLine(story, index) {
+  const line = story.children[index];
+  if (line?.classList.contains('now')) return;
+  story.querySelector('.now')?.classList.remove('now');
+  if (!line) return;
+  line.classList.add('now');
+  const [outer, inner] = [story.getBoundingClientRect(), line.getBoundingClientRect()];
+  if (inner.top < outer.top || inner.bottom > outer.bottom) story.scrollTop += inner.top - outer.top - outer.height / 2;
+}
+
+export class Stage {
+  /** @param {import('./older.js').Run} run @param {Element} story Its list of lines. */
+  constructor(run, story) {
+    this.story = story;
+    this.scenes = new Scenes(run);
+    this.own = new Map(run.moments.map((moment) => [momentKey(moment), moment]));
+    this.caption = new Caption();
+    this.picture = new ClusterPicture();
+    this.root = element('div', { className: 'stage' }, this.caption.root, this.picture.root);
+    /** @type {import('./pace.js').Pace | null} */
+    this.pace = null;
+  }
+
+  /** @param {import('./player.js').Player} player It can have the moments of other runs, too. */
+  draw({ time, pace, moments, shown }) {
+    if (pace !== this.pace) this.scenes.follow((this.pace = pace));
+    const past = moments
+      .slice(0, shown)
+      .flatMap((moment) => this.own.get(momentKey(moment)) ?? [])
+      .reverse();
+    this.caption.show(past[0]);
+    markLine(this.story, past.find(({ line }) => line !== undefined)?.line ?? -1);
+    this.picture.draw(this.scenes.at(time), this.scenes.flights(time, pace));
+  }
+}

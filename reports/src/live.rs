@@ -1,0 +1,38 @@
+//! The page of a cluster that is still running, and the parts of its picture that come from the timeline so far.
+
+use crate::Timeline;
+use crate::html::{self, Text, fill, scripts};
+use crate::story::{self, Owners};
+use serde_json::{Value, json};
+use std::collections::BTreeMap;
+
+/// The page lists this many of the latest moments.
+const MOMENTS: usize = 60;
+
+/// The page. It sends its requests to the folder that it was loaded from. `nonce` must be unknown to whoever chooses the title.
+#[must_use]
+pub fn page(title: &str, nonce: u128) -> String {
+    let parts = [
+        ("title", Text(title).to_string()),
+        ("nonce", format!("{nonce:032x}")),
+        ("style", scripts::style()),
+        ("scripts", scripts::of_live_page()),
+    ];
+    fill(include_str!("html/assets/live.html"), &parts.into())
+}
+
+/// The latest moments, the faults that have not ended, and the partitions of each member of a group.
+#[must_use]
+pub fn story(timeline: &Timeline) -> Value {
+    let moments = story::moments(timeline, usize::MAX);
+    let mut owners: BTreeMap<String, Vec<String>> = BTreeMap::new();
+    for (_, partition, session) in Owners::of(timeline).current() {
+        let name = timeline.context.session_name(session);
+        owners
+            .entry(name.split('#').next().unwrap_or_default().to_owned())
+            .or_default()
+            .push(timeline.partition_name(partition));
+    }
+    let faults: Vec<Value> = html::faults(timeline).into_iter().filter(|fault| fault["to"].is_null()).collect();
+    json!({ "moments": moments[moments.len().saturating_sub(MOMENTS)..], "faults": faults, "owners": owners })
+}

@@ -1,0 +1,127 @@
+//! A bounded sample of the messages between hosts, for the picture of the cluster.
+
+use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+/// The most messages that a timeline keeps.
+const KEPT: usize = 20_000;
+/// The first length of the time slots. It doubles as often as needed.
+const FIRST_SLOT: Duration = Duration::from_millis(1);
+/// Beyond this, later messages are dropped.
+const LAST_SLOT: Duration = Duration::from_secs(3600);
+/// Rare messages have slots that are this many times shorter.
+const RARE: u32 = 64;
+
+/// What a message is for.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+#[non_exhaustive]
+pub enum MessageKind {
+    Produce,
+    /// By a consumer or a follower.
+    Fetch,
+    /// A fetch of the metadata log, by a broker or a controller.
+    MetadataFetch,
+    BrokerHeartbeat,
+    MemberHeartbeat,
+    /// Votes and pre-votes of controllers.
+    Vote,
+    /// AlterPartition.
+    IsrChange,
+    /// JoinGroup and SyncGroup.
+    Join,
+}
+
+/// Messages that differ only in their times. Hosts are indexes in [`Traffic::hosts`].
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug, Serialize, Deserialize)]
+pub struct Flow {
+    pub from: u32,
+    pub to: u32,
+    pub kind: MessageKind,
+    pub is_response: bool,
+}
+
+/// One request or response, as the simulated network carried it.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
+pub struct Message {
+    /// When it was sent.
+    pub at_us: u64,
+    /// `None` if it was lost, or waited behind a cut link.
+    pub took_us: Option<u64>,
+    pub flow: Flow,
+}
+
+/// The first message of each flow in each time slot, and the first one that does not arrive.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+pub struct Traffic {
+    /// The names of nodes and clients.
+    pub hosts: Vec<String>,
+    /// In order of time.
+    pub messages: Vec<Message>,
+    #[serde(skip)]
+    slots: Slots,
+}
+
+#[derive(Clone, Debug, Default)]
+struct Slots {
+    doublings: u32,
+    /// The last slot in which a flow had a message that arrives, and one that does not.
+    used: BTreeMap<(Flow, bool), u128>,
+}
+
+impl MessageKind {
+    pub(crate) fn is_rare(self) -> bool {
+        matches!(self, MessageKind::Vote | MessageKind::IsrChange | MessageKind::Join)
+    }
+}
+
+impl Slots {
+    fn length(&self) -> Duration {
+        FIRST_SLOT * (1 << self.doublings)
+    }
+
+    /// Returns whether the slot of a message was free.
+    fn take(&mut self, message: &Message) -> bool {
+        let length = if message.flow.kind.is_rare() { self.length() / RARE } else { self.length() };
+        let slot = u128::from(message.at_us) / length.as_micros();
+        self.used.insert((message.flow, message.took_us.is_some()), slot) != Some(slot)
+    }
+}
+
+impl Traffic {
+    /// Offers the next message to the sample.
+    pub fn add(&mut self, message: Message) {
+        while self.messages.len() >= KEPT && self.slots.length() < LAST_SLOT {
+            self.slots = Slots { doublings: self.slots.doublings + 1, used: BTreeMap::new() };
+            self.messages.retain(|kept| self.slots.take(kept));
+        }
+        if self.messages.len() < KEPT && self.slots.take(&message) {
+            self.messages.push(message);
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_flood_is_thinned_evenly_and_keeps_votes_and_lost_messages() {
+        let flow = |kind| Flow { from: 0, to: 1, kind, is_response: false };
+        let mut traffic = Traffic::default();
+        for at_ms in 0..500_000 {
+            let took_us = (at_ms != 70_001).then_some(300);
+            traffic.add(Message { at_us: at_ms * 1000, took_us, flow: flow(MessageKind::Produce) });
+            if (1000..1003).contains(&at_ms) {
+                traffic.add(Message { at_us: at_ms * 1000, took_us, flow: flow(MessageKind::Vote) });
+            }
+        }
+        let count = |wanted: fn(&Message) -> bool| traffic.messages.iter().filter(|one| wanted(one)).count();
+        assert!((KEPT / 2..=KEPT).contains(&traffic.messages.len()));
+        assert_eq!(count(|one| one.flow.kind == MessageKind::Vote), 3);
+        assert_eq!(count(|one| one.took_us.is_none()), 1);
+        assert!(traffic.messages.windows(2).all(|pair| pair[1].at_us - pair[0].at_us <= 32_000));
+        assert!(traffic.messages.last().is_some_and(|last| last.at_us > 499_900_000));
+    }
+}
