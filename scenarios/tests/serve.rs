@@ -71,11 +71,19 @@ impl Server {
     }
 
     fn post(&self, path: &str, body: Value) -> (u16, Value) {
+        self.request("POST", path, body)
+    }
+
+    fn get(&self, path: &str) -> Value {
+        self.request("GET", path, Value::Null).1
+    }
+
+    fn request(&self, method: &str, path: &str, body: Value) -> (u16, Value) {
         let (host, token) =
             self.addresses["control"].as_str().unwrap().trim_start_matches("http://").split_once('/').unwrap();
         let (mut stream, body) = (TcpStream::connect(host).unwrap(), body.to_string());
         let head = format!(
-            "POST /{token}/{path} HTTP/1.1\r\nHost: {host}\r\nConnection: close\r\nContent-Length: {}",
+            "{method} /{token}/{path} HTTP/1.1\r\nHost: {host}\r\nConnection: close\r\nContent-Length: {}",
             body.len()
         );
         stream.write_all(format!("{head}\r\n\r\n{body}").as_bytes()).unwrap();
@@ -236,4 +244,42 @@ fn a_hunt_draws_no_fault_if_the_command_fails_without_one() {
     assert_eq!((code, &report["runs"], &report["failures"][0]["check"]), (10, &json!(1), &json!("command")));
     let folder = dir.path().join(report["failures"][0]["folder"].as_str().unwrap());
     assert_eq!(std::fs::read_to_string(folder.join("command.log")).unwrap(), "why\n");
+}
+
+#[test]
+fn time_stands_still_only_without_clients_and_the_steps_become_a_scenario() {
+    let mut server = Server::start("", &[]);
+    assert_eq!(server.post("time", json!({ "paused": true })).0, 200);
+    let time = || server.get("picture")["time_ms"].as_u64().unwrap();
+    let paused = time();
+    std::thread::sleep(Duration::from_millis(300));
+    assert_eq!((time(), &server.get("state")["paused"]), (paused, &json!(true)));
+    assert_eq!(server.post("time", json!({ "advance": "50ms" })).0, 200);
+    while time() < paused + 50 {}
+    assert_eq!([time(), time()], [paused + 50; 2]);
+    for invalid in [json!({ "advance": "soon" }), json!({ "paused": 1 }), json!({})] {
+        assert_eq!(server.post("time", invalid).0, 400);
+    }
+
+    let mut client = server.connect();
+    assert_eq!(produce(&mut client, "a", 5), Some((ErrorCode::None, 0)), "a client ends the pause");
+    let (status, answer) = server.post("time", json!({ "paused": true }));
+    assert!(status == 400 && answer["error"].as_str().unwrap().contains("outside client"), "{answer}");
+    assert_eq!(
+        server.post("step", json!({ "hold-requests": { "api": "Fetch", "for": "1ms" }, "required": false })).0,
+        200
+    );
+    assert_eq!(server.post("step", json!({ "crash": { "node": "broker-1" } })).0, 200);
+    assert_eq!(server.get("picture")["down"], json!(["broker-1"]));
+    assert_eq!(server.post("step", json!({ "restart": { "node": "broker-1" } })).0, 200);
+
+    let scenario = server.get("scenario")["scenario"].as_str().unwrap().to_owned();
+    assert!(scenario.starts_with("# Left out: hold-requests"), "{scenario}");
+    std::fs::write(server.dir.path().join("saved.toml"), &scenario).unwrap();
+    let (code, report) = run(server.dir.path(), &["run", "saved.toml"]);
+    let faults = report["faults"].as_array().unwrap();
+    assert_eq!((code, &faults[0]["kind"], &faults[1]["kind"]), (0, &json!("crash"), &json!("restart")), "{report:#}");
+    assert_eq!(faults[0]["to_ms"], faults[1]["from_ms"], "the restart ends the crash");
+    let (code, report) = server.stop();
+    assert_eq!(run(server.dir.path(), &["replay", "run"]), (code, report));
 }

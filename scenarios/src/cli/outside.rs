@@ -29,6 +29,10 @@ pub struct ServeArgs {
     /// Writes the logs of all nodes to `all.log` in the run's folder: `info`, `debug`, ...
     #[arg(long, value_name = "FILTER", env = "TRIAL_LOG")]
     pub log: Option<String>,
+    /// Opens a live picture of the cluster in a browser, where clicks break it. Without a command, the scenario keeps its
+    /// workloads; without a scenario, a producer and a group use the topic `demo`.
+    #[arg(long)]
+    pub open: bool,
     /// The application. Without it, the cluster runs until Ctrl+C.
     #[arg(last = true, value_name = "COMMAND")]
     pub command: Vec<OsString>,
@@ -40,6 +44,7 @@ run contains all data that the application sent.
 
 Examples:
   trial serve --topic orders:3
+  trial serve --open
   trial serve leader-crash --seed 42 --port 0 -- python billing.py
   trial serve --port 0 --copies orders:invoices --expect exactly-once -- python billing.py";
 

@@ -53,6 +53,11 @@ struct Consumer {
 /// The consumers of a scenario, each with the index of its workload: first the members, then those that join later.
 #[must_use]
 pub fn planned(scenario: &Scenario) -> Vec<(usize, Order)> {
+    planned_with(scenario, 0)
+}
+
+/// The same with `more` consumers that wait outside each group.
+pub(crate) fn planned_with(scenario: &Scenario, more: u32) -> Vec<(usize, Order)> {
     use crate::file::Action;
     let mut planned = Vec::new();
     let mut seen: Vec<String> = Vec::new();
@@ -64,7 +69,7 @@ pub fn planned(scenario: &Scenario) -> Vec<(usize, Order)> {
             let joins = |action: &Action| matches!(action, Action::JoinGroup(join) if join.group == group.group);
             let later = scenario.steps.iter().filter(|step| joins(&step.action));
             planned.extend(later.map(|_| (index, Order::StayOutside)));
-            planned.extend((0..spare_consumers(scenario, &group.group)).map(|_| (index, Order::StayOutside)));
+            planned.extend((0..more + spare_consumers(scenario, &group.group)).map(|_| (index, Order::StayOutside)));
             seen.push(group.group);
         }
     }

@@ -24,6 +24,17 @@ latency = "20us..100us"
 send-buffer = "4MiB"
 "#;
 
+/// What that cluster gets if there is only a page to look at.
+const DEMO: &str = r#"
+[[topic]]
+name = "demo"
+partitions = 3
+[[workload]]
+produce = { topic = "demo", clients = 1, rate = "10/s" }
+[[workload]]
+consume = { topic = "demo", group = "readers", members = 1 }
+"#;
+
 const DEFAULT_RECORDS: u32 = 300;
 /// Of each topic of `--copies` that nothing else defines.
 const COPIED_PARTITIONS: u32 = 3;
@@ -38,20 +49,32 @@ pub(super) struct Application {
 
 /// # Errors
 /// The exit code, after the error was printed.
-pub(super) fn prepare(args: &ApplicationArgs, common: &Common, time_limit: Duration) -> Result<Application, ExitCode> {
+pub(super) fn prepare(
+    args: &ApplicationArgs,
+    common: &Common,
+    time_limit: Duration,
+    keeps_workloads: bool,
+) -> Result<Application, ExitCode> {
     let mut scenario = match &args.scenario {
         Some(named) => load_scenario_for(Clients::Outside, named, color(common))?.scenario,
+        None if keeps_workloads => [HEALTHY, DEMO].concat().parse().expect("it is valid"),
         None => HEALTHY.parse().expect("it is valid"),
     };
     let named = args.scenario.as_deref().unwrap_or("serve");
     if !scenario.workloads.is_empty() {
-        if !common.quiet {
-            eprintln!("note: {named}: the application replaces the workloads, so their `[expect]` does not apply");
+        if !common.quiet && args.scenario.is_some() {
+            let why = if keeps_workloads {
+                "the workloads run until Ctrl+C"
+            } else {
+                "the application replaces the workloads"
+            };
+            eprintln!("note: {named}: {why}, so their `[expect]` does not apply");
         }
         // How the cluster is judged stays.
         let Expect { allowed, converges_within, .. } = scenario.expect;
         scenario.expect = Expect { allowed, converges_within, ..Expect::default() };
-        (scenario.workloads, scenario.tags, scenario.question) = Default::default();
+        (scenario.tags, scenario.question) = Default::default();
+        scenario.workloads.retain(|_| keeps_workloads);
     }
     let copies = copies(args)?;
     add_topics(&mut scenario, args)?;

@@ -57,7 +57,7 @@ impl Tally {
 }
 
 pub(super) fn hunt(args: &HuntArgs, common: &Common) -> Result<ExitCode, ExitCode> {
-    let Application { scenario, options, service } = prepare(&args.application, common, RUN_TIME)?;
+    let Application { scenario, options, service } = prepare(&args.application, common, RUN_TIME, false)?;
     let (words, may_restart) = (args.command.clone(), service.copies.is_some() && !args.no_kills);
     let hunter = Arc::new(Hunter { scenario, options, service, words, jobs: jobs(args.jobs), may_restart });
     let say = |line: String| {

@@ -132,8 +132,8 @@ pub(super) fn new_folder(out: Option<&Path>, name: &str, seed: u64) -> Result<Pa
     }
 }
 
-/// Opens a file as the desktop does. Returns false if that is not possible.
-fn open_in_browser(page: &Path) -> bool {
+/// Opens a file or a URL as the desktop does. Returns false if that is not possible.
+pub(super) fn open_in_browser(page: impl AsRef<std::ffi::OsStr>) -> bool {
     let opener = if cfg!(target_os = "macos") { "open" } else { "xdg-open" };
     let mut command = std::process::Command::new(opener);
     command.arg(page).stdin(Stdio::null()).stdout(Stdio::null()).stderr(Stdio::null());

@@ -1,7 +1,7 @@
 //! `trial serve`.
 
 use super::application::{Application, prepare};
-use super::run::{new_folder, print, random_seed};
+use super::run::{new_folder, open_in_browser, print, random_seed};
 use super::{TRY_AGAIN, USAGE, color, recorded};
 use crate::cli::{Common, Format, ServeArgs};
 use crate::outside::LONGEST_VISIT;
@@ -23,8 +23,9 @@ pub(super) fn serve(args: &ServeArgs, common: &Common) -> Result<ExitCode, ExitC
         return Err(ExitCode::from(USAGE));
     }
     let has_command = !args.command.is_empty();
+    let keeps_workloads = args.open && !has_command && args.application.copies.is_none();
     let Application { scenario, mut options, mut service } =
-        prepare(&args.application, common, if has_command { COMMAND_TIME } else { LONGEST_VISIT })?;
+        prepare(&args.application, common, if has_command { COMMAND_TIME } else { LONGEST_VISIT }, keeps_workloads)?;
     let seed = args.seed.or(scenario.run.seed).unwrap_or_else(random_seed);
     let out = new_folder(args.out.as_deref(), &scenario.name, seed)?;
     options.history = Some(out.join(super::check::HISTORY));
@@ -33,12 +34,17 @@ pub(super) fn serve(args: &ServeArgs, common: &Common) -> Result<ExitCode, ExitC
     (service.port, service.command) =
         (args.port, has_command.then(|| Command { words: args.command.clone(), prints_to }));
     let ready = |addresses: &Addresses| {
+        let page = format!("{}/page", addresses.control);
         if !common.quiet {
             eprintln!("{} · seed {seed:016x}", scenario.name);
             eprintln!("Bootstrap servers  {}\nControl            {}", addresses.bootstrap_servers, addresses.control);
+            eprintln!("Live picture       {page}");
             if !has_command {
                 eprintln!("Ctrl+C heals the cluster and judges the run.");
             }
+        }
+        if args.open {
+            open(page);
         }
         if let Some(file) = &args.addresses
             && let Err(error) = write_addresses(file, addresses)
@@ -62,6 +68,16 @@ pub(super) fn serve(args: &ServeArgs, common: &Common) -> Result<ExitCode, ExitC
         Ok(()) => outln!("Look closer  {}", out.join(recorded::PAGE).display()),
     }
     Ok(ExitCode::from(served.report.exit_code()))
+}
+
+/// Does not wait, because some openers return only when the browser is closed.
+#[allow(clippy::disallowed_methods, reason = "the browser is outside the simulated world")]
+fn open(page: String) {
+    std::thread::spawn(move || {
+        if !open_in_browser(&page) {
+            eprintln!("note: no browser could be started; open {page}");
+        }
+    });
 }
 
 /// Only its owner can read the file, because it has the token. It appears whole.

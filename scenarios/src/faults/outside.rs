@@ -1,16 +1,18 @@
 //! Faults of outside clients and of their command. The bridge carries them out.
 
 use super::{Faults, Fired};
-use crate::cluster::desk::{Interference, OutsideFault};
-use crate::file::Action;
+use crate::cluster::desk::{Desk, Interference, OutsideFault};
+use crate::file::{Action, OUTSIDE_ACTIONS};
 use crate::nemesis::ScheduledStep;
 use reports::FaultLine;
 use std::time::Duration;
 
 impl Faults<'_> {
-    /// Starts `action` if it hits outside clients. Faults of the workloads' clients hit the command, which takes their place.
+    /// Starts `action` if it hits outside clients. Without workloads, faults of their clients hit the command, which takes their place.
     pub(super) fn interfere(&mut self, step: &Fired, action: &Action) -> bool {
-        if self.cluster.shared.desk(|desk| desk.ports.is_empty()) {
+        let is_for_workloads =
+            |desk: &mut Desk| !desk.scenario.workloads.is_empty() && !OUTSIDE_ACTIONS.contains(&step.word);
+        if self.cluster.shared.desk(|desk| desk.ports.is_empty() || is_for_workloads(desk)) {
             return false;
         }
         let now = self.cluster.world.now();
@@ -55,6 +57,12 @@ impl Faults<'_> {
         };
         self.records.iter().all(|record| record.to.is_some() || waits(&record.word))
             && self.conditions().down.is_empty()
+    }
+
+    /// The number of faults that have ended.
+    pub(crate) fn ended(&self) -> usize {
+        let has_ended = |index: usize| self.cluster.shared.desk(|desk| desk.faults[index].ended.is_some());
+        self.records.iter().filter(|record| record.to.is_some() || record.outside.is_some_and(has_ended)).count()
     }
 
     /// The faults that have started since there were `before`.

@@ -5,6 +5,7 @@
 
 use super::command::Command;
 use super::link::{Link, Surroundings};
+use super::picture::Picture;
 use super::progress::Progress;
 use super::{Exchange, Exit, Grant, Input, LONGEST_VISIT, Output, Outside, Source, Stop, state};
 use crate::cluster::desk::Interference;
@@ -28,6 +29,7 @@ struct Bridge {
     source: Source,
     command: Command,
     progress: Option<Progress>,
+    picture: Picture,
     links: BTreeMap<u64, Link>,
     outputs: Vec<Output>,
     recorded_bytes: u64,
@@ -42,7 +44,9 @@ struct Bridge {
 pub(crate) async fn run(world: World, (host, env): (HostId, SharedEnv), scene: Scene, outside: Arc<Outside>) {
     let Some(source) = outside.take_source() else { return };
     let start = world.now();
+    outside.visit().has_workloads = scene.shared.desk(|desk| !desk.scenario.workloads.is_empty());
     let mut bridge = Bridge {
+        picture: Picture::default(),
         source,
         command: Command::new(outside.plan.has_command, outside.plan.restarts),
         progress: outside.plan.copies.as_ref().map(|copies| Progress::new(copies, &scene)),
@@ -77,11 +81,16 @@ impl Bridge {
     fn tick(&mut self, tick: u64) {
         self.follow_faults();
         self.advance_links();
-        let Grant { inputs, queries, until } = self.exchange(tick);
-        self.granted = until;
-        for (id, query) in queries {
-            self.outputs.push(Output::Answer(id, Ok(state::answer(&self.around.scene, &query))));
-        }
+        let inputs = loop {
+            let Grant { inputs, queries, until, holds } = self.exchange(tick);
+            self.granted = until;
+            for (id, query) in queries {
+                self.outputs.push(Output::Answer(id, state::answer(&self.around.scene, &query, &mut self.picture)));
+            }
+            if !holds {
+                break inputs;
+            }
+        };
         let has_inputs = !inputs.is_empty();
         for input in inputs {
             let bytes = match &input {

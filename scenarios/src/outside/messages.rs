@@ -41,6 +41,10 @@ pub(crate) enum Stop {
 #[derive(Clone, Debug)]
 pub(crate) enum Query {
     State,
+    /// What the live page draws.
+    Picture,
+    /// The steps so far, as a scenario file.
+    Scenario,
     Reading(Predicate),
 }
 
@@ -84,4 +88,6 @@ pub(crate) struct Grant {
     pub(crate) queries: Vec<(u64, Query)>,
     /// The world may go on up to this tick, unless it has outputs before.
     pub(crate) until: u64,
+    /// Time stands still: the world answers the queries, and asks again in the same tick. There are no inputs.
+    pub(crate) holds: bool,
 }

@@ -10,9 +10,11 @@ mod copies;
 mod input;
 mod link;
 mod messages;
+mod picture;
 mod progress;
 mod recording;
 mod refusal;
+mod script;
 mod state;
 mod summary;
 

@@ -1,6 +1,7 @@
 //! The cluster as the control interface shows it, and what outside clients add to that.
 
-use super::Query;
+use super::picture::Picture;
+use super::{Query, script};
 use crate::cluster::{View, node_name};
 use crate::file::Subject;
 use crate::recorder::wire::News;
@@ -8,18 +9,21 @@ use crate::workload::Scene;
 use broker_types::{CoordinatorKind, NodeId, TopicIdPartition};
 use serde_json::{Map, Value, json};
 
-pub(super) fn answer(scene: &Scene, query: &Query) -> Value {
-    match query {
-        Query::State => {
-            let mut state = scene.shared.view(state);
-            state["time_ms"] = (scene.now().0 / 1_000_000).into();
-            state
-        }
+pub(super) fn answer(scene: &Scene, query: &Query, picture: &mut Picture) -> Result<Value, String> {
+    let state = || {
+        let mut state = scene.shared.view(state);
+        state["time_ms"] = (scene.now().0 / 1_000_000).into();
+        state
+    };
+    Ok(match query {
+        Query::State => state(),
+        Query::Picture => picture.added_to(state(), scene),
+        Query::Scenario => json!({ "scenario": script::scenario(scene)? }),
         Query::Reading(predicate) => {
             let value = scene.shared.view(|view| view.reading(&predicate.subject));
             json!({ "holds": value.is_some_and(|value| predicate.holds(value)), "value": value })
         }
-    }
+    })
 }
 
 fn state(view: &View) -> Value {
@@ -38,7 +42,9 @@ fn state(view: &View) -> Value {
             "leader_epoch": state.leader_epoch,
             "replicas": names(&state.replicas),
             "isr": names(&state.isr),
+            "eligible": names(&state.eligible),
             "high_watermark": log.map(|log| log.high_watermark),
+            "logs": Map::from_iter(state.logs.iter().map(|(node, log)| (node_name(*node), json!([log.log_end, log.high_watermark])))),
         });
         (view.partition_name(*id), state)
     });

@@ -38,6 +38,8 @@ pub(crate) struct Visit {
     pub(crate) remarks: Vec<String>,
     /// Why the run cannot pass.
     pub(crate) gaps: Vec<String>,
+    /// The scenario has clients of its own, so the run needs none from outside.
+    pub(super) has_workloads: bool,
 }
 
 impl Visit {
@@ -114,7 +116,9 @@ impl Outside {
             Ending::Stopped(Stop::Asked) if has_command && self.plan.copies.is_some() => {
                 Some("the run was ended before the command had caught up".to_owned())
             }
-            _ if visit.clients.is_empty() => Some("no outside client sent a request".to_owned()),
+            _ if visit.clients.is_empty() && !visit.has_workloads => {
+                Some("no outside client sent a request".to_owned())
+            }
             _ => None,
         };
         if let Some(copies) = self.plan.copies.as_ref().filter(|_| ctx.incomplete.is_none()) {

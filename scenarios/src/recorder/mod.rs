@@ -88,6 +88,11 @@ impl Recorder {
         Some(act(&mut self.wire.as_ref()?.lock().expect("one thread per world")))
     }
 
+    /// Reads the operations after the first `count`.
+    pub(crate) fn since<T>(&self, count: usize, look: impl FnOnce(&[checker::Op]) -> T) -> T {
+        self.with(|inner| look(inner.history.ops.get(count..).unwrap_or_default()))
+    }
+
     /// Starts a session: the operations of one client, one after the other.
     #[must_use]
     pub fn session(&self) -> SessionId {

@@ -62,7 +62,8 @@ pub(super) async fn fill(setup: &Setup, outside: &Outside) -> Result<(), String>
     Ok(())
 }
 
-/// Starts the bridge, and executes the schedule until the clients are done. Its times count from their first connection.
+/// Starts the bridge, and executes the schedule until the clients are done. Its times count from their first connection,
+/// or from the start of the workloads.
 pub(super) async fn run<'a>(setup: &'a Setup, mut schedule: Schedule, outside: &Outside) -> Faults<'a> {
     let Setup { cluster, scene, scenario, .. } = setup;
     let (world, shared) = (&cluster.world, &scene.shared);
@@ -76,12 +77,21 @@ pub(super) async fn run<'a>(setup: &'a Setup, mut schedule: Schedule, outside: &
     for host in &setup.clients {
         world.start(*host);
     }
+    if !scenario.workloads.is_empty() {
+        shared.desk(|desk| desk.first_contact = Some(world.now()));
+    }
+    let add = |faults: &mut Faults<'_>, step: ScheduledStep, zero| {
+        let written = Step { trigger: step.trigger.clone(), action: step.action.clone(), required: false };
+        shared.desk(|desk| desk.script.push((zero, written)));
+        faults.add(step, zero);
+    };
     let mut conditions = scenario.expect.by.iter().peekable();
-    let mut controlled = 0;
-    while outside.visit().ending.is_none() && setup.clients.iter().all(|host| world.is_up(*host)) {
+    let (mut controlled, mut accounted) = (0, (0, 0));
+    // The last host is the bridge's.
+    while outside.visit().ending.is_none() && setup.clients.last().is_some_and(|host| world.is_up(*host)) {
         let now = world.now();
         if let Some(zero) = shared.desk(|desk| desk.first_contact) {
-            schedule.steps.drain(..).for_each(|step| faults.add(step, zero));
+            schedule.steps.drain(..).for_each(|step| add(&mut faults, step, zero));
             shared.desk(|desk| desk.has_schedule = true);
             while let Some((_, condition)) = conditions.next_if(|(time, _)| zero + time.0 <= now) {
                 super::traffic::check(setup, condition);
@@ -93,13 +103,18 @@ pub(super) async fn run<'a>(setup: &'a Setup, mut schedule: Schedule, outside: &
                 Ok(_) if controlled >= MAX_STEPS => Err(format!("a run takes at most {MAX_STEPS} steps")),
                 Ok(step) => {
                     controlled += 1;
-                    faults.add(scheduled(step, scenario.steps.len() + controlled), now);
+                    add(&mut faults, scheduled(step, scenario.steps.len() + controlled), now);
                     faults.run_until(now).await;
                     Ok(started(&faults, before))
                 }
                 Err(why) => Err(why),
             };
             shared.desk(|desk| desk.answers.push((id, answer)));
+        }
+        if (faults.started(), faults.ended()) != accounted {
+            accounted = (faults.started(), faults.ended());
+            let account = faults.account().0;
+            shared.desk(|desk| desk.account = account);
         }
         faults.run_until(now + POLL).await;
         if outside.plan.copies.is_some() {

@@ -2,13 +2,13 @@
 //!
 //! Each path begins with a random token. A web page can send requests to loopback ports, so the host and the origin must be ours.
 
-use super::events::{Event, Reply};
+use super::events::{Event, Reply, Time};
 use crate::file::{Predicate, SimDuration};
 use crate::outside::{Input, Query, Stop};
 use bytes::Bytes;
 use http_body_util::{BodyExt, Full, Limited};
 use hyper::body::Incoming;
-use hyper::header::{CONTENT_TYPE, HOST, HeaderMap, HeaderValue, ORIGIN};
+use hyper::header::{CACHE_CONTROL, CONTENT_TYPE, HOST, HeaderMap, HeaderValue, ORIGIN, X_FRAME_OPTIONS};
 use hyper::server::conn::http1;
 use hyper::service::service_fn;
 use hyper::{Method, Request, Response, StatusCode};
@@ -38,13 +38,27 @@ pub(super) struct Server {
     listener: std::net::TcpListener,
     port: u16,
     token: String,
+    page: String,
 }
 
 /// What the handler of a request needs.
 struct Door {
     port: u16,
     token: String,
+    page: Bytes,
     events: UnboundedSender<Event>,
+}
+
+enum Answer {
+    Json(Value),
+    Page(Bytes),
+}
+
+#[derive(Deserialize)]
+#[serde(rename_all = "lowercase")]
+enum TimeRequest {
+    Paused(bool),
+    Advance(String),
 }
 
 #[derive(Deserialize)]
@@ -55,10 +69,14 @@ struct Wait {
 }
 
 impl Server {
-    pub(super) fn new((listener, port): (std::net::TcpListener, u16)) -> Result<Self, String> {
-        let mut random = [0; 16];
-        getrandom::fill(&mut random).map_err(|error| format!("no random numbers for the token: {error}"))?;
-        Ok(Server { listener, port, token: format!("{:032x}", u128::from_le_bytes(random)) })
+    /// `title` is for the live page.
+    pub(super) fn new((listener, port): (std::net::TcpListener, u16), title: &str) -> Result<Self, String> {
+        let random = || {
+            let mut bytes = [0; 16];
+            getrandom::fill(&mut bytes).map_err(|error| format!("no random numbers for the token: {error}"))?;
+            Ok::<_, String>(u128::from_le_bytes(bytes))
+        };
+        Ok(Server { listener, port, token: format!("{:032x}", random()?), page: reports::live::page(title, random()?) })
     }
 
     pub(super) fn url(&self) -> String {
@@ -67,8 +85,10 @@ impl Server {
 
     pub(super) async fn run(self, events: UnboundedSender<Event>) {
         let Ok(listener) = tokio::net::TcpListener::from_std(self.listener) else { return };
-        let (door, places) =
-            (Arc::new(Door { port: self.port, token: self.token, events }), Arc::new(Semaphore::new(MAX_CONNECTIONS)));
+        let (door, places) = (
+            Arc::new(Door { port: self.port, token: self.token, page: self.page.into(), events }),
+            Arc::new(Semaphore::new(MAX_CONNECTIONS)),
+        );
         while let Ok(place) = places.clone().acquire_owned().await {
             let Ok((stream, _)) = listener.accept().await else {
                 sleep(POLL).await;
@@ -86,13 +106,31 @@ impl Server {
     }
 }
 
-fn respond(result: Result<Value, Failure>) -> Response<Full<Bytes>> {
-    let (status, body) =
-        result.map_or_else(|(status, why)| (status, json!({ "error": why })), |body| (StatusCode::OK, body));
-    let mut response = Response::new(Full::from(format!("{body:#}\n")));
+fn respond(result: Result<Answer, Failure>) -> Response<Full<Bytes>> {
+    let (status, answer) = result
+        .map_or_else(|(status, why)| (status, Answer::Json(json!({ "error": why }))), |body| (StatusCode::OK, body));
+    let (content, body) = match answer {
+        Answer::Json(body) => ("application/json", Bytes::from(format!("{body:#}\n"))),
+        Answer::Page(page) => ("text/html; charset=utf-8", page),
+    };
+    let mut response = Response::new(Full::from(body));
     *response.status_mut() = status;
-    response.headers_mut().insert(CONTENT_TYPE, HeaderValue::from_static("application/json"));
+    for (name, value) in [(CONTENT_TYPE, content), (CACHE_CONTROL, "no-store"), (X_FRAME_OPTIONS, "DENY")] {
+        response.headers_mut().insert(name, HeaderValue::from_static(value));
+    }
     response
+}
+
+fn read_time(body: &str) -> Result<Time, Failure> {
+    let expected = |_| invalid(r#"expected {"paused": true}, {"paused": false} or {"advance": "100ms"}"#);
+    Ok(match serde_json::from_str(body).map_err(expected)? {
+        TimeRequest::Paused(true) => Time::PauseAfter(0),
+        TimeRequest::Paused(false) => Time::Run,
+        TimeRequest::Advance(time) => {
+            let millis = time.parse::<SimDuration>().map_err(invalid)?.0.as_nanos().div_ceil(1_000_000);
+            Time::PauseAfter(u64::try_from(millis).unwrap_or(u64::MAX))
+        }
+    })
 }
 
 fn invalid(why: impl ToString) -> Failure {
@@ -125,7 +163,7 @@ impl Door {
         }
     }
 
-    async fn handle(&self, request: Request<Incoming>) -> Result<Value, Failure> {
+    async fn handle(&self, request: Request<Incoming>) -> Result<Answer, Failure> {
         let (head, body) = request.into_parts();
         let path = self.admit(&head.headers, head.uri.path())?;
         let body = timeout(READ_TIME, Limited::new(body, MAX_BODY_BYTES).collect()).await.ok().and_then(Result::ok);
@@ -134,7 +172,14 @@ impl Door {
         })?;
         let body = String::from_utf8(body.to_bytes().into()).map_err(|_| invalid("the body is not UTF-8"))?;
         let body = body.trim_start_matches('\u{feff}');
-        match (head.method, path) {
+        let answer = match (head.method, path) {
+            (Method::GET, "page") => return Ok(Answer::Page(self.page.clone())),
+            (Method::GET, "picture") => self.ask(|reply| Event::Query(Query::Picture, reply)).await,
+            (Method::GET, "scenario") => self.ask(|reply| Event::Query(Query::Scenario, reply)).await,
+            (Method::POST, "time") => {
+                let time = read_time(body)?;
+                self.ask(|reply| Event::Time(time, reply)).await
+            }
             (Method::GET, "" | "state") => self.ask(|reply| Event::Query(Query::State, reply)).await,
             (Method::POST, "step") => self.ask(|reply| Event::Step(body.to_owned(), reply)).await,
             (Method::POST, "heal") => self.ask(|reply| Event::Step(json!({ "heal": {} }).to_string(), reply)).await,
@@ -143,8 +188,12 @@ impl Door {
                 let _ = self.events.send(Event::Input(Input::Stop(Stop::Asked)));
                 Ok(json!({}))
             }
-            _ => Err((StatusCode::NOT_FOUND, "expected GET state, or POST step, heal, wait or stop".to_owned())),
-        }
+            _ => Err((
+                StatusCode::NOT_FOUND,
+                "expected GET state, scenario, picture or page, or POST step, heal, wait, time or stop".to_owned(),
+            )),
+        };
+        answer.map(Answer::Json)
     }
 
     async fn ask(&self, event: impl FnOnce(Reply) -> Event) -> Result<Value, Failure> {
@@ -184,7 +233,12 @@ mod tests {
 
     #[test]
     fn a_request_needs_the_token_our_host_and_no_foreign_origin() {
-        let door = Door { port: 7, token: "secret".to_owned(), events: tokio::sync::mpsc::unbounded_channel().0 };
+        let door = Door {
+            port: 7,
+            token: "secret".to_owned(),
+            page: Bytes::new(),
+            events: tokio::sync::mpsc::unbounded_channel().0,
+        };
         let admits = |host: &'static str, origin: Option<&'static str>, path: &'static str| {
             let headers = [(HOST, host)].into_iter().chain(origin.map(|origin| (ORIGIN, origin)));
             door.admit(&headers.map(|(name, value)| (name, HeaderValue::from_static(value))).collect(), path).ok()

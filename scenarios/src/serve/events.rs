@@ -25,4 +25,13 @@ pub(super) enum Event {
     /// A step in JSON.
     Step(String, Reply),
     Query(Query, Reply),
+    Time(Time, Reply),
+}
+
+/// What the simulated time has to do.
+#[derive(Clone, Copy)]
+pub(super) enum Time {
+    Run,
+    /// Stand still after this many milliseconds.
+    PauseAfter(u64),
 }

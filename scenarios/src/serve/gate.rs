@@ -1,11 +1,12 @@
 //! Keeps the world at the pace of the real clock, and passes everything between it and the real world.
 
-use super::events::{Addresses, Event, Reply};
+use super::events::{Addresses, Event, Reply, Time};
 use super::process::Process;
 use super::sockets::{self, Socket};
 use super::{Service, control};
 use crate::outside::{Exchange, Grant, Input, Order, Output, Stop};
 use broker_types::NodeId;
+use serde_json::json;
 use std::collections::BTreeMap;
 use std::net::TcpListener;
 use std::sync::atomic::Ordering;
@@ -15,12 +16,14 @@ use tokio::time::{Instant, sleep_until, timeout_at};
 
 /// After this long without traffic, the gate also sleeps that long, and the world catches up afterwards.
 const IDLE: Duration = Duration::from_millis(20);
-/// How long an idle gate sleeps while no client is connected, so that nobody waits for a response.
+/// How long an idle gate sleeps if no client is connected and no control request is open.
 const UNVISITED: Duration = Duration::from_millis(100);
 /// How far the world may be ahead, so that a request need not wait for the next real millisecond.
 const LEAD: Duration = Duration::from_millis(3);
 /// A world that is later than this gives the time up. Otherwise a busy machine would end sessions.
 const MAX_LAG: Duration = Duration::from_millis(200);
+/// A paused world runs this many ticks for a step, because the runner looks for steps only every 20 ms.
+const STEP_TICKS: u64 = 25;
 
 pub(super) struct Gate<'a> {
     service: &'a Service,
@@ -35,8 +38,10 @@ pub(super) struct Gate<'a> {
     /// A tick, and its real time.
     anchor: (u64, Instant),
     last_traffic: Instant,
-    /// `None` once the run was told to stop.
+    /// The time limit. `None` before the cluster is ready, and after the gate has sent [`Input::Stop`].
     deadline: Option<Instant>,
+    /// The tick at which time stands still.
+    pause: Option<u64>,
     given_up: Duration,
 }
 
@@ -55,6 +60,7 @@ impl<'a> Gate<'a> {
             anchor: (0, now),
             last_traffic: now,
             deadline: None,
+            pause: None,
             given_up: Duration::ZERO,
         }
     }
@@ -76,7 +82,8 @@ impl<'a> Gate<'a> {
             if has_skipped {
                 self.anchor = (tick, Instant::now());
             }
-            let _ = to_world.send(self.wait(tick).await);
+            let is_paused = self.pause.is_some_and(|pause| tick >= pause);
+            let _ = to_world.send(if is_paused { self.hold(tick).await } else { self.wait(tick).await });
         }
         // The response to the request that stopped the run may still be on its way.
         tokio::time::sleep(LEAD).await;
@@ -99,10 +106,15 @@ impl<'a> Gate<'a> {
             }
             Output::Taken(id, bytes) => self.sockets.get(&id).into_iter().for_each(|socket| socket.taken(bytes)),
             Output::Close(id) => drop(self.sockets.remove(&id)),
-            Output::Answer(id, answer) => drop(self.replies.remove(&id).map(|reply| reply.send(answer))),
+            Output::Answer(id, mut answer) => {
+                if let Some(state) = answer.as_mut().ok().filter(|state| state.get("time_ms").is_some()) {
+                    state["paused"] = self.pause.is_some().into();
+                }
+                drop(self.replies.remove(&id).map(|reply| reply.send(answer)));
+            }
             Output::Order(order) => match (&self.service.command, order) {
                 (Some(command), Order::Start) => self.process = command.start(self.addresses, &self.events.0),
-                _ => self.process.iter().for_each(|process| process.obey(order)),
+                _ => self.process.iter().for_each(|process| process.apply(order)),
             },
         }
     }
@@ -123,13 +135,28 @@ impl<'a> Gate<'a> {
             // The tasks of the sockets share this thread.
             tokio::task::yield_now().await;
         } else if let Ok(Some(event)) = timeout_at(latest, self.events.1.recv()).await {
-            self.take(event, &mut grant);
+            self.take(event, tick, &mut grant);
             if due > Instant::now() + LEAD {
                 sleep_until(due - LEAD).await;
             }
         }
+        self.complete(tick, grant)
+    }
+
+    /// Waits for an event while the time stands still.
+    async fn hold(&mut self, tick: u64) -> Grant {
+        let mut grant = Grant::default();
+        if let Ok(Some(event)) = timeout_at(Instant::now() + UNVISITED, self.events.1.recv()).await {
+            self.take(event, tick, &mut grant);
+        }
+        self.anchor = (tick, Instant::now());
+        self.complete(tick, grant)
+    }
+
+    /// Adds all other events to a grant, and its end.
+    fn complete(&mut self, tick: u64, mut grant: Grant) -> Grant {
         while let Ok(event) = self.events.1.try_recv() {
-            self.take(event, &mut grant);
+            self.take(event, tick, &mut grant);
         }
         let now = Instant::now();
         let is_asked = self.service.signal.load(Ordering::Relaxed) != 0;
@@ -139,11 +166,30 @@ impl<'a> Gate<'a> {
         if !grant.inputs.is_empty() {
             self.last_traffic = now;
         }
-        grant.until = self.anchor.0 + u64::try_from((now - self.anchor.1).as_millis()).unwrap_or(0);
+        // A client, or the end of the run, cannot wait.
+        if grant.inputs.iter().any(|input| !matches!(input, Input::Step(..))) {
+            self.pause = None;
+        }
+        let due = self.anchor.0 + u64::try_from((now - self.anchor.1).as_millis()).unwrap_or(0);
+        grant.until = due.min(self.pause.unwrap_or(u64::MAX));
+        grant.holds = grant.inputs.is_empty() && self.pause.is_some_and(|pause| tick >= pause);
         grant
     }
 
-    fn take(&mut self, event: Event, grant: &mut Grant) {
+    fn set_time(&mut self, time: Time, tick: u64) -> Result<(), String> {
+        self.pause = match time {
+            Time::Run => None,
+            Time::PauseAfter(_) if self.deadline.is_none() => return Err("the run is ending".to_owned()),
+            Time::PauseAfter(_) if !self.sockets.is_empty() => {
+                return Err("time cannot stand still while an outside client is connected".to_owned());
+            }
+            Time::PauseAfter(0) => Some(tick),
+            Time::PauseAfter(ticks) => Some(self.pause.unwrap_or(0).max(tick).saturating_add(ticks)),
+        };
+        Ok(())
+    }
+
+    fn take(&mut self, event: Event, tick: u64, grant: &mut Grant) {
         self.last_id += u64::from(!matches!(event, Event::Input(_)));
         let id = self.last_id;
         match event {
@@ -155,8 +201,10 @@ impl<'a> Gate<'a> {
             Event::Input(input) => grant.inputs.push(input),
             Event::Step(step, reply) => {
                 self.replies.insert(id, reply);
+                self.pause = self.pause.map(|pause| pause.max(tick + STEP_TICKS));
                 grant.inputs.push(Input::Step(id, step));
             }
+            Event::Time(time, reply) => drop(reply.send(self.set_time(time, tick).map(|()| json!({})))),
             Event::Query(query, reply) => {
                 self.replies.insert(id, reply);
                 grant.queries.push((id, query));

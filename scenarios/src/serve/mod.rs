@@ -67,7 +67,7 @@ pub(crate) fn serve(
         }
     });
     let (listeners, ports): (Vec<_>, Vec<_>) = listeners.collect::<Result<_, _>>()?;
-    let control = control::Server::new(listen(0)?)?;
+    let control = control::Server::new(listen(0)?, &scenario.name)?;
     let servers: Vec<String> = ports.iter().map(|port| format!("127.0.0.1:{port}")).collect();
     let folder = tempfile::tempdir().map_err(|error| format!("no folder for the command: {error}"))?;
     let addresses =

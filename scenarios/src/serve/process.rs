@@ -100,7 +100,7 @@ impl Command {
 }
 
 impl Process {
-    pub(super) fn obey(&self, order: Order) {
+    pub(super) fn apply(&self, order: Order) {
         match order {
             Order::Start => {}
             Order::Kill => self.0.signal(Signal::KILL),

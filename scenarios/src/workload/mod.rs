@@ -27,7 +27,7 @@ pub use producer_ids::ProducerIds;
 pub(crate) use witness::{Witness, Witnessed};
 
 use crate::cluster::Shared;
-use crate::cluster::members::planned;
+use crate::cluster::members::planned_with;
 use crate::file::{Scenario, Workload};
 use crate::recorder::Recorder;
 use crate::recorder::wire::Origin;
@@ -150,6 +150,9 @@ async fn find_topic(client: &Client, name: &TopicName) -> Result<TopicMetadata, 
     }
 }
 
+/// How many more consumers the control interface of `trial serve` can add to each group.
+const JOINING_BY_HAND: u32 = 5;
+
 /// What the process of a client runs.
 pub(crate) type ClientMain = Box<dyn Fn(SharedEnv, Scene) -> Task + Send + Sync>;
 
@@ -218,7 +221,8 @@ pub(crate) fn clients(scenario: &Scenario, scene: &Scene) -> Vec<(String, Client
         }
     }
     let mut producers: BTreeMap<usize, u32> = BTreeMap::new();
-    for (index, order) in planned(scenario) {
+    let is_controlled = scene.shared.desk(|desk| !desk.ports.is_empty());
+    for (index, order) in planned_with(scenario, if is_controlled { JOINING_BY_HAND } else { 0 }) {
         let Some((_, group)) = scenario.workloads[index].membership() else { continue };
         let number = scene.shared.members.add(&group.group, order);
         let main: ClientMain = match scenario.workloads[index].clone() {
