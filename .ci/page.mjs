@@ -20,7 +20,7 @@ const pause = (ms) => new Promise((done) => setTimeout(done, ms))
 // Opens a page that reports what is wrong with it.
 async function open(browser, file, problems) {
   const page = await browser.newPage()
-  await page.setViewport({ width: 1280, height: 900 })
+  await page.setViewport({ width: 1366, height: 768 })
   page.on('pageerror', (error) => problems.push(`error: ${error.message ?? error}`))
   page.on('console', (line) => {
     if (['error', 'warn', 'warning'].includes(line.type())) problems.push(`console: ${line.text()}`)
@@ -49,6 +49,7 @@ async function checkReport(browser, name, file, problems) {
   await page.goto(pathToFileURL(file).href)
   await page.waitForFunction('document.documentElement.dataset.drawn', { timeout: 20_000 })
   const drawn = (await now()) - before
+  await checkPicture(page, problems)
   before = await page.evaluate('explorer.time')
   for (const key of KEYS) {
     await page.keyboard.press(key)
@@ -79,6 +80,27 @@ async function checkReport(browser, name, file, problems) {
   return `${events.toLocaleString('en')} events, ${drawn.toFixed(0)} ${what} until drawn, ${step.toFixed(1)} ms per step`
 }
 
+// The first screen has the picture, and playing moves it together with the story.
+async function checkPicture(page, problems) {
+  for (const part of ['.verdict', '#story', '.caption', '.stage svg']) {
+    const { top, bottom } = await page.$eval(part, (found) => found.getBoundingClientRect().toJSON())
+    if (top >= bottom || bottom > 768) problems.push(`${part} is not on the first screen`)
+  }
+  if (!(await page.$('.stage .card.leads'))) problems.push('the picture has no leader')
+  // The rest needs a leader that loses power.
+  if (!(await page.evaluate("explorer.run.faults.some((fault) => fault.kind === 'power-loss')"))) return
+  await page.select('[aria-label=Speed]', '4')
+  await page.keyboard.press(' ')
+  await page.waitForFunction('explorer.player.frame && explorer.player.shown === 0')
+  await page.waitForSelector('.stage .message', { timeout: 120_000 })
+  await page.waitForFunction("document.querySelector('.caption').textContent.includes('becomes leader')", { timeout: 120_000 })
+  await page.keyboard.press(' ')
+  if (await page.evaluate('explorer.player.frame')) problems.push('space does not pause')
+  if (!(await page.$('.stage .card.down'))) problems.push('the old leader is not down when the new one is elected')
+  if (!(await page.$('#story .now'))) problems.push('the story does not follow')
+  await page.evaluate('explorer.show(0)')
+}
+
 async function checkWithoutScripts(browser, file, problems) {
   const page = await browser.newPage()
   await page.setJavaScriptEnabled(false)
@@ -93,9 +115,15 @@ async function checkWithoutScripts(browser, file, problems) {
 async function checkLesson(browser, name, file, problems) {
   const page = await open(browser, file, problems)
   await page.goto(pathToFileURL(file).href)
+  await page.waitForSelector('.stage .card.leads', { visible: true, timeout: 60_000 })
   await page.click('details.right summary')
   const answer = await page.$eval('details.right', (details) => details.innerText)
   if (!answer.includes('Right.')) problems.push('the right answer does not say so')
+  await page.waitForSelector('[aria-label=Speed]', { visible: true })
+  await page.select('[aria-label=Speed]', '4')
+  const haveElected = "[...document.querySelectorAll('.side')].filter((side) => side.querySelector('.now')?.textContent.includes('becomes leader'))"
+  await page.waitForFunction(`${haveElected}.length === 2`, { timeout: 120_000 })
+  await page.click('button.play')
   await page.click('details.run summary')
   const frame = await (await page.$('details.run iframe')).contentFrame()
   await frame.waitForSelector('#explorer canvas', { timeout: 20_000 })

@@ -3,6 +3,7 @@
 # scripts.
 #
 #   .ci/page.sh target/trial/*/report.html
+#   .ci/page.sh --live target/release/trial       the page of `trial serve --open`
 #
 # Installs the browsers and Node as Debian packages, and Puppeteer in ${CI_PAGE_HOME:-~/.cache/kafka-trial-page}.
 set -euo pipefail
@@ -29,5 +30,6 @@ if [ "$(cat "$home/node/wanted" 2>/dev/null)" != "$wanted" ]; then
   echo "$wanted" > "$home/node/wanted"
 fi
 # Node looks for modules beside the script.
-cp "$here/page.mjs" "$home/node/page.mjs"
+cp "$here/page.mjs" "$here/live.mjs" "$home/node/"
+if [ "${1:-}" = --live ]; then exec node "$home/node/live.mjs" "${@:2}"; fi
 exec node "$home/node/page.mjs" "$@"
