@@ -10,7 +10,7 @@ use crate::ledger::{Lost, Reason};
 use crate::registration::Registration;
 use crate::registry::{
     BROKERS_UNFENCED, CONVERGES, Evidence, GROUPS_STABLE, HIGH_WATERMARK_AT_END, ISR_FULL, LEADER_EVERYWHERE,
-    METADATA_EVERYWHERE, ONE_CONTROLLER, REPLICAS_EQUAL, TRANSACTIONS_DECIDED,
+    METADATA_EVERYWHERE, ONE_CONTROLLER, REASSIGNMENTS_END, REPLICAS_EQUAL, TRANSACTIONS_DECIDED,
 };
 use crate::replication::log_model::BatchIdentity;
 use crate::storage;
@@ -25,6 +25,7 @@ pub fn converged(end: &EndState, ctx: &Context) -> Vec<CheckResult> {
     for partition in &end.partitions {
         check_leader(partition, ctx, &mut out);
         check_isr(partition, ctx, &mut out);
+        check_reassignment(partition, ctx, &mut out);
         check_high_watermarks(partition, ctx, &mut out);
         check_replicas_equal(partition, ctx, &mut out);
         check_open_transactions(partition, ctx, &mut out);
@@ -86,6 +87,18 @@ fn check_isr(partition: &PartitionEnd, ctx: &Context, out: &mut Findings) {
         out.find(ISR_FULL, ctx, None, None, || {
             let missing = format!("running, but not in the ISR: {}", ctx.node_names(&missing));
             vec![describe(partition, ctx), missing]
+        });
+    }
+}
+
+fn check_reassignment(partition: &PartitionEnd, ctx: &Context, out: &mut Findings) {
+    if partition.replicas.len() < partition.assigned.len() {
+        return;
+    }
+    out.opportunity(REASSIGNMENTS_END, 1);
+    if partition.is_reassigning {
+        out.find(REASSIGNMENTS_END, ctx, None, None, || {
+            vec![describe(partition, ctx), "it is still being reassigned".to_owned()]
         });
     }
 }

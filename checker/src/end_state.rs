@@ -50,6 +50,8 @@ pub struct PartitionEnd {
     /// The ISR that the controller registered.
     pub isr: Vec<NodeId>,
     pub assigned: Vec<NodeId>,
+    /// Whether replicas are being added or removed.
+    pub is_reassigning: bool,
     /// The replicas on running nodes with whole disks. An assigned replica that is missing here need not be in the ISR,
     /// because the scenario left its node broken.
     pub replicas: Vec<ReplicaEnd>,

@@ -17,6 +17,7 @@ use crate::groups::Groups;
 use crate::history::{SimTime, ValueId};
 use crate::isr::eligible::EligibleLeaders;
 use crate::isr::proposals::Proposals;
+use crate::isr::reassignments::Reassignments;
 use crate::isr::registrations::Registrations;
 use crate::ledger::{LedgerEntry, Lost, Reason};
 use crate::queries::Queries;
@@ -46,6 +47,7 @@ pub struct WhiteBox {
     findings: Findings,
     partitions: Partitions,
     registrations: Registrations,
+    reassignments: Reassignments,
     proposals: Proposals,
     eligible: EligibleLeaders,
     quorum: Quorum,
@@ -74,6 +76,7 @@ impl WhiteBox {
             findings: Findings::of(Evidence::WhiteBox),
             partitions: Partitions::default(),
             registrations: Registrations::default(),
+            reassignments: Reassignments::default(),
             proposals: Proposals::default(),
             eligible: EligibleLeaders::default(),
             quorum: Quorum::default(),
@@ -185,6 +188,10 @@ impl WhiteBox {
                 let set = partitions.get(fact.partition);
                 set.informed(&self.ctx, &self.surroundings, node, at);
                 set.became_follower(source, fact);
+            }
+            Observation::ReplicaRemoved(fact) => {
+                self.reassignments.replica_removed(source, out, fact);
+                partitions.get(fact.partition).replica_removed(source);
             }
             Observation::IsrProposed(fact) => {
                 self.proposals.proposed(source, out, partitions.get(fact.partition), fact);
@@ -299,13 +306,21 @@ impl WhiteBox {
 
     fn partition_changed(&mut self, at: SimTime, node: NodeId, incarnation: u32, fact: &PartitionChanged) {
         let source = Source { ctx: &self.ctx, at, node, incarnation };
-        if let Some(change) = self.registrations.partition_changed(source, &mut self.findings, fact, &self.eligible) {
+        let old = self.registrations.current(fact.partition);
+        let is_proposed = old.is_some_and(|old| self.proposals.end_reassignment(old, fact));
+        if is_proposed {
+            self.eligible.joined(fact.partition, &fact.isr);
+        }
+        if let Some(change) =
+            self.registrations.partition_changed(source, &mut self.findings, fact, &self.eligible, is_proposed)
+        {
+            self.reassignments.partition_changed(source, &mut self.findings, fact);
             let older_metadata = self.partitions.get(TopicIdPartition::METADATA).highest_watermark;
             let set = self.partitions.get(fact.partition);
             self.proposals.partition_changed(source, &mut self.findings, set, &change);
             self.eligible.partition_changed(source, &mut self.findings, set, fact);
             set.elections.has_eligible_leaders = self.eligible.is_enabled();
-            set.partition_changed(source, fact, change.candidate, change.may_be_unclean(&self.ctx));
+            set.partition_changed(source, fact, &change);
             set.check_progress(&self.ctx, &self.surroundings, at, &mut self.findings);
             set.registered(at, older_metadata, fact);
             self.surroundings.registered();

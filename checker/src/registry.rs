@@ -269,6 +269,10 @@ checks! {
         "A leader is not in its ISR",
         "A partition's leader is in its ISR.",
         "KIP-497, KIP-631";
+    REASSIGNMENT = WhiteBox "reassignment",
+        "A reassignment changed the replicas wrongly",
+        "Replicas are added only by a reassignment, and removed only at its end, in a new leader epoch. It ends when the new ones are in the ISR, or when it is cancelled.",
+        "KIP-455";
     ISR_OF_REPLICAS = WhiteBox "isr-of-replicas",
         "An ISR is invalid",
         "The members of an ISR are replicas, each listed once. It is empty only with eligible leader replicas.",
@@ -454,6 +458,10 @@ checks! {
         "A partition has no leader",
         "After faults end, every partition has a leader if a replica that may lead is running.",
         "KIP-631";
+    REASSIGNMENTS_END = End "reassignments-end",
+        "A reassignment did not end",
+        "After faults end, every reassignment whose replicas are running ends.",
+        "KIP-455";
     ISR_FULL = End "isr-full",
         "A replica did not rejoin the ISR",
         "After faults end, every running replica rejoins the ISR.",

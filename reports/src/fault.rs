@@ -26,7 +26,7 @@ pub(crate) fn merged(faults: &[FaultLine]) -> Vec<FaultLine> {
 
 /// Whether this step is ordinary work of operators or clients, so that nothing has to recover from it.
 pub(crate) fn is_operation(fault: &FaultLine) -> bool {
-    const OPERATIONS: [&str; 10] = [
+    const OPERATIONS: [&str; 12] = [
         "join-group",
         "leave-group",
         "restart-consumer",
@@ -36,6 +36,8 @@ pub(crate) fn is_operation(fault: &FaultLine) -> bool {
         "alter-config",
         "delete-records",
         "elect-leader",
+        "reassign",
+        "cancel-reassignment",
         "set-transaction-version",
     ];
     OPERATIONS.contains(&fault.kind.as_str())
@@ -115,6 +117,8 @@ pub(crate) fn phrase(fault: &FaultLine, timeline: &Timeline) -> String {
         "delete-topic" => format!("an operator deletes topic {target}"),
         "alter-config" => format!("an operator sets {target}"),
         "delete-records" => format!("an operator deletes the records of {target}"),
+        "reassign" => format!("an operator moves {target}"),
+        "cancel-reassignment" => format!("an operator cancels the move of {target}"),
         "elect-leader" => format!("an operator requests {target}"),
         kind => format!("{kind}: {target}"),
     }

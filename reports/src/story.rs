@@ -247,6 +247,7 @@ fn event(event: &Event, timeline: &Timeline, replicas: &Replicas<'_>) -> Vec<Lin
             Observation::LogLoaded(_) => {
                 one(Importance::Routine, format!("{node} removes the torn end of its log of "))
             }
+            Observation::ReplicaRemoved(_) => one(Importance::Change, format!("{node} deletes its replica of ")),
             Observation::LogDirFailed(_) => one(Importance::Danger, format!("a log directory of {node} fails")),
             Observation::QuorumDiskReplaced(_) => {
                 one(Importance::Change, format!("{node} has a new disk, and does not vote"))

@@ -69,8 +69,17 @@ fn normalized(value: &ConfigValue) -> ConfigValue {
 
 /// The rules for the partitions of a coordinators' topic.
 pub(crate) fn coordinators_topic(scenario: &Scenario, kind: CoordinatorKind) -> PartitionRules {
+    coordinators_partition(scenario, kind, None)
+}
+
+/// The same for one of them. It can have another number of `replicas` after a reassignment.
+pub(crate) fn coordinators_partition(
+    scenario: &Scenario,
+    kind: CoordinatorKind,
+    replicas: Option<u32>,
+) -> PartitionRules {
     let cluster = &scenario.cluster;
-    let topic = Topic::new(kind.topic(), cluster.offsets_partitions(), cluster.offsets_replicas());
+    let topic = Topic::new(kind.topic(), cluster.offsets_partitions(), replicas.unwrap_or(cluster.offsets_replicas()));
     // Coordinators write on timers, so the cleaner need not be done at the end.
     let rules = PartitionRules { compacted: true, cleanup: Cleanup::default(), ..partition(scenario, Some(&topic)) };
     match kind {
@@ -80,7 +89,7 @@ pub(crate) fn coordinators_topic(scenario: &Scenario, kind: CoordinatorKind) -> 
             let number = |key: &str| cluster.config.get(key).and_then(|value| value.to_string().trim().parse().ok());
             let min_isr = number("transaction.state.log.min.isr").unwrap_or(cluster.offsets_replicas().min(2));
             let replication_factor =
-                number("transaction.state.log.replication.factor").unwrap_or(rules.replication_factor);
+                replicas.or(number("transaction.state.log.replication.factor")).unwrap_or(rules.replication_factor);
             PartitionRules {
                 min_isr: u32::min(min_isr, replication_factor),
                 replication_factor,

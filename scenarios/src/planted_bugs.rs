@@ -72,6 +72,26 @@ pub fn known(bug: Option<Bug>, is_intended: bool, violations: &[Violation]) -> S
 /// All planted bugs, ordered by id.
 pub const PLANTED_BUGS: &[PlantedBug] = &[
     PlantedBug {
+        bug: Bug::A06,
+        section: "controller",
+        title: "A reassignment ends before its new replicas are in sync",
+        origin: "a common mistake; KIP-455",
+        story: "The controller removed the old replicas as soon as any replica that stays was in the ISR. The partition \
+then had fewer copies than before. Correct: all new replicas must be in the ISR first.",
+        scenario: SWARM,
+        check: "reassignment",
+    },
+    PlantedBug {
+        bug: Bug::A07,
+        section: "controller",
+        title: "A replica is removed within a leader epoch",
+        origin: "a common mistake; KIP-455",
+        story: "A replica that is removed deletes its log. If it is added again in the same leader epoch, the leader can \
+still count a fetch from before the deletion. Correct: the removal of a replica starts a new leader epoch.",
+        scenario: SWARM,
+        check: "reassignment",
+    },
+    PlantedBug {
         bug: Bug::C09,
         section: "controller",
         title: "A leader keeps an outdated partition epoch",
@@ -633,6 +653,16 @@ because the group was not checked when they were written. The new owner and the 
 the same records. Correct: check the member's generation when its offsets are written.",
         scenario: "paused-producer",
         check: "transform-once",
+    },
+    PlantedBug {
+        bug: Bug::T26,
+        section: "transactions",
+        title: "A coordinator stays active after its replica has moved away",
+        origin: "KAFKA-9235; up to 2.4.0, fixed in 2.4.1",
+        story: "A reassignment removed the leader of a coordinators' partition, and its broker kept answering from the old \
+state. Correct: a coordinator resigns when its replica is removed, as it does when it becomes a follower.",
+        scenario: SWARM,
+        check: "described-state",
     },
     PlantedBug {
         bug: Bug::T28,

@@ -2,13 +2,15 @@
 
 use crate::admin::{Admin, Target, Verdict, message};
 use crate::error::ClientError;
-use broker_types::{ErrorCode, Offset, TopicId, TopicPartition};
-use broker_wire::messages::convert::{from_error_code, to_optional_uuid, to_topic_name};
+use broker_types::{BrokerId, ErrorCode, Offset, TopicId, TopicPartition};
+use broker_wire::messages::alter_partition_reassignments_request::{ReassignablePartition, ReassignableTopic};
+use broker_wire::messages::convert::{from_error_code, to_broker_ids, to_optional_uuid, to_topic_name};
 use broker_wire::messages::delete_records_request::{DeleteRecordsPartition, DeleteRecordsTopic};
 use broker_wire::messages::delete_topics_request::DeleteTopicState;
 use broker_wire::messages::elect_leaders_request::TopicPartitions;
 use broker_wire::messages::{
-    ApiKey, DeleteRecordsRequest, DeleteTopicsRequest, ElectLeadersRequest, Request, Response,
+    AlterPartitionReassignmentsRequest, ApiKey, DeleteRecordsRequest, DeleteTopicsRequest, ElectLeadersRequest,
+    Request, Response,
 };
 
 impl Admin {
@@ -29,6 +31,30 @@ impl Admin {
             Some(verdict(result.error_code, message(result.error_message), &[ErrorCode::UnknownTopicId]))
         };
         self.ask_any(ApiKey::DeleteTopics, make, read).await?
+    }
+
+    /// Starts to move a partition to these replicas, or cancels its move with `None` (KIP-455). Does not wait for the end.
+    ///
+    /// # Errors
+    /// INVALID_REPLICA_ASSIGNMENT, NO_REASSIGNMENT_IN_PROGRESS and others. After `default.api.timeout.ms`, the last error.
+    pub async fn reassign(&self, partition: &TopicPartition, replicas: Option<&[BrokerId]>) -> Result<(), ClientError> {
+        const FINAL: &[ErrorCode] = &[ErrorCode::InvalidReplicaAssignment, ErrorCode::NoReassignmentInProgress];
+        let make = |_| {
+            let one = ReassignablePartition::default().with_partition_index(partition.partition);
+            let topic = ReassignableTopic::default().with_name(to_topic_name(&partition.topic));
+            let topics = vec![topic.with_partitions(vec![one.with_replicas(replicas.map(to_broker_ids))])];
+            let body = AlterPartitionReassignmentsRequest::default().with_timeout_ms(self.timeout_ms());
+            Request::AlterPartitionReassignments(body.with_topics(topics))
+        };
+        let read = |_, response| {
+            let Response::AlterPartitionReassignments(response) = response else { return None };
+            if response.error_code != 0 {
+                return Some(verdict(response.error_code, message(response.error_message), &[]));
+            }
+            let result = response.responses.into_iter().next()?.partitions.into_iter().next()?;
+            Some(verdict(result.error_code, message(result.error_message), FINAL))
+        };
+        self.ask_any(ApiKey::AlterPartitionReassignments, make, read).await?
     }
 
     /// Elects the preferred replica, or with `unclean` any live replica of a partition without a leader (KIP-460).

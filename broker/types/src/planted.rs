@@ -33,6 +33,10 @@ macro_rules! bugs {
 }
 
 bugs! {
+    /// A reassignment ends before its new replicas are in sync (KIP-455).
+    A06,
+    /// A replica is removed within a leader epoch (KIP-455).
+    A07,
     /// A leader keeps an outdated partition epoch (KAFKA-2729).
     C09,
     /// The log of a deleted topic is taken for a new one (KAFKA-14616).
@@ -133,6 +137,8 @@ bugs! {
     T21,
     /// A former member commits offsets in a transaction (KAFKA-15784).
     T25,
+    /// A coordinator stays active after its replica has moved away (KAFKA-9235).
+    T26,
     /// A transaction forgets its partitions when its coordinator crashes (Redpanda issue 6018).
     T28,
     /// A partition without a leader gets no marker (KAFKA-20734).

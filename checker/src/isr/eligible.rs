@@ -43,6 +43,13 @@ impl EligibleLeaders {
         }
     }
 
+    /// The members of `isr` have joined, in a change that [`Self::partition_changed`] has not seen yet.
+    pub(crate) fn joined(&mut self, partition: TopicIdPartition, isr: &[NodeId]) {
+        if let Some(old) = self.partitions.get_mut(&partition) {
+            old.isr = old.isr.iter().chain(isr.iter().filter(|node| !old.isr.contains(node))).copied().collect();
+        }
+    }
+
     /// Classifies the leader of a registration that [`Self::partition_changed`] has not seen yet.
     pub(crate) fn candidate(&self, fact: &PartitionChanged) -> Candidate {
         let Some((old, leader)) = self.partitions.get(&fact.partition).zip(fact.leader) else {

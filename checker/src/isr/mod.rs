@@ -2,4 +2,5 @@
 
 pub(crate) mod eligible;
 pub(crate) mod proposals;
+pub(crate) mod reassignments;
 pub(crate) mod registrations;

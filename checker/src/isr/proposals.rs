@@ -6,7 +6,7 @@ use crate::registration::Registration;
 use crate::registry::{ISR_COMPLETE, ISR_PROPOSAL};
 use crate::replication::replica_set::ReplicaSet;
 use crate::verdict::about;
-use broker_types::observation::{BrokerRegistered, IsrCommitted, IsrProposed};
+use broker_types::observation::{BrokerRegistered, IsrCommitted, IsrProposed, PartitionChanged};
 use broker_types::{BrokerEpoch, LeaderEpoch, NodeId, PartitionEpoch, TopicIdPartition};
 use std::collections::{BTreeMap, VecDeque};
 
@@ -104,13 +104,28 @@ impl Proposals {
         }
     }
 
+    /// Whether a change removes replicas, and has the rest of an ISR that the leader proposed for the registration before.
+    pub(crate) fn end_reassignment(&self, old: &Registration, new: &PartitionChanged) -> bool {
+        let is_it = |proposal: &Proposal| {
+            let staying = proposal.isr.iter().copied().filter(|member| new.replicas.contains(member));
+            (Some(proposal.leader), proposal.leader_epoch, proposal.partition_epoch)
+                == (old.leader, old.leader_epoch, old.partition_epoch)
+                && staying.eq(sorted(&new.isr))
+        };
+        new.replicas.len() < old.replicas.len()
+            && !new.unclean
+            && self.latest.get(&new.partition).is_some_and(|latest| latest.iter().any(is_it))
+    }
+
     /// An ISR grows only as the partition's leader proposed, for the registration that is current; and replicas that
     /// join have everything that is committed.
     pub(crate) fn partition_changed(&self, source: Source<'_>, out: &mut Findings, set: &ReplicaSet, change: &Change) {
         let new = &change.new;
         let Some((old, leader)) = change.old.as_ref().zip(new.leader) else { return };
         let joined: Vec<NodeId> = new.isr.iter().filter(|member| !old.isr.contains(member)).copied().collect();
-        if joined.is_empty() || (old.leader, old.leader_epoch) != (new.leader, new.leader_epoch) {
+        // An election from outside the ISR has checks of its own.
+        let is_elected = !change.is_proposed && old.leader != new.leader && *new.isr == [leader];
+        if joined.is_empty() || is_elected {
             return;
         }
         out.opportunity(ISR_PROPOSAL, 1);
@@ -120,7 +135,7 @@ impl Proposals {
             partition_epoch: old.partition_epoch,
             isr: sorted(&new.isr),
         };
-        if !self.latest.get(&set.id()).is_some_and(|latest| latest.contains(&expected)) {
+        if !change.is_proposed && !self.latest.get(&set.id()).is_some_and(|latest| latest.contains(&expected)) {
             out.violation(ISR_PROPOSAL, source, || {
                 let (partition, at) = (source.partition(set.id()), source.time());
                 let (joined, leader) = (source.ctx.node_names(&joined), source.ctx.node_name(leader));

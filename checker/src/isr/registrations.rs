@@ -72,12 +72,13 @@ impl Registrations {
         out: &mut Findings,
         fact: &PartitionChanged,
         eligible: &EligibleLeaders,
+        is_proposed: bool,
     ) -> Option<Change> {
         let (partition, new) = (fact.partition, Registration::from(fact));
         self.check_agreement(source.ctx, out, source.node, Some(source.at), (partition, &new));
         self.check_fenced(source, out);
         let (old, candidate) = (self.partitions.get(&partition).cloned(), eligible.candidate(fact));
-        let change = Change { partition, old, new, candidate, may_be_empty: eligible.is_enabled() };
+        let change = Change { partition, old, new, candidate, is_proposed, may_be_empty: eligible.is_enabled() };
         change.check(source, out);
         self.check_joining(source, out, &change);
         if change.old.as_ref().is_some_and(|old| change.new.partition_epoch <= old.partition_epoch) {
@@ -90,6 +91,10 @@ impl Registrations {
     /// The partitions of a deleted topic have no ISR that a fenced broker would have to leave.
     pub(crate) fn topic_deleted(&mut self, &TopicDeleted { topic }: &TopicDeleted) {
         self.partitions.retain(|partition, _| partition.topic != topic);
+    }
+
+    pub(crate) fn current(&self, partition: TopicIdPartition) -> Option<&Registration> {
+        self.partitions.get(&partition)
     }
 
     /// The registration that the controllers committed under that partition epoch.
@@ -275,6 +280,8 @@ pub(crate) struct Change {
     pub(crate) old: Option<Registration>,
     pub(crate) new: Registration,
     pub(crate) candidate: Candidate,
+    /// It ends a reassignment with the ISR that the old leader proposed, although it has a new leader epoch.
+    pub(crate) is_proposed: bool,
     /// The last member may leave the ISR (KIP-966).
     may_be_empty: bool,
 }

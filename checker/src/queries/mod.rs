@@ -48,6 +48,9 @@ impl Queries {
             Observation::BrokerShuttingDown(fact) => return self.stop_replicas(at, |of, _| of == fact.broker),
             Observation::LogDirFailed(_) => return self.node_stopping(at, node),
             Observation::TopicDeleted(fact) => return self.stop_replicas(at, |_, of| of.topic == fact.topic),
+            Observation::ReplicaRemoved(fact) => {
+                return self.stop_replicas(at, |of, id| (of, id) == (node, fact.partition));
+            }
             Observation::Acknowledged(_) => None,
             _ => fact.partition(),
         };

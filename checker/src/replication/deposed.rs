@@ -74,6 +74,7 @@ impl Deposed {
                 self.leaders.entry(fact.partition).or_default().insert(node, fact.leader_epoch);
             }
             Observation::BecameFollower(fact) => self.changed_role(node, fact.partition),
+            Observation::ReplicaRemoved(fact) => self.changed_role(node, fact.partition),
             Observation::TopicDeleted(fact) => {
                 self.brokers.values_mut().for_each(|all| all.retain(|id, _| id.topic != fact.topic));
             }

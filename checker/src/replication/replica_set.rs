@@ -16,8 +16,8 @@ mod voters;
 use crate::context::Context;
 use crate::findings::{Findings, Source};
 use crate::history::SimTime;
+use crate::isr::registrations::Change;
 use crate::ledger::{LedgerEntry, Reason};
-use crate::registration::Candidate;
 use crate::registry::{
     COMMIT_PROGRESS, CheckInfo, HIGH_WATERMARK, LEADER_COMPLETENESS, LEADER_PER_EPOCH, LOG_MATCHING,
     METADATA_LEADER_COMPLETENESS, METADATA_LOG_MATCHING, QUORUM_HIGH_WATERMARK, QUORUM_LEADER_PER_EPOCH,
@@ -44,6 +44,8 @@ struct Replica {
     is_end_known: bool,
     /// It may have lost bytes since its log was last loaded.
     is_lossy: bool,
+    /// A reassignment has removed it, so its next log may be a new one.
+    is_removed: bool,
     /// The log was compared with `committed` up to this offset.
     verified_to: Offset,
     /// The last high watermark that this incarnation set as leader, and in which epoch.
@@ -168,6 +170,7 @@ impl ReplicaSet {
                     truncated_to: None,
                     is_end_known: false,
                     is_lossy: false,
+                    is_removed: false,
                     verified_to: Offset::ZERO,
                     led: None,
                     high_watermark: Offset::ZERO,
@@ -271,6 +274,12 @@ impl ReplicaSet {
         self.stopped_leading(source.node, source.at);
     }
 
+    pub(crate) fn replica_removed(&mut self, source: Source<'_>) {
+        let at = self.replica(source);
+        (self.replicas[at].is_removed, self.replicas[at].following) = (true, None);
+        self.stopped_leading(source.node, source.at);
+    }
+
     pub(crate) fn stopped_leading(&mut self, node: NodeId, at: SimTime) {
         for leader in self.leaders.extract_if(.., |leader| leader.node == node) {
             self.terms.ended(leader.epoch, at);
@@ -278,16 +287,10 @@ impl ReplicaSet {
     }
 
     /// The controller committed a new registration.
-    pub(crate) fn partition_changed(
-        &mut self,
-        source: Source<'_>,
-        fact: &PartitionChanged,
-        candidate: Candidate,
-        may_be_unclean: bool,
-    ) {
+    pub(crate) fn partition_changed(&mut self, source: Source<'_>, fact: &PartitionChanged, change: &Change) {
         let is_lossy = |node: NodeId| self.replicas.iter().any(|replica| replica.node == node && replica.is_lossy);
         self.coordinator = source.ctx.coordinator_of(self.id.topic);
-        self.elections.partition_changed(may_be_unclean, fact, candidate, is_lossy);
+        self.elections.partition_changed(change.may_be_unclean(source.ctx), fact, change, is_lossy);
     }
 
     /// `node`, as leader, learned that the controller committed `isr`.

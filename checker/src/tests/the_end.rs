@@ -63,6 +63,7 @@ fn well() -> EndState {
                 partition: partition(0),
                 leader: Some(NodeId(1)),
                 isr: [1, 2, 3].map(NodeId).into(),
+                is_reassigning: false,
                 assigned: [1, 2, 3].map(NodeId).into(),
                 replicas: [1, 2, 3].map(replica).into(),
             },
@@ -92,6 +93,7 @@ type Change = fn(&mut EndState);
 const CHANGES: &[(&str, &str, Change)] = &[
     ("leader-everywhere", "a partition has no leader", |end| end.partitions[0].leader = None),
     ("leader-everywhere", "a broker without a replica is the leader", |end| end.partitions[0].leader = Some(NodeId(9))),
+    ("reassignments-end", "a reassignment is still running", |end| end.partitions[0].is_reassigning = true),
     ("isr-full", "a running replica is not in the ISR", |end| end.partitions[0].isr.truncate(2)),
     ("high-watermark-at-log-end", "a follower's high watermark is too low", |end| {
         end.partitions[0].replicas[2].high_watermark = Offset(8);

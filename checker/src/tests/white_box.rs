@@ -15,6 +15,7 @@ mod operations;
 mod progress;
 mod promises;
 mod queries;
+mod reassignments;
 mod transactions;
 
 use super::reference::partition;
@@ -107,6 +108,7 @@ fn story() -> Vec<Event> {
     story.extend(groups());
     story.extend(transactions());
     story.extend(changes::cleanups());
+    story.extend(reassignments::moves());
     story.push(Fetched(500, 1000));
     story
 }
@@ -236,6 +238,7 @@ fn disk() -> EndState {
         partition: data(),
         leader: Some(NodeId(2)),
         isr: nodes(&[2, 3, 1]).into(),
+        is_reassigning: false,
         assigned: nodes(&[1, 2, 3]).into(),
         replicas: vec![replica],
     };
@@ -294,7 +297,7 @@ fn a_new_leader_may_be_behind_until_its_high_watermark_reaches_the_start_of_its_
 }
 
 fn all_changes() -> impl Iterator<Item = &'static (&'static str, &'static str, Change)> {
-    CHANGES.iter().chain(changes::CHANGES).chain(promises::CHANGES)
+    CHANGES.iter().chain(changes::CHANGES).chain(promises::CHANGES).chain(reassignments::CHANGES)
 }
 
 #[test]

@@ -28,6 +28,8 @@ pub enum Measure {
     PausedPartitions,
     /// Records that a consumer gets in the end, if it starts at the beginning.
     ReadableRecords,
+    /// The time from the first step until a broker deletes its replica, in seconds.
+    Move,
 }
 
 impl Measure {
@@ -47,6 +49,7 @@ impl Measure {
             Measure::Delivery => median_delivery(timeline).map_or(0.0, |one| one.delay().as_secs_f64()),
             Measure::NoReads => no_reads(timeline).map_or(0.0, |(from, to)| (to - from).as_secs_f64()),
             Measure::PausedPartitions => pauses(timeline).len() as f64,
+            Measure::Move => moved_after(timeline).map_or(f64::NAN, |time| time.as_secs_f64()),
         }
     }
 
@@ -63,6 +66,7 @@ impl Measure {
                 counted(value as u64, "record")
             }
             Measure::Delivery => format!("{value:.3} s"),
+            Measure::Move if value.is_nan() => "never".to_owned(),
             Measure::NoWrites if value == 0.0 => "less than 1 s".to_owned(),
             _ => seconds(Duration::from_secs_f64(value)),
         }
@@ -104,6 +108,11 @@ pub(super) fn lost(timeline: &Timeline) -> Vec<&Op> {
     let is_lost =
         |kind: &OpKind| matches!(kind, OpKind::Send(send) if !found.contains_key(&(send.partition, send.value)));
     acked.filter(|op| is_lost(&op.kind)).collect()
+}
+
+fn moved_after(timeline: &Timeline) -> Option<Duration> {
+    let removed = timeline.observed.iter().find(|one| matches!(one.fact, Observation::ReplicaRemoved(_)))?;
+    removed.at.checked_sub(timeline.faults.first()?.from)
 }
 
 fn duplicates(timeline: &Timeline) -> usize {

@@ -42,6 +42,8 @@ pub(super) fn of_fault(fault: &FaultLine) -> &'static str {
         "join-group" | "leave-group" | "restart-consumer" => {
             "When its members change, a group divides its partitions again: a rebalance."
         }
+        "reassign" => "The new replicas copy the log first; the old ones stay until the new ones are in sync.",
+        "cancel-reassignment" => "The old replicas still have the log, so only the new ones are removed.",
         "crash-client" | "pause-client" => {
             "Its partitions have no consumer until it is back, or its session times out."
         }
@@ -72,7 +74,7 @@ pub(super) fn of_event(event: &Event) -> &'static str {
             "The controller chooses a replica that is in sync or eligible, because those have all committed records."
         }
         What::IsrChanged { .. } => {
-            "A replica that is fenced or lags leaves the in-sync replicas (ISR), so acks=all no longer waits for it."
+            "A replica that is fenced, lags or moves away leaves the in-sync replicas (ISR), so acks=all no longer waits for it."
         }
         What::ClientFailed(_) => {
             "A client cannot continue after a fatal error; its application has to create a new one."
@@ -80,6 +82,9 @@ pub(super) fn of_event(event: &Event) -> &'static str {
         What::Observed(fact) => match fact {
             Observation::Truncated(_) => {
                 "The current leader does not have these records, and a follower's log must match the leader's."
+            }
+            Observation::ReplicaRemoved(_) => {
+                "The move has ended or was cancelled, and the partition no longer needs this copy."
             }
             Observation::LogLoaded(_) => "Only part of the last write had reached the disk.",
             Observation::BrokerFenced(_) => {

@@ -36,6 +36,7 @@ pub fn end_state(cluster: &Cluster, canaries: Vec<Canary>, convergence: Converge
             leader: state.leader,
             isr: state.isr.clone(),
             assigned: state.replicas.clone(),
+            is_reassigning: state.moving.iter().any(|replicas| !replicas.is_empty()),
             replicas: state.replicas.iter().filter_map(|node| replicas.remove(&(partition, *node))).collect(),
         })
         .collect();

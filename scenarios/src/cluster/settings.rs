@@ -22,8 +22,9 @@ pub(crate) struct Settings {
     has_outside_clients: bool,
     /// Until the traffic starts, the judge gets its rules from the scenario alone.
     pub(crate) is_followed: bool,
-    /// The first offset of the last batch of the metadata log that changed `min.insync.replicas`.
+    /// The first offset of the last batch of the metadata log that changed `min.insync.replicas`, or a number of replicas, which caps it.
     pub(crate) min_isr_changed: Option<Offset>,
+    replica_counts: BTreeMap<TopicIdPartition, usize>,
 }
 
 impl Settings {
@@ -76,7 +77,14 @@ impl Settings {
             self.history.insert(base, kept);
         }
         let is_min_isr = |fact: &Observation| matches!(fact, Observation::ConfigChanged(fact) if &*fact.key == "min.insync.replicas");
-        if self.is_followed && changes.iter().any(is_min_isr) {
+        let resized = changes.iter().filter(|fact| match fact {
+            Observation::PartitionChanged(fact) => self
+                .replica_counts
+                .insert(fact.partition, fact.replicas.len())
+                .is_some_and(|count| count != fact.replicas.len()),
+            _ => false,
+        });
+        if (resized.count() > 0 || changes.iter().any(is_min_isr)) && self.is_followed {
             self.min_isr_changed = self.min_isr_changed.max(Some(base));
         }
     }
@@ -89,7 +97,8 @@ impl Settings {
             }
             Observation::ConfigChanged(fact) => self.changed(at, fact, view, judge),
             Observation::PartitionChanged(fact) if self.is_followed => {
-                if !judge.context().partitions.contains_key(&fact.partition)
+                let known = judge.context().partitions.get(&fact.partition);
+                if known.is_none_or(|rules| rules.replication_factor as usize != fact.replicas.len())
                     && let Some(rules) = self.rules(view, fact.partition)
                 {
                     judge.rules_changed(at, fact.partition, rules);
@@ -121,12 +130,12 @@ impl Settings {
     /// `None` for a deleted topic, and for one that a workload created.
     fn rules(&self, view: &View, id: TopicIdPartition) -> Option<PartitionRules> {
         let name = view.names.get(&id.topic).filter(|name| view.topic_id(name) == Some(id.topic))?;
+        let replicas = u32::try_from(view.partitions.get(&id)?.replicas.len()).ok()?;
         if let Some(kind) =
             [CoordinatorKind::Group, CoordinatorKind::Transaction].into_iter().find(|kind| kind.topic() == name)
         {
-            return Some(partition_rules::coordinators_topic(&self.scenario, kind));
+            return Some(partition_rules::coordinators_partition(&self.scenario, kind, Some(replicas)));
         }
-        let replicas = u32::try_from(view.partitions.get(&id)?.replicas.len()).ok()?;
         let topic =
             Topic { config: self.topics.get(name).cloned().unwrap_or_default(), ..Topic::new(name, 1, replicas) };
         (self.has_outside_clients || self.is_own(name))

@@ -35,6 +35,10 @@ pub struct PartitionView {
     pub eligible: Vec<NodeId>,
     /// All replicas, in assignment order.
     pub replicas: Vec<NodeId>,
+    /// The replicas that a reassignment adds, and those that it removes.
+    pub(crate) moving: [Vec<NodeId>; 2],
+    /// How often these lists or the replicas have changed.
+    pub(crate) reassigned: u64,
     pub logs: BTreeMap<NodeId, LogView>,
     /// The number of records acknowledged to producers.
     pub acked: u64,
@@ -254,6 +258,7 @@ impl View {
             Observation::BrokerFenced(fact) => self.unfenced.get(&fact.broker) == Some(&true),
             Observation::SnapshotLoaded(fact) => fact.replaces_log,
             Observation::Truncated(_)
+            | Observation::ReplicaRemoved(_)
             | Observation::QuorumLeader(_)
             | Observation::QuorumResigned(_)
             | Observation::QuorumDiskReplaced(_)
@@ -328,6 +333,9 @@ impl View {
             }
             Observation::TopicDeleted(TopicDeleted { topic }) => self.topic_deleted(*topic),
             Observation::PartitionChanged(changed) => self.partition_changed(at, node, changed),
+            Observation::ReplicaRemoved(fact) => {
+                self.partitions.entry(fact.partition).or_default().logs.remove(&node);
+            }
             Observation::LogDirFailed(_) => self.mark(Mark::LogDirFailed),
             Observation::CoordinatorLoaded(loaded) => self.coordinator_loaded(at, node, *loaded),
             Observation::GroupChanged(changed) => self.group_changed(at, node, changed),
@@ -459,7 +467,10 @@ impl View {
         known.partition_epoch = *partition_epoch;
         known.isr = isr.to_vec();
         known.eligible = [&changed.elr[..], &changed.last_known_elr].concat();
-        known.replicas = replicas.to_vec();
+        let moving = [changed.adding.to_vec(), changed.removing.to_vec()];
+        let is_reassigned = known.replicas != **replicas || known.moving != moving;
+        known.reassigned += u64::from(is_reassigned);
+        (known.replicas, known.moving) = (replicas.to_vec(), moving);
         if is_new {
             return;
         }
@@ -479,7 +490,7 @@ impl View {
         }
         if *unclean {
             self.mark(Mark::UncleanLeaderElected);
-        } else if leader.is_some_and(|leader| !old_isr.contains(&leader)) {
+        } else if leader.is_some_and(|leader| !old_isr.contains(&leader)) && !is_reassigned {
             self.mark(Mark::EligibleLeaderElected);
         }
         if isr.len() < old_isr.len() {

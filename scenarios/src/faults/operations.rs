@@ -38,7 +38,10 @@ pub(super) struct Operation {
 
 impl Operation {
     fn is_of_partition(&self) -> bool {
-        matches!(self.action, Action::ElectLeader(_) | Action::DeleteRecords(_))
+        matches!(
+            self.action,
+            Action::ElectLeader(_) | Action::DeleteRecords(_) | Action::Reassign(_) | Action::CancelReassignment(_)
+        )
     }
 
     fn waits_for(&self, earlier: &Operation) -> bool {
@@ -61,6 +64,12 @@ impl Faults<'_> {
                 let kind = if *unclean { "an unclean" } else { "a preferred" };
                 (Some(partition.0.topic.to_string()), format!("{kind} election for {}", partition.0))
             }
+            Action::Reassign(one) => {
+                brokers = self.resolve_replicas(&one.replicas);
+                let names: Vec<String> = brokers.iter().copied().map(node_name).collect();
+                (Some(one.partition.0.topic.to_string()), format!("{} to {}", one.partition.0, names.join(", ")))
+            }
+            Action::CancelReassignment(one) => (Some(one.partition.0.topic.to_string()), one.partition.0.to_string()),
             Action::AlterConfig(AlterConfig { topic, node, config }) => {
                 brokers.extend(node.iter().flat_map(|node| self.resolve(node)).filter(|id| id.0 < FIRST_CONTROLLER_ID));
                 let owner = topic.clone().or_else(|| Some(describe(node.as_ref()?, &brokers)));
@@ -124,6 +133,8 @@ impl Faults<'_> {
                 Action::AlterConfig(change) => operator.alter(change, brokers).await,
                 Action::DeleteRecords(deletion) => operator.trim(deletion).await,
                 Action::ElectLeader(election) => operator.elect(election).await,
+                Action::Reassign(one) => operator.reassign(&one.partition.0, Some(&brokers)).await,
+                Action::CancelReassignment(one) => operator.reassign(&one.partition.0, None).await,
                 other => unreachable!("`{}` is not an operation", other.word()),
             });
         });
@@ -222,6 +233,15 @@ impl Operator {
         self.shared.judge(|judge| judge.deletion_requested(id, before));
         let answer = self.admin.delete_records(&deletion.partition.0, before).await;
         effect("logs trimmed", former < before && before <= start(), answer)
+    }
+
+    /// Has an effect if the replicas change. The move may still go on.
+    async fn reassign(&self, partition: &TopicPartition, replicas: Option<&[NodeId]>) -> Effect {
+        let (_, former) = self.partition(partition)?;
+        let answer = self.admin.reassign(partition, replicas).await;
+        let (_, state) = self.partition(partition)?;
+        let name = if replicas.is_some() { "reassignments started" } else { "reassignments cancelled" };
+        effect(name, answer.is_ok() && state.reassigned > former.reassigned, answer)
     }
 
     async fn elect(&self, &ElectLeader { ref partition, unclean }: &ElectLeader) -> Effect {

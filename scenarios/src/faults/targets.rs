@@ -71,6 +71,20 @@ impl Faults<'_> {
         vec![pool[self.chance.next_u64() as usize % pool.len()]]
     }
 
+    /// Distinct brokers, in order. `any broker` draws one that the list does not have otherwise.
+    pub(super) fn resolve_replicas(&mut self, targets: &[Target]) -> Vec<NodeId> {
+        let named: Vec<Option<Vec<NodeId>>> =
+            targets.iter().map(|target| (*target != Target::AnyBroker).then(|| self.resolve(target))).collect();
+        let mut replicas: Vec<NodeId> = Vec::new();
+        for nodes in &named {
+            let is_free =
+                |node| !replicas.contains(&node) && !named.iter().flatten().flatten().any(|other| *other == node);
+            let nodes = nodes.clone().unwrap_or_else(|| self.draw_node(&|node| !is_controller(node) && is_free(node)));
+            replicas.extend(nodes.into_iter().filter(|node| !replicas.contains(node)).collect::<Vec<_>>());
+        }
+        replicas
+    }
+
     /// The nodes of a rolling restart. `any broker` means every broker.
     pub(super) fn resolve_in_turn(&mut self, targets: &Targets) -> Vec<NodeId> {
         let hosts = &self.cluster.hosts;

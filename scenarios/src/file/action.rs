@@ -169,7 +169,8 @@ actions! {
     "clock-drift" ClockDrift(ClockDrift) [Draw<DrawnDrift>] Nothing "the clocks run fast or slow";
     "clock-freeze" ClockFreeze(NodeFault) [Draw<DrawnFault>] Nothing "the wall clock stands still";
     "elect-leader" ElectLeader(ElectLeader) [Repeat<DrawnElection>] Nothing "the preferred replica becomes the leader; with `unclean`, any running replica of a partition without one";
-    "reassign" Reassign(Reassign) [] Nothing "a partition moves to other brokers";
+    "reassign" Reassign(Reassign) [Repeat<DrawnReassignment>] Nothing "a partition starts to move to these brokers; each `any broker` is another one";
+    "cancel-reassignment" CancelReassignment(PartitionOnly) [Repeat<DrawnPartition>] Nothing "a partition that is moving returns to its former replicas";
     "create-topic" CreateTopic(Topic) [] Nothing "a topic is created";
     "delete-topic" DeleteTopic(TopicOnly) [] Nothing "a topic is deleted";
     "add-partitions" AddPartitions(AddPartitions) [] Nothing "a topic gets more partitions";

@@ -409,26 +409,31 @@ pub struct ElectLeader {
 pub struct Reassign {
     /// The partition, as `orders-0`.
     pub partition: PartitionName,
-    /// Its new replicas as `broker-N`, the preferred leader first.
+    /// Its new replicas, the preferred leader first.
     pub replicas: Vec<Target>,
 }
 
 impl Arguments for Reassign {
     fn read(body: &mut Body<'_, '_>) -> Option<Self> {
-        let partition = body.partition();
-        let value = body.fields.need("replicas", "name brokers: `replicas = [\"broker-2\", \"broker-3\"]`")?;
-        let replicas = body.read_targets(&value, Place::Broker)?;
-        let mut sorted = replicas.clone();
-        sorted.sort();
-        sorted.dedup();
-        if sorted.len() != replicas.len() {
-            value.contradicts("`replicas` names a broker twice", "a broker has at most one replica of a partition");
-        }
-        Some(Reassign { partition: partition?, replicas })
+        let (partition, replicas) = (body.partition(), body.replicas());
+        Some(Reassign { partition: partition?, replicas: replicas? })
     }
 
     fn targets_mut(&mut self) -> Vec<&mut Target> {
         self.replicas.iter_mut().collect()
+    }
+}
+
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, JsonSchema)]
+#[schemars(deny_unknown_fields)]
+pub struct PartitionOnly {
+    /// The partition, as `orders-0`.
+    pub partition: PartitionName,
+}
+
+impl Arguments for PartitionOnly {
+    fn read(body: &mut Body<'_, '_>) -> Option<Self> {
+        Some(PartitionOnly { partition: body.partition()? })
     }
 }
 

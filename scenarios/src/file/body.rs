@@ -178,6 +178,24 @@ impl<'a> Body<'_, 'a> {
         }
     }
 
+    pub(super) fn replicas(&mut self) -> Option<Vec<Target>> {
+        let value = self.fields.need("replicas", "name brokers: `replicas = [\"broker-2\", \"any broker\"]`")?;
+        let replicas = self.read_targets(&value, Place::Node)?;
+        let is_broker = |one: &Target| {
+            matches!(one, Target::Broker(_) | Target::AnyBroker | Target::Leader(_) | Target::Follower(..))
+        };
+        if let Some(other) = replicas.iter().find(|one| !is_broker(one)) {
+            value.wrong(
+                format!("`{other}` is not one broker"),
+                "use `broker-N`, `any broker`, `leader(T-P)` or `follower(T-P, N)`",
+            );
+        }
+        if (1..replicas.len()).any(|at| replicas[at] != Target::AnyBroker && replicas[..at].contains(&replicas[at])) {
+            value.contradicts("`replicas` names a broker twice", "a broker has at most one replica of a partition");
+        }
+        Some(replicas)
+    }
+
     pub(super) fn topic(&mut self) -> Option<String> {
         let value = self.fields.need("topic", "name a topic")?;
         let name = value.text()?.to_string();

@@ -158,6 +158,8 @@ const CATALOG: &[(&str, &str)] = embedded![
     "cleanup/power-loss-while-cleaning",
     "cleanup/retention",
     "cleanup/voter-behind-the-snapshot",
+    "clusters/reassignment",
+    "clusters/reassigned-coordinators",
     "network/flaky-links",
     "network/lossy-network",
     "network/lost-produce-response",

@@ -346,6 +346,26 @@ drawn! {
 }
 
 drawn! {
+    DrawnReassignment {
+        /// The partition, as `orders-0`.
+        partition: PartitionName = partition(),
+        /// Its new replicas. Each `any broker` is drawn anew every time.
+        replicas: Vec<Target> = replicas()
+    }
+    lasts |_| None;
+    draw Reassign = |fault, _, _, _| Reassign { partition: fault.partition.clone(), replicas: fault.replicas.clone() };
+}
+
+drawn! {
+    DrawnPartition {
+        /// The partition, as `orders-0`.
+        partition: PartitionName = partition()
+    }
+    lasts |_| None;
+    draw PartitionOnly = |fault, _, _, _| PartitionOnly { partition: fault.partition.clone() };
+}
+
+drawn! {
     DrawnDeletion {
         /// The partition, as `orders-0`.
         partition: PartitionName = partition()

@@ -14,7 +14,6 @@ pub enum WordKind {
 /// Each word that cannot run yet, and what it needs. Remove the line when that is built: error messages, the JSON schema
 /// and the tables of docs/SCENARIO-FILES.md follow.
 pub const NOT_BUILT: &[(WordKind, &str, &str)] = &[
-    (WordKind::Action, "reassign", "reassignment of partitions"),
     (WordKind::Action, "add-voter", "changes to the metadata quorum"),
     (WordKind::Action, "remove-voter", "changes to the metadata quorum"),
     (WordKind::Action, "add-broker", "changes to the set of brokers"),

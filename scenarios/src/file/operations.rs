@@ -1,10 +1,11 @@
 //! Steps that change topics and settings: which of them a run can carry out and judge.
 
 use super::action::Action;
-use super::arguments::AlterConfig;
+use super::arguments::{AlterConfig, PartitionOnly, Reassign};
 use super::cluster::{Config, Topic};
 use super::kafka_configs::ConfigScope;
 use super::kafka_configs::check_value;
+use super::run::Heal;
 use super::scenario::Scenario;
 use super::workload::{AdminChurn, Workload};
 use broker_core::metadata::{TopicKey, UNCLEAN_LEADER_ELECTION};
@@ -84,6 +85,17 @@ pub(super) fn check(scenario: &Scenario, action: &Action) -> Result<(), String> 
         }
         Action::ElectLeader(one) if one.partition.0.topic.as_str() == "__cluster_metadata" => {
             Err("the metadata quorum elects its leader by itself".to_owned())
+        }
+        Action::Reassign(_) if scenario.run.heal == Heal::Core => {
+            Err("with `heal = \"core\"`, a broker that it needs may stay down".to_owned())
+        }
+        Action::Reassign(one) if one.replicas.len() > scenario.cluster.brokers as usize => {
+            Err(format!("it needs {} brokers, but there are only {}", one.replicas.len(), scenario.cluster.brokers))
+        }
+        Action::Reassign(Reassign { partition, .. }) | Action::CancelReassignment(PartitionOnly { partition })
+            if partition.0.topic.as_str() == "__cluster_metadata" =>
+        {
+            Err("the metadata log is on the voters, and cannot move".to_owned())
         }
         Action::AlterConfig(change) => {
             change.topic.as_deref().map_or(Ok(()), own)?;

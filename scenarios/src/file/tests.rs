@@ -192,7 +192,7 @@ fn an_error_has_a_line_and_a_column() {
 fn words_that_are_not_built_yet_are_reported_with_their_position() {
     let text = format!(
         "{GOOD}[[workload]]\nconsume = {{ topic = \"orders\", group = \"billing\", protocol = \"consumer\" }}\n[[step]]\nat = \"1s\"\nheal = {{}}\n\
-         [[step]]\nat = \"2s\"\nreassign = {{ partition = \"orders-0\", replicas = [\"broker-2\"] }}\n"
+         [[step]]\nat = \"2s\"\nremove-broker = {{ node = \"broker-2\" }}\n"
     );
     let scenario = parse("scenario.toml", &text).unwrap_or_else(|errors| panic!("{errors}"));
     insta::assert_snapshot!(check_supported("scenario.toml", &text, &scenario).unwrap_err().render(false));

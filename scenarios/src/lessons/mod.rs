@@ -6,7 +6,7 @@ use reports::RunReport;
 use reports::lessons::{ChoiceShown, LessonPage, Measure, RunShown, lesson_page, site_page};
 use serde::Deserialize;
 
-const FILES: [&str; 11] = [
+const FILES: [&str; 12] = [
     include_str!("../../lessons/1-leader-stops.toml"),
     include_str!("../../lessons/2-high-watermark.toml"),
     include_str!("../../lessons/3-acks.toml"),
@@ -18,6 +18,7 @@ const FILES: [&str; 11] = [
     include_str!("../../lessons/9-idempotence.toml"),
     include_str!("../../lessons/10-transactions.toml"),
     include_str!("../../lessons/11-compaction.toml"),
+    include_str!("../../lessons/12-reassignment.toml"),
 ];
 
 /// The number of lessons.

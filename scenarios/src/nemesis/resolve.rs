@@ -154,6 +154,10 @@ fn draw_targets(action: &mut Action, cluster: &Cluster, rng: &mut ChaCha8Rng) {
         restart.nodes = Targets(pool(&restart.nodes, cluster));
         return;
     }
+    if let Action::Reassign(_) = action {
+        // A drawn replica must differ from those that are named by their roles, which only the run knows.
+        return;
+    }
     let mut targets = action.targets_mut();
     let mut used: BTreeSet<NodeId> = targets
         .iter()

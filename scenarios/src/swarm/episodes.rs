@@ -59,6 +59,14 @@ const PROTOCOLS: &[Protocol] = &[
         requests: &["Produce", "Fetch"],
         changes: OUTAGES,
     },
+    // A partition moves.
+    Protocol {
+        node: |scenario, dice| targets::partition(scenario, dice).map(Target::Leader),
+        causes: &["reassign"],
+        events: &["log-loaded", "isr-proposed", "replica-removed"],
+        requests: &["AlterPartition", "Fetch"],
+        changes: &["reassign", "cancel-reassignment", "crash", "isolate"],
+    },
     // A log is cleaned up.
     Protocol {
         node: |scenario, dice| {

@@ -5,7 +5,7 @@ use super::grammar::{self, Word};
 use super::safety::{Safety, VICTIM};
 use super::targets;
 use super::values::Values;
-use crate::file::{self, Action, EventKind, Scenario, Step, Target, Trigger};
+use crate::file::{self, Action, EventKind, PartitionOnly, Scenario, Step, Target, Trigger};
 use crate::nemesis::Origin;
 use broker_types::Mark;
 
@@ -16,6 +16,8 @@ const CHANCES: &[(&str, u64)] = &[
     ("-producer", 12),
     ("alter-config", 15),
     ("delete-", 15),
+    ("cancel-", 10),
+    ("reassign", 25),
     ("crash", 35),
     ("power-loss", 40),
     ("pause", 20),
@@ -75,18 +77,26 @@ pub(super) fn add_fault(
         steps.chain(draws).all(|action| safety.permits_action(action, &drawn.cluster))
     };
     let first = (head.contains("\non = ") && dice.percent(70)).then_some(Target::EventNode);
+    let mut fixed = fixed.to_vec();
+    if word.name.contains("reassign") && dice.percent(35) {
+        fixed.extend(
+            targets::coordinators_partition(scenario, dice)
+                .map(|partition| ("partition", partition.to_string().into())),
+        );
+    }
     let drawn = [first, Some(VICTIM)].into_iter().find_map(|node| {
         let mut values = Values::new(dice, scenario, safety);
         values.node = node;
-        values.fixed = fixed.to_vec();
+        values.fixed.clone_from(&fixed);
         word.draw(head, &mut values, permits)
     });
     if let Some(drawn) = drawn {
         let before = scenario.steps.len();
         scenario.steps.extend(drawn.steps);
         scenario.nemesis.extend(drawn.nemesis);
-        let again = scenario.steps.get(before).and_then(|step| creation_after(scenario, step, dice));
-        scenario.steps.extend(again);
+        let step = scenario.steps.get(before);
+        let undo = step.and_then(|step| creation_after(scenario, step, dice).or_else(|| cancel_after(step, dice)));
+        scenario.steps.extend(undo);
         // The draw was read without the settings, which a change of one can contradict.
         if file::check_supported(super::NAME, "", scenario).is_err() {
             scenario.steps.truncate(before);
@@ -103,6 +113,14 @@ fn creation_after(scenario: &Scenario, step: &Step, dice: &mut Dice) -> Option<S
         at.0 = scenario.run.duration.0.min(at.0 + std::time::Duration::from_millis(dice.spread(1, 10_000)));
     }
     Some(Step { trigger, action: Action::CreateTopic(topic), required: false })
+}
+
+/// Cancels some moves. The logs of a draw are small, so a move is over within milliseconds.
+fn cancel_after(step: &Step, dice: &mut Dice) -> Option<Step> {
+    let (Action::Reassign(moved), Trigger::At(mut at)) = (&step.action, step.trigger.clone()) else { return None };
+    at.0 += std::time::Duration::from_millis(dice.spread(1, 60));
+    let action = Action::CancelReassignment(PartitionOnly { partition: moved.partition.clone() });
+    dice.percent(40).then_some(Step { trigger: Trigger::At(at), action, required: false })
 }
 
 /// A line with `at`, `when` or `on`.

@@ -2,7 +2,7 @@
 
 use super::dice::Dice;
 use crate::file::{GroupProtocol, Scenario, Target, Workload};
-use broker_types::TopicPartition;
+use broker_types::{CoordinatorKind, TopicPartition};
 
 /// Often the first one, so that several faults meet in the same log.
 pub(super) fn partition(scenario: &Scenario, dice: &mut Dice) -> Option<TopicPartition> {
@@ -10,6 +10,20 @@ pub(super) fn partition(scenario: &Scenario, dice: &mut Dice) -> Option<TopicPar
     let candidates = dice.of([1, usize::MAX]);
     let (topic, index) = dice.pick(all.take(candidates))?;
     Some(TopicPartition::new(topic, index.try_into().ok()?))
+}
+
+/// The partition that has the state of a group or of a transactional id.
+pub(super) fn coordinators_partition(scenario: &Scenario, dice: &mut Dice) -> Option<TopicPartition> {
+    let groups = scenario.memberships().map(|(_, members)| (CoordinatorKind::Group, members.group));
+    let ids = scenario.workloads.iter().filter_map(Workload::transactional);
+    let (kind, name) =
+        dice.pick(groups.chain(ids.map(|clients| (CoordinatorKind::Transaction, format!("{}-1", clients.id)))))?;
+    let configured = scenario.cluster.config.get("transaction.state.log.num.partitions");
+    let partitions = match kind {
+        CoordinatorKind::Group => scenario.cluster.offsets_partitions().try_into().ok()?,
+        CoordinatorKind::Transaction => configured.map_or(Some(3), |count| count.to_string().parse().ok())?,
+    };
+    Some(TopicPartition::new(kind.topic(), broker_core::coordinator::partition_of(&name, partitions)))
 }
 
 pub(super) fn group(scenario: &Scenario, dice: &mut Dice) -> Option<String> {

@@ -68,6 +68,12 @@ impl<'a> Values<'a> {
             ("name", "string") => dice.of(SHARED_TOPICS).into(),
             ("group", "string") => targets::group(scenario, dice)?.into(),
             ("rack", "string") => dice.pick(&scenario.cluster.racks)?.clone().into(),
+            ("replicas", "array") => {
+                // With one replica, the victim's disk would be the only one.
+                let least = if self.safety == Safety::OneVictim { 2 } else { 1 };
+                let count = dice.of([3, 3, 2, 2, 1, 4]).max(least).min(scenario.cluster.brokers);
+                vec![Target::AnyBroker.to_string(); count as usize].into()
+            }
             ("replication-factor", _) => scenario.cluster.brokers.min(3).into(),
             ("config", _) if self.safety.allows_losses() && dice.percent(60) => {
                 toml::Table::from_iter([("min.insync.replicas".to_owned(), dice.of([1, 2, 3]).into())]).into()

@@ -20,20 +20,21 @@ pub(super) fn is_enabled(image: &MetadataImage) -> bool {
     image.features().contains_key(ELIGIBLE_LEADERS)
 }
 
-/// The eligible replicas of a partition whose ISR changes to `isr`, in the order of its replicas.
+/// The eligible replicas of a partition that changes to these `replicas` and this `isr`, in the order of its replicas.
 pub(super) fn after(
     image: &MetadataImage,
     topic: TopicId,
     before: &PartitionRegistration,
+    replicas: &[BrokerId],
     isr: &[BrokerId],
 ) -> Vec<BrokerId> {
     // A partition with an empty ISR keeps its candidates when the feature is turned off.
-    let min_isr = if is_enabled(image) { min_isr(image, topic).min(before.replicas.len()) } else { 1 };
+    let min_isr = if is_enabled(image) { min_isr(image, topic).min(replicas.len()) } else { 1 };
     if isr.len() >= min_isr {
         return Vec::new();
     }
     let has_committed = |replica: &BrokerId| before.isr.contains(replica) || before.elr.contains(replica);
-    before.replicas.iter().copied().filter(|replica| has_committed(replica) && !isr.contains(replica)).collect()
+    replicas.iter().copied().filter(|replica| has_committed(replica) && !isr.contains(replica)).collect()
 }
 
 fn min_isr(image: &MetadataImage, topic: TopicId) -> usize {
@@ -66,7 +67,7 @@ impl Active {
         let mut following = if is_enabled(&image) { shared_minimum(config, &image) } else { Vec::new() };
         for (id, partition) in image.partitions().filter(|(_, partition)| !partition.elr.is_empty()) {
             // With a lower minimum, the high watermark moves again and leaves these replicas behind.
-            if after(&image, id.topic, partition, &partition.isr).is_empty() {
+            if after(&image, id.topic, partition, &partition.replicas, &partition.isr).is_empty() {
                 let record = PartitionChangeRecord::new(id.topic, id.partition);
                 following
                     .push(MetadataRecord::PartitionChange(PartitionChangeRecord { elr: Some(Vec::new()), ..record }));

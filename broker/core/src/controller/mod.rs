@@ -19,6 +19,7 @@
 //! - Enabling unclean election elects leaders for leaderless partitions at once, not within five minutes.
 //! - With eligible leader replicas, `min.insync.replicas` of the controller becomes that of the cluster only if it is above 1.
 
+mod assignment;
 mod brokers;
 mod configs;
 mod elr;
@@ -28,6 +29,7 @@ mod observations;
 mod partition_change;
 mod placement;
 mod producer_ids;
+mod reassignment;
 mod repeated;
 mod request;
 #[cfg(test)]
@@ -456,6 +458,9 @@ impl Active {
                 self.alter_configs(config, resources, validate_only)
             }
             ControllerRequest::ElectLeaders { election, partitions } => self.elect_leaders(election, partitions),
+            ControllerRequest::AlterPartitionReassignments { partitions, may_change_factor } => {
+                self.alter_reassignments(config, partitions, may_change_factor)
+            }
             ControllerRequest::UpdateFeatures { updates, validate_only } => {
                 self.update_features(config, &updates, validate_only)
             }

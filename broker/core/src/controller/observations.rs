@@ -7,7 +7,7 @@ use broker_types::observation::{
     PartitionChanged, TopicCreated, TopicDeleted,
 };
 use broker_types::{NodeId, Observation, OffsetAndEpoch, TopicIdPartition, TopicName};
-use broker_wire::records::metadata::{ConfigResourceType, MetadataRecord};
+use broker_wire::records::metadata::{ConfigResourceType, LeaderRecoveryState, MetadataRecord};
 
 impl Replay for MetadataImage {
     type Record = MetadataRecord;
@@ -88,12 +88,15 @@ fn observation(before: &MetadataImage, record: &MetadataRecord) -> Option<Observ
             let partition = TopicIdPartition { topic: r.topic, partition: r.partition };
             let old = before.partition(partition)?;
             let new = old.merge(r);
+            // At the end of a reassignment, a replica can join the ISR and take over in one record.
+            let has_joined = r.replicas.is_some() && new.recovery == LeaderRecoveryState::Recovered;
             Some(Observation::PartitionChanged(PartitionChanged {
                 partition,
                 leader: new.leader,
                 leader_epoch: new.leader_epoch,
                 partition_epoch: new.partition_epoch,
-                unclean: new.leader.is_some_and(|leader| !old.isr.contains(&leader) && !old.elr.contains(&leader)),
+                unclean: new.leader.is_some_and(|leader| !old.isr.contains(&leader) && !old.elr.contains(&leader))
+                    && !has_joined,
                 isr: new.isr.into(),
                 replicas: new.replicas.into(),
                 adding: new.adding.into(),

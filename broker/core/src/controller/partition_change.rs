@@ -4,7 +4,10 @@
 //! (KIP-966). Any other replica may lead only if unclean election is enabled or requested. The last two cases are unclean:
 //! no replica joins the ISR until the leader has recovered (KIP-704). Without eligible leader replicas, the last member
 //! stays in the ISR when its broker fails. A change of the ISR alone does not raise the leader epoch (KAFKA-15021).
+//! The removal of a replica does: if it is added again, its fetches from before the deletion of its log must not count.
 
+use super::assignment::Assignment;
+use super::placement::default_directory;
 use super::{
     Active, AlterOnePartition, AlterPartition, AlteredPartition, ControllerConfig, ControllerResponse, Decision,
     ElectionType, Refusal, check_batch_size, elr,
@@ -31,6 +34,7 @@ pub(super) struct PartitionChange<'a> {
     pub(super) partition: &'a PartitionRegistration,
     /// The new ISR. Without eligible leader replicas, an empty one changes nothing, because the last member stays.
     pub(super) target_isr: Vec<BrokerId>,
+    pub(super) assignment: Assignment,
     pub(super) recovery: LeaderRecoveryState,
     pub(super) election: Election,
     /// A broker that may have lost records, and so is not eligible.
@@ -41,45 +45,70 @@ impl<'a> PartitionChange<'a> {
     /// An election that changes nothing else.
     pub(super) fn new(id: TopicIdPartition, partition: &'a PartitionRegistration, election: Election) -> Self {
         let (target_isr, recovery) = (partition.isr.clone(), partition.recovery);
-        PartitionChange { id, partition, target_isr, recovery, election, suspect: None }
+        PartitionChange {
+            id,
+            partition,
+            target_isr,
+            assignment: Assignment::of(partition),
+            recovery,
+            election,
+            suspect: None,
+        }
     }
 
     /// The record, or `None` if nothing changes. `is_acceptable` returns whether a broker is alive and may lead.
     pub(super) fn build(
-        self,
+        mut self,
         image: &MetadataImage,
         is_acceptable: &dyn Fn(BrokerId) -> bool,
     ) -> Option<PartitionChangeRecord> {
         let partition = self.partition;
-        let eligible = |isr: &[BrokerId]| {
-            let mut elr = elr::after(image, self.id.topic, partition, isr);
-            elr.retain(|replica| Some(*replica) != self.suspect);
-            elr
-        };
-        let (leader, unclean) = self.elect(&eligible(&self.target_isr), is_acceptable);
-        let isr = match leader {
+        self.assignment.maybe_complete(&mut self.target_isr);
+        let (leader, unclean) = self.elect(&self.eligible(image, &self.target_isr), is_acceptable);
+        let mut isr = match leader {
             Some(leader) if !self.target_isr.contains(&leader) => vec![leader],
             None if self.target_isr.is_empty() && !elr::is_enabled(image) => partition.isr.clone(),
             _ => self.target_isr.clone(),
         };
+        if isr != self.target_isr {
+            self.assignment.maybe_complete(&mut isr);
+        }
         // The log of an unclean leader replaces what was committed before.
-        let (elr, recovery) =
-            if unclean { (Vec::new(), LeaderRecoveryState::Recovering) } else { (eligible(&isr), self.recovery) };
+        let (elr, recovery) = if unclean {
+            (Vec::new(), LeaderRecoveryState::Recovering)
+        } else {
+            (self.eligible(image, &isr), self.recovery)
+        };
         let last_leader: Vec<BrokerId> = self.last_leader().filter(|_| isr.is_empty()).into_iter().collect();
+        let Assignment { replicas, adding, removing } = self.assignment;
+        let loses_replica =
+            || partition.replicas.iter().any(|replica| !replicas.contains(replica)) && !planted(Bug::A07);
+        let directory =
+            |replica: &BrokerId| partition.directory(*replica).unwrap_or_else(|| default_directory(image, *replica));
         let record = PartitionChangeRecord {
-            leader: (leader != partition.leader).then_some(leader),
+            leader: (leader != partition.leader || loses_replica()).then_some(leader),
             isr: (isr != partition.isr).then_some(isr),
             elr: (elr != partition.elr).then_some(elr),
             last_known_elr: (last_leader != partition.last_known_elr).then_some(last_leader),
             recovery: (recovery != partition.recovery).then_some(recovery),
+            directories: (replicas != partition.replicas).then(|| replicas.iter().map(directory).collect()),
+            replicas: (replicas != partition.replicas).then_some(replicas),
+            adding: (adding != partition.adding).then_some(adding),
+            removing: (removing != partition.removing).then_some(removing),
             ..PartitionChangeRecord::new(self.id.topic, self.id.partition)
         };
         (!record.is_no_op()).then_some(record)
     }
 
+    fn eligible(&self, image: &MetadataImage, isr: &[BrokerId]) -> Vec<BrokerId> {
+        let mut elr = elr::after(image, self.id.topic, self.partition, &self.assignment.replicas, isr);
+        elr.retain(|replica| Some(*replica) != self.suspect);
+        elr
+    }
+
     /// Returns the leader, and whether it may lack committed records.
     fn elect(&self, elr: &[BrokerId], is_acceptable: &dyn Fn(BrokerId) -> bool) -> (Option<BrokerId>, bool) {
-        let PartitionRegistration { replicas, leader, .. } = self.partition;
+        let (replicas, leader) = (&self.assignment.replicas, &self.partition.leader);
         let candidates = if self.target_isr.is_empty() { elr } else { &self.target_isr };
         let can_lead = |replica: &BrokerId| candidates.contains(replica) && is_acceptable(*replica);
         let preferred = replicas.first().filter(|replica| self.election == Election::Preferred && can_lead(replica));
@@ -97,7 +126,9 @@ impl<'a> PartitionChange<'a> {
 
     fn last_leader(&self) -> Option<BrokerId> {
         let PartitionRegistration { leader, last_known_elr, isr, .. } = self.partition;
-        leader.or(last_known_elr.first().or(isr.first()).copied())
+        leader
+            .or(last_known_elr.first().or(isr.first()).copied())
+            .filter(|last| self.assignment.replicas.contains(last))
     }
 }
 
@@ -136,6 +167,11 @@ impl Active {
                     records.push(record);
                 }
                 registration
+            });
+            // The change is written all the same.
+            let result = result.and_then(|now| match now.leader == Some(request.broker) {
+                true => Ok(now),
+                false => Err(ErrorCode::NewLeaderElected),
             });
             if let Err(error) = result {
                 let (broker, partition) = (request.broker, asked.partition);
@@ -176,14 +212,19 @@ impl Active {
         Ok(Decision { records, response: ControllerResponse::ElectLeaders(results) })
     }
 
-    fn elect_one(&self, election: ElectionType, asked: &TopicPartition) -> Result<MetadataRecord, Refusal> {
-        let found = self.image().topic_by_name(&asked.topic).and_then(|topic| {
-            let partition = topic.partitions.get(&asked.partition)?;
-            Some((TopicIdPartition { topic: topic.id, partition: asked.partition }, partition))
+    pub(super) fn find_partition(
+        &self,
+        name: &TopicPartition,
+    ) -> Result<(TopicIdPartition, &PartitionRegistration), Refusal> {
+        let found = self.image().topic_by_name(&name.topic).and_then(|topic| {
+            let partition = topic.partitions.get(&name.partition)?;
+            Some((TopicIdPartition { topic: topic.id, partition: name.partition }, &**partition))
         });
-        let Some((id, partition)) = found else {
-            return Err(Refusal::new(ErrorCode::UnknownTopicOrPartition, "no such partition"));
-        };
+        found.ok_or_else(|| Refusal::new(ErrorCode::UnknownTopicOrPartition, "no such partition"))
+    }
+
+    fn elect_one(&self, election: ElectionType, asked: &TopicPartition) -> Result<MetadataRecord, Refusal> {
+        let (id, partition) = self.find_partition(asked)?;
         let preferred = partition.preferred_leader();
         let (election, needed, failure) = match election {
             ElectionType::Preferred => {
@@ -233,12 +274,15 @@ fn alter_one(
     check_proposal(image, broker, partition, asked)?;
     let target_isr: Vec<BrokerId> = asked.isr.iter().map(|(member, _)| *member).collect();
     let election = Election::of_topic(config, image, id.topic);
-    let change = PartitionChange { id, partition, target_isr, recovery: asked.recovery, election, suspect: None };
+    let change =
+        PartitionChange { target_isr, recovery: asked.recovery, ..PartitionChange::new(id, partition, election) };
     let record = change.build(image, &|replica| image.is_active(replica));
     let after = record.as_ref().map_or_else(|| (**partition).clone(), |record| partition.merge(record));
-    // The leader is an eligible member of the ISR it proposes, so it continues to lead. (In Kafka the end of a
-    // reassignment may replace it, with NEW_LEADER_ELECTED.)
-    assert_eq!(after.leader, Some(broker), "{id}: an ISR change elected another leader");
+    // The leader is an eligible member of the ISR it proposes, so it continues to lead unless a reassignment ends without it.
+    assert!(
+        after.leader == Some(broker) || !after.replicas.contains(&broker),
+        "{id}: an ISR change elected another leader"
+    );
     Ok((altered(&after), record))
 }
 

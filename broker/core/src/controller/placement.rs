@@ -5,8 +5,8 @@
 //! unfenced brokers come first. The first replica, which will lead, is always unfenced.
 
 use super::{ErrorCode, Refusal};
-use crate::metadata::MetadataImage;
-use broker_types::BrokerId;
+use crate::metadata::{MetadataImage, UNASSIGNED_DIRECTORY};
+use broker_types::{BrokerId, DirectoryId, Uuid};
 use rand_chacha::ChaCha8Rng;
 use rand_core::Rng;
 use std::collections::BTreeMap;
@@ -113,5 +113,17 @@ fn shuffle<T>(items: &mut [T], rng: &mut ChaCha8Rng) {
     for index in (1..items.len()).rev() {
         let draw = (u64::from(rng.next_u32()) * (index as u64 + 1)) >> 32;
         items.swap(index, draw as usize);
+    }
+}
+
+/// The directory of a replica on a broker that did not register its directories (KIP-858).
+const MIGRATING_DIRECTORY: DirectoryId = Uuid(2);
+
+/// The directory of a new replica, if its broker has only one.
+pub(super) fn default_directory(image: &MetadataImage, broker: BrokerId) -> DirectoryId {
+    match image.broker(broker).map(|registration| registration.log_dirs.as_slice()) {
+        Some([]) | None => MIGRATING_DIRECTORY,
+        Some([only]) => *only,
+        Some(_) => UNASSIGNED_DIRECTORY,
     }
 }

@@ -93,6 +93,13 @@ pub enum ControllerRequest {
         /// Check, but write nothing.
         validate_only: bool,
     },
+    /// Starts, replaces or cancels moves of partitions (KIP-455).
+    AlterPartitionReassignments {
+        /// Each partition may appear once.
+        partitions: Vec<Reassignment>,
+        /// Whether a partition may end with another number of replicas (KIP-860).
+        may_change_factor: bool,
+    },
 }
 
 impl ControllerRequest {
@@ -225,6 +232,14 @@ pub struct AlterOnePartition {
     pub recovery: LeaderRecoveryState,
 }
 
+/// Where one partition is to move.
+#[derive(Clone, PartialEq, Eq, Hash, Debug)]
+pub struct Reassignment {
+    pub partition: TopicPartition,
+    /// The preferred leader first. `None` cancels the running move.
+    pub replicas: Option<Vec<BrokerId>>,
+}
+
 /// Changes to one resource's configuration.
 #[derive(Clone, PartialEq, Eq, Hash, Debug)]
 pub struct AlterConfigs {
@@ -283,6 +298,8 @@ pub enum ControllerResponse {
     ElectLeaders(Vec<(TopicPartition, Result<(), Refusal>)>),
     /// All levels were changed.
     UpdateFeatures,
+    /// The moves were started or cancelled. They may not have ended.
+    AlterPartitionReassignments(Vec<(TopicPartition, Result<(), Refusal>)>),
 }
 
 /// A broker's state after its heartbeat.

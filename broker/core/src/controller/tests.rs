@@ -3,6 +3,7 @@
 mod bench;
 mod eligible;
 mod histories;
+mod reassignment;
 
 use super::*;
 use bench::{Bench, broker, brokers, new_topic};

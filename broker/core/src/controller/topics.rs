@@ -1,14 +1,14 @@
 //! Creation and deletion of topics and partitions.
 
 use super::configs::check_value;
-use super::placement::Placer;
+use super::placement::{Placer, default_directory};
 use super::repeated::{refuse_repeated, repeated};
 use super::{
     Active, ControllerConfig, ControllerResponse, CreatedConfig, CreatedTopic, Decision, NewPartitions, NewTopic,
     Refusal, TopicRef, check_batch_size,
 };
-use crate::metadata::{TOPIC_KEYS, TopicConfigs, TopicImage, UNASSIGNED_DIRECTORY};
-use broker_types::{BrokerId, DirectoryId, ErrorCode, LeaderEpoch, PartitionEpoch, TopicId, TopicName, Uuid};
+use crate::metadata::{TOPIC_KEYS, TopicConfigs, TopicImage};
+use broker_types::{BrokerId, ErrorCode, LeaderEpoch, PartitionEpoch, TopicId, TopicName, Uuid};
 use broker_wire::records::metadata::{
     ConfigRecord, ConfigResource, ConfigResourceType, LeaderRecoveryState, MetadataRecord, PartitionRecord,
     RemoveTopicRecord, TopicRecord,
@@ -21,8 +21,6 @@ use std::sync::Arc;
 /// A configuration key and its value.
 type Setting = (Arc<str>, Arc<str>);
 
-/// The directory of a replica on a broker that did not register its directories (KIP-858).
-const MIGRATING_DIRECTORY: DirectoryId = Uuid(2);
 const MAX_NAME_LENGTH: usize = 249;
 
 impl Active {
@@ -143,7 +141,7 @@ impl Active {
         Ok(assignments)
     }
 
-    fn check_assignment(&self, replicas: &[BrokerId], others: Option<usize>) -> Result<(), Refusal> {
+    pub(super) fn check_assignment(&self, replicas: &[BrokerId], others: Option<usize>) -> Result<(), Refusal> {
         let refuse = |message: String| Err(Refusal::new(ErrorCode::InvalidReplicaAssignment, message));
         let distinct: BTreeSet<&BrokerId> = replicas.iter().collect();
         if replicas.is_empty() || distinct.len() != replicas.len() {
@@ -171,7 +169,7 @@ impl Active {
         Ok(MetadataRecord::Partition(PartitionRecord {
             partition: index,
             topic,
-            directories: replicas.iter().map(|replica| self.default_directory(*replica)).collect(),
+            directories: replicas.iter().map(|replica| default_directory(self.image(), *replica)).collect(),
             leader: isr.first().copied(),
             isr,
             replicas,
@@ -183,15 +181,6 @@ impl Active {
             elr: Vec::new(),
             last_known_elr: Vec::new(),
         }))
-    }
-
-    /// The directory of a new replica, if its broker has only one.
-    fn default_directory(&self, broker: BrokerId) -> DirectoryId {
-        match self.image().broker(broker).map(|registration| registration.log_dirs.as_slice()) {
-            Some([]) | None => MIGRATING_DIRECTORY,
-            Some([only]) => *only,
-            Some(_) => UNASSIGNED_DIRECTORY,
-        }
     }
 
     pub(super) fn delete_topics(&self, config: &ControllerConfig, topics: Vec<TopicRef>) -> Result<Decision, Refusal> {

@@ -28,6 +28,7 @@ use broker_core::partition::{
     Read, Verification,
 };
 use broker_env::watch;
+use broker_types::observation::ReplicaRemoved;
 use broker_types::planted::{Bug, planted};
 use broker_types::{BrokerEpoch, ErrorCode, MonoTime, Offset, TopicIdPartition, TopicPartition};
 use cleanup::Cleanup;
@@ -526,6 +527,9 @@ impl Replicas {
             // Waiting produce requests get this error, and so do waiting fetches when they are read again.
             let error = self.partitions.absent(partition);
             self.drive(partition, Input::Removed { error });
+            if self.image.partition(partition).is_some() {
+                self.node.observe(ReplicaRemoved { partition }.into());
+            }
             self.partitions.delete(partition);
         }
         let mut changed: BTreeMap<TopicIdPartition, Arc<PartitionRegistration>> = changes.lead;
@@ -540,7 +544,7 @@ impl Replicas {
             }
         }
         if first {
-            self.partitions.set_strays_aside(|partition| changed.contains_key(&partition));
+            self.partitions.set_strays_aside(&self.image, |partition| changed.contains_key(&partition));
         }
         // Brokers, configurations and features concern every partition.
         let all = !delta.brokers.is_empty() || !delta.configs.is_empty() || delta.features;

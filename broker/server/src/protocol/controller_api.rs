@@ -1,5 +1,7 @@
 //! Requests to the active controller and its responses.
 
+use super::reassignments;
+use super::refusal::message;
 use broker_core::controller::{
     AlterConfigs, AlterOnePartition, AlterPartition, BrokerHeartbeat, ConfigOp, ControllerRequest, ControllerResponse,
     ElectionType, FeatureUpdate, HeartbeatReply, NewPartitions, NewTopic, Refusal, RegisterBroker, RegisterController,
@@ -7,8 +9,8 @@ use broker_core::controller::{
 };
 use broker_types::{ErrorCode, LeaderEpoch, PartitionEpoch, TopicIdPartition, TopicPartition};
 use broker_wire::messages::convert::{
-    from_broker_epoch, from_broker_id, from_broker_ids, from_offset, from_topic_name, from_uuid, shortened, text,
-    to_broker_id, to_broker_ids, to_topic_name, to_uuid,
+    from_broker_epoch, from_broker_id, from_broker_ids, from_offset, from_topic_name, from_uuid, text, to_broker_id,
+    to_broker_ids, to_topic_name, to_uuid,
 };
 use broker_wire::messages::elect_leaders_response::{PartitionResult, ReplicaElectionResult};
 use broker_wire::messages::{
@@ -153,6 +155,7 @@ pub(crate) fn to_controller(request: &Request) -> Option<Result<ControllerReques
             }
         }
         Request::ElectLeaders(body) => elect_leaders(body),
+        Request::AlterPartitionReassignments(body) => Ok(reassignments::request(body)),
         Request::IncrementalAlterConfigs(body) => incremental_alter_configs(body),
         Request::AlterConfigs(body) => alter_configs(body),
         Request::UpdateFeatures(body) => update_features(body),
@@ -275,10 +278,6 @@ fn config_resource(kind: i8, name: &StrBytes) -> Result<ConfigResource, ErrorCod
     Ok(ConfigResource { kind, name: shared(name) })
 }
 
-fn message(refusal: &Refusal) -> Option<StrBytes> {
-    (!refusal.message.is_empty()).then(|| text(shortened(&refusal.message)))
-}
-
 pub(crate) fn to_response(request: &Request, answer: Result<ControllerResponse, Refusal>) -> Response {
     match (answer, request) {
         (Ok(ControllerResponse::IncrementalAlterConfigs(results)), Request::AlterConfigs(_)) => {
@@ -291,6 +290,12 @@ pub(crate) fn to_response(request: &Request, answer: Result<ControllerResponse, 
             });
             let response = UpdateFeaturesResponse::default().with_error_message(None);
             Response::UpdateFeatures(response.with_results(results.collect()))
+        }
+        (Ok(ControllerResponse::AlterPartitionReassignments(results)), Request::AlterPartitionReassignments(body)) => {
+            let response = reassignments::response(results);
+            Response::AlterPartitionReassignments(
+                response.with_allow_replication_factor_change(body.allow_replication_factor_change),
+            )
         }
         (Ok(response), _) => granted(response),
         (Err(refusal), _) => refused(request, &refusal),
@@ -441,6 +446,9 @@ fn granted(response: ControllerResponse) -> Response {
             }
             Response::ElectLeaders(ElectLeadersResponse::default().with_replica_election_results(topics))
         }
+        ControllerResponse::AlterPartitionReassignments(results) => {
+            Response::AlterPartitionReassignments(reassignments::response(results))
+        }
         ControllerResponse::UpdateFeatures => Response::UpdateFeatures(UpdateFeaturesResponse::default()),
     }
 }
@@ -548,6 +556,9 @@ pub(crate) fn refused(request: &Request, refusal: &Refusal) -> Response {
                     .collect(),
             ),
         ),
+        Request::AlterPartitionReassignments(_) => {
+            Response::AlterPartitionReassignments(reassignments::refused(refusal))
+        }
         Request::UpdateFeatures(_) => Response::UpdateFeatures(
             UpdateFeaturesResponse::default().with_error_code(code).with_error_message(message(refusal)),
         ),
@@ -567,6 +578,7 @@ pub(crate) fn is_not_controller(response: &Response) -> bool {
         Response::CreatePartitions(body) => body.results.first().map_or(0, |topic| topic.error_code),
         Response::AlterPartition(body) => body.error_code,
         Response::ElectLeaders(body) => body.error_code,
+        Response::AlterPartitionReassignments(body) => body.error_code,
         Response::AllocateProducerIds(body) => body.error_code,
         Response::UpdateFeatures(body) => body.error_code,
         Response::IncrementalAlterConfigs(body) => body.responses.first().map_or(0, |resource| resource.error_code),

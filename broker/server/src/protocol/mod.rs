@@ -2,5 +2,7 @@
 
 pub(crate) mod controller_api;
 pub(crate) mod quorum_api;
+mod reassignments;
+mod refusal;
 pub(crate) mod snapshot_api;
 pub(crate) mod timestamp;

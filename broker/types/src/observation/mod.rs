@@ -28,7 +28,7 @@ pub use quorum::{
     MetadataContradicted, QuorumCandidate, QuorumDiskReplaced, QuorumEpoch, QuorumFollower, QuorumLeader,
     QuorumProspective, QuorumRejoined, QuorumResigned, QuorumVote,
 };
-pub use replica::{Acknowledged, BecameFollower, BecameLeader, IsrCommitted, IsrProposed, ReplicaRole};
+pub use replica::{Acknowledged, BecameFollower, BecameLeader, IsrCommitted, IsrProposed, ReplicaRemoved, ReplicaRole};
 
 use crate::{NodeId, Offset, TopicIdPartition};
 use serde::{Deserialize, Serialize};
@@ -153,6 +153,8 @@ observations! {
         Info SnapshotWritten,
         /// The node loaded a snapshot of the metadata: its own when it starts, or the leader's.
         Info SnapshotLoaded,
+        /// A reassignment took the partition away from this broker, which stops its replica and removes the log.
+        Info ReplicaRemoved,
     }
     node {
         /// A log directory failed; its partitions are offline.

@@ -61,6 +61,18 @@ impl fmt::Display for BecameFollower {
     }
 }
 
+/// A reassignment took the partition away from this broker. The log can outlast this if the process ends.
+#[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
+pub struct ReplicaRemoved {
+    pub partition: TopicIdPartition,
+}
+
+impl fmt::Display for ReplicaRemoved {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("is no longer a replica, and removes its log")
+    }
+}
+
 /// The leader asked for another ISR.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 pub struct IsrProposed {

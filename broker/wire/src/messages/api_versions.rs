@@ -34,7 +34,7 @@ const fn all_versions(api_key: ApiKey) -> ApiVersionRange {
 }
 
 /// The APIs of a broker's listener, by key.
-const BROKER: [ApiVersionRange; 47] = [
+const BROKER: [ApiVersionRange; 48] = [
     // Kafka advertises Produce from version 0 although it refuses 0 to 2: old versions of librdkafka derive the
     // supported codecs and message formats from the advertised range (KAFKA-18659).
     ApiVersionRange { api_key: ApiKey::Produce, min: 0, max: ApiKey::Produce.versions().max },
@@ -72,6 +72,7 @@ const BROKER: [ApiVersionRange; 47] = [
     all_versions(ApiKey::DeleteGroups),
     all_versions(ApiKey::ElectLeaders),
     all_versions(ApiKey::IncrementalAlterConfigs),
+    all_versions(ApiKey::AlterPartitionReassignments),
     all_versions(ApiKey::ListPartitionReassignments),
     all_versions(ApiKey::OffsetDelete),
     all_versions(ApiKey::DescribeQuorum),
@@ -87,7 +88,7 @@ const BROKER: [ApiVersionRange; 47] = [
 ];
 
 /// The APIs of a controller's listener, by key.
-const CONTROLLER: [ApiVersionRange; 23] = [
+const CONTROLLER: [ApiVersionRange; 24] = [
     all_versions(ApiKey::Fetch),
     all_versions(ApiKey::ApiVersions),
     all_versions(ApiKey::CreateTopics),
@@ -97,6 +98,7 @@ const CONTROLLER: [ApiVersionRange; 23] = [
     all_versions(ApiKey::CreatePartitions),
     all_versions(ApiKey::ElectLeaders),
     all_versions(ApiKey::IncrementalAlterConfigs),
+    all_versions(ApiKey::AlterPartitionReassignments),
     all_versions(ApiKey::ListPartitionReassignments),
     all_versions(ApiKey::Vote),
     all_versions(ApiKey::BeginQuorumEpoch),

@@ -235,6 +235,8 @@ apis! {
     ElectLeaders = 43, elect_leaders_request::ElectLeadersRequest, elect_leaders_response::ElectLeadersResponse;
     IncrementalAlterConfigs = 44, incremental_alter_configs_request::IncrementalAlterConfigsRequest,
         incremental_alter_configs_response::IncrementalAlterConfigsResponse;
+    AlterPartitionReassignments = 45, alter_partition_reassignments_request::AlterPartitionReassignmentsRequest,
+        alter_partition_reassignments_response::AlterPartitionReassignmentsResponse;
     ListPartitionReassignments = 46, list_partition_reassignments_request::ListPartitionReassignmentsRequest,
         list_partition_reassignments_response::ListPartitionReassignmentsResponse;
     OffsetDelete = 47, groups::OffsetDeleteRequest, groups::OffsetDeleteResponse;

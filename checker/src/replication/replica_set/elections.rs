@@ -3,6 +3,7 @@
 //! There are two: an unclean election that is configured or requested, and that of a last candidate that has lost bytes
 //! (KIP-966). What such a leader really lacks is in `terms.rs`.
 
+use crate::isr::registrations::Change;
 use crate::ledger::Reason;
 use crate::registration::Candidate;
 use broker_types::observation::PartitionChanged;
@@ -51,12 +52,13 @@ impl Elections {
         &mut self,
         may_be_unclean: bool,
         fact: &PartitionChanged,
-        candidate: Candidate,
+        &Change { candidate, is_proposed, .. }: &Change,
         is_lossy: impl Fn(NodeId) -> bool,
     ) {
         let is_election = fact.leader.is_some() && fact.leader_epoch > self.epoch;
         // A replica that its leader added has all records, unless it lost its disk after the leader had proposed it.
-        let has_joined = |node: &NodeId| !is_election && fact.isr.contains(node) && !self.isr.contains(node);
+        let has_joined =
+            |node: &NodeId| (!is_election || is_proposed) && fact.isr.contains(node) && !self.isr.contains(node);
         self.lossy.retain(|node| !has_joined(node) || is_lossy(*node));
         (self.isr, self.epoch) = (fact.isr.clone(), self.epoch.max(fact.leader_epoch));
         let is_last =

@@ -13,6 +13,8 @@ use broker_types::{LeaderEpoch, Offset, ReplicaRole};
 
 impl ReplicaSet {
     pub(crate) fn loaded(&mut self, source: Source<'_>, out: &mut Findings, fact: &LogLoaded) {
+        self.replicas
+            .retain(|replica| !(replica.node == source.node && replica.is_removed && fact.log_end == Offset::ZERO));
         let is_first = self.replicas.iter().all(|replica| replica.node != source.node);
         let at = self.replica(source);
         self.check_recovery(source, out, at, fact, is_first);
@@ -24,7 +26,7 @@ impl ReplicaSet {
         }
         let replica = &mut self.replicas[at];
         replica.is_end_known = true;
-        replica.is_lossy = false;
+        (replica.is_lossy, replica.is_removed) = (false, false);
         // The process may have ended before it executed a truncation. An offset and its epoch identify all records below them.
         let untruncated = std::mem::take(&mut replica.untruncated);
         if fact.last_epoch.is_some() && fact.last_epoch == untruncated.epoch_at(fact.log_end + -1) {

@@ -58,6 +58,7 @@ pub(super) fn well() -> PartitionEnd {
         partition: partition(2),
         leader: Some(NodeId(1)),
         isr: nodes.into(),
+        is_reassigning: false,
         assigned: nodes.into(),
         replicas: nodes.map(replica).into(),
     };

@@ -90,6 +90,7 @@ pub(super) fn well() -> PartitionEnd {
         partition: partition(1),
         leader: Some(NodeId(1)),
         isr: nodes.into(),
+        is_reassigning: false,
         assigned: nodes.into(),
         replicas: nodes.map(replica).into(),
     }

@@ -116,6 +116,10 @@ const CHANGES = {
     state.set(node, 'Log end', end, at);
     state.set(node, 'High watermark', log.high, at);
   },
+  ReplicaRemoved(state, run, i, node, at) {
+    state.replicas.delete(node);
+    state.set(node, 'Role', 'removed', at);
+  },
   BecameLeader(state, run, i, node, at) {
     state.set(node, 'Role', `leader, epoch ${run.get(i, 'leader_epoch')}`, at);
   },

@@ -82,6 +82,7 @@ pub fn layout(api: ApiKey) -> (i16, &'static str) {
         DeleteGroups => (2, "*group"),
         ElectLeaders => (2, "1-:i8=0,1 ?[ topic *partition ] wait"),
         IncrementalAlterConfigs => (1, "[ resource-type resource [ key i8=0,0,0,1,2,3 ?setting ] ] bool=0"),
+        AlterPartitionReassignments => (0, "wait 1-:bool [ topic [ partition !*node ] ]"),
         ListPartitionReassignments => (0, "wait ?[ topic *partition ]"),
         OffsetDelete => (1, "group [ topic [ partition ] ]"),
         Vote => (

@@ -365,7 +365,10 @@ pub(super) fn check_transition(
                 new.leader == old.leader || new.leader_epoch > old.leader_epoch,
                 "{id}: new leader without a new epoch"
             );
-            if let Some(leader) = new.leader.filter(|leader| !old.isr.contains(leader) && !old.elr.contains(leader)) {
+            // A new replica can join the ISR and take over in the change that ends its reassignment.
+            let has_moved = |leader| old.adding.contains(leader) && new.recovery == LeaderRecoveryState::Recovered;
+            let was_ready = |leader| old.isr.contains(leader) || old.elr.contains(leader) || has_moved(leader);
+            if let Some(leader) = new.leader.as_ref().filter(|leader| !was_ready(*leader)).copied() {
                 let is_last = old.isr.is_empty() && old.elr.len() <= 1 && old.last_known_elr == [leader];
                 assert!(is_last || unclean_allowed(id.topic), "{id}: unclean election of {leader}");
                 assert_eq!((new.isr.as_slice(), new.recovery), ([leader].as_slice(), LeaderRecoveryState::Recovering));

@@ -14,8 +14,10 @@ use crate::storage::{
     CleanShutdown, CleanedSegment, Flushed, LogDir, LogDirContents, OpenLog, RemovedSegments, StorageError, Swap,
     remove_producer_snapshots_below, remove_retired,
 };
+use broker_core::metadata::MetadataImage;
 use broker_core::partition::{Input, Output, ReplicaConfig};
 use broker_types::observation::Decided;
+use broker_types::observation::ReplicaRemoved;
 use broker_types::planted::{Bug, planted};
 use broker_types::{Offset, TopicId, TopicIdPartition, TopicPartition};
 use std::collections::BTreeMap;
@@ -213,15 +215,21 @@ impl Files {
         });
     }
 
-    /// Renames the directories of partitions that have no replica here any more.
-    pub(super) fn set_strays_aside(&mut self, is_here: impl Fn(TopicIdPartition) -> bool) {
+    /// Deletes the directories of partitions that have moved away, and renames those of unknown ones.
+    pub(super) fn set_strays_aside(&mut self, image: &MetadataImage, is_here: impl Fn(TopicIdPartition) -> bool) {
         let id = |name: &TopicPartition, found: &Found| {
             found.topic_id.map(|topic| TopicIdPartition { topic, partition: name.partition })
         };
         let strays = self.found.extract_if(.., |name, found| !id(name, found).is_some_and(&is_here));
         for (name, found) in strays.collect::<Vec<_>>() {
             let tools = self.tools.clone();
-            self.jobs.start(&name.clone(), async move { tools.set_aside(&name, found.topic_id).await });
+            // The partition moved away while this broker was down, so its records are elsewhere.
+            if let Some(partition) = id(&name, &found).filter(|partition| image.partition(*partition).is_some()) {
+                tools.node.observe(ReplicaRemoved { partition }.into());
+                self.delete(partition, &name, None);
+            } else {
+                self.jobs.start(&name.clone(), async move { tools.set_aside(&name, found.topic_id).await });
+            }
         }
     }
 

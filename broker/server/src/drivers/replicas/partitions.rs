@@ -12,6 +12,7 @@ use broker_core::metadata::MetadataImage;
 use broker_core::partition::{BatchId, FollowerFetch, Input, Leadership, Output, PartitionMetadata, Reach};
 use broker_env::watch;
 use broker_types::observation::SegmentsDeleted;
+use broker_types::planted::{Bug, planted};
 use broker_types::{
     AbortedTransaction, BatchSummary, ErrorCode, LeaderEpoch, MonoTime, Offset, TopicIdPartition, TopicName,
     TopicPartition,
@@ -210,7 +211,10 @@ impl Partitions {
     pub(super) fn publish_leadership(&self, partition: TopicIdPartition) {
         let Some(subscribers) = self.leaderships.get(&partition) else { return };
         let current = self.hosted.get(&partition).and_then(|hosted| hosted.replica.leadership());
-        if *subscribers.borrow() != current {
+        let has_moved = || {
+            self.node.image().partition(partition).is_some_and(|now| !now.replicas.contains(&self.node.config.node_id))
+        };
+        if *subscribers.borrow() != current && !(has_moved() && planted(Bug::T26)) {
             subscribers.send(current);
         }
     }
@@ -471,8 +475,8 @@ impl Partitions {
     }
 
     /// See [`Files::set_strays_aside`].
-    pub(super) fn set_strays_aside(&mut self, is_here: impl Fn(TopicIdPartition) -> bool) {
-        self.files.set_strays_aside(is_here);
+    pub(super) fn set_strays_aside(&mut self, image: &MetadataImage, is_here: impl Fn(TopicIdPartition) -> bool) {
+        self.files.set_strays_aside(image, is_here);
     }
 
     fn new_id(&mut self) -> u64 {

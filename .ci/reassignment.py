@@ -1,0 +1,85 @@
+"""Moves partitions of three real brokers with Apache Kafka's kafka-reassign-partitions."""
+
+import json
+from pathlib import Path
+
+import confluent_kafka
+from confluent_kafka.admin import AdminClient, NewTopic
+from testbed import TALLY, Processes, expect, java_command, run, until
+
+RECORDS = 5000
+
+
+class Operator:
+    def __init__(self, cluster: Processes) -> None:
+        self.cluster = cluster
+        self.admin = AdminClient({"bootstrap.servers": cluster.bootstrap})
+
+    def tool(self, flag: str, content: object, *args: str) -> str:
+        file = self.cluster.folder / "plan.json"
+        file.write_text(json.dumps(content))
+        command = java_command("reassign-partitions", "--bootstrap-server", self.cluster.bootstrap, flag, str(file), *args)
+        done = run(command, ok=False, timeout=120)
+        return (done.stdout + done.stderr).decode()
+
+    def plan(self, replicas: list[int], *args: str) -> str:
+        plan = {"version": 1, "partitions": [{"topic": "moved", "partition": 0, "replicas": replicas}]}
+        return self.tool("--reassignment-json-file", plan, *args)
+
+    def await_logs(self, brokers: list[int]) -> None:
+        def holds() -> object:
+            found = [id for id in (1, 2, 3) if (self.cluster.dir(id) / "moved-0").exists()]
+            replicas = self.admin.list_topics(timeout=10).topics["moved"].partitions[0].replicas
+            return found == sorted(replicas) == sorted(brokers) or (found, replicas)
+
+        until(120, f"the partition is on {brokers}", holds)
+
+    def expect_records(self) -> None:
+        consumer = confluent_kafka.Consumer({"bootstrap.servers": self.cluster.bootstrap, "group.id": "unused"})
+        consumer.assign([confluent_kafka.TopicPartition("moved", 0, 0)])
+        values = [message.value() for message in consumer.consume(RECORDS, 120)]
+        consumer.close()
+        expect(values == [b"%d" % number for number in range(RECORDS)], len(values), "records")
+
+
+def move(operator: Operator) -> str:
+    operator.admin.create_topics([NewTopic("moved", 1, replica_assignment=[[1]])])["moved"].result(60)
+    producer = confluent_kafka.Producer({"bootstrap.servers": operator.cluster.bootstrap, "enable.idempotence": True})
+    for number in range(RECORDS):
+        producer.produce("moved", b"%d" % number)
+    expect(producer.flush(120) == 0, "records are left in the producer")
+    topics = {"version": 1, "topics": [{"topic": "moved"}]}
+    output = operator.tool("--topics-to-move-json-file", topics, "--generate", "--broker-list", "2")
+    expect('"replicas":[2]' in output, output)
+    output = operator.plan([2, 3], "--execute")
+    expect("Successfully started" in output, output)
+    operator.await_logs([2, 3])
+    output = operator.plan([2, 3], "--verify")
+    expect("is completed" in output and "Exception" not in output, output)
+    operator.expect_records()
+    return f"{RECORDS} records went from broker 1 to brokers 2 and 3"
+
+
+def cancel(operator: Operator) -> str:
+    operator.cluster.processes[1].end()
+    output = operator.plan([1, 2], "--execute")
+    expect("Successfully started" in output, output)
+    output = operator.plan([1, 2], "--verify")
+    expect("still in progress" in output, output)
+    output = operator.plan([1, 2], "--cancel")
+    expect("Successfully cancelled" in output and "Exception" not in output, output)
+    operator.cluster.restart(1)
+    operator.await_logs([2, 3])
+    operator.expect_records()
+    return "the old replicas stay"
+
+
+def reassignment_checks(folder: Path) -> None:
+    cluster = Processes(folder)
+    cluster.start()
+    try:
+        operator = Operator(cluster)
+        TALLY.check("reassignment: --generate, --execute and --verify move a partition", move, operator)
+        TALLY.check("reassignment: --cancel ends a move to a broker that is down", cancel, operator)
+    finally:
+        cluster.kill()
