@@ -34,7 +34,7 @@ impl<'a> Owners<'a> {
                     }
                 }
                 OpKind::Revoke(revoke) => {
-                    all.release(op.session, at, |partition| revoke.partitions.contains(&partition))
+                    all.release(op.session, at, |partition| revoke.partitions.contains(&partition));
                 }
                 _ => {}
             }

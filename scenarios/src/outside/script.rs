@@ -55,7 +55,7 @@ pub(super) fn scenario(scene: &Scene) -> Result<String, String> {
         match runnable(&alone.to_toml()) {
             Ok(_) => steps.push(step),
             Err(why) => {
-                comments += &format!("# Left out: {}; {}\n", step.action.word(), reports::printable(&why, false))
+                comments += &format!("# Left out: {}; {}\n", step.action.word(), reports::printable(&why, false));
             }
         }
     }
