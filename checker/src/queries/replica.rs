@@ -19,8 +19,6 @@ struct State {
     leads_from: Option<Offset>,
     /// Its broker shuts down, or its disk or its topic is gone, so it may refuse everything.
     is_stopping: bool,
-    /// A follower does not compare epochs until its files are truncated.
-    is_truncating: bool,
     log_start: Offset,
     high_watermark: Offset,
     log_end: Offset,
@@ -93,7 +91,6 @@ impl Replica {
             Observation::QuorumFollower(fact) => (state.epoch, state.leads_from) = (Some(fact.epoch), None),
             _ => return,
         }
-        state.is_truncating = matches!(fact, Observation::Truncated(_));
         self.known_from = self.known_from.max(state.log_start);
         self.states.push(at, state);
     }
@@ -223,7 +220,6 @@ impl Replica {
         let result = answer.result;
         let start = match (answer.current_epoch.zip(state.epoch), state.leads_from) {
             _ if state.is_stopping && result.is_err() => return true,
-            (_, None) if state.is_truncating && result == Err(ErrorCode::NotLeaderOrFollower) => return true,
             (Some((asked, own)), _) if asked < own => return result == Err(ErrorCode::FencedLeaderEpoch),
             (Some((asked, own)), _) if asked > own => return result == Err(ErrorCode::UnknownLeaderEpoch),
             (_, None) => return result == Err(ErrorCode::NotLeaderOrFollower),

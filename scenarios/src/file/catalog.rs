@@ -221,6 +221,7 @@ const CATALOG: &[(&str, &str)] = embedded![
     "regressions/throttle-outlasts-its-end",
     "regressions/truncated-marker",
     "regressions/truncation-into-a-gap",
+    "regressions/epochs-while-a-log-restarts",
     "regressions/trimmed-open-transaction",
     "regressions/uncommitted-downgrade",
     "regressions/unsynced-voter",

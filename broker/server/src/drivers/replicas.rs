@@ -422,7 +422,8 @@ impl Replicas {
             if self.partitions.contains(partition) {
                 self.drive(partition, Input::Offset(request));
             } else {
-                self.offsets.push(FoundOffset::Known(Err(self.partitions.absent(partition))));
+                let error = self.partitions.absent_in(partition, request.current_leader_epoch);
+                self.offsets.push(FoundOffset::Known(Err(error)));
             }
         }
         let found = std::mem::take(&mut self.offsets);

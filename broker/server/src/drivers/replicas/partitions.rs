@@ -51,6 +51,8 @@ struct Away {
     name: TopicPartition,
     /// Distinguishes this job from one for an earlier replica of the partition, which was deleted meanwhile.
     job: u64,
+    /// The epoch that the replica follows in; `None` while its log is opened.
+    leader_epoch: Option<LeaderEpoch>,
     /// What the replica must process when it is back.
     inputs: Vec<Input>,
 }
@@ -137,6 +139,16 @@ impl Partitions {
             }
             Some(_) => ErrorCode::NotLeaderOrFollower,
             None => ErrorCode::UnknownTopicOrPartition,
+        }
+    }
+
+    /// Like [`Self::absent`], for a request of a leader epoch. A replica that is with a job still compares epochs (KIP-320).
+    pub(super) fn absent_in(&self, partition: TopicIdPartition, asked: Option<LeaderEpoch>) -> ErrorCode {
+        let own = self.away.get(&partition).and_then(|away| away.leader_epoch);
+        match (self.absent(partition), asked.zip(own)) {
+            (ErrorCode::NotLeaderOrFollower, Some((asked, own))) if asked < own => ErrorCode::FencedLeaderEpoch,
+            (ErrorCode::NotLeaderOrFollower, Some((asked, own))) if asked > own => ErrorCode::UnknownLeaderEpoch,
+            (error, _) => error,
         }
     }
 
@@ -408,7 +420,7 @@ impl Partitions {
     pub(super) fn open(&mut self, partition: TopicIdPartition, name: TopicPartition) {
         let job = self.new_id();
         self.files.open(partition, job, &name);
-        self.away.insert(partition, Away { name, job, inputs: Vec::new() });
+        self.away.insert(partition, Away { name, job, leader_epoch: None, inputs: Vec::new() });
     }
 
     /// Executes an output that changes the whole log. `outputs` are executed after that.
@@ -417,7 +429,8 @@ impl Partitions {
         // A cleaning may have read the records that go.
         hosted.cleaning = CleaningState::READY;
         let job = self.new_id();
-        self.away.insert(partition, Away { name: hosted.name.clone(), job, inputs: Vec::new() });
+        let leader_epoch = hosted.replica.leader_epoch();
+        self.away.insert(partition, Away { name: hosted.name.clone(), job, leader_epoch, inputs: Vec::new() });
         self.files.change(partition, job, hosted, change, outputs);
     }
 
