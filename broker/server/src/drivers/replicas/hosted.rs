@@ -197,9 +197,10 @@ async fn replay_producers(
 ) -> Result<(ProducerState, Vec<AbortedTransaction>), StorageError> {
     let (disk, dir, now) = (env.disk(), log.dir(), env.mono());
     let mut from = log.log_start();
-    let mut state = ProducerState::default();
+    let mut state = None;
     let mut aborted = Vec::new();
     let mut snapshots = list_producer_snapshots(disk, dir).await?;
+    let latest = snapshots.iter().copied().filter(|end| (from..=up_to).contains(end)).max();
     // To find where an aborted transaction began, the log is read from a snapshot before its marker.
     let newest = aborted_from.map_or(up_to, |from| from.min(up_to));
     snapshots.retain(|end| *end <= newest && *end >= from);
@@ -211,11 +212,16 @@ async fn replay_producers(
             if end > high_watermark.max(from) && entries.iter().any(|entry| entry.coordinator_epoch.is_some()) {
                 continue;
             }
-            state = ProducerState::from_snapshot(end, entries.iter().map(row), now);
+            state = Some(ProducerState::from_snapshot(end, entries.iter().map(row), now));
             from = end;
             break;
         }
     }
+    let mut state = match (state, latest) {
+        (Some(state), _) => state,
+        (None, Some(end)) => deleted_producers(env, log, end).await,
+        (None, None) => ProducerState::default(),
+    };
     let mut scan = log.scan(from);
     while let Some(batch) = scan.next().await? {
         if batch.base_offset >= up_to {
@@ -230,6 +236,16 @@ async fn replay_producers(
         }
     }
     Ok((state, aborted))
+}
+
+/// The idempotent producers in the snapshot at `end` whose batches are all deleted. Reading the log would not find them.
+async fn deleted_producers(env: &SharedEnv, log: &Log, end: Offset) -> ProducerState {
+    let entries = read_producer_snapshot(env.disk(), log.dir(), end).await.ok().flatten().unwrap_or_default();
+    let deleted = entries.iter().filter(|entry| {
+        let is_transactional = entry.coordinator_epoch.is_some() || entry.current_txn_first_offset.is_some();
+        !is_transactional && entry.last_offset.is_some_and(|last| last < log.log_start())
+    });
+    ProducerState::from_rows(deleted.map(row), env.mono())
 }
 
 fn row(entry: &ProducerSnapshotEntry) -> ProducerSnapshotRow {
