@@ -61,17 +61,34 @@ def move(operator: Operator) -> str:
 
 
 def cancel(operator: Operator) -> str:
-    operator.cluster.processes[1].end()
-    output = operator.plan([1, 2], "--execute")
+    # The first fetch can exceed any rate, so the log must be larger than one fetch.
+    producer = confluent_kafka.Producer({"bootstrap.servers": operator.cluster.bootstrap})
+    for _ in range(40):
+        producer.produce("moved", bytes(100_000))
+    expect(producer.flush(120) == 0, "records are left in the producer")
+    output = operator.plan([1, 2], "--execute", "--throttle", "1")
     expect("Successfully started" in output, output)
     output = operator.plan([1, 2], "--verify")
     expect("still in progress" in output, output)
     output = operator.plan([1, 2], "--cancel")
     expect("Successfully cancelled" in output and "Exception" not in output, output)
-    operator.cluster.restart(1)
     operator.await_logs([2, 3])
     operator.expect_records()
     return "the old replicas stay"
+
+
+def throttle(operator: Operator) -> str:
+    output = operator.plan([1, 2], "--execute", "--throttle", "1")
+    expect("throttle limit was set to 1 B/s" in output, output)
+    output = operator.plan([1, 2], "--verify")
+    expect("still in progress" in output, output)
+    output = operator.plan([1, 2], "--execute", "--additional", "--throttle", "100000000")
+    expect("throttle limit was set to 100000000 B/s" in output, output)
+    operator.await_logs([1, 2])
+    output = operator.plan([1, 2], "--verify")
+    expect("Clearing broker-level throttles" in output and "Exception" not in output, output)
+    operator.expect_records()
+    return "it ends when the rate is raised"
 
 
 def reassignment_checks(folder: Path) -> None:
@@ -80,6 +97,7 @@ def reassignment_checks(folder: Path) -> None:
     try:
         operator = Operator(cluster)
         TALLY.check("reassignment: --generate, --execute and --verify move a partition", move, operator)
-        TALLY.check("reassignment: --cancel ends a move to a broker that is down", cancel, operator)
+        TALLY.check("reassignment: --cancel ends a slow move", cancel, operator)
+        TALLY.check("reassignment: --throttle holds a move back", throttle, operator)
     finally:
         cluster.kill()

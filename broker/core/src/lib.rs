@@ -13,6 +13,7 @@
 //! - [`partition`]: one replica of one partition, as leader or follower (KIP-320, KIP-497)
 //! - [`purgatory`]: requests that wait for an offset or a deadline
 //! - [`fetch_sessions`]: what clients fetch, kept between their requests (KIP-227)
+//! - [`throttle`]: how fast replicas outside the ISR may copy (KIP-73)
 
 pub mod controller;
 pub mod coordinator;
@@ -23,4 +24,5 @@ pub mod metadata;
 pub mod partition;
 pub mod purgatory;
 pub mod raft;
+pub mod throttle;
 pub mod transaction;

@@ -183,6 +183,7 @@ impl Broker {
             replicas: is_broker.then(|| replicas_tx.clone()),
             forward: forward_tx,
             fetch_sessions: Mutex::new(FetchSessions::new(session_slots, entropy)),
+            leader_throttle: Mutex::default(),
             peers: peers_tx,
             groups: Coordinators::default(),
             transactions: Coordinators::default(),

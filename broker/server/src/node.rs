@@ -12,6 +12,7 @@ use crate::storage::StorageError;
 use broker_core::fetch_sessions::FetchSessions;
 use broker_core::metadata::MetadataImage;
 use broker_core::raft::LeaderAndEpoch;
+use broker_core::throttle::Throttle;
 use broker_core::transaction;
 use broker_env::SharedEnv;
 use broker_env::watch;
@@ -73,6 +74,8 @@ pub(crate) struct Node {
     pub(crate) replicas: Option<mpsc::Sender<ReplicaMessage>>,
     pub(crate) forward: mpsc::Sender<Forward>,
     pub(crate) fetch_sessions: Mutex<FetchSessions<FetchPartition, (Option<TopicName>, TopicIdPartition)>>,
+    /// Limits what the replicas that this broker leads send to their followers.
+    pub(crate) leader_throttle: Mutex<Throttle>,
     /// Requests to other brokers.
     pub(crate) peers: mpsc::Sender<PeerRequest>,
     /// The group coordinators of this broker.

@@ -351,7 +351,7 @@ fn every_topic_key_is_used_or_refused() {
             "segment.bytes" => "1048576",
             "segment.index.bytes" => "4",
             _ if key.values == Values::Bool => "true",
-            _ if key.values == Values::AnyList => "0:1",
+            _ if key.values == Values::Replicas => "0:1",
             _ => "1",
         };
         // The level of a codec matters only if the topic uses that codec.
@@ -360,8 +360,8 @@ fn every_topic_key_is_used_or_refused() {
         assert_eq!(node.create(name, others.as_slice()).0, ErrorCode::None);
         let set = node.set(TOPIC, name, name, key.default.unwrap_or("1000000"));
         assert_eq!(set, (ErrorCode::None, String::new()), "{name} with its default");
-        // These two concern several replicas; the tests of `broker-core` show their effect.
-        let needs_replicas = matches!(name, "min.insync.replicas" | "unclean.leader.election.enable");
+        // These concern several replicas; the tests of `broker-core` and scenarios/tests/throttles.rs show their effect.
+        let needs_replicas = name.ends_with(".replicas") || name == "unclean.leader.election.enable";
         // These need time; scenarios/tests/configuration/cleanup.rs shows their effect.
         let needs_time = ["cleanup.", "retention.", "compaction.", "cleanable.", "delay.", "jitter."]
             .iter()

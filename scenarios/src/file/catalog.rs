@@ -160,6 +160,7 @@ const CATALOG: &[(&str, &str)] = embedded![
     "cleanup/voter-behind-the-snapshot",
     "clusters/reassignment",
     "clusters/reassigned-coordinators",
+    "clusters/throttled-move",
     "network/flaky-links",
     "network/lossy-network",
     "network/lost-produce-response",

@@ -4,7 +4,7 @@
 
 use super::config_value::ConfigValue;
 use super::words;
-use broker_core::metadata::TopicKey;
+use broker_core::metadata::{THROTTLE_KEYS, TopicKey};
 use broker_server::{KafkaKey, KeyState};
 use std::sync::LazyLock;
 
@@ -50,7 +50,16 @@ static KEYS: LazyLock<Vec<ConfigKey>> = LazyLock::new(|| {
                 broker_keys: columns.next()?,
             })
         });
-    of_brokers.chain(of_topics).collect()
+    // Kafka accepts these, but leaves them out of its table.
+    let of_throttles = THROTTLE_KEYS.iter().map(|key| ConfigKey {
+        scope: ConfigScope::Broker,
+        name: key.name,
+        kind: "LONG",
+        default: "null",
+        valid: "[0,...]",
+        broker_keys: "-",
+    });
+    of_brokers.chain(of_throttles).chain(of_topics).collect()
 });
 
 /// Keys that the simulated cluster sets itself.

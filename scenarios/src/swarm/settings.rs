@@ -93,6 +93,20 @@ pub(super) fn add(scenario: &mut Scenario, dice: &mut Dice, safety: Safety) {
             topic.config.extend(of_topic(dice, safety));
         }
     }
+    for side in ["leader", "follower"] {
+        if dice.percent(15) {
+            add_throttle(scenario, side, dice);
+        }
+    }
+}
+
+/// Throttles all replicas of the scenario's topics. Below this range of rates, they would not catch up before the run ends.
+fn add_throttle(scenario: &mut Scenario, side: &str, dice: &mut Dice) {
+    let rate = ConfigValue::Integer(dice.spread(16 << 10, 256 << 10).cast_signed());
+    scenario.cluster.config.insert(format!("{side}.replication.throttled.rate"), rate);
+    for topic in &mut scenario.topics {
+        topic.config.insert(format!("{side}.replication.throttled.replicas"), "*".into());
+    }
 }
 
 /// Whether the nodes start with their settings, and accept the workloads.

@@ -18,7 +18,8 @@ pub use image::{
     BrokerRegistration, ControllerRegistration, MetadataImage, PartitionRegistration, ReplayError, TopicImage,
     UNASSIGNED_DIRECTORY,
 };
+pub(crate) use topic_config::listed_replica;
 pub use topic_config::{
-    CLEANER_KEYS, ConfigSource, ConfigValue, Support, TOPIC_KEYS, TopicConfigs, TopicKey, UNCLEAN_LEADER_ELECTION,
-    Values,
+    CLEANER_KEYS, ConfigSource, ConfigValue, Support, THROTTLE_KEYS, TOPIC_KEYS, TopicConfigs, TopicKey,
+    UNCLEAN_LEADER_ELECTION, Values,
 };

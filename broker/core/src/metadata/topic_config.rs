@@ -31,6 +31,8 @@ pub enum Values {
     ListOf(&'static [&'static str]),
     /// A list of anything.
     AnyList,
+    /// A list of `partition:broker`, or `*`.
+    Replicas,
 }
 
 /// What this broker does with a key.
@@ -58,7 +60,7 @@ pub struct TopicKey {
 }
 
 use Support::{DefaultOnly, Used};
-use Values::{AnyList, Bool, Decimal, Int, IntOr, ListOf, Long, OneOf, Ratio};
+use Values::{AnyList, Bool, Decimal, Int, IntOr, ListOf, Long, OneOf, Ratio, Replicas};
 
 pub const UNCLEAN_LEADER_ELECTION: &str = "unclean.leader.election.enable";
 
@@ -66,7 +68,6 @@ const MINUTE: i64 = 60_000;
 const HOUR: i64 = 60 * MINUTE;
 const MAX: i32 = i32::MAX;
 const FOREVER: Option<&str> = Some("9223372036854775807");
-const NO_THROTTLING: Support = DefaultOnly("replication cannot be throttled yet");
 const NO_TIERED_STORAGE: Support = DefaultOnly("there is no tiered storage");
 
 /// Kafka 4.3's topic keys, sorted by name.
@@ -86,11 +87,11 @@ pub const TOPIC_KEYS: [TopicKey; 34] = [
     key("file.delete.delay.ms", Long(0), Used, Some("60000"), &[("log.segment.delete.delay.ms", 1)]),
     key("flush.messages", Long(1), Used, FOREVER, &[("log.flush.interval.messages", 1)]),
     key("flush.ms", Long(0), Used, FOREVER, &[("log.flush.interval.ms", 1), ("log.flush.scheduler.interval.ms", 1)]),
-    key("follower.replication.throttled.replicas", AnyList, NO_THROTTLING, Some(""), &[]),
+    key("follower.replication.throttled.replicas", Replicas, Used, Some(""), &[]),
     key("index.interval.bytes", Int(0, MAX), Used, Some("4096"), &[("log.index.interval.bytes", 1)]),
     // Replaces `segment.bytes`, without its minimum of 1 MiB. Kafka has it for tests.
     key("internal.segment.bytes", Int(i32::MIN, MAX), Used, None, &[]),
-    key("leader.replication.throttled.replicas", AnyList, NO_THROTTLING, Some(""), &[]),
+    key("leader.replication.throttled.replicas", Replicas, Used, Some(""), &[]),
     key("local.retention.bytes", Long(-2), NO_TIERED_STORAGE, Some("-2"), &[("log.local.retention.bytes", 1)]),
     key("local.retention.ms", Long(-2), NO_TIERED_STORAGE, Some("-2"), &[("log.local.retention.ms", 1)]),
     key("max.compaction.lag.ms", Long(1), Used, FOREVER, &[("log.cleaner.max.compaction.lag.ms", 1)]),
@@ -142,6 +143,16 @@ pub const CLEANER_KEYS: [TopicKey; 6] = [
     cleaner_key(Int(0, MAX), "1", &[("log.cleaner.threads", 1)]),
 ];
 
+/// The broker keys that limit replication, in bytes per second. Without a value, there is no limit.
+pub const THROTTLE_KEYS: [TopicKey; 2] = [
+    throttle_key(&[("follower.replication.throttled.rate", 1)]),
+    throttle_key(&[("leader.replication.throttled.rate", 1)]),
+];
+
+const fn throttle_key(broker_key: &'static [(&'static str, i64); 1]) -> TopicKey {
+    key(broker_key[0].0, Long(0), Used, None, broker_key)
+}
+
 const fn cleaner_key(values: Values, default: &'static str, broker_key: &'static [(&'static str, i64); 1]) -> TopicKey {
     key(broker_key[0].0, values, Used, Some(default), broker_key)
 }
@@ -164,10 +175,10 @@ impl TopicKey {
     }
 
     /// The topic key whose default is set by the broker key `name`, and the unit of that broker key. Also finds the keys of the
-    /// log cleaner.
+    /// log cleaner and of throttles.
     #[must_use]
     pub fn of_broker_key(name: &str) -> Option<(&'static TopicKey, i64)> {
-        TOPIC_KEYS.iter().chain(&CLEANER_KEYS).find_map(|key| {
+        TOPIC_KEYS.iter().chain(&CLEANER_KEYS).chain(&THROTTLE_KEYS).find_map(|key| {
             let synonym = key.synonyms.iter().find(|(synonym, _)| *synonym == name)?;
             Some((key, synonym.1))
         })
@@ -204,6 +215,13 @@ fn in_topic_unit(value: &str, unit: i64) -> Cow<'_, str> {
     }
 }
 
+/// Reads `partition:broker`.
+pub(crate) fn listed_replica(element: &str) -> Option<(i32, i32)> {
+    let (partition, broker) = element.trim().split_once(':')?;
+    let number = |text: &str| text.parse().ok().filter(|_| text.bytes().all(|byte| byte.is_ascii_digit()));
+    number(partition).zip(number(broker))
+}
+
 impl Values {
     /// # Errors
     /// A description of the valid values, if `value` is not one of them.
@@ -232,13 +250,17 @@ impl Values {
                 (elements().all(|element| words.contains(&element)), format!("a list of {}", words.join(", ")))
             }
             AnyList => (true, String::new()),
+            Replicas => (
+                value.trim() == "*" || elements().all(|element| listed_replica(element).is_some()),
+                "a list of `partition:broker`, or `*`".to_owned(),
+            ),
         };
         if is_valid { Ok(()) } else { Err(expected) }
     }
 
     #[must_use]
     pub fn is_list(self) -> bool {
-        matches!(self, ListOf(_) | AnyList)
+        matches!(self, ListOf(_) | AnyList | Replicas)
     }
 }
 
@@ -382,7 +404,9 @@ impl<'a> TopicConfigs<'a> {
     }
 }
 
-/// A key of topics or of the log cleaner.
+/// A key of topics, of the log cleaner or of throttles.
 fn known(name: &str) -> &'static TopicKey {
-    TopicKey::find(name).or_else(|| CLEANER_KEYS.iter().find(|key| key.name == name)).expect("a key of the tables")
+    TopicKey::find(name)
+        .or_else(|| CLEANER_KEYS.iter().chain(&THROTTLE_KEYS).find(|key| key.name == name))
+        .expect("a key of the tables")
 }

@@ -153,7 +153,7 @@ impl Replicas {
         let mut requests_first = false;
         loop {
             self.answer_released_fetches();
-            self.leaders.send_requests();
+            self.leaders.send_requests(&self.image);
             timer.set(self.wakeup());
             let others = race(self.done.recv(), race(changed.as_mut(), &mut timer));
             let requests = self.inbox.recv_many(&mut messages, MAX_MESSAGES);
@@ -256,7 +256,7 @@ impl Replicas {
                 let _ = reply.send(self.partitions.subscribe(partition));
             }
             ReplicaMessage::Fetched { leader, outcome } => {
-                for answer in self.leaders.fetched(leader, outcome) {
+                for answer in self.leaders.fetched(&self.image, leader, outcome) {
                     self.fetched(answer);
                 }
             }
@@ -550,6 +550,7 @@ impl Replicas {
         // Brokers, configurations and features concern every partition.
         let all = !delta.brokers.is_empty() || !delta.configs.is_empty() || delta.features;
         if all {
+            self.leaders.configure_throttles(&self.image);
             self.cleanup.look_by(self.node.env.mono() + metadata::cleaner(&self.image, &self.node.config).backoff);
         }
         let affected: Vec<_> = if all { self.partitions.ids().collect() } else { changed.into_keys().collect() };

@@ -8,6 +8,7 @@ use broker_core::partition::{
     Acks, AlterPartitionResponse, AppendOrigin, FetchPosition, FetchResult, Leadership, OffsetRequest, ProduceResult,
     Read, TransactionalWrite, Verification,
 };
+use broker_core::throttle::Traffic;
 use broker_env::watch;
 use broker_types::{
     BrokerEpoch, BrokerId, ErrorCode, LeaderEpoch, MonoTime, NodeId, Offset, ProducerStamp, TopicIdPartition,
@@ -134,6 +135,8 @@ pub(crate) struct FetchAnswer {
     pub(crate) data: storage::Read,
     /// Finds the aborted transactions in them, for `read_committed`. `None` if there are none.
     pub(crate) aborted: Option<storage::AbortedSearch>,
+    /// How the bytes count for the leader's throttle; `None` if they do not.
+    pub(crate) traffic: Option<Traffic>,
 }
 
 /// `None` if there is no such offset.

@@ -5,7 +5,8 @@ use super::metadata::distinct;
 use crate::config::{Config, KafkaKey};
 use crate::node::Node;
 use broker_core::metadata::{
-    CLEANER_KEYS, ConfigSource, ConfigValue, GROUP_KEYS, MetadataImage, TOPIC_KEYS, TopicConfigs, TopicKey, Values,
+    CLEANER_KEYS, ConfigSource, ConfigValue, GROUP_KEYS, MetadataImage, THROTTLE_KEYS, TOPIC_KEYS, TopicConfigs,
+    TopicKey, Values,
 };
 use broker_types::{ErrorCode, TopicName};
 use broker_wire::Response;
@@ -166,7 +167,7 @@ fn all_brokers(node: &Node, image: &MetadataImage) -> Vec<DescribeConfigsResourc
 
 /// The broker keys that can change while a broker runs, with the topic keys whose defaults they are, or their own.
 fn dynamic_keys() -> impl Iterator<Item = (&'static str, &'static TopicKey)> {
-    TOPIC_KEYS.iter().chain(&CLEANER_KEYS).filter_map(|key| Some((key.synonyms.first()?.0, key)))
+    TOPIC_KEYS.iter().chain(&CLEANER_KEYS).chain(&THROTTLE_KEYS).filter_map(|key| Some((key.synonyms.first()?.0, key)))
 }
 
 /// Describes a key whose first value is in effect; `None` without a value.
@@ -211,6 +212,6 @@ fn type_code(values: Values) -> i8 {
         Values::Int(..) | Values::IntOr(..) => 3,
         Values::Long(_) => 5,
         Values::Ratio | Values::Decimal => 6,
-        Values::ListOf(_) | Values::AnyList => 7,
+        Values::ListOf(_) | Values::AnyList | Values::Replicas => 7,
     }
 }

@@ -272,6 +272,10 @@ async fn to_wire(
                         }
                     }
                     let size = slices.iter().map(|slice| slice.len).sum();
+                    if let Some(traffic) = answer.traffic {
+                        let mut throttle = node.leader_throttle.lock().expect("never held across a panic");
+                        throttle.record(node.env.mono(), traffic, size);
+                    }
                     wire.records = Some(fetched::Records { size, slot: slices });
                 }
                 Err(error) => return FetchedPartition::failed(index, error.code()),

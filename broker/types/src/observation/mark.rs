@@ -108,6 +108,8 @@ marks! {
         "set `metadata.log.max.snapshot.interval.ms` to a few seconds, and restart a node",
     "snapshot-fetched" SnapshotFetched "a node was behind the start of the metadata log, and copied the leader's snapshot"
         "set `metadata.log.max.snapshot.interval.ms` and `metadata.max.retention.ms` to a few seconds, and stop a node for longer",
+    "replication-throttled" ReplicationThrottled "a replica outside the ISR had to wait for a replication throttle"
+        "set `leader.replication.throttled.rate` and a topic's `leader.replication.throttled.replicas`, and move a partition",
 }
 
 impl fmt::Display for Mark {

@@ -7,7 +7,8 @@ use crate::storage;
 use broker_core::fetch_sessions::{PartitionState, Woken};
 use broker_core::partition::{ConsumerFetch, FollowerFetch, Input, Read, ReadLimit};
 use broker_core::purgatory::Watch;
-use broker_types::{BrokerId, ErrorCode, Offset, TopicIdPartition};
+use broker_core::throttle::Traffic;
+use broker_types::{BrokerId, ErrorCode, Mark, MonoTime, Observation, Offset, TopicIdPartition};
 use tokio::sync::oneshot;
 
 /// A waiting fetch watches at most this many of the logs that are being opened. Each one makes it read all its partitions again.
@@ -106,7 +107,14 @@ impl Replicas {
             let mut data = storage::Read::Ready(Vec::new());
             let mut aborted = None;
             let left = fetch.max_bytes.saturating_sub(bytes);
+            let has_records = matches!(read, Ok(Read::Records { from, up_to, .. }) if from < up_to);
+            let follower = fetch.replica.filter(|_| has_records);
+            let traffic = follower.and_then(|(follower, _)| self.leader_traffic(wanted.partition, follower));
             match read {
+                // It is read again when the fetch has waited long enough.
+                Ok(_) if traffic == Some(Traffic::CatchingUp) && self.is_over_leader_rate(now) => {
+                    self.node.observe(Observation::Mark(Mark::ReplicationThrottled));
+                }
                 Ok(Read::Records { from, up_to, .. }) if from < up_to && (left > 0 || bytes == 0) => {
                     let max_bytes = wanted.max_bytes.min(left);
                     match self.partitions.read(wanted.partition, from, max_bytes, up_to, bytes == 0) {
@@ -129,7 +137,7 @@ impl Replicas {
                 Err(_) if self.partitions.is_away(wanted.partition) => {}
                 Ok(Read::Diverging { .. } | Read::Nearby { .. }) | Err(_) => answer_now = true,
             }
-            answers.push(FetchAnswer { partition: wanted.partition, read, data, aborted });
+            answers.push(FetchAnswer { partition: wanted.partition, read, data, aborted, traffic });
         }
         if answer_now || bytes >= fetch.min_bytes || !self.waiting.has_room(fetch.partitions.len()) {
             self.rest_idle_partitions(&waiting, &answers);
@@ -165,6 +173,14 @@ impl Replicas {
         waiting.found = found.collect();
         waiting.has_waited = true;
         self.waiting.park(waiting, watches);
+    }
+
+    fn leader_traffic(&self, partition: TopicIdPartition, follower: BrokerId) -> Option<Traffic> {
+        self.node.leader_throttle.lock().expect("never held across a panic").traffic(&self.image, partition, follower)
+    }
+
+    fn is_over_leader_rate(&self, now: MonoTime) -> bool {
+        self.node.leader_throttle.lock().expect("never held across a panic").held_until(now).is_some()
     }
 
     /// Asks a replica what one partition of a fetch may read.

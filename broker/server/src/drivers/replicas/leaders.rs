@@ -3,8 +3,10 @@
 use super::super::fetcher::{self, Plan, Positions};
 use crate::mailbox::replicas::{FetchOutcome, Fetched, FetchedResult, ReplicaMessage};
 use crate::node::Node;
+use broker_core::metadata::MetadataImage;
 use broker_core::partition::{FetchPosition, FetchResult};
-use broker_types::{MonoTime, NodeId, TopicIdPartition, TopicName};
+use broker_core::throttle::{Side, Throttle, Traffic};
+use broker_types::{Mark, MonoTime, NodeId, Observation, TopicIdPartition, TopicName};
 use std::collections::btree_map::Entry;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
@@ -17,6 +19,7 @@ pub(super) struct Leaders {
     replicas: mpsc::Sender<ReplicaMessage>,
     /// There are few, and each turn of the driver visits them all.
     leaders: Vec<Leader>,
+    throttle: Throttle,
 }
 
 struct Leader {
@@ -74,12 +77,20 @@ impl Leader {
     }
 
     /// Returns the changes to the session for the next request. `None` if there is nothing to fetch.
-    fn next_fetch(&mut self, now: MonoTime) -> Option<Positions> {
+    /// `held_until` says how long a throttle keeps a partition out of the session.
+    fn next_fetch(
+        &mut self,
+        now: MonoTime,
+        held_until: impl Fn(TopicIdPartition) -> Option<MonoTime>,
+    ) -> Option<Positions> {
         let begins_session = self.session.is_empty();
         let (mut listed, mut forgotten) = (Vec::new(), Vec::new());
         self.changed.retain(|&partition| {
-            let next = self.positions.get(&partition);
-            if let Some((_, position)) = next.filter(|(due, _)| *due <= now) {
+            let mut next = self.positions.get_mut(&partition);
+            if let Some((due, _)) = next.as_deref_mut().filter(|(due, _)| *due <= now) {
+                *due = held_until(partition).unwrap_or(*due);
+            }
+            if let Some((_, position)) = next.as_deref().filter(|(due, _)| *due <= now) {
                 self.session.insert(partition, *position);
                 listed.push((partition, *position));
                 return false;
@@ -99,7 +110,14 @@ impl Leader {
 
 impl Leaders {
     pub(super) fn new(node: Arc<Node>, replicas: mpsc::Sender<ReplicaMessage>) -> Self {
-        Leaders { node, replicas, leaders: Vec::new() }
+        Leaders { node, replicas, leaders: Vec::new(), throttle: Throttle::default() }
+    }
+
+    /// Reads the throttles of both sides.
+    pub(super) fn configure_throttles(&mut self, image: &MetadataImage) {
+        let (own, file) = (self.node.config.node_id, &self.node.config.given);
+        self.throttle.configure(Side::Follower, image, own, file);
+        self.node.leader_throttle.lock().expect("never held across a panic").configure(Side::Leader, image, own, file);
     }
 
     /// Fetches from `position` after `delay`. Replaces the partition's earlier position.
@@ -150,7 +168,7 @@ impl Leaders {
     }
 
     /// Records the end of a fetch. Returns the answers for the replicas.
-    pub(super) fn fetched(&mut self, leader: NodeId, outcome: FetchOutcome) -> Vec<Fetched> {
+    pub(super) fn fetched(&mut self, image: &MetadataImage, leader: NodeId, outcome: FetchOutcome) -> Vec<Fetched> {
         self.answered(leader);
         let Some(leader) = self.leaders.iter_mut().find(|one| one.id == leader) else { return Vec::new() };
         let (answers, is_session) = match outcome {
@@ -163,6 +181,12 @@ impl Leaders {
         };
         let mut fetched = Vec::with_capacity(answers.len());
         for (partition, result) in answers {
+            if let FetchedResult::Records { batches, .. } = &result
+                && let Some(traffic) = self.throttle.traffic(image, partition, self.node.config.node_id)
+            {
+                let bytes = batches.iter().map(|batch| batch.bytes().len()).sum();
+                self.throttle.record(self.node.env.mono(), traffic, bytes);
+            }
             if let Some(position) = leader.session.get(&partition).copied() {
                 leader.leave(partition, position);
                 fetched.push(Fetched { partition, position, result });
@@ -192,7 +216,7 @@ impl Leaders {
     }
 
     /// Sends each idle leader what is due.
-    pub(super) fn send_requests(&mut self) {
+    pub(super) fn send_requests(&mut self, image: &MetadataImage) {
         let mut now = None;
         for leader in self.leaders.iter_mut().filter(|leader| !leader.busy) {
             let plan = if let Some((partition, topic, position)) = leader.out_of_range.pop_front() {
@@ -200,7 +224,14 @@ impl Leaders {
             } else {
                 let Some(due) = leader.due() else { continue };
                 let now = *now.get_or_insert_with(|| self.node.env.mono());
-                let next = if due <= now { leader.next_fetch(now) } else { None };
+                let held_until = |partition| {
+                    let traffic = self.throttle.traffic(image, partition, self.node.config.node_id);
+                    let until = traffic
+                        .filter(|traffic| *traffic == Traffic::CatchingUp)
+                        .and_then(|_| self.throttle.held_until(now));
+                    until.inspect(|_| self.node.observe(Observation::Mark(Mark::ReplicationThrottled)))
+                };
+                let next = if due <= now { leader.next_fetch(now, held_until) } else { None };
                 let Some(positions) = next else { continue };
                 Plan::Fetch(positions)
             };
