@@ -5,7 +5,7 @@ use broker_wire::record_batch::{BatchError, split_batches};
 use bytes::{Buf, Bytes};
 use checker::{BatchEnd, LastBatch, OffsetEntry, ProducerRow, ReplicaEnd, SegmentEnd, SnapshotEnd, TimeEntry};
 use sim::DiskSnapshot;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 /// Size of an entry in an offset index: relative offset and position.
 const OFFSET_ENTRY: usize = 8;
@@ -26,12 +26,25 @@ pub(super) fn read_replica(disk: &DiskSnapshot, folder: &str, node: NodeId, high
     let mut segments: Vec<SegmentEnd> = Vec::new();
     let mut hash = xxhash_rust::xxh3::Xxh3::new();
     let mut damage = None;
-    for base in named(disk, folder, ".log") {
-        let file = |suffix: &str| disk.read(&format!("{folder}{base:020}{suffix}")).unwrap_or_default();
+    let logs = named(disk, folder, ".log");
+    // The cleaner may be replacing segments. Once the first old one is gone, the `.swap` files count in place of all of them.
+    let swaps: Vec<i64> = named(disk, folder, ".log.swap").into_iter().filter(|base| !logs.contains(base)).collect();
+    let mut replaced_until = i64::MIN;
+    for base in logs.iter().chain(&swaps).copied().collect::<BTreeSet<i64>>() {
+        if base < replaced_until {
+            continue;
+        }
+        let is_swap = swaps.contains(&base);
+        let read = |suffix: &str| disk.read(&format!("{folder}{base:020}{suffix}"));
+        let swap = |suffix: &str| is_swap.then(|| read(&format!("{suffix}.swap"))).flatten();
+        let file = |suffix: &str| swap(suffix).or_else(|| read(suffix)).unwrap_or_default();
         let bytes = file(".log");
         hash.update(&bytes);
         match read_batches(bytes) {
             Ok(found) => {
+                if let Some(last) = found.last().filter(|_| is_swap) {
+                    replaced_until = last.last.0 + 1;
+                }
                 segments.push(segment(Offset(base), found.len(), &file(".index"), &file(".timeindex")));
                 batches.extend(found);
             }

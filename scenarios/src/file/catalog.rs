@@ -223,6 +223,7 @@ const CATALOG: &[(&str, &str)] = embedded![
     "regressions/truncated-marker",
     "regressions/truncation-into-a-gap",
     "regressions/epochs-while-a-log-restarts",
+    "regressions/run-ends-during-a-swap",
     "regressions/retry-after-retention-and-crash",
     "regressions/trimmed-open-transaction",
     "regressions/uncommitted-downgrade",
