@@ -73,10 +73,22 @@ impl Seeks {
                 self.pending.push(facts.partition.clone());
             }
         }
-        self.pending
-            .extract_if(.., |partition| polled.facts.iter().any(|facts| facts.partition == *partition))
-            .collect()
+        let is_read = |partition: &mut TopicPartition| polled.facts.iter().any(|facts| facts.partition == *partition);
+        let read = self.pending.extract_if(.., is_read).collect();
+        self.pending.extend(polled.events.iter().filter_map(|event| moved_after_fetches(polled, event)));
+        read
     }
+}
+
+/// The partition of this event, if the poll has only fetches from its old position.
+fn moved_after_fetches(polled: &broker_client::Polled, event: &ConsumerEvent) -> Option<TopicPartition> {
+    let (partition, from) = match event {
+        ConsumerEvent::Positioned { partition, from, .. } => (partition, (*from)?),
+        ConsumerEvent::Truncated { partition, from, .. } => (partition, *from),
+        ConsumerEvent::Failed(_) => return None,
+    };
+    let last = polled.facts.iter().rfind(|facts| facts.partition == *partition)?;
+    (last.records == 0 && last.position_after == from).then(|| partition.clone())
 }
 
 /// Counts the positions that were not in the log of a new leader.
