@@ -125,10 +125,10 @@ impl Markers {
         let decided = if marker.commit { "committed" } else { "aborted" };
         let did = || format!("had its transaction {decided} by the marker at offset {}", marker.offset);
         if let Some(former) = latest.marker.filter(|former| marker.coordinator_epoch < former.coordinator_epoch) {
-            // A partition forgets the coordinator's epoch with an idle producer. A late marker ends nothing then.
-            let idle_ms = source.at.0.saturating_sub(latest.marked_at.0) / 1_000_000;
-            let has_expired =
-                latest.open.is_none() && source.ctx.producer_expiration_ms.is_some_and(|limit| idle_ms >= limit);
+            // A partition forgets the coordinator's epoch with an idle producer. New data does not bring it back.
+            let idle_until = latest.open.map_or(source.at, |open| open.at);
+            let idle_ms = idle_until.0.saturating_sub(latest.marked_at.0) / 1_000_000;
+            let has_expired = source.ctx.producer_expiration_ms.is_some_and(|limit| idle_ms >= limit);
             let excuse = excuse.or(has_expired.then_some(Reason::ProducerExpired));
             violation(source, out, TRANSACTION_MARKERS, key, excuse, did, || {
                 let (epoch, former) = (marker.coordinator_epoch, former.coordinator_epoch);

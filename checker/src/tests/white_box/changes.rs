@@ -169,3 +169,16 @@ fn a_former_coordinator_may_repeat_a_marker_only_after_its_producer_expired() {
     };
     assert_eq!([is_refused(1), is_refused(60_000)], [false, true]);
 }
+
+#[test]
+fn a_former_coordinator_may_end_new_data_only_if_its_producer_expired_before_that_data() {
+    let is_refused = |idle_before: bool| {
+        let Says(.., Observation::TransactionMarker(first)) = marker(0, 4, true) else { unreachable!() };
+        let data = stamped(1, stamp(first.producer.0, first.producer_epoch.0, Some(0)), true);
+        let mut story = vec![marker(0, 4, true), data, marker(2, 3, true)];
+        story.insert(if idle_before { 1 } else { 2 }, Event::Waits(120));
+        let judge = observe(Context { producer_expiration_ms: Some(60_000), ..ctx() }, &story);
+        fired(&judge.finish(&EndState::default())).contains(&"transaction-markers")
+    };
+    assert_eq!([true, false].map(is_refused), [false, true]);
+}
