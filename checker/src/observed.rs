@@ -165,6 +165,7 @@ impl WhiteBox {
             }
             Observation::Cleaned(fact) => {
                 cleanup::cleaned(source, out, partitions.get(fact.partition), fact);
+                partitions.get(fact.partition).cleaned(source, fact.until);
                 let until = self.ctx.cleaned_below.entry(fact.partition).or_default();
                 *until = fact.until.max(*until);
             }
@@ -320,7 +321,13 @@ impl WhiteBox {
             self.proposals.partition_changed(source, &mut self.findings, set, &change);
             self.eligible.partition_changed(source, &mut self.findings, set, fact);
             set.elections.has_eligible_leaders = self.eligible.is_enabled();
-            set.partition_changed(source, fact, &change);
+            set.partition_changed(
+                source,
+                fact,
+                change.candidate,
+                change.may_be_unclean(source.ctx),
+                change.is_proposed,
+            );
             set.check_progress(&self.ctx, &self.surroundings, at, &mut self.findings);
             set.registered(at, older_metadata, fact);
             self.surroundings.registered();

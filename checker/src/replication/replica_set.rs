@@ -16,8 +16,8 @@ mod voters;
 use crate::context::Context;
 use crate::findings::{Findings, Source};
 use crate::history::SimTime;
-use crate::isr::registrations::Change;
 use crate::ledger::{LedgerEntry, Reason};
+use crate::registration::Candidate;
 use crate::registry::{
     COMMIT_PROGRESS, CheckInfo, HIGH_WATERMARK, LEADER_COMPLETENESS, LEADER_PER_EPOCH, LOG_MATCHING,
     METADATA_LEADER_COMPLETENESS, METADATA_LOG_MATCHING, QUORUM_HIGH_WATERMARK, QUORUM_LEADER_PER_EPOCH,
@@ -46,6 +46,8 @@ struct Replica {
     is_lossy: bool,
     /// A reassignment has removed it, so its next log may be a new one.
     is_removed: bool,
+    /// Its cleaner has removed records because of newer ones below this offset.
+    cleaned: Offset,
     /// The log was compared with `committed` up to this offset.
     verified_to: Offset,
     /// The last high watermark that this incarnation set as leader, and in which epoch.
@@ -86,11 +88,17 @@ pub(crate) struct ReplicaSet {
     /// The last leader epoch that gave up committed records for an allowed reason. Nodes in earlier epochs may still have them, or
     /// commit more.
     gave_up: Option<LeaderEpoch>,
+    /// Why it did.
+    gave_up_for: Option<Reason>,
+    /// A replica has given up records that its cleaner had kept in place of older ones. Replicas in sync can now have other values.
+    differs_by_cleaning: bool,
     /// The highest high watermark that any leader set.
     pub(crate) highest_watermark: Offset,
     /// The last one of each leader epoch.
     watermark_of_epoch: BTreeMap<LeaderEpoch, Offset>,
     replicas: Vec<Replica>,
+    /// The logs that reassignments have removed, each with the newest leader epoch at that time.
+    removed_logs: Vec<(NodeId, LeaderEpoch, Runs)>,
     /// In the metadata log: what is safe on the disk of each voter, where that is known.
     pub(crate) safe_ends: BTreeMap<NodeId, Offset>,
     /// In the metadata log: where the log of a voter ended when it last lost its disk.
@@ -119,9 +127,12 @@ impl ReplicaSet {
             batches: remembers_batches.then(Batches::default),
             committed: Runs::default(),
             gave_up: None,
+            gave_up_for: None,
+            differs_by_cleaning: false,
             highest_watermark: Offset::ZERO,
             watermark_of_epoch: BTreeMap::new(),
             replicas: Vec::new(),
+            removed_logs: Vec::new(),
             safe_ends: BTreeMap::new(),
             wiped_ends: BTreeMap::new(),
             appenders: BTreeMap::new(),
@@ -171,6 +182,7 @@ impl ReplicaSet {
                     is_end_known: false,
                     is_lossy: false,
                     is_removed: false,
+                    cleaned: Offset::ZERO,
                     verified_to: Offset::ZERO,
                     led: None,
                     high_watermark: Offset::ZERO,
@@ -263,8 +275,10 @@ impl ReplicaSet {
         }
         self.replicas[at].verified_to = self.replicas[at].verified_to.max(must_have.min(self.committed.end()));
         // A deposed leader does not need this one to commit.
-        let reason = risk.filter(|_| missing.is_some() || self.leaders.len() > 1)?;
-        self.gave_up = Some(epoch);
+        let Some(reason) = risk.filter(|_| missing.is_some() || self.leaders.len() > 1) else {
+            return self.gave_up_for.filter(|_| self.differs_by_cleaning);
+        };
+        (self.gave_up, self.gave_up_for) = (Some(epoch), Some(reason));
         Some(reason)
     }
 
@@ -277,6 +291,7 @@ impl ReplicaSet {
     pub(crate) fn replica_removed(&mut self, source: Source<'_>) {
         let at = self.replica(source);
         (self.replicas[at].is_removed, self.replicas[at].following) = (true, None);
+        self.removed_logs.push((source.node, self.elections.epoch(), self.replicas[at].log.clone()));
         self.stopped_leading(source.node, source.at);
     }
 
@@ -287,10 +302,17 @@ impl ReplicaSet {
     }
 
     /// The controller committed a new registration.
-    pub(crate) fn partition_changed(&mut self, source: Source<'_>, fact: &PartitionChanged, change: &Change) {
+    pub(crate) fn partition_changed(
+        &mut self,
+        source: Source<'_>,
+        fact: &PartitionChanged,
+        candidate: Candidate,
+        may_be_unclean: bool,
+        is_proposed: bool,
+    ) {
         let is_lossy = |node: NodeId| self.replicas.iter().any(|replica| replica.node == node && replica.is_lossy);
         self.coordinator = source.ctx.coordinator_of(self.id.topic);
-        self.elections.partition_changed(change.may_be_unclean(source.ctx), fact, change, is_lossy);
+        self.elections.partition_changed(may_be_unclean, fact, candidate, is_proposed, is_lossy);
     }
 
     /// `node`, as leader, learned that the controller committed `isr`.

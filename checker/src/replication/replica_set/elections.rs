@@ -3,7 +3,6 @@
 //! There are two: an unclean election that is configured or requested, and that of a last candidate that has lost bytes
 //! (KIP-966). What such a leader really lacks is in `terms.rs`.
 
-use crate::isr::registrations::Change;
 use crate::ledger::Reason;
 use crate::registration::Candidate;
 use broker_types::observation::PartitionChanged;
@@ -34,6 +33,10 @@ impl Elections {
         self.lossy.contains(&node)
     }
 
+    pub(crate) fn epoch(&self) -> LeaderEpoch {
+        self.epoch
+    }
+
     /// Why the leader of `epoch` may lack records that the leader of `former` had committed.
     pub(crate) fn risk(&self, former: Option<LeaderEpoch>, epoch: LeaderEpoch) -> Option<Reason> {
         let mut since = self.risky.iter().rev().take_while(|(risky, _)| Some(*risky) > former);
@@ -52,7 +55,8 @@ impl Elections {
         &mut self,
         may_be_unclean: bool,
         fact: &PartitionChanged,
-        &Change { candidate, is_proposed, .. }: &Change,
+        candidate: Candidate,
+        is_proposed: bool,
         is_lossy: impl Fn(NodeId) -> bool,
     ) {
         let is_election = fact.leader.is_some() && fact.leader_epoch > self.epoch;

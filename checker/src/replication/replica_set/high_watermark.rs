@@ -119,7 +119,12 @@ impl ReplicaSet {
         }
         for member in leader.isr.iter().chain(&leader.joining).filter(|member| !is_source(**member)) {
             let Some(replica) = self.replicas.iter().find(|replica| replica.node == *member) else { continue };
-            if replica.is_lossy || self.elections.is_lossy(*member) {
+            // A deposed leader may count a fetch from a replica that has moved away since.
+            let had_them = self.removed_logs.iter().any(|(node, removed_in, log)| {
+                let is_same = || log.first_difference(&self.replicas[at].log, former, to).is_none();
+                node == member && epoch < *removed_in && log.end() >= to && is_same()
+            });
+            if replica.is_lossy || self.elections.is_lossy(*member) || had_them {
                 continue;
             }
             let name = || {

@@ -127,6 +127,11 @@ impl ReplicaSet {
         is_new
     }
 
+    pub(crate) fn cleaned(&mut self, source: Source<'_>, until: Offset) {
+        let at = self.replica(source);
+        self.replicas[at].cleaned = self.replicas[at].cleaned.max(until);
+    }
+
     /// Forgets all batches: there are more than the checker may remember.
     pub(crate) fn forget_batches(&mut self) {
         self.batches = None;
@@ -184,6 +189,11 @@ impl ReplicaSet {
         }
         let replica = &mut self.replicas[at];
         replica.truncated_to = Some(to).filter(|_| replica.truncated_to != Some(from));
+        self.differs_by_cleaning |= self.gave_up.is_some() && to < replica.cleaned;
+        if to < replica.log.start() {
+            // The deleted records do not precede the next ones.
+            replica.log.reset(to);
+        }
         replica.log.truncate(to);
         replica.settled = replica.settled.min(to);
         replica.verified_to = replica.verified_to.min(to);

@@ -251,3 +251,20 @@ fn a_crash_during_a_truncation_can_bring_back_the_records() {
     assert!(lost(0), "broker 1 has its old record at offset 2");
     assert!(!lost(1), "broker 1 has copied the committed record, but not reported it");
 }
+
+#[test]
+fn an_older_epoch_may_follow_a_truncation_only_if_it_has_emptied_the_log() {
+    use broker_types::observation::LogStart;
+    let fires = |log_start: i64| {
+        let copies = |base, epoch| Says(1, 0, appended(data(), base, epoch, 7, ReplicaRole::Follower));
+        let story = [
+            copies(0, 8),
+            copies(1, 8),
+            Says(1, 0, LogStart { partition: data(), log_start: Offset(log_start) }.into()),
+            Says(1, 0, truncated(data(), 2, 1)),
+            copies(1, 6),
+        ];
+        fired(&observe(ctx(), &story).finish(&EndState::default())).contains(&"log-matching")
+    };
+    assert_eq!([2, 0].map(fires), [false, true]);
+}

@@ -85,12 +85,30 @@ pub(super) const CHANGES: &[(&str, &str, Change)] = &[
     }),
     ("reassignment", "a broker removes a log that is still assigned to it", |story| story.push(removes(3))),
     ("isr-complete", "a reassignment ends with a replica that lacks a committed record", |story| {
-        replace(story, &copies(), &[])
+        replace(story, &copies(), &[]);
     }),
     ("clean-election", "a reassignment ends with a leader that no leader had proposed", |story| {
-        replace(story, &proposes(), &[])
+        replace(story, &proposes(), &[]);
     }),
     ("recovered-log", "a log is empty although no reassignment has removed it", |story| {
-        replace(story, &removes(2), &[])
+        replace(story, &removes(2), &[]);
     }),
 ];
+
+#[test]
+fn a_deposed_leader_may_count_only_what_a_removed_replica_had() {
+    let fails = |has_copied: bool| {
+        let (leader_epoch, start, isr) = (LeaderEpoch(0), Offset::ZERO, nodes(&[2, 3]));
+        let mut story = vec![
+            registered(2, (0, 0), [&[2, 3], &[2, 3], &[], &[]]),
+            Says(2, 0, BecameLeader { partition: partition(2), leader_epoch, start, isr }.into()),
+            Says(2, 0, appended(partition(2), 0, 0, 1, ReplicaRole::Leader)),
+            opens_empty(3),
+        ];
+        story.extend(has_copied.then(copies));
+        story.extend([registered(1, (1, 1), [&[1], &[1], &[], &[]]), removes(3), opens_empty(3)]);
+        story.push(Says(2, 0, watermark(partition(2), 0, 1, 1, ReplicaRole::Leader)));
+        fired(&observe(ctx(), &story).finish(&EndState::default())).contains(&"high-watermark")
+    };
+    assert_eq!([true, false].map(fails), [false, true]);
+}
