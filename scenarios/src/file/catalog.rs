@@ -180,6 +180,7 @@ const CATALOG: &[(&str, &str)] = embedded![
     "regressions/failed-deletion-of-group",
     "regressions/fenced-only-member",
     "regressions/fetch-from-dead-process",
+    "regressions/full-disk-between-epochs",
     "regressions/full-fetch-waits",
     "regressions/group-after-lost-records",
     "regressions/group-behind-last-marker",

@@ -119,8 +119,9 @@ impl LogState {
         self.offsets.next = base + count;
     }
 
-    /// Releases the offsets of appends in flight, which have failed.
+    /// Releases the offsets of appends in flight, which have failed, and the epochs that would have begun among them.
     pub(crate) fn unreserve(&mut self) {
+        self.epochs.truncate_from_end(self.offsets.log_end + 1);
         self.offsets.next = self.offsets.log_end;
     }
 

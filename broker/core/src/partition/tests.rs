@@ -516,6 +516,18 @@ fn a_failed_append_takes_the_replica_offline() {
 }
 
 #[test]
+fn an_epoch_that_begins_behind_a_failed_append_is_forgotten() {
+    let mut lab = Lab::leader();
+    lab.slow_disk = true;
+    lab.produce(plain(2), Acks::Leader);
+    lab.metadata.leader_epoch = LeaderEpoch(2);
+    lab.update_metadata();
+    assert_eq!(lab.replica.log().epochs().latest(), Some(LeaderEpoch(2)));
+    lab.step(Input::LogDirFailed);
+    assert_eq!(lab.replica.log().epochs().latest(), Some(LeaderEpoch(1)));
+}
+
+#[test]
 fn a_removed_replica_answers_the_requests_that_wait() {
     let mut lab = Lab::leader();
     lab.produce(plain(1), Acks::All);
