@@ -217,6 +217,7 @@ const CATALOG: &[(&str, &str)] = embedded![
     "regressions/slow-flushed-commits",
     "regressions/slow-read-outlasts-its-fault",
     "regressions/slow-replication",
+    "regressions/snapshot-expires-during-its-copy",
     "regressions/stale-epoch-checkpoint",
     "regressions/static-leader-misses-partitions",
     "regressions/static-member-restarts",

@@ -3,8 +3,12 @@
 //! Every node decides for itself. The log starts at offset 0 or at the end of a snapshot that the node has, so that it can always
 //! rebuild its metadata, and give it to a replica that is behind (KAFKA-14238).
 
-use broker_types::{MonoTime, OffsetAndEpoch, WallTime};
+use broker_types::{MonoTime, Offset, OffsetAndEpoch, WallTime};
+use std::collections::BTreeMap;
 use std::time::Duration;
+
+/// How long a snapshot stays for a replica that has to copy it. Kafka looks for expired snapshots at this interval.
+const TIME_TO_COPY: Duration = Duration::from_secs(60);
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct SnapshotConfig {
@@ -36,13 +40,15 @@ pub struct Snapshots {
     stored: Vec<StoredSnapshot>,
     /// The bytes that were replayed since the last snapshot was begun, and when that was.
     since: (u64, MonoTime),
+    /// The ends of the snapshots that a replica was told to copy, and until when they stay.
+    offered: BTreeMap<Offset, MonoTime>,
 }
 
 impl Snapshots {
     /// `stored` must be in order.
     #[must_use]
     pub fn new(config: SnapshotConfig, stored: Vec<StoredSnapshot>, now: MonoTime) -> Self {
-        Snapshots { config, stored, since: (0, now) }
+        Snapshots { config, stored, since: (0, now), offered: BTreeMap::new() }
     }
 
     /// Counts a committed batch.
@@ -68,6 +74,18 @@ impl Snapshots {
         }
     }
 
+    /// Records that a replica was told to copy a snapshot. If each one expired during its copy, that replica would never catch up.
+    pub fn offer(&mut self, id: OffsetAndEpoch, now: MonoTime) {
+        self.offered.entry(id.offset).or_insert(now + TIME_TO_COPY);
+    }
+
+    /// Whether the oldest snapshot must stay, because a replica may be copying it.
+    pub fn is_oldest_in_use(&mut self, now: MonoTime) -> bool {
+        let Some(oldest) = self.stored.first().map(|one| one.id.offset) else { return false };
+        self.offered.retain(|end, _| *end >= oldest);
+        self.offered.get(&oldest).is_some_and(|until| now < *until)
+    }
+
     /// Replaces all snapshots by the leader's. Returns the others.
     pub fn replace(&mut self, snapshot: StoredSnapshot, now: MonoTime) -> Vec<StoredSnapshot> {
         self.begun(now);
@@ -88,7 +106,7 @@ impl Snapshots {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use broker_types::{LeaderEpoch, Offset};
+    use broker_types::LeaderEpoch;
 
     const CONFIG: SnapshotConfig = SnapshotConfig {
         max_bytes_between: 100,
@@ -106,6 +124,16 @@ mod tests {
         assert_eq!(are_due(&snapshots), [false, true]);
         snapshots.replayed(1);
         assert_eq!(are_due(&snapshots), [true, true]);
+    }
+
+    #[test]
+    fn a_snapshot_stays_for_a_minute_from_its_first_offer() {
+        let id = OffsetAndEpoch { offset: Offset(10), epoch: LeaderEpoch(1) };
+        let mut snapshots = Snapshots::new(CONFIG, vec![StoredSnapshot { id, bytes: 100, timestamp: 0 }], MonoTime(0));
+        assert!(!snapshots.is_oldest_in_use(MonoTime(0)));
+        snapshots.offer(id, MonoTime::from_millis(1000));
+        snapshots.offer(id, MonoTime::from_millis(50_000));
+        assert_eq!([60_999, 61_000].map(|ms| snapshots.is_oldest_in_use(MonoTime::from_millis(ms))), [true, false]);
     }
 
     #[test]

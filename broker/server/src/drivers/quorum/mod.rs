@@ -379,6 +379,10 @@ impl Quorum {
                     let bytes = match &response {
                         raft::Response::Fetch(fetch) => match fetch.outcome {
                             FetchOutcome::Records(range) => Box::pin(self.read(range)).await?,
+                            FetchOutcome::Snapshot(id) => {
+                                self.snapshots.offer(id, self.node.env.mono());
+                                Bytes::new()
+                            }
                             _ => Bytes::new(),
                         },
                         _ => Bytes::new(),

@@ -51,6 +51,11 @@ impl SnapshotWork {
         }
     }
 
+    /// Keeps a snapshot that a replica is told to copy.
+    pub(super) fn offer(&mut self, id: OffsetAndEpoch, now: MonoTime) {
+        self.stored.offer(id, now);
+    }
+
     /// Counts a committed batch.
     pub(super) fn replayed(&mut self, bytes: usize, timestamp: i64) {
         self.stored.replayed(bytes as u64);
@@ -156,6 +161,9 @@ impl Quorum {
     /// Deletes the oldest snapshot and the log up to the next one, if the limits say so. Nodes of earlier releases cannot copy snapshots.
     async fn delete_expired(&mut self) -> Result<(), StorageError> {
         let work = &mut self.snapshots;
+        if work.stored.is_oldest_in_use(self.node.env.mono()) {
+            return Ok(());
+        }
         let mut expired = || work.stored.take_expired(self.log.size(), self.node.env.wall());
         if let Some((oldest, start)) = self.image.cleans_up().then(&mut expired).flatten() {
             work.files.remove(self.node.env.disk(), oldest.id).await?;
