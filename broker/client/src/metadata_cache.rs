@@ -115,17 +115,17 @@ impl MetadataCache {
         self.topics.insert(name, topic);
     }
 
-    /// Merges the leader in a Produce or Fetch response if its epoch is newer. Returns whether it was.
+    /// Merges the leader in a Produce or Fetch response if its epoch is newer. Returns whether it was. `topic` is the id
+    /// that the name had when the request was sent.
     pub(crate) fn merge_leader(
         &mut self,
-        partition: &TopicPartition,
+        (partition, topic): (&TopicPartition, Option<TopicId>),
         leader: NodeId,
         epoch: LeaderEpoch,
         endpoint: Option<NodeAddress>,
     ) -> bool {
-        let Some(known) =
-            self.topics.get_mut(&partition.topic).and_then(|t| t.partitions.get_mut(&partition.partition))
-        else {
+        let topic = self.topics.get_mut(&partition.topic).filter(|known| known.id == topic);
+        let Some(known) = topic.and_then(|topic| topic.partitions.get_mut(&partition.partition)) else {
             return false;
         };
         if known.leader_epoch >= Some(epoch) || !(self.nodes.contains_key(&leader) || endpoint.is_some()) {
@@ -239,10 +239,11 @@ mod tests {
     fn a_leader_named_in_passing_counts_only_when_its_epoch_is_newer() {
         let mut cache = MetadataCache::default();
         cache.merge(MonoTime(1), answer(7, 5, 2));
-        let orders = TopicPartition::new("orders", 0);
-        assert!(!cache.merge_leader(&orders, NodeId(1), LeaderEpoch(5), None));
-        assert!(!cache.merge_leader(&orders, NodeId(9), LeaderEpoch(6), None), "the address of node 9 is unknown");
-        assert!(cache.merge_leader(&orders, NodeId(1), LeaderEpoch(6), None));
+        let orders = (&TopicPartition::new("orders", 0), Some(Uuid(7)));
+        assert!(!cache.merge_leader((orders.0, Some(Uuid(6))), NodeId(1), LeaderEpoch(6), None), "a former topic");
+        assert!(!cache.merge_leader(orders, NodeId(1), LeaderEpoch(5), None));
+        assert!(!cache.merge_leader(orders, NodeId(9), LeaderEpoch(6), None), "the address of node 9 is unknown");
+        assert!(cache.merge_leader(orders, NodeId(1), LeaderEpoch(6), None));
         assert_eq!(leader(&cache), (Some(NodeId(1)), Some(LeaderEpoch(6))));
     }
 

@@ -194,6 +194,7 @@ const CATALOG: &[(&str, &str)] = embedded![
     "regressions/late-registration",
     "regressions/leader-assigns-twice",
     "regressions/leader-gone-for-good",
+    "regressions/leader-of-deleted-topic",
     "regressions/long-transaction-timeout",
     "regressions/nearby-replica-without-record",
     "regressions/offset-of-replaced-topic",

@@ -550,8 +550,8 @@ impl Consumer {
                         let rack = node.rack.as_ref().map(ToString::to_string);
                         Some(NodeAddress { host: node.host.to_string(), port, rack })
                     });
-                    knows_better_leader =
-                        lock(&self.client.core.metadata).merge_leader(&found.partition, leader, epoch, endpoint);
+                    let asked = (&found.partition, found.topic_id);
+                    knows_better_leader = lock(&self.client.core.metadata).merge_leader(asked, leader, epoch, endpoint);
                     better |= knows_better_leader;
                 }
                 let aborted = part.aborted_transactions.unwrap_or_default().into_iter().map(|aborted| Aborted {

@@ -660,7 +660,7 @@ fn read_produce(client: &Client, asked: &Asked, response: &ProduceResponse) -> V
                     && (*asked_id == Some(id)
                         || (!topic.name.0.is_empty() && topic.name.0.as_str() == name.topic.as_str()))
             });
-            let Some((name, _)) = found else { continue };
+            let Some((name, asked_id)) = found else { continue };
             let error = from_error_code(part.error_code);
             let mut knows_better_leader = false;
             if let (Some(leader), Some(epoch)) =
@@ -673,7 +673,8 @@ fn read_produce(client: &Client, asked: &Asked, response: &ProduceResponse) -> V
                     let rack = node.rack.as_ref().map(ToString::to_string);
                     Some(NodeAddress { host: node.host.to_string(), port, rack })
                 });
-                knows_better_leader = lock(&client.core.metadata).merge_leader(name, leader, epoch, endpoint);
+                knows_better_leader =
+                    lock(&client.core.metadata).merge_leader((name, *asked_id), leader, epoch, endpoint);
                 better |= knows_better_leader;
             }
             if !error.is_none() {
