@@ -171,6 +171,7 @@ const CATALOG: &[(&str, &str)] = embedded![
     "time/clock-step-controller",
     "regressions/close-during-automatic-commit",
     "regressions/commit-after-expired-request",
+    "regressions/committed-offset-at-deposed-leader",
     "regressions/core-without-transaction-log",
     "regressions/crash-before-producer-id",
     "regressions/crash-during-automatic-commit",

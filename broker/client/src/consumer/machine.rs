@@ -300,6 +300,11 @@ impl Machine {
             if let Position::Fetching(cursor) = &mut assigned.position
                 && cursor.leader_epoch != leader.epoch
             {
+                // The position was reached under a later leader. This one may find it out of range, and cause a reset (KIP-320).
+                if leader.epoch.is_some() && leader.epoch < cursor.record_epoch {
+                    refresh = true;
+                    continue;
+                }
                 if cursor.record_epoch.is_some() && planted(Bug::S01) {
                     (cursor.leader_epoch, cursor.record_epoch) = (leader.epoch, None);
                 } else if cursor.record_epoch.is_some() && leader.epoch.is_some() && cursor.leader_epoch < leader.epoch

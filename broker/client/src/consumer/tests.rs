@@ -323,6 +323,19 @@ fn the_position_is_validated_after_a_leader_change() {
 }
 
 #[test]
+fn a_committed_offset_waits_for_a_leader_of_its_epoch() {
+    let mut world = World::new(AutoOffsetReset::Earliest);
+    world.produce(1);
+    world.machine.start_at(&orders(), Offset(3), Some(LeaderEpoch(2)));
+    world.ask();
+    assert_eq!(world.wire, []);
+    world.elect(0);
+    world.produce(2);
+    world.produce(1);
+    assert_eq!(world.run(2), [3]);
+}
+
+#[test]
 fn empty_fetches_and_partly_read_fetches_have_facts() {
     let mut world = World::new(AutoOffsetReset::Earliest);
     world.run(1);
