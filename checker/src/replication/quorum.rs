@@ -137,9 +137,12 @@ impl Quorum {
         self.epochs.insert(source.node, epoch.max(known));
     }
 
-    /// A node lost its disk, and with it its epoch. Its votes still count.
+    /// A node lost its disk, and with it its epoch. Its votes still count, except those for itself in elections that it has not
+    /// won: only the process that is gone could have used them.
     pub(crate) fn node_wiped(&mut self, node: NodeId) {
         self.epochs.remove(&node);
+        let has_won = |epoch: &LeaderEpoch| self.winners.get(epoch).is_some_and(|(winner, _)| *winner == node);
+        self.votes.retain(|(voter, epoch), candidate| (*voter, *candidate) != (node, node) || has_won(epoch));
     }
 }
 

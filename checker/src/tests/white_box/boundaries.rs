@@ -104,6 +104,15 @@ fn a_log_may_start_at_its_end_but_not_after_it() {
 }
 
 #[test]
+fn a_wiped_node_may_forget_a_vote_for_itself_unless_it_has_won() {
+    let again = |node, in_epoch, loss| [Lost(node, loss), Says(node, 1, votes(in_epoch, 101))];
+    let stood = [Says(103, 0, epoch(3)), Says(103, 0, votes(3, 103))];
+    assert_eq!(after(&[&stood[..], &again(103, 3, LossKind::DiskWipe)].concat()), Vec::<String>::new());
+    assert_eq!(after(&[&stood[..], &again(103, 3, LossKind::PowerLoss)].concat()), ["quorum-vote"]);
+    assert_eq!(after(&again(102, 2, LossKind::DiskWipe)), ["quorum-vote"]);
+}
+
+#[test]
 fn a_wiped_node_may_forget_its_epoch_but_not_vote_again() {
     let again = [Says(103, 1, epoch(1)), Says(103, 1, votes(2, 101))];
     assert_eq!(after(&[&[Down(103)], &again[..]].concat()), ["quorum-vote", "quorum-epoch-monotone"]);
