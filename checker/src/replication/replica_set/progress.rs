@@ -70,16 +70,27 @@ impl ReplicaSet {
         }
     }
 
-    /// `node` has found a new controller. If it leads, it could not learn its registration earlier.
+    /// `node` has found a new controller. If it leads or is in the ISR, it could not learn its role earlier.
     pub(crate) fn found_controller(&mut self, node: NodeId, at: SimTime) {
-        if self.is_registered_leader(node) && !self.knows_registration(node) {
+        let is_behind = match self.progress.leader {
+            Some(leader) if leader == node => !self.knows_registration(node),
+            Some(leader) => self.progress.isr.contains(&node) && !self.follows(node, leader),
+            None => false,
+        };
+        if is_behind {
             self.progress.registered = at;
         }
     }
 
+    /// Whether `node` follows `leader` in the registered epoch.
+    fn follows(&self, node: NodeId, leader: NodeId) -> bool {
+        let is_it = |one: &Replica| one.node == node && one.following == Some((leader, self.progress.leader_epoch));
+        self.replicas.iter().any(is_it)
+    }
+
     /// How long `leader` may take to commit a record: see [`Surroundings::patience`].
     fn patience(&self, ctx: &Context, around: &Surroundings, leader: NodeId) -> Option<(Duration, bool)> {
-        let Progress { leader_epoch, isr, replicas, .. } = &self.progress;
+        let Progress { isr, replicas, .. } = &self.progress;
         // A proposed member counts until the controller answers, even if it was fenced meanwhile (KIP-497).
         let mut joining = self.leaders.iter().filter(|one| one.node == leader).flat_map(|one| &one.joining);
         let is_fenced = |node: &NodeId| around.counted(isr, replicas).all(|counted| counted != *node);
@@ -87,10 +98,7 @@ impl ReplicaSet {
             return None;
         }
         // A follower that is cut off from the controllers keeps fetching from its former leader, or in a former epoch.
-        let follows = |node: NodeId| {
-            let is_it = |one: &Replica| one.node == node && one.following == Some((leader, *leader_epoch));
-            node == leader || self.replicas.iter().any(is_it)
-        };
+        let follows = |node: NodeId| node == leader || self.follows(node, leader);
         let can_follow = |node: NodeId| follows(node) || around.gets_metadata(ctx, node);
         let usual = around.patience(ctx, ctx.strictest_rules(self.id, leader), leader, isr, replicas, can_follow)?;
         // The controller stopped before they had fetched the registration. Its successor has as long as for a silent broker.

@@ -412,3 +412,22 @@ fn a_replica_may_join_with_another_record_only_where_records_were_deleted() {
     };
     assert_eq!([0, 1].map(fails), [true, false]);
 }
+
+#[test]
+fn a_follower_learns_its_leader_only_when_it_has_found_the_new_controller() {
+    let late = |knows_leader: bool, seconds: u64| {
+        let mut cluster = Cluster::new(ctx());
+        cluster.says(1, 2, names(1, 101));
+        cluster.says(20, 102, wins(2, 0));
+        cluster.says(20, 102, changed(Some(1), 1, 1, &[1, 2]));
+        cluster.says(20, 1, leads(1, 0, &[1, 2]));
+        if knows_leader {
+            cluster.says(20, 2, follows(1, 1));
+        }
+        cluster.says(20, 1, appended(data(), 0, 1, 20, Leader));
+        cluster.says(24, 2, names(2, 102));
+        cluster.says(20 + seconds, 1, appended(data(), 1, 1, 21, Leader));
+        cluster.fired().contains(&"commit-progress".to_owned())
+    };
+    assert_eq!([late(false, 8), late(true, 8), late(false, 10)], [false, true, true]);
+}
