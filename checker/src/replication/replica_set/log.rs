@@ -9,7 +9,7 @@ use crate::registry::{
 use crate::replication::log_model::{BatchIdentity, Comparison};
 use crate::verdict::about;
 use broker_types::observation::{Appended, LogLoaded, LogStart, Truncated};
-use broker_types::{LeaderEpoch, Offset, ReplicaRole};
+use broker_types::{LeaderEpoch, NodeId, Offset, ReplicaRole};
 
 impl ReplicaSet {
     pub(crate) fn loaded(&mut self, source: Source<'_>, out: &mut Findings, fact: &LogLoaded) {
@@ -180,15 +180,17 @@ impl ReplicaSet {
             return;
         }
         // A truncation that ends in a gap of a cleaned log leaves it at the batch before that gap, which is reported next.
-        let replica = &self.replicas[at];
-        if replica.truncated_to != Some(from) || from >= source.ctx.cleaned_until(self.id) {
+        let may_be_gap = self.replicas[at].truncated_to == Some(from) && from < source.ctx.cleaned_until(self.id);
+        // Otherwise it is one more round of the search for the end that both logs share (KIP-279), and the gap may still follow.
+        let is_gap = may_be_gap && self.shared_with_leader(at, to).is_some();
+        if !may_be_gap {
             self.check_truncation(source, out, at, to, "truncated");
             self.check_truncation_point(source, out, at, to);
             let replica = &mut self.replicas[at];
             replica.untruncated.clone_from(&replica.log);
         }
         let replica = &mut self.replicas[at];
-        replica.truncated_to = Some(to).filter(|_| replica.truncated_to != Some(from));
+        replica.truncated_to = Some(to).filter(|_| !is_gap);
         self.differs_by_cleaning |= self.gave_up.is_some() && to < replica.cleaned;
         if to < replica.log.start() {
             // The deleted records do not precede the next ones.
@@ -233,14 +235,7 @@ impl ReplicaSet {
             return;
         }
         out.opportunity(TRUNCATION_POINT, 1);
-        let is_followed = |leader: &&ActingLeader| own.following == Some((leader.node, leader.epoch));
-        let leader = self.leaders.iter().find(is_followed);
-        let leader = leader.and_then(|leader| self.replicas.iter().find(|replica| replica.node == leader.node));
-        let shared = leader.filter(|leader| !leader.is_lossy).and_then(|leader| {
-            let epochs = leader.log.epoch_at(to).zip(log.epoch_at(to));
-            epochs.filter(|(theirs, own)| theirs == own).map(|(epoch, _)| (leader.node, epoch))
-        });
-        let wrong = match shared {
+        let wrong = match self.shared_with_leader(at, to) {
             _ if self.is_metadata() && to < own.high_watermark => {
                 format!("its high watermark was {}", own.high_watermark)
             }
@@ -256,6 +251,16 @@ impl ReplicaSet {
             let truncated = format!("{partition}: {node} truncated its log from offset {} to {to} at {at}", log.end());
             about(source.ctx, self.id, to, vec![truncated, wrong])
         });
+    }
+
+    /// The leader of a replica and the epoch of their record at `offset`, if both have the same one.
+    fn shared_with_leader(&self, at: usize, offset: Offset) -> Option<(NodeId, LeaderEpoch)> {
+        let own = &self.replicas[at];
+        let is_followed = |leader: &&ActingLeader| own.following == Some((leader.node, leader.epoch));
+        let leader = self.leaders.iter().find(is_followed)?;
+        let leader = self.replicas.iter().find(|replica| replica.node == leader.node && !replica.is_lossy)?;
+        let epoch = leader.log.epoch_at(offset)?;
+        (own.log.epoch_at(offset) == Some(epoch)).then_some((leader.node, epoch))
     }
 
     pub(crate) fn log_start_moved(&mut self, source: Source<'_>, out: &mut Findings, fact: &LogStart) {

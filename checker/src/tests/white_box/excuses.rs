@@ -199,3 +199,25 @@ fn a_later_coordinator_may_lack_a_group_only_if_a_replica_had_compacted_lost_rec
     };
     assert_eq!([2, 1].map(fails), [false, true]);
 }
+
+#[test]
+fn only_the_last_round_of_a_truncation_may_end_in_a_gap_of_a_cleaned_log() {
+    use ReplicaRole::{Follower, Leader};
+    use broker_types::observation::{Cleaned, Decided};
+    let fails = |cleaned_until: i64, ends: &[i64]| {
+        let mut story = vec![Says(1, 0, leads(0, 0, &[1]))];
+        for offset in 0..3 {
+            story.push(Says(1, 0, appended(data(), offset, 0, 0, Leader)));
+            story.push(Says(2, 0, appended(data(), offset, 0, 0, Follower)));
+        }
+        story.extend([3, 4].map(|offset| Says(2, 0, appended(data(), offset, 1, 0, Leader))));
+        story.extend([Says(1, 0, leads(2, 3, &[1])), Says(2, 0, follows(2, 1))]);
+        let (until, decided) = (Offset(cleaned_until), Decided::default());
+        story.push(Says(2, 0, Cleaned { partition: data(), until, active: until, from: Offset::ZERO, decided }.into()));
+        story.extend(ends.windows(2).map(|pair| Says(2, 0, truncated(data(), pair[0], pair[1]))));
+        fired(&observe(ctx(), &story).finish(&EndState::default())).contains(&"truncation-point")
+    };
+    assert!(!fails(5, &[5, 4, 3, 2]));
+    assert!(fails(5, &[5, 4, 3, 2, 1]), "a gap has one end");
+    assert!(fails(0, &[5, 4, 3, 2]), "nothing was cleaned");
+}
