@@ -5,6 +5,7 @@
 
 pub(crate) mod capture;
 pub mod core;
+mod damage;
 pub(crate) mod desk;
 mod encoding;
 pub(crate) mod events;
@@ -65,8 +66,7 @@ struct Inner {
     replays: removals::Replays,
     settings: settings::Settings,
     desk: desk::Desk,
-    /// The first offsets of batches that `bit-rot` has damaged.
-    damaged: BTreeSet<(NodeId, TopicIdPartition, Offset)>,
+    damaged: damage::Damage,
     /// The logs that the current process of each node has opened.
     opened: BTreeSet<(NodeId, TopicIdPartition)>,
     /// Nodes whose next process cannot prove a clean shutdown of their last registration.
@@ -92,7 +92,7 @@ impl Shared {
                 replays: removals::Replays::default(),
                 settings: settings::Settings::default(),
                 desk: desk::Desk::default(),
-                damaged: BTreeSet::new(),
+                damaged: damage::Damage::default(),
                 opened: BTreeSet::new(),
                 unclean: BTreeSet::new(),
             }),
@@ -118,7 +118,7 @@ impl Shared {
 
     /// Records that the recovery of a log may end it at this batch.
     pub(crate) fn damaged(&self, node: NodeId, partition: TopicIdPartition, base: Offset) {
-        self.with(|inner| inner.damaged.insert((node, partition, base)));
+        self.with(|inner| inner.damaged.insert(node, partition, base));
     }
 
     /// Whether a partition exists, and the process of one of its replicas has not opened its log.
@@ -570,7 +570,7 @@ impl Observer for WorldObserver {
                 let at = crate::recorder::moment(at);
                 inner.settings.observe(at, &fact, &inner.view, judge);
                 if let Observation::LogLoaded(log) = &fact
-                    && inner.damaged.remove(&(self.node, log.partition, log.log_end))
+                    && inner.damaged.take(self.node, log)
                 {
                     judge.damaged_batch_removed(self.node, log.partition, log.log_end);
                 }
