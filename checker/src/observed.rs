@@ -181,7 +181,7 @@ impl WhiteBox {
                     // The coordinator starts from an older state. All rules hold again from there.
                     let (losses, home) = (&mut self.coordinator_losses, (kind, fact.partition.partition));
                     losses.gave_up(at, home, fact.leader_epoch, reason);
-                    losses.groups_in(home).for_each(|group| self.groups.forget(group));
+                    losses.groups_in(home).for_each(|group| self.groups.forget(group, set.differs_by_cleaning));
                     losses.transactions_in(home).for_each(|id| self.transactions.forget(id));
                 }
             }

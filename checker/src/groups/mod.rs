@@ -37,6 +37,8 @@ struct Group {
     known_since: LeaderEpoch,
     /// That coordinator may have lacked the deletion. Until it commits a record, an eligible replica can bring it back.
     may_be_deleted: bool,
+    /// Compaction has removed records in favor of newer ones that were lost later. Targets can be missing until the next epoch.
+    may_lack_targets: bool,
 }
 
 /// The member that may read a partition.
@@ -58,9 +60,9 @@ pub(crate) struct Groups {
 }
 
 impl Groups {
-    /// The coordinator of a group has lost records.
-    pub(crate) fn forget(&mut self, group: &GroupId) {
-        self.groups.remove(group);
+    /// The coordinator of a group has lost records. `has_gaps`: not only its latest ones.
+    pub(crate) fn forget(&mut self, group: &GroupId, has_gaps: bool) {
+        self.groups.insert(group.clone(), Group { may_lack_targets: has_gaps, ..Group::default() });
     }
 
     pub(crate) fn deleting(&mut self, group: &GroupId) {
@@ -226,6 +228,7 @@ impl Group {
             let what = || format!("the epoch of its coordinator is {coordinator_epoch}, but it was {former} before");
             violation(source, out, GROUP_EPOCH_MONOTONE, group, what);
         }
+        self.may_lack_targets &= self.epoch == 0 || epoch <= self.epoch;
         self.epoch = self.epoch.max(epoch);
         self.coordinator_epoch = self.coordinator_epoch.max(coordinator_epoch);
     }
@@ -296,7 +299,7 @@ impl Group {
                 sorted.sort_unstable();
                 sorted
             };
-            if sorted(assigned) != sorted(target) {
+            if sorted(assigned) != sorted(target) && !(self.may_lack_targets && target.is_empty()) {
                 violation(&|| format!("the assignment of member {member} is not its target"));
             }
             for partition in target {

@@ -91,7 +91,7 @@ pub(crate) struct ReplicaSet {
     /// Why it did.
     gave_up_for: Option<Reason>,
     /// A replica has given up records that its cleaner had kept in place of older ones. Replicas in sync can now have other values.
-    differs_by_cleaning: bool,
+    pub(crate) differs_by_cleaning: bool,
     /// The highest high watermark that any leader set.
     pub(crate) highest_watermark: Offset,
     /// The last one of each leader epoch.

@@ -166,38 +166,51 @@ fn a_partition_may_continue_a_transaction_that_its_coordinator_lost_but_not_begi
     assert_eq!([true, false].map(fails), [false, true]);
 }
 
-#[test]
-fn a_later_coordinator_may_lack_a_group_only_if_a_replica_had_compacted_lost_records() {
+/// Broker 2 cleans the log of a coordinator, loses its last record in an unclean election, and becomes the coordinator again.
+fn fails_after_cleaning(check: &str, cleaned_until: i64, reports: &[Event]) -> bool {
     use ReplicaRole::{Follower, Leader};
     use broker_types::observation::{Cleaned, Decided};
-    let fails = |cleaned_until: i64| {
-        let elect = |node, epoch, start, isr: &[i32]| {
-            let events =
-                [Says(101, 0, changed(Some(node), epoch, epoch * 2, isr)), Says(node, 0, leads(epoch, start, isr))];
-            events.map(|event| of(OFFSETS, event))
-        };
-        let (until, decided) = (Offset(cleaned_until), Decided::default());
-        let mut story = elected(CoordinatorKind::Group, 2, 3);
-        story.extend([
-            Says(2, 0, appended(OFFSETS, 0, 3, 0, Leader)),
-            Says(1, 0, appended(OFFSETS, 0, 3, 0, Follower)),
-            of(OFFSETS, Says(101, 0, changed(Some(2), 3, 4, &[2]))),
-            Says(2, 0, appended(OFFSETS, 1, 3, 1, Leader)),
-            Says(2, 0, watermark(OFFSETS, 3, 2, 2, Leader)),
-            Says(2, 0, Cleaned { partition: OFFSETS, until, active: until, from: Offset::ZERO, decided }.into()),
-        ]);
-        story.extend(elect(1, 4, 1, &[1]));
-        story.push(Says(2, 0, truncated(OFFSETS, 2, 1)));
-        story.push(of(OFFSETS, Says(101, 0, changed(Some(1), 4, 9, &[1, 2]))));
-        story.extend([Says(2, 0, coordinates(CoordinatorKind::Group, 4)), group("billing", 3, GroupState::Empty)]);
-        story.push(Down(1));
-        story.extend(elect(2, 5, 1, &[2]));
-        story.extend([Says(2, 0, coordinates(CoordinatorKind::Group, 5)), group("billing", 1, GroupState::Empty)]);
-        let mut unclean = ctx();
-        unclean.defaults = PartitionRules { unclean_election: true, min_isr: 1, ..unclean.defaults };
-        fired(&observe(unclean, &story).finish(&EndState::default())).contains(&"group-epoch-monotone")
+    let elect = |node, epoch, start, isr: &[i32]| {
+        let events =
+            [Says(101, 0, changed(Some(node), epoch, epoch * 2, isr)), Says(node, 0, leads(epoch, start, isr))];
+        events.map(|event| of(OFFSETS, event))
     };
+    let (until, decided) = (Offset(cleaned_until), Decided::default());
+    let mut story = elected(CoordinatorKind::Group, 2, 3);
+    story.extend([
+        Says(2, 0, appended(OFFSETS, 0, 3, 0, Leader)),
+        Says(1, 0, appended(OFFSETS, 0, 3, 0, Follower)),
+        of(OFFSETS, Says(101, 0, changed(Some(2), 3, 4, &[2]))),
+        Says(2, 0, appended(OFFSETS, 1, 3, 1, Leader)),
+        Says(2, 0, watermark(OFFSETS, 3, 2, 2, Leader)),
+        Says(2, 0, Cleaned { partition: OFFSETS, until, active: until, from: Offset::ZERO, decided }.into()),
+    ]);
+    story.extend(elect(1, 4, 1, &[1]));
+    story.push(Says(2, 0, truncated(OFFSETS, 2, 1)));
+    story.push(of(OFFSETS, Says(101, 0, changed(Some(1), 4, 9, &[1, 2]))));
+    story.extend([Says(2, 0, coordinates(CoordinatorKind::Group, 4)), group("billing", 3, GroupState::Empty)]);
+    story.push(Down(1));
+    story.extend(elect(2, 5, 1, &[2]));
+    story.push(Says(2, 0, coordinates(CoordinatorKind::Group, 5)));
+    story.extend_from_slice(reports);
+    let mut unclean = ctx();
+    unclean.defaults = PartitionRules { unclean_election: true, min_isr: 1, ..unclean.defaults };
+    fired(&observe(unclean, &story).finish(&EndState::default())).contains(&check)
+}
+
+#[test]
+fn a_later_coordinator_may_lack_a_group_only_if_a_replica_had_compacted_lost_records() {
+    let fails = |until| fails_after_cleaning("group-epoch-monotone", until, &[group("billing", 1, GroupState::Empty)]);
     assert_eq!([2, 1].map(fails), [false, true]);
+}
+
+#[test]
+fn a_target_may_be_missing_only_in_the_epoch_that_was_loaded_from_such_a_replica() {
+    let stable = |epoch, target| [member("a", epoch, [&[0], &[], target]), group("billing", epoch, GroupState::Stable)];
+    let fails = |until, reports: &[Event]| fails_after_cleaning("stable-group", until, reports);
+    assert_eq!([2, 1].map(|until| fails(until, &stable(3, &[]))), [false, true]);
+    assert!(fails(2, &stable(3, &[1])), "it has another target");
+    assert!(fails(2, &[stable(3, &[]), stable(4, &[])].concat()), "the next epoch");
 }
 
 #[test]
