@@ -59,9 +59,24 @@ impl Replica {
         out.push(Output::FetchFrom { position, delay: std::mem::take(&mut follower.delay) });
     }
 
+    /// Retention has moved the log start. In a fetch session, the pending fetch of an idle partition never ends, and the leader would
+    /// go on sending consumers here for records that are gone.
+    pub(super) fn report_log_start(&mut self, out: &mut Vec<Output>) {
+        let log_start = self.log.offsets().log_start;
+        if let Role::Follower(Follower { pending: Some(position), .. }) = &mut self.role
+            && position.log_start != log_start
+        {
+            position.log_start = log_start;
+            out.push(Output::FetchFrom { position: *position, delay: Duration::ZERO });
+        }
+    }
+
     pub(super) fn fetch_response(&mut self, now: MonoTime, response: FetchResponse, out: &mut Vec<Output>) {
+        let is_answered = |pending: FetchPosition| {
+            FetchPosition { log_start: response.position.log_start, ..pending } == response.position
+        };
         let current = match &mut self.role {
-            Role::Follower(follower) if follower.pending == Some(response.position) || planted(Bug::Z08) => {
+            Role::Follower(follower) if follower.pending.is_some_and(is_answered) || planted(Bug::Z08) => {
                 follower.pending = None;
                 true
             }

@@ -174,7 +174,10 @@ impl Replica {
             Input::Wakeup => self.wake(now, out),
             Input::AppendFailed { .. } | Input::LogDirFailed => self.go_offline(ErrorCode::KafkaStorageError, out),
             Input::Removed { error } => self.go_offline(error, out),
-            Input::Expired { until } => self.advance_log_start(until, out),
+            Input::Expired { until } => {
+                self.advance_log_start(until, out);
+                self.report_log_start(out);
+            }
             Input::TruncatedFurther { to } => self.truncated_further(to, out),
         }
         self.report_moved(out);

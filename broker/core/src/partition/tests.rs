@@ -528,6 +528,20 @@ fn an_epoch_that_begins_behind_a_failed_append_is_forgotten() {
 }
 
 #[test]
+fn an_idle_follower_tells_its_leader_when_retention_moves_its_log_start() {
+    let mut lab = Lab::follower(log_of(&[]), 1);
+    lab.metadata.leader_epoch = LeaderEpoch(2);
+    let first = position(&lab.update_metadata());
+    let records = lab.records(&[copied(0, 1, 5)], 5);
+    let idle = position(&lab.answer(first, records));
+    let told = position(&lab.step(Input::Expired { until: Offset(3) }));
+    assert_eq!(told, FetchPosition { log_start: Offset(3), ..idle });
+    let records = lab.records(&[copied(5, 1, 1)], 6);
+    lab.answer(idle, records);
+    assert_eq!(lab.log_end(), 6, "the response that was on its way still counts");
+}
+
+#[test]
 fn a_removed_replica_answers_the_requests_that_wait() {
     let mut lab = Lab::leader();
     lab.produce(plain(1), Acks::All);
