@@ -119,7 +119,10 @@ impl CoordinatorLosses {
             &Observation::CoordinatorLoaded(CoordinatorLoaded { kind, partition, leader_epoch }) => {
                 self.loaded.insert((node, (kind, partition)), leader_epoch);
                 for name in self.groups_in((kind, partition)).cloned().collect::<Vec<_>>() {
-                    self.groups.entry(name).or_default().leaving.clear();
+                    // It reports all members that it has loaded.
+                    let group = self.groups.entry(name).or_default();
+                    group.leaving.clear();
+                    group.targets.clear();
                 }
                 return true;
             }

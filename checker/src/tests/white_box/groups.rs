@@ -270,3 +270,22 @@ fn the_offsets_of_a_topic_can_expire_once_the_removal_of_its_last_reader_is_writ
     };
     assert_eq!([expiries(&["a", "b"]), expiries(&["a"])], [1, 0]);
 }
+
+#[test]
+fn only_the_members_that_a_coordinator_has_loaded_keep_offsets_from_expiring() {
+    let expiries = |is_loaded: bool| {
+        let mut all = Coordinators::new();
+        all.member(2, "a", 5, &[0]);
+        all.stable(2, 5);
+        let loaded = CoordinatorLoaded { kind: CoordinatorKind::Group, partition: 0, leader_epoch: LeaderEpoch(4) };
+        all.says(4, loaded.into());
+        if is_loaded {
+            all.member(4, "a", 6, &[0]);
+        }
+        all.member(4, "b", 6, &[]);
+        all.stable(4, 6);
+        all.says(4, broker_types::Mark::OffsetExpired.into());
+        all.0.ledger().iter().filter(|entry| entry.reason == crate::Reason::OffsetsExpired).count()
+    };
+    assert_eq!([false, true].map(expiries), [1, 0]);
+}
