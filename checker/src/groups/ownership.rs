@@ -62,8 +62,9 @@ pub(crate) fn check(index: &Index<'_>, ctx: &Context) -> CheckResult {
         }
         for (partition, held) in &holdings(index, group, &alive) {
             let this = Owned { index, ctx, name, partition: *partition, held };
-            this.check_generations(&mut result);
-            this.check_commits(commits.get(partition).map(Vec::as_slice).unwrap_or_default(), &mut result);
+            let commits = commits.get(partition).map(Vec::as_slice).unwrap_or_default();
+            this.check_generations(commits, &mut result);
+            this.check_commits(commits, &mut result);
         }
     }
     result
@@ -166,8 +167,18 @@ struct Owned<'a> {
 }
 
 impl Owned<'_> {
+    /// Whether an assignment can be from a deleted group that had the same generation. Its session learns of it only once it has
+    /// fetched its offsets, and cannot commit.
+    fn may_be_outdated(&self, holding: &Holding<'_>, commits: &[u32]) -> bool {
+        let mut reports = self.ctx.generations.get(self.name).into_iter().flatten();
+        let first = reports.find(|(_, generation)| *generation == holding.began_in);
+        let is_during = |at: &&u32| holding.first < **at && holding.ended.is_none_or(|ended| **at < ended);
+        first.is_some_and(|(at, _)| self.ctx.has_deleted_group(self.name, *at, holding.from))
+            && commits.iter().filter(is_during).all(|at| self.index.op(*at).session != holding.session)
+    }
+
     /// No two sessions own the partition in one generation at a time.
-    fn check_generations(&self, result: &mut CheckResult) {
+    fn check_generations(&self, commits: &[u32], result: &mut CheckResult) {
         result.opportunity(self.held.windows(2).filter(|pair| pair[0].session != pair[1].session).count() as u64);
         let mut lasting: BTreeMap<i32, Holding<'_>> = BTreeMap::new();
         for holding in self.held.iter().filter(|holding| holding.protocol == GroupProtocol::Classic) {
@@ -176,7 +187,11 @@ impl Owned<'_> {
                 continue;
             };
             let is_replaced = is_same_instance(&before, holding);
-            if before.session != holding.session && holding.from < before.until && !is_replaced {
+            if before.session != holding.session
+                && holding.from < before.until
+                && !is_replaced
+                && !(self.may_be_outdated(holding, commits) || self.may_be_outdated(&before, commits))
+            {
                 let what = format!("both own {} in generation", self.ctx.partition_name(self.partition));
                 self.find(result, (before, *holding), holding.from, &[], format!("{what} {}", holding.began_in));
             }

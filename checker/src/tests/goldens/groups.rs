@@ -442,6 +442,19 @@ fn a_late_assignment_can_be_from_before_its_group_was_deleted() {
 }
 
 #[test]
+fn an_assignment_of_a_generation_that_a_deleted_group_had_counts_once_its_session_commits() {
+    let fails = |committers: &[u32]| {
+        let story = Story::new().send(1, Acks::All, 1, 0).send(1, Acks::All, 2, 1);
+        let story = story.op(5, OK, assign(Classic, 1, &[0])).op(6, OK, assign(Classic, 1, &[0]));
+        let story = committers.iter().fold(story, |story, session| story.op(*session, OK, commit(1, 0)));
+        let deleted_groups = vec![("billing".to_owned(), crate::SimTime(2))];
+        let generations = [("billing".to_owned(), vec![(crate::SimTime(1), 1), (crate::SimTime(3), 1)])].into();
+        fired(&judge(&story.history, &Context { deleted_groups, generations, ..ctx() })).contains(&"double-ownership")
+    };
+    assert_eq!([fails(&[5]), fails(&[6, 5])], [false, true]);
+}
+
+#[test]
 fn a_former_owner_may_not_commit_while_it_learns_of_its_loss() {
     let story = Story::new().send(1, Acks::All, 1, 0).op(5, OK, assign(Classic, 1, &[0]));
     let story = story.op(6, OK, assign(Classic, 2, &[0])).op(6, OK, read(0, 0, 0, &[], false));
