@@ -192,8 +192,8 @@ impl ReplicaSet {
         let replica = &mut self.replicas[at];
         replica.truncated_to = Some(to).filter(|_| !is_gap);
         self.differs_by_cleaning |= self.gave_up.is_some() && to < replica.cleaned;
-        if to < replica.log.start() {
-            // The deleted records do not precede the next ones.
+        if to < replica.log.start() || to == replica.log.start() && self.gave_up.is_some() {
+            // The deleted records do not precede the next ones. After a loss, they can be of a later epoch.
             replica.log.reset(to);
         }
         replica.log.truncate(to);

@@ -234,3 +234,26 @@ fn only_the_last_round_of_a_truncation_may_end_in_a_gap_of_a_cleaned_log() {
     assert!(fails(5, &[5, 4, 3, 2, 1]), "a gap has one end");
     assert!(fails(0, &[5, 4, 3, 2]), "nothing was cleaned");
 }
+
+#[test]
+fn after_a_loss_an_emptied_log_may_go_on_in_an_epoch_before_that_of_its_deleted_records() {
+    use ReplicaRole::{Follower, Leader};
+    let fails = |log_start: i64| {
+        let elect = |node, epoch, start| {
+            [Says(101, 0, changed(Some(node), epoch, epoch, &[node])), Says(node, 0, leads(epoch, start, &[node]))]
+        };
+        let written = |node, epoch| (0..3).map(move |offset| Says(node, 0, appended(data(), offset, epoch, 0, Leader)));
+        let mut story: Vec<Event> = elect(1, 0, 0).into_iter().chain(written(1, 0)).collect();
+        story.extend(elect(2, 1, 0).into_iter().chain(written(2, 1)));
+        story.push(Says(2, 0, watermark(data(), 1, 3, 3, Leader)));
+        let moved = broker_types::observation::LogStart { partition: data(), log_start: Offset(log_start) };
+        story.push(Says(2, 0, moved.into()));
+        story.extend(elect(1, 2, 3));
+        story.extend([follows(2, 1), truncated(data(), 3, 2)].map(|fact| Says(2, 0, fact)));
+        story.push(Says(2, 0, appended(data(), 2, 0, 0, Follower)));
+        let mut unclean = ctx();
+        unclean.defaults = PartitionRules { unclean_election: true, min_isr: 1, ..unclean.defaults };
+        fired(&observe(unclean, &story).finish(&EndState::default())).contains(&"log-matching")
+    };
+    assert_eq!([2, 1].map(fails), [false, true]);
+}
