@@ -1,7 +1,7 @@
 //! The APIs and versions that each listener serves, and the ApiVersions response that lists them (KIP-35, KIP-511).
 //!
-//! The versions are those of Kafka 4.3, after KIP-896, except that the codec crate ends at BrokerHeartbeat 1 (Kafka: 2).
-//! A snapshot test shows each change of these tables to a reviewer.
+//! The versions are those of Kafka 4.3, after KIP-896, except that the codec crate ends at BrokerHeartbeat 1 (Kafka: 2)
+//! and AddRaftVoter 0 (Kafka: 1). A snapshot test shows each change of these tables to a reviewer.
 
 use super::api_versions_response::ApiVersion;
 use super::{ApiKey, ApiVersionsResponse};
@@ -34,7 +34,7 @@ const fn all_versions(api_key: ApiKey) -> ApiVersionRange {
 }
 
 /// The APIs of a broker's listener, by key.
-const BROKER: [ApiVersionRange; 48] = [
+const BROKER: [ApiVersionRange; 51] = [
     // Kafka advertises Produce from version 0 although it refuses 0 to 2: old versions of librdkafka derive the
     // supported codecs and message formats from the advertised range (KAFKA-18659).
     ApiVersionRange { api_key: ApiKey::Produce, min: 0, max: ApiKey::Produce.versions().max },
@@ -79,16 +79,19 @@ const BROKER: [ApiVersionRange; 48] = [
     all_versions(ApiKey::UpdateFeatures),
     all_versions(ApiKey::DescribeCluster),
     all_versions(ApiKey::DescribeProducers),
+    all_versions(ApiKey::UnregisterBroker),
     all_versions(ApiKey::DescribeTransactions),
     all_versions(ApiKey::ListTransactions),
     all_versions(ApiKey::ConsumerGroupHeartbeat),
     all_versions(ApiKey::ConsumerGroupDescribe),
     all_versions(ApiKey::ListConfigResources),
     all_versions(ApiKey::DescribeTopicPartitions),
+    all_versions(ApiKey::AddRaftVoter),
+    all_versions(ApiKey::RemoveRaftVoter),
 ];
 
 /// The APIs of a controller's listener, by key.
-const CONTROLLER: [ApiVersionRange; 24] = [
+const CONTROLLER: [ApiVersionRange; 26] = [
     all_versions(ApiKey::Fetch),
     all_versions(ApiKey::ApiVersions),
     all_versions(ApiKey::CreateTopics),
@@ -113,6 +116,8 @@ const CONTROLLER: [ApiVersionRange; 24] = [
     all_versions(ApiKey::UnregisterBroker),
     all_versions(ApiKey::AllocateProducerIds),
     all_versions(ApiKey::ControllerRegistration),
+    all_versions(ApiKey::AddRaftVoter),
+    all_versions(ApiKey::RemoveRaftVoter),
 ];
 
 /// The APIs that `listener` advertises, in the order of the keys. All of these versions can be decoded, except Produce

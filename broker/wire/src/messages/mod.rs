@@ -273,6 +273,9 @@ apis! {
         list_config_resources_response::ListConfigResourcesResponse;
     DescribeTopicPartitions = 75, describe_topic_partitions_request::DescribeTopicPartitionsRequest,
         describe_topic_partitions_response::DescribeTopicPartitionsResponse;
+    AddRaftVoter = 80, add_raft_voter_request::AddRaftVoterRequest, add_raft_voter_response::AddRaftVoterResponse;
+    RemoveRaftVoter = 81, remove_raft_voter_request::RemoveRaftVoterRequest,
+        remove_raft_voter_response::RemoveRaftVoterResponse;
 }
 
 impl ApiKey {

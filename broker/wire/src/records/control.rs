@@ -1,5 +1,5 @@
-//! Control records: the end of a transaction (KIP-98) and, in the metadata log, leader changes and the first and last record of
-//! a snapshot (KIP-595, KIP-630).
+//! Control records: the end of a transaction (KIP-98) and, in the metadata log, leader changes, voters, and the first and last
+//! record of a snapshot (KIP-595, KIP-630, KIP-853).
 //!
 //! A control batch holds one or more of them. The key is two big-endian `i16`: version 0 and the type. The value is a
 //! version, also an `i16`, and the fields.
@@ -7,6 +7,7 @@
 use crate::schema::{self, RecordError, schema};
 use broker_types::{EndTransactionMarker, LeaderEpoch, NodeId, Uuid};
 use bytes::{BufMut, Bytes, BytesMut};
+use std::sync::Arc;
 
 /// The type of an abort marker in the key.
 pub const ABORT: i16 = 0;
@@ -18,6 +19,8 @@ pub const LEADER_CHANGE: i16 = 2;
 pub const SNAPSHOT_HEADER: i16 = 3;
 /// The type of a snapshot footer in the key.
 pub const SNAPSHOT_FOOTER: i16 = 4;
+const KRAFT_VERSION: i16 = 5;
+const VOTERS: i16 = 6;
 
 /// The only version of the key.
 const KEY_VERSION: i16 = 0;
@@ -35,11 +38,14 @@ pub enum ControlRecord {
     },
     /// The last record of a snapshot. Without it, the snapshot is incomplete.
     SnapshotFooter,
-    /// A type that we do not use, such as the quorum's version. Readers skip it.
+    /// A type that we do not use. Readers skip it.
     Other {
         /// The type in the key.
         record_type: i16,
     },
+    /// The level of `kraft.version`.
+    KRaftVersion(i16),
+    Voters(Voters),
 }
 
 schema! {
@@ -69,6 +75,43 @@ schema! {
     }
 
     struct SnapshotFooter [0..=0, flexible 0..] {}
+
+    struct KRaftVersion [0..=0, flexible 0..] {
+        level: i16,
+    }
+
+    /// All voters of the quorum, from this record on.
+    pub struct Voters [0..=0, flexible 0..] {
+        pub voters: Vec<RecordedVoter>,
+    }
+
+    pub struct RecordedVoter {
+        pub id: NodeId,
+        /// The id of its metadata log directory.
+        pub directory: Uuid,
+        pub listeners: Vec<VoterListener>,
+        pub kraft_versions: KRaftVersions,
+    }
+
+    pub struct VoterListener {
+        pub name: Arc<str>,
+        pub host: Arc<str>,
+        pub port: u16,
+    }
+
+    /// The levels of `kraft.version` that a voter supports, both inclusive.
+    pub struct KRaftVersions {
+        pub min: i16,
+        pub max: i16,
+    }
+}
+
+impl RecordedVoter {
+    /// A voter that supports the levels 0 and 1.
+    #[must_use]
+    pub fn new(id: NodeId, directory: Uuid, listeners: Vec<VoterListener>) -> Self {
+        RecordedVoter { id, directory, listeners, kraft_versions: KRaftVersions { min: 0, max: 1 } }
+    }
 }
 
 impl ControlRecord {
@@ -87,6 +130,8 @@ impl ControlRecord {
             ControlRecord::SnapshotHeader { .. } => SNAPSHOT_HEADER,
             ControlRecord::SnapshotFooter => SNAPSHOT_FOOTER,
             ControlRecord::Other { record_type } => *record_type,
+            ControlRecord::KRaftVersion(_) => KRAFT_VERSION,
+            ControlRecord::Voters(_) => VOTERS,
         }
     }
 
@@ -109,8 +154,10 @@ impl ControlRecord {
             }
             ControlRecord::SnapshotFooter => schema::encode_value(&SnapshotFooter {}, 0),
             ControlRecord::Other { .. } => Ok(Bytes::new()),
+            ControlRecord::KRaftVersion(level) => schema::encode_value(&KRaftVersion { level: *level }, 0),
+            ControlRecord::Voters(voters) => schema::encode_value(voters, 0),
         };
-        (key.freeze(), value.expect("control records have no strings"))
+        (key.freeze(), value.expect("names and hosts have fewer than 32,767 bytes"))
     }
 
     /// Decodes a record of a control batch. Bytes after the value's fields are ignored, as Kafka does.
@@ -135,6 +182,10 @@ impl ControlRecord {
                 ControlRecord::SnapshotHeader { last_contained_log_timestamp }
             }),
             SNAPSHOT_FOOTER => schema::decode_value(value).map(|SnapshotFooter {}| ControlRecord::SnapshotFooter),
+            KRAFT_VERSION => {
+                schema::decode_value(value).map(|KRaftVersion { level }| ControlRecord::KRaftVersion(level))
+            }
+            VOTERS => schema::decode_value(value).map(ControlRecord::Voters),
             record_type => Ok(ControlRecord::Other { record_type }),
         }
     }
@@ -201,6 +252,6 @@ mod tests {
         }
         assert!(ControlRecord::decode(&key, &[0, 2, 0, 0, 0, 1]).is_err(), "version 2 is not known");
         assert!(ControlRecord::decode(&[0, 0, 0, 2], &[0, 0, 0, 0, 0, 1, 0xff, 0xff, 0xff, 0xff, 0x07]).is_err());
-        assert_eq!(ControlRecord::decode(&[0, 0, 0, 6], &[1]), Ok(ControlRecord::Other { record_type: 6 }));
+        assert_eq!(ControlRecord::decode(&[0, 0, 0, 7], &[1]), Ok(ControlRecord::Other { record_type: 7 }));
     }
 }
