@@ -63,6 +63,12 @@ bugs! {
     K06,
     /// The metadata log is deleted beyond its last snapshot (KAFKA-14238).
     K07,
+    /// A leader changes the voters again before the last change is committed (KIP-853).
+    K13,
+    /// A leader that has removed itself still counts its own log (KIP-853).
+    K14,
+    /// A removed leader goes on leading (KIP-853).
+    K15,
     /// A flush does not sync the directory (KAFKA-3968).
     L03,
     /// A checkpoint is renamed before it is synced (KAFKA-1539).

@@ -1,7 +1,7 @@
 //! Changes to the levels of features (KIP-584).
 
 use super::{Active, ControllerConfig, ControllerResponse, Decision, Refusal};
-use crate::metadata::{ELIGIBLE_LEADERS, FEATURES, LOG_CLEANUP};
+use crate::metadata::{ELIGIBLE_LEADERS, FEATURES, KRAFT_VERSION, LOG_CLEANUP};
 use broker_types::{ErrorCode, NodeId};
 use broker_wire::records::metadata::{FeatureLevelRecord, METADATA_VERSION, MetadataRecord, SupportedFeature};
 use std::sync::Arc;
@@ -64,9 +64,21 @@ impl Active {
         if *level < present && !allows_downgrade {
             return refuse(format!("{name} has the level {present}; allow a downgrade to set {level}"));
         }
+        self.check_support(config, name, *level, present)
+    }
+
+    /// Refuses a level that a broker or a voter does not support.
+    pub(super) fn check_support(
+        &self,
+        config: &ControllerConfig,
+        name: &str,
+        level: i16,
+        present: i16,
+    ) -> Result<(), Refusal> {
+        let refuse = |why: String| Err(Refusal::new(ErrorCode::InvalidUpdateVersion, why));
         let lacks = |features: &[SupportedFeature]| {
-            let mut known = features.iter().filter(|known| known.name == *name);
-            *level > 0 && !known.any(|known| (known.min..=known.max).contains(level))
+            let mut known = features.iter().filter(|known| *known.name == *name);
+            level > 0 && !known.any(|known| (known.min..=known.max).contains(&level))
         };
         if let Some((broker, _)) = self.image().brokers().iter().find(|(_, broker)| lacks(&broker.features)) {
             return refuse(format!("broker {broker} does not support level {level} of {name}"));
@@ -74,7 +86,7 @@ impl Active {
         // Builds without eligible leader replicas do not register their controllers.
         let is_too_old = |voter: &&NodeId| match self.image().controllers().get(*voter) {
             Some(controller) => lacks(&controller.features),
-            None => [ELIGIBLE_LEADERS, LOG_CLEANUP].contains(&feature.name) && *level > present,
+            None => [ELIGIBLE_LEADERS, LOG_CLEANUP, KRAFT_VERSION.name].contains(&name) && level > present,
         };
         match config.voters.iter().filter(|voter| **voter != config.node).find(is_too_old) {
             Some(voter) => refuse(format!("controller {voter} has not registered support for level {level} of {name}")),

@@ -40,7 +40,7 @@ pub use features::FeatureUpdate;
 pub use request::*;
 
 use crate::coordinator::{Batch, Coordinator};
-use crate::metadata::{FEATURES, Feature, MetadataImage};
+use crate::metadata::{FEATURES, Feature, KRAFT_VERSION, MetadataImage};
 use broker_types::observation::ControllerAnswered;
 use broker_types::{BrokerId, ErrorCode, LeaderEpoch, MonoTime, NodeId, Observation, Offset};
 use broker_wire::records::metadata::{FeatureLevelRecord, MetadataRecord};
@@ -129,6 +129,8 @@ pub enum Input {
     },
     /// The time of [`Controller::wakeup`] has come.
     Wakeup,
+    /// The quorum has other voters.
+    VotersChanged(Vec<NodeId>),
 }
 
 /// An action for the driver. Actions take effect in the order in which they were returned.
@@ -232,6 +234,18 @@ impl Controller {
         }
     }
 
+    /// Checks that [`ControllerRequest::ReserveOffsets`] may be used for a Voters record. The first one sets `kraft.version` to 1.
+    ///
+    /// # Errors
+    /// The controller is not active yet, or a node does not support that level.
+    pub fn check_voter_change(&self, is_first: bool) -> Result<(), Refusal> {
+        match &self.role {
+            Role::Active(active) if is_first => active.check_support(&self.config, KRAFT_VERSION.name, 1, 0),
+            Role::Active(_) => Ok(()),
+            _ => Err(Refusal::new(ErrorCode::RequestTimedOut, "the controller is not active yet")),
+        }
+    }
+
     /// When the controller next needs [`Input::Wakeup`].
     #[must_use]
     pub fn wakeup(&self) -> Option<MonoTime> {
@@ -265,6 +279,7 @@ impl Controller {
             }
             Input::Request { id, request } => self.answer(now, id, request, out),
             Input::Wakeup => self.wake(now, out),
+            Input::VotersChanged(voters) => self.config.voters = voters,
         }
     }
 
@@ -464,6 +479,10 @@ impl Active {
             ControllerRequest::UpdateFeatures { updates, validate_only } => {
                 self.update_features(config, &updates, validate_only)
             }
+            ControllerRequest::ReserveOffsets(count) => Ok(Decision {
+                records: vec![MetadataRecord::NoOp; count],
+                response: ControllerResponse::ReserveOffsets,
+            }),
         }
     }
 

@@ -3,8 +3,8 @@
 use crate::coordinator::{Batch, Replay};
 use crate::metadata::{MetadataImage, ReplayError};
 use broker_types::observation::{
-    BrokerFenced, BrokerRegistered, BrokerShuttingDown, BrokerUnfenced, ConfigChanged, FeatureChanged,
-    PartitionChanged, TopicCreated, TopicDeleted,
+    BrokerFenced, BrokerRegistered, BrokerShuttingDown, BrokerUnfenced, BrokerUnregistered, ConfigChanged,
+    FeatureChanged, PartitionChanged, TopicCreated, TopicDeleted,
 };
 use broker_types::{NodeId, Observation, OffsetAndEpoch, TopicIdPartition, TopicName};
 use broker_wire::records::metadata::{ConfigResourceType, LeaderRecoveryState, MetadataRecord};
@@ -59,6 +59,7 @@ fn observation(before: &MetadataImage, record: &MetadataRecord) -> Option<Observ
                 _ => None,
             }
         }
+        MetadataRecord::UnregisterBroker(r) => Some(BrokerUnregistered { broker: r.broker }.into()),
         MetadataRecord::FeatureLevel(r) => Some(FeatureChanged { name: (*r.name).into(), level: r.level }.into()),
         MetadataRecord::Config(r) => {
             let (topic, broker) = match r.resource.kind {

@@ -100,6 +100,8 @@ pub enum ControllerRequest {
         /// Whether a partition may end with another number of replicas (KIP-860).
         may_change_factor: bool,
     },
+    /// Proposes this number of records without an effect. The driver may append control records in their place.
+    ReserveOffsets(usize),
 }
 
 impl ControllerRequest {
@@ -112,7 +114,7 @@ impl ControllerRequest {
             ControllerRequest::CreateTopics { validate_only, .. }
             | ControllerRequest::CreatePartitions { validate_only, .. }
             | ControllerRequest::IncrementalAlterConfigs { validate_only, .. } => !validate_only,
-            ControllerRequest::DeleteTopics { .. } => true,
+            ControllerRequest::DeleteTopics { .. } | ControllerRequest::ReserveOffsets(_) => true,
             _ => false,
         }
     }
@@ -300,6 +302,8 @@ pub enum ControllerResponse {
     UpdateFeatures,
     /// The moves were started or cancelled. They may not have ended.
     AlterPartitionReassignments(Vec<(TopicPartition, Result<(), Refusal>)>),
+    /// The offsets are committed.
+    ReserveOffsets,
 }
 
 /// A broker's state after its heartbeat.

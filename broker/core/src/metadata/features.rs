@@ -18,7 +18,10 @@ pub(crate) const ELIGIBLE_LEADERS: &str = broker_types::observation::FeatureChan
 /// Earlier releases kept every record, so their clusters delete nothing until their owner sets it.
 pub const LOG_CLEANUP: &str = "log.cleanup.version";
 
-/// All features. A new log begins with their levels, in this order: `metadata.version` determines how the rest is read.
+/// At level 1, the voters are in the metadata log, and can change (KIP-853). The quorum records this level, not the controller.
+pub const KRAFT_VERSION: Feature = Feature { name: "kraft.version", min: 0, max: 1 };
+
+/// The features whose levels the controller records. A new log begins with their levels, in this order: `metadata.version` determines how the rest is read.
 pub const FEATURES: &[Feature] = &[
     Feature { name: "metadata.version", min: 7, max: 30 },
     Feature { name: "group.version", min: 0, max: 1 },

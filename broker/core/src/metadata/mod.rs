@@ -12,7 +12,7 @@ mod topic_config;
 
 pub use delta::{BrokerDelta, LocalChanges, MetadataDelta, PartitionDelta};
 pub(crate) use features::ELIGIBLE_LEADERS;
-pub use features::{FEATURES, Feature, LOG_CLEANUP};
+pub use features::{FEATURES, Feature, KRAFT_VERSION, LOG_CLEANUP};
 pub use group_config::{ASSIGNMENT_INTERVAL, GROUP_KEYS, HEARTBEAT_INTERVAL, SESSION_TIMEOUT, check_group_limits};
 pub use image::{
     BrokerRegistration, ControllerRegistration, MetadataImage, PartitionRegistration, ReplayError, TopicImage,

@@ -11,6 +11,8 @@
 //!
 //! If the other voters are not a majority, there is no such leader. A replaced voter therefore also votes, in a new epoch,
 //! for a log that is as long as those of *all* other voters: no better one exists.
+//!
+//! None of this is needed once the log has the voters with their disks (`voter_changes.rs`).
 
 use super::follower::FetchState;
 use super::{Output, PeerResponse, Raft, ReplicaKey, Request, Response, SendId, VoteRequest, retry_backoff};
@@ -82,8 +84,15 @@ impl Raft {
         self
     }
 
+    pub(super) fn introduces_itself(&self) -> bool {
+        !self.history.is_recorded() || self.disks.known.is_replaced && self.config.is_voter()
+    }
+
     /// Sends the introductions that are due. They promise nothing, and so need not wait for the disk.
     pub(super) fn introduce(&mut self, now: MonoTime, out: &mut Vec<Output>) {
+        if !self.introduces_itself() {
+            return;
+        }
         for (&to, peer) in &mut self.disks.peers {
             let Some(FetchState::Ready { at, failures }) = peer.introduction else { continue };
             if now < at {
@@ -110,6 +119,10 @@ impl Raft {
         request: &VoteRequest,
         out: &mut Vec<Output>,
     ) -> Option<ErrorCode> {
+        if self.history.is_recorded() {
+            let is_new = request.log_end.offset == Offset::ZERO && !self.config.voters.contains(request.candidate);
+            return is_new.then_some(ErrorCode::InvalidVoterKey);
+        }
         let sender = request.candidate.id;
         let peer = self.disks.peers.get_mut(&sender)?;
         peer.log_end = Some(request.log_end);
@@ -176,7 +189,7 @@ impl Raft {
     /// Whether this replica may acknowledge records of `leader`.
     pub(super) fn may_follow(&self, leader: NodeId) -> bool {
         let Disks { known, peers, .. } = &self.disks;
-        if known.is_replaced {
+        if known.is_replaced && self.config.is_voter() {
             let silent = peers.values().filter(|peer| peer.epoch.is_none()).count();
             return silent + 1 < self.config.voters.majority();
         }

@@ -169,12 +169,10 @@ impl Raft {
     pub(super) fn count_own_vote(&mut self, now: MonoTime, out: &mut Vec<Output>) {
         if let Role::Candidate(nominee) = &mut self.role
             && self.state.is_durable()
+            && let Some(own @ Ballot::OwnNotDurable) = nominee.ballots.get_mut(&self.config.node)
         {
-            let own = nominee.ballots.entry(self.config.node).or_insert(Ballot::OwnNotDurable);
-            if *own == Ballot::OwnNotDurable {
-                *own = Ballot::Granted;
-                self.count_votes(now, out);
-            }
+            *own = Ballot::Granted;
+            self.count_votes(now, out);
         }
     }
 
@@ -307,7 +305,7 @@ impl Raft {
 
     fn vote_error(&self, request: &VoteRequest) -> Option<ErrorCode> {
         let voters = &self.config.voters;
-        if !self.config.is_voter() || !voters.contains(request.candidate) {
+        if !(self.config.is_voter() && voters.contains(request.candidate) || self.is_known_by_disk(request.voter)) {
             Some(ErrorCode::InconsistentVoterSet)
         } else if request.epoch < self.state.epoch() {
             Some(ErrorCode::FencedLeaderEpoch)
@@ -316,6 +314,11 @@ impl Raft {
         } else {
             self.addressee_error(request.voter)
         }
+    }
+
+    /// Whether the sender has this replica's disk among its voters. Its log may have later Voters records than this one.
+    fn is_known_by_disk(&self, voter: Option<ReplicaKey>) -> bool {
+        self.config.may_become_voter && voter == Some(self.config.replica())
     }
 
     /// Whether no series of elections can have led to `epoch`. One request must not use up the epochs that remain.
@@ -327,7 +330,7 @@ impl Raft {
     fn addressee_error(&self, voter: Option<ReplicaKey>) -> Option<ErrorCode> {
         let ours = voter.is_none_or(|voter| {
             let is_own_disk = voter.directory.is_none_or(|directory| directory == self.config.directory);
-            voter.id == self.config.node && (is_own_disk || self.disks.are_tracked())
+            voter.id == self.config.node && (is_own_disk || self.disks.are_tracked() && !self.history.is_recorded())
         });
         if ours { None } else { Some(ErrorCode::InvalidVoterKey) }
     }
@@ -364,7 +367,7 @@ impl Raft {
     // ---- without a leader
 
     pub(super) fn wakeup_unattached(&self, role: &Unattached) -> MonoTime {
-        if !self.config.is_voter() {
+        if !self.may_stand() {
             return role.discovery.wakeup();
         }
         if self.shutdown == Shutdown::No { role.deadline } else { MonoTime::NEVER }
@@ -372,7 +375,7 @@ impl Raft {
 
     pub(super) fn tick_unattached(&mut self, now: MonoTime, out: &mut Vec<Output>) {
         let Role::Unattached(role) = &self.role else { return };
-        if self.config.is_voter() {
+        if self.may_stand() {
             if now >= role.deadline && self.shutdown == Shutdown::No {
                 self.become_prospective(now, out);
             }
@@ -392,6 +395,7 @@ impl Raft {
     pub(super) fn on_discovery_response(
         &mut self,
         now: MonoTime,
+        from: NodeId,
         id: SendId,
         response: Option<PeerResponse>,
         out: &mut Vec<Output>,
@@ -405,8 +409,8 @@ impl Raft {
         role.discovery = FetchState::Ready { at, failures };
         if let Some(Response::Fetch(response)) = response {
             // The only voter has led every epoch.
-            let only = self.config.voters.ids().next().filter(|_| self.config.voters.len() == 1);
-            if only.is_some_and(|only| self.fail_if_forgotten(only, response.current, out)) {
+            let is_only = self.config.voters.ids().eq([from]) && !self.config.may_become_voter;
+            if is_only && self.fail_if_forgotten(from, response.current, out) {
                 return;
             }
             self.learn(now, response.current, out);
@@ -468,7 +472,7 @@ impl Raft {
 
     fn announcement_error(&self, leader: NodeId, epoch: LeaderEpoch, voter: Option<ReplicaKey>) -> Option<ErrorCode> {
         let current = self.state.current();
-        if !self.config.voters.contains_id(leader) {
+        if !(self.config.voters.contains_id(leader) || current.leader == Some(leader) || self.is_known_by_disk(voter)) {
             Some(ErrorCode::InconsistentVoterSet)
         } else if epoch < current.epoch {
             Some(ErrorCode::FencedLeaderEpoch)

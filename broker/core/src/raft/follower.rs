@@ -8,7 +8,9 @@ use super::{
 use broker_types::observation::{QuorumEpoch, QuorumFollower};
 use broker_types::planted::{Bug, planted};
 use broker_types::{ErrorCode, LeaderEpoch, MonoTime, NodeId, Observation, Offset, OffsetAndEpoch, ReplicaRole};
+use broker_wire::records::control::Voters;
 use rand_core::Rng;
+use std::sync::Arc;
 use std::time::Duration;
 
 #[derive(Clone, PartialEq, Debug)]
@@ -92,21 +94,21 @@ impl Raft {
     }
 
     pub(super) fn wakeup_follower(&self, role: &Follower) -> MonoTime {
-        let may_leave = self.config.is_voter() && self.shutdown == Shutdown::No;
+        let may_leave = self.may_stand() && self.shutdown == Shutdown::No;
         let deadline = if may_leave { role.deadline } else { MonoTime::NEVER };
         if self.may_fetch(role.leader) { role.fetch.wakeup().min(deadline) } else { deadline }
     }
 
-    /// A voter's fetch offset acknowledges that everything before it is flushed. An observer's fetch acknowledges
+    /// A voter's fetch offset acknowledges that everything before it is flushed. A broker's fetch acknowledges
     /// nothing, so it need not wait for the disk.
     fn may_fetch(&self, leader: NodeId) -> bool {
-        !self.config.is_voter() || (self.log.is_flushed() || planted(Bug::K02)) && self.may_follow(leader)
+        !self.must_flush() || (self.log.is_flushed() || planted(Bug::K02)) && self.may_follow(leader)
     }
 
     pub(super) fn tick_follower(&mut self, now: MonoTime, out: &mut Vec<Output>) {
         let Role::Follower(role) = &self.role else { return };
         let (leader, deadline, fetch) = (role.leader, role.deadline, role.fetch);
-        let is_voter = self.config.is_voter();
+        let is_voter = self.may_stand();
         if now >= deadline && is_voter && self.shutdown == Shutdown::No {
             if planted(Bug::K06) {
                 return self.become_candidate(now, out);
@@ -132,7 +134,13 @@ impl Raft {
 
     /// An observer asks a random voter who leads.
     pub(super) fn ask_any_voter(&mut self, out: &mut Vec<Output>) -> Option<SendId> {
-        let others: Vec<NodeId> = self.config.voters.ids().filter(|id| *id != self.config.node).collect();
+        let others: Vec<NodeId> = self
+            .config
+            .voters
+            .ids()
+            .chain(self.config.bootstrap.iter().copied())
+            .filter(|id| *id != self.config.node)
+            .collect();
         let pick = self.rng.next_u64().checked_rem(others.len() as u64)?;
         let to = others[pick as usize];
         let request = FetchRequest { max_wait: Duration::ZERO, ..self.next_fetch() };
@@ -196,7 +204,7 @@ impl Raft {
             Fetched::Waiting => now + self.config.fetch_timeout / 8,
             Fetched::Failed => now + retry_backoff(&self.config, failures, &mut self.rng),
         };
-        let is_voter = self.config.is_voter();
+        let is_voter = self.may_stand();
         if let Role::Follower(role) = &mut self.role {
             role.fetch = FetchState::Ready { at, failures };
             if is_silent && !is_voter && failures >= SILENT_FETCHES {
@@ -242,7 +250,7 @@ impl Raft {
         now: MonoTime,
     ) -> Fetched {
         let gave_up = error == ErrorCode::NotLeaderOrFollower && leader.is_none() && epoch == self.state.epoch();
-        let voter = self.config.is_voter();
+        let voter = self.may_stand();
         let pause = retry_backoff(&self.config, 3, &mut self.rng);
         if let Role::Follower(role) = &mut self.role
             && gave_up
@@ -290,7 +298,13 @@ impl Raft {
     }
 
     /// Replaces a log that lacks the end of a snapshot. Whatever else it has beyond its high watermark contradicts committed records.
-    pub(super) fn load_snapshot(&mut self, now: MonoTime, snapshot: OffsetAndEpoch, out: &mut Vec<Output>) {
+    pub(super) fn load_snapshot(
+        &mut self,
+        now: MonoTime,
+        snapshot: OffsetAndEpoch,
+        voters: Option<Arc<Voters>>,
+        out: &mut Vec<Output>,
+    ) {
         let Role::Follower(role) = &mut self.role else { return };
         if snapshot.offset <= self.high_watermark || snapshot.epoch > self.state.epoch() || self.log.has(snapshot) {
             return;
@@ -299,6 +313,7 @@ impl Raft {
         role.fetch = FetchState::Ready { at: now, failures: 0 };
         self.log.restart_at(snapshot);
         out.push(Output::LoadSnapshot(snapshot));
+        self.restart_voters(voters, out);
         self.advance_high_watermark(snapshot.offset, ReplicaRole::Follower, out);
     }
 
@@ -328,6 +343,7 @@ impl Raft {
             return Fetched::Failed;
         }
         out.push(Output::AppendFetched { records: records.id, batches, at, end: self.log.end() });
+        self.read_voters(&records.voters, out);
         Fetched::Progress
     }
 
@@ -352,6 +368,7 @@ impl Raft {
         }
         self.log.truncate(to);
         out.push(Output::Truncate { to });
+        self.truncate_voters(to, out);
         Fetched::Progress
     }
 }

@@ -8,7 +8,9 @@ use super::{
 };
 use broker_types::observation::QuorumLeader;
 use broker_types::planted::{Bug, planted};
-use broker_types::{ErrorCode, LeaderEpoch, MonoTime, NodeId, Observation, Offset, OffsetAndEpoch, ReplicaRole};
+use broker_types::{
+    DirectoryId, ErrorCode, LeaderEpoch, MonoTime, NodeId, Observation, Offset, OffsetAndEpoch, ReplicaRole,
+};
 use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
 
@@ -51,6 +53,8 @@ struct VoterProgress {
     progress: Progress,
     /// The time of its last fetch in this epoch, even if the fetch was refused: it followed this leader then.
     contact: Option<MonoTime>,
+    /// The directory id in that fetch.
+    disk: Option<DirectoryId>,
     begin: Begin,
 }
 
@@ -102,6 +106,7 @@ impl Leader {
             key,
             progress: Progress::default(),
             contact: None,
+            disk: None,
             begin: Begin::Due { at: now, failures: 0 },
         };
         let others = config.voters.keys().filter(|key| key.id != config.node);
@@ -113,6 +118,31 @@ impl Leader {
             parked: VecDeque::new(),
             sent_high_watermark: high_watermark,
         }
+    }
+
+    /// Follows a change of the voters. A new one keeps the position that it had as an observer.
+    pub(super) fn adopt_voters(&mut self, config: &RaftConfig, now: MonoTime) {
+        self.voters.retain(|id, _| config.voters.contains_id(*id));
+        for key in config.voters.keys().filter(|key| key.id != config.node) {
+            let progress = self.observers.remove(&key).unwrap_or_default();
+            let begin = Begin::Due { at: now, failures: 0 };
+            let new = VoterProgress { key, progress, contact: Some(now), disk: key.directory, begin };
+            self.voters.entry(key.id).or_insert(new).key = key;
+        }
+    }
+
+    /// Whether a record of this epoch is committed.
+    pub(super) fn has_committed(&self, high_watermark: Offset) -> bool {
+        high_watermark > self.epoch_start
+    }
+
+    pub(super) fn disk_of(&self, voter: NodeId) -> Option<DirectoryId> {
+        self.voters.get(&voter)?.disk
+    }
+
+    /// Whether an observer had the whole log within this time.
+    pub(super) fn has_caught_up(&self, observer: ReplicaKey, now: MonoTime, within: Duration) -> bool {
+        self.observers.get(&observer).and_then(|one| one.last_caught_up).is_some_and(|at| now.since(at) <= within)
     }
 
     pub(super) fn wakeup(&self, config: &RaftConfig) -> MonoTime {
@@ -127,7 +157,7 @@ impl Leader {
     /// The end of one and a half fetch timeouts in which no majority, including this node, has fetched. `None` for a
     /// single voter.
     fn check_quorum_deadline(&self, config: &RaftConfig) -> Option<MonoTime> {
-        let needed = config.voters.majority() - 1;
+        let needed = config.voters.majority() - usize::from(config.is_voter());
         let mut contacts: Vec<MonoTime> =
             self.voters.values().map(|voter| voter.contact.unwrap_or(self.since)).collect();
         contacts.sort_unstable_by(|a, b| b.cmp(a));
@@ -138,7 +168,9 @@ impl Leader {
     /// The largest offset up to which a majority has flushed its log, exclusive. `None` before a majority has fetched.
     fn majority_end(&self, config: &RaftConfig, own_end: Offset) -> Option<Offset> {
         let mut ends: Vec<Offset> = self.voters.values().filter_map(|voter| voter.progress.end).collect();
-        ends.push(own_end);
+        if config.is_voter() || planted(Bug::K14) {
+            ends.push(own_end);
+        }
         ends.sort_unstable_by(|a, b| b.cmp(a));
         ends.get(config.voters.majority() - 1).copied()
     }
@@ -228,6 +260,9 @@ impl Raft {
         }
         self.maybe_advance_high_watermark(out);
         self.answer_parked(now, out);
+        if !self.may_stand() && !planted(Bug::K15) {
+            return self.resign(now, out);
+        }
         self.announce(now, out);
     }
 
@@ -319,7 +354,7 @@ impl Raft {
         let Role::Leader(leader) = &mut self.role else { return };
         let Some(key) = request.replica.filter(|key| self.config.voters.contains(*key)) else { return };
         if let Some(voter) = leader.voters.get_mut(&key.id) {
-            voter.contact = Some(now);
+            (voter.contact, voter.disk) = (Some(now), key.directory);
             if let Begin::Due { .. } = voter.begin {
                 voter.begin = Begin::Due { at: now + quiet, failures: 0 };
             }

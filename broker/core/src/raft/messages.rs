@@ -2,7 +2,7 @@
 //! EndQuorumEpoch and Fetch (KIP-595, KIP-853, KIP-1166). The driver adds and checks cluster ids, topic names and
 //! endpoints.
 
-use super::{BatchId, ReplicaKey};
+use super::{BatchId, ReplicaKey, VotersAt};
 use broker_types::{BatchSummary, ErrorCode, LeaderEpoch, NodeId, Offset, OffsetAndEpoch};
 use std::time::Duration;
 
@@ -156,4 +156,6 @@ pub struct FetchedRecords {
     pub id: BatchId,
     /// The batches, in order, without an incomplete last one.
     pub batches: Vec<BatchSummary>,
+    /// The Voters records in them.
+    pub voters: Vec<VotersAt>,
 }

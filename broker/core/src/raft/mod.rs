@@ -35,6 +35,7 @@
 //!   the node stops.
 //! - **A voter with a replaced disk does not vote until it has the committed log again** (`disks.rs`). The static voters
 //!   of Kafka lack this protection.
+//! - **The voters change one at a time** (`voter_changes.rs`). Once they are in the log, a new disk is another replica.
 //!
 //! # What the driver does
 //!
@@ -60,10 +61,6 @@
 //!   waiting for timeouts.
 //! - A new replica gets a snapshot only if the leader's log no longer starts at offset 0. While the driver copies it, the follower
 //!   goes on fetching, which keeps it in contact with its leader.
-//!
-//! # Not built yet
-//!
-//! - Voter changes (KIP-853).
 
 mod disks;
 mod election;
@@ -73,6 +70,7 @@ mod log_view;
 mod messages;
 mod quorum_state;
 mod snapshots;
+mod voter_changes;
 mod voter_set;
 
 #[cfg(test)]
@@ -88,6 +86,7 @@ pub use messages::{
 };
 pub use quorum_state::ElectionState;
 pub use snapshots::{SnapshotConfig, Snapshots, StoredSnapshot};
+pub use voter_changes::{VoterChange, VotersAt};
 pub use voter_set::{ReplicaKey, VoterSet};
 
 use broker_types::observation::{HighWatermark, QuorumEpoch, QuorumResigned};
@@ -96,6 +95,7 @@ use broker_types::{
     DirectoryId, ErrorCode, LeaderEpoch, MonoTime, NodeId, Observation, Offset, OffsetAndEpoch, ReplicaRole,
     TopicIdPartition,
 };
+use broker_wire::records::control::Voters;
 use disks::Disks;
 use election::{Nominee, Resigned, Unattached};
 use follower::Follower;
@@ -103,16 +103,18 @@ use leader::Leader;
 use quorum_state::QuorumState;
 use rand_chacha::ChaCha8Rng;
 use rand_core::Rng;
+use std::sync::Arc;
 use std::time::Duration;
+use voter_changes::VoterHistory;
 
-/// The configuration of one replica. It never changes.
+/// The configuration of one replica. Only the voters change.
 #[derive(Clone, PartialEq, Debug)]
 pub struct RaftConfig {
     /// This node.
     pub node: NodeId,
     /// The directory id of its metadata log.
     pub directory: DirectoryId,
-    /// A node that is not among them is an observer.
+    /// A node that is not among them is an observer. A Voters record in the log replaces them.
     pub voters: VoterSet,
     /// `controller.quorum.election.timeout.ms`: how long a voter waits without a leader before it asks for votes. The
     /// actual time is random, between one and two times this.
@@ -132,6 +134,10 @@ pub struct RaftConfig {
     pub max_parked_fetches: usize,
     /// Most observers listed in DescribeQuorum. The one with the oldest fetch is removed first.
     pub max_observers: usize,
+    /// The node is a controller.
+    pub may_become_voter: bool,
+    /// Further nodes that an observer asks for the leader, in case all voters that it knows are gone.
+    pub bootstrap: Vec<NodeId>,
 }
 
 impl RaftConfig {
@@ -154,6 +160,8 @@ impl RaftConfig {
             fetch_max_wait: Duration::from_millis(500),
             max_parked_fetches: 2000,
             max_observers: 10_000,
+            may_become_voter: false,
+            bootstrap: Vec::new(),
         }
     }
 
@@ -248,6 +256,10 @@ pub enum Input {
     SnapshotFetched(OffsetAndEpoch),
     /// The log starts at the end of this snapshot from now on. The driver deletes the records below after this step.
     LogStartMoved(OffsetAndEpoch),
+    /// Like [`Input::SnapshotFetched`], for a snapshot with a Voters record.
+    SnapshotWithVotersFetched(OffsetAndEpoch, Arc<Voters>),
+    /// The leader appends what [`Raft::voters_after`] has just returned.
+    AppendVoters { epoch: LeaderEpoch, voters: Arc<Voters> },
 }
 
 /// An action for the driver. Actions take effect in the order in which they were returned.
@@ -298,7 +310,7 @@ pub enum Output {
         /// The new log end, exclusive.
         to: Offset,
     },
-    /// Flush the log (`sync_data`). [`Input::LogFlushed`] must follow before there is another `Flush`. Observers do not
+    /// Flush the log (`sync_data`). [`Input::LogFlushed`] must follow before there is another `Flush`. Brokers do not
     /// flush.
     Flush { to: Offset },
     /// Send a request to a peer.
@@ -339,6 +351,10 @@ pub enum Output {
     RememberDisks(KnownDisks),
     /// Make the fetched snapshot durable, remove the whole log, and continue at the snapshot's end with its metadata.
     LoadSnapshot(OffsetAndEpoch),
+    /// Append a control batch with a Voters record at the log's end. If it `is_first`, a KRaftVersion record precedes it.
+    AppendVoters { at: Offset, epoch: LeaderEpoch, voters: Arc<Voters>, is_first: bool },
+    /// [`Raft::recorded_voters`] has changed.
+    VotersChanged,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug, thiserror::Error)]
@@ -429,6 +445,7 @@ pub struct Raft {
     fault: Option<Fault>,
     next_send: u64,
     disks: Disks,
+    history: VoterHistory,
 }
 
 #[derive(Clone, PartialEq, Debug)]
@@ -452,7 +469,21 @@ enum Shutdown {
 impl Raft {
     /// A replica at startup. It needs a first step at once.
     #[must_use]
-    pub fn new(config: RaftConfig, restored: Restored, mut rng: ChaCha8Rng, now: MonoTime) -> Raft {
+    pub fn new(config: RaftConfig, restored: Restored, rng: ChaCha8Rng, now: MonoTime) -> Raft {
+        Raft::with_voters(config, restored, Vec::new(), rng, now)
+    }
+
+    /// Like [`Raft::new`], with the Voters records of the newest snapshot and of the log after it.
+    #[must_use]
+    pub fn with_voters(
+        mut config: RaftConfig,
+        restored: Restored,
+        records: Vec<VotersAt>,
+        mut rng: ChaCha8Rng,
+        now: MonoTime,
+    ) -> Raft {
+        let history = VoterHistory::new(config.voters.clone(), records);
+        config.voters = history.current();
         let Restored { mut quorum_state, log, high_watermark } = restored;
         let durable = quorum_state;
         // The log may be ahead if quorum-state was lost. Entering an epoch of the log a second time could give two
@@ -482,6 +513,7 @@ impl Raft {
             fault: None,
             next_send: 0,
             disks: Disks::default(),
+            history,
         }
     }
 
@@ -512,10 +544,13 @@ impl Raft {
             }
             Input::Shutdown => self.begin_shutdown(now, out),
             Input::SnapshotWritten(snapshot) => self.log.add_snapshot(snapshot),
-            Input::SnapshotFetched(snapshot) => self.load_snapshot(now, snapshot, out),
+            Input::SnapshotFetched(snapshot) => self.load_snapshot(now, snapshot, None, out),
+            Input::SnapshotWithVotersFetched(snapshot, voters) => self.load_snapshot(now, snapshot, Some(voters), out),
+            Input::AppendVoters { epoch, voters } => self.append_voters(now, epoch, voters, out),
             Input::LogStartMoved(snapshot) => {
                 assert!(snapshot.offset <= self.high_watermark, "{snapshot:?} above {}", self.high_watermark);
                 self.log.advance_start(snapshot);
+                self.history.advance_start(snapshot.offset);
             }
         }
         if self.fault.is_none() {
@@ -539,7 +574,7 @@ impl Raft {
             Role::Leader(role) => role.wakeup(&self.config),
             Role::Resigned(role) => role.wakeup(),
         };
-        let at = at.min(self.disks.wakeup());
+        let at = if self.introduces_itself() { at.min(self.disks.wakeup()) } else { at };
         (at != MonoTime::NEVER).then_some(at)
     }
 
@@ -622,8 +657,9 @@ impl Raft {
         if let Role::Candidate(_) | Role::Leader(_) = &self.role {
             assert_eq!(state.voted, Some(self.config.replica()), "{node:?} is {:?} without its own vote", self.role());
         }
-        if !self.config.is_voter() {
-            let fits = matches!(self.role, Role::Unattached(_) | Role::Follower(_));
+        if !self.may_stand() {
+            let was_removed = matches!(self.role, Role::Resigned(_)) && self.history.is_recorded() || planted(Bug::K15);
+            let fits = matches!(self.role, Role::Unattached(_) | Role::Follower(_)) || was_removed;
             assert!(fits, "{node:?} is an observer, yet {:?} with {state:?}", self.role());
         }
         if let Role::Leader(leader) = &self.role {
@@ -696,7 +732,7 @@ impl Raft {
         }
         match &self.role {
             Role::Prospective(_) | Role::Candidate(_) => self.on_vote_response(now, from, id, response, out),
-            Role::Unattached(_) => self.on_discovery_response(now, id, response, out),
+            Role::Unattached(_) => self.on_discovery_response(now, from, id, response, out),
             Role::Follower(_) => self.on_fetch_response(now, from, id, response, out),
             Role::Leader(_) => self.on_begin_quorum_epoch_response(now, from, id, response, out),
             Role::Resigned(_) => self.on_end_quorum_epoch_response(now, from, id, response, out),
@@ -722,7 +758,7 @@ impl Raft {
         }
         self.introduce(now, out);
         self.state.maybe_write(out);
-        if self.config.is_voter() {
+        if self.must_flush() {
             self.log.maybe_flush(out);
         }
         if self.shutdown == Shutdown::Requested && self.has_handed_over() {
@@ -776,8 +812,8 @@ impl Raft {
     /// role.
     fn learn(&mut self, now: MonoTime, reported: LeaderAndEpoch, out: &mut Vec<Output>) -> bool {
         let known = self.state.current();
-        let leader =
-            reported.leader.filter(|leader| *leader != self.config.node && self.config.voters.contains_id(*leader));
+        // The leader may be a voter in records that this log does not have yet.
+        let leader = reported.leader.filter(|leader| *leader != self.config.node);
         if reported.epoch > known.epoch {
             match leader {
                 Some(leader) => self.become_follower(now, reported.epoch, leader, out),

@@ -259,6 +259,7 @@ impl World {
         let slow = self.stormy && self.below(20) == 0;
         let latency = if slow { self.below(1500 * MS) } else { self.below(8 * MS) };
         match output {
+            Output::AppendVoters { .. } | Output::VotersChanged => unreachable!("these voters are static"),
             Output::Persist(state) => {
                 let state = if self.disk == Disk::ForgetsVotes { self.nodes[node].disk_state } else { state };
                 self.at(latency, Event::Persisted { node, incarnation, state });
@@ -365,7 +366,7 @@ impl World {
                         records = log.iter().take(most).copied().collect();
                         let summary = |(at, record): (usize, &Record)| summary(from + at as i64, record.epoch);
                         let batches = records.iter().enumerate().map(summary).collect();
-                        FetchOutcome::Records(FetchedRecords { id: BatchId(0), batches })
+                        FetchOutcome::Records(FetchedRecords { id: BatchId(0), batches, voters: Vec::new() })
                     }
                 };
                 Response::Fetch(FetchResponse { error, current, high_watermark, log_start, outcome })

@@ -1,6 +1,7 @@
 //! Tests of a single machine. Each test name states a rule of the quorum.
 
 mod replication;
+mod voter_changes;
 
 use super::*;
 use broker_types::observation::{QuorumCandidate, QuorumEpoch, QuorumVote};
@@ -251,7 +252,11 @@ fn records(batches: &[(i64, i64, i32)]) -> FetchOutcome<FetchedRecords> {
         is_control: false,
         marker: None,
     };
-    FetchOutcome::Records(FetchedRecords { id: BatchId(9), batches: batches.iter().map(batch).collect() })
+    FetchOutcome::Records(FetchedRecords {
+        id: BatchId(9),
+        batches: batches.iter().map(batch).collect(),
+        voters: Vec::new(),
+    })
 }
 
 fn vote_replies(out: &[Output]) -> Vec<VoteResponse> {

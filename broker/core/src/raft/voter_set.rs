@@ -1,7 +1,7 @@
 //! The voters of the metadata quorum.
 //!
-//! The set is static (`controller.quorum.voters`, kraft.version 0). It has the id of each voter, and the directory id
-//! of its disk if known. A voter whose disk was replaced has a new directory id. It is then a different replica, which
+//! The set has the id of each voter. If it comes from a Voters record, it also has the directory id
+//! of its disk. A voter whose disk was replaced has a new directory id. It is then a different replica, which
 //! may observe but not vote (KIP-853). Otherwise a voter that lost its log could help to elect a leader without all
 //! committed records.
 

@@ -45,6 +45,17 @@ impl fmt::Display for BrokerUnfenced {
     }
 }
 
+#[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
+pub struct BrokerUnregistered {
+    pub broker: BrokerId,
+}
+
+impl fmt::Display for BrokerUnregistered {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "broker {} unregistered", self.broker)
+    }
+}
+
 /// A broker started a controlled shutdown.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 pub struct BrokerShuttingDown {

@@ -110,6 +110,10 @@ marks! {
         "set `metadata.log.max.snapshot.interval.ms` and `metadata.max.retention.ms` to a few seconds, and stop a node for longer",
     "replication-throttled" ReplicationThrottled "a replica outside the ISR had to wait for a replication throttle"
         "set `leader.replication.throttled.rate` and a topic's `leader.replication.throttled.replicas`, and move a partition",
+    "voters-changed" VotersChanged "the leader of the metadata quorum added or removed a voter"
+        "use `remove-voter` on one of several controllers, and then `add-voter`",
+    "broker-unregistered" BrokerUnregistered "a broker was removed from the cluster"
+        "use `remove-broker` on one of several brokers",
 }
 
 impl fmt::Display for Mark {

@@ -12,8 +12,8 @@ mod quorum;
 mod replica;
 
 pub use controller::{
-    BrokerFenced, BrokerRegistered, BrokerShuttingDown, BrokerUnfenced, ConfigChanged, ControllerAnswered,
-    FeatureChanged, PartitionChanged, TopicCreated, TopicDeleted,
+    BrokerFenced, BrokerRegistered, BrokerShuttingDown, BrokerUnfenced, BrokerUnregistered, ConfigChanged,
+    ControllerAnswered, FeatureChanged, PartitionChanged, TopicCreated, TopicDeleted,
 };
 pub use coordinator::{
     CoordinatorKind, CoordinatorLoaded, CoordinatorUnloaded, GroupChanged, GroupDeleting, GroupState, MemberChanged,
@@ -26,7 +26,7 @@ pub use log::{
 pub use mark::Mark;
 pub use quorum::{
     MetadataContradicted, QuorumCandidate, QuorumDiskReplaced, QuorumEpoch, QuorumFollower, QuorumLeader,
-    QuorumProspective, QuorumRejoined, QuorumResigned, QuorumVote,
+    QuorumProspective, QuorumRejoined, QuorumResigned, QuorumVote, QuorumVoters,
 };
 pub use replica::{Acknowledged, BecameFollower, BecameLeader, IsrCommitted, IsrProposed, ReplicaRemoved, ReplicaRole};
 
@@ -222,6 +222,10 @@ observations! {
         Debug GroupDeleting,
         /// A coordinator wrote the removal of a member, which is not committed yet.
         Debug MemberLeaving,
+        /// The leader of the quorum appended a record with new voters, which is not committed yet (KIP-853).
+        Info QuorumVoters,
+        /// A broker was removed from the cluster.
+        Info BrokerUnregistered,
     }
 }
 

@@ -138,3 +138,31 @@ impl fmt::Display for MetadataContradicted {
         f.write_str("Restore the controllers' metadata log before you start this node again")
     }
 }
+
+/// A Voters record. It counts on each replica that has it.
+#[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
+pub struct QuorumVoters {
+    pub offset: Offset,
+    pub epoch: LeaderEpoch,
+    /// In order of their ids, each with the directory id of its disk.
+    pub voters: Box<[(NodeId, crate::DirectoryId)]>,
+}
+
+impl QuorumVoters {
+    #[must_use]
+    pub fn ids(&self) -> Vec<NodeId> {
+        self.voters.iter().map(|(id, _)| *id).collect()
+    }
+}
+
+impl fmt::Display for QuorumVoters {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(
+            f,
+            "the voters are {} from offset {} in quorum epoch {}",
+            super::Ids(&self.ids()),
+            self.offset,
+            self.epoch
+        )
+    }
+}
