@@ -4,7 +4,7 @@
 #   .ci/clients.sh                     everything
 #   .ci/clients.sh --kills 20          kills more brokers
 #   .ci/clients.sh --only dev,kill     some parts: bad-input, dev, processes, groups, transactions, kill,
-#                                      full-disk, cleanup, reassignment, applications, some-applications
+#                                      full-disk, cleanup, reassignment, quorum, applications, some-applications
 #   .ci/clients.sh --only cleanup-cost a benchmark of cleaning beside Apache Kafka; set BROKER to a release build
 #   .ci/clients.sh --only serve-cost   a benchmark of `trial serve` beside `broker dev`; set BROKER and TRIAL likewise
 #

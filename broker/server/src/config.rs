@@ -223,6 +223,8 @@ keys! {
     quorum_request_timeout: ms = "controller.quorum.request.timeout.ms", 2000, 1;
     /// The pause before a failed quorum request is repeated.
     quorum_retry_backoff: ms = "controller.quorum.retry.backoff.ms", 20, 0;
+    /// A controller that is not a voter makes itself one.
+    quorum_auto_join: bool = "controller.quorum.auto.join.enable", false, 0;
     /// The largest response to a fetch of the metadata log.
     quorum_fetch_max_bytes: int = "controller.quorum.fetch.max.bytes", 1_048_576, 1;
     /// The active controller writes a no-op record after this idle time; 0 for never.
@@ -839,8 +841,8 @@ mod tests {
         };
         assert_eq!(
             of(KeyType::Boolean),
-            "auto.create.topics.enable delete.topic.enable auto.leader.rebalance.enable controlled.shutdown.enable \
-             log.cleaner.enable"
+            "auto.create.topics.enable delete.topic.enable auto.leader.rebalance.enable \
+             controller.quorum.auto.join.enable controlled.shutdown.enable log.cleaner.enable"
         );
         assert_eq!(of(KeyType::Short), "offsets.topic.replication.factor transaction.state.log.replication.factor");
         assert_eq!(

@@ -10,6 +10,7 @@
 mod admission;
 mod batch_rules;
 mod config;
+mod controllers;
 mod drivers;
 mod inspect;
 mod mailbox;
@@ -33,15 +34,14 @@ pub use node::{CleanerCounters, Counters};
 pub use voters::find_voters;
 
 use batch_rules::BatchRules;
-use broker_core::controller::{Controller, ControllerConfig};
 use broker_core::fetch_sessions::FetchSessions;
 use broker_core::metadata::{LOG_CLEANUP, MetadataImage};
-use broker_core::raft::{ElectionState, KnownDisks, LeaderAndEpoch, Raft, RaftConfig, ReplicaKey, Restored, VoterSet};
+use broker_core::raft::{LeaderAndEpoch, VoterSet};
 use broker_env::SharedEnv;
 use broker_env::watch;
 use broker_types::{LeaderEpoch, Observer, TopicName, Uuid};
 use drivers::lifecycle::{ShutdownRequest, Standing};
-use drivers::quorum::{Publish, Quorum, open_log};
+use drivers::quorum::{Publish, create_metadata_dir, open_quorum, own_disks};
 use drivers::replicas::{Applied, Replicas};
 use drivers::{forward, groups, isr, lifecycle, peers, transactions};
 use mailbox::coordinators::Coordinators;
@@ -55,8 +55,9 @@ use std::path::PathBuf;
 use std::pin::Pin;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex};
-use storage::{LogDir, MetaProperties, StorageError, read_quorum_state};
+use storage::{LogDir, MetaProperties, StorageError};
 use tokio::sync::{mpsc, oneshot};
+use voters::InitialVoters;
 
 /// An error that keeps a node from starting.
 #[derive(Debug, thiserror::Error)]
@@ -98,11 +99,13 @@ pub async fn format(env: &SharedEnv, config: &Config, cluster_id: &str) -> Resul
                 return Err(StartError::WrongDirectory { dir: root, what });
             }
             None => {
-                // First, so that a crash cannot leave a formatted directory without voters.
-                if root == config.metadata_log_dir {
-                    voters::store(env, config).await?;
-                }
                 let directory_id = Uuid(u128::from(ids.next_u64()) << 64 | u128::from(ids.next_u64()));
+                // First, so that a crash cannot leave a formatted directory without voters.
+                if root == config.metadata_log_dir && config.is_controller {
+                    voters::store(env, config).await?;
+                    // `kafka-metadata-quorum` reads a controller's directory id from `meta.properties`.
+                    own_disks(env, &create_metadata_dir(env, config).await?, directory_id).await?;
+                }
                 let meta = MetaProperties {
                     cluster_id: cluster_id.to_owned(),
                     node_id: config.node_id,
@@ -145,7 +148,8 @@ impl Broker {
             return Err(StartError::WrongDirectory { dir: root, what });
         }
         config.cluster_id = meta.cluster_id.clone();
-        if config.voters.is_empty() {
+        let initial = InitialVoters::load(&env, &config).await?.unwrap_or_default();
+        if config.voters.is_empty() || initial.are_hints {
             config.voters = find_voters(&env, &config).await?;
         }
         let directory = meta.directory_id.unwrap_or_default();
@@ -167,6 +171,7 @@ impl Broker {
         let node = Arc::new(Node {
             env: env.clone(),
             observer,
+            controllers: controllers::Controllers::new(&config),
             config,
             incarnation,
             directory,
@@ -195,12 +200,17 @@ impl Broker {
         });
 
         let publish = Publish { metadata: metadata_tx, leader: leader_tx };
-        let driver = open_quorum(&node, quorum_rx, publish).await?;
+        let voters = node.config.voter_ids().into_iter().filter(|id| !initial.are_hints || *id != node.config.node_id);
+        let voters = VoterSet::of_ids(voters).ok_or_else(|| ConfigError::new(config::VOTERS, "no voters"))?;
+        let (driver, voter_disk) = open_quorum(&node, voters, quorum_rx, publish).await?;
         listen(&node, &unfenced).await?;
-        env.go("quorum", driver.run());
+        env.go("quorum", driver.run(initial.is_founder));
         env.go("cleanup-warning", warn_without_cleanup(node.clone()));
         if node.config.is_controller {
             env.go("controller-registration", drivers::controller_registration::run(node.clone()));
+            if initial.is_founder || node.config.settings.quorum_auto_join {
+                env.go("auto-join", drivers::auto_join::run(node.clone(), voter_disk));
+            }
         }
 
         let mut shutdown = None;
@@ -361,73 +371,4 @@ async fn listen(node: &Arc<Node>, unfenced: &watch::Receiver<bool>) -> Result<()
         node.env.go("listener", net::listener::accept(node.clone(), via, listener, admission.clone(), exempt, open));
     }
     Ok(())
-}
-
-/// Opens the metadata log and the quorum state, and creates the state machines.
-async fn open_quorum(
-    node: &Arc<Node>,
-    inbox: mpsc::Receiver<QuorumMessage>,
-    publish: Publish,
-) -> Result<Quorum, StartError> {
-    let config = &node.config;
-    let env = &node.env;
-    let path = config.metadata_partition_dir();
-    env.disk().create_dir_all(&path).await.map_err(|source| StorageError::Io {
-        doing: "create",
-        path: path.clone(),
-        source,
-    })?;
-    // The directory itself must be durable before its contents can be. A former process may also have failed between the rename
-    // of `quorum-state` and the sync of its name.
-    for dir in [&config.metadata_log_dir, &path] {
-        env.disk().sync_dir(dir).await.map_err(|source| StorageError::Io {
-            doing: "sync",
-            path: dir.clone(),
-            source,
-        })?;
-    }
-    let log = open_log(node, &path).await?;
-    let state_file = path.join("quorum-state");
-    let state = read_quorum_state(env.disk(), &state_file).await?;
-    let quorum_state = state.map_or_else(ElectionState::default, |file| ElectionState {
-        epoch: file.epoch,
-        leader: file.leader,
-        voted: file.voted.map(|id| ReplicaKey { id, directory: None }),
-    });
-    let voters = VoterSet::of_ids(config.voter_ids())
-        .ok_or_else(|| ConfigError { key: "controller.quorum.voters".to_owned(), problem: "no voters".to_owned() })?;
-    let settings = &config.settings;
-    let (directory, disks) = match storage::read_voter_disks(env.disk(), &path).await? {
-        Some(found) => found,
-        None if config.is_controller && voters.len() > 1 => {
-            storage::write_voter_disks(env.disk(), &path, node.incarnation, &KnownDisks::default()).await?;
-            (node.incarnation, KnownDisks::default())
-        }
-        None => (node.directory, KnownDisks::default()),
-    };
-    let raft_config = RaftConfig {
-        election_timeout: settings.quorum_election_timeout,
-        fetch_timeout: settings.quorum_fetch_timeout,
-        election_backoff_max: settings.quorum_election_backoff_max,
-        retry_backoff: settings.quorum_retry_backoff,
-        ..RaftConfig::new(config.node_id, directory, voters)
-    };
-    let restored = Restored { quorum_state, log: log.view.clone(), high_watermark: log.image.end().offset };
-    let rng = env.entropy(&format!("node/{}/raft", config.node_id));
-    let raft = Raft::new(raft_config, restored, rng, env.mono()).tracking_disks(disks);
-    let controller = config.is_controller.then(|| {
-        let wanted = ControllerConfig {
-            session_timeout: settings.session_timeout,
-            max_idle_interval: settings.metadata_max_idle_interval,
-            default_partitions: i32::try_from(settings.num_partitions).unwrap_or(1),
-            default_replication_factor: i16::try_from(settings.default_replication_factor).unwrap_or(1),
-            delete_topics: settings.delete_topics,
-            preferred_election_interval: settings.preferred_election_interval(),
-            properties: config.given.clone(),
-            voters: config.voter_ids(),
-            ..ControllerConfig::new(config.node_id, &config.cluster_id)
-        };
-        Controller::new(wanted, env.entropy(&format!("node/{}/controller", config.node_id)))
-    });
-    Ok(Quorum::new(node.clone(), raft, controller, log, state_file, inbox, publish))
 }

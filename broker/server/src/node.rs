@@ -2,6 +2,7 @@
 
 use crate::batch_rules::BatchRules;
 use crate::config::Config;
+use crate::controllers::Controllers;
 use crate::mailbox::coordinators::Coordinators;
 use crate::mailbox::forward::Forward;
 use crate::mailbox::peers::PeerRequest;
@@ -67,6 +68,7 @@ pub(crate) struct Node {
     pub(crate) metadata: watch::Receiver<Arc<MetadataImage>>,
     /// The quorum's leader, as far as this node knows.
     pub(crate) leader: watch::Receiver<LeaderAndEpoch>,
+    pub(crate) controllers: Controllers,
     /// This broker's epoch, once its registration was accepted.
     pub(crate) broker_epoch: watch::Receiver<Option<BrokerEpoch>>,
     pub(crate) quorum: mpsc::Sender<QuorumMessage>,

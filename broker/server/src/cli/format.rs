@@ -50,10 +50,18 @@ pub(super) fn format_new_directories(mut config: Config, cluster_id: &str, voter
 }
 
 fn initial_voters(config: &Config, args: &VoterArgs) -> anyhow::Result<Option<Vec<VoterEndpoint>>> {
-    ensure!(
-        !(args.no_initial_controllers && config.is_controller && config.voters.is_empty()),
-        "--no-initial-controllers: voters cannot be added later yet; format all controllers with --initial-controllers"
-    );
+    if config.is_controller && config.voters.is_empty() && !args.standalone && args.initial_controllers.is_empty() {
+        let is_formatted = directory::is_formatted(&config.metadata_log_dir);
+        ensure!(
+            args.no_initial_controllers || is_formatted,
+            "controller.quorum.voters: missing; set it, or format the controller with --standalone, --initial-controllers or \
+             --no-initial-controllers"
+        );
+        ensure!(
+            !config.bootstrap_servers.is_empty() || is_formatted,
+            "--no-initial-controllers: set controller.quorum.bootstrap.servers to the controllers of the cluster"
+        );
+    }
     if args.standalone {
         return Ok(Some(vec![config.own_voter.clone().context("--standalone: process.roles must have `controller`")?]));
     }

@@ -75,7 +75,7 @@ struct VoterArgs {
     #[arg(short = 'I', long, value_name = "ID@HOST:PORT:DIRECTORY", value_delimiter = ',')]
     #[arg(value_parser = format::initial_controller)]
     initial_controllers: Vec<broker_server::VoterEndpoint>,
-    /// Stores no voters; the default for brokers
+    /// Stores no voters: a controller joins a running cluster. The default for brokers
     #[arg(short = 'N', long)]
     no_initial_controllers: bool,
 }

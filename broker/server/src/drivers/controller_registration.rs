@@ -5,7 +5,7 @@ use super::forward::ControllerChannel;
 use crate::node::Node;
 use crate::protocol::controller_api;
 use crate::race::race;
-use broker_core::metadata::FEATURES;
+use broker_core::metadata::{FEATURES, KRAFT_VERSION};
 use broker_wire::messages::controller_registration_request::{ControllerRegistrationRequest, Feature, Listener};
 use broker_wire::messages::convert::{text, to_uuid};
 use broker_wire::{Request, Response};
@@ -20,11 +20,11 @@ pub(crate) async fn run(node: Arc<Node>) {
 
 async fn register(node: &Arc<Node>) {
     let config = &node.config;
-    let own = config.voters.iter().filter(|voter| voter.id == config.node_id);
+    let own = node.controllers.own().into_iter();
     let listeners = own.zip(&config.controller_listeners).map(|(voter, listener)| {
         Listener::default().with_name(text(&listener.name)).with_host(text(&voter.host)).with_port(voter.port)
     });
-    let features = FEATURES.iter().map(|feature| {
+    let features = FEATURES.iter().chain([&KRAFT_VERSION]).map(|feature| {
         Feature::default()
             .with_name(text(feature.name))
             .with_min_supported_version(feature.min)

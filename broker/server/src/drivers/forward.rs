@@ -75,11 +75,9 @@ impl ControllerChannel {
     async fn attempt(&mut self, version: i16, request: &Request, deadline: MonoTime) -> Attempt {
         let Some(leader) = self.node.leader.borrow().leader else { return Attempt::NotTaken };
         if self.channel.as_ref().is_none_or(|(to, _)| *to != leader) {
-            let Some(voter) = self.node.config.voters.iter().find(|voter| voter.id == leader) else {
-                return Attempt::NotTaken;
-            };
+            let Some(voter) = self.node.controllers.address(leader) else { return Attempt::NotTaken };
             let client_id = format!("{}-{}", self.name, self.node.config.node_id);
-            let channel = Channel::new(self.node.env.clone(), client_id, voter.host.clone(), voter.port);
+            let channel = Channel::new(self.node.env.clone(), client_id, voter.host, voter.port);
             self.channel = Some((leader, channel));
         }
         let (_, channel) = self.channel.as_mut().expect("just made");
@@ -109,6 +107,7 @@ pub(crate) async fn forward(
         Request::CreateTopics(body) => body.timeout_ms,
         Request::DeleteTopics(body) => body.timeout_ms,
         Request::CreatePartitions(body) => body.timeout_ms,
+        Request::AddRaftVoter(body) => body.timeout_ms,
         _ => i32::MAX,
     };
     let timeout = Duration::from_millis(u64::try_from(timeout_ms).unwrap_or(0));

@@ -9,7 +9,7 @@ use super::replicas::Applied;
 use crate::node::Node;
 use crate::protocol::controller_api;
 use crate::race::{First, race};
-use broker_core::metadata::{BrokerRegistration, FEATURES};
+use broker_core::metadata::{BrokerRegistration, FEATURES, KRAFT_VERSION};
 use broker_env::watch;
 use broker_types::{BrokerEpoch, DirectoryId, ErrorCode};
 use broker_wire::messages::convert::{text, to_broker_epoch, to_offset, to_uuid};
@@ -124,18 +124,23 @@ fn warn_of_replaced_minimum(node: &Node) {
 }
 
 /// Tries once to take the registration back from a former process, whose request arrived late. That process is dead, because this
-/// one has the lock on its directories. A broker with other directories keeps its registration.
+/// one has the lock on its directories. A broker with other directories keeps its registration. Also registers
+/// a running broker that was unregistered.
 async fn register_again(node: &Node, standing: &Standing, channel: &mut ControllerChannel) -> Option<BrokerEpoch> {
     let is_former = |registration: &BrokerRegistration| {
         registration.incarnation != node.incarnation && registration.log_dirs == standing.log_dirs
     };
-    node.image().broker(node.config.node_id).filter(|registration| is_former(registration))?;
+    let (image, own) = (node.image(), (*node.broker_epoch.borrow())?);
+    let is_unregistered = image.end().offset.0 > own.0;
+    if !image.broker(node.config.node_id).map_or(is_unregistered, is_former) {
+        return None;
+    }
     let request = registration(node, standing, None);
     let deadline = node.env.mono() + node.config.settings.session_timeout;
     let reply = channel.ask(controller_api::version(&request), &request, deadline).await?;
     let Response::BrokerRegistration(body) = reply else { return None };
     let epoch = (body.error_code == 0).then_some(BrokerEpoch(body.broker_epoch))?;
-    tracing::warn!(broker_epoch = %epoch, "registered again: a late request of a former process had replaced this one");
+    tracing::warn!(broker_epoch = %epoch, "registered again: the registration of this process was removed or replaced");
     standing.epoch.send(Some(epoch));
     Some(epoch)
 }
@@ -151,7 +156,7 @@ fn registration(node: &Node, standing: &Standing, previous_epoch: Option<BrokerE
             .with_port(port)
             .with_security_protocol(0)
     });
-    let features = FEATURES.iter().map(|feature| {
+    let features = FEATURES.iter().chain([&KRAFT_VERSION]).map(|feature| {
         broker_registration_request::Feature::default()
             .with_name(text(feature.name))
             .with_min_supported_version(feature.min)

@@ -1,5 +1,6 @@
 //! Drivers: each waits for messages, completions and timers, steps its state machine, and executes the outputs.
 
+pub(crate) mod auto_join;
 pub(crate) mod channel;
 mod checkpoints;
 mod checks;

@@ -2,9 +2,11 @@
 
 use broker_core::controller::{ControllerRequest, ControllerResponse, Refusal};
 use broker_core::metadata::MetadataImage;
-use broker_core::raft::{self, QuorumDescription, Reply, SendId, StoredSnapshot};
+use broker_core::raft::{self, QuorumDescription, Reply, SendId, StoredSnapshot, VoterChange};
 use broker_types::{NodeId, OffsetAndEpoch};
+use broker_wire::records::control::Voters;
 use bytes::Bytes;
+use std::sync::Arc;
 use tokio::sync::oneshot;
 
 /// The largest number of queued messages; senders wait beyond it.
@@ -36,6 +38,14 @@ pub(crate) enum QuorumMessage {
         done: oneshot::Sender<()>,
     },
     Snapshot(SnapshotPart),
+    Voters(VoterRequest),
+}
+
+/// A change of the voters. It is answered when it is committed.
+pub(crate) struct VoterRequest {
+    pub(crate) change: VoterChange,
+    pub(crate) validate_only: bool,
+    pub(crate) reply: oneshot::Sender<Result<(), Refusal>>,
 }
 
 /// The result of a task that writes a snapshot into a `.part` file.
@@ -43,6 +53,6 @@ pub(crate) enum SnapshotPart {
     /// With this node's own metadata.
     Written(StoredSnapshot),
     /// With that of the leader.
-    Fetched(StoredSnapshot, Box<MetadataImage>),
+    Fetched(StoredSnapshot, Box<MetadataImage>, Option<Arc<Voters>>),
     Failed(OffsetAndEpoch),
 }

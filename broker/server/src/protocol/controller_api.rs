@@ -14,13 +14,13 @@ use broker_wire::messages::convert::{
 };
 use broker_wire::messages::elect_leaders_response::{PartitionResult, ReplicaElectionResult};
 use broker_wire::messages::{
-    AllocateProducerIdsResponse, AlterConfigsRequest, AlterConfigsResponse, AlterPartitionResponse,
-    BrokerHeartbeatResponse, BrokerRegistrationResponse, ControllerRegistrationResponse, CreatePartitionsResponse,
-    CreateTopicsResponse, DeleteTopicsResponse, ElectLeadersRequest, ElectLeadersResponse,
-    IncrementalAlterConfigsRequest, IncrementalAlterConfigsResponse, StrBytes, UnregisterBrokerResponse,
-    UpdateFeaturesRequest, UpdateFeaturesResponse, alter_configs_response, alter_partition_response,
-    broker_registration_request, create_partitions_response, create_topics_response, delete_topics_response,
-    elect_leaders_request, incremental_alter_configs_response, update_features_response,
+    AddRaftVoterResponse, AllocateProducerIdsResponse, AlterConfigsRequest, AlterConfigsResponse,
+    AlterPartitionResponse, BrokerHeartbeatResponse, BrokerRegistrationResponse, ControllerRegistrationResponse,
+    CreatePartitionsResponse, CreateTopicsResponse, DeleteTopicsResponse, ElectLeadersRequest, ElectLeadersResponse,
+    IncrementalAlterConfigsRequest, IncrementalAlterConfigsResponse, RemoveRaftVoterResponse, StrBytes,
+    UnregisterBrokerResponse, UpdateFeaturesRequest, UpdateFeaturesResponse, alter_configs_response,
+    alter_partition_response, broker_registration_request, create_partitions_response, create_topics_response,
+    delete_topics_response, elect_leaders_request, incremental_alter_configs_response, update_features_response,
 };
 use broker_wire::records::metadata::{
     ConfigResource, ConfigResourceType, Endpoint, LeaderRecoveryState, SupportedFeature,
@@ -450,6 +450,7 @@ fn granted(response: ControllerResponse) -> Response {
             Response::AlterPartitionReassignments(reassignments::response(results))
         }
         ControllerResponse::UpdateFeatures => Response::UpdateFeatures(UpdateFeaturesResponse::default()),
+        ControllerResponse::ReserveOffsets => unreachable!("only the quorum's driver reserves offsets"),
     }
 }
 
@@ -562,6 +563,12 @@ pub(crate) fn refused(request: &Request, refusal: &Refusal) -> Response {
         Request::UpdateFeatures(_) => Response::UpdateFeatures(
             UpdateFeaturesResponse::default().with_error_code(code).with_error_message(message(refusal)),
         ),
+        Request::AddRaftVoter(_) => Response::AddRaftVoter(
+            AddRaftVoterResponse::default().with_error_code(code).with_error_message(message(refusal)),
+        ),
+        Request::RemoveRaftVoter(_) => Response::RemoveRaftVoter(
+            RemoveRaftVoterResponse::default().with_error_code(code).with_error_message(message(refusal)),
+        ),
         _ => Response::AlterPartition(AlterPartitionResponse::default().with_error_code(code)),
     }
 }
@@ -583,6 +590,10 @@ pub(crate) fn is_not_controller(response: &Response) -> bool {
         Response::UpdateFeatures(body) => body.error_code,
         Response::IncrementalAlterConfigs(body) => body.responses.first().map_or(0, |resource| resource.error_code),
         Response::AlterConfigs(body) => body.responses.first().map_or(0, |resource| resource.error_code),
+        Response::AddRaftVoter(AddRaftVoterResponse { error_code, .. })
+        | Response::RemoveRaftVoter(RemoveRaftVoterResponse { error_code, .. }) => {
+            return *error_code == ErrorCode::NotLeaderOrFollower.code();
+        }
         _ => 0,
     };
     code == ErrorCode::NotController.code()

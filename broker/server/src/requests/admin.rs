@@ -5,7 +5,7 @@ use crate::drivers::producer_ids;
 use crate::mailbox::quorum::QuorumMessage;
 use crate::node::{ListenerKind, Node};
 use crate::protocol::controller_api;
-use broker_core::controller::{ControllerRequest, Refusal};
+use broker_core::controller::{ControllerRequest, ControllerResponse, Refusal};
 use broker_types::ErrorCode;
 use broker_wire::messages::{InitProducerIdResponse, ProducerId};
 use broker_wire::{Request, Response};
@@ -32,14 +32,15 @@ pub(super) async fn ask_controller(
         let again = request.clone();
         return forward(node, version, request, once, |error| controller_api::refused(&again, &error.into())).await;
     }
+    controller_api::to_response(&request, ask_own_controller(node, asked).await)
+}
+
+pub(super) async fn ask_own_controller(node: &Node, request: ControllerRequest) -> Result<ControllerResponse, Refusal> {
+    // If the driver ends while it has the request, its records may still be committed.
+    let lost = if request.changes_topics() { ErrorCode::RequestTimedOut } else { ErrorCode::NotController };
     let (reply, answer) = oneshot::channel();
-    if node.quorum.send(QuorumMessage::Controller { request: asked, reply }).await.is_err() {
-        return controller_api::refused(&request, &Refusal::from(ErrorCode::NotController));
-    }
-    // The driver ended while it had the request. Its records may still be committed.
-    let lost = if once { ErrorCode::RequestTimedOut } else { ErrorCode::NotController };
-    let answer = answer.await.unwrap_or_else(|_| Err(Refusal::from(lost)));
-    controller_api::to_response(&request, answer)
+    node.quorum.send(QuorumMessage::Controller { request, reply }).await.map_err(|_| ErrorCode::NotController)?;
+    answer.await.unwrap_or_else(|_| Err(lost.into()))
 }
 
 /// InitProducerId for idempotent producers.

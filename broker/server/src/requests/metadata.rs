@@ -213,7 +213,7 @@ pub(super) fn describe_cluster(node: &Node, via: &Via, body: &DescribeClusterReq
             AuthorizedOperations::Cluster.if_asked(body.include_cluster_authorized_operations),
         );
     if via.kind == ListenerKind::Controller {
-        let brokers = node.config.voters.iter().map(|voter| {
+        let brokers = node.controllers.voters().into_iter().map(|voter| {
             describe_cluster_response::DescribeClusterBroker::default()
                 .with_broker_id(to_broker_id(Some(voter.id)))
                 .with_host(text(&voter.host))

@@ -15,13 +15,15 @@ mod quorum;
 mod reassignments;
 mod transactional_produce;
 mod transactions;
+mod voters;
 
 use crate::admission::Hold;
 use crate::mailbox::replicas::{self, ReplicaMessage};
 use crate::node::{ListenerKind, Node, Via};
 use crate::protocol::controller_api;
+use broker_core::controller::ControllerRequest;
 use broker_core::coordinator::Client;
-use broker_core::metadata::{FEATURES, MetadataImage};
+use broker_core::metadata::{FEATURES, KRAFT_VERSION, MetadataImage};
 use broker_env::File;
 use broker_types::{ErrorCode, TopicId, TopicName};
 use broker_wire::messages::convert::text;
@@ -124,8 +126,16 @@ async fn answer(node: &Arc<Node>, via: &Via, header: &RequestHeader, request: Re
         | Request::BeginQuorumEpoch(_)
         | Request::EndQuorumEpoch(_)
         | Request::Fetch(_)
-        | Request::FetchSnapshot(_)) => quorum::peer(node, request).await,
+        | Request::FetchSnapshot(_)) => quorum::peer(node, header.api_version, request).await,
+        request @ (Request::AddRaftVoter(_) | Request::RemoveRaftVoter(_)) => {
+            voters::change(node, kind, header.api_version, request).await
+        }
         request => match controller_api::to_controller(&request) {
+            Some(Ok(ControllerRequest::UpdateFeatures { updates, validate_only }))
+                if kind == ListenerKind::Controller && updates.iter().any(|one| *one.name == *KRAFT_VERSION.name) =>
+            {
+                controller_api::to_response(&request, voters::update_features(node, updates, validate_only).await)
+            }
             Some(asked) => {
                 let response = admin::ask_controller(node, kind, header.api_version, request, asked).await;
                 controller_api::for_version(header.api_version, response)
@@ -182,7 +192,8 @@ fn api_versions(node: &Node, kind: ListenerKind, header: &RequestHeader) -> Resp
     if header.api_version >= 3 {
         let image = node.metadata.borrow();
         // Older clients take a minimum of 0 for an error (KAFKA-17011).
-        let features = FEATURES.iter().filter(|feature| feature.min > 0 || header.api_version >= 4);
+        let features =
+            FEATURES.iter().chain([&KRAFT_VERSION]).filter(|feature| feature.min > 0 || header.api_version >= 4);
         let features = features.map(|feature| {
             api_versions_response::SupportedFeatureKey::default()
                 .with_name(text(feature.name))
@@ -191,9 +202,9 @@ fn api_versions(node: &Node, kind: ListenerKind, header: &RequestHeader) -> Resp
         });
         response.supported_features = features.collect();
         response.finalized_features_epoch = image.last_offset().map_or(-1, |offset| offset.0);
-        response.finalized_features = image
-            .features()
-            .iter()
+        let quorum = node.controllers.is_upgraded().then_some((KRAFT_VERSION.name, &1));
+        response.finalized_features = (image.features().iter().map(|(name, level)| (&**name, level)))
+            .chain(quorum)
             .map(|(name, level)| {
                 api_versions_response::FinalizedFeatureKey::default()
                     .with_name(text(name))

@@ -3,8 +3,8 @@
 use crate::drivers::forward::forward;
 use crate::mailbox::quorum::QuorumMessage;
 use crate::node::{ListenerKind, Node};
-use crate::protocol::quorum_api;
 use crate::protocol::snapshot_api::{self, ChunkRequest};
+use crate::protocol::{leader_address, quorum_api};
 use crate::storage::SnapshotFiles;
 use broker_core::raft::{LeaderAndEpoch, RaftRole, ReplicaDescription};
 use broker_types::{ErrorCode, MonoTime};
@@ -16,7 +16,7 @@ use std::cmp::Ordering;
 use std::sync::Arc;
 use tokio::sync::oneshot;
 
-pub(super) async fn peer(node: &Arc<Node>, request: Request) -> Response {
+pub(super) async fn peer(node: &Arc<Node>, version: i16, request: Request) -> Response {
     if let Request::FetchSnapshot(body) = &request {
         let asked = match snapshot_api::from_wire(body, &node.config.cluster_id) {
             Ok(asked) => asked,
@@ -29,12 +29,17 @@ pub(super) async fn peer(node: &Arc<Node>, request: Request) -> Response {
         Ok(asked) => asked,
         Err(error) => return quorum_api::refused(&request, error),
     };
+    leader_address::read_request(&node.controllers, &request);
     let (reply, answer) = oneshot::channel();
     if node.quorum.send(QuorumMessage::Peer { request: asked, reply }).await.is_err() {
         return quorum_api::refused(&request, ErrorCode::BrokerNotAvailable);
     }
     match answer.await {
-        Ok((response, records)) => quorum_api::reply_to_wire(&response, records),
+        Ok((response, records)) => {
+            let mut response = quorum_api::reply_to_wire(&response, records);
+            leader_address::add_to_response(&node.controllers, version, &request, &mut response);
+            response
+        }
         Err(_) => quorum_api::refused(&request, ErrorCode::BrokerNotAvailable),
     }
 }
@@ -108,11 +113,11 @@ fn described(
             .with_observers(description.observers.iter().map(state).collect());
     }
     // Version 2 added them (KIP-853).
-    let voters = if version >= 2 { node.config.voters.as_slice() } else { &[] };
+    let voters = if version >= 2 { node.controllers.voters() } else { Vec::new() };
     let nodes = voters.iter().map(|voter| {
         describe_quorum_response::Node::default().with_node_id(BrokerId(voter.id.0)).with_listeners(vec![
             describe_quorum_response::Listener::default()
-                .with_name(broker_wire::messages::convert::text("CONTROLLER"))
+                .with_name(broker_wire::messages::convert::text(&node.controllers.listener(voter).name))
                 .with_host(broker_wire::messages::convert::text(&voter.host))
                 .with_port(voter.port),
         ])

@@ -29,6 +29,7 @@ mod snapshot_file;
 mod swap;
 mod time_index;
 mod voter_disks_file;
+mod voter_records;
 mod whole_file;
 
 #[cfg(any(test, fuzzing))]
@@ -60,7 +61,8 @@ pub use producer_snapshot::{
 pub use quorum_state_file::{QuorumStateFile, read_quorum_state, write_quorum_state};
 pub use read::{ColdRead, FileSlice, Read, Scan, Space, TimeSearch, TimestampedOffset, read_slices};
 pub use segment::LogBatch;
-pub(crate) use snapshot_file::{MAX_SNAPSHOT_BYTES, SnapshotFiles};
+pub(crate) use snapshot_file::{MAX_SNAPSHOT_BYTES, SnapshotContent, SnapshotFiles};
 pub(crate) use swap::{Swap, remove_retired};
 pub(crate) use voter_disks_file::{read_voter_disks, write_voter_disks};
+pub(crate) use voter_records::{voters_batch, voters_in};
 pub use whole_file::{read_whole, remove_durably, write_whole};

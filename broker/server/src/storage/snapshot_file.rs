@@ -1,16 +1,17 @@
 //! `00000000000000000042-0000000003.checkpoint`: the metadata up to offset 42, whose last record is of epoch 3 (KIP-630).
 //!
-//! The file consists of ordinary batches: a header, the records that rebuild the metadata, and a footer. It is written with the suffix
-//! `.part`, and renamed once it is synced.
+//! The file consists of ordinary batches: a header, the voters if they are in the log, the records that rebuild the metadata, and a
+//! footer. It is written with the suffix `.part`, and renamed once it is synced.
 
 use super::error::{Doing, StorageError};
+use super::voter_records::{voters_batch, voters_in};
 use super::whole_file::{remove_if_there, with_suffix};
 use broker_core::metadata::MetadataImage;
 use broker_core::raft::StoredSnapshot;
 use broker_env::{Disk, File, OpenMode};
 use broker_types::{LeaderEpoch, Offset, OffsetAndEpoch};
 use broker_wire::record_batch::{BatchHeader, Compression, HEADER_LEN, RecordBatch, RecordBatchBuilder, split_batches};
-use broker_wire::records::control::ControlRecord;
+use broker_wire::records::control::{ControlRecord, Voters};
 use broker_wire::records::metadata::MetadataRecord;
 use bytes::{Bytes, BytesMut};
 use std::error::Error;
@@ -24,6 +25,14 @@ const PART: &str = ".part";
 const BATCH_BYTES: usize = 1 << 20;
 /// The largest snapshot, and the largest decompressed batch in one.
 pub(crate) const MAX_SNAPSHOT_BYTES: u64 = 1 << 30;
+
+/// What a snapshot contains.
+#[derive(Clone, PartialEq, Debug)]
+pub(crate) struct SnapshotContent {
+    pub(crate) image: MetadataImage,
+    /// `None` with `kraft.version` 0.
+    pub(crate) voters: Option<Arc<Voters>>,
+}
 
 /// The snapshots in the directory of the metadata log.
 #[derive(Clone)]
@@ -65,12 +74,12 @@ impl SnapshotFiles {
     pub(crate) async fn write(
         &self,
         disk: &dyn Disk,
-        image: &MetadataImage,
+        content: &SnapshotContent,
         timestamp: i64,
     ) -> Result<StoredSnapshot, StorageError> {
-        let id = image.end();
+        let id = content.image.end();
         let (file, path) = (self.begin(disk, id).await?, self.part(id));
-        file.append(encode(image, timestamp)).await.doing("write", &path)?;
+        file.append(encode(content, timestamp)).await.doing("write", &path)?;
         file.sync_data().await.doing("sync", &path)?;
         Ok(StoredSnapshot { id, bytes: file.len(), timestamp })
     }
@@ -80,7 +89,7 @@ impl SnapshotFiles {
         &self,
         file: &dyn File,
         id: OffsetAndEpoch,
-    ) -> Result<(StoredSnapshot, MetadataImage), StorageError> {
+    ) -> Result<(StoredSnapshot, SnapshotContent), StorageError> {
         let path = self.part(id);
         file.sync_data().await.doing("sync", &path)?;
         read(file, &path, id).await
@@ -108,7 +117,7 @@ impl SnapshotFiles {
         &self,
         disk: &dyn Disk,
         id: OffsetAndEpoch,
-    ) -> Result<(StoredSnapshot, MetadataImage), StorageError> {
+    ) -> Result<(StoredSnapshot, SnapshotContent), StorageError> {
         let path = self.path(id);
         read(&*disk.open(&path, OpenMode::Read).await.doing("open", &path)?, &path, id).await
     }
@@ -150,13 +159,13 @@ async fn read(
     file: &dyn File,
     path: &Path,
     id: OffsetAndEpoch,
-) -> Result<(StoredSnapshot, MetadataImage), StorageError> {
+) -> Result<(StoredSnapshot, SnapshotContent), StorageError> {
     if file.len() > MAX_SNAPSHOT_BYTES {
         return Err(damaged(path, &"it is larger than 1 GiB"));
     }
     let bytes = file.read_at(0, file.len() as usize).await.doing("read", path)?;
-    let (timestamp, image) = decode(bytes, id).map_err(|error| damaged(path, &error))?;
-    Ok((StoredSnapshot { id, bytes: file.len(), timestamp }, image))
+    let (timestamp, content) = decode(bytes, id).map_err(|error| damaged(path, &error))?;
+    Ok((StoredSnapshot { id, bytes: file.len(), timestamp }, content))
 }
 
 fn damaged(path: &Path, what: &dyn std::fmt::Display) -> StorageError {
@@ -164,7 +173,7 @@ fn damaged(path: &Path, what: &dyn std::fmt::Display) -> StorageError {
 }
 
 /// All batches have the timestamp of the last record that the snapshot covers.
-pub(super) fn encode(image: &MetadataImage, timestamp: i64) -> Vec<Bytes> {
+pub(super) fn encode(SnapshotContent { image, voters }: &SnapshotContent, timestamp: i64) -> Vec<Bytes> {
     let epoch = image.end().epoch;
     let control = |at, record: ControlRecord| {
         let (key, value) = record.encode();
@@ -173,6 +182,10 @@ pub(super) fn encode(image: &MetadataImage, timestamp: i64) -> Vec<Bytes> {
     let mut batches =
         vec![control(Offset::ZERO, ControlRecord::SnapshotHeader { last_contained_log_timestamp: timestamp })];
     let (mut next, mut value) = (Offset(1), BytesMut::new());
+    if let Some(voters) = voters {
+        batches.push(voters_batch(next, epoch, timestamp, voters, true).into_bytes());
+        next += 2;
+    }
     let mut records = image.to_records().into_iter().peekable();
     while records.peek().is_some() {
         let mut builder = RecordBatchBuilder::new(Compression::None).at(next, epoch);
@@ -189,7 +202,7 @@ pub(super) fn encode(image: &MetadataImage, timestamp: i64) -> Vec<Bytes> {
 }
 
 /// Returns the timestamp in the header, and the metadata.
-pub(super) fn decode(bytes: Bytes, id: OffsetAndEpoch) -> Result<(i64, MetadataImage), Box<dyn Error>> {
+pub(super) fn decode(bytes: Bytes, id: OffsetAndEpoch) -> Result<(i64, SnapshotContent), Box<dyn Error>> {
     let batches = split_batches(bytes)?;
     let Some(ControlRecord::SnapshotHeader { last_contained_log_timestamp }) = control_in(batches.first())? else {
         return Err("it does not begin with a header".into());
@@ -206,7 +219,9 @@ pub(super) fn decode(bytes: Bytes, id: OffsetAndEpoch) -> Result<(i64, MetadataI
             records.push(MetadataRecord::decode(&record?.value.unwrap_or_default())?);
         }
     }
-    Ok((last_contained_log_timestamp, MetadataImage::from_records(&records, id)?))
+    let (image, voters) =
+        (MetadataImage::from_records(&records, id)?, voters_in(&batches)?.pop().map(|(_, voters)| voters));
+    Ok((last_contained_log_timestamp, SnapshotContent { image, voters }))
 }
 
 /// The first record of a control batch.

@@ -150,11 +150,30 @@ fn a_broker_finds_the_initial_controllers_through_one_bootstrap_server() {
 }
 
 #[test]
+fn a_controller_joins_the_voters_by_itself() {
+    let first = Node::new("process.roles=controller");
+    first.format("-t ours --standalone");
+    let _first = ready(&mut first.with_file("start"));
+    let servers = format!("controller.quorum.bootstrap.servers={}", first.controller());
+    let more = format!("node.id=2\nprocess.roles=controller\ncontroller.quorum.auto.join.enable=true\n{servers}");
+    let second = Node::new(&more);
+    second.format("-t ours --no-initial-controllers");
+    let _second = ready(&mut second.with_file("start"));
+    // It stores the voters once they are committed.
+    let has_joined = |_: &u32| {
+        std::thread::sleep(std::time::Duration::from_millis(100));
+        let stored = std::fs::read_to_string(second.dir.path().join("data/initial-voters")).unwrap();
+        stored.contains(&format!("voters=1@{},2@{}", first.controller(), second.controller()))
+    };
+    assert!((0..1200).find(has_joined).is_some());
+}
+
+#[test]
 fn format_names_what_to_change_and_formats_nothing() {
     let large = "#".repeat(1 << 20);
     for (more, options, expected) in [
-        ("", "", "with --standalone or --initial-controllers"),
-        ("", "-N", "cannot be added later"),
+        ("", "", "with --standalone, --initial-controllers or"),
+        ("controller.quorum.bootstrap.servers=", "-N", "controller.quorum.bootstrap.servers"),
         ("", "-s -N", "cannot be used with"),
         ("", "-I 1@a:1", "expected ID@HOST:PORT:DIRECTORY"),
         ("", "-I 2@[::1]:1:vPeOCWypqUOSepEvx0cbog", "must list node 1"),

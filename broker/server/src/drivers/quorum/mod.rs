@@ -4,17 +4,19 @@
 //! machines share one queue of inputs. As in Kafka, this task waits for its own fsyncs.
 
 mod open;
+mod peers;
 mod snapshots;
+mod start;
+mod voters;
 
-pub(crate) use open::{MetadataLog, open_log};
+pub(crate) use start::{create_metadata_dir, open_quorum, own_disks};
 
-use super::channel::Channel;
 use super::deadline::Deadline;
 use crate::mailbox::quorum::{QuorumMessage, SnapshotPart};
 use crate::node::Node;
-use crate::protocol::quorum_api;
 use crate::storage::{
-    Log, LogBatch, QuorumStateFile, SnapshotFiles, StorageError, read_slices, write_quorum_state, write_voter_disks,
+    Log, LogBatch, QuorumStateFile, SnapshotFiles, StorageError, read_slices, voters_batch, voters_in,
+    write_quorum_state, write_voter_disks,
 };
 use broker_core::controller::{self, CommittedBatch, Controller, ControllerResponse, Refusal};
 use broker_core::metadata::MetadataImage;
@@ -27,11 +29,14 @@ use broker_wire::record_batch::{Compression, RecordBatch, RecordBatchBuilder, sp
 use broker_wire::records::control::{ControlRecord, LeaderChange, Voter};
 use broker_wire::records::metadata::MetadataRecord;
 use bytes::{Bytes, BytesMut};
+use open::MetadataLog;
+use peers::Peers;
 use snapshots::SnapshotWork;
 use std::collections::{BTreeMap, VecDeque};
 use std::path::PathBuf;
 use std::sync::Arc;
 use tokio::sync::{mpsc, oneshot};
+use voters::VoterWork;
 
 /// Most messages received at once.
 const GULP: usize = 64;
@@ -83,7 +88,8 @@ pub(crate) struct Quorum {
     checked: [MetadataImage; 2],
     next: VecDeque<Next>,
     next_id: u64,
-    peers: BTreeMap<NodeId, Peer>,
+    peers: Peers,
+    voters: VoterWork,
     peer_replies: BTreeMap<raft::RequestId, oneshot::Sender<(Reply, Bytes)>>,
     controller_replies: BTreeMap<controller::RequestId, oneshot::Sender<Result<ControllerResponse, Refusal>>>,
     /// Batches that were proposed or fetched, until they are appended.
@@ -93,15 +99,9 @@ pub(crate) struct Quorum {
     controller_out: Vec<controller::Output>,
 }
 
-/// Two channels to a voter, so that a fetch that waits at the leader does not delay a vote.
-struct Peer {
-    fetch: mpsc::Sender<(SendId, raft::Request)>,
-    other: mpsc::Sender<(SendId, raft::Request)>,
-}
-
 impl Quorum {
     #[allow(clippy::too_many_arguments)]
-    pub(crate) fn new(
+    fn new(
         node: Arc<Node>,
         raft: Raft,
         controller: Option<Controller>,
@@ -110,20 +110,6 @@ impl Quorum {
         inbox: mpsc::Receiver<QuorumMessage>,
         publish: Publish,
     ) -> Self {
-        let mut peers = BTreeMap::new();
-        for voter in node.config.voters.clone() {
-            if voter.id == node.config.node_id && node.config.is_controller {
-                continue;
-            }
-            let channel = |node: &Arc<Node>| {
-                let (tx, rx) = mpsc::channel(16);
-                let name = format!("raft-client-{}", node.config.node_id);
-                let channel = Channel::new(node.env.clone(), name, voter.host.clone(), voter.port);
-                node.env.go("quorum-channel", ask_peer(node.clone(), voter.id, channel, rx));
-                tx
-            };
-            peers.insert(voter.id, Peer { fetch: channel(&node), other: channel(&node) });
-        }
         let files = SnapshotFiles { dir: log.dir().to_owned() };
         let mut next = VecDeque::new();
         if image.last_offset().is_some() {
@@ -143,7 +129,8 @@ impl Quorum {
             checked: [MetadataImage::new(), MetadataImage::new()],
             next,
             next_id: 0,
-            peers,
+            peers: Peers::default(),
+            voters: VoterWork::default(),
             peer_replies: BTreeMap::new(),
             controller_replies: BTreeMap::new(),
             batches: BTreeMap::new(),
@@ -153,8 +140,10 @@ impl Quorum {
         }
     }
 
-    /// Runs until the node stops or the metadata log fails.
-    pub(crate) async fn run(mut self) {
+    /// Runs until the node stops or the metadata log fails. With `upgrades`, a leader sets `kraft.version` to 1 as soon as it can.
+    pub(crate) async fn run(mut self, upgrades: bool) {
+        self.voters.upgrades = upgrades;
+        self.publish_voters();
         self.next.push_back(Next::Raft(raft::Input::Wakeup));
         let mut timer = Deadline::never(&*self.node.env);
         let mut messages = Vec::with_capacity(GULP);
@@ -221,6 +210,7 @@ impl Quorum {
                 self.next.push_back(Next::Raft(raft::Input::Shutdown));
             }
             QuorumMessage::Snapshot(part) => self.next.push_back(Next::Snapshot(part)),
+            QuorumMessage::Voters(request) => self.voters.requests.push_back(request),
         }
     }
 
@@ -249,10 +239,13 @@ impl Quorum {
                         return None;
                     }
                 };
+                let voters = voters_in(&batches)
+                    .inspect_err(|error| tracing::warn!(%error, "invalid control records in a fetch response"))
+                    .ok()?;
                 let id = BatchId(self.draw_id());
                 let summaries = batches.iter().map(RecordBatch::summary).collect();
                 self.batches.insert(id, batches);
-                FetchOutcome::Records(FetchedRecords { id, batches: summaries })
+                FetchOutcome::Records(FetchedRecords { id, batches: summaries, voters })
             }
         };
         Some(raft::Response::Fetch(raft::FetchResponse {
@@ -264,8 +257,16 @@ impl Quorum {
         }))
     }
 
-    /// Applies the queued inputs, including those that their outputs add.
     async fn work(&mut self) -> Result<(), Failure> {
+        self.apply_inputs().await?;
+        while self.controller.is_some() && Box::pin(self.change_voters()).await? {
+            Box::pin(self.apply_inputs()).await?;
+        }
+        Ok(())
+    }
+
+    /// Applies the queued inputs, including those that their outputs add.
+    async fn apply_inputs(&mut self) -> Result<(), Failure> {
         while let Some(next) = self.next.pop_front() {
             match next {
                 Next::Raft(input) => self.step_raft(input).await?,
@@ -328,7 +329,7 @@ impl Quorum {
                     epoch: state.epoch,
                     leader: state.leader,
                     voted: state.voted.map(|voter| voter.id),
-                    voters: self.node.config.voter_ids(),
+                    voters: self.raft.config().voters.ids().collect(),
                 };
                 Box::pin(write_quorum_state(self.node.env.disk(), &self.state_file, &file)).await?;
                 self.next.push_back(Next::Raft(raft::Input::Persisted));
@@ -351,6 +352,11 @@ impl Quorum {
                 );
                 self.append(batches, ReplicaRole::Leader).await?;
             }
+            raft::Output::AppendVoters { at, epoch, voters, is_first } => {
+                let batch = voters_batch(at, epoch, self.node.env.wall().0, &voters, is_first);
+                self.append(vec![batch], ReplicaRole::Leader).await?;
+            }
+            raft::Output::VotersChanged => self.publish_voters(),
             raft::Output::ProposalRefused { batch, .. } => {
                 self.batches.remove(&batch);
                 self.next.push_back(Next::Controller(controller::Input::AppendFailed));
@@ -428,11 +434,10 @@ impl Quorum {
                 let batches = vec![ProposedBatch { id, records: count }];
                 self.next.push_back(Next::Raft(raft::Input::Propose { epoch, batches }));
             }
-            controller::Output::Reply { id, response } => {
-                if let Some(reply) = self.controller_replies.remove(&id) {
-                    let _ = reply.send(response);
-                }
-            }
+            controller::Output::Reply { id, response } => match self.controller_replies.remove(&id) {
+                Some(reply) => drop(reply.send(response)),
+                None => self.voters.answer(id, response.map(drop)),
+            },
             controller::Output::Resign { epoch } => {
                 self.next.push_back(Next::Raft(raft::Input::Resign { epoch }));
             }
@@ -496,11 +501,7 @@ impl Quorum {
     }
 
     fn send(&mut self, to: NodeId, id: SendId, request: raft::Request) {
-        let sent = self.peers.get(&to).is_some_and(|peer| {
-            let channel = if matches!(request, raft::Request::Fetch(_)) { &peer.fetch } else { &peer.other };
-            channel.try_send((id, request)).is_ok()
-        });
-        if !sent {
+        if !self.peers.send(&self.node, to, id, request) {
             self.next.push_back(Next::Raft(raft::Input::SendFailed { to, id }));
         }
     }
@@ -541,6 +542,7 @@ impl Quorum {
             self.next.push_back(Next::Replay);
             return Ok(());
         }
+        self.remember_voters().await?;
         self.publish.metadata.send(Arc::new(self.image.visible().clone()));
         Ok(self.maintain_snapshots().await?)
     }
@@ -568,30 +570,4 @@ fn decode(batch: &RecordBatch) -> Result<CommittedBatch, String> {
         records,
         transaction: None,
     })
-}
-
-/// Sends requests to one voter, one at a time, and returns the responses to the driver.
-async fn ask_peer(
-    node: Arc<Node>,
-    peer: NodeId,
-    mut channel: Channel,
-    mut requests: mpsc::Receiver<(SendId, raft::Request)>,
-) {
-    let settings = &node.config.settings;
-    let max_bytes = i32::try_from(settings.quorum_fetch_max_bytes).unwrap_or(i32::MAX);
-    while let Some((id, request)) = requests.recv().await {
-        let message = quorum_api::to_wire(&request, &node.config.cluster_id, peer, max_bytes);
-        let version = message.api_key().versions().max;
-        let response = channel.ask(version, &message, settings.quorum_request_timeout).await;
-        let answer = match response {
-            Ok(response) => quorum_api::reply_from_wire(response),
-            Err(error) => {
-                tracing::debug!(%peer, %error, "quorum request failed");
-                None
-            }
-        };
-        if node.quorum.send(QuorumMessage::Answer { from: peer, id, answer }).await.is_err() {
-            return;
-        }
-    }
 }

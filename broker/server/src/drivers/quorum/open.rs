@@ -5,12 +5,15 @@
 
 use crate::config::Settings;
 use crate::node::Node;
-use crate::storage::{Log, LogConfig, OpenLog, Recovery, SnapshotFiles, StorageError};
+use crate::storage::{
+    Log, LogConfig, OpenLog, Recovery, SnapshotContent, SnapshotFiles, StorageError, read_slices, voters_in,
+};
 use broker_core::metadata::MetadataImage;
-use broker_core::raft::{EpochStart, LogView, StoredSnapshot};
+use broker_core::raft::{EpochStart, LogView, StoredSnapshot, VotersAt};
 use broker_env::Disk;
 use broker_types::observation::{LogLoaded, SnapshotLoaded};
 use broker_types::{LeaderEpoch, Offset, OffsetAndEpoch, TopicIdPartition};
+use broker_wire::record_batch::split_fetched_batches;
 use std::path::Path;
 use std::time::Duration;
 
@@ -24,11 +27,13 @@ pub(crate) struct MetadataLog {
     pub(crate) image: MetadataImage,
     /// Oldest first.
     pub(super) snapshots: Vec<StoredSnapshot>,
+    /// Those of that snapshot, and of the log after it.
+    pub(crate) voters: Vec<VotersAt>,
 }
 
 pub(crate) async fn open_log(node: &Node, dir: &Path) -> Result<MetadataLog, StorageError> {
     let (disk, files) = (node.env.disk(), SnapshotFiles { dir: dir.to_owned() });
-    let (mut snapshots, image, damage) = load_snapshots(disk, &files).await?;
+    let (mut snapshots, SnapshotContent { image, voters }, damage) = load_snapshots(disk, &files).await?;
     let newest = image.end();
     let opening = OpenLog { recovery_point: newest.offset, ..OpenLog::default() };
     let config = log_config(&node.config.settings);
@@ -66,19 +71,37 @@ pub(crate) async fn open_log(node: &Node, dir: &Path) -> Result<MetadataLog, Sto
     for useless in snapshots.extract_if(.., |one| one.id.offset < view.start()) {
         files.remove(disk, useless.id).await?;
     }
-    Ok(MetadataLog { log, view, image, snapshots })
+    let mut voters: Vec<VotersAt> = voters.map(|voters| (newest.offset + -1, voters)).into_iter().collect();
+    voters.extend(voters_from(&log, newest.offset).await?);
+    Ok(MetadataLog { log, view, image, snapshots, voters })
+}
+
+/// Reads the control batches from an offset on.
+async fn voters_from(log: &Log, from: Offset) -> Result<Vec<VotersAt>, StorageError> {
+    let corrupt = |error: &dyn std::fmt::Display| StorageError::corrupt(log.dir(), error.to_string());
+    let (mut scan, mut found) = (log.scan(from), Vec::new());
+    while let Some(batch) = scan.next().await? {
+        if batch.is_control && batch.base_offset >= from {
+            let slices = log.read(batch.base_offset, 1, batch.end_offset(), true)?.found().await?;
+            let bytes = read_slices(&slices).await.map_err(|error| corrupt(&error))?.concat();
+            let batches = split_fetched_batches(bytes.into()).map_err(|error| corrupt(&error))?;
+            found.extend(voters_in(&batches).map_err(|error| corrupt(&error))?);
+        }
+    }
+    Ok(found)
 }
 
 /// Returns the newest snapshot that is whole and all before it, its metadata, and what is wrong with a newer one. Damaged files stay.
 async fn load_snapshots(
     disk: &dyn Disk,
     files: &SnapshotFiles,
-) -> Result<(Vec<StoredSnapshot>, MetadataImage, Option<StorageError>), StorageError> {
-    let (mut snapshots, mut image, mut damage) = (Vec::new(), MetadataImage::new(), None);
+) -> Result<(Vec<StoredSnapshot>, SnapshotContent, Option<StorageError>), StorageError> {
+    let (mut snapshots, mut damage) = (Vec::new(), None);
+    let mut content = SnapshotContent { image: MetadataImage::new(), voters: None };
     for id in files.sweep(disk).await?.into_iter().rev() {
         let found = match snapshots.is_empty() {
             true => files.load(disk, id).await.map(|(snapshot, loaded)| {
-                image = loaded;
+                content = loaded;
                 snapshot
             }),
             false => files.describe(disk, id).await,
@@ -92,7 +115,7 @@ async fn load_snapshots(
             Err(error) => return Err(error),
         }
     }
-    Ok((snapshots, image, damage))
+    Ok((snapshots, content, damage))
 }
 
 async fn epochs_of(log: &Log) -> Result<Vec<EpochStart>, StorageError> {

@@ -9,7 +9,7 @@ use crate::drivers::channel::Channel;
 use crate::mailbox::quorum::{QuorumMessage, SnapshotPart};
 use crate::node::Node;
 use crate::protocol::snapshot_api;
-use crate::storage::{MAX_SNAPSHOT_BYTES, SnapshotFiles, StorageError};
+use crate::storage::{MAX_SNAPSHOT_BYTES, SnapshotContent, SnapshotFiles, StorageError};
 use broker_core::metadata::MetadataImage;
 use broker_core::raft::{self, SnapshotConfig, Snapshots, StoredSnapshot};
 use broker_types::observation::{LogStart, SegmentsDeleted, SnapshotLoaded, SnapshotWritten};
@@ -76,13 +76,13 @@ impl Quorum {
         work.stored.begun(now);
         // An observer has not synced its log, and a start trusts everything below the snapshot.
         self.log.flush_now().await?;
-        let (node, files, image, timestamp) =
-            (self.node.clone(), work.files.clone(), self.image.clone(), work.timestamp);
+        let (node, files, id, timestamp) = (self.node.clone(), work.files.clone(), self.image.end(), work.timestamp);
+        let content = SnapshotContent { image: self.image.clone(), voters: self.raft.voters_below(id.offset).cloned() };
         self.node.env.go("write-snapshot", async move {
-            let written = files.write(node.env.disk(), &image, timestamp).await;
+            let written = files.write(node.env.disk(), &content, timestamp).await;
             let written =
                 written.inspect_err(|error| tracing::warn!(%error, "cannot write a snapshot of the metadata"));
-            let part = written.map_or(SnapshotPart::Failed(image.end()), SnapshotPart::Written);
+            let part = written.map_or(SnapshotPart::Failed(id), SnapshotPart::Written);
             let _ = node.quorum.send(QuorumMessage::Snapshot(part)).await;
         });
         Ok(())
@@ -97,7 +97,7 @@ impl Quorum {
         let (node, files) = (self.node.clone(), self.snapshots.files.clone());
         self.node.env.go("fetch-snapshot", async move {
             let part = match copy(&node, &files, leader, id).await {
-                Ok((snapshot, image)) => SnapshotPart::Fetched(snapshot, Box::new(image)),
+                Ok((snapshot, content)) => SnapshotPart::Fetched(snapshot, Box::new(content.image), content.voters),
                 Err(error) => {
                     tracing::warn!(%leader, error, "cannot copy the leader's snapshot of the metadata");
                     SnapshotPart::Failed(id)
@@ -119,9 +119,12 @@ impl Quorum {
                 self.observe(SnapshotWritten { partition: METADATA, end: id.offset, epoch: id.epoch }.into());
                 Some(raft::Input::SnapshotWritten(id))
             }
-            SnapshotPart::Fetched(snapshot, image) => {
+            SnapshotPart::Fetched(snapshot, image, voters) => {
                 work.fetched = Some((snapshot, image));
-                Some(raft::Input::SnapshotFetched(snapshot.id))
+                Some(match voters {
+                    Some(voters) => raft::Input::SnapshotWithVotersFetched(snapshot.id, voters),
+                    None => raft::Input::SnapshotFetched(snapshot.id),
+                })
             }
             SnapshotPart::Failed(id) => {
                 work.not_before += RETRY;
@@ -194,11 +197,11 @@ async fn copy(
     files: &SnapshotFiles,
     leader: NodeId,
     id: OffsetAndEpoch,
-) -> Result<(StoredSnapshot, MetadataImage), String> {
+) -> Result<(StoredSnapshot, SnapshotContent), String> {
     let config = &node.config;
-    let voter = config.voters.iter().find(|voter| voter.id == leader).ok_or("it is not a voter")?;
+    let voter = node.controllers.address(leader).ok_or("its address is unknown")?;
     let name = format!("raft-client-{}", config.node_id);
-    let mut channel = Channel::new(node.env.clone(), name, voter.host.clone(), voter.port);
+    let mut channel = Channel::new(node.env.clone(), name, voter.host, voter.port);
     let file = files.begin(node.env.disk(), id).await.map_err(|error| error.to_string())?;
     loop {
         let epoch = node.leader.borrow().epoch;

@@ -1,0 +1,129 @@
+"""Changes the voters of real controllers with Apache Kafka's kafka-metadata-quorum, and unregisters a broker."""
+
+import json
+import re
+import shutil
+import signal
+from pathlib import Path
+
+from confluent_kafka.admin import AdminClient, NewTopic
+from testbed import BROKER, TALLY, Process, Processes, expect, free_ports, java, java_command, run
+
+
+class Operator:
+    """Three nodes with static voters, and controller 4, which joins them."""
+
+    def __init__(self, cluster: Processes) -> None:
+        self.cluster = cluster
+        self.joiner: Process | None = None
+        servers = ",".join(f"127.0.0.1:{port}" for port in cluster.controller_ports)
+        lines = [
+            "node.id=4",
+            "process.roles=controller",
+            f"listeners=CONTROLLER://127.0.0.1:{free_ports(1)[0]}",
+            "controller.listener.names=CONTROLLER",
+            f"controller.quorum.bootstrap.servers={servers}",
+            f"log.dirs={cluster.dir(4)}",
+        ]
+        cluster.properties(4).write_text("\n".join(lines) + "\n")
+
+    def tool(self, name: str, *args: str) -> str:
+        done = run(java_command(name, "--bootstrap-server", self.cluster.bootstrap, *args), ok=False, timeout=120)
+        return (done.stdout + done.stderr).decode()
+
+    def status(self) -> tuple[int, dict[int, str]]:
+        """The leader, and the directory id of each voter."""
+        output = self.tool("metadata-quorum", "describe", "--status")
+        fields = dict(re.findall(r"^(\w+):\s+(.*)$", output, re.MULTILINE))
+        expect("CurrentVoters" in fields, output)
+        return int(fields["LeaderId"]), {one["id"]: one.get("directoryId") for one in json.loads(fields["CurrentVoters"])}
+
+    def start_joiner(self) -> None:
+        """Starts controller 4 on an empty disk."""
+        self.stop_joiner()
+        shutil.rmtree(self.cluster.dir(4), ignore_errors=True)
+        file = str(self.cluster.properties(4))
+        run([BROKER, "format", "-t", self.cluster.cluster_id, "-c", file, "--no-initial-controllers"])
+        output = self.cluster.folder / "controller-4.out"
+        lives = output.read_text().count("is ready after") if output.exists() else 0
+        self.joiner = Process("controller-4", [BROKER, "start", "-c", file], self.cluster.folder)
+        self.joiner.wait_for("is ready after", times=lives + 1)
+
+    def stop_joiner(self) -> None:
+        if self.joiner:
+            self.joiner.end(signal.SIGKILL)
+
+    def add(self) -> str:
+        return self.tool("metadata-quorum", "--command-config", str(self.cluster.properties(4)), "add-controller")
+
+    def remove(self, node: int, directory: str) -> str:
+        return self.tool("metadata-quorum", "remove-controller", "-i", str(node), "-d", directory)
+
+
+def upgrade(operator: Operator) -> str:
+    output = operator.remove(1, "AAAAAAAAAAAAAAAAAAAAAg")
+    expect("UnsupportedVersionException" in output, output)
+    output = operator.tool("features", "upgrade", "--feature", "kraft.version=1")
+    expect("kraft.version was upgraded to 1" in output, output)
+    _, voters = operator.status()
+    expect(sorted(voters) == [1, 2, 3] and all(voters.values()), voters)
+    return "each voter has a directory id"
+
+
+def add(operator: Operator) -> str:
+    operator.start_joiner()
+    output = operator.add()
+    expect("Added controller 4" in output, output)
+    output = operator.add()
+    expect("DuplicateVoterException" in output, output)
+    _, voters = operator.status()
+    expect(sorted(voters) == [1, 2, 3, 4], voters)
+    return "a second request is refused"
+
+
+def replace(operator: Operator) -> str:
+    _, before = operator.status()
+    operator.start_joiner()
+    output = operator.remove(4, before[4]) + operator.add()
+    expect("Removed KRaft controller 4" in output and "Added controller 4" in output, output)
+    output = operator.remove(4, before[4])
+    expect("VoterNotFoundException" in output, output)
+    _, after = operator.status()
+    expect(sorted(after) == [1, 2, 3, 4] and after[4] != before[4], before, after)
+    return "it votes with its new disk"
+
+
+def remove(operator: Operator) -> str:
+    cluster = operator.cluster
+    leader, voters = operator.status()
+    gone = leader if leader != 4 else 1
+    output = operator.remove(gone, voters.pop(gone))
+    expect(f"Removed KRaft controller {gone}" in output, output)
+    # One of the first three voters is left, so nothing is committed without controller 4.
+    stopped = min(voters)
+    cluster.processes[stopped].end(signal.SIGKILL)
+    cluster.processes[gone].end(signal.SIGKILL)
+    cluster.restart(gone)
+    admin = AdminClient({"bootstrap.servers": cluster.bootstrap})
+    admin.create_topics([NewTopic("later", 1, 1)], request_timeout=90)["later"].result(120)
+    expect(operator.status()[1] == voters, voters)
+    servers = ("--bootstrap-server", cluster.bootstrap)
+    output = java("cluster", "unregister", *servers, "--id", str(stopped))
+    expect("no longer registered" in output, output)
+    output = java("cluster", "list-endpoints", *servers, "--include-fenced-brokers")
+    expect({int(line.split()[0]) for line in output.splitlines()[1:]} == {1, 2, 3} - {stopped}, output)
+    return f"without node {gone}, the voters {sorted(voters)} outlast the loss of node {stopped}"
+
+
+def quorum_checks(folder: Path) -> None:
+    cluster = Processes(folder)
+    cluster.start()
+    operator = Operator(cluster)
+    try:
+        TALLY.check("quorum: kafka-features upgrades static voters", upgrade, operator)
+        TALLY.check("quorum: add-controller makes a new controller a voter", add, operator)
+        TALLY.check("quorum: a controller that has lost its disk is replaced", replace, operator)
+        TALLY.check("quorum: remove-controller removes the leader, and kafka-cluster a broker", remove, operator)
+    finally:
+        operator.stop_joiner()
+        cluster.kill()

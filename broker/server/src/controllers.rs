@@ -1,0 +1,130 @@
+//! The addresses of the controllers, as far as this node knows them.
+//!
+//! They come from the configuration until the metadata log has the voters (KIP-853). A node whose log is behind does not have the
+//! address of a new leader, so the nodes that name a leader also tell its address.
+
+use crate::config::{Config, VoterEndpoint};
+use broker_types::NodeId;
+use broker_wire::records::control::{VoterListener, Voters};
+use std::collections::BTreeMap;
+use std::sync::{Arc, Mutex, MutexGuard};
+
+/// The largest number of addresses that are kept besides those of the voters.
+const MAX_TOLD: usize = 64;
+
+pub(crate) struct Controllers {
+    /// The first of `controller.listener.names`.
+    listener: Arc<str>,
+    own: Option<VoterEndpoint>,
+    configured: Vec<VoterEndpoint>,
+    /// `controller.quorum.bootstrap.servers`. Their ids are unknown, so they have negative ones.
+    bootstrap: Vec<VoterEndpoint>,
+    known: Mutex<Known>,
+}
+
+#[derive(Default)]
+struct Known {
+    recorded: Option<Arc<Voters>>,
+    /// A Voters record is committed.
+    is_upgraded: bool,
+    /// The addresses of leaders, and of former voters, one of which may still lead.
+    told: BTreeMap<NodeId, VoterEndpoint>,
+}
+
+impl Controllers {
+    pub(crate) fn new(config: &Config) -> Self {
+        let names = config.given.get("controller.listener.names").map_or("", String::as_str);
+        let listed = config.voters.iter().find(|voter| voter.id == config.node_id);
+        let servers = (2..).zip(config.bootstrap_servers.iter().cloned());
+        Controllers {
+            listener: names.split(',').next().unwrap_or_default().trim().into(),
+            own: listed.or(config.own_voter.as_ref()).filter(|_| config.is_controller).cloned(),
+            configured: config.voters.clone(),
+            bootstrap: servers
+                .map(|(number, (host, port))| VoterEndpoint { id: NodeId(-number), host, port })
+                .collect(),
+            known: Mutex::default(),
+        }
+    }
+
+    fn known(&self) -> MutexGuard<'_, Known> {
+        self.known.lock().expect("never held across a panic")
+    }
+
+    /// `None` on a node that is only a broker.
+    pub(crate) fn own(&self) -> Option<&VoterEndpoint> {
+        self.own.as_ref()
+    }
+
+    pub(crate) fn bootstrap_ids(&self) -> Vec<NodeId> {
+        self.bootstrap.iter().map(|server| server.id).collect()
+    }
+
+    pub(crate) fn listener(&self, address: &VoterEndpoint) -> VoterListener {
+        VoterListener { name: self.listener.clone(), host: address.host.as_str().into(), port: address.port }
+    }
+
+    /// The one among a controller's listeners that this node uses.
+    pub(crate) fn choose(&self, id: NodeId, listeners: &[VoterListener]) -> Option<VoterEndpoint> {
+        let listener = listeners.iter().find(|one| one.name.eq_ignore_ascii_case(&self.listener))?;
+        Some(VoterEndpoint { id, host: listener.host.to_string(), port: listener.port })
+    }
+
+    pub(crate) fn addresses(&self, record: &Voters) -> Vec<VoterEndpoint> {
+        record.voters.iter().filter_map(|voter| self.choose(voter.id, &voter.listeners)).collect()
+    }
+
+    /// The last Voters record in this node's log.
+    pub(crate) fn recorded(&self) -> Option<Arc<Voters>> {
+        self.known().recorded.clone()
+    }
+
+    pub(crate) fn voters(&self) -> Vec<VoterEndpoint> {
+        self.recorded().map_or_else(|| self.configured.clone(), |record| self.addresses(&record))
+    }
+
+    /// Whether `kraft.version` is 1.
+    pub(crate) fn is_upgraded(&self) -> bool {
+        self.known().is_upgraded
+    }
+
+    pub(crate) fn address(&self, id: NodeId) -> Option<VoterEndpoint> {
+        let known = self.known();
+        let configured = || self.configured.iter().find(|voter| voter.id == id).cloned();
+        let told = || known.told.get(&id).cloned();
+        let fixed = self.own.iter().chain(&self.bootstrap).find(|one| one.id == id).cloned();
+        fixed.or_else(|| match &known.recorded {
+            Some(record) => {
+                let recorded = || self.choose(id, &record.voters.iter().find(|voter| voter.id == id)?.listeners);
+                told().or_else(recorded).or_else(configured)
+            }
+            None => configured().or_else(told),
+        })
+    }
+
+    /// Another node has sent the address of a leader.
+    pub(crate) fn tell(&self, leader: VoterEndpoint) {
+        let mut known = self.known();
+        if known.told.len() >= MAX_TOLD {
+            known.told.clear();
+        }
+        known.told.insert(leader.id, leader);
+    }
+
+    /// The log has another last Voters record.
+    pub(crate) fn record(&self, record: Option<Arc<Voters>>) {
+        let addresses = |record: &Option<Arc<Voters>>| record.as_deref().map(|record| self.addresses(record));
+        let (before, after) = (addresses(&self.recorded()), addresses(&record).unwrap_or_default());
+        if let Some(before) = before {
+            before.iter().filter(|old| !after.contains(old)).for_each(|old| self.tell(old.clone()));
+            for new in after.iter().filter(|new| !before.contains(new)) {
+                self.known().told.remove(&new.id);
+            }
+        }
+        self.known().recorded = record;
+    }
+
+    pub(crate) fn upgraded(&self) {
+        self.known().is_upgraded = true;
+    }
+}
