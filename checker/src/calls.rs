@@ -3,8 +3,8 @@
 use crate::answer::Answer;
 use crate::history::SimTime;
 use broker_types::{
-    ErrorCode, GroupId, MemberId, NodeId, Offset, ProducerEpoch, ProducerId, TopicIdPartition, TopicPartition,
-    TransactionalId,
+    DirectoryId, ErrorCode, GroupId, MemberId, NodeId, Offset, ProducerEpoch, ProducerId, TopicIdPartition,
+    TopicPartition, TransactionalId,
 };
 use std::time::Duration;
 
@@ -77,4 +77,15 @@ pub struct FetchedPartition {
     pub batches: Vec<(ProducerId, Offset)>,
     /// The producer and the first offset of each transaction that is listed as aborted.
     pub aborted: Vec<(ProducerId, Offset)>,
+}
+
+/// AddRaftVoter or RemoveRaftVoter, with all of its attempts.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub struct VoterCall {
+    pub voter: NodeId,
+    pub directory: DirectoryId,
+    pub is_addition: bool,
+    pub began: SimTime,
+    pub ended: SimTime,
+    pub error: Option<ErrorCode>,
 }

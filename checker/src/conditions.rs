@@ -2,6 +2,7 @@
 
 use crate::context::{Context, PartitionRules};
 use crate::history::SimTime;
+use crate::replication::replica_set::VoterList;
 use broker_types::NodeId;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::time::Duration;
@@ -67,6 +68,8 @@ pub(crate) struct Surroundings {
     may_elect: bool,
     /// The nodes that have followed any controller, and whether they have found the active one.
     followers: BTreeMap<NodeId, bool>,
+    /// The committed voters and all that may replace them. Empty while the voters are the configured ones.
+    possible_voters: Vec<VoterList>,
 }
 
 impl Surroundings {
@@ -92,6 +95,22 @@ impl Surroundings {
         self.disturbed(at);
     }
 
+    pub(crate) fn possible_voters(&self) -> &[VoterList] {
+        &self.possible_voters
+    }
+
+    /// A leader that has removed itself resigns, so an election may follow.
+    pub(crate) fn voters_changed(&mut self, at: SimTime, possible: Vec<VoterList>) {
+        self.possible_voters = possible;
+        self.may_elect |= self.is_controller_leaving();
+        self.disturbed(at);
+    }
+
+    fn is_controller_leaving(&self) -> bool {
+        let lacks = |node: NodeId| self.possible_voters.iter().any(|voters| !voters.contains(&(node, true)));
+        self.active_controller.is_some_and(lacks)
+    }
+
     /// `node` follows `leader` in the quorum.
     pub(crate) fn controller_found(&mut self, node: NodeId, leader: NodeId) {
         self.followers.insert(node, self.active_controller.is_none_or(|active| active == leader));
@@ -104,7 +123,8 @@ impl Surroundings {
 
     /// The controller committed a change of a partition.
     pub(crate) fn registered(&mut self) {
-        self.may_elect = self.active_controller.is_some_and(|node| self.conditions().down.contains(&node));
+        self.may_elect = self.active_controller.is_some_and(|node| self.conditions().down.contains(&node))
+            || self.is_controller_leaving();
     }
 
     /// Whether brokers may have to wait for a new controller to get the latest metadata.
@@ -171,12 +191,21 @@ impl Surroundings {
     /// replays only what it has synced.
     pub(crate) fn gets_metadata(&self, ctx: &Context, node: NodeId) -> bool {
         let now = self.conditions();
-        let works = |voter: &&NodeId| now.can_write(**voter, true);
-        let mut working = ctx.voters.iter().filter(works);
-        let waits_for_sync = ctx.voters.contains(&node) && now.without_syncs.contains(&node);
-        working.clone().count() * 2 > ctx.voters.len()
-            && working.all(|voter| now.are_connected(node, *voter))
-            && !waits_for_sync
+        let serve = |voters: &mut dyn ExactSizeIterator<Item = (NodeId, bool)>| {
+            let (all, mut working) = (voters.len(), 0);
+            for (voter, _) in voters.filter(|(voter, has_its_disk)| *has_its_disk && now.can_write(*voter, true)) {
+                if !now.are_connected(node, voter) {
+                    return false;
+                }
+                working += 1;
+            }
+            working * 2 > all
+        };
+        let is_served = match self.possible_voters.as_slice() {
+            [] => serve(&mut ctx.voters.iter().map(|voter| (*voter, true))),
+            possible => possible.iter().all(|voters| serve(&mut voters.iter().copied())),
+        };
+        is_served && !(ctx.voters.contains(&node) && now.without_syncs.contains(&node))
     }
 
     /// How long a leader may take to commit a record, and whether all replicas work for which it may wait. `None` if it may

@@ -46,7 +46,7 @@ mod verdict;
 pub use answer::{
     Answer, DescribedGroup, DescribedMember, DescribedPartition, DescribedProducer, Found, LogAnswer, LogQuery,
 };
-pub use calls::{Call, CoordinatorAnswer, FetchedPartition, Received, Sent};
+pub use calls::{Call, CoordinatorAnswer, FetchedPartition, Received, Sent, VoterCall};
 pub use checker_histories::readers::decode as decode_history;
 pub use checker_histories::{Conventions, Level};
 pub use conditions::Conditions;

@@ -2,6 +2,7 @@
 
 mod operations;
 mod removals;
+mod voters;
 
 use crate::answer::Answer;
 use crate::calls::{Call, FetchedPartition, Received, Sent};
@@ -218,6 +219,7 @@ impl WhiteBox {
             }
             Observation::BrokerFenced(fact) => self.registrations.broker_fenced(source, out, fact),
             Observation::BrokerUnfenced(fact) => self.registrations.broker_unfenced(source, out, fact),
+            Observation::BrokerUnregistered(fact) => self.registrations.broker_unregistered(source, out, fact.broker),
             Observation::BrokerShuttingDown(fact) => self.registrations.shutting_down(fact),
             Observation::ControllerAnswered(fact) => {
                 partitions.get(TopicIdPartition::METADATA).controller_answered(source, out, fact);
@@ -229,11 +231,17 @@ impl WhiteBox {
             Observation::QuorumEpoch(fact) => self.quorum.entered(source, out, fact),
             Observation::QuorumVote(fact) => self.quorum.voted(source, out, fact),
             Observation::QuorumProspective(fact) => self.quorum.became_prospective(source, out, fact),
-            Observation::QuorumCandidate(fact) => self.quorum.became_candidate(source, out, fact),
+            Observation::QuorumCandidate(fact) => {
+                let voters = partitions.get(TopicIdPartition::METADATA).voters_of(&self.ctx, node);
+                self.quorum.became_candidate(source, out, fact, &voters);
+            }
+            Observation::QuorumVoters(fact) => {
+                partitions.get(TopicIdPartition::METADATA).voters_appended(source, out, fact);
+            }
             Observation::QuorumLeader(QuorumLeader { epoch, start }) => {
-                self.quorum.became_leader(source, out, *epoch);
-                self.surroundings.controller_elected(at, node);
                 let partition = TopicIdPartition::METADATA;
+                self.quorum.became_leader(source, out, *epoch, &partitions.get(partition).voters_of(&self.ctx, node));
+                self.surroundings.controller_elected(at, node);
                 let fact = BecameLeader { partition, leader_epoch: *epoch, start: *start, isr: Box::default() };
                 partitions.get(partition).became_leader(source, out, &fact);
             }
@@ -284,6 +292,11 @@ impl WhiteBox {
 
             // No check needs the others.
             _ => {}
+        }
+        if matches!(fact, Observation::QuorumVoters(_) | Observation::HighWatermark(_))
+            && fact.partition().is_none_or(|partition| partition == TopicIdPartition::METADATA)
+        {
+            self.note_voters(at);
         }
     }
 
@@ -356,6 +369,7 @@ impl WhiteBox {
         let (broker, is_fenced) = match fact {
             Observation::BrokerRegistered(fact) => (fact.broker, true),
             Observation::BrokerFenced(fact) => (fact.broker, true),
+            Observation::BrokerUnregistered(fact) => (fact.broker, true),
             Observation::BrokerUnfenced(fact) => (fact.broker, false),
             _ => return,
         };
@@ -455,6 +469,7 @@ impl WhiteBox {
         }
         if kind == LossKind::DiskWipe {
             self.quorum.node_wiped(node);
+            self.note_voters(at);
         }
         if matches!(kind, LossKind::PowerLoss | LossKind::DiskWipe) {
             self.node_down(node, at);

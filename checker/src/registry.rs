@@ -353,6 +353,14 @@ checks! {
         "A controller took a role without the votes for it",
         "A node asks for pre-votes before it becomes a candidate, leads only with votes from a majority, and resigns only if it leads.",
         "KIP-595, KIP-996";
+    VOTER_CHANGES = WhiteBox "voter-changes",
+        "The voters of the metadata quorum changed wrongly",
+        "A leader adds or removes one voter at a time, after it has committed the last change and a record of its own epoch. It stops leading once its own removal is committed.",
+        "KIP-853";
+    LINEARIZABLE_VOTERS = WhiteBox "linearizable-voters",
+        "An answer about a voter contradicts the committed voters",
+        "A change of the voters that succeeds is committed during its request. DUPLICATE_VOTER and VOTER_NOT_FOUND agree with voters of that time.",
+        "KIP-853";
     CONTROLLER_ANSWER = WhiteBox "controller-answer",
         "A controller answered before its change was committed",
         "The controller answers a request only after the records behind the answer are committed.",

@@ -14,6 +14,8 @@ pub(crate) struct EligibleLeaders {
     is_enabled: bool,
     /// Brokers whose current process followed a clean shutdown, or is their first.
     clean: BTreeSet<NodeId>,
+    /// Brokers whose registration a request on its way may remove.
+    pub(crate) unregistering: BTreeSet<NodeId>,
     partitions: BTreeMap<TopicIdPartition, Candidates>,
 }
 
@@ -43,6 +45,10 @@ impl EligibleLeaders {
         }
     }
 
+    fn is_clean(&self, node: NodeId) -> bool {
+        self.clean.contains(&node) && !self.unregistering.contains(&node)
+    }
+
     /// The members of `isr` have joined, in a change that [`Self::partition_changed`] has not seen yet.
     pub(crate) fn joined(&mut self, partition: TopicIdPartition, isr: &[NodeId]) {
         if let Some(old) = self.partitions.get_mut(&partition) {
@@ -56,7 +62,7 @@ impl EligibleLeaders {
             return Candidate::InSync;
         };
         // The last eligible replica can lose its status in the same record.
-        let is_last = old.isr.is_empty() && old.elr.len() <= 1 && old.elr.iter().all(|node| !self.clean.contains(node));
+        let is_last = old.isr.is_empty() && old.elr.len() <= 1 && old.elr.iter().all(|node| !self.is_clean(*node));
         match () {
             () if old.isr.contains(&leader) && !fact.unclean => Candidate::InSync,
             () if old.elr.contains(&leader) && old.isr.len() <= 1 && !fact.unclean => Candidate::Eligible,
@@ -106,7 +112,7 @@ impl EligibleLeaders {
                 source.ctx.node_name(*node)
             ));
         }
-        let is_missing = |node: &&NodeId| is_expected(node) && !fact.elr.contains(node) && self.clean.contains(node);
+        let is_missing = |node: &&NodeId| is_expected(node) && !fact.elr.contains(node) && self.is_clean(**node);
         let missing = fact.replicas.iter().find(is_missing)?;
         Some(format!("{} is not eligible, although it had no unclean shutdown", source.ctx.node_name(*missing)))
     }

@@ -205,6 +205,13 @@ impl Registrations {
         self.set_fenced(source, out, fact.broker, BrokerState { epoch: fact.broker_epoch, is_fenced: false });
     }
 
+    /// It counts as fenced until it registers again.
+    pub(crate) fn broker_unregistered(&mut self, source: Source<'_>, out: &mut Findings, broker: NodeId) {
+        if let Some(state) = self.brokers.get(&broker) {
+            self.broker_fenced(source, out, &BrokerFenced { broker, broker_epoch: state.epoch });
+        }
+    }
+
     fn set_fenced(&mut self, source: Source<'_>, out: &mut Findings, broker: NodeId, state: BrokerState) {
         self.check_fenced(source, out);
         self.brokers.insert(broker, state);

@@ -37,6 +37,17 @@ impl WhiteBox {
         }
     }
 
+    /// An operator asks to unregister a broker. From here on, it need not be an eligible replica.
+    pub fn unregistration_requested(&mut self, broker: NodeId) {
+        self.eligible.unregistering.insert(broker);
+    }
+
+    /// That request cannot arrive any more. The broker is still not eligible, until it has started after a clean shutdown.
+    pub fn unregistration_ended(&mut self, broker: NodeId) {
+        self.eligible.unregistering.remove(&broker);
+        self.eligible.node_started(broker, false);
+    }
+
     /// An operator requests the deletion of the records below `before`.
     pub fn deletion_requested(&mut self, partition: TopicIdPartition, before: Offset) {
         let limit = self.ctx.deleted_below.entry(partition).or_default();

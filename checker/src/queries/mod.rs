@@ -34,6 +34,8 @@ pub(crate) struct Queries {
     coordinators: Coordinators,
     /// Nodes whose replicas and coordinators end before their connections close.
     stopping: BTreeSet<NodeId>,
+    /// The voters that leaders have written to the metadata log.
+    recorded_voters: BTreeSet<BTreeSet<NodeId>>,
 }
 
 impl Queries {
@@ -42,6 +44,10 @@ impl Queries {
         let partition = match fact {
             Observation::PartitionChanged(fact) => {
                 return self.registrations.entry((fact.partition, fact.leader_epoch)).or_default().push(fact.clone());
+            }
+            Observation::QuorumVoters(fact) => {
+                self.recorded_voters.insert(fact.ids().into_iter().collect());
+                None
             }
             Observation::QuorumLeader(_) | Observation::QuorumFollower(_) => Some(TopicIdPartition::METADATA),
             // Its replicas stop before its connections close.
@@ -107,7 +113,10 @@ impl Queries {
             }
             Answer::Producers { partition, producers } => replica(*partition)?.check_producers(ctx, call, producers),
             Answer::Partition(described) => self.check_partition(described),
-            Answer::Quorum { leader, voters, .. } if !voters.iter().eq(&ctx.voters) || !voters.contains(leader) => {
+            Answer::Quorum { leader, voters, .. }
+                if !self.recorded_voters.contains(voters)
+                    && (!voters.iter().eq(&ctx.voters) || !voters.contains(leader)) =>
+            {
                 Some(Err([
                     format!("the voters {voters:?} with leader {leader}"),
                     format!("the voters are {:?}", ctx.voters),

@@ -1,5 +1,6 @@
 //! Elections of the metadata quorum (KRaft, KIP-595).
 
+use super::replica_set::VoterList;
 use crate::findings::{Findings, Source};
 use crate::registry::{QUORUM_EPOCH_MONOTONE, QUORUM_LEADER_PER_EPOCH, QUORUM_ROLES, QUORUM_VOTE};
 use broker_types::observation::{QuorumCandidate, QuorumEpoch, QuorumProspective, QuorumResigned, QuorumVote};
@@ -47,15 +48,20 @@ impl Quorum {
     }
 
     /// An epoch is won once, by a candidate that a majority voted for.
-    pub(crate) fn became_leader(&mut self, source: Source<'_>, out: &mut Findings, epoch: LeaderEpoch) {
+    pub(crate) fn became_leader(
+        &mut self,
+        source: Source<'_>,
+        out: &mut Findings,
+        epoch: LeaderEpoch,
+        voters: &VoterList,
+    ) {
         self.has_leader(source, out, epoch, source.node);
         out.opportunity(QUORUM_ROLES, 1);
         let leads = || format!("became leader in quorum epoch {epoch}");
         if self.candidates.get(&source.node) != Some(&(epoch, source.incarnation)) {
             wrong_role(source, out, leads, || "it was not a candidate in that epoch".to_owned());
         }
-        let voters = &source.ctx.voters;
-        let votes = voters.iter().filter(|voter| self.votes.get(&(**voter, epoch)) == Some(&source.node)).count();
+        let votes = voters.iter().filter(|(voter, _)| self.votes.get(&(*voter, epoch)) == Some(&source.node)).count();
         if !voters.is_empty() && votes * 2 <= voters.len() {
             wrong_role(source, out, leads, || format!("{votes} of {} voters voted for it", voters.len()));
         }
@@ -83,14 +89,20 @@ impl Quorum {
     }
 
     /// A candidate has asked for pre-votes in the epoch before.
-    pub(crate) fn became_candidate(&mut self, source: Source<'_>, out: &mut Findings, fact: &QuorumCandidate) {
+    pub(crate) fn became_candidate(
+        &mut self,
+        source: Source<'_>,
+        out: &mut Findings,
+        fact: &QuorumCandidate,
+        voters: &VoterList,
+    ) {
         let epoch = fact.epoch;
         out.opportunity(QUORUM_ROLES, 1);
         let has_asked = self
             .prospective
             .get(&source.node)
             .is_some_and(|(before, incarnation)| (before.next(), *incarnation) == (epoch, source.incarnation));
-        if source.ctx.voters.len() > 1 && !has_asked {
+        if voters.len() > 1 && !has_asked {
             let stands = || format!("became candidate in quorum epoch {epoch}");
             wrong_role(source, out, stands, || "it had not asked for pre-votes in the epoch before".to_owned());
         }

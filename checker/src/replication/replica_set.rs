@@ -11,6 +11,7 @@ mod log;
 mod progress;
 mod snapshots;
 mod terms;
+mod voter_changes;
 mod voters;
 
 use crate::context::Context;
@@ -30,6 +31,8 @@ use elections::Elections;
 use progress::Progress;
 use std::collections::BTreeMap;
 use terms::Terms;
+use voter_changes::VoterChanges;
+pub(crate) use voter_changes::VoterList;
 
 #[derive(Clone, Debug)]
 struct Replica {
@@ -103,6 +106,7 @@ pub(crate) struct ReplicaSet {
     pub(crate) safe_ends: BTreeMap<NodeId, Offset>,
     /// In the metadata log: where the log of a voter ended when it last lost its disk.
     wiped_ends: BTreeMap<NodeId, Offset>,
+    voter_changes: VoterChanges,
     /// The node that appended as leader in each epoch, and its incarnation.
     appenders: BTreeMap<LeaderEpoch, (NodeId, u32)>,
     newest_appender: Option<(LeaderEpoch, NodeId, u32)>,
@@ -135,6 +139,7 @@ impl ReplicaSet {
             removed_logs: Vec::new(),
             safe_ends: BTreeMap::new(),
             wiped_ends: BTreeMap::new(),
+            voter_changes: VoterChanges::default(),
             appenders: BTreeMap::new(),
             newest_appender: None,
             leaders: Vec::new(),

@@ -17,6 +17,7 @@ mod promises;
 mod queries;
 mod reassignments;
 mod transactions;
+mod voters;
 
 use super::reference::partition;
 use super::{add_example, assert_examples, evidence, fired};
@@ -192,6 +193,7 @@ fn observe(ctx: Context, story: &[Event]) -> WhiteBox {
                     judge.observe(at, NodeId(103), 0, &epoch(0));
                 }
             }
+            Event::Voters(call) => judge.voter_call_ended(call),
             Event::Under(conditions) => judge.conditions_changed(at, conditions),
             Event::Sends(request) => judge.sent(at, request.clone()),
             Event::Gets(ms, received) => {
@@ -256,8 +258,12 @@ fn a_legal_story_has_no_violation_and_an_opportunity_for_every_check() {
     assert_eq!(results.len(), CHECKS.iter().filter(|check| check.evidence == Evidence::WhiteBox).count());
     let others = promises::judge(&promises::story());
     assert_eq!(fired(&others), Vec::<&str>::new(), "{}", evidence(&others));
-    for (result, other) in results.iter().zip(&others) {
-        assert!(result.opportunities + other.opportunities > 0, "{} had no opportunity", result.id);
+    for ((result, other), third) in results.iter().zip(&others).zip(judge(&voters::legal_story())) {
+        assert!(
+            result.opportunities + other.opportunities + third.opportunities > 0,
+            "{} had no opportunity",
+            result.id
+        );
         assert!(result.allowed.is_empty(), "{}: {:?}", result.id, result.allowed);
     }
 }
@@ -297,7 +303,7 @@ fn a_new_leader_may_be_behind_until_its_high_watermark_reaches_the_start_of_its_
 }
 
 fn all_changes() -> impl Iterator<Item = &'static (&'static str, &'static str, Change)> {
-    CHANGES.iter().chain(changes::CHANGES).chain(promises::CHANGES).chain(reassignments::CHANGES)
+    CHANGES.iter().chain(changes::CHANGES).chain(promises::CHANGES).chain(reassignments::CHANGES).chain(voters::CHANGES)
 }
 
 #[test]

@@ -99,6 +99,7 @@ impl ReplicaSet {
         }
         self.verify(source, out, at, to);
         self.committed.extend_from(&self.replicas[at].log, to);
+        self.commit_voters(source.at);
         self.replicas[at].verified_to = self.replicas[at].verified_to.max(to);
     }
 
@@ -159,14 +160,15 @@ impl ReplicaSet {
                 || format!("it has committed no record of its own epoch, which starts at offset {}", leader.start);
             self.wrong_watermark(source, out, fact, wrong);
         }
-        let voters = &source.ctx.voters;
+        let voters = self.voters_of(source.ctx, source.node);
         if voters.is_empty() {
             return;
         }
-        let has_all = |voter: &&NodeId| self.log_end_of(**voter) >= to || self.had_on_lost_disk(**voter, to);
-        let is_safe = |voter: &&NodeId| {
-            self.safe_ends.get(voter).is_none_or(|end| *end >= to) || self.had_on_lost_disk(**voter, to)
+        let counts = |&(voter, has_its_disk): &(NodeId, bool), end: Option<Offset>| {
+            has_its_disk && end.is_none_or(|end| end >= to) || self.had_on_lost_disk(voter, to)
         };
+        let has_all = |voter: &&(NodeId, bool)| counts(voter, Some(self.log_end_of(voter.0)));
+        let is_safe = |voter: &&(NodeId, bool)| counts(voter, self.safe_ends.get(&voter.0).copied());
         let (holders, safe) = (voters.iter().filter(has_all).count(), voters.iter().filter(is_safe).count());
         if holders * 2 <= voters.len() {
             let wrong = || format!("only {holders} of {} voters had all records below it", voters.len());

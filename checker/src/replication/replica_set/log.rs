@@ -101,6 +101,7 @@ impl ReplicaSet {
         }
         if role == ReplicaRole::Leader {
             self.led += 1;
+            self.check_still_voter(source, out, epoch, base);
             if self.newest_appender != Some((epoch, source.node, source.incarnation)) {
                 self.check_appender(source, out, epoch, base);
             }

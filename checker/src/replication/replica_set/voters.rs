@@ -9,6 +9,7 @@ use broker_types::{NodeId, Offset};
 impl ReplicaSet {
     pub(crate) fn voter_wiped(&mut self, node: NodeId) {
         self.wiped_ends.insert(node, self.log_end_of(node));
+        self.voter_changes.wiped(node);
     }
 
     /// Whether a voter had the records below `end` on a disk that it has lost. The leader may still count that.

@@ -25,6 +25,7 @@ pub(super) enum Event {
     /// This many seconds pass.
     Waits(u64),
     Under(crate::Conditions),
+    Voters(crate::VoterCall),
     Sends(crate::Sent),
     /// Broker 2 answered a request after this many milliseconds.
     Gets(u64, crate::Received),
