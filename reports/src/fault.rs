@@ -26,7 +26,7 @@ pub(crate) fn merged(faults: &[FaultLine]) -> Vec<FaultLine> {
 
 /// Whether this step is ordinary work of operators or clients, so that nothing has to recover from it.
 pub(crate) fn is_operation(fault: &FaultLine) -> bool {
-    const OPERATIONS: [&str; 12] = [
+    const OPERATIONS: [&str; 15] = [
         "join-group",
         "leave-group",
         "restart-consumer",
@@ -39,6 +39,9 @@ pub(crate) fn is_operation(fault: &FaultLine) -> bool {
         "reassign",
         "cancel-reassignment",
         "set-transaction-version",
+        "add-voter",
+        "remove-voter",
+        "add-broker",
     ];
     OPERATIONS.contains(&fault.kind.as_str())
 }
@@ -119,6 +122,10 @@ pub(crate) fn phrase(fault: &FaultLine, timeline: &Timeline) -> String {
         "delete-records" => format!("an operator deletes the records of {target}"),
         "reassign" => format!("an operator moves {target}"),
         "cancel-reassignment" => format!("an operator cancels the move of {target}"),
+        "add-voter" => format!("an operator adds a voter: {target}"),
+        "remove-voter" => format!("an operator removes a voter: {target}"),
+        "add-broker" => format!("an operator adds {target}"),
+        "remove-broker" => format!("an operator drains and removes {target}"),
         "elect-leader" => format!("an operator requests {target}"),
         kind => format!("{kind}: {target}"),
     }

@@ -255,6 +255,13 @@ fn event(event: &Event, timeline: &Timeline, replicas: &Replicas<'_>) -> Vec<Lin
             Observation::QuorumRejoined(_) => {
                 one(Importance::Change, format!("{node} has recovered the metadata, and votes again"))
             }
+            Observation::QuorumVoters(fact) => {
+                let voters: Vec<String> = fact.ids().into_iter().map(|id| timeline.node_name(id)).collect();
+                one(Importance::Change, format!("{node} writes the voters: {}", voters.join(", ")))
+            }
+            Observation::BrokerUnregistered(fact) => {
+                one(Importance::Change, format!("{} is unregistered", timeline.node_name(fact.broker)))
+            }
             Observation::MetadataContradicted(_) => {
                 one(Importance::Danger, format!("{node} stops, because committed metadata is lost"))
             }

@@ -240,6 +240,36 @@ rebuild the metadata. Correct: the log starts at or before the end of a snapshot
         check: "quorum-snapshot",
     },
     PlantedBug {
+        bug: Bug::K13,
+        section: "metadata quorum",
+        title: "The voters change twice at once",
+        origin: "a common mistake; KIP-853",
+        story: "Two changes that are both uncommitted can give two leaders majorities without a common voter. Correct: a \
+leader waits until the last change is committed.",
+        scenario: SWARM,
+        check: "voter-changes",
+    },
+    PlantedBug {
+        bug: Bug::K14,
+        section: "metadata quorum",
+        title: "A leader that removes itself counts its own log",
+        origin: "a common mistake; KIP-853",
+        story: "It commits records that only a minority of the new voters has. Correct: it leads until its removal is \
+committed, and counts only the new voters.",
+        scenario: SWARM,
+        check: "quorum-high-watermark",
+    },
+    PlantedBug {
+        bug: Bug::K15,
+        section: "metadata quorum",
+        title: "A removed leader goes on leading",
+        origin: "a common mistake; KIP-853",
+        story: "The cluster depends on a controller that its operator may stop at any time. Correct: a leader resigns \
+once its removal is committed.",
+        scenario: SWARM,
+        check: "voter-changes",
+    },
+    PlantedBug {
         bug: Bug::L03,
         section: "logs",
         title: "A flush does not sync the directory",

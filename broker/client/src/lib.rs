@@ -28,6 +28,7 @@ mod exchange;
 mod features;
 mod group_admin;
 mod metadata_cache;
+mod nodes;
 mod operations;
 mod producer;
 mod signal;
@@ -48,6 +49,7 @@ pub use error::{ClientError, Outcome};
 pub use exchange::{Exchange, Limits, ResponseListener};
 pub use group_admin::{GroupDescription, GroupListing, MemberDescription};
 pub use metadata_cache::{NodeAddress, PartitionMetadata, TopicMetadata};
+pub use nodes::QuorumReplica;
 pub use producer::{
     Acks, AfterEpochBump, Delivery, ProduceError, Producer, ProducerConfig, ProducerState, Record, RecordHeader,
     RecordMetadata,

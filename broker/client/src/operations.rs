@@ -114,7 +114,7 @@ impl Admin {
 }
 
 /// The errors in `last` end the call although they are retriable. An earlier attempt may have had an effect.
-fn verdict(code: i16, detail: String, last: &[ErrorCode]) -> Verdict<Result<(), ClientError>> {
+pub(crate) fn verdict(code: i16, detail: String, last: &[ErrorCode]) -> Verdict<Result<(), ClientError>> {
     match from_error_code(code) {
         ErrorCode::None => Verdict::Done(Ok(())),
         code if last.contains(&code) => Verdict::Done(Err(ClientError::indeterminate(code, detail))),

@@ -44,6 +44,8 @@ pub(super) fn of_fault(fault: &FaultLine) -> &'static str {
         }
         "reassign" => "The new replicas copy the log first; the old ones stay until the new ones are in sync.",
         "cancel-reassignment" => "The old replicas still have the log, so only the new ones are removed.",
+        "add-voter" | "remove-voter" => "Voters change one at a time, so that the old and the new majority overlap.",
+        "remove-broker" => "Its replicas move to other brokers before it stops.",
         "crash-client" | "pause-client" => {
             "Its partitions have no consumer until it is back, or its session times out."
         }
@@ -85,6 +87,9 @@ pub(super) fn of_event(event: &Event) -> &'static str {
             }
             Observation::ReplicaRemoved(_) => {
                 "The move has ended or was cancelled, and the partition no longer needs this copy."
+            }
+            Observation::QuorumVoters(_) => {
+                "Each controller uses the last voters in its log, even before they are committed."
             }
             Observation::LogLoaded(_) => "Only part of the last write had reached the disk.",
             Observation::BrokerFenced(_) => {

@@ -27,6 +27,7 @@ use crate::file::{GroupProtocol, Scenario};
 use broker_server::{Broker, Config, MetadataView};
 use broker_types::observation::{Decided, HighWatermark, SnapshotLoaded, SnapshotWritten};
 use broker_types::{ErrorCode, Mark, NodeId, Observation, Observer, Offset, ReplicaRole, TopicIdPartition, Uuid};
+use broker_wire::records::control::VoterListener;
 use checker::{ClientFailure, Conditions, LossKind, WhiteBox};
 use futures_util::FutureExt;
 use members::Members;
@@ -71,6 +72,8 @@ struct Inner {
     opened: BTreeSet<(NodeId, TopicIdPartition)>,
     /// Nodes whose next process cannot prove a clean shutdown of their last registration.
     unclean: BTreeSet<NodeId>,
+    /// Nodes that have lost their disks, and whether they join by the bootstrap servers. `None` until their next start.
+    wiped: BTreeMap<NodeId, Option<bool>>,
 }
 
 impl Shared {
@@ -95,6 +98,7 @@ impl Shared {
                 damaged: damage::Damage::default(),
                 opened: BTreeSet::new(),
                 unclean: BTreeSet::new(),
+                wiped: BTreeMap::new(),
             }),
         })
     }
@@ -231,7 +235,22 @@ impl Shared {
         if kind != LossKind::PowerLoss {
             self.with(|inner| inner.unclean.insert(node));
         }
+        if kind == LossKind::DiskWipe {
+            self.with(|inner| inner.wiped.insert(node, None));
+        }
         self.judge(|judge| judge.node_lost(node, crate::recorder::moment(at), kind));
+    }
+
+    /// Records that a stopped broker is about to lose its registration.
+    pub(crate) fn unregistering(&self, node: NodeId) {
+        self.with(|inner| inner.unclean.insert(node));
+        self.judge(|judge| judge.unregistration_requested(node));
+    }
+
+    /// Whether a node got its disk after the voters were recorded. An operator formats such a node without voters.
+    fn joins(&self, node: NodeId) -> bool {
+        let are_recorded = self.judge(WhiteBox::has_recorded_voters).unwrap_or(false);
+        self.with(|inner| inner.wiped.get_mut(&node).is_some_and(|joins| *joins.get_or_insert(are_recorded)))
     }
 
     /// The view that a node has of the cluster; `None` before its first start.
@@ -304,9 +323,12 @@ impl Cluster {
                         incarnation,
                         voters: voters.clone(),
                     });
-                    let (properties, cluster_id, shared) = (properties.clone(), cluster_id.clone(), shared.clone());
+                    let (mut properties, cluster_id, shared) = (properties.clone(), cluster_id.clone(), shared.clone());
                     Box::pin(async move {
                         let _running = Running::start(&observer.world, &shared, node);
+                        if shared.joins(node) {
+                            replace_voters_by_addresses(&mut properties);
+                        }
                         let config = match Config::from_properties(&properties) {
                             Ok(parsed) => Config { check_invariants: true, ..parsed.config },
                             Err(error) => {
@@ -473,6 +495,16 @@ pub(crate) fn properties(scenario: &Scenario, node: NodeId) -> BTreeMap<String, 
         properties.insert("broker.rack".to_owned(), rack.to_owned());
     }
     properties
+}
+
+fn replace_voters_by_addresses(properties: &mut BTreeMap<String, String>) {
+    let voters = properties.remove("controller.quorum.voters").unwrap_or_default();
+    let addresses: Vec<&str> = voters.split(',').filter_map(|voter| Some(voter.split_once('@')?.1)).collect();
+    properties.insert("controller.quorum.bootstrap.servers".to_owned(), addresses.join(","));
+}
+
+pub(crate) fn controller_listener(node: NodeId) -> VoterListener {
+    VoterListener { name: "CONTROLLER".into(), host: node_name(node).into(), port: CONTROLLER_PORT }
 }
 
 /// Adds a listener whose advertised address is the broker's real port, so that no response has to be rewritten.

@@ -73,6 +73,8 @@ pub struct View {
     pub partitions: BTreeMap<TopicIdPartition, PartitionView>,
     /// The active controller with the highest epoch so far.
     pub controller: Option<(LeaderEpoch, NodeId)>,
+    /// The first Voters record changes no voter.
+    has_voters_record: bool,
     /// How often each mark was reached.
     pub marks: BTreeMap<Mark, u64>,
     /// Whether each registered broker is unfenced, as the active controller committed it.
@@ -263,6 +265,8 @@ impl View {
             | Observation::QuorumResigned(_)
             | Observation::QuorumDiskReplaced(_)
             | Observation::QuorumRejoined(_)
+            | Observation::QuorumVoters(_)
+            | Observation::BrokerUnregistered(_)
             | Observation::MetadataContradicted(_)
             | Observation::LogDirFailed(_) => true,
             _ => false,
@@ -327,6 +331,13 @@ impl View {
                     self.mark(Mark::BrokerUnfenced);
                 }
             }
+            Observation::BrokerUnregistered(fact) => {
+                self.unfenced.remove(&fact.broker);
+                self.stopped(fact.broker);
+                self.mark(Mark::BrokerUnregistered);
+            }
+            Observation::QuorumVoters(_) if self.has_voters_record => self.mark(Mark::VotersChanged),
+            Observation::QuorumVoters(_) => self.has_voters_record = true,
             Observation::TopicCreated(TopicCreated { topic, name }) => {
                 self.names.insert(*topic, name.as_str().to_owned());
                 self.ids.insert(name.as_str().to_owned(), *topic);

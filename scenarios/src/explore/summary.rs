@@ -2,7 +2,7 @@
 
 use super::record::Problem;
 use super::{Done, Identity, Plan, Record};
-use crate::file::{ACTIONS, NOT_BUILT, OUTSIDE_ACTIONS, WordKind};
+use crate::file::{ACTIONS, OUTSIDE_ACTIONS};
 use crate::rerun::Compared;
 use checker::Verdict;
 use reports::campaign::FaultRuns;
@@ -211,9 +211,8 @@ impl Summary {
 
     /// Every kind of fault that this build can cause, also those that no run had.
     fn all_faults(&self) -> BTreeMap<String, FaultRuns> {
-        let is_built = |word| !NOT_BUILT.iter().any(|(kind, other, _)| (*kind, *other) == (WordKind::Action, word));
         let mut faults = self.faults.clone();
-        for action in ACTIONS.iter().filter(|action| is_built(action.word) && !OUTSIDE_ACTIONS.contains(&action.word)) {
+        for action in ACTIONS.iter().filter(|action| !OUTSIDE_ACTIONS.contains(&action.word)) {
             faults.entry(action.word.to_owned()).or_default();
         }
         faults.retain(|word, _| !["heal", "check"].contains(&word.as_str()));

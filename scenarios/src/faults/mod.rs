@@ -122,6 +122,9 @@ pub struct Faults<'a> {
     reported: SimTime,
     cut: conditions::CutLinks,
     operations: Vec<operations::Operation>,
+    departures: operations::Departures,
+    /// The run is in its last phases.
+    have_ended: bool,
     rotting: Vec<rot::Rot>,
     /// Since when each node has worked with the metadata that changed `min.insync.replicas` at this offset.
     informed: BTreeMap<NodeId, (broker_types::Offset, SimTime)>,
@@ -156,6 +159,8 @@ impl<'a> Faults<'a> {
             event_node: None,
             reported: zero,
             operations: Vec::new(),
+            departures: operations::Departures::default(),
+            have_ended: false,
             rotting: Vec::new(),
             cut: conditions::CutLinks::default(),
             informed: BTreeMap::new(),
@@ -243,6 +248,9 @@ impl<'a> Faults<'a> {
     fn start(&mut self, record: Option<usize>, node: NodeId) {
         let (world, host) = (&self.cluster.world, self.host(node));
         let now = world.now();
+        if self.departures.is_out(node) {
+            return;
+        }
         if world.is_up(host) && !self.cluster.shared.is_running(node) {
             self.plan(now + ENDING, Due::Start { record, node });
             return;
@@ -267,6 +275,7 @@ impl<'a> Faults<'a> {
     /// have started and all operations have ended, but at the latest after `patience`.
     pub async fn heal(&mut self, core: &BTreeSet<NodeId>, patience: Duration) {
         self.due.retain(|_, due| matches!(due, Due::Operations));
+        self.have_ended = true;
         self.waiting.clear();
         self.listening.clear();
         self.end_all();
@@ -305,6 +314,7 @@ impl<'a> Faults<'a> {
         for record in 0..self.records.len() {
             self.end(record);
         }
+        self.departures.end_all();
         self.cluster.requests.end_all();
         self.cluster.world.heal();
     }
@@ -541,6 +551,7 @@ impl<'a> Faults<'a> {
     /// Shuts down the first node, starts it once its process has ended, and goes on with the next one after a pause.
     fn roll(&mut self, record: usize, mut nodes: VecDeque<NodeId>, pause: Duration) {
         let now = self.cluster.world.now();
+        nodes.retain(|node| !self.departures.is_out(*node));
         let Some(node) = nodes.front().copied() else {
             self.records[record].to = Some(now);
             return;

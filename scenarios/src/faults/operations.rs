@@ -1,11 +1,16 @@
-//! What an operator does to topics and settings during a run. The runner's own client sends the requests.
+//! What an operator does to topics, settings and nodes during a run. The runner's own client sends the requests.
 //!
 //! An operation has an effect if the nodes report the change, whatever the answer was.
+
+mod brokers;
+mod voters;
+
+pub(super) use brokers::Departures;
 
 use super::targets::describe;
 use super::{Due, Faults, Fired};
 use crate::cluster::{PartitionView, Shared, node_name};
-use crate::file::{Action, AddPartitions, AlterConfig, DeleteRecords, ElectLeader, FIRST_CONTROLLER_ID, Topic};
+use crate::file::{Action, AddPartitions, AlterConfig, DeleteRecords, ElectLeader, FIRST_CONTROLLER_ID, Target, Topic};
 use crate::recorder::Recorder;
 use broker_client::{Admin, Client, ClientConfig, ClientError, NewTopic};
 use broker_env::SharedEnv;
@@ -19,7 +24,7 @@ use tokio::sync::oneshot;
 const CHANGING: Duration = Duration::from_millis(20);
 /// `request.timeout.ms` of the operator.
 const ATTEMPT: Duration = Duration::from_secs(10);
-/// Changes of topics and settings are repeated until the faults end. Those of partitions get one [`ATTEMPT`].
+/// Changes of topics and settings are repeated until the faults end. Other requests get one [`ATTEMPT`].
 const PERSISTENCE: Duration = Duration::from_secs(24 * 3600);
 
 /// The name of the effect, or why there was none.
@@ -29,7 +34,7 @@ type Effect = Result<&'static str, String>;
 pub(super) struct Operation {
     record: usize,
     action: Action,
-    /// `None` for settings of brokers.
+    /// The topic or broker that it changes. `None` for settings of brokers, and for voters.
     topic: Option<String>,
     brokers: Vec<NodeId>,
     /// `None` while it waits for an earlier operation.
@@ -44,8 +49,19 @@ impl Operation {
         )
     }
 
+    fn is_of_voters(&self) -> bool {
+        matches!(self.action, Action::AddVoter(_) | Action::RemoveVoter(_))
+    }
+
+    fn is_persistent(&self) -> bool {
+        !(self.is_of_partition() || self.is_of_voters() || matches!(self.action, Action::RemoveBroker(_)))
+    }
+
+    /// Changes of the voters do not wait: the quorum has to put them in order.
     fn waits_for(&self, earlier: &Operation) -> bool {
-        self.topic == earlier.topic && (!earlier.is_of_partition() || matches!(self.action, Action::DeleteTopic(_)))
+        self.topic == earlier.topic
+            && !(self.is_of_voters() || earlier.is_of_voters())
+            && (!earlier.is_of_partition() || matches!(self.action, Action::DeleteTopic(_)))
     }
 }
 
@@ -76,7 +92,19 @@ impl Faults<'_> {
                 let values: Vec<String> = config.iter().map(|(key, value)| format!("{key}={value}")).collect();
                 (topic.clone(), format!("{} for {}", values.join(", "), owner.as_deref().unwrap_or("all brokers")))
             }
-            other => unreachable!("`trial` refuses a scenario with `{}`, which is not built yet", other.word()),
+            Action::AddVoter(one) if one.node == Target::AnyController => {
+                brokers.clone_from(&self.cluster.voters);
+                (None, one.node.to_string())
+            }
+            Action::AddVoter(one) | Action::RemoveVoter(one) => {
+                brokers = self.resolve(&one.node);
+                (None, describe(&one.node, &brokers))
+            }
+            Action::AddBroker(one) | Action::RemoveBroker(one) => {
+                brokers = self.resolve(&one.node);
+                (Some(one.node.to_string()), one.node.to_string())
+            }
+            other => unreachable!("`{}` is not an operation", other.word()),
         };
         let record = self.record(step, target);
         self.operations.push(Operation { record, action, topic, brokers, effect: None });
@@ -107,13 +135,33 @@ impl Faults<'_> {
         }
     }
 
+    /// The part of an operation that needs no request.
+    fn prepare(&mut self, operation: &Operation) -> Result<(), &'static str> {
+        match (&operation.action, operation.brokers.first().copied()) {
+            (Action::AddBroker(_) | Action::RemoveBroker(_), None) => Err("no such broker"),
+            (Action::RemoveBroker(_), Some(_)) if self.have_ended => Err("the faults ended first"),
+            (Action::RemoveBroker(_), Some(node)) if !self.departures.begin(node) => Err("it was removed before"),
+            (Action::AddBroker(_), Some(node)) if !self.departures.end(node) => Err("it was not removed"),
+            (Action::AddBroker(_), Some(node)) => {
+                self.start(None, node);
+                Ok(())
+            }
+            _ => Ok(()),
+        }
+    }
+
     fn begin(&mut self, operation: &Operation) -> oneshot::Receiver<Effect> {
-        let default_api_timeout = if operation.is_of_partition() { ATTEMPT } else { PERSISTENCE };
+        let (done, effect) = oneshot::channel();
+        if let Err(why) = self.prepare(operation) {
+            let _ = done.send(Err(why.to_owned()));
+            return effect;
+        }
+        let default_api_timeout = if operation.is_persistent() { PERSISTENCE } else { ATTEMPT };
         let mut config =
             ClientConfig { request_timeout: ATTEMPT, default_api_timeout, ..self.scene.client_config("admin") };
         let down: Vec<String> = self.conditions().down.into_iter().map(node_name).collect();
         // The moment of these operations matters, and attempts at stopped brokers would delay them by seconds.
-        if operation.is_of_partition() && config.bootstrap.iter().any(|(host, _)| !down.contains(host)) {
+        if !operation.is_persistent() && config.bootstrap.iter().any(|(host, _)| !down.contains(host)) {
             config.bootstrap.retain(|(host, _)| !down.contains(host));
         }
         let (env, shared) = (self.admin.clone(), self.cluster.shared.clone());
@@ -122,9 +170,11 @@ impl Faults<'_> {
             env,
             shared,
             recorder: self.scene.recorder.clone(),
+            world: self.cluster.world.clone(),
+            departures: self.departures.clone(),
         };
         let (action, brokers) = (operation.action.clone(), operation.brokers.clone());
-        let (done, effect) = oneshot::channel();
+        let hosts = self.cluster.hosts.clone();
         self.admin.go("operation", async move {
             let _ = done.send(match &action {
                 Action::CreateTopic(topic) => operator.create(topic).await,
@@ -135,6 +185,10 @@ impl Faults<'_> {
                 Action::ElectLeader(election) => operator.elect(election).await,
                 Action::Reassign(one) => operator.reassign(&one.partition.0, Some(&brokers)).await,
                 Action::CancelReassignment(one) => operator.reassign(&one.partition.0, None).await,
+                Action::AddVoter(_) => operator.add_voter(&brokers).await,
+                Action::RemoveVoter(_) => operator.remove_voter(brokers.first().copied()).await,
+                Action::AddBroker(_) => operator.await_broker(brokers[0]).await,
+                Action::RemoveBroker(_) => operator.remove_broker(brokers[0], hosts[&brokers[0]]).await,
                 other => unreachable!("`{}` is not an operation", other.word()),
             });
         });
@@ -147,6 +201,8 @@ struct Operator {
     env: SharedEnv,
     shared: Arc<Shared>,
     recorder: Recorder,
+    world: sim::World,
+    departures: Departures,
 }
 
 fn effect(name: &'static str, has_happened: bool, answer: Result<(), ClientError>) -> Effect {

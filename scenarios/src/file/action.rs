@@ -180,7 +180,7 @@ actions! {
     "add-voter" AddVoter(ControllerOnly) [] Nothing "a controller becomes a voter of the metadata quorum";
     "remove-voter" RemoveVoter(ControllerOnly) [] Nothing "a controller stops being a voter";
     "add-broker" AddBroker(BrokerOnly) [] Nothing "a removed broker joins the cluster again";
-    "remove-broker" RemoveBroker(BrokerOnly) [] Nothing "a broker is drained, shut down and unregistered";
+    "remove-broker" RemoveBroker(BrokerOnly) [] Nodes "a broker is drained, shut down and unregistered";
     "join-group" JoinGroup(GroupOnly) [Repeat<DrawnGroup>] Nothing "one more consumer joins the group";
     "leave-group" LeaveGroup(GroupOnly) [Repeat<DrawnGroup>] Nothing "one consumer leaves the group";
     "restart-consumer" RestartConsumer(GroupOnly) [Repeat<DrawnGroup>] Nothing "one consumer leaves the group and joins again as a new member";

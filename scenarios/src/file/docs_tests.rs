@@ -1,6 +1,5 @@
 //! Compares the tables of docs/SCENARIO-FILES.md with the grammar. `UPDATE_DOCS=1` writes them.
 
-use super::not_built::{missing_for, not_built};
 use super::tests::{GOOD, errors_of, repository};
 use super::*;
 use broker_types::Mark;
@@ -23,17 +22,14 @@ fn table(columns: &[&str], rows: impl IntoIterator<Item = Vec<String>>) -> Strin
 }
 
 fn tables() -> Vec<String> {
-    let needs = |kind, word: &str| missing_for(kind, word).unwrap_or_default().to_string();
     let quoted = |word: &str| format!("`{word}`");
     let actions = ACTIONS.iter().map(|action| {
         let arguments = arguments("[[step]]\nat = \"1s\"", action.word);
-        vec![quoted(action.word), arguments, action.summary.to_string(), needs(WordKind::Action, action.word)]
+        vec![quoted(action.word), arguments, action.summary.to_string()]
     });
     let nemeses = ACTIONS.iter().filter(|action| action.in_nemesis);
     let nemeses = nemeses.map(|action| vec![quoted(action.word), arguments("[[nemesis]]", action.word)]);
-    let targets = TARGETS
-        .iter()
-        .map(|(target, meaning)| vec![quoted(target), (*meaning).to_string(), needs(WordKind::Target, target)]);
+    let targets = TARGETS.iter().map(|(target, meaning)| vec![quoted(target), (*meaning).to_string()]);
     let gauges = PartitionGauge::ALL.iter().map(|(_, word, meaning)| (format!("T-P.{word}"), *meaning));
     let others = [
         ("controller.epoch", "the highest epoch in which a controller was elected"),
@@ -45,19 +41,17 @@ fn tables() -> Vec<String> {
         ),
     ];
     let predicates = gauges.chain(others.map(|(word, meaning)| (word.to_string(), meaning)));
-    let predicates =
-        predicates.map(|(word, meaning)| vec![quoted(&word), meaning.to_string(), needs(WordKind::Predicate, &word)]);
-    let marks = Mark::ALL.iter().map(|mark| vec![quoted(mark.name()), mark.meaning().to_string(), String::new()]);
-    let planned = not_built(WordKind::Mark).map(|(mark, needs)| vec![quoted(mark), String::new(), needs.to_string()]);
+    let predicates = predicates.map(|(word, meaning)| vec![quoted(&word), meaning.to_string()]);
+    let marks = Mark::ALL.iter().map(|mark| vec![quoted(mark.name()), mark.meaning().to_string()]);
     let facts = EventKind::all().filter(|kind| !matches!(kind, EventKind::Mark(_)));
     let facts: Vec<String> = facts.map(|kind| quoted(&kind.to_string())).collect();
     vec![
         table(&["events besides the marks"], [vec![facts.join(", ")]]),
-        table(&["target", "nodes", "not built yet, needs"], targets),
-        table(&["action", "arguments", "effect", "not built yet, needs"], actions),
-        table(&["value", "meaning", "not built yet, needs"], predicates),
+        table(&["target", "nodes"], targets),
+        table(&["action", "arguments", "effect"], actions),
+        table(&["value", "meaning"], predicates),
         table(&["nemesis", "arguments"], nemeses),
-        table(&["mark", "meaning", "not built yet, needs"], marks.chain(planned)),
+        table(&["mark", "meaning"], marks),
     ]
 }
 

@@ -1,6 +1,5 @@
 //! Marks in scenario files.
 
-use super::not_built::{WordKind, missing_for, not_built};
 use super::words;
 use broker_types::Mark;
 use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
@@ -19,9 +18,6 @@ impl FromStr for NamedMark {
     fn from_str(text: &str) -> Result<Self, String> {
         if let Some(mark) = Mark::ALL.iter().find(|mark| mark.name() == text) {
             return Ok(NamedMark(*mark));
-        }
-        if let Some(needs) = missing_for(WordKind::Mark, text) {
-            return Err(format!("`{text}` is not built yet; it needs {needs}"));
         }
         let names = Mark::ALL.iter().map(|mark| mark.name());
         Err(format!(
@@ -52,8 +48,6 @@ impl JsonSchema for NamedMark {
 
     fn json_schema(_: &mut SchemaGenerator) -> Schema {
         let names: Vec<&str> = Mark::ALL.iter().map(|mark| mark.name()).collect();
-        let planned = super::words::list(not_built(WordKind::Mark).map(|(name, _)| name));
-        let description = format!("A rare event that a run can reach. Not built yet: {planned}.");
-        json_schema!({ "description": description, "enum": names })
+        json_schema!({ "description": "A rare event that a run can reach.", "enum": names })
     }
 }

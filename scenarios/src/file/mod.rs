@@ -2,8 +2,7 @@
 //!
 //! [`Scenario`] and the types in it are the grammar as values. Rust code can build them, too. [`parse`] reads the TOML by
 //! hand, so that it can report all errors at once ([`Diagnostics`]). [`Scenario::to_toml`] writes a file that reads back to
-//! the same value. The grammar has some words that this version cannot run yet: [`NOT_BUILT`] lists them, and
-//! [`check_supported`] reports them.
+//! the same value. [`check_supported`] reports the steps and settings that a run could not carry out or judge.
 //!
 //! | file | contents |
 //! |---|---|

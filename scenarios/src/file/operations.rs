@@ -89,6 +89,9 @@ pub(super) fn check(scenario: &Scenario, action: &Action) -> Result<(), String> 
         Action::Reassign(_) if scenario.run.heal == Heal::Core => {
             Err("with `heal = \"core\"`, a broker that it needs may stay down".to_owned())
         }
+        Action::AddVoter(_) | Action::RemoveVoter(_) | Action::RemoveBroker(_) if scenario.run.heal == Heal::Core => {
+            Err("with `heal = \"core\"`, the nodes that it leaves may stay down".to_owned())
+        }
         Action::Reassign(one) if one.replicas.len() > scenario.cluster.brokers as usize => {
             Err(format!("it needs {} brokers, but there are only {}", one.replicas.len(), scenario.cluster.brokers))
         }

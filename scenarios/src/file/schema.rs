@@ -1,6 +1,5 @@
 //! The JSON schema of a scenario file, for editors. TOML editors support draft-07.
 
-use super::not_built::{WordKind, missing_for};
 use super::scenario::Scenario;
 use schemars::generate::SchemaSettings;
 use serde_json::{Map, Value};
@@ -13,30 +12,10 @@ pub fn schema() -> Value {
     if let Some(object) = schema.as_object_mut() {
         object.insert("title".into(), "A scenario of Kafka Trial".into());
     }
-    for definition in ["Step", "NemesisRule"] {
-        if let Some(definition) = schema.pointer_mut(&format!("/definitions/{definition}")) {
-            mark_not_built(definition);
-        }
-    }
     if let Some(step) = schema.pointer_mut("/definitions/Step") {
         close(step);
     }
     schema
-}
-
-/// Marks the actions that this version cannot run yet.
-fn mark_not_built(schema: &mut Value) {
-    for parts in ["allOf", "oneOf"] {
-        for part in schema.get_mut(parts).and_then(Value::as_array_mut).into_iter().flatten() {
-            mark_not_built(part);
-        }
-    }
-    if let Some(word) = schema.pointer("/required/0").and_then(Value::as_str) {
-        let needs = missing_for(WordKind::Action, word);
-        if let (Some(needs), Some(Value::String(description))) = (needs, schema.get_mut("description")) {
-            *description = format!("{description} (not built yet: it needs {needs})");
-        }
-    }
 }
 
 /// Lists every key of a step once more, and forbids all others. In draft-07, the two parts of a step (its trigger and its

@@ -1,4 +1,4 @@
-//! Finds the parts of a scenario that this version cannot run yet.
+//! Finds the parts of a scenario that this version cannot run.
 
 use super::action::Trigger;
 use super::clients::Clients;
@@ -6,10 +6,8 @@ use super::cluster::Config;
 use super::diagnostics::{Diagnostic, DiagnosticKind, Diagnostics};
 use super::event::EventKind;
 use super::kafka_configs::{ConfigScope, check_value};
-use super::not_built::{WordKind, missing_for, not_built_yet};
 use super::outside::OUTSIDE_ACTIONS;
 use super::scenario::Scenario;
-use super::target::Target;
 use std::ops::Range;
 use toml::de::{DeTable, DeValue};
 
@@ -23,7 +21,7 @@ enum At<'a> {
 ///
 /// # Errors
 ///
-/// Every word that is not built yet, with its position.
+/// Every step and setting that cannot run, with its position.
 pub fn check_supported(file: &str, text: &str, scenario: &Scenario) -> Result<(), Diagnostics> {
     check_supported_for(Clients::Own, file, text, scenario)
 }
@@ -71,27 +69,6 @@ fn needs_outside_clients(scenario: &Scenario) -> impl Iterator<Item = (Vec<At<'_
 
 fn find_unsupported(scenario: &Scenario) -> Vec<(Vec<At<'_>>, Diagnostic)> {
     let mut found: Vec<(Vec<At<'_>>, Diagnostic)> = Vec::new();
-    let mut look_up = |kind: WordKind, word: &'static str, path: Vec<At<'static>>| {
-        if let Some(needs) = missing_for(kind, word) {
-            found.push((path, not_built_yet(word, needs)));
-        }
-    };
-    for (index, step) in scenario.steps.iter().enumerate() {
-        let word = step.action.word();
-        let path = || vec![At::Key("step"), At::Item(index), At::Key(word)];
-        look_up(WordKind::Action, word, path());
-        for target in step.action.clone().targets_mut() {
-            match target {
-                Target::GroupCoordinator(_) => look_up(WordKind::Target, "coordinator(group G)", path()),
-                Target::TransactionCoordinator(_) => look_up(WordKind::Target, "coordinator(transaction T)", path()),
-                _ => {}
-            }
-        }
-    }
-    for (index, rule) in scenario.nemesis.iter().enumerate() {
-        let word = rule.pool().word;
-        look_up(WordKind::Action, word, vec![At::Key("nemesis"), At::Item(index), At::Key(word)]);
-    }
     let places = (0..scenario.steps.len()).map(|index| ("step", index)).chain((0..).map(|index| ("nemesis", index)));
     for ((section, index), action) in places.zip(scenario.actions()) {
         if let Err(why) = super::operations::check(scenario, &action) {

@@ -189,10 +189,10 @@ fn an_error_has_a_line_and_a_column() {
 }
 
 #[test]
-fn words_that_are_not_built_yet_are_reported_with_their_position() {
+fn a_step_that_cannot_run_is_reported_with_its_position() {
     let text = format!(
         "{GOOD}[[workload]]\nconsume = {{ topic = \"orders\", group = \"billing\", protocol = \"consumer\" }}\n[[step]]\nat = \"1s\"\nheal = {{}}\n\
-         [[step]]\nat = \"2s\"\nremove-broker = {{ node = \"broker-2\" }}\n"
+         [[step]]\nat = \"2s\"\nelect-leader = {{ partition = \"__cluster_metadata-0\" }}\n"
     );
     let scenario = parse("scenario.toml", &text).unwrap_or_else(|errors| panic!("{errors}"));
     insta::assert_snapshot!(check_supported("scenario.toml", &text, &scenario).unwrap_err().render(false));
@@ -200,9 +200,6 @@ fn words_that_are_not_built_yet_are_reported_with_their_position() {
 
 #[test]
 fn every_action_of_the_table_has_a_reader() {
-    for (kind, word, _) in NOT_BUILT {
-        assert!(*kind != WordKind::Action || ACTIONS.iter().any(|action| action.word == *word), "{word}");
-    }
     // An unknown argument is reported only if the reader knows the action.
     for action in ACTIONS {
         let word = action.word;

@@ -158,6 +158,10 @@ fn draw_targets(action: &mut Action, cluster: &Cluster, rng: &mut ChaCha8Rng) {
         // A drawn replica must differ from those that are named by their roles, which only the run knows.
         return;
     }
+    if let Action::AddVoter(_) = action {
+        // Only the run knows which controllers do not vote.
+        return;
+    }
     let mut targets = action.targets_mut();
     let mut used: BTreeSet<NodeId> = targets
         .iter()

@@ -67,6 +67,17 @@ const PROTOCOLS: &[Protocol] = &[
         requests: &["AlterPartition", "Fetch"],
         changes: &["reassign", "cancel-reassignment", "crash", "isolate"],
     },
+    // The voters change.
+    Protocol {
+        node: |scenario, dice| {
+            let has_spare = scenario.cluster.controller_ids().count() > 1;
+            has_spare.then(|| dice.of([&Target::ActiveController, &Target::AnyController]).clone())
+        },
+        causes: &["remove-voter"],
+        events: &["quorum-voters"],
+        requests: &["Vote", "BeginQuorumEpoch", "EndQuorumEpoch"],
+        changes: &["remove-voter", "add-voter", "isolate", "crash"],
+    },
     // A log is cleaned up.
     Protocol {
         node: |scenario, dice| {
@@ -153,6 +164,10 @@ impl Episodes<'_> {
             self.disturb_requests(protocol, start);
         }
         self.at(start, protocol.causes, &node, length, None);
+        // Operators can ask for two changes of the voters at once.
+        if protocol.causes == ["remove-voter"] && self.dice.percent(40) {
+            self.at(start, protocol.causes, &Target::AnyController, length, None);
+        }
         for _ in 0..self.dice.of([0, 1, 2, 3]) {
             let meanwhile = start + self.dice.between(0, length);
             let lasts = self.dice.of([500, length / 2]);

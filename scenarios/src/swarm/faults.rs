@@ -5,7 +5,7 @@ use super::grammar::{self, Word};
 use super::safety::{Safety, VICTIM};
 use super::targets;
 use super::values::Values;
-use crate::file::{self, Action, EventKind, PartitionOnly, Scenario, Step, Target, Trigger};
+use crate::file::{self, Action, ControllerOnly, EventKind, PartitionOnly, Scenario, Step, Target, Trigger};
 use crate::nemesis::Origin;
 use broker_types::Mark;
 
@@ -18,6 +18,8 @@ const CHANCES: &[(&str, u64)] = &[
     ("delete-", 15),
     ("cancel-", 10),
     ("reassign", 25),
+    ("add-voter", 4),
+    ("add-broker", 2),
     ("crash", 35),
     ("power-loss", 40),
     ("pause", 20),
@@ -52,10 +54,25 @@ pub(super) fn add(scenario: &mut Scenario, dice: &mut Dice, safety: Safety) {
             }
         }
     }
+    keep_a_majority(scenario);
     // Otherwise the run would be inconclusive, whatever its steps do.
     let schedule = crate::run::schedule(scenario, scenario.run.seed.unwrap_or_default());
     if !schedule.steps.iter().any(|step| matches!(step.origin, Origin::Nemesis { .. })) {
         scenario.nemesis.clear();
+    }
+}
+
+/// Once the voters can change, one that loses its disk stays lost. Three must remain for the others to be a majority.
+fn keep_a_majority(scenario: &mut Scenario) {
+    let is_voter = |target: &Target| match target {
+        Target::Controller(_) => true,
+        other => scenario.cluster.is_combined() && *other == VICTIM,
+    };
+    let in_steps = scenario.steps.iter().any(|step| matches!(&step.action, Action::Wipe(wipe) if is_voter(&wipe.node)));
+    let mut pools = scenario.nemesis.iter().map(|rule| rule.pool()).filter(|pool| pool.word == "wipe");
+    if in_steps || pools.any(|pool| pool.nodes.0.iter().any(is_voter)) {
+        let mut spares = 3..scenario.cluster.controller_ids().count();
+        scenario.steps.retain(|step| !matches!(step.action, Action::RemoveVoter(_)) || spares.next().is_some());
     }
 }
 
@@ -84,6 +101,15 @@ pub(super) fn add_fault(
                 .map(|partition| ("partition", partition.to_string().into())),
         );
     }
+    let first = match word.name {
+        "add-broker" | "remove-broker" => dice.pick(1..=scenario.cluster.brokers).map(Target::Broker),
+        "add-voter" => Some(Target::AnyController),
+        "remove-voter" => Some(dice.of([&Target::AnyController, &Target::ActiveController]).clone()),
+        _ => first,
+    };
+    if word.name.ends_with("-broker") || word.name == "add-voter" {
+        fixed.retain(|(name, _)| *name != "node");
+    }
     let drawn = [first, Some(VICTIM)].into_iter().find_map(|node| {
         let mut values = Values::new(dice, scenario, safety);
         values.node = node;
@@ -95,7 +121,7 @@ pub(super) fn add_fault(
         scenario.steps.extend(drawn.steps);
         scenario.nemesis.extend(drawn.nemesis);
         let step = scenario.steps.get(before);
-        let undo = step.and_then(|step| creation_after(scenario, step, dice).or_else(|| cancel_after(step, dice)));
+        let undo = step.and_then(|step| opposite_after(scenario, step, dice).or_else(|| cancel_after(step, dice)));
         scenario.steps.extend(undo);
         // The draw was read without the settings, which a change of one can contradict.
         if file::check_supported(super::NAME, "", scenario).is_err() {
@@ -104,15 +130,22 @@ pub(super) fn add_fault(
     }
 }
 
-/// Creates a deleted topic again, so that its clients have something to do.
-fn creation_after(scenario: &Scenario, step: &Step, dice: &mut Dice) -> Option<Step> {
-    let Action::DeleteTopic(deleted) = &step.action else { return None };
-    let topic = scenario.topics.iter().find(|topic| topic.name == deleted.topic)?.clone();
+/// Creates a deleted topic again, so that its clients have something to do, and brings most nodes back that were removed.
+fn opposite_after(scenario: &Scenario, step: &Step, dice: &mut Dice) -> Option<Step> {
+    let any_controller = Action::AddVoter(ControllerOnly { node: Target::AnyController });
+    let action = match &step.action {
+        Action::DeleteTopic(deleted) => {
+            Action::CreateTopic(scenario.topics.iter().find(|topic| topic.name == deleted.topic)?.clone())
+        }
+        Action::RemoveBroker(removed) if dice.percent(70) => Action::AddBroker(removed.clone()),
+        Action::RemoveVoter(_) if dice.percent(70) => any_controller,
+        _ => return None,
+    };
     let mut trigger = step.trigger.clone();
     if let Trigger::At(at) = &mut trigger {
         at.0 = scenario.run.duration.0.min(at.0 + std::time::Duration::from_millis(dice.spread(1, 10_000)));
     }
-    Some(Step { trigger, action: Action::CreateTopic(topic), required: false })
+    Some(Step { trigger, action, required: false })
 }
 
 /// Cancels some moves. The logs of a draw are small, so a move is over within milliseconds.

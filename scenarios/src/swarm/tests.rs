@@ -1,5 +1,5 @@
 use super::*;
-use crate::file::{self, ACTIONS, ConfigScope, NOT_BUILT};
+use crate::file::{self, ACTIONS, ConfigScope};
 use std::collections::BTreeSet;
 use std::sync::LazyLock;
 
@@ -19,7 +19,7 @@ fn each_draw_is_a_file_that_can_run() {
 #[test]
 fn each_action_is_on_in_some_draws_and_off_in_a_quarter_or_more() {
     let own = ACTIONS.iter().filter(|action| !file::OUTSIDE_ACTIONS.contains(&action.word));
-    for action in own.filter(|action| NOT_BUILT.iter().all(|(_, word, _)| *word != action.word)) {
+    for action in own {
         let has_it = |scenario: &&Scenario| {
             scenario.steps.iter().any(|step| step.action.word() == action.word)
                 || scenario.nemesis.iter().any(|rule| rule.pool().word == action.word)

@@ -116,7 +116,7 @@ export class Scenes {
       this.down.add(run.actors[node], at, kind === 'Stopped');
       this.quorum.add(run.actors[node], at, { role: 'seeks leader', epoch: -1 });
     });
-    eachEvent(run, ['BrokerRegistered', 'BrokerFenced', 'BrokerUnfenced'], (event, kind, at) => {
+    eachEvent(run, ['BrokerRegistered', 'BrokerFenced', 'BrokerUnregistered', 'BrokerUnfenced'], (event, kind, at) => {
       this.fenced.add(run.actors[run.nodeIndex.get(run.get(event, 'broker')) ?? -1], at, kind !== 'BrokerUnfenced');
     });
     /** @type {Record<string, string>} */

@@ -175,6 +175,9 @@ const CHANGES = {
   BrokerFenced(state, run, i, node, at) {
     state.set(run.nodeIndex.get(run.get(i, 'broker')), 'Broker', 'fenced', at);
   },
+  BrokerUnregistered(state, run, i, node, at) {
+    state.set(run.nodeIndex.get(run.get(i, 'broker')), 'Broker', 'fenced', at);
+  },
   BrokerUnfenced(state, run, i, node, at) {
     state.set(run.nodeIndex.get(run.get(i, 'broker')), 'Broker', 'active', at);
   },

@@ -67,10 +67,10 @@ pub(super) async fn quorum(caller: &mut Caller) -> Option<()> {
         high_watermark: Offset(one.high_watermark),
         voters: one.current_voters.iter().map(|voter| NodeId(voter.replica_id.0)).collect(),
     });
-    let own =
-        one.current_voters.iter().find(|voter| voter.replica_id == one.leader_id).map(|voter| voter.log_end_offset);
+    // A leader that removes itself is no voter any more.
+    let own = one.current_voters.iter().find(|voter| voter.replica_id == one.leader_id)?.log_end_offset;
     let longest = one.current_voters.iter().map(|voter| voter.log_end_offset).max();
-    caller.expect("the longest log of a voter in DescribeQuorum", longest, own)
+    caller.expect("the longest log of a voter in DescribeQuorum", longest, Some(own))
 }
 
 /// Describes a topic or the broker. Kafka numbers the sources of values in the order in which they apply (KIP-226).
