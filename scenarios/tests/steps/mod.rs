@@ -81,3 +81,37 @@ fn a_step_that_cannot_run_is_refused_with_its_reason() {
         assert!(error.contains(reason), "{step}: {error}");
     }
 }
+
+/// Commits one record long after its only replica has stopped.
+async fn commit_late(env: broker_env::SharedEnv, scene: scenarios::workload::Scene) {
+    use broker_client::{ProducerConfig, Record, TransactionalConfig, TransactionalProducer};
+    use std::time::Duration;
+    let (timeout, producer) = (Duration::from_secs(600), ProducerConfig::default());
+    let config = TransactionalConfig { transactional_id: "late".into(), timeout, max_transaction_version: 2, producer };
+    let mut producer = TransactionalProducer::new(&scene.client(env.clone(), "late"), config).await.unwrap();
+    let mut transaction = producer.begin().await.unwrap();
+    let (topic, timestamp) = ("short".into(), env.wall().0);
+    let record = Record { topic, partition: Some(0), timestamp, key: None, value: None, headers: Vec::new() };
+    transaction.send(record).await.unwrap();
+    env.sleep(Duration::from_secs(15)).await;
+    transaction.commit().await.unwrap();
+}
+
+#[test]
+fn a_new_coordinator_completes_a_transaction_in_a_deleted_topic_without_a_request() {
+    let text = "name = 't'\nrun = { duration = '45s', budget = 'none' }\ncluster.brokers = 5\n\
+        [[topic]]\nname = 'short'\nreplication-factor = 1\n\
+        [[step]]\nat = '3s'\nshutdown = { node = 'leader(short-0)' }\n\
+        [[step]]\nat = '20s'\ncrash = { node = 'coordinator(transaction late)', down = '2s' }\n\
+        [[step]]\nat = '20100ms'\ndelete-topic = { topic = 'short' }\n";
+    let workloads = vec![scenarios::workload::CustomClient::new("late", commit_late)];
+    let report = run(&file::parse("t", text).unwrap(), 7, &Options { workloads, ..Options::default() });
+    let states = report.timeline.observed.iter().filter_map(|one| match &one.fact {
+        Observation::TransactionChanged(fact) if one.at.as_secs() > 20 => Some((fact.state, one.at)),
+        _ => None,
+    });
+    let [(first, loaded), (second, completed), ..] = states.collect::<Vec<_>>()[..] else { panic!("it hangs") };
+    use broker_types::TransactionState::{CompleteCommit, PrepareCommit};
+    assert_eq!([first, second], [PrepareCommit, CompleteCommit]);
+    assert!((completed - loaded).as_millis() < 500, "loaded at {loaded:?}, completed at {completed:?}");
+}

@@ -261,6 +261,8 @@ impl<M: Driven> Active<M> {
     async fn serve(&mut self, inbox: &mut Inbox<M>, leadership: &mut watch::Receiver<Option<Leadership>>) -> bool {
         let mut timer = Deadline::never(&*self.node.env);
         let mut messages = Vec::with_capacity(GULP);
+        // The load can have completed a transaction.
+        self.append().await;
         loop {
             timer.set(self.machine.wakeup().unwrap_or(MonoTime::NEVER));
             match race(leadership.changed(), race(inbox.recv_many(&mut messages, GULP), &mut timer)).await {
