@@ -15,6 +15,7 @@
 //!   most `SMALL` bytes for them.
 
 use crate::config::Settings;
+use broker_core::metadata::TopicConfigs;
 use std::collections::BTreeMap;
 use std::net::IpAddr;
 use std::sync::{Arc, Mutex, MutexGuard};
@@ -25,8 +26,6 @@ pub(crate) const SMALL: usize = 64 << 10;
 
 /// The limits of one kind of listener, and their current use.
 pub(crate) struct Admission {
-    max_connections: i64,
-    max_connections_per_ip: i64,
     open: Mutex<Open>,
     /// Notified when a connection closes.
     left: Notify,
@@ -42,9 +41,17 @@ pub(crate) struct Admission {
 
 #[derive(Default)]
 struct Open {
+    max_connections: i64,
+    max_connections_per_ip: i64,
     connections: i64,
     /// Only addresses with a connection.
     by_address: BTreeMap<IpAddr, i64>,
+}
+
+impl Open {
+    fn has_room(&self) -> bool {
+        self.connections < self.max_connections
+    }
 }
 
 fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
@@ -55,9 +62,11 @@ impl Admission {
     pub(crate) fn new(settings: &Settings) -> Arc<Self> {
         let requests = usize::try_from(settings.queued_max_requests).unwrap_or(usize::MAX).min(Semaphore::MAX_PERMITS);
         Arc::new(Admission {
-            max_connections: settings.max_connections,
-            max_connections_per_ip: settings.max_connections_per_ip,
-            open: Mutex::default(),
+            open: Mutex::new(Open {
+                max_connections: settings.max_connections,
+                max_connections_per_ip: settings.max_connections_per_ip,
+                ..Open::default()
+            }),
             left: Notify::new(),
             requests: Arc::new(Semaphore::new(requests)),
             max_bytes: u64::try_from(settings.queued_max_request_bytes).ok().filter(|bytes| *bytes > 0),
@@ -66,13 +75,24 @@ impl Admission {
         })
     }
 
+    /// Takes over the limits of connections from this broker's settings. Open connections stay.
+    pub(crate) fn configure(&self, configs: TopicConfigs<'_>) {
+        let mut open = lock(&self.open);
+        let had_room = open.has_room();
+        open.max_connections = configs.number("max.connections");
+        open.max_connections_per_ip = configs.number("max.connections.per.ip");
+        if !had_room {
+            self.left.notify_waiters();
+        }
+    }
+
     /// Waits until one more connection may be accepted.
     pub(crate) async fn room(&self) {
         loop {
             // Register before checking the limit, so that no notification is lost. All listeners are notified and check again.
             let mut left = std::pin::pin!(self.left.notified());
             left.as_mut().enable();
-            if lock(&self.open).connections < self.max_connections {
+            if lock(&self.open).has_room() {
                 return;
             }
             left.await;
@@ -83,7 +103,7 @@ impl Admission {
     pub(crate) fn admit(self: &Arc<Self>, address: IpAddr) -> Option<Place> {
         let mut open = lock(&self.open);
         let here = open.by_address.get(&address).copied().unwrap_or(0);
-        if here >= self.max_connections_per_ip {
+        if here >= open.max_connections_per_ip {
             return None;
         }
         open.connections += 1;

@@ -688,6 +688,7 @@ impl Config {
                 min: settings.group_consumer_min_assignment_interval,
                 max: settings.group_consumer_max_assignment_interval,
             },
+            broker: Some(self.node_id),
             max_size: usize::try_from(settings.group_consumer_max_size).unwrap_or(usize::MAX),
             assignors,
             regex_refresh_interval: settings.group_consumer_regex_refresh_interval,

@@ -350,6 +350,9 @@ async fn listen(node: &Arc<Node>, unfenced: &watch::Receiver<bool>) -> Result<()
         .map(|(kind, endpoint)| (kind, endpoint.clone()))
         .collect();
     let [for_brokers, for_controllers] = [(); 2].map(|()| admission::Admission::new(&node.config.settings));
+    if node.config.is_broker {
+        node.env.go("connection-limits", net::listener::follow_limits(node.clone(), for_brokers.clone()));
+    }
     for (kind, endpoint) in wanted {
         let network = node.env.network();
         // Without a host, listen on all interfaces. If the system has IPv6, one socket serves both families.

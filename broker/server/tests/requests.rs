@@ -419,7 +419,7 @@ fn a_configuration_is_described_with_the_values_that_it_hides() {
         broker["log.segment.bytes"],
         "3000000 from 3 [3:log.segment.bytes=3000000, 5:log.segment.bytes=1073741824]"
     );
-    assert_eq!(broker["log.roll.hours"], "100 from 4 [4:log.roll.hours=100]");
+    assert_eq!(broker["log.roll.hours"], "100 from 4 [4:log.roll.hours=100, 5:log.roll.hours=168]");
     assert_eq!(broker["num.partitions"], "1 from 5 [5:num.partitions=1]");
     assert_eq!(broker["max.connections"], "9 from 4 [4:max.connections=9, 5:max.connections=2147483647]");
     assert_eq!(broker["advertised.listeners"], "null from 5 []");

@@ -148,6 +148,9 @@ fn check_change(scenario: &Scenario, change: &AlterConfig, key: &str, value: &st
     if change.node.is_some() && ([MIN_ISR, UNCLEAN_LEADER_ELECTION].contains(&key) || CLEANUP_KEYS.contains(&key)) {
         return Err("all nodes must use the same value; set it for a topic or the cluster".to_owned());
     }
+    if key == "producer.id.expiration.ms" {
+        return Err("the checks of duplicates cannot follow a change".to_owned());
+    }
     let topics = scenario.all_topics().filter(|topic| Some(&topic.name) == change.topic.as_ref());
     let mut configs = topics.map(|topic| &topic.config).chain([&scenario.cluster.config, &change.config]);
     if FLUSH_KEYS.contains(&key) && configs.any(|config| FLUSH_KEYS.iter().any(|key| number(config, key) == Some(1))) {

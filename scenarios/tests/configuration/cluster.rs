@@ -157,6 +157,22 @@ impl Cluster {
         response.await.unwrap().expect("a response")
     }
 
+    /// Whether broker 1 serves one more connection while this many others are open.
+    pub async fn serves_next_to(&self, others: usize) -> bool {
+        let (env, (done, is_served)) = (self.world.env(self.client).unwrap(), oneshot::channel());
+        let task = async move {
+            let (request, mut open, mut response) = (Request::ApiVersions(Default::default()), Vec::new(), None);
+            for _ in 0..=others {
+                let mut raw = Raw::open(&env, ("node-1", BROKER_PORT)).await.expect("the node listens");
+                response = raw.ask(0, &request, Duration::from_secs(2)).await;
+                open.push(raw);
+            }
+            let _ = done.send(response.is_some());
+        };
+        assert!(self.world.spawn_on(self.client, "requests", Box::pin(task)));
+        is_served.await.unwrap()
+    }
+
     /// Asks the first broker that is up.
     pub async fn ask(&self, version: i16, request: Request) -> Response {
         self.ask_at(if self.world.is_up(self.host(1)) { 1 } else { 2 }, BROKER_PORT, version, request).await

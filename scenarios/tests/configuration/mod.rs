@@ -5,4 +5,5 @@ mod cluster;
 mod effects;
 mod listeners;
 mod requests;
+mod run_time;
 mod table;

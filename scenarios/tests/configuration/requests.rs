@@ -98,10 +98,14 @@ impl Cluster {
 
     /// Whether the group `g` can have this value.
     pub async fn group_accepts(&self, key: &str, value: &str) -> bool {
+        self.accepts((32, "g"), key, value).await
+    }
+
+    pub async fn accepts(&self, (kind, name): (i8, &str), key: &str, value: &str) -> bool {
         use incremental_alter_configs_request::{AlterConfigsResource, AlterableConfig};
         let resource = AlterConfigsResource::default()
-            .with_resource_type(32)
-            .with_resource_name(text("g"))
+            .with_resource_type(kind)
+            .with_resource_name(text(name))
             .with_configs(vec![AlterableConfig::default().with_name(text(key)).with_value(Some(text(value)))]);
         let body = IncrementalAlterConfigsRequest::default().with_resources(vec![resource]);
         ask!(self, IncrementalAlterConfigs, 1, body).responses[0].error_code == 0

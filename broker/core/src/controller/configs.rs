@@ -1,7 +1,6 @@
 //! Dynamic configuration in the metadata log (KIP-226, KIP-339).
 //!
-//! Brokers can change only the keys that are defaults for topics, and those of the log cleaner. All values are checked
-//! here, with the table of topic keys.
+//! Brokers can change the keys of [`TopicKey::all`]. All values are checked here, with that table.
 
 use super::partition_change::{Election, PartitionChange};
 use super::repeated::{refuse_repeated, repeated};
@@ -121,6 +120,9 @@ impl Active {
                 if resource.kind == ConfigResourceType::Group {
                     check_group_limits(key, value, &config.properties)
                         .map_err(|problem| Refusal::new(ErrorCode::InvalidConfig, format!("{key}: {problem}")))?;
+                } else if let Some(of_groups) = key.strip_prefix("group.") {
+                    check_group_limits(of_groups, value, &config.properties)
+                        .map_err(|problem| Refusal::new(ErrorCode::InvalidRequest, format!("{key}: {problem}")))?;
                 }
             }
             // An unchanged value needs no record.

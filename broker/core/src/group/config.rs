@@ -40,6 +40,8 @@ pub struct ConsumerGroupConfig {
     pub heartbeat_interval: GroupDefault,
     /// `group.consumer.assignment.interval.ms`: the shortest time between two target assignments (KIP-1263).
     pub assignment_interval: GroupDefault,
+    /// The broker whose settings at run time replace that default.
+    pub broker: Option<broker_types::BrokerId>,
     /// `group.consumer.max.size`
     pub max_size: usize,
     /// `group.consumer.assignors`. The first one is the default. Never empty.
@@ -65,6 +67,18 @@ impl GroupDefault {
         let resource = ConfigResource { kind: ConfigResourceType::Group, name: group.0.clone() };
         let own = image.config(&resource).and_then(|values| values.get(key)?.trim().parse().ok());
         own.map_or(self.default, |ms| Duration::from_millis(ms).min(self.max).max(self.min))
+    }
+}
+
+impl ConsumerGroupConfig {
+    /// The shortest time between two target assignments of `group`.
+    pub(super) fn assignment_interval_of(&self, group: &GroupId, image: &MetadataImage) -> Duration {
+        let GroupDefault { default, min, max } = self.assignment_interval;
+        let places = self.broker.map(ConfigResource::broker).into_iter().chain([ConfigResource::all_brokers()]);
+        let mut values = places.filter_map(|place| image.config(&place)?.get("group.consumer.assignment.interval.ms"));
+        let changed = values.find_map(|value| value.trim().parse().ok());
+        let default = changed.map_or(default, |ms| Duration::from_millis(ms).min(max).max(min));
+        GroupDefault { default, min, max }.of(group, crate::metadata::ASSIGNMENT_INTERVAL, image)
     }
 }
 
@@ -110,6 +124,7 @@ impl Default for ConsumerGroupConfig {
             session_timeout: seconds(45, 45, 60),
             heartbeat_interval: seconds(5, 5, 15),
             assignment_interval: seconds(1, 0, 15),
+            broker: None,
             max_size: i32::MAX as usize,
             assignors: vec![Assignor::Uniform, Assignor::Range],
             regex_refresh_interval: Duration::from_secs(600),

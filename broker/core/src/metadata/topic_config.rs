@@ -135,12 +135,12 @@ pub const TOPIC_KEYS: [TopicKey; 34] = [
 
 /// Kafka 4.3's broker keys for its log cleaner. They can change while a broker runs, but topics have no keys for them.
 pub const CLEANER_KEYS: [TopicKey; 6] = [
-    cleaner_key(Long(0), "15000", &[("log.cleaner.backoff.ms", 1)]),
-    cleaner_key(Long(i64::MIN), "134217728", &[("log.cleaner.dedupe.buffer.size", 1)]),
-    cleaner_key(Ratio, "0.9", &[("log.cleaner.io.buffer.load.factor", 1)]),
-    cleaner_key(Int(0, MAX), "524288", &[("log.cleaner.io.buffer.size", 1)]),
-    cleaner_key(Decimal, "1.7976931348623157E308", &[("log.cleaner.io.max.bytes.per.second", 1)]),
-    cleaner_key(Int(0, MAX), "1", &[("log.cleaner.threads", 1)]),
+    broker_only(Long(0), "15000", &[("log.cleaner.backoff.ms", 1)]),
+    broker_only(Long(i64::MIN), "134217728", &[("log.cleaner.dedupe.buffer.size", 1)]),
+    broker_only(Ratio, "0.9", &[("log.cleaner.io.buffer.load.factor", 1)]),
+    broker_only(Int(0, MAX), "524288", &[("log.cleaner.io.buffer.size", 1)]),
+    broker_only(Decimal, "1.7976931348623157E308", &[("log.cleaner.io.max.bytes.per.second", 1)]),
+    broker_only(Int(0, MAX), "1", &[("log.cleaner.threads", 1)]),
 ];
 
 /// The broker keys that limit replication, in bytes per second. Without a value, there is no limit.
@@ -149,11 +149,19 @@ pub const THROTTLE_KEYS: [TopicKey; 2] = [
     throttle_key(&[("leader.replication.throttled.rate", 1)]),
 ];
 
+/// The other broker keys that can change while a broker runs.
+const BROKER_KEYS: [TopicKey; 4] = [
+    broker_only(Int(0, MAX), "1000", &[("group.consumer.assignment.interval.ms", 1)]),
+    broker_only(Int(0, MAX), "2147483647", &[("max.connections", 1)]),
+    broker_only(Int(0, MAX), "2147483647", &[("max.connections.per.ip", 1)]),
+    broker_only(Int(1, MAX), "86400000", &[("producer.id.expiration.ms", 1)]),
+];
+
 const fn throttle_key(broker_key: &'static [(&'static str, i64); 1]) -> TopicKey {
     key(broker_key[0].0, Long(0), Used, None, broker_key)
 }
 
-const fn cleaner_key(values: Values, default: &'static str, broker_key: &'static [(&'static str, i64); 1]) -> TopicKey {
+const fn broker_only(values: Values, default: &'static str, broker_key: &'static [(&'static str, i64); 1]) -> TopicKey {
     key(broker_key[0].0, values, Used, Some(default), broker_key)
 }
 
@@ -174,11 +182,16 @@ impl TopicKey {
         TOPIC_KEYS.binary_search_by(|key| key.name.cmp(name)).ok().map(|index| &TOPIC_KEYS[index])
     }
 
-    /// The topic key whose default is set by the broker key `name`, and the unit of that broker key. Also finds the keys of the
-    /// log cleaner and of throttles.
+    /// The topic keys, and the broker keys that can change while a broker runs but have no topic key.
+    pub fn all() -> impl Iterator<Item = &'static TopicKey> {
+        TOPIC_KEYS.iter().chain(&CLEANER_KEYS).chain(&THROTTLE_KEYS).chain(&BROKER_KEYS)
+    }
+
+    /// The topic key whose default is set by the broker key `name`, and the unit of that broker key. Also finds the others of
+    /// [`Self::all`].
     #[must_use]
     pub fn of_broker_key(name: &str) -> Option<(&'static TopicKey, i64)> {
-        TOPIC_KEYS.iter().chain(&CLEANER_KEYS).chain(&THROTTLE_KEYS).find_map(|key| {
+        Self::all().find_map(|key| {
             let synonym = key.synonyms.iter().find(|(synonym, _)| *synonym == name)?;
             Some((key, synonym.1))
         })
@@ -404,9 +417,9 @@ impl<'a> TopicConfigs<'a> {
     }
 }
 
-/// A key of topics, of the log cleaner or of throttles.
+/// One of [`TopicKey::all`].
 fn known(name: &str) -> &'static TopicKey {
     TopicKey::find(name)
-        .or_else(|| CLEANER_KEYS.iter().chain(&THROTTLE_KEYS).find(|key| key.name == name))
+        .or_else(|| TopicKey::all().skip(TOPIC_KEYS.len()).find(|key| key.name == name))
         .expect("a key of the tables")
 }

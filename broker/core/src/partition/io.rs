@@ -73,6 +73,8 @@ pub struct TopicConfig {
     /// Offsets may be missing between two batches of a leader's log. That holds for any topic of a cluster that compacts logs, because
     /// its `cleanup.policy` may have been another one.
     pub compacted: bool,
+    /// Replaces [`ReplicaConfig::producer_id_expiration`].
+    pub producer_id_expiration: Option<Duration>,
 }
 
 impl Default for TopicConfig {
@@ -83,6 +85,7 @@ impl Default for TopicConfig {
             flush_messages: u64::MAX,
             flush_interval: Duration::MAX,
             compacted: false,
+            producer_id_expiration: None,
         }
     }
 }

@@ -303,6 +303,10 @@ impl Replica {
             return;
         }
         self.topic = metadata.topic;
+        if let Some(expiration) = self.topic.producer_id_expiration {
+            self.config.producer_id_expiration = expiration;
+            self.next_expiry = self.next_expiry.min(now + expiry_interval(&self.config));
+        }
         self.local_broker_epoch = metadata.local_broker_epoch;
         let received = (metadata.leader_epoch, metadata.partition_epoch);
         let current = self.registration;

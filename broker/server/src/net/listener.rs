@@ -4,6 +4,7 @@ use super::connection;
 use crate::admission::Admission;
 use crate::node::{Node, Via};
 use crate::race::{First, race};
+use broker_core::metadata::TopicConfigs;
 use broker_env::Listener;
 use broker_env::watch;
 use std::sync::Arc;
@@ -56,5 +57,14 @@ pub(crate) async fn accept(
             let _place = place;
             connection::serve(serving, &via, &admission, connection).await;
         });
+    }
+}
+
+/// Applies changes of the limits until the node stops. Controllers keep those of their files, so that no change cuts off the quorum.
+pub(crate) async fn follow_limits(node: Arc<Node>, admission: Arc<Admission>) {
+    let (mut metadata, mut stopping) = (node.metadata.clone(), node.stopping.clone());
+    while let First::Right(Ok(())) = race(stopping.wait_for(|stop| *stop), metadata.changed()).await {
+        let image = metadata.borrow_and_update().clone();
+        admission.configure(TopicConfigs::of_broker(&image, node.config.node_id, &node.config.given));
     }
 }

@@ -5,8 +5,7 @@ use super::metadata::distinct;
 use crate::config::{Config, KafkaKey};
 use crate::node::Node;
 use broker_core::metadata::{
-    CLEANER_KEYS, ConfigSource, ConfigValue, GROUP_KEYS, MetadataImage, THROTTLE_KEYS, TOPIC_KEYS, TopicConfigs,
-    TopicKey, Values,
+    ConfigSource, ConfigValue, GROUP_KEYS, MetadataImage, TOPIC_KEYS, TopicConfigs, TopicKey, Values,
 };
 use broker_types::{ErrorCode, TopicName};
 use broker_wire::Response;
@@ -19,6 +18,7 @@ use broker_wire::messages::{
     DescribeConfigsRequest, DescribeConfigsResponse, ListConfigResourcesRequest, ListConfigResourcesResponse,
 };
 use broker_wire::records::metadata::{ConfigResource, ConfigResourceType};
+use std::collections::BTreeSet;
 
 const TOPIC: i8 = 2;
 const BROKER: i8 = 4;
@@ -30,6 +30,7 @@ const GROUP: i8 = 32;
 
 /// The type of an unknown key.
 const UNKNOWN_TYPE: i8 = 0;
+const PASSWORD_TYPE: i8 = 9;
 
 pub(super) fn describe(node: &Node, body: &DescribeConfigsRequest) -> Response {
     let image = node.image();
@@ -99,22 +100,28 @@ fn topic(node: &Node, image: &MetadataImage, name: &TopicName) -> Option<Vec<Des
     Some(all.collect())
 }
 
-/// All keys of this broker. Only the defaults for topics can change while it runs.
+/// All of Kafka's broker keys, and the unknown ones in this broker's file.
 fn broker(node: &Node, image: &MetadataImage) -> Vec<DescribeConfigsResourceResult> {
     let given = &node.config.given;
     let defaults = TopicConfigs::of_broker(image, node.config.node_id, given);
     let dynamic = dynamic_keys().filter_map(|(name, key)| entry(name, key, defaults.values(key)));
     let keys = Config::keys();
-    let fixed = keys.iter().map(|key| {
+    let is_dynamic = |name: &str| dynamic_keys().any(|(dynamic, _)| dynamic == name);
+    let fixed = keys.iter().filter(|key| !is_dynamic(key.name)).map(|key| {
         let given = given.get(key.name).map(|value| (&**value, ConfigSource::File));
         let default = key.default.as_deref().map(|value| (value, ConfigSource::Default));
         read_only(key.name, key.kind as i8, given.into_iter().chain(default))
     });
-    let is_listed =
-        |name: &str| dynamic_keys().any(|(dynamic, _)| dynamic == name) || keys.iter().any(|key| key.name == name);
+    let listed: BTreeSet<&str> = dynamic_keys().map(|(name, _)| name).chain(keys.iter().map(|key| key.name)).collect();
+    let is_listed = |name: &str| listed.contains(name);
+    let unset = KafkaKey::all().iter().filter(|key| !is_listed(key.name) && !given.contains_key(key.name));
+    let unset = unset.map(|key| match public_type_code(key.kind) {
+        Some(type_code) => read_only(key.name, type_code, default_of(key).into_iter()),
+        None => read_only(key.name, PASSWORD_TYPE, std::iter::empty()).with_is_sensitive(true),
+    });
     let rest = given.iter().filter(|(name, _)| !is_listed(name)).map(|(name, value)| {
-        if let Some(type_code) = KafkaKey::find(name).and_then(|key| public_type_code(key.kind)) {
-            return read_only(name, type_code, [(&**value, ConfigSource::File)].into_iter());
+        if let Some((key, type_code)) = KafkaKey::find(name).and_then(|key| Some((key, public_type_code(key.kind)?))) {
+            return read_only(name, type_code, [(&**value, ConfigSource::File)].into_iter().chain(default_of(&key)));
         }
         // The value of an unknown key may be a password.
         let synonym = synonym(name, "", ConfigSource::File).with_value(None);
@@ -123,7 +130,12 @@ fn broker(node: &Node, image: &MetadataImage) -> Vec<DescribeConfigsResourceResu
             .with_read_only(true)
             .with_synonyms(vec![synonym])
     });
-    dynamic.chain(fixed).chain(rest).collect()
+    dynamic.chain(fixed).chain(rest).chain(unset).collect()
+}
+
+fn default_of<'a>(key: &KafkaKey) -> Option<(&'a str, ConfigSource)> {
+    let value = if key.default == "\"\"" { "" } else { key.default };
+    (!["null", "(required)"].contains(&value)).then_some((value, ConfigSource::Default))
 }
 
 /// Describes a key that cannot change while the broker runs. The first value is in effect.
@@ -148,12 +160,11 @@ fn read_only<'a>(
 fn group(node: &Node, image: &MetadataImage, name: &str) -> Vec<DescribeConfigsResourceResult> {
     let own = image.config(&ConfigResource { kind: ConfigResourceType::Group, name: name.into() });
     let all = GROUP_KEYS.iter().map(|key| {
-        let broker_key = key.synonyms.first().map_or(key.name, |(name, _)| name);
-        let own = own.and_then(|values| values.get(key.name)).map(|value| (&**value, ConfigSource::Group));
-        let given = node.config.given.get(broker_key).map(|value| (&**value, ConfigSource::File));
-        let default = (key.default.unwrap_or_default(), ConfigSource::Default);
-        let (value, source) = own.or(given).unwrap_or(default);
-        result(key.name, type_code(key.values), Some(value), source)
+        let own = own.and_then(|values| values.get(key.name)).map(|value| ((**value).into(), ConfigSource::Group));
+        let mut defaults = TopicConfigs::of_broker(image, node.config.node_id, &node.config.given).values(key);
+        let default = || defaults.next().map(|default| (default.value, default.source));
+        let (value, source) = own.or_else(default).unwrap_or(("".into(), ConfigSource::Default));
+        result(key.name, type_code(key.values), Some(&value), source)
     });
     all.collect()
 }
@@ -167,7 +178,7 @@ fn all_brokers(node: &Node, image: &MetadataImage) -> Vec<DescribeConfigsResourc
 
 /// The broker keys that can change while a broker runs, with the topic keys whose defaults they are, or their own.
 fn dynamic_keys() -> impl Iterator<Item = (&'static str, &'static TopicKey)> {
-    TOPIC_KEYS.iter().chain(&CLEANER_KEYS).chain(&THROTTLE_KEYS).filter_map(|key| Some((key.synonyms.first()?.0, key)))
+    TopicKey::all().filter_map(|key| Some((key.synonyms.first()?.0, key)))
 }
 
 /// Describes a key whose first value is in effect; `None` without a value.

@@ -4,7 +4,7 @@ use super::draft::Draft;
 use super::{ConsumerGroup, Partitions};
 use crate::group::assignors::{Assignor, Subscriber, Subscriptions};
 use crate::group::{GroupCoordinator, Now};
-use crate::metadata::{ASSIGNMENT_INTERVAL, MetadataImage, TopicImage};
+use crate::metadata::{MetadataImage, TopicImage};
 use broker_types::{MemberId, NodeId, TopicName, WallTime};
 use imbl::ordmap::DiffItem;
 use std::collections::{BTreeMap, BTreeSet};
@@ -34,7 +34,7 @@ impl GroupCoordinator {
         if group.target.is_some() && group.assignment_epoch() >= group.epoch() {
             return;
         }
-        let interval = self.config.consumer.assignment_interval.of(&draft.name, ASSIGNMENT_INTERVAL, &self.image);
+        let interval = self.config.consumer.assignment_interval_of(&draft.name, &self.image);
         if group.target.as_ref().is_some_and(|target| is_within(interval, target.assignment_timestamp, now.wall)) {
             return;
         }

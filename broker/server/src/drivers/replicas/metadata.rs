@@ -39,6 +39,7 @@ fn topic_config(configs: TopicConfigs<'_>, compacted: bool) -> TopicConfig {
         flush_messages: not_negative(configs.number("flush.messages")),
         flush_interval: Duration::from_millis(not_negative(configs.number("flush.ms"))),
         compacted,
+        producer_id_expiration: Some(Duration::from_millis(not_negative(configs.number("producer.id.expiration.ms")))),
     }
 }
 

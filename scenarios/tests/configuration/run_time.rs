@@ -1,0 +1,79 @@
+//! Broker keys that change while a broker runs.
+
+use super::cluster::{Cluster, ONE};
+use super::requests::{batch, new_member};
+use broker_server::KafkaKey;
+use broker_types::{ProducerEpoch, ProducerId, ProducerStamp};
+use broker_wire::messages::DescribeConfigsRequest;
+use broker_wire::messages::convert::text;
+use broker_wire::messages::describe_configs_request::DescribeConfigsResource;
+use broker_wire::{Request, Response};
+
+const ALL: &str = "";
+
+async fn set(c: &Cluster, broker: &str, key: &str, value: &str) {
+    c.sleep(500).await;
+    assert!(c.accepts((4, broker), key, value).await, "{key}");
+    c.sleep(500).await;
+}
+
+macro_rules! holds {
+    (|$cluster:ident| $condition:expr) => {
+        assert!(ONE.run("", |$cluster| Box::pin(async move { $condition })))
+    };
+}
+
+#[test]
+fn the_limits_of_connections_change_and_the_value_for_one_broker_wins() {
+    holds!(|c| {
+        for key in ["max.connections.per.ip", "max.connections"] {
+            assert!(c.serves_next_to(9).await, "{key}");
+            set(c, ALL, key, "5").await;
+            assert!(!c.serves_next_to(9).await, "{key}");
+            set(c, "1", key, "50").await;
+        }
+        c.serves_next_to(9).await
+    });
+}
+
+#[test]
+fn a_producer_expires_by_the_new_setting() {
+    holds!(|c| {
+        let stamp = ProducerStamp { id: ProducerId(7), epoch: ProducerEpoch(0), base_sequence: Some(0) };
+        let repeated = batch(c.now(), 1).producer(stamp).build().unwrap();
+        c.produce(1, &repeated).await;
+        c.sleep(3000).await;
+        assert_eq!(c.produce(1, &repeated).await.base_offset, 0);
+        set(c, ALL, "producer.id.expiration.ms", "1000").await;
+        c.sleep(3000).await;
+        c.produce(1, &repeated).await.base_offset == 1
+    });
+}
+
+#[test]
+fn groups_follow_the_new_assignment_interval_within_its_limits() {
+    const KEY: &str = "group.consumer.assignment.interval.ms";
+    holds!(|c| {
+        assert!(!c.accepts((4, ALL), KEY, "15001").await);
+        set(c, "1", KEY, "0").await;
+        assert_eq!(c.described(32, "g", "consumer.assignment.interval.ms").await.as_deref(), Some("0"));
+        c.heartbeat(new_member("a")).await.member_epoch < c.heartbeat(new_member("b")).await.member_epoch
+    });
+}
+
+#[test]
+fn a_broker_describes_each_of_kafkas_keys_once_with_its_source() {
+    holds!(|c| {
+        set(c, ALL, "max.connections", "900").await;
+        let broker = DescribeConfigsResource::default().with_resource_type(4).with_resource_name(text("1"));
+        let request = Request::DescribeConfigs(DescribeConfigsRequest::default().with_resources(vec![broker]));
+        let Response::DescribeConfigs(response) = c.ask(4, request).await else { panic!() };
+        let named =
+            |name: &'static str| response.results[0].configs.iter().filter(move |one| one.name.as_str() == name);
+        let sources =
+            ["max.connections", "node.id", "num.io.threads"].map(|name| named(name).next().unwrap().config_source);
+        assert_eq!(sources, [3, 4, 5]);
+        assert!(named("ssl.key.password").all(|one| one.is_sensitive && one.value.is_none()));
+        KafkaKey::all().iter().all(|key| named(key.name).count() == 1)
+    });
+}
