@@ -255,6 +255,10 @@ pub struct Context {
     /// The highest offset up to which the log cleaner of a replica has rewritten its log.
     #[serde(with = "crate::jsonl::pairs", skip_serializing_if = "BTreeMap::is_empty")]
     pub cleaned_below: BTreeMap<TopicIdPartition, Offset>,
+    /// The leaders of a partition, from the first one that had not copied all deleted records: where its epoch starts, and the
+    /// first offset that it copied.
+    #[serde(with = "crate::jsonl::pairs", skip_serializing_if = "BTreeMap::is_empty")]
+    pub copied_from: BTreeMap<TopicIdPartition, Vec<(Offset, Offset)>>,
     /// Replaced values of `min.insync.replicas` that a broker may still use.
     #[serde(skip)]
     pub former_min_isr: BTreeSet<(TopicIdPartition, NodeId, u32)>,

@@ -185,6 +185,10 @@ impl WhiteBox {
                     losses.groups_in(home).for_each(|group| self.groups.forget(group, set.differs_by_cleaning));
                     losses.transactions_in(home).for_each(|id| self.transactions.forget(id));
                 }
+                let copied_from = set.copied_from(node);
+                if copied_from > Offset::ZERO || self.ctx.copied_from.contains_key(&fact.partition) {
+                    self.ctx.copied_from.entry(fact.partition).or_default().push((fact.start, copied_from));
+                }
             }
             Observation::BecameFollower(fact) => {
                 let set = partitions.get(fact.partition);

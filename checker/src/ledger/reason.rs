@@ -73,6 +73,9 @@ reasons! {
         "Only without a list of losses: a deposed leader may have answered a read.", None;
     HighWatermarkRecovering "high-watermark-recovering",
         "Only without a list of losses: a new leader's fetch responses can have an old high watermark (KIP-207).", None;
+    ProducerTrimmed "producer-trimmed",
+        "A new replica knows only the producers of the records that it copied, and accepts the retry of a deleted one as new.",
+        Some("retention.ms above delivery.timeout.ms");
 }
 
 impl Reason {

@@ -1,11 +1,12 @@
 //! Each offset has one value, and each value one offset.
 
 use crate::context::Context;
-use crate::history::Acks;
+use crate::history::{Acks, SessionId};
 use crate::index::{Index, PartitionView, excuse};
 use crate::ledger::Reason;
 use crate::registry::{DUPLICATE, INCONSISTENT_OFFSET};
 use crate::verdict::{CheckResult, KafkaCheckResult, about};
+use broker_types::Offset;
 
 /// `inconsistent-offset` and `duplicate`.
 pub(crate) fn check(index: &Index<'_>, ctx: &Context) -> Vec<CheckResult> {
@@ -51,6 +52,10 @@ fn duplicates(index: &Index<'_>, ctx: &Context, view: &PartitionView, result: &m
         let lost: Vec<Reason> = gone.filter_map(|seen| index.lost_sighting(ctx, partition, seen)).collect();
         let reason = index
             .written_again(ctx, at, sightings[sightings.len() - 1].offset)
+            .or_else(|| {
+                unknown_producer(index, ctx, view, op.session, [sightings[0].offset, sightings.last()?.offset])
+                    .filter(|_| sightings.len() == 2)
+            })
             .or(lost.first().copied().filter(|_| lost.len() + 1 >= sightings.len()))
             .or_else(|| excuse(ctx, partition, Acks::All, op.invoked));
         result.find(DUPLICATE, ctx, reason, op.returned.map(|at| at.0), || {
@@ -58,4 +63,18 @@ fn duplicates(index: &Index<'_>, ctx: &Context, view: &PartitionView, result: &m
             about(ctx, partition, sightings.last().map(|seen| seen.offset), lines)
         });
     }
+}
+
+/// Whether the leader that wrote the second copy had copied neither the first one nor a later record of its producer.
+fn unknown_producer(
+    index: &Index<'_>,
+    ctx: &Context,
+    view: &PartitionView,
+    session: SessionId,
+    [first, second]: [Offset; 2],
+) -> Option<Reason> {
+    let (_, copied_from) = ctx.copied_from.get(&view.id)?.iter().rfind(|(start, _)| *start <= second)?;
+    let own = view.sends.iter().filter(|at| index.op(**at).session == session);
+    let is_known = own.filter_map(|at| index.acknowledged(*at)).any(|offset| (*copied_from..second).contains(&offset));
+    (first < *copied_from && !is_known).then_some(Reason::ProducerTrimmed)
 }

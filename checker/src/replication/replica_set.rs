@@ -51,6 +51,8 @@ struct Replica {
     is_removed: bool,
     /// Its cleaner has removed records because of newer ones below this offset.
     cleaned: Offset,
+    /// It skipped the records below this offset, because its leader had deleted them.
+    copied_from: Offset,
     /// The log was compared with `committed` up to this offset.
     verified_to: Offset,
     /// The last high watermark that this incarnation set as leader, and in which epoch.
@@ -188,6 +190,7 @@ impl ReplicaSet {
                     is_lossy: false,
                     is_removed: false,
                     cleaned: Offset::ZERO,
+                    copied_from: Offset::ZERO,
                     verified_to: Offset::ZERO,
                     led: None,
                     high_watermark: Offset::ZERO,
@@ -367,6 +370,10 @@ impl ReplicaSet {
     }
 
     // ---- for checks in other modules
+
+    pub(crate) fn copied_from(&self, node: NodeId) -> Offset {
+        self.replicas.iter().find(|replica| replica.node == node).map_or(Offset::ZERO, |replica| replica.copied_from)
+    }
 
     /// The log of `node`; `None` if it may have lost bytes.
     pub(crate) fn log_of(&self, node: NodeId) -> Option<&Runs> {

@@ -284,6 +284,9 @@ impl ReplicaSet {
         if self.is_metadata() {
             self.check_covered(source, out, at, start);
         }
+        if start > self.replicas[at].log.end() {
+            self.replicas[at].copied_from = start;
+        }
         self.replicas[at].log.set_start(start);
     }
 

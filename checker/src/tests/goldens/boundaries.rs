@@ -398,3 +398,18 @@ fn a_poll_ends_past_its_records_and_skips_only_trimmed_ones() {
         assert_eq!(refuses("contiguity", &story, &ctx), is_refused, "the log starts at {log_start}");
     }
 }
+
+#[test]
+fn a_retry_may_be_written_again_only_by_a_leader_that_copied_nothing_of_its_producer() {
+    let fails = |second_sender, leaders: &[(i64, i64)]| {
+        let story = Story::new().send(1, Acks::All, 1, 2).send(second_sender, Acks::All, 2, 1);
+        let story = story.reads(5, 0, &[1, 2, 1], true);
+        let leaders = leaders.iter().map(|(start, copied_from)| (Offset(*start), Offset(*copied_from))).collect();
+        let ctx = Context { copied_from: [(partition(0), leaders)].into(), ..Context::default() };
+        fired(&judge(&story.history, &ctx)).contains(&"duplicate")
+    };
+    assert!(!fails(2, &[(2, 1)]));
+    assert!(fails(1, &[(2, 1)]), "it copied a later record of that producer");
+    assert!(fails(2, &[(1, 1), (2, 0)]), "the next leader wrote it");
+    assert!(fails(2, &[(3, 1)]), "the former leader wrote it");
+}
