@@ -59,8 +59,8 @@ pub(super) async fn create(round: &mut Round<'_>) -> Option<()> {
         (created.num_partitions, created.replication_factor as usize),
         (PARTITIONS, replicas),
     )?;
-    let placed =
-        round.caller.scene.shared.view(|view| Some(view.partition(round.topic.as_str(), 0)?.replicas.clone()))?;
+    let first = round.caller.scene.shared.view(|view| view.partition(round.topic.as_str(), 0).cloned());
+    let placed = first.filter(|first| first.reassigned <= 1)?.replicas;
     round.caller.expect("the different replicas of a new partition", BTreeSet::from_iter(placed).len(), replicas)
 }
 
@@ -122,13 +122,20 @@ async fn more_partitions(round: &mut Round<'_>) -> Option<()> {
         )
         .results
         .pop()?;
-        if error.is_none() && unfenced(round) < round.caller.scene.bootstrap.len().max(2) {
+        // The removal of a broker can change the replication factor. The creation counts as the first assignment.
+        let is_moved = |view: &crate::cluster::View| Some(view.partition(round.topic.as_str(), 0)?.reassigned > 1);
+        if round.caller.scene.shared.view(is_moved)?
+            || error.is_none() && unfenced(round) < round.caller.scene.bootstrap.len().max(2)
+        {
             return None;
         }
         round.expect_code(&format!("CreatePartitions with {what}"), result.error_code, error)?;
     }
-    let placed =
-        round.caller.scene.shared.view(|view| Some(view.partition(round.topic.as_str(), PARTITIONS)?.replicas.clone()));
+    let added = round.caller.scene.shared.view(|view| view.partition(round.topic.as_str(), PARTITIONS).cloned());
+    if added.as_ref().is_some_and(|added| added.reassigned > 1) {
+        return None;
+    }
+    let placed = added.map(|added| added.replicas);
     round.caller.expect(
         "the replicas of an assigned partition",
         placed.iter().flatten().map(|node| node.0).collect(),
