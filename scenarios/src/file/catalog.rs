@@ -231,6 +231,7 @@ const CATALOG: &[(&str, &str)] = embedded![
     "regressions/truncation-into-a-gap",
     "regressions/epochs-while-a-log-restarts",
     "regressions/run-ends-during-a-swap",
+    "regressions/retry-after-deletion-and-crash",
     "regressions/retry-after-retention-and-crash",
     "regressions/trimmed-open-transaction",
     "regressions/uncommitted-downgrade",

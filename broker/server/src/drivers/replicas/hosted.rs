@@ -220,7 +220,7 @@ async fn replay_producers(
     let mut state = match (state, latest) {
         (Some(state), _) => state,
         (None, Some(end)) => deleted_producers(env, log, end).await,
-        (None, None) => ProducerState::default(),
+        (None, None) => trimmed_producers(env, log).await?,
     };
     let mut scan = log.scan(from);
     while let Some(batch) = scan.next().await? {
@@ -236,6 +236,20 @@ async fn replay_producers(
         }
     }
     Ok((state, aborted))
+}
+
+/// The idempotent producers of the batches that DeleteRecords has left in the first segment, below the log start.
+async fn trimmed_producers(env: &SharedEnv, log: &Log) -> Result<ProducerState, StorageError> {
+    let mut state = ProducerState::default();
+    if log.first_base() < log.log_start() {
+        let mut scan = log.scan(log.first_base());
+        while let Some(batch) = scan.next().await?.filter(|batch| batch.end_offset() <= log.log_start()) {
+            if !batch.is_transactional {
+                state.replay(batch.base_offset, &batch, env.mono());
+            }
+        }
+    }
+    Ok(state)
 }
 
 /// The idempotent producers in the snapshot at `end` whose batches are all deleted. Reading the log would not find them.
