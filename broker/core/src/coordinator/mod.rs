@@ -169,6 +169,11 @@ impl<S: Replay, R> Coordinator<S, R> {
         self.versions[0].end = self.versions[0].end.max(self.loads_until);
     }
 
+    /// Corrects the loaded state without a record. Every coordinator that loads this log must do the same.
+    pub(crate) fn mend(&mut self, correct: impl FnOnce(&mut S)) {
+        correct(&mut self.versions[0].state);
+    }
+
     /// Replays new records, and returns the batch to append to the log.
     ///
     /// # Panics

@@ -30,6 +30,16 @@ fn a_member_alone_gets_everything_and_its_assignment_travels_once() {
 }
 
 #[test]
+fn the_partitions_of_a_member_whose_record_is_lost_are_free() {
+    let mut bench = Bench::new(config());
+    assert_eq!(bench.k("a", 0), "2 [t0-3]");
+    let mut log = bench.log.clone();
+    log.retain(|(_, record)| !matches!(record, GroupRecord::ConsumerGroupMemberMetadata { .. }));
+    bench.fail_over(log);
+    assert_eq!(bench.k("b", 0), "3 [t0-3]");
+}
+
+#[test]
 fn requests_that_no_group_can_answer_are_refused() {
     let mut bench = Bench::new(config());
     assert_eq!(bench.k("a", 1), "69");
