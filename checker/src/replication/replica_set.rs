@@ -282,6 +282,11 @@ impl ReplicaSet {
             }
         }
         self.replicas[at].verified_to = self.replicas[at].verified_to.max(must_have.min(self.committed.end()));
+        if risk.is_some() && self.gave_up.is_some() {
+            // It brings back what an earlier leader gave up, and serves that without moving its high watermark.
+            let replica = &self.replicas[at];
+            self.committed.extend_from(&replica.log, replica.high_watermark.max(replica.recovered).min(end));
+        }
         // A deposed leader does not need this one to commit.
         let Some(reason) = risk.filter(|_| missing.is_some() || self.leaders.len() > 1) else {
             return self.gave_up_for.filter(|_| self.differs_by_cleaning);

@@ -257,3 +257,33 @@ fn after_a_loss_an_emptied_log_may_go_on_in_an_epoch_before_that_of_its_deleted_
     };
     assert_eq!([2, 1].map(fails), [false, true]);
 }
+
+#[test]
+fn a_record_that_an_unclean_election_brought_back_can_be_lost_again() {
+    let losses_of = |high_watermark: i64| {
+        let elect = |node, epoch, start| {
+            [Says(101, 0, changed(Some(node), epoch, epoch, &[node])), Says(node, 0, leads(epoch, start, &[node]))]
+        };
+        let mut story = elect(2, 0, 0).to_vec();
+        story.extend((0..2).map(|offset| Says(2, 0, appended(data(), offset, 0, 0, ReplicaRole::Leader))));
+        story.push(Says(1, 0, appended(data(), 0, 0, 0, ReplicaRole::Follower)));
+        story.push(Says(2, 0, watermark(data(), 0, high_watermark, 2, ReplicaRole::Leader)));
+        story.extend([Down(2)].into_iter().chain(elect(1, 1, 1)).chain([Down(1)]));
+        let (log_end, high_watermark) = (Offset(2), Offset(high_watermark));
+        let loaded = broker_types::observation::LogLoaded {
+            partition: data(),
+            log_start: Offset::ZERO,
+            log_end,
+            high_watermark,
+            truncated_bytes: 0,
+            last_epoch: None,
+        };
+        story.push(Says(2, 0, loaded.into()));
+        story.extend(elect(2, 2, 2).into_iter().chain([Down(2)]).chain(elect(1, 3, 1)));
+        let mut unclean = ctx();
+        unclean.defaults = PartitionRules { unclean_election: true, min_isr: 1, ..unclean.defaults };
+        let results = observe(unclean, &story).finish(&EndState::default());
+        results.iter().find(|result| result.id == "leader-completeness").unwrap().allowed.len()
+    };
+    assert_eq!([2, 1].map(losses_of), [2, 0]);
+}
