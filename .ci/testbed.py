@@ -183,8 +183,9 @@ class Processes:
 
     name = "processes"
 
-    def __init__(self, folder, overrides=(), inside=None):
+    def __init__(self, folder, overrides=(), inside=None, binary=BROKER):
         self.folder = folder
+        self.binaries = dict.fromkeys((1, 2, 3), binary)
         self.inside = inside or {}  # by node: what its process is started with, to see another file system
         ports = free_ports(9)
         self.ports, self.controller_ports, self.metrics_ports = ports[:3], ports[3:6], ports[6:]
@@ -207,7 +208,7 @@ class Processes:
                 *overrides,
             ]
             self.properties(id).write_text("\n".join(lines) + "\n")
-            run([*self.inside.get(id, []), BROKER, "format", "-t", self.cluster_id, "-c", str(self.properties(id))])
+            run([*self.inside.get(id, []), binary, "format", "-t", self.cluster_id, "-c", str(self.properties(id))])
 
     def dir(self, id):
         return self.folder / f"{id}"
@@ -216,7 +217,7 @@ class Processes:
         return self.folder / f"{id}.properties"
 
     def launch(self, id):
-        args = [*self.inside.get(id, []), BROKER, "start", "-c", str(self.properties(id)), "--log", os.environ.get("CLIENTS_LOG", "info"),
+        args = [*self.inside.get(id, []), self.binaries[id], "start", "-c", str(self.properties(id)), "--log", os.environ.get("CLIENTS_LOG", "info"),
                 "--metrics", f"127.0.0.1:{self.metrics_ports[id - 1]}"]
         self.processes[id] = Process(f"broker-{id}", args, self.folder)
 
