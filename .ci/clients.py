@@ -28,11 +28,13 @@ from kafka.admin import NewTopic as PythonTopic
 from applications import application_checks, serve_cost
 from cleanup import cleanup_checks
 from cleanup_cost import cleanup_cost
+from move_cost import move_cost
 from quorum import quorum_checks
 from reassignment import reassignment_checks
 from groups import group_checks
 from testbed import BROKER, TALLY, Dev, Failed, Processes, expect, java, run, until
 from transactions import transaction_checks
+from upgrade import upgrade_checks
 
 CODECS = ["none", "gzip", "snappy", "lz4", "zstd"]
 EPOCH_MS = 1_700_000_000_000
@@ -685,7 +687,7 @@ def main():
     parser = argparse.ArgumentParser()
     parser.add_argument("--kills", type=int, default=3)
     parser.add_argument("--records", type=int, default=100_000)
-    parser.add_argument("--only", default="bad-input,dev,processes,groups,transactions,kill,full-disk,cleanup,reassignment,quorum,applications")
+    parser.add_argument("--only", default="bad-input,dev,processes,groups,transactions,kill,full-disk,cleanup,reassignment,quorum,upgrade,applications")
     parser.add_argument("--keep", action="store_true", help="leave the folder with data and logs")
     args = parser.parse_args()
     # A shell lets its background jobs ignore Ctrl+C, and their children with them. Our consumers need it.
@@ -714,6 +716,10 @@ def main():
                 reassignment_checks(folder)
             elif part == "quorum":
                 quorum_checks(folder)
+            elif part == "upgrade":
+                upgrade_checks(folder)
+            elif part == "move-cost":
+                move_cost(folder)
             elif part == "cleanup-cost":
                 cleanup_cost(folder)
             elif part in ("applications", "some-applications"):
@@ -723,7 +729,7 @@ def main():
             elif part == "bad-input":
                 bad_input_checks(folder)
             else:
-                parser.error(f"--only {part}: bad-input, dev, processes, groups, transactions, kill, full-disk, cleanup, reassignment, quorum, applications")
+                parser.error(f"--only {part}: bad-input, dev, processes, groups, transactions, kill, full-disk, cleanup, reassignment, quorum, upgrade, applications")
         except Exception as error:
             TALLY.failed += 1
             TALLY.failures.append(f"FAIL the rest of {part} ({type(error).__name__}: {error})")

@@ -4,8 +4,9 @@
 #   .ci/clients.sh                     everything
 #   .ci/clients.sh --kills 20          kills more brokers
 #   .ci/clients.sh --only dev,kill     some parts: bad-input, dev, processes, groups, transactions, kill,
-#                                      full-disk, cleanup, reassignment, quorum, applications, some-applications
+#                                      full-disk, cleanup, reassignment, quorum, upgrade, applications, some-applications
 #   .ci/clients.sh --only cleanup-cost a benchmark of cleaning beside Apache Kafka; set BROKER to a release build
+#   .ci/clients.sh --only move-cost    the same for moving a partition
 #   .ci/clients.sh --only serve-cost   a benchmark of `trial serve` beside `broker dev`; set BROKER and TRIAL likewise
 #
 # BROKER and TRIAL are the binaries to test; by default, they are built from this checkout. The clients are installed in
@@ -62,7 +63,7 @@ export JUNIT=$home/junit/junit-platform-console-standalone-1.11.4.jar
 [ -f "$JUNIT" ] || (cd "$here/kafka" && mvn -B -q dependency:copy -DoutputDirectory="$home/junit" \
   -Dartifact=org.junit.platform:junit-platform-console-standalone:1.11.4 >&2)
 
-if [ -z "${TRIAL:-}" ] && [[ $* = *applications* || $* = *serve-cost* || $* != *--only* ]]; then
+if [ -z "${TRIAL:-}" ] && [[ $* = *applications* || $* = *serve-cost* || $* = *upgrade* || $* != *--only* ]]; then
   (cd "$here/.." && cargo build -q --release -p scenarios --bin trial)
   TRIAL=$(cd "$here/.." && readlink -f "${CARGO_TARGET_DIR:-target}/release/trial")
 fi

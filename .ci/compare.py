@@ -204,4 +204,5 @@ def main():
     print("CPU-seconds are the total of three nodes.", *notes, sep="\n")
 
 
-main()
+if __name__ == "__main__":
+    main()
