@@ -2,7 +2,6 @@
 
 use crate::context::{Context, PartitionRules};
 use crate::history::SimTime;
-use crate::replication::replica_set::VoterList;
 use broker_types::NodeId;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::time::Duration;
@@ -52,6 +51,9 @@ struct Period {
     /// `None` for the current period.
     until: Option<SimTime>,
 }
+
+/// The voters of one quorum, and whether each still has the disk with which it became one.
+pub(crate) type VoterList = Vec<(NodeId, bool)>;
 
 /// The conditions so far.
 #[derive(Clone, Debug, Default)]

@@ -4,13 +4,14 @@
 //! address of a new leader, so the nodes that name a leader also tell its address.
 
 use crate::config::{Config, VoterEndpoint};
+use broker_core::raft::VoterChange;
 use broker_types::NodeId;
 use broker_wire::records::control::{VoterListener, Voters};
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard};
 
 /// The largest number of addresses that are kept besides those of the voters.
-const MAX_TOLD: usize = 64;
+const MAX_LEARNED: usize = 64;
 
 pub(crate) struct Controllers {
     /// The first of `controller.listener.names`.
@@ -28,7 +29,7 @@ struct Known {
     /// A Voters record is committed.
     is_upgraded: bool,
     /// The addresses of leaders, and of former voters, one of which may still lead.
-    told: BTreeMap<NodeId, VoterEndpoint>,
+    learned: BTreeMap<NodeId, VoterEndpoint>,
 }
 
 impl Controllers {
@@ -83,6 +84,11 @@ impl Controllers {
         self.recorded().map_or_else(|| self.configured.clone(), |record| self.addresses(&record))
     }
 
+    /// The change that records the configured voters.
+    pub(crate) fn upgrade(&self) -> VoterChange {
+        VoterChange::Upgrade(self.voters().iter().map(|voter| (voter.id, self.listener(voter))).collect())
+    }
+
     /// Whether `kraft.version` is 1.
     pub(crate) fn is_upgraded(&self) -> bool {
         self.known().is_upgraded
@@ -91,24 +97,24 @@ impl Controllers {
     pub(crate) fn address(&self, id: NodeId) -> Option<VoterEndpoint> {
         let known = self.known();
         let configured = || self.configured.iter().find(|voter| voter.id == id).cloned();
-        let told = || known.told.get(&id).cloned();
+        let learned = || known.learned.get(&id).cloned();
         let fixed = self.own.iter().chain(&self.bootstrap).find(|one| one.id == id).cloned();
         fixed.or_else(|| match &known.recorded {
             Some(record) => {
                 let recorded = || self.choose(id, &record.voters.iter().find(|voter| voter.id == id)?.listeners);
-                told().or_else(recorded).or_else(configured)
+                learned().or_else(recorded).or_else(configured)
             }
-            None => configured().or_else(told),
+            None => configured().or_else(learned),
         })
     }
 
     /// Another node has sent the address of a leader.
     pub(crate) fn tell(&self, leader: VoterEndpoint) {
         let mut known = self.known();
-        if known.told.len() >= MAX_TOLD {
-            known.told.clear();
+        if known.learned.len() >= MAX_LEARNED {
+            known.learned.clear();
         }
-        known.told.insert(leader.id, leader);
+        known.learned.insert(leader.id, leader);
     }
 
     /// The log has another last Voters record.
@@ -118,7 +124,7 @@ impl Controllers {
         if let Some(before) = before {
             before.iter().filter(|old| !after.contains(old)).for_each(|old| self.tell(old.clone()));
             for new in after.iter().filter(|new| !before.contains(new)) {
-                self.known().told.remove(&new.id);
+                self.known().learned.remove(&new.id);
             }
         }
         self.known().recorded = record;

@@ -12,6 +12,7 @@ mod batch_rules;
 mod config;
 mod controllers;
 mod drivers;
+mod initial_voters;
 mod inspect;
 mod mailbox;
 mod net;
@@ -44,6 +45,7 @@ use drivers::lifecycle::{ShutdownRequest, Standing};
 use drivers::quorum::{Publish, create_metadata_dir, open_quorum, own_disks};
 use drivers::replicas::{Applied, Replicas};
 use drivers::{forward, groups, isr, lifecycle, peers, transactions};
+use initial_voters::InitialVoters;
 use mailbox::coordinators::Coordinators;
 use mailbox::quorum::QuorumMessage;
 use mailbox::replicas::ReplicaMessage;
@@ -57,7 +59,6 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex};
 use storage::{LogDir, MetaProperties, StorageError};
 use tokio::sync::{mpsc, oneshot};
-use voters::InitialVoters;
 
 /// An error that keeps a node from starting.
 #[derive(Debug, thiserror::Error)]
@@ -102,7 +103,7 @@ pub async fn format(env: &SharedEnv, config: &Config, cluster_id: &str) -> Resul
                 let directory_id = Uuid(u128::from(ids.next_u64()) << 64 | u128::from(ids.next_u64()));
                 // First, so that a crash cannot leave a formatted directory without voters.
                 if root == config.metadata_log_dir && config.is_controller {
-                    voters::store(env, config).await?;
+                    initial_voters::store(env, config).await?;
                     // `kafka-metadata-quorum` reads a controller's directory id from `meta.properties`.
                     own_disks(env, &create_metadata_dir(env, config).await?, directory_id).await?;
                 }

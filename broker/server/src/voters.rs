@@ -3,83 +3,19 @@
 //! Without `controller.quorum.voters`, controllers keep them in the file `initial-voters`. Brokers ask
 //! `controller.quorum.bootstrap.servers` at each start, and a controller that joins a cluster at its first one.
 
-use crate::config::{BOOTSTRAP_SERVERS, VOTERS, parse_voters};
-use crate::controllers::Controllers;
+use crate::config::{BOOTSTRAP_SERVERS, VOTERS};
 use crate::drivers::channel::{Backoff, Channel};
-use crate::storage::{StorageError, read_meta_properties, read_whole, write_whole};
-use crate::{Config, ConfigError, StartError, VoterEndpoint, parse_properties};
-use broker_core::raft::VoterChange;
+use crate::initial_voters::InitialVoters;
+use crate::storage::read_meta_properties;
+use crate::{Config, ConfigError, StartError, VoterEndpoint};
 use broker_env::SharedEnv;
 use broker_types::NodeId;
 use broker_wire::messages::DescribeClusterRequest;
 use broker_wire::{Request, Response};
 use std::time::Duration;
 
-const FILE: &str = "initial-voters";
 /// DescribeCluster's endpoint type for controllers.
 const CONTROLLERS: i8 = 2;
-
-/// The content of `initial-voters`.
-#[derive(Clone, PartialEq, Eq, Default)]
-pub(crate) struct InitialVoters {
-    voters: Vec<VoterEndpoint>,
-    /// The controller was formatted as one of the first voters of a quorum that can change.
-    pub(crate) is_founder: bool,
-    /// Only the log decides who votes. These voters can be asked for the leader.
-    pub(crate) are_hints: bool,
-}
-
-impl InitialVoters {
-    /// `None` if there is no such file.
-    pub(crate) async fn load(env: &SharedEnv, config: &Config) -> Result<Option<Self>, StorageError> {
-        let path = config.metadata_log_dir.join(FILE);
-        let Some(bytes) = read_whole(env.disk(), &path).await? else { return Ok(None) };
-        let file = parse_properties(&String::from_utf8_lossy(&bytes));
-        let [is_founder, are_hints] =
-            ["founder", "hints"].map(|key| file.get(key).is_some_and(|value| value == "true"));
-        let voters = file.get("voters").filter(|_| file.get("version").is_some_and(|version| version == "1"));
-        let voters = voters
-            .and_then(|text| if text.is_empty() && are_hints { Some(Vec::new()) } else { parse_voters(text).ok() });
-        let voters = voters.ok_or_else(|| StorageError::corrupt(&path, "expected version 1 and a list of voters"))?;
-        Ok(Some(InitialVoters { voters, is_founder, are_hints }))
-    }
-
-    async fn write(&self, env: &SharedEnv, config: &Config) -> Result<(), StorageError> {
-        let voters: Vec<_> = self.voters.iter().map(|one| format!("{}@{}:{}", one.id, one.host, one.port)).collect();
-        let text =
-            format!("version=1\nvoters={}\nfounder={}\nhints={}\n", voters.join(","), self.is_founder, self.are_hints);
-        write_whole(env.disk(), &config.metadata_log_dir.join(FILE), text.into()).await
-    }
-}
-
-/// Stores the voters of a controller that is being formatted, unless its configuration file lists them. Without any, it will join
-/// the cluster of its bootstrap servers.
-pub(crate) async fn store(env: &SharedEnv, config: &Config) -> Result<(), StartError> {
-    if !config.is_controller || config.given.get(VOTERS).is_some_and(|voters| !voters.is_empty()) {
-        return Ok(());
-    }
-    let joins = config.voters.is_empty();
-    if joins && config.bootstrap_servers.is_empty() {
-        let problem = "missing; set it, or format the controller with --standalone or --initial-controllers";
-        return Err(ConfigError::new(VOTERS, problem).into());
-    }
-    Ok(InitialVoters { voters: config.voters.clone(), is_founder: !joins, are_hints: joins }.write(env, config).await?)
-}
-
-/// Stores committed voters. A controller that loses its log later must not start as one of the first voters again.
-pub(crate) async fn remember(env: &SharedEnv, config: &Config, voters: Vec<VoterEndpoint>) -> Result<(), StorageError> {
-    if !config.is_controller || voters.iter().all(|voter| voter.id == config.node_id) {
-        return Ok(());
-    }
-    let before = InitialVoters::load(env, config).await?.unwrap_or_default();
-    let after = InitialVoters { voters, are_hints: true, ..before };
-    if after == before { Ok(()) } else { after.write(env, config).await }
-}
-
-/// The change that records the configured voters.
-pub(crate) fn upgrade(controllers: &Controllers) -> VoterChange {
-    VoterChange::Upgrade(controllers.voters().iter().map(|voter| (voter.id, controllers.listener(voter))).collect())
-}
 
 /// Returns the voters of a formatted node. It may wait here until a controller responds; it is safe to cancel that.
 ///

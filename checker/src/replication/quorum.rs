@@ -1,6 +1,6 @@
 //! Elections of the metadata quorum (KRaft, KIP-595).
 
-use super::replica_set::VoterList;
+use crate::conditions::VoterList;
 use crate::findings::{Findings, Source};
 use crate::registry::{QUORUM_EPOCH_MONOTONE, QUORUM_LEADER_PER_EPOCH, QUORUM_ROLES, QUORUM_VOTE};
 use broker_types::observation::{QuorumCandidate, QuorumEpoch, QuorumProspective, QuorumResigned, QuorumVote};

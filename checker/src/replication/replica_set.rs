@@ -32,7 +32,6 @@ use progress::Progress;
 use std::collections::BTreeMap;
 use terms::Terms;
 use voter_changes::VoterChanges;
-pub(crate) use voter_changes::VoterList;
 
 #[derive(Clone, Debug)]
 struct Replica {

@@ -108,7 +108,7 @@ pub(super) async fn update_features(
     let refuse = |error, why| Err(Refusal::new(error, why));
     match own[..] {
         [FeatureUpdate { level: 1, .. }] => {
-            let upgraded = ask(node, crate::voters::upgrade(&node.controllers), validate_only).await;
+            let upgraded = ask(node, node.controllers.upgrade(), validate_only).await;
             // The sender of UpdateFeatures looks for the active controller only after this error.
             let is_moved = |refusal: &Refusal| refusal.error == ErrorCode::NotLeaderOrFollower;
             upgraded.map_err(|refusal| if is_moved(&refusal) { ErrorCode::NotController.into() } else { refusal })?;

@@ -2,6 +2,7 @@
 
 use super::ReplicaSet;
 use crate::calls::VoterCall;
+use crate::conditions::VoterList;
 use crate::context::{Context, seconds};
 use crate::findings::{Findings, Source};
 use crate::history::SimTime;
@@ -24,9 +25,6 @@ struct Record {
     appended: SimTime,
     committed: Option<SimTime>,
 }
-
-/// The voters of one quorum, and whether each still has the disk with which it became one.
-pub(crate) type VoterList = Vec<(NodeId, bool)>;
 
 impl VoterChanges {
     pub(super) fn wiped(&mut self, node: NodeId) {

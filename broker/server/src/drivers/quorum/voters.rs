@@ -60,7 +60,7 @@ impl Quorum {
         let (book, own) = (&self.node.controllers, self.node.controllers.own()?);
         match self.raft.recorded_voters().map(|record| &record.voters[..]) {
             _ if self.raft.role() != RaftRole::Leader => None,
-            None if self.voters.upgrades => Some(crate::voters::upgrade(book)),
+            None if self.voters.upgrades => Some(book.upgrade()),
             Some([only]) if only.id == own.id && book.choose(own.id, &only.listeners).as_ref() != Some(own) => {
                 Some(VoterChange::Move(book.listener(own)))
             }
@@ -116,7 +116,7 @@ impl Quorum {
         if Some(record) == self.raft.recorded_voters() && self.voters.remembered.as_ref() != Some(record) {
             let addresses = self.node.controllers.addresses(record);
             self.voters.remembered = Some(record.clone());
-            crate::voters::remember(&self.node.env, &self.node.config, addresses).await?;
+            crate::initial_voters::remember(&self.node.env, &self.node.config, addresses).await?;
         }
         Ok(())
     }
