@@ -231,6 +231,12 @@ impl Machine {
         let assigned = self.partitions.get(partition)?;
         match assigned.position {
             Position::Unknown { .. } => None,
+            // Without any metadata, a position with an epoch is the committed one. By name, it could reach a new topic of that name.
+            Position::Validating(cursor) | Position::Fetching(cursor)
+                if assigned.topic_id.is_none() && cursor.record_epoch.is_some() =>
+            {
+                None
+            }
             Position::Validating(cursor) | Position::Fetching(cursor) => {
                 Some((assigned.topic_id, cursor.offset, cursor.record_epoch))
             }

@@ -323,6 +323,17 @@ fn the_position_is_validated_after_a_leader_change() {
 }
 
 #[test]
+fn a_committed_offset_is_committed_again_only_with_a_topic_id() {
+    let mut world = World::new(AutoOffsetReset::Earliest);
+    world.machine.start_at(&orders(), Offset(3), Some(LeaderEpoch(0)));
+    let committable = [None, Some(broker_types::Uuid(1))].map(|id| {
+        world.machine.set_topic(&orders(), id);
+        world.machine.committable(&orders()).is_some()
+    });
+    assert_eq!(committable, [false, true]);
+}
+
+#[test]
 fn a_committed_offset_waits_for_a_leader_of_its_epoch() {
     let mut world = World::new(AutoOffsetReset::Earliest);
     world.produce(1);

@@ -293,9 +293,7 @@ impl GroupConsumer {
 
     fn committable(&self) -> Vec<CommittedPartition> {
         let partitions = self.consumer.assignment();
-        let positions = partitions.iter().filter_map(|partition| self.consumer.committable(partition));
-        // Without any metadata, a position with an epoch is the committed one. By name, it could reach a new topic of that name.
-        positions.filter(|one| one.topic_id.is_some() || one.committed.leader_epoch.is_none()).collect()
+        partitions.iter().filter_map(|partition| self.consumer.committable(partition)).collect()
     }
 
     /// Commits these offsets. Commits are sent in the order of the calls.
