@@ -139,6 +139,9 @@ impl Machine for GroupCoordinator {
                     batch.records.retain(|record| !self.log.latest().has_offset_of(record));
                 }
                 self.log.load(&batch);
+                if self.log.is_loaded() {
+                    self.log.mend(Groups::drop_orphans);
+                }
             }
             Input::Loaded => self.start(now, out),
             Input::Committed(end) => self.commit(now, end, out),
