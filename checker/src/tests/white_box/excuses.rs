@@ -283,7 +283,7 @@ fn a_record_that_an_unclean_election_brought_back_can_be_lost_again() {
         let mut unclean = ctx();
         unclean.defaults = PartitionRules { unclean_election: true, min_isr: 1, ..unclean.defaults };
         let results = observe(unclean, &story).finish(&EndState::default());
-        results.iter().find(|result| result.id == "leader-completeness").unwrap().allowed.len()
+        results.iter().find(|result| result.id == "leader-completeness").unwrap().allowed.values().sum::<u64>()
     };
     assert_eq!([2, 1].map(losses_of), [2, 0]);
 }
