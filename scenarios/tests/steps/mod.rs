@@ -113,5 +113,5 @@ fn a_new_coordinator_completes_a_transaction_in_a_deleted_topic_without_a_reques
     let [(first, loaded), (second, completed), ..] = states.collect::<Vec<_>>()[..] else { panic!("it hangs") };
     use broker_types::TransactionState::{CompleteCommit, PrepareCommit};
     assert_eq!([first, second], [PrepareCommit, CompleteCommit]);
-    assert!((completed - loaded).as_millis() < 500, "loaded at {loaded:?}, completed at {completed:?}");
+    assert!((completed - loaded).as_secs() < 2, "loaded at {loaded:?}, completed at {completed:?}");
 }

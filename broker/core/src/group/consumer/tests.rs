@@ -35,6 +35,8 @@ fn the_partitions_of_a_member_whose_record_is_lost_are_free() {
     assert_eq!(bench.k("a", 0), "2 [t0-3]");
     let mut log = bench.log.clone();
     log.retain(|(_, record)| !matches!(record, GroupRecord::ConsumerGroupMemberMetadata { .. }));
+    // It remembers the member that the log has lost.
+    bench.judge = None;
     bench.fail_over(log);
     assert_eq!(bench.k("b", 0), "3 [t0-3]");
 }
