@@ -159,8 +159,11 @@ fn a_group_continues_at_its_committed_offsets() {
         assert!(second.consumer.resume(&partition));
         let records = second.consumer.poll(Duration::from_secs(5)).await.fetched.records;
         assert_eq!((records.len(), records[0].offset), (10, Offset(40)));
+        // The first member may have closed before it had a position in this partition.
+        second.consumer.commit().await.unwrap();
         let found = second.consumer.committed(&[partition]).await.unwrap();
-        assert!(found.require_stable && found.offsets[0].1.is_some());
+        assert!(found.require_stable);
+        assert_eq!(found.offsets[0].1.as_ref().map(|committed| committed.offset), Some(Offset(50)));
         second.consumer.close().await;
     });
 }
