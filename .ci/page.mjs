@@ -93,11 +93,14 @@ async function checkPicture(page, problems) {
   await page.keyboard.press(' ')
   await page.waitForFunction('explorer.player.frame && explorer.player.shown === 0')
   await page.waitForSelector('.stage .message', { timeout: 120_000 })
-  await page.waitForFunction("document.querySelector('.caption').textContent.includes('becomes leader')", { timeout: 120_000 })
+  // Read in the same frame as the caption, because the picture plays on until the key arrives.
+  const atElection = `document.querySelector('.caption').textContent.includes('becomes leader') &&
+    ['.stage .card.down', '#story .now'].map((part) => document.querySelector(part) !== null)`
+  const [isDown, follows] = await (await page.waitForFunction(atElection, { timeout: 120_000 })).jsonValue()
   await page.keyboard.press(' ')
   if (await page.evaluate('explorer.player.frame')) problems.push('space does not pause')
-  if (!(await page.$('.stage .card.down'))) problems.push('the old leader is not down when the new one is elected')
-  if (!(await page.$('#story .now'))) problems.push('the story does not follow')
+  if (!isDown) problems.push('the old leader is not down when the new one is elected')
+  if (!follows) problems.push('the story does not follow')
   await page.evaluate('explorer.show(0)')
 }
 
