@@ -534,8 +534,8 @@ fn an_idle_follower_tells_its_leader_when_retention_moves_its_log_start() {
     let first = position(&lab.update_metadata());
     let records = lab.records(&[copied(0, 1, 5)], 5);
     let idle = position(&lab.answer(first, records));
-    let told = position(&lab.step(Input::Expired { until: Offset(3) }));
-    assert_eq!(told, FetchPosition { log_start: Offset(3), ..idle });
+    let repeated = position(&lab.step(Input::Expired { until: Offset(3) }));
+    assert_eq!(repeated, FetchPosition { log_start: Offset(3), ..idle });
     let records = lab.records(&[copied(5, 1, 1)], 6);
     lab.answer(idle, records);
     assert_eq!(lab.log_end(), 6, "the response that was on its way still counts");

@@ -40,7 +40,7 @@ pub struct Snapshots {
     stored: Vec<StoredSnapshot>,
     /// The bytes that were replayed since the last snapshot was begun, and when that was.
     since: (u64, MonoTime),
-    /// The ends of the snapshots that a replica was told to copy, and until when they stay.
+    /// The ends of the snapshots that replicas must copy, and until when they stay.
     offered: BTreeMap<Offset, MonoTime>,
 }
 
@@ -74,7 +74,7 @@ impl Snapshots {
         }
     }
 
-    /// Records that a replica was told to copy a snapshot. If each one expired during its copy, that replica would never catch up.
+    /// Records that a replica must copy a snapshot. If each one expired during its copy, that replica would never catch up.
     pub fn offer(&mut self, id: OffsetAndEpoch, now: MonoTime) {
         self.offered.entry(id.offset).or_insert(now + TIME_TO_COPY);
     }

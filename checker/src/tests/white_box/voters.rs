@@ -71,8 +71,8 @@ fn answers_that_fit_the_committed_voters_pass() {
 
 #[test]
 fn a_commit_needs_a_majority_of_the_last_voters_in_the_log() {
-    assert_eq!(fired_after(&removal(&[102, 103], &[101])), ["quorum-high-watermark"], "101 is no voter");
-    assert_eq!(fired_after(&removal(&[101, 103], &[103])), ["quorum-high-watermark"], "the leader is no voter");
+    assert_eq!(fired_after(&removal(&[102, 103], &[101])), ["quorum-high-watermark"], "101 was removed");
+    assert_eq!(fired_after(&removal(&[101, 103], &[103])), ["quorum-high-watermark"], "the leader was removed");
 }
 
 #[test]

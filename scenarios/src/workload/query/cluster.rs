@@ -67,7 +67,7 @@ pub(super) async fn quorum(caller: &mut Caller) -> Option<()> {
         high_watermark: Offset(one.high_watermark),
         voters: one.current_voters.iter().map(|voter| NodeId(voter.replica_id.0)).collect(),
     });
-    // A leader that removes itself is no voter any more.
+    // A leader that has removed itself is not among the voters.
     let own = one.current_voters.iter().find(|voter| voter.replica_id == one.leader_id)?.log_end_offset;
     let longest = one.current_voters.iter().map(|voter| voter.log_end_offset).max();
     caller.expect("the longest log of a voter in DescribeQuorum", longest, Some(own))

@@ -51,7 +51,7 @@ impl SnapshotWork {
         }
     }
 
-    /// Keeps a snapshot that a replica is told to copy.
+    /// Keeps a snapshot that a replica must copy.
     pub(super) fn offer(&mut self, id: OffsetAndEpoch, now: MonoTime) {
         self.stored.offer(id, now);
     }
