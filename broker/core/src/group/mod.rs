@@ -140,7 +140,7 @@ impl Machine for GroupCoordinator {
                 }
                 self.log.load(&batch);
                 if self.log.is_loaded() {
-                    self.log.mend(Groups::drop_orphans);
+                    self.log.mend(Groups::mend);
                 }
             }
             Input::Loaded => self.start(now, out),
@@ -241,7 +241,7 @@ impl GroupCoordinator {
     /// Everything in the log is replayed. All members get a new session.
     fn start(&mut self, now: Now, out: &mut Vec<Output>) {
         self.log.finish_loading();
-        self.log.mend(Groups::drop_orphans);
+        self.log.mend(Groups::mend);
         let (kind, partition, leader_epoch) = (CoordinatorKind::Group, self.partition, self.log.epoch());
         out.push(Output::Observe(CoordinatorLoaded { kind, partition, leader_epoch }.into()));
         for (name, group) in self.log.latest().groups() {

@@ -4,6 +4,7 @@
 //! group, and tombstones of things that never existed.
 
 pub(super) mod consumer_group;
+mod mend;
 mod pending;
 
 use crate::coordinator::{Batch, Replay, Transactional};
@@ -172,22 +173,5 @@ impl Replay for Groups {
             Some(Transactional::Marker { producer, marker, .. }) => self.end_transaction(producer.id, marker.commit),
         }
         Vec::new()
-    }
-}
-
-impl Groups {
-    /// Frees the partitions of members that do not exist. A cleaner can remove the record of a member in favor of a later one,
-    /// which an unclean election then loses.
-    pub(super) fn drop_orphans(&mut self) {
-        let mut records = Vec::new();
-        for (name, known) in self.consumer_groups() {
-            for id in known.current.keys().chain(known.targets.keys()).filter(|id| !known.members.contains_key(*id)) {
-                let (group, member) = (name.clone(), id.clone());
-                records.push(GroupRecord::ConsumerGroupCurrentMemberAssignment { group, member, value: None });
-                let (group, member) = (name.clone(), id.clone());
-                records.push(GroupRecord::ConsumerGroupTargetAssignmentMember { group, member, value: None });
-            }
-        }
-        records.iter().for_each(|record| self.apply(record));
     }
 }

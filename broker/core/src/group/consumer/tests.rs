@@ -42,6 +42,20 @@ fn the_partitions_of_a_member_whose_record_is_lost_are_free() {
 }
 
 #[test]
+fn a_group_recovers_from_the_loss_of_any_two_records() {
+    let whole = two_members().log;
+    for (first, second) in (0..whole.len()).flat_map(|first| (first..whole.len()).map(move |second| (first, second))) {
+        let mut bench = two_members();
+        bench.judge = None;
+        let kept = whole.iter().enumerate().filter(|(at, _)| ![first, second].contains(at));
+        bench.fail_over(kept.map(|(_, record)| record.clone()).collect());
+        bench.k("a", -1);
+        bench.k("b", -1);
+        assert!(bench.k("c", 0).ends_with("[t0-3]"), "without the records {first} and {second}");
+    }
+}
+
+#[test]
 fn requests_that_no_group_can_answer_are_refused() {
     let mut bench = Bench::new(config());
     assert_eq!(bench.k("a", 1), "69");
