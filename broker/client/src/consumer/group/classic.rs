@@ -15,7 +15,7 @@ use super::requests::{Ask, Identity, Output, error_of, is_temporary};
 use super::subscription::{Assignment, Subscription};
 use super::{GroupConfig, OwnedPartition, Subscribed};
 use crate::connection::Answer;
-use broker_types::{ErrorCode, MemberId, MonoTime, TopicId, TopicName};
+use broker_types::{ErrorCode, MemberId, MonoTime, TopicId, TopicName, TopicPartition};
 use broker_wire::messages::groups::{
     JoinGroupMember, JoinGroupProtocol, LeavingMember, LeavingMembers, SyncGroupAssignment,
 };
@@ -87,6 +87,8 @@ pub(super) struct Classic {
     has_unseen_assignment: bool,
     /// The DescribeGroups in flight that shows it.
     describing: Option<u64>,
+    /// Assigned partitions whose topics are not in the metadata. An offset that is looked up by name could belong to a former topic.
+    unidentified: Vec<TopicPartition>,
 }
 
 impl Classic {
@@ -109,6 +111,7 @@ impl Classic {
             led: None,
             has_unseen_assignment: false,
             describing: None,
+            unidentified: Vec::new(),
         }
     }
 
@@ -247,15 +250,29 @@ impl Classic {
         self.generation = Some(generation);
         self.heartbeat = None;
         self.heartbeat_at = context.now + self.config.heartbeat_interval;
-        let target = assignment.partitions.into_iter().map(|partition| {
-            let id = match context.topics.topic(&partition.topic) {
-                Topic::Known { id, .. } => id,
-                _ => None,
-            };
-            (partition, id)
-        });
-        let target = target.collect();
+        self.unidentified = assignment.partitions;
+        let mut target = self.identified(context);
+        let is_held = |partition: &mut TopicPartition| context.ownership.hold(partition).is_some();
+        target.extend(self.unidentified.extract_if(.., is_held).map(|partition| (partition, None)));
         self.joins_again = context.ownership.assign(target);
+        self.ask_for_metadata(context);
+    }
+
+    /// Takes out the assigned partitions whose topics are in the metadata now.
+    fn identified(&mut self, context: &Context<'_>) -> BTreeMap<TopicPartition, Option<TopicId>> {
+        let mut found = BTreeMap::new();
+        self.unidentified.retain(|partition| {
+            let Topic::Known { id, .. } = context.topics.topic(&partition.topic) else { return true };
+            found.insert(partition.clone(), id);
+            false
+        });
+        found
+    }
+
+    fn ask_for_metadata(&self, context: &mut Context<'_>) {
+        if self.state == State::Stable && !self.unidentified.is_empty() {
+            context.out.push(Output::Refresh);
+        }
     }
 
     /// Handles an error of any response. `is_heartbeat`: a temporary error does not interrupt anything.
@@ -317,6 +334,7 @@ impl Classic {
         if let Some(token) = context.send(Ask::Plain(Request::Heartbeat(request))) {
             self.heartbeat = Some((token, generation));
             self.heartbeat_at = context.now + self.config.heartbeat_interval;
+            self.ask_for_metadata(context);
         }
     }
 
@@ -387,6 +405,10 @@ impl Membership for Classic {
                 || (self.joins_again && context.ownership.is_settled()))
         {
             self.prepare(context);
+        }
+        if self.state == State::Stable {
+            let late = self.identified(context);
+            context.ownership.assign_more(late);
         }
         if self.state == State::Preparing && self.not_before <= context.now && context.ownership.is_settled() {
             self.join(context);

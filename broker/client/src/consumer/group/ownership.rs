@@ -71,6 +71,15 @@ impl Ownership {
         self.follow()
     }
 
+    /// Adds partitions to the current assignment.
+    pub(super) fn assign_more(&mut self, mut more: BTreeMap<TopicPartition, Option<TopicId>>) {
+        if !more.is_empty() {
+            self.target.append(&mut more);
+            self.is_new = true;
+            self.follow();
+        }
+    }
+
     /// Gives up everything, before the group assigns anew.
     pub(super) fn give_up_all(&mut self) {
         self.target.clear();

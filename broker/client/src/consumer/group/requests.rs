@@ -68,6 +68,8 @@ pub(super) enum Output {
     Want(Vec<TopicName>),
     /// Find the names of these topics, and keep their metadata.
     Resolve(Vec<TopicId>),
+    /// Ask for new metadata.
+    Refresh,
 }
 
 #[derive(Clone, PartialEq, Eq, Debug)]

@@ -320,6 +320,20 @@ fn closing_reports_a_commit_without_a_response_as_indeterminate() {
 }
 
 #[test]
+fn an_offset_is_not_looked_up_before_the_id_of_its_topic_is_known() {
+    let mut member = Member::subscribed(config(Assignor::Range));
+    member.metadata.has_arrived = false;
+    member.join(1, "b", ErrorCode::None);
+    member.sync(&[0], ErrorCode::None);
+    assert!(!member.waiting().contains(&ApiKey::OffsetFetch));
+    assert_eq!(member.poll(), ["assigned [] in 1, owns []"]);
+    member.metadata.has_arrived = true;
+    member.run();
+    member.locate(Some(5));
+    assert_eq!(member.poll(), ["found 1", "assigned [0] in 1, owns [0]"]);
+}
+
+#[test]
 fn committed_offsets_are_looked_up_until_transactions_end() {
     let mut member = Member::subscribed(config(Assignor::Range));
     member.join(1, "b", ErrorCode::None);

@@ -27,11 +27,17 @@ use std::time::Duration;
 const TOPIC: Uuid = Uuid(7);
 
 /// The topic `t` with four partitions.
-struct Metadata;
+struct Metadata {
+    has_arrived: bool,
+}
 
 impl Topics for Metadata {
     fn topic(&self, name: &TopicName) -> Topic {
-        if name.as_str() == "t" { Topic::Known { id: Some(TOPIC), partitions: 4 } } else { Topic::Unknown }
+        if name.as_str() == "t" && self.has_arrived {
+            Topic::Known { id: Some(TOPIC), partitions: 4 }
+        } else {
+            Topic::Unknown
+        }
     }
 
     fn name(&self, id: TopicId) -> Option<TopicName> {
@@ -52,6 +58,7 @@ struct Member {
     is_reachable: bool,
     /// The position of every partition.
     position: i64,
+    metadata: Metadata,
 }
 
 impl Member {
@@ -66,7 +73,16 @@ impl Member {
         let mut machine = Machine::new(now, config, membership, requests, Duration::from_secs(60));
         machine.subscribe(now, Subscribed { topics: vec!["t".into()], regex: None });
         let wakeup = MonoTime::NEVER;
-        let mut member = Member { now, machine, wakeup, sent: vec![], abandoned: 0, is_reachable: true, position: 10 };
+        let mut member = Member {
+            now,
+            machine,
+            wakeup,
+            sent: vec![],
+            abandoned: 0,
+            is_reachable: true,
+            position: 10,
+            metadata: Metadata { has_arrived: true },
+        };
         member.run();
         member
     }
@@ -75,7 +91,7 @@ impl Member {
     fn run(&mut self) {
         loop {
             let mut out = Vec::new();
-            self.wakeup = self.machine.poll(self.now, &Metadata, &mut out);
+            self.wakeup = self.machine.poll(self.now, &self.metadata, &mut out);
             if out.is_empty() {
                 return;
             }
@@ -91,7 +107,7 @@ impl Member {
                     Output::FindCoordinator { token, .. } => self.pass(token, &Err(CallError::NotSent)),
                     Output::Send { token, ask, .. } => self.sent.push((token, *ask)),
                     Output::AbandonJoin => self.abandoned += 1,
-                    Output::Want(_) | Output::Resolve(_) => {}
+                    Output::Want(_) | Output::Resolve(_) | Output::Refresh => {}
                 }
             }
         }
@@ -99,7 +115,7 @@ impl Member {
 
     fn pass(&mut self, token: u64, answer: &Answer) {
         let mut out = Vec::new();
-        self.machine.answered(self.now, token, answer, &Metadata, &mut out);
+        self.machine.answered(self.now, token, answer, &self.metadata, &mut out);
         for output in out {
             match output {
                 Output::Send { token, ask, .. } => self.sent.push((token, *ask)),
