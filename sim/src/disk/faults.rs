@@ -2,6 +2,8 @@
 
 use crate::effects::FaultId;
 use crate::seed::DurationRange;
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
 
 /// A fault of a host's disk.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -39,14 +41,41 @@ pub enum DiskFault {
         /// The number of bits.
         bits: u32,
     },
+    /// Another fault, but only for the files in one directory, as if that were on a disk of its own.
+    Within {
+        /// An absolute path.
+        directory: PathBuf,
+        /// What happens there.
+        fault: Box<DiskFault>,
+    },
 }
+
+impl DiskFault {
+    /// The fault itself, wherever it applies.
+    #[must_use]
+    pub fn inner(&self) -> &DiskFault {
+        match self {
+            DiskFault::Within { fault, .. } => fault.inner(),
+            fault => fault,
+        }
+    }
+
+    pub(super) fn at(&self, path: &Path) -> Option<&DiskFault> {
+        match self {
+            DiskFault::Within { directory, fault } => fault.at(path).filter(|_| path.starts_with(directory)),
+            fault => Some(fault),
+        }
+    }
+}
+
+/// An operation that completes when a stall ends.
+type Stalled = (Operation, Arc<Path>, Box<dyn FnOnce() + Send>);
 
 /// The current faults of a disk, and the operations that a stall has delayed.
 #[derive(Default)]
 pub(crate) struct DiskFaults {
     list: Vec<(FaultId, DiskFault)>,
-    /// Operations that complete when the stall ends.
-    pub(crate) stalled: Vec<(Operation, Box<dyn FnOnce() + Send>)>,
+    pub(crate) stalled: Vec<Stalled>,
 }
 
 /// What a fault distinguishes.
@@ -71,34 +100,35 @@ impl DiskFaults {
         self.list.retain(|(other, _)| *other != id);
     }
 
-    pub(crate) fn find<T>(&self, pick: impl Fn(&DiskFault) -> Option<T>) -> Option<(FaultId, T)> {
-        self.list.iter().find_map(|(id, fault)| Some((*id, pick(fault)?)))
+    pub(crate) fn find<T>(&self, path: &Path, pick: impl Fn(&DiskFault) -> Option<T>) -> Option<(FaultId, T)> {
+        self.list.iter().find_map(|(id, fault)| Some((*id, pick(fault.at(path)?)?)))
     }
 
     /// The fault that keeps `operation` from completing.
-    pub(crate) fn stall(&self, operation: Operation) -> Option<FaultId> {
+    pub(crate) fn stall(&self, operation: Operation, path: &Path) -> Option<FaultId> {
         let stalls = |fault: &DiskFault| match fault {
             DiskFault::Stall => Some(()),
             DiskFault::StallSyncs => (operation == Operation::Sync).then_some(()),
             _ => None,
         };
-        self.find(stalls).map(|found| found.0)
+        self.find(path, stalls).map(|found| found.0)
     }
 
     /// Takes out the operations that no fault stalls any more.
     pub(crate) fn take_released(&mut self) -> Vec<Box<dyn FnOnce() + Send>> {
-        let (stalled, released) =
-            std::mem::take(&mut self.stalled).into_iter().partition(|(operation, _)| self.stall(*operation).is_some());
+        let (stalled, released) = std::mem::take(&mut self.stalled)
+            .into_iter()
+            .partition(|(operation, path, _)| self.stall(*operation, path).is_some());
         self.stalled = stalled;
-        released.into_iter().map(|(_, act): (Operation, _)| act).collect()
+        released.into_iter().map(|(.., act): Stalled| act).collect()
     }
 
-    pub(crate) fn full(&self) -> Option<FaultId> {
-        self.find(|fault| matches!(fault, DiskFault::Full).then_some(())).map(|found| found.0)
+    pub(crate) fn full(&self, path: &Path) -> Option<FaultId> {
+        self.find(path, |fault| matches!(fault, DiskFault::Full).then_some(())).map(|found| found.0)
     }
 
-    pub(crate) fn slow(&self) -> Vec<(FaultId, DurationRange)> {
-        let slow = |(id, fault): &(FaultId, DiskFault)| match fault {
+    pub(crate) fn slow(&self, path: &Path) -> Vec<(FaultId, DurationRange)> {
+        let slow = |(id, fault): &(FaultId, DiskFault)| match fault.at(path)? {
             DiskFault::Slow { latency } => Some((*id, *latency)),
             _ => None,
         };

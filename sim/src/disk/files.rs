@@ -26,18 +26,18 @@ fn dead() -> io::Error {
 
 impl SimDisk {
     /// Runs an operation on the file system. It completes immediately unless a fault delays it.
-    fn act<T: Send + 'static>(&self, act: impl FnOnce(&mut State) -> io::Result<T>) -> Completion<T> {
+    fn act<T: Send + 'static>(&self, path: &Path, act: impl FnOnce(&mut State) -> io::Result<T>) -> Completion<T> {
         if !self.life.is_alive() {
             return Completion::ready(Err(dead()));
         }
         let mut state = lock(&self.disk.state);
         let outcome = act(&mut state);
-        self.disk.answer(&mut state, Operation::Change, outcome)
+        self.disk.answer(&mut state, Operation::Change, path, outcome)
     }
 
     /// Removes a file or directory if `check` accepts it.
     fn remove(&self, path: &Path, check: impl FnOnce(&mut Tree, InodeId) -> io::Result<()>) -> Completion<()> {
-        self.act(|state| {
+        self.act(path, |state| {
             let inode = state.tree.find(path)?;
             check(&mut state.tree, inode)?;
             let entry = state.tree.parent_and_name(path)?;
@@ -56,7 +56,7 @@ impl SimDisk {
             (Err(error), OpenMode::Read | OpenMode::Write) => return Err(error),
             (Err(_), OpenMode::Create | OpenMode::CreateNew) => {
                 let entry = state.tree.parent_and_name(path)?;
-                if let Some(id) = state.faults.full() {
+                if let Some(id) = state.faults.full(path) {
                     self.disk.count(id, "operations-failed", 1);
                     return Err(ErrorKind::StorageFull.into());
                 }
@@ -71,6 +71,7 @@ impl SimDisk {
             disk: Arc::clone(&self.disk),
             life: Arc::clone(&self.life),
             inode,
+            path: path.into(),
             writable,
             generation,
         }))
@@ -79,18 +80,18 @@ impl SimDisk {
 
 impl Disk for SimDisk {
     fn open(&self, path: &Path, mode: OpenMode) -> Completion<Arc<dyn File>> {
-        self.act(|state| self.open_in(state, path, mode))
+        self.act(path, |state| self.open_in(state, path, mode))
     }
 
     fn create_dir_all(&self, path: &Path) -> Completion<()> {
-        self.act(|state| {
+        self.act(path, |state| {
             let due = self.disk.due(state);
             state.tree.create_dir_all(path, due)
         })
     }
 
     fn list(&self, path: &Path) -> Completion<Vec<DirEntry>> {
-        self.act(|state| {
+        self.act(path, |state| {
             let inode = state.tree.find(path)?;
             let entries = state.tree.dir(inode)?.entries.clone();
             let entry = |(name, inode)| match state.tree.inodes.get(&inode) {
@@ -102,7 +103,7 @@ impl Disk for SimDisk {
     }
 
     fn rename(&self, from: &Path, to: &Path) -> Completion<()> {
-        self.act(|state| {
+        self.act(from, |state| {
             let (from, to) = (state.tree.parent_and_name(from)?, state.tree.parent_and_name(to)?);
             let due = self.disk.due(state);
             state.tree.rename(from, to, due)?;
@@ -127,12 +128,12 @@ impl Disk for SimDisk {
         let (inode, end) =
             match state.tree.find(path).and_then(|inode| Ok((inode, state.tree.dir(inode)?.next_change()))) {
                 Ok(found) => found,
-                Err(error) => return self.disk.answer(&mut state, Operation::Sync, Err(error)),
+                Err(error) => return self.disk.answer(&mut state, Operation::Sync, path, Err(error)),
             };
         let (generation, disk) = (state.generation, Arc::clone(&self.disk));
-        let delay = self.disk.sync_time(&mut state, 0);
+        let delay = self.disk.sync_time(&mut state, path, 0);
         let (completer, completion) = Completion::pending();
-        self.disk.after(&mut state, Operation::Sync, delay, move || {
+        self.disk.after(&mut state, Operation::Sync, path.into(), delay, move || {
             let mut state = lock(&disk.state);
             if state.generation == generation
                 && let Ok(dir) = state.tree.dir(inode)
@@ -145,8 +146,8 @@ impl Disk for SimDisk {
         completion
     }
 
-    fn space(&self, _: &Path) -> Completion<DiskSpace> {
-        self.act(|state| Ok(DiskSpace { total: self.disk.config.capacity, free: self.disk.free(state) }))
+    fn space(&self, path: &Path) -> Completion<DiskSpace> {
+        self.act(path, |state| Ok(DiskSpace { total: self.disk.config.capacity, free: self.disk.free(state, path) }))
     }
 }
 
@@ -154,6 +155,8 @@ struct SimFile {
     disk: Arc<HostDisk>,
     life: Arc<Life>,
     inode: InodeId,
+    /// Its name when it was opened, for faults of one directory.
+    path: Arc<Path>,
     writable: bool,
     /// The disk's generation when the file was opened. Open files become invalid after a power loss.
     generation: u64,
@@ -176,7 +179,7 @@ impl SimFile {
         match self.state() {
             Ok(mut state) => {
                 let outcome = act(&mut state);
-                self.disk.answer(&mut state, operation, outcome)
+                self.disk.answer(&mut state, operation, &self.path, outcome)
             }
             Err(error) => Completion::ready(Err(error)),
         }
@@ -197,16 +200,16 @@ impl SimFile {
         let grows = (position + total).saturating_sub(len);
         let mut takes = total;
         let mut outcome = Ok(position);
-        if self.disk.fails(state, "operations-failed", |fault| match fault {
+        if self.disk.fails(state, &self.path, "operations-failed", |fault| match fault {
             DiskFault::WriteError { ppm } => Some(*ppm),
             _ => None,
         }) {
             takes = below(&mut state.rng, total + 1);
             outcome = Err(io_error());
-        } else if grows > self.disk.free(state) {
-            takes = total - grows + self.disk.free(state);
+        } else if grows > self.disk.free(state, &self.path) {
+            takes = total - grows + self.disk.free(state, &self.path);
             outcome = Err(ErrorKind::StorageFull.into());
-            if let Some(id) = state.faults.full() {
+            if let Some(id) = state.faults.full(&self.path) {
                 self.disk.count(id, "operations-failed", 1);
             }
         }
@@ -232,7 +235,7 @@ impl File for SimFile {
 
     fn read_at(&self, position: u64, len: usize) -> Completion<Bytes> {
         self.act(Operation::Read, |state| {
-            if self.disk.fails(state, "operations-failed", |fault| match fault {
+            if self.disk.fails(state, &self.path, "operations-failed", |fault| match fault {
                 DiskFault::ReadError { ppm } => Some(*ppm),
                 _ => None,
             }) {
@@ -257,7 +260,7 @@ impl File for SimFile {
             }
             let before = state.tree.file(self.inode)?.data.cache.len();
             let grows = len.saturating_sub(before);
-            if grows > self.disk.free(state) {
+            if grows > self.disk.free(state, &self.path) {
                 return Err(ErrorKind::StorageFull.into());
             }
             let due = self.disk.due(state);
@@ -274,18 +277,18 @@ impl File for SimFile {
             Ok(file) => (file.data.next_write(), file.data.dirty_bytes()),
             Err(error) => return Completion::ready(Err(error)),
         };
-        let fault = state.faults.find(|fault| match fault {
+        let fault = state.faults.find(&self.path, |fault| match fault {
             DiskFault::SyncError { ppm } => Some(*ppm),
             _ => None,
         });
-        let fails = self.disk.fails(&mut state, "operations-failed", |fault| match fault {
+        let fails = self.disk.fails(&mut state, &self.path, "operations-failed", |fault| match fault {
             DiskFault::SyncError { ppm } => Some(*ppm),
             _ => None,
         });
-        let delay = self.disk.sync_time(&mut state, dirty);
+        let delay = self.disk.sync_time(&mut state, &self.path, dirty);
         let (generation, disk, inode) = (self.generation, Arc::clone(&self.disk), self.inode);
         let (completer, completion) = Completion::pending();
-        self.disk.after(&mut state, Operation::Sync, delay, move || {
+        self.disk.after(&mut state, Operation::Sync, self.path.clone(), delay, move || {
             let mut state = lock(&disk.state);
             let void = state.generation != generation;
             if let (false, Ok(file)) = (void, state.tree.file(inode)) {

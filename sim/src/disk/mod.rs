@@ -118,16 +118,22 @@ impl HostDisk {
     }
 
     /// The free space in bytes.
-    fn free(&self, state: &State) -> u64 {
-        if state.faults.full().is_some() { 0 } else { self.config.capacity.saturating_sub(state.tree.used) }
+    fn free(&self, state: &State, path: &Path) -> u64 {
+        if state.faults.full(path).is_some() { 0 } else { self.config.capacity.saturating_sub(state.tree.used) }
     }
 
     /// Draws whether a fault makes this operation fail.
-    fn fails(&self, state: &mut State, effect: &'static str, pick: impl Fn(&DiskFault) -> Option<u32>) -> bool {
+    fn fails(
+        &self,
+        state: &mut State,
+        path: &Path,
+        effect: &'static str,
+        pick: impl Fn(&DiskFault) -> Option<u32>,
+    ) -> bool {
         if state.faults.is_empty() {
             return false;
         }
-        let Some((id, ppm)) = state.faults.find(pick) else { return false };
+        let Some((id, ppm)) = state.faults.find(path, pick) else { return false };
         let fails = chance_ppm(&mut state.rng, ppm);
         if fails {
             self.count(id, effect, 1);
@@ -136,9 +142,9 @@ impl HostDisk {
     }
 
     /// The total delay that faults add to an operation.
-    fn slowness(&self, state: &mut State) -> Duration {
+    fn slowness(&self, state: &mut State, path: &Path) -> Duration {
         let mut delay = Duration::ZERO;
-        for (id, latency) in state.faults.slow() {
+        for (id, latency) in state.faults.slow(path) {
             delay += latency.draw(&mut state.rng);
             state.slow_until = state.slow_until.max(self.alarm.now() + delay);
             self.count(id, "operations-delayed", 1);
@@ -155,17 +161,18 @@ impl HostDisk {
         self: &Arc<Self>,
         state: &mut State,
         operation: Operation,
+        path: &Path,
         outcome: io::Result<T>,
     ) -> Completion<T> {
         if state.faults.is_empty() {
             return Completion::ready(outcome);
         }
-        let delay = if operation == Operation::Change { Duration::ZERO } else { self.slowness(state) };
-        if delay.is_zero() && state.faults.stall(operation).is_none() {
+        let delay = if operation == Operation::Change { Duration::ZERO } else { self.slowness(state, path) };
+        if delay.is_zero() && state.faults.stall(operation, path).is_none() {
             return Completion::ready(outcome);
         }
         let (completer, completion) = Completion::pending();
-        self.after(state, operation, delay, move || completer.complete(outcome));
+        self.after(state, operation, path.into(), delay, move || completer.complete(outcome));
         completion
     }
 
@@ -174,10 +181,11 @@ impl HostDisk {
         self: &Arc<Self>,
         state: &mut State,
         operation: Operation,
+        path: Arc<Path>,
         delay: Duration,
         act: impl FnOnce() + Send + 'static,
     ) {
-        if let Some(id) = state.faults.stall(operation) {
+        if let Some(id) = state.faults.stall(operation, &path) {
             self.count(id, "operations-delayed", 1);
             let disk = Arc::clone(self);
             let act = move || {
@@ -187,7 +195,7 @@ impl HostDisk {
                 drop(state);
                 disk.events.add(at.0, Action::Run(Box::new(act)));
             };
-            state.faults.stalled.push((operation, Box::new(act)));
+            state.faults.stalled.push((operation, path, Box::new(act)));
             return;
         }
         let disk = Arc::clone(self);
@@ -195,9 +203,9 @@ impl HostDisk {
         // A stall that begins during the delay also delays the operation.
         let act = move || {
             let mut state = lock(&disk.state);
-            if let Some(id) = state.faults.stall(operation) {
+            if let Some(id) = state.faults.stall(operation, &path) {
                 disk.count(id, "operations-delayed", 1);
-                state.faults.stalled.push((operation, Box::new(act)));
+                state.faults.stalled.push((operation, path, Box::new(act)));
                 return;
             }
             drop(state);
@@ -207,19 +215,19 @@ impl HostDisk {
     }
 
     /// The duration of a sync with this many dirty bytes.
-    pub(crate) fn sync_time(&self, state: &mut State, dirty: u64) -> Duration {
+    pub(crate) fn sync_time(&self, state: &mut State, path: &Path, dirty: u64) -> Duration {
         let writing = self
             .config
             .bytes_per_second
             .map_or(0, |rate| (u128::from(dirty) * 1_000_000_000 / u128::from(rate.max(1))) as u64);
-        self.config.sync_latency.draw(&mut state.rng) + Duration::from_nanos(writing) + self.slowness(state)
+        self.config.sync_latency.draw(&mut state.rng) + Duration::from_nanos(writing) + self.slowness(state, path)
     }
 
     pub(crate) fn install(&self, id: FaultId, fault: DiskFault) {
         let mut state = lock(&self.state);
-        if let DiskFault::BitRot { path_contains, bits } = &fault {
+        if let DiskFault::BitRot { path_contains, bits } = fault.inner() {
             let rng = self.seed.stream(&format!("disk/{}/rot/{}", self.name, id.0));
-            let flipped = rot(&mut state, path_contains, *bits, rng);
+            let flipped = rot(&mut state, &fault, path_contains, *bits, rng);
             self.count(id, "bits-flipped", flipped);
         }
         state.faults.add(id, fault);
@@ -285,10 +293,12 @@ impl HostDisk {
 }
 
 /// Flips durable bits in files whose path contains `part`. Returns the number of flipped bits.
-fn rot(state: &mut State, part: &str, bits: u32, mut rng: ChaCha8Rng) -> u64 {
+fn rot(state: &mut State, fault: &DiskFault, part: &str, bits: u32, mut rng: ChaCha8Rng) -> u64 {
     let mut candidates = state.tree.files();
     candidates.retain(|(path, inode)| {
-        path.contains(part) && state.tree.file(*inode).is_ok_and(|file| file.data.durable_len() > 0)
+        path.contains(part)
+            && fault.at(Path::new(path)).is_some()
+            && state.tree.file(*inode).is_ok_and(|file| file.data.durable_len() > 0)
     });
     for _ in 0..bits {
         let drawn = below(&mut rng, candidates.len() as u64) as usize;
