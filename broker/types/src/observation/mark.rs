@@ -114,6 +114,10 @@ marks! {
         "use `remove-voter` on one of several controllers, and then `add-voter`",
     "broker-unregistered" BrokerUnregistered "a broker was removed from the cluster"
         "use `remove-broker` on one of several brokers",
+    "replica-offline" ReplicaOffline "a replica went offline with its log directory, and its broker went on"
+        "set `log-dirs = 2` in `[cluster]`, and use `write-error` with `directory = 2`",
+    "replica-moved" ReplicaMoved "a replica moved to another log directory of its broker"
+        "set `log-dirs = 2` in `[cluster]`, and use `move-replicas`",
 }
 
 impl fmt::Display for Mark {

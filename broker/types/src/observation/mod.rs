@@ -6,6 +6,7 @@
 
 mod controller;
 mod coordinator;
+mod directories;
 mod log;
 mod mark;
 mod quorum;
@@ -19,6 +20,7 @@ pub use coordinator::{
     CoordinatorKind, CoordinatorLoaded, CoordinatorUnloaded, GroupChanged, GroupDeleting, GroupState, MemberChanged,
     MemberGone, MemberLeaving, OffsetCommitted, TransactionChanged, TransactionMarker, TransactionState,
 };
+pub use directories::{DirectoryOffline, ReplicaOffline, ReplicaPlaced};
 pub use log::{
     Appended, Cleaned, Decided, Expired, HighWatermark, LogDirFailed, LogLoaded, LogStart, SegmentsDeleted,
     SnapshotLoaded, SnapshotWritten, Truncated,
@@ -155,9 +157,13 @@ observations! {
         Info SnapshotLoaded,
         /// A reassignment took the partition away from this broker, which stops its replica and removes the log.
         Info ReplicaRemoved,
+        /// A broker with several log directories found, created or moved a log.
+        Debug ReplicaPlaced,
+        /// A replica stopped with its log directory, or was not found while one is offline.
+        Info ReplicaOffline,
     }
     node {
-        /// A log directory failed; its partitions are offline.
+        /// The node stops, because its last log directory failed, or that of the metadata.
         Error LogDirFailed,
 
         /// The node entered a quorum epoch, durably.
@@ -226,6 +232,8 @@ observations! {
         Info QuorumVoters,
         /// A broker was removed from the cluster.
         Info BrokerUnregistered,
+        /// One of several log directories failed. The node goes on.
+        Error DirectoryOffline,
     }
 }
 

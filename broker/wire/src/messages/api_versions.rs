@@ -91,7 +91,7 @@ const BROKER: [ApiVersionRange; 51] = [
 ];
 
 /// The APIs of a controller's listener, by key.
-const CONTROLLER: [ApiVersionRange; 26] = [
+const CONTROLLER: [ApiVersionRange; 27] = [
     all_versions(ApiKey::Fetch),
     all_versions(ApiKey::ApiVersions),
     all_versions(ApiKey::CreateTopics),
@@ -116,6 +116,7 @@ const CONTROLLER: [ApiVersionRange; 26] = [
     all_versions(ApiKey::UnregisterBroker),
     all_versions(ApiKey::AllocateProducerIds),
     all_versions(ApiKey::ControllerRegistration),
+    all_versions(ApiKey::AssignReplicasToDirs),
     all_versions(ApiKey::AddRaftVoter),
     all_versions(ApiKey::RemoveRaftVoter),
 ];

@@ -269,6 +269,8 @@ apis! {
     ConsumerGroupDescribe = 69, groups::ConsumerGroupDescribeRequest, groups::ConsumerGroupDescribeResponse;
     ControllerRegistration = 70, controller_registration_request::ControllerRegistrationRequest,
         controller_registration_response::ControllerRegistrationResponse;
+    AssignReplicasToDirs = 73, assign_replicas_to_dirs_request::AssignReplicasToDirsRequest,
+        assign_replicas_to_dirs_response::AssignReplicasToDirsResponse;
     ListConfigResources = 74, list_config_resources_request::ListConfigResourcesRequest,
         list_config_resources_response::ListConfigResourcesResponse;
     DescribeTopicPartitions = 75, describe_topic_partitions_request::DescribeTopicPartitionsRequest,

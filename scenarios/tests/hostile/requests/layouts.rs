@@ -122,6 +122,7 @@ pub fn layout(api: ApiKey) -> (i16, &'static str) {
         ),
         ConsumerGroupDescribe => (0, "*group bool"),
         ControllerRegistration => (0, "node uuid bool [ text host i16=9093 i16=0 ] features"),
+        AssignReplicasToDirs => (0, "i32=2 broker-epoch [ uuid [ topic-id [ partition ] ] ]"),
         ListConfigResources => (0, "1-:*resource-type"),
         DescribeTopicPartitions => (0, "[ topic ] i32=1,100 present topic partition end"),
     }
