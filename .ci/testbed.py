@@ -205,7 +205,7 @@ class Processes:
                 "min.insync.replicas=2",
                 "log.segment.bytes=1048576",
                 KEEP_RECORDS,
-                *overrides,
+                *(line.replace("{dir}", str(self.dir(id))) for line in overrides),
             ]
             self.properties(id).write_text("\n".join(lines) + "\n")
             run([*self.inside.get(id, []), binary, "format", "-t", self.cluster_id, "-c", str(self.properties(id))])
@@ -289,6 +289,7 @@ TOOLS = {
     "transactions": "org.apache.kafka.tools.TransactionsCommand",
     "verifiable-producer": "org.apache.kafka.tools.VerifiableProducer",
     "reassign-partitions": "org.apache.kafka.tools.reassign.ReassignPartitionsCommand",
+    "log-dirs": "org.apache.kafka.tools.LogDirsCommand",
     "dump-log": "org.apache.kafka.tools.DumpLogSegments",
     "metadata-quorum": "org.apache.kafka.tools.MetadataQuorumCommand",
     "features": "org.apache.kafka.tools.FeatureCommand",

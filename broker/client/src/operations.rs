@@ -4,13 +4,14 @@ use crate::admin::{Admin, Target, Verdict, message};
 use crate::error::ClientError;
 use broker_types::{BrokerId, ErrorCode, Offset, TopicId, TopicPartition};
 use broker_wire::messages::alter_partition_reassignments_request::{ReassignablePartition, ReassignableTopic};
-use broker_wire::messages::convert::{from_error_code, to_broker_ids, to_optional_uuid, to_topic_name};
+use broker_wire::messages::alter_replica_log_dirs_request::{AlterReplicaLogDir, AlterReplicaLogDirTopic};
+use broker_wire::messages::convert::{from_error_code, text, to_broker_ids, to_optional_uuid, to_topic_name};
 use broker_wire::messages::delete_records_request::{DeleteRecordsPartition, DeleteRecordsTopic};
 use broker_wire::messages::delete_topics_request::DeleteTopicState;
 use broker_wire::messages::elect_leaders_request::TopicPartitions;
 use broker_wire::messages::{
-    AlterPartitionReassignmentsRequest, ApiKey, DeleteRecordsRequest, DeleteTopicsRequest, ElectLeadersRequest,
-    Request, Response,
+    AlterPartitionReassignmentsRequest, AlterReplicaLogDirsRequest, ApiKey, DeleteRecordsRequest, DeleteTopicsRequest,
+    ElectLeadersRequest, Request, Response,
 };
 
 impl Admin {
@@ -55,6 +56,33 @@ impl Admin {
             Some(verdict(result.error_code, message(result.error_message), FINAL))
         };
         self.ask_any(ApiKey::AlterPartitionReassignments, make, read).await?
+    }
+
+    /// Starts to move a broker's replica to another of its `log.dirs` (KIP-113). Does not wait for the end.
+    ///
+    /// # Errors
+    /// LOG_DIR_NOT_FOUND, KAFKA_STORAGE_ERROR and others. After `default.api.timeout.ms`, the last error.
+    pub async fn move_replica(
+        &self,
+        partition: &TopicPartition,
+        broker: BrokerId,
+        path: &str,
+    ) -> Result<(), ClientError> {
+        let cluster = self.describe_cluster().await?;
+        let address = cluster.nodes.get(&broker);
+        let address = address.ok_or_else(|| ClientError::definite(ErrorCode::BrokerNotAvailable, "no such broker"))?;
+        let make = |_| {
+            let topic = AlterReplicaLogDirTopic::default().with_name(to_topic_name(&partition.topic));
+            let topics = vec![topic.with_partitions(vec![partition.partition])];
+            let dir = AlterReplicaLogDir::default().with_path(text(path)).with_topics(topics);
+            Request::AlterReplicaLogDirs(AlterReplicaLogDirsRequest::default().with_dirs(vec![dir]))
+        };
+        let read = |_, response| {
+            let Response::AlterReplicaLogDirs(response) = response else { return None };
+            let code = response.results.first()?.partitions.first()?.error_code;
+            Some(verdict(code, String::new(), &[ErrorCode::KafkaStorageError, ErrorCode::NotLeaderOrFollower]))
+        };
+        self.ask(Target::Node(broker, address), ApiKey::AlterReplicaLogDirs, i16::MAX, make, read).await?
     }
 
     /// Elects the preferred replica, or with `unclean` any live replica of a partition without a leader (KIP-460).

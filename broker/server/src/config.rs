@@ -245,6 +245,8 @@ keys! {
     replica_socket_timeout: ms = "replica.socket.timeout.ms", 30_000, 1;
     /// The time between two high watermark checkpoints.
     replica_high_watermark_checkpoint_interval: long_ms = "replica.high.watermark.checkpoint.interval.ms", 5000, 1;
+    /// A broker stops if it still leads a partition of a failed log directory after this time.
+    log_dir_failure_timeout: long_ms = "log.dir.failure.timeout.ms", 30_000, 1;
     /// The time between two recovery point checkpoints.
     log_flush_offset_checkpoint_interval: ms = "log.flush.offset.checkpoint.interval.ms", 60_000, 1;
     socket_request_max_bytes: int = "socket.request.max.bytes", 104_857_600, 1;
@@ -384,8 +386,10 @@ pub struct Config {
     pub controller_listeners: Vec<Endpoint>,
     /// `inter.broker.listener.name`.
     pub inter_broker_listener: String,
-    /// `log.dirs`: the directory for partitions.
+    /// The first of `log.dirs`, the directories for partitions.
     pub log_dir: PathBuf,
+    /// The others.
+    pub more_log_dirs: Vec<PathBuf>,
     /// `metadata.log.dir`: the directory of `__cluster_metadata-0`; by default `log_dir`.
     pub metadata_log_dir: PathBuf,
     /// `broker.rack`.
@@ -587,15 +591,7 @@ impl Config {
         };
         let names = listeners.iter().chain(&advertised_listeners).map(|endpoint| endpoint.name.as_str());
         security::require_plaintext(names.chain(controller_names), get(security::PROTOCOL_MAP))?;
-        let log_dirs = get("log.dirs").or(get("log.dir")).unwrap_or("/tmp/kafka-logs");
-        let log_dirs = log_dirs.strip_suffix(',').filter(|dir| !dir.is_empty()).unwrap_or(log_dirs);
-        if log_dirs.contains(',') {
-            return Err(ConfigError {
-                key: "log.dirs".to_owned(),
-                problem: format!("several directories are not supported yet; choose one of `{log_dirs}`"),
-            });
-        }
-        let log_dir = PathBuf::from(log_dirs.trim());
+        let (log_dir, more_log_dirs) = parse_log_dirs(get("log.dirs").or(get("log.dir")).unwrap_or("/tmp/kafka-logs"))?;
         let metadata_log_dir = get("metadata.log.dir").map_or_else(|| log_dir.clone(), PathBuf::from);
         let reads_from_followers = get("replica.selector.class") == Some(RACK_AWARE_SELECTOR);
         let mut given = properties.clone();
@@ -615,6 +611,7 @@ impl Config {
                 controller_listeners,
                 inter_broker_listener,
                 log_dir,
+                more_log_dirs,
                 metadata_log_dir,
                 rack: get("broker.rack").map(str::to_owned),
                 reads_from_followers,
@@ -696,11 +693,16 @@ impl Config {
         }
     }
 
+    /// All of `log.dirs`, in order.
+    pub(crate) fn log_dirs(&self) -> impl Iterator<Item = &PathBuf> {
+        [&self.log_dir].into_iter().chain(&self.more_log_dirs)
+    }
+
     /// The directories that the node uses, without duplicates.
     #[must_use]
     pub fn directories(&self) -> Vec<PathBuf> {
-        let mut directories = vec![self.log_dir.clone()];
-        if self.metadata_log_dir != self.log_dir {
+        let mut directories: Vec<PathBuf> = self.log_dirs().cloned().collect();
+        if !directories.contains(&self.metadata_log_dir) {
             directories.push(self.metadata_log_dir.clone());
         }
         directories
@@ -714,6 +716,23 @@ impl Config {
 
 fn named<'a>(endpoints: &'a [Endpoint], name: &str) -> Option<&'a Endpoint> {
     endpoints.iter().find(|endpoint| endpoint.is_named(name))
+}
+
+/// Returns the first directory and the others.
+fn parse_log_dirs(text: &str) -> Result<(PathBuf, Vec<PathBuf>), ConfigError> {
+    const MOST: usize = 256;
+    let mut all: Vec<PathBuf> = Vec::new();
+    for entry in entries(text) {
+        let path = PathBuf::from(entry);
+        if all.iter().any(|other| other.starts_with(&path) || path.starts_with(other)) {
+            return Err(refuse("log.dirs", entry, "each directory once, and none inside another"));
+        }
+        all.push(path);
+    }
+    match all.split_first() {
+        Some((first, others)) if all.len() <= MOST => Ok((first.clone(), others.to_vec())),
+        _ => Err(refuse("log.dirs", text, format_args!("1 to {MOST} directories"))),
+    }
 }
 
 fn parse_servers(text: &str) -> Result<Vec<(String, u16)>, ConfigError> {
@@ -827,7 +846,10 @@ mod tests {
                 "advertised.listeners=PLAINTEXT://0.0.0.0:9",
                 "advertised.listeners: invalid value `0.0.0.0`; expected a host that clients can reach, never 0.0.0.0",
             ),
-            ("log.dirs=/a,/b", "log.dirs: several directories are not supported yet; choose one of `/a,/b`"),
+            (
+                "log.dirs=/a,/a/b",
+                "log.dirs: invalid value `/a/b`; expected each directory once, and none inside another",
+            ),
         ] {
             let error = Config::from_properties(&properties(&format!("{COMBINED}{line}\n"))).unwrap_err();
             assert_eq!(error.to_string(), expected);

@@ -14,6 +14,7 @@ mod controllers;
 mod drivers;
 mod initial_voters;
 mod inspect;
+mod log_dirs;
 mod mailbox;
 mod net;
 mod node;
@@ -40,12 +41,14 @@ use broker_core::metadata::{LOG_CLEANUP, MetadataImage};
 use broker_core::raft::{LeaderAndEpoch, VoterSet};
 use broker_env::SharedEnv;
 use broker_env::watch;
+use broker_types::observation::DirectoryOffline;
 use broker_types::{LeaderEpoch, Observer, TopicName, Uuid};
 use drivers::lifecycle::{ShutdownRequest, Standing};
 use drivers::quorum::{Publish, create_metadata_dir, open_quorum, own_disks};
 use drivers::replicas::{Applied, Replicas};
 use drivers::{forward, groups, isr, lifecycle, peers, transactions};
 use initial_voters::InitialVoters;
+use log_dirs::{LogDirs, Opened};
 use mailbox::coordinators::Coordinators;
 use mailbox::quorum::QuorumMessage;
 use mailbox::replicas::ReplicaMessage;
@@ -139,15 +142,8 @@ impl Broker {
     }
 
     async fn start_node(env: SharedEnv, observer: Arc<dyn Observer>, mut config: Config) -> Result<Broker, StartError> {
-        let root = config.log_dir.clone();
-        let (dir, mut found) = LogDir::open(env.clone(), &root).await?;
-        // The metadata log is in the same directory, but the quorum's driver opens it.
-        found.partitions.retain(|dir| dir.partition.topic.as_str() != TopicName::METADATA);
-        let meta = found.meta.clone().ok_or_else(|| StartError::NotFormatted(root.clone()))?;
-        if meta.node_id != config.node_id {
-            let what = format!("formatted for node {}, but node.id is {}", meta.node_id, config.node_id);
-            return Err(StartError::WrongDirectory { dir: root, what });
-        }
+        let (log_dirs, mut opened) = LogDirs::open(&env, &config).await?;
+        let meta = identity(&config, &opened)?;
         config.cluster_id = meta.cluster_id.clone();
         let initial = InitialVoters::load(&env, &config).await?.unwrap_or_default();
         if config.voters.is_empty() || initial.are_hints {
@@ -176,6 +172,7 @@ impl Broker {
             config,
             incarnation,
             directory,
+            log_dirs,
             stopping,
             stop,
             failed: AtomicBool::new(false),
@@ -217,25 +214,30 @@ impl Broker {
         let mut shutdown = None;
         if is_broker {
             // Only `shutdown` marks a shutdown as clean.
-            let previous_epoch = found.clean_shutdown.as_ref().and_then(storage::CleanShutdown::broker_epoch);
-            dir.remove_clean_shutdown().await?;
-            dir.remove_stale_offsets(&mut found).await?;
-            for path in &found.deleted {
-                dir.finish_delete(path).await?;
+            let previous_epoch = log_dirs::previous_epoch(&opened);
+            for index in node.log_dirs.offline() {
+                node.observe(DirectoryOffline { directory: log_dirs::number(index) }.into());
+            }
+            for (dir, found) in opened.values_mut() {
+                if let Err(error) = dir.prepare(found).await
+                    && !node.fail_one_log_dir(&error)
+                {
+                    return Err(error.into());
+                }
             }
             let (applied_tx, applied) = watch::channel(Applied::default());
             let driver =
-                Replicas::new(node.clone(), replicas_rx, replicas_tx.clone(), proposals_tx, dir, found, applied_tx);
+                Replicas::new(node.clone(), replicas_rx, replicas_tx.clone(), proposals_tx, opened, applied_tx);
             env.go("replicas", driver.run());
             env.go("alter-partition", isr::run(node.clone(), replicas_tx.clone(), proposals_rx));
+            env.go("directories", drivers::directories::run(node.clone()));
             env.go("forward", forward::run(node.clone(), forward_rx));
             env.go("peers", peers::run(node.clone(), peers_rx));
             let local = LocalPartitions::new(replicas_tx.clone());
             env.go("groups", groups::run(node.clone(), local.clone()));
             env.go("transactions", transactions::run(node.clone(), local));
             let (ask, asked) = oneshot::channel();
-            let standing =
-                Standing { log_dirs: vec![directory], previous_epoch, epoch: epoch_tx, unfenced: unfenced_tx, applied };
+            let standing = Standing { previous_epoch, epoch: epoch_tx, unfenced: unfenced_tx, applied };
             env.go("lifecycle", lifecycle::run(node.clone(), standing, asked));
             shutdown = Some(ask);
         }
@@ -328,6 +330,26 @@ impl Broker {
     pub fn bound_ports(&self) -> BTreeMap<String, u16> {
         self.node.bound.lock().expect("never held across a panic").clone()
     }
+}
+
+/// Checks that all directories were formatted for this node, and returns the `meta.properties` of the first.
+fn identity(config: &Config, opened: &Opened) -> Result<MetaProperties, StartError> {
+    let mut seen: Vec<&MetaProperties> = Vec::new();
+    for (dir, found) in opened.values() {
+        let meta = found.meta.as_ref().ok_or_else(|| StartError::NotFormatted(dir.root().to_owned()))?;
+        let what = if meta.node_id != config.node_id {
+            format!("formatted for node {}, but node.id is {}", meta.node_id, config.node_id)
+        } else if let Some(first) = seen.first().filter(|first| first.cluster_id != meta.cluster_id) {
+            format!("formatted for cluster {}, but another directory for {}", meta.cluster_id, first.cluster_id)
+        } else if seen.iter().any(|other| other.directory_id == meta.directory_id) {
+            "has the directory.id of another directory; remove the copy from log.dirs".to_owned()
+        } else {
+            seen.push(meta);
+            continue;
+        };
+        return Err(StartError::WrongDirectory { dir: dir.root().to_owned(), what });
+    }
+    seen.first().map(|first| (*first).clone()).ok_or_else(|| StartError::NotFormatted(config.log_dir.clone()))
 }
 
 /// Names the step that turns on cleanup, if the cluster of an earlier release still lacks it.

@@ -3,6 +3,7 @@
 use crate::batch_rules::BatchRules;
 use crate::config::Config;
 use crate::controllers::Controllers;
+use crate::log_dirs::{self, LogDirs};
 use crate::mailbox::coordinators::Coordinators;
 use crate::mailbox::forward::Forward;
 use crate::mailbox::peers::PeerRequest;
@@ -17,7 +18,7 @@ use broker_core::throttle::Throttle;
 use broker_core::transaction;
 use broker_env::SharedEnv;
 use broker_env::watch;
-use broker_types::observation::{Level, LogDirFailed};
+use broker_types::observation::{DirectoryOffline, Level, LogDirFailed};
 use broker_types::{BrokerEpoch, DirectoryId, Observation, Observer, Offset, TopicIdPartition, TopicName, Uuid};
 use std::collections::{BTreeMap, BTreeSet};
 use std::convert::Infallible;
@@ -53,6 +54,7 @@ pub(crate) struct Node {
     pub(crate) incarnation: Uuid,
     /// The metadata log's directory.
     pub(crate) directory: DirectoryId,
+    pub(crate) log_dirs: LogDirs,
     /// Becomes true when the node must stop.
     pub(crate) stopping: watch::Receiver<bool>,
     pub(crate) stop: watch::Sender<bool>,
@@ -169,9 +171,25 @@ impl Node {
         self.stop.send(true);
     }
 
-    /// Stops the node because its log directory failed. The broker has one, so the process ends, like Kafka's.
+    /// Takes the directory of an error offline. Returns `false` if the node cannot go on without it: it is the last one, or has the
+    /// metadata log.
+    pub(crate) fn fail_one_log_dir(&self, error: &StorageError) -> bool {
+        let dirs = &self.log_dirs;
+        let is_spare = |index: &usize| !self.config.metadata_log_dir.starts_with(dirs.root(*index));
+        let Some(index) = error.path().and_then(|path| dirs.holding(path)).filter(is_spare) else { return false };
+        let was_online = dirs.take_offline(index);
+        let goes_on = dirs.online().next().is_some();
+        if was_online && goes_on {
+            tracing::error!(%error, "a log directory failed; its replicas are offline until the broker restarts");
+            self.observe(DirectoryOffline { directory: log_dirs::number(index) }.into());
+            dirs.failures.send(());
+        }
+        goes_on
+    }
+
+    /// Takes the directory of an error offline, or else stops the node, like Kafka.
     pub(crate) fn fail_log_dir(&self, error: &StorageError) {
-        if self.failed.swap(true, Ordering::Relaxed) {
+        if self.fail_one_log_dir(error) || self.failed.swap(true, Ordering::Relaxed) {
             return;
         }
         tracing::error!(%error, "the log directory failed; the node stops");

@@ -59,8 +59,8 @@ pub async fn find_voters(env: &SharedEnv, config: &Config) -> Result<Vec<VoterEn
 }
 
 async fn ask_controllers(env: &SharedEnv, config: &Config) -> Result<Vec<VoterEndpoint>, StartError> {
-    let meta = read_meta_properties(env.disk(), &config.log_dir.join("meta.properties")).await?;
-    let cluster_id = meta.ok_or_else(|| StartError::NotFormatted(config.log_dir.clone()))?.cluster_id;
+    let meta = read_meta_properties(env.disk(), &config.metadata_log_dir.join("meta.properties")).await?;
+    let cluster_id = meta.ok_or_else(|| StartError::NotFormatted(config.metadata_log_dir.clone()))?.cluster_id;
     let request = Request::DescribeCluster(DescribeClusterRequest::default().with_endpoint_type(CONTROLLERS));
     let mut backoff = Backoff::new(Duration::from_millis(100), Duration::from_secs(2));
     loop {

@@ -6,7 +6,7 @@ use broker_types::Silent;
 use broker_wire::messages::ApiKey;
 use broker_wire::{Listener, Request, Response, decode_request};
 use bytes::Bytes;
-use futures_util::future::LocalBoxFuture;
+use futures_util::future::{Either, LocalBoxFuture, select};
 use sim::{HostId, NetworkTap, Sent, TapVerdict, World};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
@@ -115,10 +115,13 @@ impl Cluster {
         let boot: sim::Boot = Arc::new(move |env, _| {
             let (config, mut shutdowns) = (config.clone(), shutdowns.subscribe());
             Box::pin(async move {
-                broker_server::format(&env, &config, CLUSTER).await.unwrap();
+                let formatted = broker_server::format(&env, &config, CLUSTER).await;
+                assert!(formatted.is_ok() || !config.more_log_dirs.is_empty(), "{formatted:?}");
                 let mut broker = Broker::start(env, Arc::new(Silent), config).await.unwrap();
-                while shutdowns.recv().await.is_ok_and(|node| node != id) {}
-                broker.shutdown().await;
+                let asked = async { while shutdowns.recv().await.is_ok_and(|node| node != id) {} };
+                if matches!(select(Box::pin(asked), Box::pin(broker.stopped())).await, Either::Left(_)) {
+                    broker.shutdown().await;
+                }
             })
         });
         self.world.start(self.world.add_node(&format!("node-{id}"), boot));

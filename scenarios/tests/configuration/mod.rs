@@ -2,6 +2,7 @@
 
 mod cleanup;
 mod cluster;
+mod directories;
 mod effects;
 mod listeners;
 mod requests;

@@ -40,7 +40,9 @@ impl Active {
                     if !former.fenced {
                         records = self.fence(config, broker);
                     }
-                    if request.previous_epoch != Some(former.epoch) && !planted(Bug::R28) {
+                    // Replicas of a directory that was removed come back empty.
+                    let is_whole = former.log_dirs.iter().all(|directory| request.log_dirs.contains(directory));
+                    if (request.previous_epoch != Some(former.epoch) || !is_whole) && !planted(Bug::R28) {
                         records.extend(self.remove_from_elrs(config, broker, &records));
                     }
                 }
@@ -133,7 +135,7 @@ impl Active {
         records
     }
 
-    fn registration_change(
+    pub(super) fn registration_change(
         &self,
         broker: BrokerId,
         change: impl FnOnce(&mut BrokerRegistrationChangeRecord),

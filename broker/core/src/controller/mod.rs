@@ -22,6 +22,7 @@
 mod assignment;
 mod brokers;
 mod configs;
+mod directories;
 mod elr;
 mod features;
 mod heartbeats;
@@ -478,6 +479,13 @@ impl Active {
             }
             ControllerRequest::UpdateFeatures { updates, validate_only } => {
                 self.update_features(config, &updates, validate_only)
+            }
+            ControllerRequest::HeartbeatWithFailures { heartbeat, failed } => {
+                self.heartbeat_with_failures(config, now, &heartbeat, &failed)
+            }
+            ControllerRequest::AssignReplicasToDirs { broker, broker_epoch, replicas } => {
+                self.check_broker_epoch(broker, broker_epoch)?;
+                self.assign_directories(config, broker, replicas)
             }
             ControllerRequest::ReserveOffsets(count) => Ok(Decision {
                 records: vec![MetadataRecord::NoOp; count],

@@ -12,9 +12,9 @@ use super::{
     Active, AlterOnePartition, AlterPartition, AlteredPartition, ControllerConfig, ControllerResponse, Decision,
     ElectionType, Refusal, check_batch_size, elr,
 };
-use crate::metadata::{MetadataImage, PartitionRegistration, TopicConfigs, UNCLEAN_LEADER_ELECTION};
+use crate::metadata::{LOST_DIRECTORY, MetadataImage, PartitionRegistration, TopicConfigs, UNCLEAN_LEADER_ELECTION};
 use broker_types::planted::{Bug, planted};
-use broker_types::{BrokerEpoch, BrokerId, ErrorCode, TopicId, TopicIdPartition, TopicPartition};
+use broker_types::{BrokerEpoch, BrokerId, DirectoryId, ErrorCode, TopicId, TopicIdPartition, TopicPartition};
 use broker_wire::records::metadata::{LeaderRecoveryState, MetadataRecord, PartitionChangeRecord};
 
 /// The rule by which a leader is chosen.
@@ -39,6 +39,8 @@ pub(super) struct PartitionChange<'a> {
     pub(super) election: Election,
     /// A broker that may have lost records, and so is not eligible.
     pub(super) suspect: Option<BrokerId>,
+    /// A replica that is in another log directory now.
+    pub(super) placed: Option<(BrokerId, DirectoryId)>,
 }
 
 impl<'a> PartitionChange<'a> {
@@ -53,6 +55,7 @@ impl<'a> PartitionChange<'a> {
             recovery,
             election,
             suspect: None,
+            placed: None,
         }
     }
 
@@ -63,8 +66,14 @@ impl<'a> PartitionChange<'a> {
         is_acceptable: &dyn Fn(BrokerId) -> bool,
     ) -> Option<PartitionChangeRecord> {
         let partition = self.partition;
+        let placed = self.placed;
+        let directory = |replica: &BrokerId| match placed {
+            Some((broker, directory)) if broker == *replica => directory,
+            _ => partition.directory(*replica).unwrap_or_else(|| default_directory(image, *replica)),
+        };
+        let is_acceptable = |replica| is_acceptable(replica) && directory(&replica) != LOST_DIRECTORY;
         self.assignment.maybe_complete(&mut self.target_isr);
-        let (leader, unclean) = self.elect(&self.eligible(image, &self.target_isr), is_acceptable);
+        let (leader, unclean) = self.elect(&self.eligible(image, &self.target_isr), &is_acceptable);
         let mut isr = match leader {
             Some(leader) if !self.target_isr.contains(&leader) => vec![leader],
             None if self.target_isr.is_empty() && !elr::is_enabled(image) => partition.isr.clone(),
@@ -83,15 +92,14 @@ impl<'a> PartitionChange<'a> {
         let Assignment { replicas, adding, removing } = self.assignment;
         let loses_replica =
             || partition.replicas.iter().any(|replica| !replicas.contains(replica)) && !planted(Bug::A07);
-        let directory =
-            |replica: &BrokerId| partition.directory(*replica).unwrap_or_else(|| default_directory(image, *replica));
         let record = PartitionChangeRecord {
             leader: (leader != partition.leader || loses_replica()).then_some(leader),
             isr: (isr != partition.isr).then_some(isr),
             elr: (elr != partition.elr).then_some(elr),
             last_known_elr: (last_leader != partition.last_known_elr).then_some(last_leader),
             recovery: (recovery != partition.recovery).then_some(recovery),
-            directories: (replicas != partition.replicas).then(|| replicas.iter().map(directory).collect()),
+            directories: (replicas != partition.replicas || placed.is_some())
+                .then(|| replicas.iter().map(directory).collect()),
             replicas: (replicas != partition.replicas).then_some(replicas),
             adding: (adding != partition.adding).then_some(adding),
             removing: (removing != partition.removing).then_some(removing),
@@ -318,7 +326,7 @@ fn check_proposal(
     {
         return Err(ErrorCode::InvalidRequest);
     }
-    match asked.isr.iter().all(|(member, epoch)| is_eligible(image, *member, *epoch)) {
+    match asked.isr.iter().all(|(member, epoch)| is_eligible(image, *member, *epoch) && !partition.is_lost(*member)) {
         true => Ok(()),
         false => Err(ErrorCode::IneligibleReplica),
     }

@@ -117,7 +117,7 @@ fn shuffle<T>(items: &mut [T], rng: &mut ChaCha8Rng) {
 }
 
 /// The directory of a replica on a broker that did not register its directories (KIP-858).
-const MIGRATING_DIRECTORY: DirectoryId = Uuid(2);
+const MIGRATING_DIRECTORY: DirectoryId = Uuid::ZERO;
 
 /// The directory of a new replica, if its broker has only one.
 pub(super) fn default_directory(image: &MetadataImage, broker: BrokerId) -> DirectoryId {

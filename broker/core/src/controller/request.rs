@@ -102,6 +102,17 @@ pub enum ControllerRequest {
     },
     /// Proposes this number of records without an effect. The driver may append control records in their place.
     ReserveOffsets(usize),
+    /// The heartbeat of a broker that has lost log directories (KIP-858).
+    HeartbeatWithFailures {
+        heartbeat: BrokerHeartbeat,
+        failed: Vec<DirectoryId>,
+    },
+    /// A broker reports the log directories of its replicas (KIP-858).
+    AssignReplicasToDirs {
+        broker: BrokerId,
+        broker_epoch: BrokerEpoch,
+        replicas: Vec<(TopicIdPartition, DirectoryId)>,
+    },
 }
 
 impl ControllerRequest {
@@ -304,6 +315,8 @@ pub enum ControllerResponse {
     AlterPartitionReassignments(Vec<(TopicPartition, Result<(), Refusal>)>),
     /// The offsets are committed.
     ReserveOffsets,
+    /// Each replica has [`ErrorCode::None`], or the reason why it was not assigned.
+    AssignReplicasToDirs(Vec<(TopicIdPartition, DirectoryId, ErrorCode)>),
 }
 
 /// A broker's state after its heartbeat.

@@ -143,10 +143,11 @@ pub const CLEANER_KEYS: [TopicKey; 6] = [
     broker_only(Int(0, MAX), "1", &[("log.cleaner.threads", 1)]),
 ];
 
-/// The broker keys that limit replication, in bytes per second. Without a value, there is no limit.
-pub const THROTTLE_KEYS: [TopicKey; 2] = [
+/// The broker keys that limit replication and moves between log directories, in bytes per second. Without a value, there is no limit.
+pub const THROTTLE_KEYS: [TopicKey; 3] = [
     throttle_key(&[("follower.replication.throttled.rate", 1)]),
     throttle_key(&[("leader.replication.throttled.rate", 1)]),
+    throttle_key(&[("replica.alter.log.dirs.io.max.bytes.per.second", 1)]),
 ];
 
 /// The other broker keys that can change while a broker runs.

@@ -2,7 +2,8 @@
 
 use anyhow::{Context, bail};
 use broker_server::Config;
-use rustix::fs::{FlockOperation, fcntl_lock};
+use rustix::fs::{Access, FlockOperation, access, fcntl_lock};
+use rustix::io::Errno;
 use std::fs::File;
 use std::path::Path;
 
@@ -16,12 +17,21 @@ pub(super) struct Lock {
 }
 
 /// Locks every directory of a node like Kafka does (`.lock`, fcntl). Fails if one is not formatted or is in use.
+/// The broker leaves those offline that it cannot use.
 pub(super) fn take(config: &Config) -> anyhow::Result<Vec<Lock>> {
-    let dirs = config.directories();
+    let mut dirs = config.directories();
+    dirs.retain(|dir| config.more_log_dirs.is_empty() || *dir == config.metadata_log_dir || !has_failed(dir));
     if let Some(dir) = dirs.iter().find(|dir| !is_formatted(dir)) {
         bail!("{} is not formatted; run `broker format` first", dir.display());
     }
     dirs.iter().map(|dir| lock(dir)).collect()
+}
+
+/// Linux makes a file system read-only after errors.
+fn has_failed(dir: &Path) -> bool {
+    let unwritable = [Errno::ROFS, Errno::IO, Errno::ACCESS, Errno::NOTDIR];
+    dir.join("meta.properties").try_exists().is_err()
+        || access(dir, Access::WRITE_OK).is_err_and(|error| unwritable.contains(&error))
 }
 
 pub(super) fn lock(dir: &Path) -> anyhow::Result<Lock> {

@@ -233,8 +233,8 @@ impl Observer for Counted {
                     }
                 }
             }
-            Observation::LogDirFailed(LogDirFailed) => {
-                metrics.offline_log_dirs.set(1);
+            Observation::LogDirFailed(LogDirFailed) | Observation::DirectoryOffline(_) => {
+                metrics.offline_log_dirs.inc();
             }
             Observation::QuorumResigned(_) => {
                 metrics.elections_lost.inc();

@@ -59,6 +59,9 @@ pub(super) fn check(written: &Properties) -> anyhow::Result<Config> {
     let mut config = parsed.config;
     // Kafka's tools expect absolute paths.
     config.log_dir = std::path::absolute(&config.log_dir)?;
+    for dir in &mut config.more_log_dirs {
+        *dir = std::path::absolute(&*dir)?;
+    }
     config.metadata_log_dir = std::path::absolute(&config.metadata_log_dir)?;
     // Like Kafka, advertise a listener on all interfaces with this host's name.
     let name = rustix::system::uname().nodename().to_string_lossy().into_owned();

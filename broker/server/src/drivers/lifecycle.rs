@@ -27,7 +27,6 @@ const SHUTDOWN_PATIENCE: Duration = Duration::from_secs(30);
 pub(crate) type ShutdownRequest = oneshot::Sender<()>;
 
 pub(crate) struct Standing {
-    pub(crate) log_dirs: Vec<DirectoryId>,
     /// The epoch in the clean-shutdown file (KIP-966); `None` after an unclean stop.
     pub(crate) previous_epoch: Option<BrokerEpoch>,
     pub(crate) epoch: watch::Sender<Option<BrokerEpoch>>,
@@ -71,7 +70,8 @@ pub(crate) async fn run(node: Arc<Node>, standing: Standing, mut shutdown: onesh
             .with_broker_epoch(epoch.0)
             .with_current_metadata_offset(to_offset(applied.offset))
             .with_want_fence(!applied.logs_are_open || disk_has_stalled)
-            .with_want_shut_down(stopping.is_some());
+            .with_want_shut_down(stopping.is_some())
+            .with_offline_log_dirs(ids(&node, node.log_dirs.offline()).map(to_uuid).collect());
         let request = Request::BrokerHeartbeat(body);
         let deadline = node.env.mono() + node.config.settings.session_timeout;
         let reply = channel.ask(controller_api::version(&request), &request, deadline).await;
@@ -128,14 +128,15 @@ fn warn_of_replaced_minimum(node: &Node) {
 /// a running broker that was unregistered.
 async fn register_again(node: &Node, standing: &Standing, channel: &mut ControllerChannel) -> Option<BrokerEpoch> {
     let is_former = |registration: &BrokerRegistration| {
-        registration.incarnation != node.incarnation && registration.log_dirs == standing.log_dirs
+        registration.incarnation != node.incarnation
+            && ids(node, 0..node.log_dirs.count()).any(|id| registration.log_dirs.contains(&id))
     };
     let (image, own) = (node.image(), (*node.broker_epoch.borrow())?);
     let is_unregistered = image.end().offset.0 > own.0;
     if !image.broker(node.config.node_id).map_or(is_unregistered, is_former) {
         return None;
     }
-    let request = registration(node, standing, None);
+    let request = registration(node, None);
     let deadline = node.env.mono() + node.config.settings.session_timeout;
     let reply = channel.ask(controller_api::version(&request), &request, deadline).await?;
     let Response::BrokerRegistration(body) = reply else { return None };
@@ -145,7 +146,11 @@ async fn register_again(node: &Node, standing: &Standing, channel: &mut Controll
     Some(epoch)
 }
 
-fn registration(node: &Node, standing: &Standing, previous_epoch: Option<BrokerEpoch>) -> Request {
+fn ids(node: &Node, directories: impl Iterator<Item = usize>) -> impl Iterator<Item = DirectoryId> {
+    directories.filter_map(|index| node.log_dirs.id(index))
+}
+
+fn registration(node: &Node, previous_epoch: Option<BrokerEpoch>) -> Request {
     let bound = node.bound.lock().expect("never held across a panic").clone();
     let listeners = node.config.advertised_listeners.iter().map(|endpoint| {
         let port = if endpoint.port == 0 { bound.get(&endpoint.name).copied().unwrap_or(0) } else { endpoint.port };
@@ -169,14 +174,14 @@ fn registration(node: &Node, standing: &Standing, previous_epoch: Option<BrokerE
         .with_listeners(listeners.collect())
         .with_features(features.collect())
         .with_rack(node.config.rack.as_deref().map(text))
-        .with_log_dirs(standing.log_dirs.iter().map(|id| to_uuid(*id)).collect())
+        .with_log_dirs(ids(node, node.log_dirs.online()).map(to_uuid).collect())
         .with_previous_broker_epoch(to_broker_epoch(previous_epoch));
     Request::BrokerRegistration(body)
 }
 
 /// Sends registrations until one is accepted. After a restart they are refused while the old session lasts.
 async fn register(node: &Arc<Node>, standing: &Standing, channel: &mut ControllerChannel) -> Option<BrokerEpoch> {
-    let request = registration(node, standing, standing.previous_epoch);
+    let request = registration(node, standing.previous_epoch);
     let mut backoff = Backoff::new(Duration::from_millis(50), Duration::from_millis(500));
     loop {
         let deadline = node.env.mono() + Duration::from_secs(60);

@@ -7,6 +7,7 @@ mod checks;
 pub(crate) mod controller_registration;
 mod coordinators;
 mod deadline;
+pub(crate) mod directories;
 pub(crate) mod fetcher;
 pub(crate) mod forward;
 pub(crate) mod groups;

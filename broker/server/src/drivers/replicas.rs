@@ -6,6 +6,7 @@
 
 mod cleaner;
 mod cleanup;
+mod directories;
 mod fetches;
 mod files;
 mod hosted;
@@ -17,11 +18,12 @@ mod waiting;
 
 use super::deadline::Deadline;
 use crate::admission::Hold;
+use crate::log_dirs::Opened;
 use crate::mailbox::isr::Proposal;
 use crate::mailbox::replicas::{Fetched, FetchedResult, ListedOffset, OffsetAnswer, Produce, ReplicaMessage};
 use crate::node::Node;
 use crate::race::{First, race};
-use crate::storage::{LogBatch, LogDir, LogDirContents, TimeSearch};
+use crate::storage::{LogBatch, TimeSearch};
 use broker_core::metadata::{MetadataDelta, MetadataImage, PartitionRegistration};
 use broker_core::partition::{
     self, AlterPartitionResponse, BatchId, FetchResponse, FetchResult, Input, OffsetRequest, Output, ProduceResult,
@@ -32,6 +34,7 @@ use broker_types::observation::ReplicaRemoved;
 use broker_types::planted::{Bug, planted};
 use broker_types::{BrokerEpoch, ErrorCode, MonoTime, Offset, TopicIdPartition, TopicPartition};
 use cleanup::Cleanup;
+use directories::Moves;
 use files::{Done, Files};
 use leaders::Leaders;
 use partitions::Partitions;
@@ -71,6 +74,7 @@ pub(crate) struct Replicas {
     waiting: Waiting,
     leaders: Leaders,
     cleanup: Cleanup,
+    moves: Moves,
     /// The metadata that the replicas have.
     image: Arc<MetadataImage>,
     /// What executed outputs resulted in, for the replica that is being stepped.
@@ -115,12 +119,15 @@ impl Replicas {
         inbox: mpsc::Receiver<ReplicaMessage>,
         own: mpsc::Sender<ReplicaMessage>,
         proposals: mpsc::Sender<Proposal>,
-        dir: LogDir,
-        found: LogDirContents,
+        opened: Opened,
         applied: watch::Sender<Applied>,
     ) -> Self {
         let (jobs, done) = mpsc::channel(MAX_DONE);
-        let files = Files::new(node.clone(), dir, found, jobs);
+        let mut moves = Moves::default();
+        for (index, (_, found)) in &opened {
+            moves.interrupted.extend(found.arriving.iter().map(|name| (name.clone(), *index)));
+        }
+        let files = Files::new(node.clone(), opened, jobs);
         let now = node.env.mono();
         let settings = &node.config.settings;
         Replicas {
@@ -128,6 +135,7 @@ impl Replicas {
             recovery_point_checkpoint_due: now + settings.log_flush_offset_checkpoint_interval,
             partitions: Partitions::new(node.clone(), files),
             cleanup: Cleanup::new(now + settings.log_initial_task_delay),
+            moves,
             waiting: Waiting::default(),
             leaders: Leaders::new(node.clone(), own),
             node,
@@ -147,7 +155,9 @@ impl Replicas {
 
     /// Runs until the node stops.
     pub(crate) async fn run(mut self) {
-        let mut changed = pin!(next_change(self.node.metadata.clone(), self.node.broker_epoch.clone()));
+        let (metadata, broker_epoch) = (self.node.metadata.clone(), self.node.broker_epoch.clone());
+        let mut changed =
+            pin!(next_change(Watched { metadata, broker_epoch, failures: self.node.log_dirs.failures.subscribe() }));
         let mut timer = Deadline::never(&*self.node.env);
         let mut messages = Vec::with_capacity(MAX_MESSAGES);
         let mut requests_first = false;
@@ -177,8 +187,11 @@ impl Replicas {
                     }
                 }
                 First::Right(First::Left(Some(done))) => self.finish_job(done),
-                First::Right(First::Right(First::Left((metadata, broker_epoch)))) => {
-                    changed.set(next_change(metadata, broker_epoch));
+                First::Right(First::Right(First::Left((watched, has_failed)))) => {
+                    changed.set(next_change(watched));
+                    if has_failed {
+                        self.directory_failed();
+                    }
                     self.apply_metadata();
                 }
                 First::Right(First::Right(First::Right(()))) => {
@@ -247,6 +260,12 @@ impl Replicas {
             ReplicaMessage::LogSizes(reply) => {
                 let _ = reply.send(self.partitions.log_sizes());
             }
+            ReplicaMessage::Placements(reply) => {
+                let _ = reply.send(self.placements());
+            }
+            ReplicaMessage::Move { partition, to, reply } => {
+                let _ = reply.send(self.request_move(partition, to));
+            }
             ReplicaMessage::CountProducers(reply) => {
                 let now = self.node.env.mono();
                 let limit = self.node.config.settings.transaction_max_timeout + LATE_TRANSACTION;
@@ -277,18 +296,22 @@ impl Replicas {
     /// Waits for the replicas that are with a job, then closes all logs.
     async fn close(mut self) {
         let mut stopping = self.node.stopping.clone();
-        while !self.partitions.are_all_here() {
-            match race(stopping.wait_for(|stop| *stop), self.done.recv()).await {
-                // The log directory failed.
-                First::Left(_) | First::Right(None) => return,
-                First::Right(Some(done)) => {
+        let mut failures = self.node.log_dirs.failures.subscribe();
+        self.moves.have_ended = true;
+        self.directory_failed();
+        while !self.partitions.are_all_here() || self.partitions.has_frozen() {
+            match race(stopping.wait_for(|stop| *stop), race(failures.changed(), self.done.recv())).await {
+                // The last log directory failed.
+                First::Left(_) | First::Right(First::Right(None)) => return,
+                First::Right(First::Left(_)) => self.directory_failed(),
+                First::Right(First::Right(Some(done))) => {
                     self.finish_job(done);
                     self.write_appends().await;
                 }
             }
         }
         // Nobody receives the results of the remaining jobs.
-        drop(self.done);
+        drop((self.done, self.moves));
         self.partitions.close().await;
     }
 
@@ -478,6 +501,7 @@ impl Replicas {
                 self.inputs.extend(inputs);
                 self.process_inputs(partition);
                 self.update_metadata(partition);
+                self.advance_moves();
                 self.report_applied();
             }
             Done::Saved { partition, flushed } => {
@@ -491,6 +515,10 @@ impl Replicas {
                 self.report_applied();
             }
             Done::Cleaning(ticket, progress) => self.cleaning_progressed(ticket, progress),
+            Done::Moving(partition, number, moved) => {
+                self.move_progressed(partition, number, moved);
+                self.advance_moves();
+            }
         }
     }
 
@@ -517,6 +545,7 @@ impl Replicas {
         if !delta.is_empty() {
             self.apply(&delta, first);
             self.partitions.make_way(&self.image);
+            self.advance_moves();
         }
         self.report_applied();
     }
@@ -525,24 +554,25 @@ impl Replicas {
         let own = self.node.config.node_id;
         let changes = delta.local_changes(own);
         for partition in changes.stop {
-            // Waiting produce requests get this error, and so do waiting fetches when they are read again.
-            let error = self.partitions.absent(partition);
-            self.drive(partition, Input::Removed { error });
+            self.stop_replica(partition, self.partitions.absent(partition));
             if self.image.partition(partition).is_some() {
                 self.node.observe(ReplicaRemoved { partition }.into());
             }
             self.partitions.delete(partition);
+            self.compare_directory(partition);
         }
         let mut changed: BTreeMap<TopicIdPartition, Arc<PartitionRegistration>> = changes.lead;
         changed.extend(changes.follow);
         for partition in changed.keys() {
             if !self.partitions.contains(*partition)
                 && !self.partitions.is_away(*partition)
+                && !self.partitions.is_offline(*partition)
                 && let Some(topic) = self.image.topic(partition.topic)
             {
                 let name = TopicPartition { topic: topic.name.clone(), partition: partition.partition };
-                self.partitions.open(*partition, name);
+                self.place(*partition, name, first);
             }
+            self.compare_directory(*partition);
         }
         if first {
             self.partitions.set_strays_aside(&self.image, |partition| changed.contains_key(&partition));
@@ -601,17 +631,21 @@ impl FoundOffset {
     }
 }
 
-/// Waits until the metadata or the broker epoch has changed, and returns the receivers.
-async fn next_change(
-    mut metadata: watch::Receiver<Arc<MetadataImage>>,
-    mut broker_epoch: watch::Receiver<Option<BrokerEpoch>>,
-) -> (watch::Receiver<Arc<MetadataImage>>, watch::Receiver<Option<BrokerEpoch>>) {
+struct Watched {
+    metadata: watch::Receiver<Arc<MetadataImage>>,
+    broker_epoch: watch::Receiver<Option<BrokerEpoch>>,
+    failures: watch::Receiver<()>,
+}
+
+/// Waits for a change. Returns the receivers, and whether a log directory has failed.
+async fn next_change(mut watched: Watched) -> (Watched, bool) {
     async fn changed<T>(value: &mut watch::Receiver<T>) {
         if value.changed().await.is_err() {
             // It cannot change again.
             std::future::pending::<()>().await;
         }
     }
-    race(changed(&mut metadata), changed(&mut broker_epoch)).await;
-    (metadata, broker_epoch)
+    let others = race(changed(&mut watched.metadata), changed(&mut watched.broker_epoch));
+    let has_failed = matches!(race(changed(&mut watched.failures), others).await, First::Left(()));
+    (watched, has_failed)
 }

@@ -48,6 +48,10 @@ pub(crate) enum ReplicaMessage {
     Producers { partition: TopicIdPartition, reply: oneshot::Sender<Result<Vec<ProducerSnapshotRow>, ErrorCode>> },
     /// Asks for the size and the offsets of each log on this broker.
     LogSizes(oneshot::Sender<Vec<LogStats>>),
+    /// Asks for the logs in each directory, and the copies of those that move.
+    Placements(oneshot::Sender<Vec<Placement>>),
+    /// Moves a replica to the log directory with this index. If it is not on this broker yet, it will be created there.
+    Move { partition: TopicIdPartition, to: usize, reply: oneshot::Sender<ErrorCode> },
     /// Counts the producers in all logs, for metrics.
     CountProducers(oneshot::Sender<ProducerCounts>),
     /// Subscribes to this broker's leadership of a partition; see [`broker_core::partition::Replica::leadership`].
@@ -188,4 +192,13 @@ pub struct LogStats {
     pub log_end: Offset,
     /// The log cleaner has found a damaged batch in it.
     pub is_uncleanable: bool,
+}
+
+/// A log in a directory, or the copy of one that moves there.
+pub(crate) struct Placement {
+    pub(crate) name: TopicPartition,
+    pub(crate) directory: usize,
+    pub(crate) bytes: u64,
+    /// About how many offsets a copy lacks; `None` for the log itself.
+    pub(crate) lag: Option<i64>,
 }

@@ -1,7 +1,7 @@
 //! Requests to the active controller and its responses.
 
-use super::reassignments;
 use super::refusal::message;
+use super::{directories, reassignments};
 use broker_core::controller::{
     AlterConfigs, AlterOnePartition, AlterPartition, BrokerHeartbeat, ConfigOp, ControllerRequest, ControllerResponse,
     ElectionType, FeatureUpdate, HeartbeatReply, NewPartitions, NewTopic, Refusal, RegisterBroker, RegisterController,
@@ -15,12 +15,13 @@ use broker_wire::messages::convert::{
 use broker_wire::messages::elect_leaders_response::{PartitionResult, ReplicaElectionResult};
 use broker_wire::messages::{
     AddRaftVoterResponse, AllocateProducerIdsResponse, AlterConfigsRequest, AlterConfigsResponse,
-    AlterPartitionResponse, BrokerHeartbeatResponse, BrokerRegistrationResponse, ControllerRegistrationResponse,
-    CreatePartitionsResponse, CreateTopicsResponse, DeleteTopicsResponse, ElectLeadersRequest, ElectLeadersResponse,
-    IncrementalAlterConfigsRequest, IncrementalAlterConfigsResponse, RemoveRaftVoterResponse, StrBytes,
-    UnregisterBrokerResponse, UpdateFeaturesRequest, UpdateFeaturesResponse, alter_configs_response,
-    alter_partition_response, broker_registration_request, create_partitions_response, create_topics_response,
-    delete_topics_response, elect_leaders_request, incremental_alter_configs_response, update_features_response,
+    AlterPartitionResponse, AssignReplicasToDirsResponse, BrokerHeartbeatResponse, BrokerRegistrationResponse,
+    ControllerRegistrationResponse, CreatePartitionsResponse, CreateTopicsResponse, DeleteTopicsResponse,
+    ElectLeadersRequest, ElectLeadersResponse, IncrementalAlterConfigsRequest, IncrementalAlterConfigsResponse,
+    RemoveRaftVoterResponse, StrBytes, UnregisterBrokerResponse, UpdateFeaturesRequest, UpdateFeaturesResponse,
+    alter_configs_response, alter_partition_response, broker_registration_request, create_partitions_response,
+    create_topics_response, delete_topics_response, elect_leaders_request, incremental_alter_configs_response,
+    update_features_response,
 };
 use broker_wire::records::metadata::{
     ConfigResource, ConfigResourceType, Endpoint, LeaderRecoveryState, SupportedFeature,
@@ -55,13 +56,20 @@ pub(crate) fn to_controller(request: &Request) -> Option<Result<ControllerReques
             .ok_or(ErrorCode::InvalidRequest),
         Request::BrokerHeartbeat(body) => {
             match (from_broker_id(body.broker_id), from_broker_epoch(body.broker_epoch)) {
-                (Some(broker), Some(broker_epoch)) => Ok(ControllerRequest::BrokerHeartbeat(BrokerHeartbeat {
-                    broker,
-                    broker_epoch,
-                    metadata_offset: from_offset(body.current_metadata_offset),
-                    want_fence: body.want_fence,
-                    want_shutdown: body.want_shut_down,
-                })),
+                (Some(broker), Some(broker_epoch)) => {
+                    let heartbeat = BrokerHeartbeat {
+                        broker,
+                        broker_epoch,
+                        metadata_offset: from_offset(body.current_metadata_offset),
+                        want_fence: body.want_fence,
+                        want_shutdown: body.want_shut_down,
+                    };
+                    let failed: Vec<_> = body.offline_log_dirs.iter().map(|id| from_uuid(*id)).collect();
+                    Ok(match failed.is_empty() {
+                        true => ControllerRequest::BrokerHeartbeat(heartbeat),
+                        false => ControllerRequest::HeartbeatWithFailures { heartbeat, failed },
+                    })
+                }
                 _ => Err(ErrorCode::StaleBrokerEpoch),
             }
         }
@@ -155,6 +163,7 @@ pub(crate) fn to_controller(request: &Request) -> Option<Result<ControllerReques
             }
         }
         Request::ElectLeaders(body) => elect_leaders(body),
+        Request::AssignReplicasToDirs(body) => directories::request(body),
         Request::AlterPartitionReassignments(body) => Ok(reassignments::request(body)),
         Request::IncrementalAlterConfigs(body) => incremental_alter_configs(body),
         Request::AlterConfigs(body) => alter_configs(body),
@@ -450,6 +459,9 @@ fn granted(response: ControllerResponse) -> Response {
             Response::AlterPartitionReassignments(reassignments::response(results))
         }
         ControllerResponse::UpdateFeatures => Response::UpdateFeatures(UpdateFeaturesResponse::default()),
+        ControllerResponse::AssignReplicasToDirs(results) => {
+            Response::AssignReplicasToDirs(directories::response(results))
+        }
         ControllerResponse::ReserveOffsets => unreachable!("only the quorum's driver reserves offsets"),
     }
 }
@@ -518,6 +530,9 @@ pub(crate) fn refused(request: &Request, refusal: &Refusal) -> Response {
         Request::CreatePartitions(body) => granted(ControllerResponse::CreatePartitions(
             body.topics.iter().map(|topic| (from_topic_name(&topic.name), Err(refusal.clone()))).collect(),
         )),
+        Request::AssignReplicasToDirs(_) => {
+            Response::AssignReplicasToDirs(AssignReplicasToDirsResponse::default().with_error_code(code))
+        }
         Request::AllocateProducerIds(_) => {
             Response::AllocateProducerIds(AllocateProducerIdsResponse::default().with_error_code(code))
         }
@@ -588,6 +603,7 @@ pub(crate) fn is_not_controller(response: &Response) -> bool {
         Response::AlterPartitionReassignments(body) => body.error_code,
         Response::AllocateProducerIds(body) => body.error_code,
         Response::UpdateFeatures(body) => body.error_code,
+        Response::AssignReplicasToDirs(body) => body.error_code,
         Response::IncrementalAlterConfigs(body) => body.responses.first().map_or(0, |resource| resource.error_code),
         Response::AlterConfigs(body) => body.responses.first().map_or(0, |resource| resource.error_code),
         Response::AddRaftVoter(AddRaftVoterResponse { error_code, .. })

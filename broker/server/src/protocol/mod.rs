@@ -1,6 +1,7 @@
 //! Conversions between core's types and Kafka's requests and responses.
 
 pub(crate) mod controller_api;
+pub(crate) mod directories;
 pub(crate) mod leader_address;
 pub(crate) mod quorum_api;
 mod reassignments;

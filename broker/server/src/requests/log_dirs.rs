@@ -1,9 +1,9 @@
-//! DescribeLogDirs and AlterReplicaLogDirs. A broker has one log directory, so replicas cannot move.
+//! DescribeLogDirs and AlterReplicaLogDirs (KIP-113).
 
 use super::ask_replicas;
-use crate::mailbox::replicas::{LogStats, ReplicaMessage};
+use crate::mailbox::replicas::{Placement, ReplicaMessage};
 use crate::node::Node;
-use broker_types::{ErrorCode, TopicName};
+use broker_types::{ErrorCode, TopicIdPartition, TopicName};
 use broker_wire::Response;
 use broker_wire::messages::alter_replica_log_dirs_response::{
     AlterReplicaLogDirPartitionResult, AlterReplicaLogDirTopicResult,
@@ -16,6 +16,7 @@ use broker_wire::messages::{
     AlterReplicaLogDirsRequest, AlterReplicaLogDirsResponse, DescribeLogDirsRequest, DescribeLogDirsResponse,
 };
 use std::collections::{BTreeMap, BTreeSet};
+use std::path::Path;
 
 /// What Kafka reports if the size of a volume is unknown.
 const UNKNOWN: i64 = -1;
@@ -28,69 +29,74 @@ pub(super) async fn describe(node: &Node, body: DescribeLogDirsRequest) -> Respo
         });
         partitions.collect::<BTreeSet<_>>()
     });
-    let log_dir = node.config.log_dir.to_string_lossy().into();
-    let space = node.env.disk().space(&node.config.log_dir).await;
-    let sizes = ask_replicas(node, ReplicaMessage::LogSizes).await;
-    let result = match (space, sizes) {
-        (Ok(space), Ok(sizes)) => {
-            let mut topics: BTreeMap<TopicName, Vec<DescribeLogDirsPartition>> = BTreeMap::new();
-            for LogStats { partition: id, bytes: size, .. } in sizes {
-                if wanted.as_ref().is_none_or(|wanted| wanted.contains(&(id.topic.clone(), id.partition))) {
-                    let partition = id.partition;
-                    let size = i64::try_from(size).unwrap_or(i64::MAX);
-                    let described = DescribeLogDirsPartition { partition, size, offset_lag: 0, is_future: false };
-                    topics.entry(id.topic).or_default().push(described);
-                }
-            }
-            DescribeLogDirsResult {
-                error: ErrorCode::None,
-                log_dir,
-                topics: topics
-                    .into_iter()
-                    .map(|(name, partitions)| DescribeLogDirsTopic { name, partitions })
-                    .collect(),
-                total_bytes: i64::try_from(space.total).unwrap_or(i64::MAX),
-                usable_bytes: i64::try_from(space.free).unwrap_or(i64::MAX),
-                is_cordoned: false,
-            }
-        }
-        _ => DescribeLogDirsResult {
+    let mut logs = ask_replicas(node, ReplicaMessage::Placements).await;
+    if let (Ok(logs), Some(wanted)) = (&mut logs, wanted) {
+        logs.retain(|log| wanted.contains(&(log.name.topic.clone(), log.name.partition)));
+    }
+    let mut results = Vec::new();
+    for index in 0..node.log_dirs.count() {
+        let root = node.log_dirs.root(index);
+        let mut result = DescribeLogDirsResult {
             error: ErrorCode::KafkaStorageError,
-            log_dir,
+            log_dir: root.to_string_lossy().into(),
             topics: Vec::new(),
             total_bytes: UNKNOWN,
             usable_bytes: UNKNOWN,
             is_cordoned: false,
-        },
-    };
-    Response::DescribeLogDirs(DescribeLogDirsResponse {
-        throttle_time_ms: 0,
-        error: ErrorCode::None,
-        results: vec![result],
-    })
+        };
+        if node.log_dirs.is_online(index)
+            && let (Ok(space), Ok(logs)) = (node.env.disk().space(root).await, &logs)
+        {
+            result.error = ErrorCode::None;
+            result.topics = by_topic(logs.iter().filter(|log| log.directory == index));
+            result.total_bytes = i64::try_from(space.total).unwrap_or(i64::MAX);
+            result.usable_bytes = i64::try_from(space.free).unwrap_or(i64::MAX);
+        }
+        results.push(result);
+    }
+    Response::DescribeLogDirs(DescribeLogDirsResponse { throttle_time_ms: 0, error: ErrorCode::None, results })
 }
 
-/// Accepts only the directory in which the replicas are.
-pub(super) fn alter(node: &Node, body: &AlterReplicaLogDirsRequest) -> Response {
-    let image = node.image();
-    let mut topics: BTreeMap<TopicName, BTreeMap<i32, ErrorCode>> = BTreeMap::new();
+fn by_topic<'a>(logs: impl Iterator<Item = &'a Placement>) -> Vec<DescribeLogDirsTopic> {
+    let mut topics: BTreeMap<TopicName, Vec<DescribeLogDirsPartition>> = BTreeMap::new();
+    for log in logs {
+        topics.entry(log.name.topic.clone()).or_default().push(DescribeLogDirsPartition {
+            partition: log.name.partition,
+            size: i64::try_from(log.bytes).unwrap_or(i64::MAX),
+            offset_lag: log.lag.unwrap_or(0),
+            is_future: log.lag.is_some(),
+        });
+    }
+    topics.into_iter().map(|(name, partitions)| DescribeLogDirsTopic { name, partitions }).collect()
+}
+
+/// Starts the moves, and does not wait for them.
+pub(super) async fn alter(node: &Node, body: &AlterReplicaLogDirsRequest) -> Response {
+    // If a partition is to move to several directories, the last one counts.
+    let mut asked = BTreeMap::new();
     for dir in &body.dirs {
-        let is_ours = node.config.log_dir.to_str() == Some(&*dir.path);
+        let target = (0..node.log_dirs.count()).find(|index| node.log_dirs.root(*index) == Path::new(&*dir.path));
         for topic in &dir.topics {
             let name = from_topic_name(&topic.name);
-            let known = image.topic_by_name(&name);
-            for partition in &topic.partitions {
-                let registration = known.and_then(|topic| topic.partitions.get(partition));
-                let error = match registration {
-                    _ if !is_ours => ErrorCode::LogDirNotFound,
-                    None => ErrorCode::UnknownTopicOrPartition,
-                    Some(registration) if registration.replicas.contains(&node.config.node_id) => ErrorCode::None,
-                    Some(_) => ErrorCode::NotLeaderOrFollower,
-                };
-                // If a partition is to move to several directories, the last one counts.
-                topics.entry(name.clone()).or_default().insert(*partition, error);
-            }
+            asked.extend(topic.partitions.iter().map(|partition| ((name.clone(), *partition), target)));
         }
+    }
+    let image = node.image();
+    let mut topics: BTreeMap<TopicName, BTreeMap<i32, ErrorCode>> = BTreeMap::new();
+    for ((name, index), target) in asked {
+        let topic = image.topic_by_name(&name).filter(|topic| topic.partitions.contains_key(&index));
+        let error = match (target, topic) {
+            (None, _) => ErrorCode::LogDirNotFound,
+            (Some(to), _) if !node.log_dirs.is_online(to) => ErrorCode::KafkaStorageError,
+            (_, None) => ErrorCode::UnknownTopicOrPartition,
+            (Some(to), Some(topic)) => {
+                let partition = TopicIdPartition { topic: topic.id, partition: index };
+                ask_replicas(node, |reply| ReplicaMessage::Move { partition, to, reply })
+                    .await
+                    .unwrap_or_else(|error| error)
+            }
+        };
+        topics.entry(name).or_default().insert(index, error);
     }
     let results = topics.iter().map(|(name, partitions)| {
         let partitions = partitions.iter().map(|(partition, error)| {

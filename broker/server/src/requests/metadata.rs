@@ -189,7 +189,7 @@ fn leader_or_error(
 fn offline(image: &MetadataImage, via: &Via, partition: &PartitionRegistration) -> Vec<BrokerId> {
     let is_down =
         |id: &BrokerId| image.broker(*id).is_none_or(|broker| broker.fenced || endpoint(via, broker).is_none());
-    partition.replicas.iter().copied().filter(is_down).collect()
+    partition.replicas.iter().copied().filter(|id| is_down(id) || partition.is_lost(*id)).collect()
 }
 
 /// Describes the brokers, or on a controller listener the controllers (KIP-919).

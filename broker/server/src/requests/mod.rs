@@ -110,7 +110,7 @@ async fn answer(node: &Arc<Node>, via: &Via, header: &RequestHeader, request: Re
         Request::DescribeConfigs(body) => configs::describe(node, &body),
         Request::ListConfigResources(body) => configs::list_resources(node, header.api_version, &body),
         Request::DescribeLogDirs(body) => log_dirs::describe(node, body).await,
-        Request::AlterReplicaLogDirs(body) => log_dirs::alter(node, &body),
+        Request::AlterReplicaLogDirs(body) => log_dirs::alter(node, &body).await,
         Request::FindCoordinator(body) => groups::find_coordinator(node, via, header.api_version, body).await,
         Request::InitProducerId(_) => admin::init_producer_id(node).await,
         Request::WriteTxnMarkers(body) => transactions::markers(node, &body).await,

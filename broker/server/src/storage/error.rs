@@ -33,6 +33,17 @@ impl StorageError {
         }
     }
 
+    pub(crate) fn path(&self) -> Option<&Path> {
+        match self {
+            StorageError::Io { path, .. } | StorageError::Corrupt { path, .. } => Some(path),
+            StorageError::OutOfRange { .. } => None,
+        }
+    }
+
+    pub(crate) fn is_not_found(&self) -> bool {
+        matches!(self, StorageError::Io { source, .. } if source.kind() == io::ErrorKind::NotFound)
+    }
+
     pub(crate) fn corrupt(path: &Path, what: impl Into<String>) -> Self {
         StorageError::Corrupt { path: path.to_owned(), what: what.into() }
     }

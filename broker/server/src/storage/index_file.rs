@@ -76,6 +76,11 @@ impl<E: Entry> IndexFile<E> {
         self.path = path;
     }
 
+    /// Continues in a file with the same contents.
+    pub(super) fn set_file(&mut self, file: Arc<dyn File>) {
+        self.file = file;
+    }
+
     /// Adds an entry. [`IndexFile::write`] writes it.
     pub(super) fn push(&mut self, entry: E) {
         entry.put(&mut self.unwritten);

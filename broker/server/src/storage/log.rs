@@ -8,6 +8,7 @@ mod recovery;
 use super::aborted::AbortedSearch;
 use super::error::{Doing, StorageError};
 pub use super::log_config::LogConfig;
+use super::log_copy::CopiedFiles;
 use super::offset_index::relative;
 use super::read::{ColdRead, Limits, Place, Read, Scan, TimeSearch, files_of, find, slices};
 use super::segment::{LogBatch, Segment, SegmentView};
@@ -200,6 +201,19 @@ impl Log {
     #[must_use]
     pub fn dir(&self) -> &Path {
         &self.dir
+    }
+
+    /// Whether each file of the log has a copy of the same length.
+    pub(crate) fn is_copied_to(&self, copies: &CopiedFiles) -> bool {
+        self.segments.iter().flat_map(Segment::files).all(|(file, path)| {
+            path.file_name().and_then(|name| copies.get(name.to_str()?)).is_some_and(|copy| copy.len() == file.len())
+        })
+    }
+
+    /// Continues in synced copies of its files, which are in `dir`.
+    pub(crate) fn move_to(&mut self, dir: PathBuf, copies: &CopiedFiles) {
+        self.segments.iter_mut().for_each(|segment| segment.move_to(&dir, copies));
+        (self.dir, self.names_synced) = (dir, self.names);
     }
 
     /// Applies a new topic configuration from the next append on.

@@ -26,6 +26,7 @@ const LOG_STARTS: &str = "log-start-offset-checkpoint";
 const CLEANED: &str = "cleaner-offset-checkpoint";
 const PARTITION_METADATA: &str = "partition.metadata";
 const DELETED: &str = "-delete";
+const FUTURE: &str = "-future";
 const STRAY: &str = "-stray";
 /// File names have at most 255 bytes, and the part after the topic's name takes up to 64.
 const MAX_TOPIC_IN_NAME: usize = 255 - 64;
@@ -67,6 +68,8 @@ pub struct LogDirContents {
     pub strays: Vec<PathBuf>,
     /// The log cleaner has cleaned everything below these offsets.
     pub cleaned: BTreeMap<TopicPartition, Offset>,
+    /// Partitions whose move to this directory was interrupted. Their copies are in `deleted`.
+    pub arriving: Vec<TopicPartition>,
 }
 
 impl LogDir {
@@ -94,6 +97,7 @@ impl LogDir {
             log_starts: dir.read_offsets(LOG_STARTS).await?,
             deleted: Vec::new(),
             strays: Vec::new(),
+            arriving: Vec::new(),
             cleaned: dir.read_offsets(CLEANED).await?,
         };
         for entry in entries {
@@ -104,6 +108,9 @@ impl LogDir {
                     remove_if_there(disk, &path).await?;
                 }
             } else if entry.name.ends_with(DELETED) {
+                contents.deleted.push(path);
+            } else if let Some(name) = entry.name.strip_suffix(FUTURE) {
+                contents.arriving.extend(name.rsplit_once('.').and_then(|(name, _)| parse_partition_dir(name)));
                 contents.deleted.push(path);
             } else if entry.name.ends_with(STRAY) {
                 contents.strays.push(path);
@@ -140,6 +147,28 @@ impl LogDir {
     #[must_use]
     pub fn partition_path(&self, partition: &TopicPartition) -> PathBuf {
         self.root.join(partition.to_string())
+    }
+
+    /// Removes the mark of a clean shutdown, and what an unclean one has left. Call this before the first write to any log.
+    pub(crate) async fn prepare(&self, contents: &mut LogDirContents) -> Result<(), StorageError> {
+        self.remove_clean_shutdown().await?;
+        self.remove_stale_offsets(contents).await?;
+        for path in &contents.deleted {
+            self.finish_delete(path).await?;
+        }
+        Ok(())
+    }
+
+    /// The path for the copy of a partition that moves here.
+    pub(crate) fn future_path(&self, partition: &TopicPartition, unique: u128) -> PathBuf {
+        self.marked_path(partition, unique, FUTURE)
+    }
+
+    /// Durably gives a complete copy the name of its partition.
+    pub(crate) async fn promote(&self, copy: &Path, partition: &TopicPartition) -> Result<(), StorageError> {
+        let disk = self.env.disk();
+        disk.rename(copy, &self.partition_path(partition)).await.doing("rename", copy)?;
+        disk.sync_dir(&self.root).await.doing("sync", &self.root)
     }
 
     /// Removes the offsets of partitions that are not in the directory, because a crash interrupted their deletion. The next partition
@@ -219,13 +248,17 @@ impl LogDir {
     async fn set_aside(&self, partition: &TopicPartition, unique: u128, suffix: &str) -> Result<PathBuf, StorageError> {
         let disk = self.env.disk();
         let from = self.partition_path(partition);
-        // Topic names are ASCII, so this cuts between characters. Any other name is not cut.
-        let topic = partition.topic.to_string();
-        let short = topic.get(..MAX_TOPIC_IN_NAME).unwrap_or(&topic);
-        let to = self.root.join(format!("{short}-{}.{unique:032x}{suffix}", partition.partition));
+        let to = self.marked_path(partition, unique, suffix);
         disk.rename(&from, &to).await.doing("rename", &from)?;
         disk.sync_dir(&self.root).await.doing("sync", &self.root)?;
         Ok(to)
+    }
+
+    fn marked_path(&self, partition: &TopicPartition, unique: u128, suffix: &str) -> PathBuf {
+        // Topic names are ASCII, so this cuts between characters. Any other name is not cut.
+        let topic = partition.topic.to_string();
+        let short = topic.get(..MAX_TOPIC_IN_NAME).unwrap_or(&topic);
+        self.root.join(format!("{short}-{}.{unique:032x}{suffix}", partition.partition))
     }
 
     /// Formats the directory: writes `meta.properties`.

@@ -19,6 +19,7 @@ mod error;
 mod index_file;
 mod log;
 mod log_config;
+mod log_copy;
 mod log_dir;
 mod offset_index;
 mod producer_snapshot;
@@ -52,6 +53,7 @@ pub(crate) use cleaner::{CleanedSegment, Cleaning, IoLimits};
 pub use error::StorageError;
 pub(crate) use log::Recovery;
 pub use log::{Flush, Flushed, LoadedLog, Log, LogConfig, OpenLog, RemovedSegments, SegmentInfo, Truncation};
+pub(crate) use log_copy::{CopiedFiles, LogCopy};
 pub use log_dir::{LogDir, LogDirContents, PartitionDir};
 pub(crate) use producer_snapshot::remove_producer_snapshots_below;
 pub use producer_snapshot::{

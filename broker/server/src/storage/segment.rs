@@ -3,6 +3,7 @@
 use super::aborted_index::{AbortedIndex, AbortedIndexView};
 use super::batch_scan::{BatchScan, ScanError};
 use super::error::{Doing, StorageError};
+use super::log_copy::CopiedFiles;
 use super::offset_index::{OffsetEntry, OffsetIndex, OffsetIndexView, absolute, relative};
 use super::time_index::{TimeEntry, TimeIndex, TimeIndexView};
 use super::whole_file::{remove_if_there, with_suffix};
@@ -198,6 +199,17 @@ impl Segment {
     ) -> Result<(), StorageError> {
         let path = with_suffix(&file_name(dir, self.base, TXN_INDEX), suffix);
         self.aborted.insert(AbortedIndex::open(disk, path).await?).clear().await
+    }
+
+    /// Continues in synced copies of its files, which are in `dir`.
+    pub(super) fn move_to(&mut self, dir: &Path, copies: &CopiedFiles) {
+        let base = self.base.0;
+        let copy = |suffix: &str| copies.get(&format!("{base:020}.{suffix}")).expect("all files were copied").clone();
+        self.file = copy(LOG);
+        self.offsets.set_file(copy(INDEX));
+        self.times.set_file(copy(TIME_INDEX));
+        self.aborted.iter_mut().for_each(|index| index.set_file(copy(TXN_INDEX)));
+        self.take_final_names(dir);
     }
 
     /// Records that a synced segment of [`Segment::create_as`] loses its further suffix.

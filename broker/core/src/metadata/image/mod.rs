@@ -12,7 +12,7 @@ mod features;
 mod topics;
 
 pub use brokers::{BrokerRegistration, ControllerRegistration};
-pub use topics::{PartitionRegistration, TopicImage, UNASSIGNED_DIRECTORY};
+pub use topics::{LOST_DIRECTORY, PartitionRegistration, TopicImage, UNASSIGNED_DIRECTORY};
 
 use broker_types::{
     BrokerEpoch, BrokerId, LeaderEpoch, NodeId, Offset, OffsetAndEpoch, ProducerId, TopicId, TopicIdPartition,

@@ -12,7 +12,9 @@ use imbl::OrdMap;
 use std::sync::Arc;
 
 /// The directory of a replica whose broker has not chosen one yet (KIP-858).
-pub const UNASSIGNED_DIRECTORY: DirectoryId = Uuid::ZERO;
+pub const UNASSIGNED_DIRECTORY: DirectoryId = Uuid(1);
+/// The directory of a replica that is offline, because its directory has failed.
+pub const LOST_DIRECTORY: DirectoryId = Uuid(2);
 
 #[derive(Clone, PartialEq, Eq, Hash, Debug)]
 pub struct TopicImage {
@@ -130,6 +132,12 @@ impl PartitionRegistration {
     pub fn directory(&self, replica: BrokerId) -> Option<DirectoryId> {
         let at = self.replicas.iter().position(|r| *r == replica)?;
         self.directories.get(at).copied()
+    }
+
+    /// Whether the log directory of `replica` has failed. It can then neither lead nor join the ISR.
+    #[must_use]
+    pub fn is_lost(&self, replica: BrokerId) -> bool {
+        self.directory(replica) == Some(LOST_DIRECTORY)
     }
 }
 

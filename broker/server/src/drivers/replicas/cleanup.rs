@@ -84,7 +84,7 @@ impl Replicas {
 
     async fn expire(&mut self, partition: TopicIdPartition, policy: &Policy) {
         let decided = self.decided();
-        let is_idle = |hosted: &&Hosted| !self.cleanup.running.contains(&hosted.name);
+        let is_idle = |hosted: &&Hosted| !self.cleanup.running.contains(&hosted.name) && hosted.frozen.is_none();
         let Some(hosted) = self.partitions.get(partition).filter(is_idle) else { return };
         let high_watermark = hosted.replica.log().offsets().high_watermark;
         let expired = policy.retention.expired_until(&hosted.log.facts(), high_watermark, WallTime(decided.wall_ms));
@@ -191,7 +191,7 @@ impl Replicas {
                 tracing::error!(partition = %name, %error, "this log is not compacted until the broker restarts");
                 CleaningState::Uncleanable
             }
-            // The log itself is unchanged. If its disk has failed, the next append stops the node.
+            // The log itself is unchanged. If its disk has failed, the next append finds that.
             Err(error) => {
                 tracing::warn!(partition = %name, %error, "the log cleaner will try again");
                 later

@@ -4,14 +4,19 @@
 //! jobs. A job that changes a log takes the replica along and returns it with [`Done::Ready`]. All others work on copies, and the
 //! replica goes on.
 
+mod moving;
+
+pub(super) use moving::{Copying, Moved};
+
 use super::hosted::{self, Hosted};
 use super::jobs::Jobs;
 use super::metadata;
-use crate::drivers::checkpoints::{Checkpoints, OffsetFile};
+use crate::drivers::checkpoints::{Change, Checkpoints, OffsetFile};
+use crate::log_dirs::Opened;
 use crate::node::Node;
 use crate::race::{First, race};
 use crate::storage::{
-    CleanShutdown, CleanedSegment, Flushed, LogDir, LogDirContents, OpenLog, RemovedSegments, StorageError, Swap,
+    CleanShutdown, CleanedSegment, Flushed, LogDir, OpenLog, RemovedSegments, StorageError, Swap,
     remove_producer_snapshots_below, remove_retired,
 };
 use broker_core::metadata::MetadataImage;
@@ -32,12 +37,15 @@ const MAX_OPENING: usize = 1;
 const MAX_SYNCING: usize = 8;
 
 pub(super) struct Files {
-    tools: Tools,
+    node: Arc<Node>,
+    /// For each log directory that could be read at the start.
+    tools: BTreeMap<usize, Tools>,
     jobs: Jobs,
-    /// The partitions in the directory that were neither opened nor removed yet.
-    found: BTreeMap<TopicPartition, Found>,
-    /// The last shutdown was clean.
-    was_clean: bool,
+    /// The partitions in the directories that were neither opened nor removed yet.
+    found: BTreeMap<(TopicPartition, usize), Found>,
+    done: mpsc::Sender<Done>,
+    /// One log at a time is copied to another directory.
+    copying: Arc<Semaphore>,
 }
 
 /// Identifies a cleaning.
@@ -70,6 +78,8 @@ pub(super) enum Done {
         job: u64,
     },
     Cleaning(Ticket, Progress),
+    /// The copy with this number has come so far.
+    Moving(TopicIdPartition, u64, Moved),
 }
 
 /// A replica that can go on.
@@ -95,7 +105,10 @@ struct Found {
 #[derive(Clone)]
 struct Tools {
     node: Arc<Node>,
+    index: usize,
     dir: LogDir,
+    /// The last shutdown was clean.
+    was_clean: bool,
     checkpoints: Checkpoints,
     opening: Arc<Semaphore>,
     syncing: Arc<Semaphore>,
@@ -104,43 +117,57 @@ struct Tools {
 
 impl Files {
     /// `done` receives the results of the jobs.
-    pub(super) fn new(node: Arc<Node>, dir: LogDir, contents: LogDirContents, done: mpsc::Sender<Done>) -> Self {
-        let checkpoints = Checkpoints::start(&node, dir.clone(), &contents);
-        let was_clean = contents.clean_shutdown.is_some();
-        let found = contents.partitions.iter().map(|dir| {
-            let offset = |offsets: &BTreeMap<TopicPartition, Offset>| {
-                offsets.get(&dir.partition).copied().unwrap_or(Offset::ZERO)
-            };
-            let opening = OpenLog {
-                recovery_point: offset(&contents.recovery_points),
-                log_start: offset(&contents.log_starts),
-                clean_shutdown: was_clean,
-            };
-            let high_watermark = offset(&contents.high_watermarks);
-            (
-                dir.partition.clone(),
-                Found { topic_id: dir.topic_id, opening, high_watermark, cleaned: offset(&contents.cleaned) },
-            )
-        });
-        Files {
-            found: found.collect(),
-            was_clean,
-            jobs: Jobs::new(node.clone()),
-            tools: Tools {
-                node,
-                dir,
-                checkpoints,
-                opening: Arc::new(Semaphore::new(MAX_OPENING)),
-                syncing: Arc::new(Semaphore::new(MAX_SYNCING)),
-                done,
-            },
+    pub(super) fn new(node: Arc<Node>, opened: Opened, done: mpsc::Sender<Done>) -> Self {
+        let (mut tools, mut found) = (BTreeMap::new(), BTreeMap::new());
+        for (index, (dir, contents)) in opened {
+            let checkpoints = Checkpoints::start(&node, dir.clone(), &contents);
+            let was_clean = contents.clean_shutdown.is_some();
+            for dir in &contents.partitions {
+                let offset = |offsets: &BTreeMap<TopicPartition, Offset>| {
+                    offsets.get(&dir.partition).copied().unwrap_or(Offset::ZERO)
+                };
+                let opening = OpenLog {
+                    recovery_point: offset(&contents.recovery_points),
+                    log_start: offset(&contents.log_starts),
+                    clean_shutdown: was_clean,
+                };
+                let (high_watermark, cleaned) = (offset(&contents.high_watermarks), offset(&contents.cleaned));
+                found.insert(
+                    (dir.partition.clone(), index),
+                    Found { topic_id: dir.topic_id, opening, high_watermark, cleaned },
+                );
+            }
+            let (opening, syncing) = (Arc::new(Semaphore::new(MAX_OPENING)), Arc::new(Semaphore::new(MAX_SYNCING)));
+            let (node, done) = (node.clone(), done.clone());
+            tools.insert(index, Tools { node, index, dir, was_clean, checkpoints, opening, syncing, done });
         }
+        Files { jobs: Jobs::new(node.clone()), node, tools, found, done, copying: Arc::new(Semaphore::new(1)) }
+    }
+
+    fn tools(&self, directory: usize) -> Tools {
+        self.tools[&directory].clone()
+    }
+
+    /// The directories that had a log of this partition at the start.
+    pub(super) fn holding(&self, partition: TopicIdPartition, name: &TopicPartition) -> Vec<usize> {
+        let named = self.found.range((name.clone(), 0)..=(name.clone(), usize::MAX));
+        named.filter(|(_, found)| found.topic_id == Some(partition.topic)).map(|((_, index), _)| *index).collect()
     }
 
     /// Opens the log of a partition, or creates it.
-    pub(super) fn open(&mut self, partition: TopicIdPartition, job: u64, name: &TopicPartition) {
-        let found = self.found.remove(name);
-        self.jobs.start(name, self.tools.clone().open(partition, job, name.clone(), found));
+    pub(super) fn open(&mut self, partition: TopicIdPartition, job: u64, name: &TopicPartition, directory: usize) {
+        let found = self.found.remove(&(name.clone(), directory));
+        // A crash at the end of a move leaves two equal logs. Only one may remain before they begin to differ.
+        for other in self.holding(partition, name) {
+            self.set_aside(name.clone(), other);
+        }
+        self.jobs.start(name, directory, self.tools(directory).open(partition, job, name.clone(), found));
+    }
+
+    fn set_aside(&mut self, name: TopicPartition, directory: usize) {
+        let topic = self.found.remove(&(name.clone(), directory)).and_then(|found| found.topic_id);
+        let tools = self.tools(directory);
+        self.jobs.start(&name.clone(), directory, async move { tools.set_aside(&name, topic).await });
     }
 
     /// Executes an output that changes or reads the whole log, and returns the replica with the outputs after that.
@@ -152,15 +179,15 @@ impl Files {
         change: Output,
         outputs: Vec<Output>,
     ) {
-        let name = hosted.name.clone();
-        self.jobs.start(&name, self.tools.clone().change(partition, job, hosted, change, outputs));
+        let (name, directory) = (hosted.name.clone(), hosted.directory);
+        self.jobs.start(&name, directory, self.tools(directory).change(partition, job, hosted, change, outputs));
     }
 
     /// Saves what the replica has changed, unless a save is running.
     pub(super) fn save(&mut self, partition: TopicIdPartition, hosted: &mut Hosted) {
         let Some(save) = hosted.save() else { return };
-        let Tools { node, syncing, done, .. } = self.tools.clone();
-        self.jobs.start(&hosted.name, async move {
+        let Tools { node, syncing, done, .. } = self.tools(hosted.directory);
+        self.jobs.start(&hosted.name, hosted.directory, async move {
             // Producers may wait for a flush. Nobody waits for the epochs of many partitions after an election.
             let _place = if save.is_flush() { None } else { syncing.acquire().await.ok() };
             let flushed = node.syncs.watch(&*node.env, save.run(&node.env)).await?;
@@ -170,9 +197,9 @@ impl Files {
     }
 
     /// Writes the new start of a log, then deletes the segments below it.
-    pub(super) fn move_log_start(&mut self, name: &TopicPartition, to: Offset, removed: RemovedSegments) {
-        let (tools, name) = (self.tools.clone(), name.clone());
-        self.jobs.start(&name.clone(), async move {
+    pub(super) fn move_log_start(&mut self, hosted: &Hosted, removed: RemovedSegments) {
+        let (tools, name, to) = (self.tools(hosted.directory), hosted.name.clone(), hosted.log.log_start());
+        self.jobs.start(&hosted.name, hosted.directory, async move {
             tools.checkpoints.write(vec![(OffsetFile::LogStarts, name.clone(), Some(to))]).await?;
             tools.remove_later(&name, removed.retire().await?);
             Ok(())
@@ -181,8 +208,8 @@ impl Files {
 
     /// Renames the files of a cleaned segment, which ends at `until`, and those that it replaces.
     pub(super) fn swap(&mut self, hosted: &Hosted, swap: Swap, until: Offset, swapped: oneshot::Sender<()>) {
-        let (tools, name, dir) = (self.tools.clone(), hosted.name.clone(), hosted.log.dir().to_owned());
-        self.jobs.start(&hosted.name, async move {
+        let (tools, name, dir) = (self.tools(hosted.directory), hosted.name.clone(), hosted.log.dir().to_owned());
+        self.jobs.start(&hosted.name, hosted.directory, async move {
             let disk = tools.node.env.disk();
             // A transaction that is open in one of them may lose its marker.
             remove_producer_snapshots_below(disk, &dir, until).await?;
@@ -193,23 +220,34 @@ impl Files {
     }
 
     /// Writes up to where a log is clean. This is a job, so that the checkpoint of a later truncation replaces it.
-    pub(super) fn cleaned(&mut self, name: &TopicPartition, until: Offset) {
-        let (checkpoints, change) = (self.tools.checkpoints.clone(), (OffsetFile::Cleaned, name.clone(), Some(until)));
-        self.jobs.start(name, async move { checkpoints.write(vec![change]).await });
+    pub(super) fn cleaned(&mut self, hosted: &Hosted) {
+        let (tools, change) =
+            (self.tools(hosted.directory), (OffsetFile::Cleaned, hosted.name.clone(), Some(hosted.cleaned)));
+        self.jobs.start(&hosted.name, hosted.directory, async move { tools.checkpoints.write(vec![change]).await });
     }
 
     /// Where a cleaning reports.
     pub(super) fn done(&self) -> mpsc::Sender<Done> {
-        self.tools.done.clone()
+        self.done.clone()
     }
 
     /// Deletes the log of a partition that has no replica here any more. `hosted` is `None` while a job has it.
-    pub(super) fn delete(&mut self, partition: TopicIdPartition, name: &TopicPartition, hosted: Option<Hosted>) {
-        let (tools, name) = (self.tools.clone(), name.clone());
-        self.jobs.start(&name.clone(), async move {
+    pub(super) fn delete(
+        &mut self,
+        partition: TopicIdPartition,
+        name: &TopicPartition,
+        directory: usize,
+        hosted: Option<Hosted>,
+    ) {
+        let (tools, name) = (self.tools(directory), name.clone());
+        self.jobs.start(&name.clone(), directory, async move {
             let _place = tools.syncing.acquire().await;
             drop(hosted);
-            let renamed = tools.dir.begin_delete(&name, tools.unique(partition.topic)).await?;
+            let renamed = match tools.dir.begin_delete(&name, tools.unique(partition.topic)).await {
+                // At the end of a move, the log is in one of two directories.
+                Err(error) if error.is_not_found() => return tools.checkpoints.forget(&name).await,
+                renamed => renamed?,
+            };
             tools.checkpoints.forget(&name).await?;
             tools.dir.finish_delete(&renamed).await
         });
@@ -220,37 +258,45 @@ impl Files {
         let id = |name: &TopicPartition, found: &Found| {
             found.topic_id.map(|topic| TopicIdPartition { topic, partition: name.partition })
         };
-        let strays = self.found.extract_if(.., |name, found| !id(name, found).is_some_and(&is_here));
-        for (name, found) in strays.collect::<Vec<_>>() {
-            let tools = self.tools.clone();
+        let all = self.found.iter().map(|((name, directory), found)| (name.clone(), *directory, id(name, found)));
+        for (name, directory, id) in all.filter(|(.., id)| !id.is_some_and(&is_here)).collect::<Vec<_>>() {
             // The partition moved away while this broker was down, so its records are elsewhere.
-            if let Some(partition) = id(&name, &found).filter(|partition| image.partition(*partition).is_some()) {
-                tools.node.observe(ReplicaRemoved { partition }.into());
-                self.delete(partition, &name, None);
+            if let Some(partition) = id.filter(|partition| image.partition(*partition).is_some()) {
+                self.node.observe(ReplicaRemoved { partition }.into());
+                self.found.remove(&(name.clone(), directory));
+                self.delete(partition, &name, directory, None);
             } else {
-                self.jobs.start(&name.clone(), async move { tools.set_aside(&name, found.topic_id).await });
+                self.set_aside(name, directory);
             }
         }
     }
 
     /// Writes the current offsets of open logs soon.
     /// Returns `false` if the offsets were dropped.
-    pub(super) fn checkpoint(
+    pub(super) fn checkpoint<'a>(
         &mut self,
         file: OffsetFile,
-        offsets: impl Iterator<Item = (TopicPartition, Offset)>,
+        offsets: impl Iterator<Item = (&'a Hosted, Offset)>,
     ) -> bool {
         self.jobs.remove_ended();
-        self.tools.checkpoints.write_soon(offsets.map(|(name, offset)| (file, name, Some(offset))).collect())
+        let mut changes: BTreeMap<usize, Vec<_>> =
+            self.node.log_dirs.online().map(|index| (index, Vec::new())).collect();
+        for (hosted, offset) in offsets.filter(|(hosted, _)| hosted.frozen.is_none()) {
+            changes.entry(hosted.directory).and_modify(|list| list.push((file, hosted.name.clone(), Some(offset))));
+        }
+        changes
+            .into_iter()
+            .fold(true, |all, (index, changes)| self.tools[&index].checkpoints.write_soon(changes) && all)
     }
 
     /// Waits for all jobs, closes the logs, and marks the shutdown as clean.
-    pub(super) async fn close(mut self, logs: Vec<Hosted>, has_damaged: bool) -> Result<(), StorageError> {
-        let Tools { node, dir, checkpoints, syncing, .. } = self.tools;
+    pub(super) async fn close(mut self, logs: Vec<Hosted>, has_damaged: bool) {
+        let node = self.node.clone();
         let (closed, mut offsets) = mpsc::channel(logs.len().max(1));
         for hosted in logs {
-            let (env, syncing, closed) = (node.env.clone(), syncing.clone(), closed.clone());
-            self.jobs.start(&hosted.name.clone(), async move {
+            let (Tools { syncing, index, .. }, env, closed) =
+                (self.tools(hosted.directory), node.env.clone(), closed.clone());
+            self.jobs.start(&hosted.name.clone(), index, async move {
                 let _place = syncing.acquire().await;
                 let (name, offsets) = (hosted.name.clone(), *hosted.replica.log().offsets());
                 let recovery_point = hosted.close(&env).await?;
@@ -259,29 +305,40 @@ impl Files {
                     (OffsetFile::HighWatermarks, name.clone(), Some(offsets.high_watermark)),
                     (OffsetFile::LogStarts, name, Some(offsets.log_start)),
                 ];
-                let _ = closed.send(changes).await;
+                let _ = closed.send((index, changes)).await;
                 Ok(())
             });
         }
         drop(closed);
         self.jobs.finish().await;
-        let mut changes = Vec::new();
-        while let Some(offsets) = offsets.recv().await {
-            changes.extend(offsets);
+        let mut changes: BTreeMap<usize, Vec<_>> = BTreeMap::new();
+        while let Some((index, offsets)) = offsets.recv().await {
+            changes.entry(index).or_default().extend(offsets);
         }
-        checkpoints.write(changes).await?;
-        // After a power loss, logs need recovery when they are opened. A broker that stops before it registered has opened
-        // none, and the next start must still recover them (KAFKA-10471).
-        if !self.was_clean && (has_damaged || !self.found.is_empty()) {
-            tracing::info!("some logs were not recovered yet; the shutdown is not marked as clean");
-            return Ok(());
+        for (index, tools) in self.tools.iter().filter(|(index, _)| node.log_dirs.is_online(**index)) {
+            let is_recovered = !has_damaged && self.found.keys().all(|(_, other)| other != index);
+            if let Err(error) = tools.close(changes.remove(index).unwrap_or_default(), is_recovered).await {
+                tracing::error!(%error, "the shutdown is not clean");
+                node.fail_one_log_dir(&error);
+            }
         }
-        let epoch = *node.broker_epoch.borrow();
-        dir.write_clean_shutdown(CleanShutdown::new(epoch)).await
     }
 }
 
 impl Tools {
+    async fn close(&self, changes: Vec<Change>, is_recovered: bool) -> Result<(), StorageError> {
+        self.checkpoints.write(changes).await?;
+        // After a power loss, logs need recovery when they are opened. A broker that stops before it registered has opened
+        // none, and the next start must still recover them (KAFKA-10471).
+        if !self.was_clean && !is_recovered {
+            tracing::info!("some logs were not recovered yet; the shutdown is not marked as clean");
+            return Ok(());
+        }
+        // Without the epoch, the broker is not an eligible leader, because an operator may replace the failed directory.
+        let epoch = self.node.broker_epoch.borrow().filter(|_| self.node.log_dirs.offline().next().is_none());
+        self.dir.write_clean_shutdown(CleanShutdown::new(epoch)).await
+    }
+
     async fn open(
         self,
         partition: TopicIdPartition,
@@ -323,7 +380,7 @@ impl Tools {
             }
             opened => opened?,
         };
-        hosted.cleaned = cleaned.unwrap_or_default();
+        (hosted.cleaned, hosted.directory) = (cleaned.unwrap_or_default(), self.index);
         self.limit_cleaned(&mut hosted).await?;
         if hosted.log.recovery_point() < opening.recovery_point {
             // The process ended during a truncation. With the old checkpoint, the next start would trust indexes and epochs of

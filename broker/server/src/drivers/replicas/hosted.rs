@@ -29,6 +29,10 @@ pub(super) struct Hosted {
     pub(super) name: TopicPartition,
     pub(super) replica: Replica,
     pub(super) log: Log,
+    /// The index of the log directory.
+    pub(super) directory: usize,
+    /// Set at the end of a move to another directory, while no file may change.
+    pub(super) frozen: Option<Frozen>,
     /// Batches that the replica has neither appended nor discarded yet.
     pub(super) batches: VecDeque<(BatchId, RecordBatch)>,
     /// The replica's latest metadata.
@@ -59,6 +63,13 @@ pub(super) struct Hosted {
     saved_epochs: Vec<EpochEntry>,
 }
 
+pub(super) struct Frozen {
+    /// The directory that the log moves to.
+    pub(super) to: usize,
+    /// What the replica processes after the move.
+    pub(super) inputs: Vec<Input>,
+}
+
 /// What the log cleaner does with a log.
 pub(super) enum CleaningState {
     Idle {
@@ -71,6 +82,8 @@ pub(super) enum CleaningState {
     },
     /// It has a damaged batch.
     Uncleanable,
+    /// The copy with this number is made in another log directory.
+    Moving(u64),
 }
 
 impl CleaningState {
@@ -158,6 +171,8 @@ pub(super) async fn open(
         name,
         replica,
         log,
+        directory: 0,
+        frozen: None,
         batches: VecDeque::new(),
         metadata: None,
         wakeup: None,
@@ -322,7 +337,7 @@ impl Hosted {
     /// Returns what is not saved yet; `None` if there is nothing, or if a save is running. Pass its result to [`Hosted::saved`],
     /// then call this again.
     pub(super) fn save(&mut self) -> Option<Save> {
-        if self.saving {
+        if self.saving || self.frozen.is_some() {
             return None;
         }
         let epochs = rows_of(self.replica.log().epochs());

@@ -22,10 +22,11 @@ impl Jobs {
         Jobs { node, latest: BTreeMap::new() }
     }
 
-    /// Starts a job on the directory of `partition`. If it fails, the node stops, and no later job begins.
+    /// Starts a job on the directory of `partition`. If it fails, its log directory fails, and no later job begins in it.
     pub(super) fn start(
         &mut self,
         partition: &TopicPartition,
+        directory: usize,
         job: impl Future<Output = Result<(), StorageError>> + Send + 'static,
     ) {
         let (end, ended) = oneshot::channel();
@@ -36,6 +37,7 @@ impl Jobs {
                 let _ = previous.await;
             }
             if !node.failed.load(Ordering::Relaxed)
+                && node.log_dirs.is_online(directory)
                 && let Err(error) = job.await
             {
                 node.fail_log_dir(&error);

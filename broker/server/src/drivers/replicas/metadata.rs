@@ -18,7 +18,7 @@ pub(super) fn partition_metadata(
 ) -> PartitionMetadata {
     let eligible = registration.replicas.iter().filter_map(|id| {
         let broker = image.broker(*id)?;
-        (!broker.fenced && !broker.in_controlled_shutdown).then_some((*id, broker.epoch))
+        (broker.is_active() && !registration.is_lost(*id)).then_some((*id, broker.epoch))
     });
     PartitionMetadata {
         leader: registration.leader,
@@ -83,6 +83,12 @@ pub(super) fn policy(image: &MetadataImage, config: &Config, topic: &TopicName) 
 pub(super) fn delete_delay(image: &MetadataImage, config: &Config, topic: &TopicName) -> Duration {
     let configs = TopicConfigs::new(image, topic, config.node_id, &config.given);
     Duration::from_millis(not_negative(configs.number("file.delete.delay.ms")))
+}
+
+/// The most bytes per second that are copied between log directories; `None` without a limit.
+pub(super) fn move_rate(image: &MetadataImage, config: &Config) -> Option<u64> {
+    let configs = TopicConfigs::of_broker(image, config.node_id, &config.given);
+    configs.maybe_number("replica.alter.log.dirs.io.max.bytes.per.second").map(|rate| not_negative(rate).max(1))
 }
 
 /// The settings of the log cleaner. Its memory and its rate are divided among the threads.

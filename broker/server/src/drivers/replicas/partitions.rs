@@ -1,5 +1,7 @@
 //! The partitions with a replica on this broker.
 
+mod directories;
+
 use super::files::{Done, Files, Ready};
 use super::hosted::{CleaningState, Hosted};
 use super::metadata;
@@ -34,7 +36,11 @@ pub(super) struct Partitions {
     /// The partitions whose replica is with a job. To others they are not here yet.
     away: BTreeMap<TopicIdPartition, Away>,
     /// The partitions whose logs cannot be opened.
-    damaged: BTreeMap<TopicIdPartition, TopicPartition>,
+    damaged: BTreeMap<TopicIdPartition, (TopicPartition, usize)>,
+    /// The partitions whose logs are, or may be, in a directory that has failed. A second log must not be created for them.
+    offline: BTreeSet<TopicIdPartition>,
+    /// The number of logs in each directory.
+    counts: BTreeMap<usize, usize>,
     /// When replicas need [`Input::Wakeup`].
     wakeups: BTreeSet<(MonoTime, TopicIdPartition)>,
     /// The leaderships that coordinators subscribed to, also of partitions that are not here.
@@ -49,6 +55,7 @@ pub(super) struct Partitions {
 /// A replica whose log a job opens or changes.
 struct Away {
     name: TopicPartition,
+    directory: usize,
     /// Distinguishes this job from one for an earlier replica of the partition, which was deleted meanwhile.
     job: u64,
     /// The epoch that the replica follows in; `None` while its log is opened.
@@ -65,6 +72,8 @@ impl Partitions {
             hosted: BTreeMap::new(),
             away: BTreeMap::new(),
             damaged: BTreeMap::new(),
+            offline: BTreeSet::new(),
+            counts: BTreeMap::new(),
             moves: 0,
             to_wake: Vec::new(),
             wakeups: BTreeSet::new(),
@@ -130,11 +139,19 @@ impl Partitions {
         self.away.is_empty()
     }
 
+    /// Whether a replica waits for the end of its move.
+    pub(super) fn has_frozen(&self) -> bool {
+        self.hosted.values().any(|hosted| hosted.frozen.is_some())
+    }
+
     /// Returns the error for a partition that is not here.
     pub(super) fn absent(&self, partition: TopicIdPartition) -> ErrorCode {
         // The node's image may be newer than the metadata of the replicas.
         match self.node.image().partition(partition) {
             Some(_) if self.node.failed.load(Ordering::Relaxed) || self.damaged.contains_key(&partition) => {
+                ErrorCode::KafkaStorageError
+            }
+            Some(now) if self.is_offline(partition) && now.replicas.contains(&self.node.config.node_id) => {
                 ErrorCode::KafkaStorageError
             }
             Some(_) => ErrorCode::NotLeaderOrFollower,
@@ -165,6 +182,15 @@ impl Partitions {
         };
         if let Some(later) = &mut hosted.inputs_after_append {
             later.push_back(input);
+            return false;
+        }
+        if let Some(frozen) = &mut hosted.frozen
+            && matches!(
+                input,
+                Input::Produce(_) | Input::FetchResponse(_) | Input::LeaderOffsets { .. } | Input::Metadata(_)
+            )
+        {
+            frozen.inputs.push(input);
             return false;
         }
         let ends_rest = hosted.rests && hosted.replica.ends_idle_fetches(&input);
@@ -370,14 +396,15 @@ impl Partitions {
     }
 
     fn remove_segments(&mut self, partition: TopicIdPartition, has_moved: bool) {
-        let Some(Hosted { name, log, .. }) = self.hosted.get_mut(&partition) else { return };
+        let Some(hosted) = self.hosted.get_mut(&partition).filter(|hosted| hosted.frozen.is_none()) else { return };
+        let log = &mut hosted.log;
         let removed = log.remove_segments_below_start();
         if let Some(from) = removed.start() {
             let (until, active) = (log.first_base(), log.active_base());
             self.node.observe(SegmentsDeleted { partition, from, until, active }.into());
         }
         if has_moved || removed.start().is_some() {
-            self.files.move_log_start(name, log.log_start(), removed);
+            self.files.move_log_start(hosted, removed);
         }
     }
 
@@ -405,7 +432,7 @@ impl Partitions {
     pub(super) fn cleaned(&mut self, partition: TopicIdPartition, until: Offset) {
         if let Some(hosted) = self.hosted.get_mut(&partition) {
             hosted.cleaned = until;
-            self.files.cleaned(&hosted.name, until);
+            self.files.cleaned(hosted);
         }
     }
 
@@ -417,10 +444,11 @@ impl Partitions {
     // ---- replicas that are with a job
 
     /// Opens the log of a partition, or creates it.
-    pub(super) fn open(&mut self, partition: TopicIdPartition, name: TopicPartition) {
+    pub(super) fn open(&mut self, partition: TopicIdPartition, name: TopicPartition, directory: usize) {
         let job = self.new_id();
-        self.files.open(partition, job, &name);
-        self.away.insert(partition, Away { name, job, leader_epoch: None, inputs: Vec::new() });
+        self.files.open(partition, job, &name, directory);
+        self.placed(partition, None, directory);
+        self.away.insert(partition, Away { name, directory, job, leader_epoch: None, inputs: Vec::new() });
     }
 
     /// Executes an output that changes the whole log. `outputs` are executed after that.
@@ -430,7 +458,10 @@ impl Partitions {
         hosted.cleaning = CleaningState::READY;
         let job = self.new_id();
         let leader_epoch = hosted.replica.leader_epoch();
-        self.away.insert(partition, Away { name: hosted.name.clone(), job, leader_epoch, inputs: Vec::new() });
+        self.away.insert(
+            partition,
+            Away { name: hosted.name.clone(), directory: hosted.directory, job, leader_epoch, inputs: Vec::new() },
+        );
         self.files.change(partition, job, hosted, change, outputs);
     }
 
@@ -453,7 +484,7 @@ impl Partitions {
     /// Stops the node if it leads a damaged log that another replica could lead. The controller moves a leadership only then.
     pub(super) fn make_way(&self, image: &MetadataImage) {
         let own = self.node.config.node_id;
-        for (partition, name) in &self.damaged {
+        for (partition, (name, _)) in &self.damaged {
             let Some(state) = image.partition(*partition).filter(|state| state.leader == Some(own)) else { continue };
             if state.isr.iter().chain(&state.elr).any(|other| *other != own) {
                 tracing::error!(partition = %name, "the node stops, so that a replica with a whole log can lead");
@@ -465,17 +496,27 @@ impl Partitions {
     /// Records that a log cannot be opened. Its replica neither leads nor follows, and the others go on.
     pub(super) fn set_damaged(&mut self, partition: TopicIdPartition, job: u64) {
         if self.away.get(&partition).is_some_and(|away| away.job == job) {
-            self.damaged.extend(self.away.remove(&partition).map(|away| (partition, away.name)));
+            self.damaged.extend(self.away.remove(&partition).map(|away| (partition, (away.name, away.directory))));
         }
     }
 
     /// Deletes the log of a partition that has no replica here any more.
     pub(super) fn delete(&mut self, partition: TopicIdPartition) {
-        if let Some(name) = self.away.remove(&partition).map(|away| away.name).or(self.damaged.remove(&partition)) {
-            self.files.delete(partition, &name, None);
+        if let Some(count) = self.directory(partition).and_then(|directory| self.counts.get_mut(&directory)) {
+            *count -= 1;
+        }
+        if self.node.image().partition(partition).is_none() {
+            self.offline.remove(&partition);
+        }
+        let away = self.away.remove(&partition).map(|away| (away.name, away.directory));
+        if let Some((name, directory)) = away.or(self.damaged.remove(&partition)) {
+            self.files.delete(partition, &name, directory, None);
         } else if let Some(hosted) = self.remove(partition) {
             self.publish_leadership(partition);
-            self.files.delete(partition, &hosted.name.clone(), Some(hosted));
+            if let Some(frozen) = &hosted.frozen {
+                self.files.delete(partition, &hosted.name, frozen.to, None);
+            }
+            self.files.delete(partition, &hosted.name.clone(), hosted.directory, Some(hosted));
         }
     }
 
@@ -502,7 +543,7 @@ impl Partitions {
     pub(super) fn checkpoint_high_watermarks(&mut self) {
         let changed = self.hosted.values_mut().filter_map(|hosted| {
             let offset = hosted.replica.log().offsets().high_watermark;
-            (hosted.checkpointed.replace(offset) != Some(offset)).then(|| (hosted.name.clone(), offset))
+            (hosted.checkpointed.replace(offset) != Some(offset)).then_some((&*hosted, offset))
         });
         if !self.files.checkpoint(OffsetFile::HighWatermarks, changed) {
             self.hosted.values_mut().for_each(|hosted| hosted.checkpointed = None);
@@ -510,8 +551,8 @@ impl Partitions {
     }
 
     pub(super) fn checkpoint_recovery_points(&mut self) {
-        let of = |hosted: &Hosted| (hosted.name.clone(), hosted.log.recovery_point());
-        self.files.checkpoint(OffsetFile::RecoveryPoints, self.hosted.values().map(of));
+        let offsets = self.hosted.values().map(|hosted| (hosted, hosted.log.recovery_point()));
+        self.files.checkpoint(OffsetFile::RecoveryPoints, offsets);
     }
 
     /// Syncs and closes all logs, and marks the shutdown as clean.
@@ -522,9 +563,7 @@ impl Partitions {
         if self.node.failed.load(Ordering::Relaxed) {
             return;
         }
-        if let Err(error) = self.files.close(self.hosted.into_values().collect(), !self.damaged.is_empty()).await {
-            tracing::error!(%error, "the shutdown is not clean");
-        }
+        self.files.close(self.hosted.into_values().collect(), !self.damaged.is_empty()).await;
     }
 }
 
