@@ -16,6 +16,7 @@ use crate::fencing::Fencing;
 use crate::findings::{Findings, Source};
 use crate::groups::Groups;
 use crate::history::{SimTime, ValueId};
+use crate::isr::directories::Directories;
 use crate::isr::eligible::EligibleLeaders;
 use crate::isr::proposals::Proposals;
 use crate::isr::reassignments::Reassignments;
@@ -50,6 +51,7 @@ pub struct WhiteBox {
     registrations: Registrations,
     reassignments: Reassignments,
     proposals: Proposals,
+    directories: Directories,
     eligible: EligibleLeaders,
     quorum: Quorum,
     deposed: Deposed,
@@ -79,6 +81,7 @@ impl WhiteBox {
             registrations: Registrations::default(),
             reassignments: Reassignments::default(),
             proposals: Proposals::default(),
+            directories: Directories::default(),
             eligible: EligibleLeaders::default(),
             quorum: Quorum::default(),
             deposed: Deposed::default(),
@@ -133,6 +136,8 @@ impl WhiteBox {
         let source = Source { ctx: &self.ctx, at, node, incarnation };
         let (out, partitions) = (&mut self.findings, &mut self.partitions);
         self.stability.observe(source, fact);
+        self.directories.observe(source, out, fact);
+        self.directories.check_leaders(source, out, &self.surroundings, &self.registrations);
         self.deposed.observe(source, out, self.surroundings.conditions(), fact);
         self.timeouts.observe(source, partitions, &self.coordinator_losses, fact);
         match fact {
@@ -199,6 +204,9 @@ impl WhiteBox {
                 self.reassignments.replica_removed(source, out, fact);
                 partitions.get(fact.partition).replica_removed(source);
             }
+            Observation::ReplicaOffline(fact) => partitions.get(fact.partition).node_down(node, at),
+            // Its registration lacks a directory, like that of a broker that has lost one.
+            Observation::DirectoryOffline(_) => self.eligible.node_started(node, false),
             Observation::IsrProposed(fact) => {
                 self.proposals.proposed(source, out, partitions.get(fact.partition), fact);
             }
@@ -434,6 +442,7 @@ impl WhiteBox {
     /// A process of `node` started. `is_clean`: it is the first one, or the one before was registered and shut down cleanly.
     pub fn node_started(&mut self, node: NodeId, is_clean: bool) {
         self.eligible.node_started(node, is_clean);
+        self.directories.node_down(node);
         // The last process may have ended by itself.
         self.queries.node_down(self.latest, node);
     }

@@ -26,7 +26,7 @@ pub(crate) fn merged(faults: &[FaultLine]) -> Vec<FaultLine> {
 
 /// Whether this step is ordinary work of operators or clients, so that nothing has to recover from it.
 pub(crate) fn is_operation(fault: &FaultLine) -> bool {
-    const OPERATIONS: [&str; 15] = [
+    const OPERATIONS: [&str; 16] = [
         "join-group",
         "leave-group",
         "restart-consumer",
@@ -38,6 +38,7 @@ pub(crate) fn is_operation(fault: &FaultLine) -> bool {
         "elect-leader",
         "reassign",
         "cancel-reassignment",
+        "move-replicas",
         "set-transaction-version",
         "add-voter",
         "remove-voter",
@@ -120,7 +121,7 @@ pub(crate) fn phrase(fault: &FaultLine, timeline: &Timeline) -> String {
         "delete-topic" => format!("an operator deletes topic {target}"),
         "alter-config" => format!("an operator sets {target}"),
         "delete-records" => format!("an operator deletes the records of {target}"),
-        "reassign" => format!("an operator moves {target}"),
+        "reassign" | "move-replicas" => format!("an operator moves {target}"),
         "cancel-reassignment" => format!("an operator cancels the move of {target}"),
         "add-voter" => format!("an operator adds a voter: {target}"),
         "remove-voter" => format!("an operator removes a voter: {target}"),

@@ -247,8 +247,15 @@ fn event(event: &Event, timeline: &Timeline, replicas: &Replicas<'_>) -> Vec<Lin
             Observation::LogLoaded(_) => {
                 one(Importance::Routine, format!("{node} removes the torn end of its log of "))
             }
+            Observation::ReplicaOffline(_) => one(Importance::Change, format!("{node} takes its replica offline: ")),
+            Observation::ReplicaPlaced(fact) => {
+                one(Importance::Change, format!("{node} has moved a replica to directory {}: ", fact.directory))
+            }
             Observation::ReplicaRemoved(_) => one(Importance::Change, format!("{node} deletes its replica of ")),
             Observation::LogDirFailed(_) => one(Importance::Danger, format!("a log directory of {node} fails")),
+            Observation::DirectoryOffline(fact) => {
+                one(Importance::Danger, format!("log directory {} of {node} fails", fact.directory))
+            }
             Observation::QuorumDiskReplaced(_) => {
                 one(Importance::Change, format!("{node} has a new disk, and does not vote"))
             }

@@ -54,10 +54,10 @@ impl Queries {
             Observation::BrokerShuttingDown(fact) => return self.stop_replicas(at, |of, _| of == fact.broker),
             Observation::LogDirFailed(_) => return self.node_stopping(at, node),
             Observation::TopicDeleted(fact) => return self.stop_replicas(at, |_, of| of.topic == fact.topic),
-            Observation::ReplicaRemoved(fact) => {
-                return self.stop_replicas(at, |of, id| (of, id) == (node, fact.partition));
+            Observation::ReplicaRemoved(_) | Observation::ReplicaOffline(_) => {
+                return self.stop_replicas(at, |of, id| (of, Some(id)) == (node, fact.partition()));
             }
-            Observation::Acknowledged(_) => None,
+            Observation::Acknowledged(_) | Observation::ReplicaPlaced(_) => None,
             _ => fact.partition(),
         };
         if let Some(partition) = partition {

@@ -48,7 +48,9 @@ impl Stability {
                 log.leads_since = None;
             }
             Observation::BecameLeader(_) => log.leads_since = Some(at),
-            Observation::BecameFollower(_) | Observation::ReplicaRemoved(_) => log.leads_since = None,
+            Observation::BecameFollower(_) | Observation::ReplicaRemoved(_) | Observation::ReplicaOffline(_) => {
+                log.leads_since = None
+            }
             Observation::TransactionMarker(fact) => {
                 let batch = log.latest.get(&fact.producer).filter(|(offset, _)| *offset == fact.offset);
                 decisions.extend(batch.map(|batch| (*batch, fact.commit)));

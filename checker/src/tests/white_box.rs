@@ -6,6 +6,7 @@ mod changes;
 mod cleaned;
 mod coordinator_answers;
 mod deposed;
+mod directories;
 mod excuses;
 mod facts;
 mod groups;
@@ -110,6 +111,7 @@ fn story() -> Vec<Event> {
     story.extend(transactions());
     story.extend(changes::cleanups());
     story.extend(reassignments::moves());
+    story.extend(directories::failure());
     story.push(Fetched(500, 1000));
     story
 }
@@ -303,7 +305,13 @@ fn a_new_leader_may_be_behind_until_its_high_watermark_reaches_the_start_of_its_
 }
 
 fn all_changes() -> impl Iterator<Item = &'static (&'static str, &'static str, Change)> {
-    CHANGES.iter().chain(changes::CHANGES).chain(promises::CHANGES).chain(reassignments::CHANGES).chain(voters::CHANGES)
+    CHANGES
+        .iter()
+        .chain(changes::CHANGES)
+        .chain(promises::CHANGES)
+        .chain(reassignments::CHANGES)
+        .chain(voters::CHANGES)
+        .chain(directories::CHANGES)
 }
 
 #[test]

@@ -43,6 +43,9 @@ pub(super) fn of_fault(fault: &FaultLine) -> &'static str {
             "When its members change, a group divides its partitions again: a rebalance."
         }
         "reassign" => "The new replicas copy the log first; the old ones stay until the new ones are in sync.",
+        "move-replicas" => {
+            "Each broker copies its log while it goes on, and holds back writes only for the last bytes."
+        }
         "cancel-reassignment" => "The old replicas still have the log, so only the new ones are removed.",
         "add-voter" | "remove-voter" => "Voters change one at a time, so that the old and the new majority overlap.",
         "remove-broker" => "Its replicas move to other brokers before it stops.",
@@ -88,6 +91,10 @@ pub(super) fn of_event(event: &Event) -> &'static str {
             Observation::ReplicaRemoved(_) => {
                 "The move has ended or was cancelled, and the partition no longer needs this copy."
             }
+            Observation::DirectoryOffline(_) => {
+                "The broker goes on with its other directories, and informs the controller."
+            }
+            Observation::ReplicaOffline(_) => "It leaves the ISR, and returns only after a restart of its broker.",
             Observation::QuorumVoters(_) => {
                 "Each controller uses the last voters in its log, even before they are committed."
             }

@@ -38,10 +38,15 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex};
 use tokio::sync::oneshot;
 
-/// The log directory of every node, each on its own disk.
+/// The first log directory of every node, each on its own disk.
 pub const DATA: &str = "/data";
 const BROKER_PORT: u16 = 9092;
 const CONTROLLER_PORT: u16 = 9093;
+
+/// The path of a log directory, from 1.
+pub(crate) fn log_dir(number: u32) -> String {
+    if number == 1 { DATA.to_owned() } else { format!("{DATA}{number}") }
+}
 
 /// The state that nodes, clients and runner share. They all run on one thread.
 pub struct Shared {
@@ -336,7 +341,10 @@ impl Cluster {
                                 return;
                             }
                         };
-                        if let Err(error) = broker_server::format(&env, &config, &cluster_id).await {
+                        // A broker can start without some of its directories.
+                        if let Err(error) = broker_server::format(&env, &config, &cluster_id).await
+                            && config.more_log_dirs.is_empty()
+                        {
                             tracing::error!(%error, "the node cannot be formatted");
                             return;
                         }
@@ -357,7 +365,10 @@ impl Cluster {
                             shared.judge(|judge| judge.node_stopping(node));
                             let is_registered = broker.ready().now_or_never().is_some();
                             broker.shutdown().await;
-                            if is_registered && !broker.stopped().await {
+                            if is_registered
+                                && !broker.stopped().await
+                                && !shared.view(|view| view.degraded.contains(&node))
+                            {
                                 shared.with(|inner| inner.unclean.remove(&node));
                             }
                         }
@@ -459,7 +470,7 @@ pub(crate) fn properties(scenario: &Scenario, node: NodeId) -> BTreeMap<String, 
         ("controller.quorum.voters", voters.join(",")),
         ("controller.listener.names", "CONTROLLER".to_owned()),
         ("listeners", listeners.join(",")),
-        ("log.dirs", DATA.to_owned()),
+        ("log.dirs", (1..=if is_broker { cluster.log_dirs } else { 1 }).map(log_dir).collect::<Vec<_>>().join(",")),
     ] {
         properties.insert(key.to_owned(), value);
     }
@@ -552,7 +563,7 @@ impl WorldObserver {
         };
         match *fact {
             Observation::Expired(ref fact) => {
-                let segments = removals::segments(&disk(), &inner.view.partition_name(fact.partition));
+                let segments = removals::segments(&disk(), &inner.view.folder(node, fact.partition));
                 match segments {
                     Some(segments) => judge.expired(at, node, fact, rules(fact.partition, fact.decided)?, &segments),
                     // Bit rot has hit a record, and retention does not read it.
@@ -560,7 +571,7 @@ impl WorldObserver {
                 }
             }
             Observation::Cleaned(ref fact) => {
-                let (disk, name) = (disk(), inner.view.partition_name(fact.partition));
+                let (disk, name) = (disk(), inner.view.folder(node, fact.partition));
                 let (old, new) =
                     (removals::segments(&disk, &name)?, removals::batches(&disk, &name, fact.from, "log.cleaned")?);
                 judge.rewritten(at, node, fact, rules(fact.partition, fact.decided)?, (&old, &new));

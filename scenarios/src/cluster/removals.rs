@@ -18,14 +18,14 @@ const BATCH_BYTES: usize = 1 << 30;
 const ABORT: [u8; 2] = [0, 0];
 
 /// The segments of a partition; `None` if one is damaged, which other checks report.
-pub(super) fn segments(disk: &DiskSnapshot, partition: &str) -> Option<Vec<StoredSegment>> {
-    let bases = named(disk, &format!("{DATA}/{partition}/"), ".log").into_iter().map(Offset);
-    bases.map(|base| Some(StoredSegment { base, batches: batches(disk, partition, base, "log")? })).collect()
+pub(super) fn segments(disk: &DiskSnapshot, folder: &str) -> Option<Vec<StoredSegment>> {
+    let bases = named(disk, folder, ".log").into_iter().map(Offset);
+    bases.map(|base| Some(StoredSegment { base, batches: batches(disk, folder, base, "log")? })).collect()
 }
 
 /// The batches in the file of a segment with this suffix.
-pub(super) fn batches(disk: &DiskSnapshot, partition: &str, base: Offset, suffix: &str) -> Option<Vec<StoredBatch>> {
-    let bytes = disk.read(&format!("{DATA}/{partition}/{:020}.{suffix}", base.0))?;
+pub(super) fn batches(disk: &DiskSnapshot, folder: &str, base: Offset, suffix: &str) -> Option<Vec<StoredBatch>> {
+    let bytes = disk.read(&format!("{folder}{:020}.{suffix}", base.0))?;
     split_fetched_batches(bytes).ok()?.iter().map(stored).collect()
 }
 

@@ -14,7 +14,7 @@ pub fn end_state(cluster: &Cluster, canaries: Vec<Canary>, convergence: Converge
             .partitions
             .iter()
             .filter(|(id, state)| **id != TopicIdPartition::METADATA && !state.replicas.is_empty());
-        named.map(|(id, state)| (*id, view.partition_name(*id), state.clone())).collect()
+        named.map(|(id, state)| (*id, state.clone())).collect()
     });
     let metadata =
         cluster.shared.view(|view| view.partitions.get(&TopicIdPartition::METADATA).cloned()).unwrap_or_default();
@@ -22,16 +22,17 @@ pub fn end_state(cluster: &Cluster, canaries: Vec<Canary>, convergence: Converge
     // One disk at a time, because a snapshot copies its files.
     for (node, host) in cluster.hosts.iter().filter(|(node, _)| is_up(cluster, **node)) {
         let disk = cluster.world.disk_snapshot(*host);
-        for (id, name, state) in partitions.iter().filter(|(.., state)| state.replicas.contains(node)) {
+        for (id, state) in partitions.iter().filter(|(.., state)| state.replicas.contains(node)) {
             let log = state.logs.get(node).copied().unwrap_or_default();
-            replicas.insert((*id, *node), read_replica(&disk, &format!("{DATA}/{name}/"), *node, log.high_watermark));
+            let folder = cluster.shared.view(|view| view.folder(*node, *id));
+            replicas.insert((*id, *node), read_replica(&disk, &folder, *node, log.high_watermark));
         }
         let log = metadata.logs.get(node).copied().unwrap_or_default();
         metadata_logs.push(read_replica(&disk, &format!("{DATA}/__cluster_metadata-0/"), *node, log.high_watermark));
     }
     let partitions = partitions
         .into_iter()
-        .map(|(partition, _, state)| PartitionEnd {
+        .map(|(partition, state)| PartitionEnd {
             partition,
             leader: state.leader,
             isr: state.isr.clone(),

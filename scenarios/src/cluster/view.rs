@@ -91,6 +91,10 @@ pub struct View {
     positions: BTreeMap<GroupId, BTreeMap<TopicIdPartition, Offset>>,
     /// The highest log start that a replica of each partition has reported.
     pub(crate) log_starts: BTreeMap<TopicIdPartition, Offset>,
+    /// The log directory of each replica, on brokers with several.
+    directories: BTreeMap<(NodeId, TopicIdPartition), u32>,
+    /// Brokers whose current process goes on without one of its log directories.
+    pub(crate) degraded: BTreeSet<NodeId>,
     pub(super) awaited: Events,
     /// The newest producer id of each transactional id.
     producers: BTreeMap<TransactionalId, ProducerId>,
@@ -124,6 +128,16 @@ impl View {
             Some(name) => format!("{name}-{}", partition.partition),
             None => partition.to_string(),
         }
+    }
+
+    /// The log directory of a replica, from 1.
+    pub(crate) fn directory(&self, node: NodeId, partition: TopicIdPartition) -> u32 {
+        self.directories.get(&(node, partition)).copied().unwrap_or(1)
+    }
+
+    /// The path of a replica's files, with a slash at the end.
+    pub(crate) fn folder(&self, node: NodeId, partition: TopicIdPartition) -> String {
+        format!("{}/{}/", super::log_dir(self.directory(node, partition)), self.partition_name(partition))
     }
 
     /// A partition by the name of its topic.
@@ -213,6 +227,7 @@ impl View {
 
     /// Keeps the time at which the process of a node started or ended.
     pub fn process(&mut self, at: SimTime, node: NodeId, is_running: bool) {
+        self.degraded.remove(&node);
         self.processes.push(ProcessChange { at: Duration::from_nanos(moment(at).0), node, is_running });
     }
 
@@ -259,8 +274,11 @@ impl View {
             // A broker that has just registered is fenced already.
             Observation::BrokerFenced(fact) => self.unfenced.get(&fact.broker) == Some(&true),
             Observation::SnapshotLoaded(fact) => fact.replaces_log,
+            Observation::ReplicaPlaced(fact) => fact.has_moved,
             Observation::Truncated(_)
             | Observation::ReplicaRemoved(_)
+            | Observation::ReplicaOffline(_)
+            | Observation::DirectoryOffline(_)
             | Observation::QuorumLeader(_)
             | Observation::QuorumResigned(_)
             | Observation::QuorumDiskReplaced(_)
@@ -348,6 +366,17 @@ impl View {
                 self.partitions.entry(fact.partition).or_default().logs.remove(&node);
             }
             Observation::LogDirFailed(_) => self.mark(Mark::LogDirFailed),
+            Observation::DirectoryOffline(_) => {
+                self.degraded.insert(node);
+                self.mark(Mark::LogDirFailed);
+            }
+            Observation::ReplicaOffline(_) => self.mark(Mark::ReplicaOffline),
+            Observation::ReplicaPlaced(fact) => {
+                self.directories.insert((node, fact.partition), fact.directory);
+                if fact.has_moved {
+                    self.mark(Mark::ReplicaMoved);
+                }
+            }
             Observation::CoordinatorLoaded(loaded) => self.coordinator_loaded(at, node, *loaded),
             Observation::GroupChanged(changed) => self.group_changed(at, node, changed),
             Observation::TransactionChanged(changed) => self.transaction_changed(changed),

@@ -62,11 +62,14 @@ impl Faults<'_> {
             }
         }
         conditions.without_disk.extend(self.rotting.iter().map(|rot| rot.node));
+        shared.view(|view| conditions.without_disk.extend(&view.degraded));
         let mut network = Vec::new();
         for (_, fault) in world.faults() {
             let node = |host: HostId| self.cluster.node_of(host);
             match fault {
-                Fault::Disk(host, DiskFault::StallSyncs) => conditions.without_syncs.extend(node(host)),
+                Fault::Disk(host, fault) if *fault.inner() == DiskFault::StallSyncs => {
+                    conditions.without_syncs.extend(node(host))
+                }
                 Fault::Disk(host, _) => conditions.without_disk.extend(node(host)),
                 Fault::Clock(host, ClockFault::Drift { ppm }) if ppm.unsigned_abs() > MAX_DRIFT_PPM => {
                     conditions.down.extend(node(host));

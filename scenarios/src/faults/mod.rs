@@ -13,7 +13,7 @@ pub(crate) use operations::new_topic;
 
 use crate::cluster::members::Members;
 use crate::cluster::requests::{self, Message};
-use crate::cluster::{Cluster, node_name};
+use crate::cluster::{Cluster, log_dir, node_name};
 use crate::file::{
     Action, Api, DelayedRequestFault, DurationRange, Event, GroupOnly, RequestFault, SignedDuration, Target, Trigger,
 };
@@ -45,6 +45,8 @@ struct Fired {
     lasts: Option<Duration>,
     /// Its index in the scenario, unless it was drawn from the seed.
     step: Option<usize>,
+    /// The log directory that a fault of a disk is limited to.
+    directory: Option<u32>,
 }
 
 /// One fault, for the report.
@@ -251,6 +253,11 @@ impl<'a> Faults<'a> {
         if self.departures.is_out(node) {
             return;
         }
+        // A failed log directory stays offline until its broker restarts.
+        let shared = &self.cluster.shared;
+        if shared.view(|view| view.degraded.contains(&node)) && shared.ask_to_stop(node) {
+            shared.stopped(node);
+        }
         if world.is_up(host) && !self.cluster.shared.is_running(node) {
             self.plan(now + ENDING, Due::Start { record, node });
             return;
@@ -283,7 +290,7 @@ impl<'a> Faults<'a> {
         let lost: Vec<NodeId> = self.cluster.hosts.keys().filter(|node| !core.contains(node)).copied().collect();
         for node in lost {
             let record = self.record_of(
-                &Fired { word: "crash", required: false, lasts: None, step: None },
+                &Fired { word: "crash", required: false, lasts: None, step: None, directory: None },
                 node_name(node),
                 vec![node],
             );
@@ -297,17 +304,26 @@ impl<'a> Faults<'a> {
         }
         self.start_clients();
         let latest = self.cluster.world.now() + patience;
-        while let Some((next, _)) = self.due.keys().next().copied()
-            && next <= latest
-        {
-            self.run_until(next).await;
-        }
+        self.run_planned(latest).await;
         let world = &self.cluster.world;
         let slow_until = self.cluster.hosts.values().map(|host| world.disk_slow_until(*host)).max();
         if let Some(end) = slow_until.filter(|end| *end > world.now()) {
             self.run_until(end).await;
         }
+        // The error of a slow operation arrives after its fault has ended.
+        for node in self.cluster.shared.view(|view| &view.degraded & core) {
+            self.start(None, node);
+            self.run_planned(self.cluster.world.now() + patience).await;
+        }
         self.report_conditions();
+    }
+
+    async fn run_planned(&mut self, latest: SimTime) {
+        while let Some((next, _)) = self.due.keys().next().copied()
+            && next <= latest
+        {
+            self.run_until(next).await;
+        }
     }
 
     fn end_all(&mut self) {
@@ -348,7 +364,8 @@ impl<'a> Faults<'a> {
     /// Starts one record for all nodes of a target.
     fn record_on(&mut self, step: &Fired, target: &Target) -> (usize, Vec<NodeId>) {
         let nodes = self.resolve(target);
-        (self.record_of(step, describe(target, &nodes), nodes.clone()), nodes)
+        let directory = step.directory.map(|number| format!(" (directory {number})")).unwrap_or_default();
+        (self.record_of(step, describe(target, &nodes) + &directory, nodes.clone()), nodes)
     }
 
     /// A fault that has one record for each node needs one without a node, too. Otherwise the report would leave it out.
@@ -379,7 +396,13 @@ impl<'a> Faults<'a> {
             Origin::Step { index } => Some(index),
             Origin::Nemesis { .. } => None,
         };
-        let step = Fired { word: action.word(), required, lasts: action.lasts().map(|lasts| lasts.0), step };
+        let step = Fired {
+            word: action.word(),
+            required,
+            lasts: action.lasts().map(|lasts| lasts.0),
+            step,
+            directory: action.directory(),
+        };
         if self.interfere(&step, &action) {
             return;
         }
@@ -610,6 +633,10 @@ impl<'a> Faults<'a> {
 
     fn disk(&mut self, step: &Fired, target: &Target, fault: DiskFault) {
         let (record, nodes) = self.record_on(step, target);
+        let fault = match step.directory {
+            Some(number) => DiskFault::Within { directory: log_dir(number).into(), fault: Box::new(fault) },
+            None => fault,
+        };
         for node in nodes {
             self.install(record, Fault::Disk(self.host(node), fault.clone()));
         }

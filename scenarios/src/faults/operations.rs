@@ -9,8 +9,10 @@ pub(super) use brokers::Departures;
 
 use super::targets::describe;
 use super::{Due, Faults, Fired};
-use crate::cluster::{PartitionView, Shared, node_name};
-use crate::file::{Action, AddPartitions, AlterConfig, DeleteRecords, ElectLeader, FIRST_CONTROLLER_ID, Target, Topic};
+use crate::cluster::{PartitionView, Shared, log_dir, node_name};
+use crate::file::{
+    Action, AddPartitions, AlterConfig, DeleteRecords, ElectLeader, FIRST_CONTROLLER_ID, MoveReplicas, Target, Topic,
+};
 use crate::recorder::Recorder;
 use broker_client::{Admin, Client, ClientConfig, ClientError, NewTopic};
 use broker_env::SharedEnv;
@@ -45,7 +47,11 @@ impl Operation {
     fn is_of_partition(&self) -> bool {
         matches!(
             self.action,
-            Action::ElectLeader(_) | Action::DeleteRecords(_) | Action::Reassign(_) | Action::CancelReassignment(_)
+            Action::ElectLeader(_)
+                | Action::DeleteRecords(_)
+                | Action::Reassign(_)
+                | Action::CancelReassignment(_)
+                | Action::MoveReplicas(_)
         )
     }
 
@@ -86,6 +92,10 @@ impl Faults<'_> {
                 (Some(one.partition.0.topic.to_string()), format!("{} to {}", one.partition.0, names.join(", ")))
             }
             Action::CancelReassignment(one) => (Some(one.partition.0.topic.to_string()), one.partition.0.to_string()),
+            Action::MoveReplicas(MoveReplicas { partition, directory }) => {
+                let to = directory.map_or("the next directory".to_owned(), |number| format!("directory {number}"));
+                (Some(partition.0.topic.to_string()), format!("{} to {to}", partition.0))
+            }
             Action::AlterConfig(AlterConfig { topic, node, config }) => {
                 brokers.extend(node.iter().flat_map(|node| self.resolve(node)).filter(|id| id.0 < FIRST_CONTROLLER_ID));
                 let owner = topic.clone().or_else(|| Some(describe(node.as_ref()?, &brokers)));
@@ -185,6 +195,7 @@ impl Faults<'_> {
                 Action::ElectLeader(election) => operator.elect(election).await,
                 Action::Reassign(one) => operator.reassign(&one.partition.0, Some(&brokers)).await,
                 Action::CancelReassignment(one) => operator.reassign(&one.partition.0, None).await,
+                Action::MoveReplicas(one) => operator.move_replicas(one).await,
                 Action::AddVoter(_) => operator.add_voter(&brokers).await,
                 Action::RemoveVoter(_) => operator.remove_voter(brokers.first().copied()).await,
                 Action::AddBroker(_) => operator.await_broker(brokers[0]).await,
@@ -298,6 +309,19 @@ impl Operator {
         let (_, state) = self.partition(partition)?;
         let name = if replicas.is_some() { "reassignments started" } else { "reassignments cancelled" };
         effect(name, answer.is_ok() && state.reassigned > former.reassigned, answer)
+    }
+
+    /// Has an effect if a broker begins a move.
+    async fn move_replicas(&self, MoveReplicas { partition, directory }: &MoveReplicas) -> Effect {
+        let (id, state) = self.partition(&partition.0)?;
+        let count = self.shared.settings(|settings| settings.scenario.cluster.log_dirs);
+        let moves = state.replicas.iter().filter_map(|node| {
+            let from = self.shared.view(|view| view.directory(*node, id));
+            let to = directory.unwrap_or(from % count + 1);
+            (to != from).then_some(async move { self.admin.move_replica(&partition.0, *node, &log_dir(to)).await })
+        });
+        let answers = futures_util::future::join_all(moves).await;
+        effect("moves started", answers.iter().any(Result::is_ok), answers.into_iter().collect())
     }
 
     async fn elect(&self, &ElectLeader { ref partition, unclean }: &ElectLeader) -> Effect {

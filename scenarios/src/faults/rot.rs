@@ -4,7 +4,6 @@
 //! follows. Only the records are hit, because the CRC does not cover the whole header.
 
 use super::{Faults, Fired};
-use crate::cluster::DATA;
 use crate::file::Target;
 use broker_types::{NodeId, TopicIdPartition};
 use broker_wire::record_batch::{BatchHeader, HEADER_LEN};
@@ -37,7 +36,10 @@ impl Faults<'_> {
         let shared = &self.cluster.shared;
         for node in nodes {
             let hosted: Vec<_> = shared.view(|view| {
-                let hosted = view.partitions.iter().filter(|(_, state)| state.replicas.contains(&node));
+                let hosted = view.partitions.iter().filter(|(id, state)| {
+                    state.replicas.contains(&node)
+                        && step.directory.is_none_or(|directory| directory == view.directory(node, **id))
+                });
                 hosted.filter_map(|(id, _)| Some((*id, view.names.get(&id.topic)?.clone()))).collect()
             });
             for (partition, name) in hosted {
@@ -65,7 +67,7 @@ impl Faults<'_> {
     fn damage(&mut self, index: usize, pick: impl Fn(usize) -> Option<usize>) {
         let Rot { record, node, partition, .. } = self.rotting[index];
         let (world, shared, host) = (&self.cluster.world, &self.cluster.shared, self.host(node));
-        let folder = format!("{DATA}/{}/", shared.view(|view| view.partition_name(partition)));
+        let folder = shared.view(|view| view.folder(node, partition));
         let disk = world.disk_snapshot(host);
         let mut batches = Vec::new();
         for (path, _) in disk.files().filter(|(path, _)| path.starts_with(&folder) && path.ends_with(".log")) {
@@ -95,8 +97,12 @@ impl Faults<'_> {
         for rot in self.rotting.extract_if(.., |rot| rot.record == record) {
             let host = self.cluster.hosts[&rot.node];
             for Flip { path, position, bit, bytes } in rot.flips.into_iter().rev() {
-                if world.disk_snapshot(host).read_at(&path, position, bytes.len()) == Some(bytes) {
-                    world.flip_bit(host, &path, bit);
+                // A move to another log directory copies the damage.
+                let (disk, name) = (world.disk_snapshot(host), path.rsplit('/').next().unwrap_or_default());
+                for (path, _) in disk.files().filter(|(path, _)| path.ends_with(name)) {
+                    if disk.read_at(path, position, bytes.len()).as_ref() == Some(&bytes) {
+                        world.flip_bit(host, path, bit);
+                    }
                 }
             }
             if shared.is_offline(rot.node, rot.partition) && shared.ask_to_stop(rot.node) {

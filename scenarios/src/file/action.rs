@@ -171,6 +171,7 @@ actions! {
     "elect-leader" ElectLeader(ElectLeader) [Repeat<DrawnElection>] Nothing "the preferred replica becomes the leader; with `unclean`, any running replica of a partition without one";
     "reassign" Reassign(Reassign) [Repeat<DrawnReassignment>] Nothing "a partition starts to move to these brokers; each `any broker` is another one";
     "cancel-reassignment" CancelReassignment(PartitionOnly) [Repeat<DrawnPartition>] Nothing "a partition that is moving returns to its former replicas";
+    "move-replicas" MoveReplicas(MoveReplicas) [Repeat<DrawnMove>] Nothing "the replicas of a partition start to move to another log directory of their brokers";
     "create-topic" CreateTopic(Topic) [] Nothing "a topic is created";
     "delete-topic" DeleteTopic(TopicOnly) [] Nothing "a topic is deleted";
     "add-partitions" AddPartitions(AddPartitions) [] Nothing "a topic gets more partitions";
@@ -197,6 +198,20 @@ actions! {
     "skip-time" SkipTime(SkipTime) [] Nothing "only in `trial serve`: time passes at full speed in the cluster, which receives nothing from outside clients";
     "heal" Heal(NoArguments) [] Nothing "every fault ends now";
     "check" Check(NoArguments) [] Nothing "every check of the cluster's state runs now";
+}
+
+impl Action {
+    /// The log directory that it names, from 1.
+    pub(crate) fn directory(&self) -> Option<u32> {
+        use Action::*;
+        match self {
+            StallDisk(one) | StallSyncs(one) | FullDisk(one) | ReadError(one) | WriteError(one) | SyncError(one)
+            | BitRot(one) | Pause(one) | Isolate(one) | ClockFreeze(one) => one.directory,
+            SlowDisk(one) => one.directory,
+            MoveReplicas(one) => one.directory,
+            _ => None,
+        }
+    }
 }
 
 /// One `[[step]]`: an action that happens once.

@@ -54,7 +54,7 @@ macro_rules! arguments {
 }
 
 arguments!(NodeDown { node, down } on node lasts down);
-arguments!(NodeFault { node, lasts } on node lasts lasts);
+arguments!(NodeFault { node, directory, lasts } on node lasts lasts);
 arguments!(NodeOnly { node } on node);
 arguments!(RollingRestart { nodes, pause } on nodes);
 arguments!(SlowLink { between, latency, lasts } on between lasts lasts);
@@ -63,10 +63,11 @@ arguments!(FlakyLink { between, every, lasts } on between lasts lasts);
 arguments!(Throttle { between, rate, lasts } on between lasts lasts);
 arguments!(RequestFault { api, node, nth } on node);
 arguments!(DelayedRequestFault { api, node, nth, by } on node);
-arguments!(SlowDisk { node, latency, lasts } on node lasts lasts);
+arguments!(SlowDisk { node, directory, latency, lasts } on node lasts lasts);
 arguments!(ClockShift { node, by, lasts } on node lasts lasts);
 arguments!(ClockDrift { node, ppm, lasts } on node lasts lasts);
 arguments!(ElectLeader { partition, unclean });
+arguments!(MoveReplicas { partition, directory });
 arguments!(TopicOnly { topic });
 arguments!(AddPartitions { topic, count });
 arguments!(FeatureLevel { level });
@@ -118,6 +119,10 @@ pub struct NodeDown {
 pub struct NodeFault {
     /// The node.
     pub node: Target,
+    /// Only for a fault of a disk: one of the broker's log directories, from 1. Without it, all of them.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schemars(range(min = 1, max = 8))]
+    pub directory: Option<u32>,
     /// How long it lasts. Without it, until a `heal = {}` or the end of the run.
     #[serde(rename = "for", skip_serializing_if = "Option::is_none")]
     pub lasts: Option<SimDuration>,
@@ -363,6 +368,10 @@ pub struct DelayedRequestFault {
 pub struct SlowDisk {
     /// The node.
     pub node: Target,
+    /// Only for a fault of a disk: one of the broker's log directories, from 1. Without it, all of them.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schemars(range(min = 1, max = 8))]
+    pub directory: Option<u32>,
     /// Added to the latency of each read and sync.
     pub latency: DurationRange,
     /// How long it lasts. Without it, until a `heal = {}` or the end of the run.
@@ -506,6 +515,17 @@ impl Arguments for AlterConfig {
     fn targets_mut(&mut self) -> Vec<&mut Target> {
         self.node.iter_mut().collect()
     }
+}
+
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, JsonSchema)]
+#[schemars(deny_unknown_fields)]
+pub struct MoveReplicas {
+    /// The partition, as `orders-0`.
+    pub partition: PartitionName,
+    /// One of the log directories, from 1. Without it, each replica moves to the next one.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schemars(range(min = 1, max = 8))]
+    pub directory: Option<u32>,
 }
 
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, JsonSchema)]

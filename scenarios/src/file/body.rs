@@ -1,6 +1,7 @@
 //! Reads the arguments of an action.
 
 use super::api::Api;
+use super::cluster::Cluster;
 use super::diagnostics::{Diagnostic, DiagnosticKind};
 use super::partition_name::PartitionName;
 use super::quantity::{ByteRate, DurationRange, Proportion, SimDuration};
@@ -219,6 +220,10 @@ impl<'a> Body<'_, 'a> {
 
     pub(super) fn count(&mut self) -> Option<u32> {
         Some(self.fields.or("count", 1, |value| value.integer(1..=1000)))
+    }
+
+    pub(super) fn directory(&mut self) -> Option<Option<u32>> {
+        Some(self.fields.get("directory").and_then(|value| value.integer(1..=i128::from(Cluster::MAX_LOG_DIRS))))
     }
 
     pub(super) fn level(&mut self) -> Option<u8> {

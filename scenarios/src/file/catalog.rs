@@ -162,6 +162,8 @@ const CATALOG: &[(&str, &str)] = embedded![
     "clusters/reassigned-coordinators",
     "clusters/throttled-move",
     "clusters/broker-leaves",
+    "clusters/directory-fails",
+    "clusters/replicas-change-directories",
     "clusters/voters-change",
     "clusters/voter-replaced",
     "network/flaky-links",

@@ -29,6 +29,10 @@ pub struct Cluster {
     pub transaction_version: u8,
     /// Whether the controller elects eligible leader replicas (KIP-966). Clusters from before Kafka 4.1 have them off.
     pub eligible_leaders: bool,
+    /// The number of log directories of each broker. The first one also has the metadata log.
+    #[serde(skip_serializing_if = "is_one")]
+    #[schemars(range(min = 1, max = 8))]
+    pub log_dirs: u32,
     /// The configuration of every node, by Kafka's keys.
     #[serde(skip_serializing_if = "Config::is_empty")]
     pub config: Config,
@@ -42,6 +46,7 @@ impl Default for Cluster {
             racks: Vec::new(),
             transaction_version: 2,
             eligible_leaders: true,
+            log_dirs: 1,
             config: Config::new(),
         }
     }
@@ -50,6 +55,7 @@ impl Default for Cluster {
 impl Cluster {
     pub const MAX_BROKERS: u32 = 50;
     pub const MAX_CONTROLLERS: u32 = 9;
+    pub(crate) const MAX_LOG_DIRS: u32 = 8;
 
     /// The number of partitions of `__consumer_offsets`: 3, unless the scenario configures it. Kafka's default of 50 would
     /// mostly add work.
@@ -128,6 +134,10 @@ pub struct Topic {
 
 fn one() -> u32 {
     1
+}
+
+fn is_one(count: &u32) -> bool {
+    *count == 1
 }
 
 fn three() -> u32 {

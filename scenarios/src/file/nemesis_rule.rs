@@ -163,12 +163,16 @@ drawn! {
 
 drawn! {
     DrawnFault {
+        /// Only for a fault of a disk: one of the broker's log directories, from 1. Without it, all of them.
+        #[serde(skip_serializing_if = "Option::is_none")]
+        #[schemars(range(min = 1, max = 8))]
+        directory: Option<u32> = directory(),
         /// How long it lasts, drawn each time.
         #[serde(rename = "for")]
         lasts: DurationRange = range("for")
     }
     lasts |fault| Some(fault.lasts);
-    draw NodeFault = |_, node, lasts, _| NodeFault { node, lasts };
+    draw NodeFault = |fault, node, lasts, _| NodeFault { node, directory: fault.directory, lasts };
 }
 
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, JsonSchema)]
@@ -256,6 +260,10 @@ drawn! {
 
 drawn! {
     DrawnSlowDisk {
+        /// Only for a fault of a disk: one of the broker's log directories, from 1. Without it, all of them.
+        #[serde(skip_serializing_if = "Option::is_none")]
+        #[schemars(range(min = 1, max = 8))]
+        directory: Option<u32> = directory(),
         /// Added to the latency of each read and sync.
         latency: DurationRange = range("latency"),
         /// How long it lasts, drawn each time.
@@ -263,7 +271,7 @@ drawn! {
         lasts: DurationRange = range("for")
     }
     lasts |fault| Some(fault.lasts);
-    draw SlowDisk = |fault, node, lasts, _| SlowDisk { node, latency: fault.latency, lasts };
+    draw SlowDisk = |fault, node, lasts, _| SlowDisk { node, directory: fault.directory, latency: fault.latency, lasts };
 }
 
 drawn! {
@@ -363,6 +371,15 @@ drawn! {
     }
     lasts |_| None;
     draw PartitionOnly = |fault, _, _, _| PartitionOnly { partition: fault.partition.clone() };
+}
+
+drawn! {
+    DrawnMove {
+        /// The partition, as `orders-0`. Each replica moves to the next directory.
+        partition: PartitionName = partition()
+    }
+    lasts |_| None;
+    draw MoveReplicas = |fault, _, _, _| MoveReplicas { partition: fault.partition.clone(), directory: None };
 }
 
 drawn! {

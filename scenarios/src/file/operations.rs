@@ -1,7 +1,7 @@
 //! Steps that change topics and settings: which of them a run can carry out and judge.
 
 use super::action::Action;
-use super::arguments::{AlterConfig, PartitionOnly, Reassign};
+use super::arguments::{AlterConfig, MoveReplicas, PartitionOnly, Reassign};
 use super::cluster::{Config, Topic};
 use super::kafka_configs::ConfigScope;
 use super::kafka_configs::check_value;
@@ -73,7 +73,15 @@ pub(super) fn check(scenario: &Scenario, action: &Action) -> Result<(), String> 
         true => Err(format!("the checks of a workload with transactions need the records of `{topic}`")),
         false => own(topic),
     };
+    let log_dirs = scenario.cluster.log_dirs;
     match action {
+        Action::Pause(one) | Action::Isolate(one) | Action::ClockFreeze(one) if one.directory.is_some() => {
+            Err("only a fault of a disk has a `directory`".to_owned())
+        }
+        _ if action.directory().is_some_and(|directory| directory > log_dirs) => {
+            Err(format!("its `directory` does not exist, because `[cluster]` has `log-dirs = {log_dirs}`"))
+        }
+        Action::MoveReplicas(_) if log_dirs == 1 => Err("it needs `log-dirs = 2` or more in `[cluster]`".to_owned()),
         Action::CreateTopic(topic) => check_creation(scenario, topic),
         Action::DeleteTopic(one) => unused(&one.topic, &|workload| {
             workload.transactional().is_some_and(|clients| clients.topics.contains(&one.topic))
@@ -95,7 +103,9 @@ pub(super) fn check(scenario: &Scenario, action: &Action) -> Result<(), String> 
         Action::Reassign(one) if one.replicas.len() > scenario.cluster.brokers as usize => {
             Err(format!("it needs {} brokers, but there are only {}", one.replicas.len(), scenario.cluster.brokers))
         }
-        Action::Reassign(Reassign { partition, .. }) | Action::CancelReassignment(PartitionOnly { partition })
+        Action::Reassign(Reassign { partition, .. })
+        | Action::CancelReassignment(PartitionOnly { partition })
+        | Action::MoveReplicas(MoveReplicas { partition, .. })
             if partition.0.topic.as_str() == "__cluster_metadata" =>
         {
             Err("the metadata log is on the voters, and cannot move".to_owned())

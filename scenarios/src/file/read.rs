@@ -186,9 +186,11 @@ fn read_cluster(value: &Value<'_>) -> Option<Cluster> {
     let transaction_version =
         fields.or("transaction-version", defaults.transaction_version, |value| value.integer(0..=2));
     let eligible_leaders = fields.or("eligible-leaders", defaults.eligible_leaders, Value::boolean);
+    let log_dirs =
+        fields.or("log-dirs", defaults.log_dirs, |value| value.integer(1..=i128::from(Cluster::MAX_LOG_DIRS)));
     let config = fields.or("config", Config::new(), |value| Some(read_config(value, ConfigScope::Broker)));
     fields.finish();
-    Some(Cluster { brokers, controllers, racks, transaction_version, eligible_leaders, config })
+    Some(Cluster { brokers, controllers, racks, transaction_version, eligible_leaders, log_dirs, config })
 }
 
 fn read_rack(value: &Value<'_>) -> Option<String> {

@@ -31,6 +31,7 @@ fn nodes(dice: &mut Dice, safety: Safety) -> Cluster {
         racks: racks.iter().map(ToString::to_string).collect(),
         transaction_version: if safety.allows_losses() { dice.of([0, 1, 2, 2]) } else { 2 },
         eligible_leaders: safety == Safety::OneVictim || dice.percent(80),
+        log_dirs: dice.of([1, 1, 1, 1, 2, 2, 3]),
         ..Cluster::default()
     }
 }

@@ -41,7 +41,13 @@ pub(super) fn add(scenario: &mut Scenario, dice: &mut Dice, safety: Safety) {
     let nemeses = grammar::nemeses();
     for step in grammar::steps() {
         let chance = CHANCES.iter().find(|(part, _)| step.name.contains(part));
-        if !dice.percent(chance.map_or(OTHER_CHANCE, |(_, chance)| *chance)) {
+        let chance = match (scenario.cluster.log_dirs, step.name) {
+            (1, "move-replicas") => 0,
+            (2.., "move-replicas") => 60,
+            (2.., "write-error" | "sync-error" | "full-disk") => 25,
+            _ => chance.map_or(OTHER_CHANCE, |(_, chance)| *chance),
+        };
+        if !dice.percent(chance) {
             continue;
         }
         match nemeses.iter().find(|nemesis| nemesis.name == step.name).filter(|_| dice.percent(50)) {
@@ -95,7 +101,12 @@ pub(super) fn add_fault(
     };
     let first = (head.contains("\non = ") && dice.percent(70)).then_some(Target::EventNode);
     let mut fixed = fixed.to_vec();
-    if word.name.contains("reassign") && dice.percent(35) {
+    let is_of_disk = ["-disk", "-syncs", "-error", "bit-rot"].iter().any(|end| word.name.ends_with(end));
+    if is_of_disk && scenario.cluster.log_dirs > 1 && dice.percent(80) {
+        // Without the first one, which has the metadata log, the broker stops.
+        fixed.push(("directory", dice.of([1, 2, 2, 2, 3, 3]).min(scenario.cluster.log_dirs).into()));
+    }
+    if (word.name.contains("reassign") || word.name == "move-replicas") && dice.percent(35) {
         fixed.extend(
             targets::coordinators_partition(scenario, dice)
                 .map(|partition| ("partition", partition.to_string().into())),

@@ -50,6 +50,8 @@ impl<'a> Values<'a> {
         }
         let chance = match field.name {
             _ if field.is_required => 100,
+            // Only the caller knows whether the word is about a disk.
+            "directory" => 0,
             "timeout" if is_long(self.scenario) => 90,
             "rate" | "topic" | "replication-factor" => 100,
             "for" | "down" | "protocol" | "members" | "api" => 90,

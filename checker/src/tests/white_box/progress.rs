@@ -5,10 +5,10 @@ use crate::conditions::Conditions;
 use ReplicaRole::{Follower, Leader};
 
 /// A cluster of brokers 1 to 3 and controllers 101 to 103. Broker 1 leads a partition, and all brokers are in its ISR.
-struct Cluster(WhiteBox);
+pub(super) struct Cluster(WhiteBox);
 
 impl Cluster {
-    fn new(ctx: Context) -> Self {
+    pub(super) fn new(ctx: Context) -> Self {
         let mut cluster = Cluster(WhiteBox::new(ctx));
         cluster.says(0, 101, changed(Some(1), 0, 0, &[1, 2, 3]));
         for broker in 1..=3 {
@@ -18,15 +18,15 @@ impl Cluster {
         cluster
     }
 
-    fn says(&mut self, seconds: u64, node: i32, fact: Observation) {
+    pub(super) fn says(&mut self, seconds: u64, node: i32, fact: Observation) {
         self.0.observe(SimTime(seconds * 1_000_000_000), NodeId(node), 0, &fact);
     }
 
-    fn conditions(&mut self, seconds: u64, conditions: &Conditions) {
+    pub(super) fn conditions(&mut self, seconds: u64, conditions: &Conditions) {
         self.0.conditions_changed(SimTime(seconds * 1_000_000_000), conditions);
     }
 
-    fn fired(self) -> Vec<String> {
+    pub(super) fn fired(self) -> Vec<String> {
         let results = self.0.finish(&EndState::default());
         fired(&results).into_iter().map(str::to_owned).collect()
     }

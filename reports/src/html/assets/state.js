@@ -120,6 +120,12 @@ const CHANGES = {
     state.replicas.delete(node);
     state.set(node, 'Role', 'removed', at);
   },
+  ReplicaOffline(state, run, i, node, at) {
+    state.set(node, 'Role', 'offline', at);
+  },
+  ReplicaPlaced(state, run, i, node, at) {
+    state.set(node, 'Log directory', run.get(i, 'directory'), at);
+  },
   BecameLeader(state, run, i, node, at) {
     state.set(node, 'Role', `leader, epoch ${run.get(i, 'leader_epoch')}`, at);
   },

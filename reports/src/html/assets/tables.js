@@ -1,6 +1,6 @@
 /** The state of all nodes as a table, and the list of all events. */
 
-const FACTS = ['Process', 'Broker', 'Quorum', 'Role', 'Log start', 'Log end', 'High watermark'];
+const FACTS = ['Process', 'Broker', 'Quorum', 'Role', 'Log directory', 'Log start', 'Log end', 'High watermark'];
 
 /** One column for each node. What the last event changed is highlighted. */
 function fillStates(table, run, state, partition) {

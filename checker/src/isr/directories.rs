@@ -1,0 +1,88 @@
+//! Brokers with several log directories (KIP-858).
+
+use super::registrations::Registrations;
+use crate::conditions::Surroundings;
+use crate::context::seconds;
+use crate::findings::{Findings, Source};
+use crate::history::SimTime;
+use crate::registry::LOG_DIRECTORIES;
+use broker_types::{NodeId, Observation, TopicIdPartition};
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+/// What the current process of each broker has reported.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Directories(BTreeMap<NodeId, Broker>);
+
+#[derive(Clone, Debug, Default)]
+struct Broker {
+    placed: BTreeMap<TopicIdPartition, u32>,
+    failed: BTreeSet<u32>,
+    /// Since when each replica has been offline.
+    offline: BTreeMap<TopicIdPartition, SimTime>,
+}
+
+impl Directories {
+    pub(crate) fn node_down(&mut self, node: NodeId) {
+        self.0.remove(&node);
+    }
+
+    pub(crate) fn observe(&mut self, source: Source<'_>, out: &mut Findings, fact: &Observation) {
+        match fact {
+            Observation::ReplicaPlaced(fact) => {
+                self.0.entry(source.node).or_default().placed.insert(fact.partition, fact.directory);
+            }
+            Observation::DirectoryOffline(fact) => {
+                self.0.entry(source.node).or_default().failed.insert(fact.directory);
+            }
+            Observation::ReplicaOffline(fact) => {
+                let broker = self.0.entry(source.node).or_default();
+                broker.offline.insert(fact.partition, source.at);
+                out.opportunity(LOG_DIRECTORIES, 1);
+                let wrong = match broker.placed.get(&fact.partition) {
+                    Some(directory) if !broker.failed.contains(directory) => format!("its directory {directory} works"),
+                    None if broker.failed.is_empty() => "all directories work".to_owned(),
+                    _ => return,
+                };
+                out.violation(LOG_DIRECTORIES, source, || {
+                    let (partition, at) = (source.partition(fact.partition), source.time());
+                    vec![format!("{partition}: {} took its replica offline at {at}", source.name()), wrong]
+                });
+            }
+            _ => {}
+        }
+    }
+
+    /// While all else works, the controller replaces an offline leader as fast as a silent broker.
+    pub(crate) fn check_leaders(
+        &mut self,
+        source: Source<'_>,
+        out: &mut Findings,
+        around: &Surroundings,
+        known: &Registrations,
+    ) {
+        let (ctx, now) = (source.ctx, around.conditions());
+        let Some(limit) = ctx.patience.map(|patience| patience.fencing) else { return };
+        for (node, broker) in self.0.iter_mut().filter(|(_, broker)| !broker.offline.is_empty()) {
+            let is_alone = now.without_disk.iter().all(|other| other == node) && !ctx.voters.contains(node);
+            let all_else_works = now.down.is_empty() && now.cut.is_empty() && now.without_syncs.is_empty();
+            if !(is_alone && all_else_works && around.gets_metadata(ctx, *node)) {
+                continue;
+            }
+            let waited =
+                |since: SimTime| Duration::from_nanos(source.at.0.saturating_sub(since.max(around.calm_since()).0));
+            for (partition, since) in broker.offline.extract_if(.., |_, since| waited(*since) > limit) {
+                out.opportunity(LOG_DIRECTORIES, 1);
+                if known.current(partition).is_some_and(|registration| registration.leader == Some(*node)) {
+                    out.violation(LOG_DIRECTORIES, source, || {
+                        let (partition, node) = (source.partition(partition), ctx.node_name(*node));
+                        vec![
+                            format!("{partition}: {node} is still the leader at {}", source.time()),
+                            format!("its replica went offline at {}", seconds(since)),
+                        ]
+                    });
+                }
+            }
+        }
+    }
+}
