@@ -183,10 +183,10 @@ impl WhiteBox {
                 self.transactions.became_leader(node, fact.partition);
                 let set = partitions.get(fact.partition);
                 set.informed(&self.ctx, &self.surroundings, node, at);
-                if let Some((reason, kind)) = set.became_leader(source, out, fact).zip(set.coordinator) {
+                if let Some(((since, reason), kind)) = set.became_leader(source, out, fact).zip(set.coordinator) {
                     // The coordinator starts from an older state. All rules hold again from there.
                     let (losses, home) = (&mut self.coordinator_losses, (kind, fact.partition.partition));
-                    losses.gave_up(at, home, fact.leader_epoch, reason);
+                    losses.gave_up(at, home, since, reason);
                     losses.groups_in(home).for_each(|group| self.groups.forget(group, set.differs_by_cleaning));
                     losses.transactions_in(home).for_each(|id| self.transactions.forget(id));
                 }

@@ -229,13 +229,13 @@ impl ReplicaSet {
 
     // ---- leadership
 
-    /// Returns the allowed reason if this leader gives up committed records.
+    /// If committed records are given up, returns the epoch of the leader that lacks them, and the allowed reason.
     pub(crate) fn became_leader(
         &mut self,
         source: Source<'_>,
         out: &mut Findings,
         fact: &BecameLeader,
-    ) -> Option<Reason> {
+    ) -> Option<(LeaderEpoch, Reason)> {
         let &BecameLeader { leader_epoch: epoch, start, ref isr, .. } = fact;
         let at = self.replica(source);
         self.learn_end(at, start);
@@ -248,6 +248,8 @@ impl ReplicaSet {
         if self.is_outdated(epoch) {
             return None;
         }
+        // It learns of its epoch after a leader from outside its ISR has begun, and does not need that one to commit.
+        let later = self.terms.after(epoch).find_map(|later| Some((later, self.elections.risk(Some(epoch), later)?)));
         // The broker may be late: it need not have what leaders of its own and later epochs committed, even if that was written earlier.
         let must_have = self.committed.end_below(epoch).min(self.watermark_before(epoch));
         let check = self.check_for(LEADER_COMPLETENESS, METADATA_LEADER_COMPLETENESS);
@@ -287,11 +289,12 @@ impl ReplicaSet {
             self.committed.extend_from(&replica.log, replica.high_watermark.max(replica.recovered).min(end));
         }
         // A deposed leader does not need this one to commit.
-        let Some(reason) = risk.filter(|_| missing.is_some() || self.leaders.len() > 1) else {
-            return self.gave_up_for.filter(|_| self.differs_by_cleaning);
+        let own = risk.filter(|_| missing.is_some() || self.leaders.len() > 1).map(|reason| (epoch, reason));
+        let Some((since, reason)) = later.or(own) else {
+            return self.gave_up_for.filter(|_| self.differs_by_cleaning).map(|reason| (epoch, reason));
         };
-        (self.gave_up, self.gave_up_for) = (Some(epoch), Some(reason));
-        Some(reason)
+        (self.gave_up, self.gave_up_for) = (Some(since), Some(reason));
+        Some((since, reason))
     }
 
     pub(crate) fn became_follower(&mut self, source: Source<'_>, fact: &BecameFollower) {

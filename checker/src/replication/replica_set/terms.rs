@@ -64,6 +64,11 @@ impl Terms {
         self.terms.range(..epoch).next_back().map(|(epoch, _)| *epoch)
     }
 
+    /// The later epochs in which a leader has acted, ascending.
+    pub(super) fn after(&self, epoch: LeaderEpoch) -> impl Iterator<Item = LeaderEpoch> {
+        self.terms.range(epoch.next()..).map(|(epoch, _)| *epoch)
+    }
+
     /// Whether a leader has acted in a later epoch.
     pub(crate) fn has_successor(&self, epoch: LeaderEpoch) -> bool {
         self.terms.keys().next_back() > Some(&epoch)

@@ -190,6 +190,29 @@ fn a_deposed_leader_can_lead_again_with_the_batches_that_it_appended_meanwhile()
 }
 
 #[test]
+fn a_leader_that_begins_after_its_successor_may_differ_from_it_only_after_an_unclean_election() {
+    use ReplicaRole::Leader;
+    let fires = |isr: &[i32]| {
+        let mut unclean = ctx();
+        unclean.defaults = PartitionRules { unclean_election: true, min_isr: 1, ..unclean.defaults };
+        let mut story = story();
+        story.extend([
+            Says(102, 0, changed(Some(3), 2, 3, isr)),
+            Says(102, 0, changed(Some(2), 3, 4, &[2])),
+            Says(2, 0, leads(3, 5, &[2])),
+            Says(3, 0, leads(2, 5, &[3])),
+            Says(3, 0, appended(data(), 5, 2, 30, Leader)),
+            Says(3, 0, watermark(data(), 2, 6, 6, Leader)),
+            Says(2, 0, appended(data(), 5, 3, 31, Leader)),
+            Says(2, 0, watermark(data(), 3, 6, 6, Leader)),
+        ]);
+        fired(&observe(unclean, &story).finish(&EndState::default())).contains(&"log-matching")
+    };
+    assert!(!fires(&[3]));
+    assert!(fires(&[3, 2]), "broker 2 came from the ISR");
+}
+
+#[test]
 fn with_more_batches_than_it_may_remember_a_check_is_unknown() {
     let small = Context { max_batches: 3, ..ctx() };
     let results = observe(small, &story()).finish(&EndState::default());
