@@ -137,6 +137,14 @@ impl Shared {
         self.with(|inner| exists(inner) && !inner.opened.contains(&(node, partition)))
     }
 
+    /// Whether the process of a node has opened the logs of all its replicas.
+    fn has_opened_all(&self, node: NodeId) -> bool {
+        self.with(|inner| {
+            let mut own = inner.view.partitions.iter().filter(|(_, state)| state.replicas.contains(&node));
+            own.all(|(partition, _)| inner.opened.contains(&(node, *partition)))
+        })
+    }
+
     pub(crate) fn events<T>(&self, act: impl FnOnce(&mut events::Events) -> T) -> T {
         self.with(|inner| act(&mut inner.view.awaited))
     }
@@ -330,7 +338,7 @@ impl Cluster {
                     });
                     let (mut properties, cluster_id, shared) = (properties.clone(), cluster_id.clone(), shared.clone());
                     Box::pin(async move {
-                        let _running = Running::start(&observer.world, &shared, node);
+                        let running = Running::start(&observer.world, &shared, node);
                         if shared.joins(node) {
                             replace_voters_by_addresses(&mut properties);
                         }
@@ -365,7 +373,9 @@ impl Cluster {
                             shared.judge(|judge| judge.node_stopping(node));
                             let is_registered = broker.ready().now_or_never().is_some();
                             broker.shutdown().await;
+                            // As in Kafka, a log that still awaits its recovery keeps the shutdown from being clean.
                             if is_registered
+                                && (running.was_clean || shared.has_opened_all(node))
                                 && !broker.stopped().await
                                 && !shared.view(|view| view.degraded.contains(&node))
                             {
@@ -401,6 +411,8 @@ struct Running {
     world: World,
     shared: Arc<Shared>,
     node: NodeId,
+    /// The process before this one shut down cleanly, or there was none.
+    was_clean: bool,
 }
 
 impl Running {
@@ -409,7 +421,7 @@ impl Running {
         shared.with(|inner| inner.opened.retain(|(other, _)| *other != node));
         let is_clean = shared.with(|inner| inner.unclean.insert(node));
         shared.judge(|judge| judge.node_started(node, is_clean));
-        Running { world: world.clone(), shared: shared.clone(), node }
+        Running { world: world.clone(), shared: shared.clone(), node, was_clean: is_clean }
     }
 }
 
