@@ -871,8 +871,8 @@ mod tests {
         assert_eq!(
             of(KeyType::Long),
             "leader.imbalance.check.interval.seconds \
-             replica.lag.time.max.ms replica.high.watermark.checkpoint.interval.ms connections.max.idle.ms \
-             queued.max.request.bytes offsets.retention.check.interval.ms log.retention.check.interval.ms \
+             replica.lag.time.max.ms replica.high.watermark.checkpoint.interval.ms log.dir.failure.timeout.ms \
+             connections.max.idle.ms queued.max.request.bytes offsets.retention.check.interval.ms log.retention.check.interval.ms \
              log.initial.task.delay.ms metadata.log.max.record.bytes.between.snapshots \
              metadata.log.max.snapshot.interval.ms metadata.log.segment.ms metadata.max.retention.bytes \
              metadata.max.retention.ms"
