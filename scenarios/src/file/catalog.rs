@@ -196,6 +196,7 @@ const CATALOG: &[(&str, &str)] = embedded![
     "regressions/last-replica-standing",
     "regressions/last-static-member-leaves",
     "regressions/last-subscriber-leaves",
+    "regressions/late-copy-of-refused-proposal",
     "regressions/late-fetch-response",
     "regressions/late-registration",
     "regressions/leader-assigns-twice",

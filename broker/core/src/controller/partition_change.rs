@@ -167,15 +167,19 @@ impl Active {
         // Each partition is decided after the changes of those before it.
         let mut image = self.image().clone();
         for asked in &request.partitions {
-            let result = alter_one(config, &image, request.broker, asked).map(|(registration, record)| {
-                if let Some(record) = record {
-                    let record = MetadataRecord::PartitionChange(record);
-                    let at = image.end().offset;
-                    image.replay(&record, at, self.log.epoch()).expect("the partition was just found");
-                    records.push(record);
+            let (result, record) = match alter_one(config, &image, request.broker, asked) {
+                Ok((registration, record)) => (Ok(registration), record),
+                // The leader now stops waiting for that replica. An empty change raises the partition epoch, so that a late copy of
+                // the request cannot add the replica when it is eligible again.
+                Err(error @ ErrorCode::IneligibleReplica) => {
+                    (Err(error), Some(PartitionChangeRecord::new(asked.partition.topic, asked.partition.partition)))
                 }
-                registration
-            });
+                Err(error) => (Err(error), None),
+            };
+            if let Some(record) = record.map(MetadataRecord::PartitionChange) {
+                image.replay(&record, image.end().offset, self.log.epoch()).expect("the partition was just found");
+                records.push(record);
+            }
             // The change is written all the same.
             let result = result.and_then(|now| match now.leader == Some(request.broker) {
                 true => Ok(now),

@@ -241,6 +241,18 @@ fn a_replica_that_is_fenced_shutting_down_or_restarted_cannot_join_an_isr() {
 }
 
 #[test]
+fn a_late_copy_of_a_refused_proposal_is_refused_too() {
+    let mut bench = Bench::new(1, 3);
+    let topic = bench.topic("orders", &[&[1, 2, 3]]);
+    let epoch = bench.alter(topic, &[1], |_| ()).unwrap().partition_epoch;
+    let copy = |request: &mut AlterPartition| request.partitions[0].partition_epoch = epoch;
+    bench.let_expire(2);
+    assert_eq!(bench.alter(topic, &[1, 2], copy), Err(ErrorCode::IneligibleReplica));
+    bench.bring_up(2);
+    assert_eq!(bench.alter(topic, &[1, 2], copy), Err(ErrorCode::InvalidUpdateVersion));
+}
+
+#[test]
 fn only_the_leader_may_change_the_isr_and_only_with_current_epochs() {
     use ErrorCode as E;
     let mut bench = Bench::new(1, 3);

@@ -115,7 +115,7 @@ impl Replica {
                 self.observe_isr(committed.isr, out);
                 self.progress(now, out);
             }
-            // The controller applied neither this proposal nor an earlier one.
+            // The controller applied neither this proposal nor an earlier one, and will not apply a late copy.
             Err(error @ (ErrorCode::IneligibleReplica | ErrorCode::OperationNotAttempted)) => {
                 info!(%partition, %leader_epoch, %error, "ISR change refused");
                 leader.isr.revert();
