@@ -49,7 +49,7 @@ impl Stability {
             }
             Observation::BecameLeader(_) => log.leads_since = Some(at),
             Observation::BecameFollower(_) | Observation::ReplicaRemoved(_) | Observation::ReplicaOffline(_) => {
-                log.leads_since = None
+                log.leads_since = None;
             }
             Observation::TransactionMarker(fact) => {
                 let batch = log.latest.get(&fact.producer).filter(|(offset, _)| *offset == fact.offset);

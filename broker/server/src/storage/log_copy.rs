@@ -4,19 +4,15 @@
 //! keep the log cleaner away.
 
 use super::error::{Doing, StorageError};
-use super::segment::{FILES, parse_file_name};
+use super::segment::{CopiedFiles, FILES, parse_file_name};
 use super::whole_file::remove_if_there;
-use broker_env::{File, OpenMode, SharedEnv};
-use std::collections::{BTreeMap, BTreeSet};
+use broker_env::{OpenMode, SharedEnv};
+use std::collections::BTreeSet;
 use std::io;
 use std::path::{Path, PathBuf};
-use std::sync::Arc;
 
 /// The most bytes that are read at once.
 const CHUNK: u64 = 1 << 20;
-
-/// The open copies by file name.
-pub(crate) type CopiedFiles = BTreeMap<String, Arc<dyn File>>;
 
 pub(crate) struct LogCopy {
     env: SharedEnv,

@@ -53,7 +53,7 @@ pub(crate) use cleaner::{CleanedSegment, Cleaning, IoLimits};
 pub use error::StorageError;
 pub(crate) use log::Recovery;
 pub use log::{Flush, Flushed, LoadedLog, Log, LogConfig, OpenLog, RemovedSegments, SegmentInfo, Truncation};
-pub(crate) use log_copy::{CopiedFiles, LogCopy};
+pub(crate) use log_copy::LogCopy;
 pub use log_dir::{LogDir, LogDirContents, PartitionDir};
 pub(crate) use producer_snapshot::remove_producer_snapshots_below;
 pub use producer_snapshot::{
@@ -62,6 +62,7 @@ pub use producer_snapshot::{
 };
 pub use quorum_state_file::{QuorumStateFile, read_quorum_state, write_quorum_state};
 pub use read::{ColdRead, FileSlice, Read, Scan, Space, TimeSearch, TimestampedOffset, read_slices};
+pub(crate) use segment::CopiedFiles;
 pub use segment::LogBatch;
 pub(crate) use snapshot_file::{MAX_SNAPSHOT_BYTES, SnapshotContent, SnapshotFiles};
 pub(crate) use swap::{Swap, remove_retired};
