@@ -20,7 +20,7 @@ const CHANCES: &[(&str, u64)] = &[
     ("reassign", 25),
     ("add-voter", 4),
     ("add-broker", 2),
-    ("crash", 35),
+    ("crash", 30),
     ("power-loss", 40),
     ("pause", 20),
     ("add-partitions", 8),
