@@ -9,6 +9,7 @@ use crate::metadata_cache::{MetadataAnswer, MetadataCache, NodeAddress, Partitio
 use crate::signal::{Alarm, Signal, lock};
 use broker_env::SharedEnv;
 use broker_env::watch;
+use broker_security::Connector;
 use broker_types::{ErrorCode, MonoTime, NodeId, TopicName};
 use broker_wire::messages::convert::{
     from_broker_id, from_broker_ids, from_error_code, from_leader_epoch, from_optional_uuid, from_topic_name, text,
@@ -57,6 +58,8 @@ pub struct ClientConfig {
     /// Whether producers check the invariants of their state machine after each step, and panic if one is broken. Each check
     /// scans the whole state, so it suits tests.
     pub check_invariants: bool,
+    /// `security.protocol`, with the settings of TLS and SASL. When a broker ends a session, the client connects again.
+    pub connector: Connector,
 }
 
 impl Default for ClientConfig {
@@ -76,6 +79,7 @@ impl Default for ClientConfig {
             max_response_bytes: 128 * 1024 * 1024,
             allow_auto_create_topics: true,
             check_invariants: false,
+            connector: Connector::default(),
         }
     }
 }
@@ -282,6 +286,7 @@ fn link_config(
         max_response_bytes: config.max_response_bytes,
         exchanges: exchanges.clone(),
         features: features.clone(),
+        connector: config.connector.clone(),
     }
 }
 

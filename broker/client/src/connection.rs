@@ -83,6 +83,7 @@ pub(crate) struct LinkConfig {
     pub(crate) max_response_bytes: usize,
     pub(crate) exchanges: ExchangeListener,
     pub(crate) features: Features,
+    pub(crate) connector: broker_security::Connector,
 }
 
 /// The responses for a lane's loop, and the signal that wakes it.
@@ -455,9 +456,9 @@ impl Link {
     }
 
     async fn connect_and_agree(&self) -> Option<(ReadHalf, FrameReader, WriteHalf, BTreeMap<ApiKey, i16>)> {
-        let connected = self.config.env.network().connect(&self.host, self.port).await;
+        let connected = self.config.connector.connect(&*self.config.env, &self.host, self.port).await;
         let Connection { mut reader, mut writer, .. } = match connected {
-            Ok(connection) => connection,
+            Ok((connection, _)) => connection,
             Err(error) => {
                 debug!(node = %self.node, %error, "connection failed");
                 return None;

@@ -50,6 +50,14 @@ impl TokioEnv {
             handle,
         })
     }
+
+    /// Takes over a socket that another listener has accepted.
+    ///
+    /// # Errors
+    /// The peer has gone.
+    pub fn adopt(stream: tokio::net::TcpStream) -> io::Result<crate::Connection> {
+        network::connection(stream)
+    }
 }
 
 impl Env for TokioEnv {

@@ -87,6 +87,11 @@ impl FrameReader {
         FrameReader { arrived: BytesMut::new(), max }
     }
 
+    /// Changes the limit, from the next frame on.
+    pub fn set_max(&mut self, max: usize) {
+        self.max = max;
+    }
+
     /// Removes the next complete frame; see [`next_frame`].
     ///
     /// # Errors

@@ -23,10 +23,17 @@ pub fn fuzz_decode_request(bytes: &[u8]) {
                 if let Ok(again) = encode_request(header.api_version, header.correlation_id, client_id, &request) {
                     let (header_again, request_again) = decode_request(listener, again.slice(frame::PREFIX..))
                         .expect("an encoded request can be decoded");
-                    assert_eq!((header_again, request_again), (header, request));
+                    assert_same(&(header_again, request_again), &(header, request));
                 }
             }
         }
+    }
+}
+
+/// A quota can be NaN, which is not equal to itself.
+fn assert_same<T: PartialEq + std::fmt::Debug>(again: &T, first: &T) {
+    if again != first {
+        assert_eq!(format!("{again:?}"), format!("{first:?}"));
     }
 }
 
@@ -42,7 +49,7 @@ pub fn fuzz_decode_response(bytes: &[u8]) {
     {
         let (id_again, response_again) = decode_response(api_key, version, again.slice(frame::PREFIX..))
             .expect("an encoded response can be decoded");
-        assert_eq!((id_again, response_again), (id, response));
+        assert_same(&(id_again, response_again), &(id, response));
     }
 }
 

@@ -18,6 +18,7 @@ pub mod frame;
 #[doc(hidden)]
 pub mod fuzz;
 pub mod messages;
+pub mod principal;
 pub mod produce_request;
 pub mod record_batch;
 pub mod records;

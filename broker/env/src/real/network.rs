@@ -98,7 +98,7 @@ async fn connect_to(host: &str, port: u16) -> io::Result<Connection> {
 }
 
 /// Splits an established stream.
-fn connection(stream: TcpStream) -> io::Result<Connection> {
+pub(super) fn connection(stream: TcpStream) -> io::Result<Connection> {
     stream.set_nodelay(true)?;
     let (peer, local) = (stream.peer_addr()?, stream.local_addr()?);
     // The two halves share the socket. It closes when both are dropped. The kernel then resets the connection if bytes

@@ -34,7 +34,7 @@ const fn all_versions(api_key: ApiKey) -> ApiVersionRange {
 }
 
 /// The APIs of a broker's listener, by key.
-const BROKER: [ApiVersionRange; 51] = [
+const BROKER: [ApiVersionRange; 57] = [
     // Kafka advertises Produce from version 0 although it refuses 0 to 2: old versions of librdkafka derive the
     // supported codecs and message formats from the advertised range (KAFKA-18659).
     ApiVersionRange { api_key: ApiKey::Produce, min: 0, max: ApiKey::Produce.versions().max },
@@ -50,6 +50,7 @@ const BROKER: [ApiVersionRange; 51] = [
     all_versions(ApiKey::SyncGroup),
     all_versions(ApiKey::DescribeGroups),
     all_versions(ApiKey::ListGroups),
+    all_versions(ApiKey::SaslHandshake),
     all_versions(ApiKey::ApiVersions),
     all_versions(ApiKey::CreateTopics),
     all_versions(ApiKey::DeleteTopics),
@@ -68,6 +69,7 @@ const BROKER: [ApiVersionRange; 51] = [
     all_versions(ApiKey::AlterConfigs),
     all_versions(ApiKey::AlterReplicaLogDirs),
     all_versions(ApiKey::DescribeLogDirs),
+    all_versions(ApiKey::SaslAuthenticate),
     all_versions(ApiKey::CreatePartitions),
     all_versions(ApiKey::DeleteGroups),
     all_versions(ApiKey::ElectLeaders),
@@ -75,6 +77,10 @@ const BROKER: [ApiVersionRange; 51] = [
     all_versions(ApiKey::AlterPartitionReassignments),
     all_versions(ApiKey::ListPartitionReassignments),
     all_versions(ApiKey::OffsetDelete),
+    all_versions(ApiKey::DescribeClientQuotas),
+    all_versions(ApiKey::AlterClientQuotas),
+    all_versions(ApiKey::DescribeUserScramCredentials),
+    all_versions(ApiKey::AlterUserScramCredentials),
     all_versions(ApiKey::DescribeQuorum),
     all_versions(ApiKey::UpdateFeatures),
     all_versions(ApiKey::DescribeCluster),
@@ -91,24 +97,32 @@ const BROKER: [ApiVersionRange; 51] = [
 ];
 
 /// The APIs of a controller's listener, by key.
-const CONTROLLER: [ApiVersionRange; 27] = [
+const CONTROLLER: [ApiVersionRange; 35] = [
     all_versions(ApiKey::Fetch),
+    all_versions(ApiKey::SaslHandshake),
     all_versions(ApiKey::ApiVersions),
     all_versions(ApiKey::CreateTopics),
     all_versions(ApiKey::DeleteTopics),
+    all_versions(ApiKey::DescribeAcls),
+    all_versions(ApiKey::CreateAcls),
+    all_versions(ApiKey::DeleteAcls),
     all_versions(ApiKey::DescribeConfigs),
     all_versions(ApiKey::AlterConfigs),
+    all_versions(ApiKey::SaslAuthenticate),
     all_versions(ApiKey::CreatePartitions),
     all_versions(ApiKey::ElectLeaders),
     all_versions(ApiKey::IncrementalAlterConfigs),
     all_versions(ApiKey::AlterPartitionReassignments),
     all_versions(ApiKey::ListPartitionReassignments),
+    all_versions(ApiKey::AlterClientQuotas),
+    all_versions(ApiKey::AlterUserScramCredentials),
     all_versions(ApiKey::Vote),
     all_versions(ApiKey::BeginQuorumEpoch),
     all_versions(ApiKey::EndQuorumEpoch),
     all_versions(ApiKey::DescribeQuorum),
     all_versions(ApiKey::AlterPartition),
     all_versions(ApiKey::UpdateFeatures),
+    all_versions(ApiKey::Envelope),
     all_versions(ApiKey::FetchSnapshot),
     all_versions(ApiKey::DescribeCluster),
     all_versions(ApiKey::BrokerRegistration),

@@ -17,6 +17,7 @@ pub mod convert;
 mod error;
 pub mod groups;
 mod ours;
+mod throttle;
 pub mod transactions;
 
 pub use codec::{
@@ -206,6 +207,8 @@ apis! {
     SyncGroup = 14, groups::SyncGroupRequest, groups::SyncGroupResponse;
     DescribeGroups = 15, groups::DescribeGroupsRequest, groups::DescribeGroupsResponse;
     ListGroups = 16, groups::ListGroupsRequest, groups::ListGroupsResponse;
+    SaslHandshake = 17, sasl_handshake_request::SaslHandshakeRequest,
+        sasl_handshake_response::SaslHandshakeResponse;
     ApiVersions = 18, api_versions_request::ApiVersionsRequest, api_versions_response::ApiVersionsResponse;
     CreateTopics = 19, create_topics_request::CreateTopicsRequest, create_topics_response::CreateTopicsResponse;
     DeleteTopics = 20, delete_topics_request::DeleteTopicsRequest, delete_topics_response::DeleteTopicsResponse;
@@ -229,6 +232,8 @@ apis! {
         alter_replica_log_dirs_response::AlterReplicaLogDirsResponse;
     DescribeLogDirs = 35, describe_log_dirs_request::DescribeLogDirsRequest,
         describe_log_dirs_response::DescribeLogDirsResponse;
+    SaslAuthenticate = 36, sasl_authenticate_request::SaslAuthenticateRequest,
+        sasl_authenticate_response::SaslAuthenticateResponse;
     CreatePartitions = 37, create_partitions_request::CreatePartitionsRequest,
         create_partitions_response::CreatePartitionsResponse;
     DeleteGroups = 42, groups::DeleteGroupsRequest, groups::DeleteGroupsResponse;
@@ -240,6 +245,14 @@ apis! {
     ListPartitionReassignments = 46, list_partition_reassignments_request::ListPartitionReassignmentsRequest,
         list_partition_reassignments_response::ListPartitionReassignmentsResponse;
     OffsetDelete = 47, groups::OffsetDeleteRequest, groups::OffsetDeleteResponse;
+    DescribeClientQuotas = 48, describe_client_quotas_request::DescribeClientQuotasRequest,
+        describe_client_quotas_response::DescribeClientQuotasResponse;
+    AlterClientQuotas = 49, alter_client_quotas_request::AlterClientQuotasRequest,
+        alter_client_quotas_response::AlterClientQuotasResponse;
+    DescribeUserScramCredentials = 50, describe_user_scram_credentials_request::DescribeUserScramCredentialsRequest,
+        describe_user_scram_credentials_response::DescribeUserScramCredentialsResponse;
+    AlterUserScramCredentials = 51, alter_user_scram_credentials_request::AlterUserScramCredentialsRequest,
+        alter_user_scram_credentials_response::AlterUserScramCredentialsResponse;
     Vote = 52, vote_request::VoteRequest, vote_response::VoteResponse;
     BeginQuorumEpoch = 53, begin_quorum_epoch_request::BeginQuorumEpochRequest,
         begin_quorum_epoch_response::BeginQuorumEpochResponse;
@@ -251,6 +264,8 @@ apis! {
         alter_partition_response::AlterPartitionResponse;
     UpdateFeatures = 57, update_features_request::UpdateFeaturesRequest,
         update_features_response::UpdateFeaturesResponse;
+    Envelope = 58, envelope_request::EnvelopeRequest,
+        envelope_response::EnvelopeResponse;
     FetchSnapshot = 59, fetch_snapshot_request::FetchSnapshotRequest, fetch_snapshot_response::FetchSnapshotResponse;
     DescribeCluster = 60, describe_cluster_request::DescribeClusterRequest,
         describe_cluster_response::DescribeClusterResponse;

@@ -2,11 +2,14 @@
 //!
 //! A record's value is a frame: frame version 1, the record's type and its version, each as an unsigned varint, then
 //! the fields. We write the versions that Kafka 4.3 writes at its own metadata.version (level 30), and read all that it
-//! reads. Access control, quota, SCRAM and token records are not supported yet: a log that holds one is refused,
+//! reads. The records of delegation tokens are not supported: a log that holds one is refused,
 //! because a controller that skipped a record would lead with incomplete state (KAFKA-14275).
 
+mod security;
 #[cfg(test)]
 pub(crate) mod tests;
+
+pub use security::*;
 
 use crate::schema::{self, Field, Reader, RecordError, Writer, codes, schema};
 use crate::spliced::PutKafka;
@@ -38,6 +41,11 @@ pub enum MetadataRecord {
     EndTransaction,
     AbortTransaction { reason: Option<Arc<str>> },
     RegisterController(RegisterControllerRecord),
+    UserScramCredential(UserScramCredentialRecord),
+    ClientQuota(ClientQuotaRecord),
+    AccessControlEntry(AccessControlEntryRecord),
+    RemoveAccessControlEntry(RemoveAccessControlEntryRecord),
+    RemoveUserScramCredential(RemoveUserScramCredentialRecord),
 }
 
 schema! {
@@ -251,6 +259,11 @@ impl MetadataRecord {
             MetadataRecord::EndTransaction => (24, 0),
             MetadataRecord::AbortTransaction { .. } => (25, 0),
             MetadataRecord::RegisterController(_) => (27, 0),
+            MetadataRecord::UserScramCredential(_) => (11, 0),
+            MetadataRecord::ClientQuota(_) => (14, 0),
+            MetadataRecord::AccessControlEntry(_) => (18, 0),
+            MetadataRecord::RemoveAccessControlEntry(_) => (19, 0),
+            MetadataRecord::RemoveUserScramCredential(_) => (22, 0),
         }
     }
 
@@ -280,6 +293,11 @@ impl MetadataRecord {
                 schema::write(&AbortTransactionRecord { reason: reason.clone() }, version, out)
             }
             MetadataRecord::RegisterController(r) => schema::write(r, version, out),
+            MetadataRecord::UserScramCredential(r) => schema::write(r, version, out),
+            MetadataRecord::ClientQuota(r) => schema::write(r, version, out),
+            MetadataRecord::AccessControlEntry(r) => schema::write(r, version, out),
+            MetadataRecord::RemoveAccessControlEntry(r) => schema::write(r, version, out),
+            MetadataRecord::RemoveUserScramCredential(r) => schema::write(r, version, out),
         };
         written.expect("flexible versions limit no string, and the written version has every field");
     }
@@ -318,6 +336,11 @@ impl MetadataRecord {
                 MetadataRecord::AbortTransaction { reason }
             }
             27 => MetadataRecord::RegisterController(from.message(version)?),
+            11 => MetadataRecord::UserScramCredential(from.message(version)?),
+            14 => MetadataRecord::ClientQuota(from.message(version)?),
+            18 => MetadataRecord::AccessControlEntry(from.message(version)?),
+            19 => MetadataRecord::RemoveAccessControlEntry(from.message(version)?),
+            22 => MetadataRecord::RemoveUserScramCredential(from.message(version)?),
             other => return Err(RecordError::UnknownType(other.into())),
         };
         match from.left() {

@@ -227,7 +227,7 @@ fn records_of_older_versions_are_decoded() {
 fn each_invalid_frame_is_refused_with_its_reason() {
     let decode = |text| MetadataRecord::decode(&hex(text)).unwrap_err();
     assert_eq!(decode("00140000"), RecordError::FrameVersion(0));
-    assert_eq!(decode("01120000"), RecordError::UnknownType(18));
+    assert_eq!(decode("010a0000"), RecordError::UnknownType(10));
     assert_eq!(decode("01140100"), RecordError::UnknownVersion { record: "NoOpRecord", version: 1 });
     assert_eq!(decode("0114000000"), RecordError::TrailingBytes { left: 1 });
     assert_eq!(decode("0114"), RecordError::Truncated { have: 2, need: 1 });

@@ -1,0 +1,47 @@
+//! Certificates for a local cluster.
+
+use rcgen::{
+    BasicConstraints, CertificateParams, CertifiedIssuer, DistinguishedName, DnType, IsCa, KeyPair, KeyUsagePurpose,
+};
+
+/// A new authority, and what it has signed. All are PEM. The key of the authority is not kept.
+#[derive(Clone)]
+#[non_exhaustive]
+pub struct TestCertificates {
+    /// The certificate to trust.
+    pub authority: String,
+    /// A key and a certificate for `localhost` and its addresses, with the subject `CN=broker`.
+    pub server: String,
+    /// A key and a certificate with the subject `CN=client`.
+    pub client: String,
+}
+
+impl TestCertificates {
+    /// Draws new keys.
+    ///
+    /// # Errors
+    /// The operating system gives no random numbers.
+    pub fn new() -> Result<Self, String> {
+        Self::generate().map_err(|error| format!("cannot make certificates: {error}"))
+    }
+
+    fn generate() -> Result<Self, rcgen::Error> {
+        let mut own = named("Kafka Trial test authority", &[])?;
+        (own.is_ca, own.key_usages) = (IsCa::Ca(BasicConstraints::Unconstrained), vec![KeyUsagePurpose::KeyCertSign]);
+        let authority = CertifiedIssuer::self_signed(own, KeyPair::generate()?)?;
+        let signed = |name: &str, hosts: &[&str]| {
+            let (key, mut params) = (KeyPair::generate()?, named(name, hosts)?);
+            params.use_authority_key_identifier_extension = true;
+            Ok::<_, rcgen::Error>(key.serialize_pem() + &params.signed_by(&key, &authority)?.pem())
+        };
+        let (server, client) = (signed("broker", &["localhost", "127.0.0.1", "::1"])?, signed("client", &[])?);
+        Ok(TestCertificates { authority: authority.pem(), server, client })
+    }
+}
+
+fn named(name: &str, hosts: &[&str]) -> Result<CertificateParams, rcgen::Error> {
+    let mut params = CertificateParams::new(hosts.iter().map(ToString::to_string).collect::<Vec<_>>())?;
+    params.distinguished_name = DistinguishedName::new();
+    params.distinguished_name.push(DnType::CommonName, name);
+    Ok(params)
+}
