@@ -15,6 +15,7 @@
 //! - [`fetch_sessions`]: what clients fetch, kept between their requests (KIP-227)
 //! - [`throttle`]: how fast replicas outside the ISR may copy (KIP-73)
 
+pub mod authorizer;
 pub mod controller;
 pub mod coordinator;
 pub mod fetch_sessions;
@@ -23,6 +24,7 @@ pub mod log;
 pub mod metadata;
 pub mod partition;
 pub mod purgatory;
+pub mod quota;
 pub mod raft;
 pub mod throttle;
 pub mod transaction;

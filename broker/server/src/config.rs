@@ -11,6 +11,8 @@ mod warnings;
 
 pub use kafka_keys::{KafkaKey, KeyState};
 pub use properties::{decode_properties, parse_properties};
+pub use security::SecurityConfig;
+pub(crate) use security::of_listener;
 
 use broker_core::group::{Assignor, ConsumerGroupConfig, GroupConfig, GroupDefault, MigrationPolicy};
 use broker_core::metadata::TopicKey;
@@ -396,6 +398,8 @@ pub struct Config {
     pub rack: Option<String>,
     /// `replica.selector.class` is the rack-aware one: leaders send consumers to followers in their rack (KIP-392).
     pub reads_from_followers: bool,
+    /// TLS, SASL and ACLs.
+    pub security: SecurityConfig,
     /// All other keys.
     pub settings: Settings,
     /// All keys and values as configured, for the defaults of topics and for DescribeConfigs.
@@ -466,6 +470,7 @@ impl Settings {
         }
         let is_negative = value.trim().parse().is_ok_and(|number: i64| number < 0);
         match key {
+            kafka_keys::AUTHORIZER => security::check_authorizer(value)?,
             // The `broker` program removes this key when it has replaced the variables.
             "config.providers" if !value.is_empty() => {
                 return Err(ConfigError::new(
@@ -585,12 +590,19 @@ impl Config {
                 let names: Vec<_> = listeners.iter().map(|endpoint| endpoint.name.as_str()).collect();
                 return Err(refuse("inter.broker.listener.name", name, names.join(", ")));
             }
-            None => named(&advertised_listeners, "PLAINTEXT")
+            None => named(&advertised_listeners, get(kafka_keys::INTER_BROKER_PROTOCOL).unwrap_or("PLAINTEXT"))
                 .or(listeners.first())
                 .map_or_else(|| "PLAINTEXT".to_owned(), |endpoint| endpoint.name.clone()),
         };
-        let names = listeners.iter().chain(&advertised_listeners).map(|endpoint| endpoint.name.as_str());
-        security::require_plaintext(names.chain(controller_names), get(security::PROTOCOL_MAP))?;
+        let served =
+            listeners.iter().filter(|_| is_broker).chain(controller_listeners.iter().filter(|_| is_controller));
+        let secured = security::Listeners {
+            served: served.collect(),
+            advertised: &advertised_listeners,
+            of_brokers: is_broker.then_some(&inter_broker_listener),
+            of_controllers: &controller_names,
+        };
+        let security = SecurityConfig::read(properties, &secured)?;
         let (log_dir, more_log_dirs) = parse_log_dirs(get("log.dirs").or(get("log.dir")).unwrap_or("/tmp/kafka-logs"))?;
         let metadata_log_dir = get("metadata.log.dir").map_or_else(|| log_dir.clone(), PathBuf::from);
         let reads_from_followers = get("replica.selector.class") == Some(RACK_AWARE_SELECTOR);
@@ -615,6 +627,7 @@ impl Config {
                 metadata_log_dir,
                 rack: get("broker.rack").map(str::to_owned),
                 reads_from_followers,
+                security,
                 settings,
                 given,
                 check_invariants: false,
@@ -624,7 +637,7 @@ impl Config {
         })
     }
 
-    /// Every key that this broker supports, except for the defaults of topics.
+    /// Every key that this broker supports, except for the defaults of topics and the keys for security.
     #[must_use]
     pub fn keys() -> Vec<Key> {
         let structural = STRUCTURAL.iter();

@@ -21,13 +21,14 @@ mod node;
 mod protocol;
 mod race;
 mod requests;
+mod security;
 mod stall;
 pub mod storage;
 mod voters;
 
 pub use config::{
-    Config, ConfigError, Endpoint, KafkaKey, KeyState, Parsed, Settings, VoterEndpoint, decode_properties,
-    parse_properties,
+    Config, ConfigError, Endpoint, KafkaKey, KeyState, Parsed, SecurityConfig, Settings, VoterEndpoint,
+    decode_properties, parse_properties,
 };
 pub use drivers::local_partitions::LocalPartitions;
 pub use inspect::{Inspector, MetadataView, PartitionCounts};
@@ -41,6 +42,7 @@ use broker_core::metadata::{LOG_CLEANUP, MetadataImage};
 use broker_core::raft::{LeaderAndEpoch, VoterSet};
 use broker_env::SharedEnv;
 use broker_env::watch;
+use broker_security::Gate;
 use broker_types::observation::DirectoryOffline;
 use broker_types::{LeaderEpoch, Observer, TopicName, Uuid};
 use drivers::lifecycle::{ShutdownRequest, Standing};
@@ -110,6 +112,9 @@ pub async fn format(env: &SharedEnv, config: &Config, cluster_id: &str) -> Resul
                     // `kafka-metadata-quorum` reads a controller's directory id from `meta.properties`.
                     own_disks(env, &create_metadata_dir(env, config).await?, directory_id).await?;
                 }
+                if root == config.metadata_log_dir {
+                    security::store_credentials(env, config).await?;
+                }
                 let meta = MetaProperties {
                     cluster_id: cluster_id.to_owned(),
                     node_id: config.node_id,
@@ -149,6 +154,7 @@ impl Broker {
         if config.voters.is_empty() || initial.are_hints {
             config.voters = find_voters(&env, &config).await?;
         }
+        let security = security::Security::new(&env, &config, security::load_credentials(&env, &config).await?).await?;
         let directory = meta.directory_id.unwrap_or_default();
         let mut entropy = env.entropy(&format!("node/{}/ids", config.node_id));
         let incarnation = Uuid(u128::from(entropy.next_u64()) << 64 | u128::from(entropy.next_u64()));
@@ -195,6 +201,7 @@ impl Broker {
             bound: Mutex::new(BTreeMap::new()),
             batch_rules: BatchRules::default(),
             counters: Counters::default(),
+            security,
         });
 
         let publish = Publish { metadata: metadata_tx, leader: leader_tx };
@@ -377,6 +384,8 @@ async fn listen(node: &Arc<Node>, unfenced: &watch::Receiver<bool>) -> Result<()
         node.env.go("connection-limits", net::listener::follow_limits(node.clone(), for_brokers.clone()));
     }
     for (kind, endpoint) in wanted {
+        let gate = Gate::new(node.env.disk(), kind, &node.config.security.of_listener(&endpoint.name)).await;
+        let gate = gate.map_err(config::of_listener(&endpoint.name))?;
         let network = node.env.network();
         // Without a host, listen on all interfaces. If the system has IPv6, one socket serves both families.
         let host = if endpoint.host.is_empty() { "::" } else { &endpoint.host };
@@ -394,7 +403,9 @@ async fn listen(node: &Arc<Node>, unfenced: &watch::Receiver<bool>) -> Result<()
         let admission = if kind == ListenerKind::Broker { &for_brokers } else { &for_controllers };
         let exempt = endpoint.name == node.config.inter_broker_listener && node.config.listeners.len() > 1;
         let via = node::Via::new(&node.config, kind, &endpoint.name);
-        node.env.go("listener", net::listener::accept(node.clone(), via, listener, admission.clone(), exempt, open));
+        let entrance =
+            Arc::new(net::connection::Entrance { via, gate, admission: admission.clone(), is_exempt: exempt });
+        node.env.go("listener", net::listener::accept(node.clone(), entrance, listener, open));
     }
     Ok(())
 }

@@ -9,6 +9,7 @@ use crate::mailbox::forward::Forward;
 use crate::mailbox::peers::PeerRequest;
 use crate::mailbox::quorum::QuorumMessage;
 use crate::mailbox::replicas::{FetchPartition, ReplicaMessage};
+use crate::security::Security;
 use crate::stall::Operations;
 use crate::storage::StorageError;
 use broker_core::fetch_sessions::FetchSessions;
@@ -94,6 +95,7 @@ pub(crate) struct Node {
     pub(crate) bound: Mutex<BTreeMap<String, u16>>,
     pub(crate) batch_rules: BatchRules,
     pub(crate) counters: Counters,
+    pub(crate) security: Security,
 }
 
 /// Counters for the metrics endpoint.
@@ -246,6 +248,22 @@ impl Node {
             Some(name) => format!("{name}-{}", id.partition),
             None => id.to_string(),
         }
+    }
+
+    /// The image, once it has all ACLs and credentials that existed when this process started. That is so when it has the
+    /// registration of this process, or a record that this process wrote as leader.
+    pub(crate) fn loaded_image(&self) -> Option<Arc<MetadataImage>> {
+        let (image, id) = (self.image(), self.config.node_id);
+        if !self.security.is_loaded.load(Ordering::Relaxed) {
+            let registered =
+                [image.broker(id).map(|own| own.incarnation), image.controllers().get(&id).map(|own| own.incarnation)];
+            let leads = *self.leader.borrow() == LeaderAndEpoch { leader: Some(id), epoch: image.end().epoch };
+            if !(registered.contains(&Some(self.incarnation)) || leads && image.metadata_version().is_some()) {
+                return None;
+            }
+            self.security.is_loaded.store(true, Ordering::Relaxed);
+        }
+        Some(image)
     }
 
     pub(crate) fn image(&self) -> Arc<MetadataImage> {

@@ -9,7 +9,7 @@ use crate::initial_voters::InitialVoters;
 use crate::storage::read_meta_properties;
 use crate::{Config, ConfigError, StartError, VoterEndpoint};
 use broker_env::SharedEnv;
-use broker_types::NodeId;
+use broker_types::{ErrorCode, NodeId};
 use broker_wire::messages::DescribeClusterRequest;
 use broker_wire::{Request, Response};
 use std::time::Duration;
@@ -62,10 +62,12 @@ async fn ask_controllers(env: &SharedEnv, config: &Config) -> Result<Vec<VoterEn
     let meta = read_meta_properties(env.disk(), &config.metadata_log_dir.join("meta.properties")).await?;
     let cluster_id = meta.ok_or_else(|| StartError::NotFormatted(config.metadata_log_dir.clone()))?.cluster_id;
     let request = Request::DescribeCluster(DescribeClusterRequest::default().with_endpoint_type(CONTROLLERS));
+    let connector = crate::security::to_controllers(env, config).await?;
     let mut backoff = Backoff::new(Duration::from_millis(100), Duration::from_secs(2));
     loop {
         for (host, port) in &config.bootstrap_servers {
-            let mut channel = Channel::new(env.clone(), format!("bootstrap-{}", config.node_id), host.clone(), *port);
+            let mut channel =
+                Channel::new(env.clone(), &connector, format!("bootstrap-{}", config.node_id), host.clone(), *port);
             let problem = match channel.ask(1, &request, config.settings.quorum_request_timeout).await {
                 Ok(Response::DescribeCluster(body)) if body.error_code == 0 => {
                     let found = body.cluster_id.as_str();
@@ -81,6 +83,11 @@ async fn ask_controllers(env: &SharedEnv, config: &Config) -> Result<Vec<VoterEn
                         Some(voters) if !voters.is_empty() => return Ok(voters),
                         _ => "invalid list of voters".to_owned(),
                     }
+                }
+                Ok(Response::DescribeCluster(body))
+                    if body.error_code == ErrorCode::ClusterAuthorizationFailed.code() =>
+                {
+                    "this node is not among its super.users".to_owned()
                 }
                 Ok(_) => "not the listener of a controller".to_owned(),
                 Err(error) => error.to_string(),

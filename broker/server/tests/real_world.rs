@@ -4,6 +4,8 @@
 mod ports;
 #[path = "real_world/released.rs"]
 mod released;
+#[path = "real_world/tls.rs"]
+mod tls;
 
 use broker_client::{
     AutoOffsetReset, Client, ClientConfig, ConsumedRecord, Consumer, ConsumerConfig, Delivery, NewTopic, Producer,

@@ -181,6 +181,14 @@ bugs! {
     Z16,
     /// A cleaned segment replaces the old ones before it is synced.
     Z17,
+    /// The removal of one ACL hides the others of its resource (CVE-2024-27309).
+    Z18,
+    /// Any client may fetch as a follower (CVE-2018-1288).
+    Z19,
+    /// A broker names the delay of a quota, but goes on reading.
+    Z20,
+    /// A snapshot of the metadata lacks the ACLs that deny.
+    Z21,
 }
 
 impl Bug {

@@ -58,19 +58,22 @@ fn a_leader_without_the_clients_listener_is_not_named() {
 }
 
 #[test]
-fn only_plaintext_listeners_are_accepted() {
+fn each_listener_needs_the_settings_of_its_protocol() {
     let sample = "CONTROLLER:PLAINTEXT,PLAINTEXT:PLAINTEXT,SSL:SSL,SASL_PLAINTEXT:SASL_PLAINTEXT,SASL_SSL:SASL_SSL";
     for (line, map, expected) in [
         ("", sample, "accepted"),
         ("listeners=OUT://:1", "", "accepted"),
         ("listeners=SSL://:1", "SSL:PLAINTEXT", "accepted"),
-        ("listeners=SSL://:1", sample, "listener SSL has the security protocol SSL"),
-        ("listeners=SSL://:1", "CONTROLLER:PLAINTEXT", "protocol SSL"),
-        ("listeners=PLAINTEXT://:1,sasl_ssl://:2", "", "protocol SASL_SSL"),
-        ("listeners=Out://:1", "oUT : sasl_plaintext", "listener Out has the security protocol SASL_PLAINTEXT"),
-        ("advertised.listeners=SSL://a:1", "", "protocol SSL"),
-        ("", "PLAINTEXT:SSL", "protocol SSL"),
-        ("", "CONTROLLER:SSL", "listener CONTROLLER has the security protocol SSL"),
+        ("listeners=SSL://:1", sample, "needs a key and a certificate (listener SSL)"),
+        ("listeners=SSL://:1", "CONTROLLER:PLAINTEXT", "ssl.keystore.location: missing"),
+        ("listeners=PLAINTEXT://:1,sasl_ssl://:2", "", "\"GSSAPI\" is not supported"),
+        ("listeners=Out://:1", "oUT : sasl_plaintext,CONTROLLER:PLAINTEXT", "SCRAM-SHA-512 (listener Out)"),
+        ("", "PLAINTEXT:SSL,CONTROLLER:PLAINTEXT", "(listener PLAINTEXT)"),
+        ("", "CONTROLLER:SASL_PLAINTEXT", "sasl.mechanism.controller.protocol"),
+        ("security.inter.broker.protocol=SSL", "", "invalid value `SSL`"),
+        ("listener.name.plaintxet.ssl.client.auth=required", "", "no such listener"),
+        ("listener.name.plaintext.plain.ssl.client.auth=required", "", "no such listener or SASL mechanism"),
+        ("authorizer.class.name=Strict", "", "expected org.apache.kafka.metadata.authorizer.StandardAuthorizer"),
         ("listeners=OUT://:1", "OTU:SSL", "listener OUT has no security protocol"),
         ("listeners=OUT://:1", "OUT:TLS", "invalid value `OUT:TLS`"),
         ("listeners=OUT://:1", "OUT:SSL,OUT:PLAINTEXT", "one protocol for each listener"),

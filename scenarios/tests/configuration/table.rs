@@ -52,7 +52,7 @@ fn a_protective_key_is_refused_in_each_form_and_no_password_is_printed() {
             assert!(key.kind != "PASSWORD" || !error.contains(value), "{error}");
         }
     }
-    for key in ["authorizer.class.name", "config.providers", "sasl.jaas.config", "listener.name.out.max.connections"] {
+    for key in ["authorizer.class.name", "config.providers", "listener.name.out.max.connections"] {
         assert!(Config::check_key(key, "1").is_err(), "{key}");
     }
 }
@@ -74,7 +74,7 @@ fn keys_without_an_effect_share_one_warning() {
 fn trial_refuses_and_warns_as_the_broker_does() {
     let folder = tempfile::tempdir().unwrap();
     for (setting, passes, expected) in [
-        ("'authorizer.class.name' = 'Strict'", false, "there is no authorization yet"),
+        ("'authorizer.class.name' = 'Strict'", false, "the workload `access`"),
         ("'num.io.threads' = 4", true, "no effect here: num.io.threads"),
         ("'group.coordinator.rebalance.protocols' = 'classic,consumer,streams'", true, "`streams` has no effect"),
     ] {

@@ -326,7 +326,11 @@ impl Raw {
     pub async fn open(env: &SharedEnv, to: (&str, u16)) -> Option<Raw> {
         let deadline = env.mono() + Duration::from_secs(60);
         let connection = env.until(deadline, env.network().connect(to.0, to.1)).await?.ok()?;
-        Some(Raw { env: env.clone(), connection, inbound: FrameReader::new(usize::MAX) })
+        Some(Raw::of(env, connection))
+    }
+
+    pub fn of(env: &SharedEnv, connection: Connection) -> Raw {
+        Raw { env: env.clone(), connection, inbound: FrameReader::new(usize::MAX) }
     }
 
     /// Returns false if the connection is closed, or accepts nothing for five seconds.

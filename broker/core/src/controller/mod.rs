@@ -33,18 +33,20 @@ mod producer_ids;
 mod reassignment;
 mod repeated;
 mod request;
+mod security;
 #[cfg(test)]
 mod tests;
 mod topics;
 
 pub use features::FeatureUpdate;
 pub use request::*;
+pub use security::{CredentialChange, QuotaChange};
 
 use crate::coordinator::{Batch, Coordinator};
 use crate::metadata::{FEATURES, Feature, KRAFT_VERSION, MetadataImage};
 use broker_types::observation::ControllerAnswered;
 use broker_types::{BrokerId, ErrorCode, LeaderEpoch, MonoTime, NodeId, Observation, Offset};
-use broker_wire::records::metadata::{FeatureLevelRecord, MetadataRecord};
+use broker_wire::records::metadata::{FeatureLevelRecord, MetadataRecord, UserScramCredentialRecord};
 use heartbeats::Sessions;
 use rand_chacha::ChaCha8Rng;
 use std::collections::BTreeMap;
@@ -78,6 +80,8 @@ pub struct ControllerConfig {
     pub max_parked: usize,
     /// All controllers. A feature gets a level only if each of them supports it.
     pub voters: Vec<NodeId>,
+    /// The SCRAM credentials with which a new cluster begins.
+    pub initial_credentials: Vec<UserScramCredentialRecord>,
 }
 
 impl ControllerConfig {
@@ -97,6 +101,7 @@ impl ControllerConfig {
             max_batch_records: 10_000,
             max_parked: 10_000,
             voters: vec![node],
+            initial_credentials: Vec::new(),
         }
     }
 }
@@ -331,7 +336,7 @@ impl Controller {
             },
             next_preferred_election: self.config.preferred_election_interval.map_or(MonoTime::NEVER, |i| now + i),
         };
-        let mut records = active.bootstrap_records();
+        let mut records = active.bootstrap_records(&self.config);
         records.extend(active.elr_records(&self.config, &records));
         active.propose(&self.config, records, out);
         self.role = Role::Active(Box::new(active));
@@ -487,6 +492,12 @@ impl Active {
                 self.check_broker_epoch(broker, broker_epoch)?;
                 self.assign_directories(config, broker, replicas)
             }
+            ControllerRequest::CreateAcls(acls) => self.create_acls(config, rng, acls),
+            ControllerRequest::DeleteAcls(filters) => self.delete_acls(config, &filters),
+            ControllerRequest::AlterCredentials(changes) => self.alter_credentials(config, changes),
+            ControllerRequest::AlterQuotas { changes, validate_only } => {
+                self.alter_quotas(config, changes, validate_only)
+            }
             ControllerRequest::ReserveOffsets(count) => Ok(Decision {
                 records: vec![MetadataRecord::NoOp; count],
                 response: ControllerResponse::ReserveOffsets,
@@ -495,12 +506,13 @@ impl Active {
     }
 
     /// The first records of an empty log.
-    fn bootstrap_records(&self) -> Vec<MetadataRecord> {
+    fn bootstrap_records(&self, config: &ControllerConfig) -> Vec<MetadataRecord> {
         if self.image().metadata_version().is_some() {
             return Vec::new();
         }
         let level = |feature: &Feature| FeatureLevelRecord { name: feature.name.into(), level: feature.max };
-        FEATURES.iter().map(|feature| MetadataRecord::FeatureLevel(level(feature))).collect()
+        let credentials = config.initial_credentials.iter().cloned().map(MetadataRecord::UserScramCredential);
+        FEATURES.iter().map(|feature| MetadataRecord::FeatureLevel(level(feature))).chain(credentials).collect()
     }
 
     /// Refuses a request that was not sent in the broker's current epoch (KIP-631).
@@ -523,6 +535,9 @@ fn check_batch_size(config: &ControllerConfig, records: &[MetadataRecord]) -> Re
     const MAX_CONFIG_BYTES: usize = 8 << 20;
     let size = |record: &MetadataRecord| match record {
         MetadataRecord::Config(r) => r.resource.name.len() + r.key.len() + r.value.as_deref().map_or(0, str::len),
+        MetadataRecord::AccessControlEntry(r) => r.acl.resource_name.len() + r.acl.principal.len() + r.acl.host.len(),
+        MetadataRecord::UserScramCredential(r) => r.name.len() + r.salt.len(),
+        MetadataRecord::ClientQuota(r) => r.entity.iter().flat_map(|part| &part.name).map(|name| name.len()).sum(),
         _ => 0,
     };
     let bytes: usize = records.iter().map(size).sum();

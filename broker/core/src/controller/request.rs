@@ -3,13 +3,14 @@
 //! The names are Kafka's, and a wire `-1` is `None`. The response to a whole request is
 //! `Result<ControllerResponse, Refusal>`. Requests about several topics or partitions have one result for each.
 
-use super::FeatureUpdate;
+use super::{CredentialChange, FeatureUpdate, QuotaChange};
+use crate::authorizer::AclFilter;
 use crate::metadata::ConfigSource;
 use broker_types::{
     BrokerEpoch, BrokerId, DirectoryId, ErrorCode, LeaderEpoch, NodeId, Offset, PartitionEpoch, ProducerId, TopicId,
     TopicIdPartition, TopicName, TopicPartition, Uuid,
 };
-use broker_wire::records::metadata::{ConfigResource, Endpoint, LeaderRecoveryState, SupportedFeature};
+use broker_wire::records::metadata::{Acl, ConfigResource, Endpoint, LeaderRecoveryState, SupportedFeature};
 use std::sync::Arc;
 
 /// Identifies a request. Chosen by the driver.
@@ -102,6 +103,17 @@ pub enum ControllerRequest {
     },
     /// Proposes this number of records without an effect. The driver may append control records in their place.
     ReserveOffsets(usize),
+    /// Creates ACLs. One that exists counts as created.
+    CreateAcls(Vec<Acl>),
+    /// Deletes the ACLs that these filters match.
+    DeleteAcls(Vec<AclFilter>),
+    /// Sets and deletes SCRAM credentials (KIP-554). Each user may appear once.
+    AlterCredentials(Vec<CredentialChange>),
+    /// Sets and removes quotas (KIP-546).
+    AlterQuotas {
+        changes: Vec<QuotaChange>,
+        validate_only: bool,
+    },
     /// The heartbeat of a broker that has lost log directories (KIP-858).
     HeartbeatWithFailures {
         heartbeat: BrokerHeartbeat,
@@ -116,7 +128,7 @@ pub enum ControllerRequest {
 }
 
 impl ControllerRequest {
-    /// Whether it changes topics for a client. If the response is lost, the broker must not send such a request again
+    /// Whether it changes topics or rights for a client. If the response is lost, the broker must not send such a request again
     /// on behalf of the client: the second attempt could fail because of the first (TOPIC_ALREADY_EXISTS), and the
     /// first may still arrive after it.
     #[must_use]
@@ -125,7 +137,11 @@ impl ControllerRequest {
             ControllerRequest::CreateTopics { validate_only, .. }
             | ControllerRequest::CreatePartitions { validate_only, .. }
             | ControllerRequest::IncrementalAlterConfigs { validate_only, .. } => !validate_only,
+            ControllerRequest::AlterQuotas { validate_only, .. } => !validate_only,
             ControllerRequest::DeleteTopics { .. } | ControllerRequest::ReserveOffsets(_) => true,
+            ControllerRequest::CreateAcls(_)
+            | ControllerRequest::DeleteAcls(_)
+            | ControllerRequest::AlterCredentials(_) => true,
             _ => false,
         }
     }
@@ -315,6 +331,12 @@ pub enum ControllerResponse {
     AlterPartitionReassignments(Vec<(TopicPartition, Result<(), Refusal>)>),
     /// The offsets are committed.
     ReserveOffsets,
+    CreateAcls(Vec<Result<(), Refusal>>),
+    /// What each filter has matched.
+    DeleteAcls(Vec<Result<Vec<Acl>, Refusal>>),
+    /// One result for each user.
+    AlterCredentials(Vec<(Arc<str>, Result<(), Refusal>)>),
+    AlterQuotas(Vec<(crate::metadata::QuotaEntity, Result<(), Refusal>)>),
     /// Each replica has [`ErrorCode::None`], or the reason why it was not assigned.
     AssignReplicasToDirs(Vec<(TopicIdPartition, DirectoryId, ErrorCode)>),
 }

@@ -15,8 +15,8 @@ pub(crate) use features::ELIGIBLE_LEADERS;
 pub use features::{FEATURES, Feature, KRAFT_VERSION, LOG_CLEANUP};
 pub use group_config::{ASSIGNMENT_INTERVAL, GROUP_KEYS, HEARTBEAT_INTERVAL, SESSION_TIMEOUT, check_group_limits};
 pub use image::{
-    BrokerRegistration, ControllerRegistration, LOST_DIRECTORY, MetadataImage, PartitionRegistration, ReplayError,
-    TopicImage, UNASSIGNED_DIRECTORY,
+    BrokerRegistration, ControllerRegistration, LOST_DIRECTORY, MetadataImage, PartitionRegistration, QuotaEntity,
+    ReplayError, SecurityImage, TopicImage, UNASSIGNED_DIRECTORY,
 };
 pub(crate) use topic_config::listed_replica;
 pub use topic_config::{

@@ -3,9 +3,10 @@
 //! Each node runs as with `broker start`, with its own directory and sockets. They share the process and its threads.
 
 use super::life::{Either, Signals, either, exit_on_panic};
-use super::{DevArgs, Format, directory, env, log, print_line, properties, random_uuid, runtime};
+use super::{DevArgs, Format, directory, env, log, print_line, properties, random_uuid, runtime, scram};
 use anyhow::{Context, bail};
 use broker_env::SharedEnv;
+use broker_security::{Mechanism, ScramKeys, TestListener};
 use broker_server::{Broker, Config};
 use broker_types::NodeId;
 use std::collections::BTreeMap;
@@ -21,6 +22,17 @@ use tokio::net::TcpSocket;
 const FIRST_CONTROLLER: u16 = 3001;
 /// Give up if the cluster is not ready after this time.
 const PATIENCE: Duration = Duration::from_secs(60);
+/// The files with the settings of clients: a variable for the command, a field of the JSON, and the name.
+const CLIENT_FILES: [(&str, &str, &str); 2] = [
+    ("KAFKA_CLIENT_PROPERTIES", "client_properties", TestListener::JAVA),
+    ("KAFKA_LIBRDKAFKA_CONF", "librdkafka_conf", TestListener::LIBRDKAFKA),
+];
+
+/// The listener of clients with `--tls` or `--user`. The brokers then have another one for each other.
+struct Secured {
+    listener: TestListener,
+    internal_ports: Vec<u16>,
+}
 
 pub(super) fn run(args: &DevArgs, wanted_id: Option<&str>) -> anyhow::Result<ExitCode> {
     let begun = Instant::now();
@@ -38,8 +50,21 @@ pub(super) fn run(args: &DevArgs, wanted_id: Option<&str>) -> anyhow::Result<Exi
     };
     std::fs::create_dir_all(&root).with_context(|| format!("cannot create {}", root.display()))?;
     let _lock = directory::lock(&root)?;
-    let configs = plan(args, &ports, controller_ports, &root)?;
+    let secured = secure(args, &root, &mut reserved)?;
+    let mut configs = plan(args, &ports, controller_ports, secured.as_ref(), &root)?;
     let runtime = runtime()?;
+    for (user, mechanism) in
+        args.users.iter().flat_map(|user| [(user, Mechanism::ScramSha256), (user, Mechanism::ScramSha512)])
+    {
+        let keys = ScramKeys::of_password(
+            mechanism,
+            &user.password,
+            scram::new_salt(&env(&runtime)),
+            *Mechanism::ITERATIONS.start(),
+        );
+        configs.iter_mut().for_each(|config| config.security.add_credential(&user.name, mechanism, keys.clone()));
+    }
+    let settings = secured.map(|secured| secured.listener.describe(&root));
     exit_on_panic();
     let cluster_id = wanted_id
         .map(str::to_owned)
@@ -56,7 +81,7 @@ pub(super) fn run(args: &DevArgs, wanted_id: Option<&str>) -> anyhow::Result<Exi
             nodes.push((node, started.context("try another --port")?));
         }
         drop(reserved);
-        live(args, &ports, &root, nodes, &signals, begun).await
+        live(args, &ports, (&root, settings), nodes, &signals, begun).await
     });
     // Stop all tasks before their directory is removed.
     runtime.shutdown_timeout(Duration::from_secs(5));
@@ -70,7 +95,7 @@ pub(super) fn run(args: &DevArgs, wanted_id: Option<&str>) -> anyhow::Result<Exi
 async fn live(
     args: &DevArgs,
     ports: &[u16],
-    root: &Path,
+    (root, settings): (&Path, Option<String>),
     mut nodes: Vec<(NodeId, Broker)>,
     signals: &Signals,
     begun: Instant,
@@ -99,9 +124,14 @@ async fn live(
     }
     let servers: Vec<_> = ports.iter().map(|port| format!("localhost:{port}")).collect();
     let servers = servers.join(",");
-    describe(args, &servers, root, begun.elapsed())?;
+    describe(args, &servers, root, settings.as_deref(), begun.elapsed())?;
+    let files = settings.map(|_| CLIENT_FILES.map(|(variable, _, file)| (variable, root.join(file))));
     let command = async {
-        if args.command.is_empty() { std::future::pending().await } else { execute(&args.command, &servers).await }
+        if args.command.is_empty() {
+            std::future::pending().await
+        } else {
+            execute(&args.command, &servers, files.into_iter().flatten()).await
+        }
     };
     let mut code = ExitCode::SUCCESS;
     match either(signals.received(), either(first_broken(&nodes), command)).await {
@@ -121,11 +151,15 @@ async fn live(
 }
 
 /// Tells people or programs how to use the cluster.
-fn describe(args: &DevArgs, servers: &str, root: &Path, took: Duration) -> anyhow::Result<()> {
+fn describe(args: &DevArgs, servers: &str, root: &Path, settings: Option<&str>, took: Duration) -> anyhow::Result<()> {
     let ready_ms = took.as_millis();
     if args.format == Format::Json {
         let data = root.display().to_string();
-        print_line(serde_json::json!({ "bootstrap_servers": servers, "ready_ms": ready_ms, "data": data }))?;
+        let mut line = serde_json::json!({ "bootstrap_servers": servers, "ready_ms": ready_ms, "data": data });
+        for (_, field, file) in CLIENT_FILES.into_iter().filter(|_| settings.is_some()) {
+            line[field] = root.join(file).display().to_string().into();
+        }
+        print_line(line)?;
     } else if args.command.is_empty() {
         print_line(format!(
             "{} and {} are ready after {ready_ms} ms; bootstrap servers: {servers}; data in {}{}",
@@ -134,14 +168,19 @@ fn describe(args: &DevArgs, servers: &str, root: &Path, took: Duration) -> anyho
             root.display(),
             if args.dir.is_some() { "" } else { " (removed at exit)" },
         ))?;
+        settings.map_or(Ok(()), print_line)?;
     }
     Ok(())
 }
 
 /// Runs a command that uses the cluster. Returns its exit code, or 1 if a signal ended it.
-async fn execute(command: &[OsString], servers: &str) -> anyhow::Result<ExitCode> {
+async fn execute(
+    command: &[OsString],
+    servers: &str,
+    files: impl Iterator<Item = (&str, PathBuf)>,
+) -> anyhow::Result<ExitCode> {
     let mut process = tokio::process::Command::new(&command[0]);
-    process.args(&command[1..]).env("KAFKA_BOOTSTRAP_SERVERS", servers).kill_on_drop(true);
+    process.args(&command[1..]).env("KAFKA_BOOTSTRAP_SERVERS", servers).envs(files).kill_on_drop(true);
     let status = process.status().await.with_context(|| format!("cannot run {}", command[0].display()))?;
     Ok(status.code().and_then(|code| u8::try_from(code).ok()).map_or(ExitCode::FAILURE, ExitCode::from))
 }
@@ -183,8 +222,28 @@ async fn first_broken(nodes: &[(NodeId, Broker)]) -> NodeId {
     .await
 }
 
+/// Writes the files for clients. Only their owner can read them.
+fn secure(args: &DevArgs, root: &Path, reserved: &mut Vec<TcpSocket>) -> anyhow::Result<Option<Secured>> {
+    if !args.tls && args.users.is_empty() {
+        return Ok(None);
+    }
+    let listener = TestListener::new(args.tls, &args.users, root).map_err(anyhow::Error::msg)?;
+    for (name, text) in &listener.files {
+        let file = tempfile::NamedTempFile::new_in(root)?;
+        std::fs::write(&file, text)?;
+        file.persist(root.join(name)).with_context(|| format!("cannot write {name} in {}", root.display()))?;
+    }
+    Ok(Some(Secured { listener, internal_ports: reserve_ports(args.brokers, Ipv4Addr::LOCALHOST, reserved)? }))
+}
+
 /// Returns the configuration of every node, controllers first.
-fn plan(args: &DevArgs, ports: &[u16], controller_ports: Vec<u16>, root: &Path) -> anyhow::Result<Vec<Config>> {
+fn plan(
+    args: &DevArgs,
+    ports: &[u16],
+    controller_ports: Vec<u16>,
+    secured: Option<&Secured>,
+    root: &Path,
+) -> anyhow::Result<Vec<Config>> {
     let controllers: Vec<(u16, u16)> =
         (0..args.controllers).map(|index| FIRST_CONTROLLER + index).zip(controller_ports).collect();
     let voters = controllers.iter().map(|(id, port)| format!("{id}@127.0.0.1:{port}")).collect::<Vec<_>>().join(",");
@@ -213,6 +272,12 @@ fn plan(args: &DevArgs, ports: &[u16], controller_ports: Vec<u16>, root: &Path) 
         ] {
             properties.insert(key.to_owned(), value);
         }
+        if let Some(Secured { listener, .. }) = secured {
+            let map = format!("CONTROLLER:PLAINTEXT,INTERNAL:PLAINTEXT,{0}_IPV6:{0}", listener.protocol.name());
+            properties.insert("listener.security.protocol.map".to_owned(), map);
+            properties.insert("inter.broker.listener.name".to_owned(), "INTERNAL".to_owned());
+            properties.extend(listener.properties.clone());
+        }
         properties::apply_overrides(&mut properties, &args.overrides)?;
         properties::check(&properties)
     };
@@ -221,13 +286,18 @@ fn plan(args: &DevArgs, ports: &[u16], controller_ports: Vec<u16>, root: &Path) 
         let listeners = format!("CONTROLLER://127.0.0.1:{port}");
         configs.push(node(*id, "controller", listeners.clone(), listeners, root.join(format!("controller-{id}")))?);
     }
+    let name = secured.map_or("PLAINTEXT", |secured| secured.listener.protocol.name());
     for (id, port) in (1..).zip(ports) {
         // Many clients resolve `localhost` to ::1 first, so listen on both addresses. Advertise only the IPv4 address.
-        let mut listeners = format!("PLAINTEXT://{}:{port}", args.listen);
+        let mut listeners = format!("{name}://{}:{port}", args.listen);
         if ipv6 && args.listen.is_loopback() {
-            listeners.push_str(&format!(",PLAINTEXT_IPV6://[::1]:{port}"));
+            listeners.push_str(&format!(",{name}_IPV6://[::1]:{port}"));
         }
-        let advertised = format!("PLAINTEXT://127.0.0.1:{port}");
+        let mut advertised = format!("{name}://127.0.0.1:{port}");
+        if let Some(secured) = secured {
+            let internal = format!(",INTERNAL://127.0.0.1:{}", secured.internal_ports[usize::from(id) - 1]);
+            [&mut listeners, &mut advertised].into_iter().for_each(|list| list.push_str(&internal));
+        }
         configs.push(node(id, "broker", listeners, advertised, root.join(format!("broker-{id}")))?);
     }
     Ok(configs)

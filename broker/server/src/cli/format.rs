@@ -1,6 +1,6 @@
 //! `broker format`.
 
-use super::{FormatArgs, VoterArgs, directory, env, print_line, properties, runtime};
+use super::{FormatArgs, VoterArgs, directory, env, print_line, properties, runtime, scram};
 use anyhow::{Context, bail, ensure};
 use broker_server::{Config, VoterEndpoint};
 use broker_types::NodeId;
@@ -11,7 +11,11 @@ const CLUSTER_ID_MAX_BYTES: usize = 32_767;
 
 pub(super) fn run(args: &FormatArgs) -> anyhow::Result<ExitCode> {
     check_cluster_id("--cluster-id", &args.cluster_id)?;
-    let config = properties::check(&properties::read(&args.config, &[])?)?;
+    let mut config = properties::check(&properties::read(&args.config, &[])?)?;
+    for text in &args.add_scram {
+        let (user, mechanism, keys) = scram::parse(&env(&runtime()?), text).context("--add-scram")?;
+        config.security.add_credential(&user, mechanism, keys);
+    }
     if !args.ignore_formatted
         && let Some(dir) = config.directories().iter().find(|dir| directory::is_formatted(dir))
     {

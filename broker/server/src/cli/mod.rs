@@ -9,6 +9,7 @@ mod log;
 mod metrics;
 mod open_files;
 mod properties;
+mod scram;
 mod start;
 
 use broker_env::{SharedEnv, TokioEnv};
@@ -61,6 +62,10 @@ struct FormatArgs {
     /// Skips directories that are already formatted
     #[arg(short = 'g', long)]
     ignore_formatted: bool,
+    /// A user with which the cluster begins, such as 'SCRAM-SHA-256=[name=alice,password=secret]'; may be repeated. The same on all
+    /// controllers
+    #[arg(short = 'S', long, value_name = "CREDENTIAL")]
+    add_scram: Vec<String>,
     #[command(flatten)]
     voters: VoterArgs,
 }
@@ -128,6 +133,12 @@ struct DevArgs {
     /// Creates a topic; may be repeated. Without a number, it has one partition
     #[arg(long = "topic", value_name = "NAME[:PARTITIONS]", value_parser = dev::topic)]
     topics: Vec<(String, i32)>,
+    /// Makes certificates, serves clients with TLS, and prints their settings
+    #[arg(long)]
+    tls: bool,
+    /// Lets clients log in with PLAIN or SCRAM, and no others; may be repeated
+    #[arg(long = "user", value_name = "NAME:PASSWORD")]
+    users: Vec<broker_security::TestUser>,
     /// How to describe the cluster when it is ready
     #[arg(long, value_enum, default_value_t = Format::Text)]
     format: Format,

@@ -4,6 +4,9 @@
 
 use std::sync::LazyLock;
 
+pub(super) const INTER_BROKER_PROTOCOL: &str = "security.inter.broker.protocol";
+pub(super) const AUTHORIZER: &str = "authorizer.class.name";
+
 /// What this broker does with a key.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 #[non_exhaustive]
@@ -57,23 +60,41 @@ impl KafkaKey {
     }
 
     /// Finds a key, also in its forms for one listener: `listener.name.LISTENER.KEY` and
-    /// `listener.name.LISTENER.MECHANISM.KEY`. No key works in these forms.
+    /// `listener.name.LISTENER.MECHANISM.KEY`. Only those of TLS and SASL work in these forms.
     pub(crate) fn find(name: &str) -> Option<KafkaKey> {
         let exact = |name: &str| KEYS.binary_search_by(|key| key.name.cmp(name)).ok().map(|index| KEYS[index]);
         let Some(rest) = name.strip_prefix("listener.name.") else { return exact(name) };
         let key = rest.match_indices('.').find_map(|(dot, _)| exact(&rest[dot + 1..]))?;
         let state = match key.state {
             KeyState::Refused => return Some(key),
-            _ if key.name == "max.connections" => KeyState::Refused,
+            _ if key.is_for_security() && ![AUTHORIZER, INTER_BROKER_PROTOCOL].contains(&key.name) => return Some(key),
+            _ if key.name == "max.connections" || key.is_for_security() => KeyState::Refused,
             _ => KeyState::NoEffect,
         };
-        Some(KafkaKey { state, note: "listeners cannot have their own settings yet", ..key })
+        Some(KafkaKey { state, note: "listeners have their own settings only for TLS and SASL", ..key })
+    }
+
+    /// Whether it is one of the keys of TLS, SASL and ACLs that work.
+    #[must_use]
+    pub fn is_for_security(&self) -> bool {
+        let starts = ["ssl.", "sasl.", "security.", "authorizer.", "connections.max.reauth", "connection.failed.auth"];
+        self.state == KeyState::Works && starts.iter().any(|start| self.name.starts_with(start))
+    }
+
+    /// Whether a value is Kafka's default.
+    #[must_use]
+    pub fn is_default(&self, value: &str) -> bool {
+        self.are_equal(value.trim(), self.default_text())
+    }
+
+    fn default_text(&self) -> &'static str {
+        if matches!(self.default, "null" | "\"\"") { "" } else { self.default }
     }
 
     /// Fails for a refused key without its default. The message omits the value, which may be a password.
     pub(super) fn check_supported(&self, value: &str) -> Result<(), String> {
-        let default = if matches!(self.default, "null" | "\"\"") { "" } else { self.default };
-        if self.state != KeyState::Refused || self.are_equal(value.trim(), default) {
+        let default = self.default_text();
+        if self.state != KeyState::Refused || self.is_default(value) {
             return Ok(());
         }
         let other = if default.is_empty() { String::new() } else { format!(", or use its default `{default}`") };
@@ -107,6 +128,7 @@ mod tests {
                 Some(Support::Used) => key.state == KeyState::Works,
                 Some(Support::Stored) => key.state == KeyState::Stored,
                 Some(Support::DefaultOnly(reason)) => (key.state, key.note) == (KeyState::Refused, reason),
+                None if key.is_for_security() => true,
                 None => (key.state == KeyState::Works) == read.iter().any(|read| read.name == key.name),
             };
             assert!(agrees, "{key:?}");

@@ -3,6 +3,7 @@
 use super::deadline::Deadline;
 use crate::race::{First, race};
 use broker_env::{Connection, Env, SharedEnv};
+use broker_security::Connector;
 use broker_types::MonoTime;
 use broker_wire::frame::next_frame;
 use broker_wire::messages::StrBytes;
@@ -23,10 +24,13 @@ const SPARE_BYTES: usize = 32 << 10;
 /// A node's address and, while there is one, a connection to it.
 pub(crate) struct Channel {
     env: SharedEnv,
+    connector: Connector,
     client_id: StrBytes,
     host: String,
     port: u16,
     connection: Option<Connection>,
+    /// When to replace the connection, because its session ends.
+    renew_at: MonoTime,
     /// Whether the peer may have received the last request.
     sent: bool,
     inbound: BytesMut,
@@ -35,10 +39,12 @@ pub(crate) struct Channel {
 }
 
 impl Channel {
-    pub(crate) fn new(env: SharedEnv, client_id: String, host: String, port: u16) -> Self {
+    pub(crate) fn new(env: SharedEnv, connector: &Connector, client_id: String, host: String, port: u16) -> Self {
         Channel {
             deadline: Deadline::never(&*env),
             env,
+            connector: connector.clone(),
+            renew_at: MonoTime::NEVER,
             client_id: text(&client_id),
             host,
             port,
@@ -53,7 +59,7 @@ impl Channel {
         self.host == host && self.port == port
     }
 
-    /// Sends a request and waits at most `timeout` for the response. A new connection gets as much time in addition: over slow links,
+    /// Sends a request and waits at most `timeout` for the response. A new connection gets as much time for each of its round trips: over slow links,
     /// the first request would otherwise always fail. Closes the connection after any failure, so that a late response is not
     /// mistaken for the next one.
     pub(crate) async fn ask(&mut self, version: i16, request: &Request, timeout: Duration) -> io::Result<Response> {
@@ -90,11 +96,16 @@ impl Channel {
 
     /// Returns the frame of the response.
     async fn exchange(&mut self, version: i16, request: &Request, timeout: Duration) -> io::Result<Bytes> {
-        if !self.is_open().await {
+        if self.env.mono() >= self.renew_at || !self.is_open().await {
             self.inbound.clear();
-            let connecting = self.env.network().connect(&self.host, self.port);
-            let connected = self.env.until(self.env.mono() + timeout, connecting).await;
-            self.connection = Some(connected.ok_or(io::ErrorKind::TimedOut)??);
+            let connecting = self.connector.connect(&*self.env, &self.host, self.port);
+            let connected = self.env.until(self.env.mono() + timeout * self.connector.round_trips(), connecting).await;
+            let (connection, renew_at) = connected.ok_or(io::ErrorKind::TimedOut)?.inspect_err(|error| {
+                if matches!(error.kind(), io::ErrorKind::PermissionDenied | io::ErrorKind::InvalidData) {
+                    tracing::warn!(host = self.host, port = self.port, %error, "TLS or the login has failed");
+                }
+            })?;
+            (self.connection, self.renew_at) = (Some(connection), renew_at);
         }
         let connection = self.connection.as_mut().expect("just connected");
         self.correlation_id = self.correlation_id.wrapping_add(1) & i32::MAX;

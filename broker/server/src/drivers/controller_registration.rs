@@ -22,7 +22,11 @@ async fn register(node: &Arc<Node>) {
     let config = &node.config;
     let own = node.controllers.own().into_iter();
     let listeners = own.zip(&config.controller_listeners).map(|(voter, listener)| {
-        Listener::default().with_name(text(&listener.name)).with_host(text(&voter.host)).with_port(voter.port)
+        Listener::default()
+            .with_name(text(&listener.name))
+            .with_host(text(&voter.host))
+            .with_port(voter.port)
+            .with_security_protocol(config.security.protocol(&listener.name) as i16)
     });
     let features = FEATURES.iter().chain([&KRAFT_VERSION]).map(|feature| {
         Feature::default()

@@ -95,7 +95,13 @@ fn update_address(node: &Node, leader: NodeId, channel: &mut Option<Channel>) {
     let Some(endpoint) = endpoint else { return };
     if channel.as_ref().is_none_or(|channel| !channel.leads_to(&endpoint.host, endpoint.port)) {
         let name = format!("broker-{}-fetcher", node.config.node_id);
-        *channel = Some(Channel::new(node.env.clone(), name, endpoint.host.to_string(), endpoint.port));
+        *channel = Some(Channel::new(
+            node.env.clone(),
+            &node.security.to_brokers,
+            name,
+            endpoint.host.to_string(),
+            endpoint.port,
+        ));
     }
 }
 

@@ -7,9 +7,11 @@
 use super::channel::{Backoff, Channel};
 use crate::mailbox::forward::Forward;
 use crate::node::Node;
-use crate::protocol::controller_api;
+use crate::protocol::{controller_api, envelope};
 use crate::race::{First, race};
+use crate::security::Caller;
 use broker_types::{ErrorCode, MonoTime, NodeId};
+use broker_wire::messages::convert::from_error_code;
 use broker_wire::{Request, Response};
 use std::sync::Arc;
 use std::time::Duration;
@@ -77,7 +79,13 @@ impl ControllerChannel {
         if self.channel.as_ref().is_none_or(|(to, _)| *to != leader) {
             let Some(voter) = self.node.controllers.address(leader) else { return Attempt::NotTaken };
             let client_id = format!("{}-{}", self.name, self.node.config.node_id);
-            let channel = Channel::new(self.node.env.clone(), client_id, voter.host, voter.port);
+            let channel = Channel::new(
+                self.node.env.clone(),
+                &self.node.security.to_controllers,
+                client_id,
+                voter.host,
+                voter.port,
+            );
             self.channel = Some((leader, channel));
         }
         let (_, channel) = self.channel.as_mut().expect("just made");
@@ -85,8 +93,14 @@ impl ControllerChannel {
         let left = deadline.since(self.node.env.mono());
         let patience = left.min(self.node.config.settings.session_timeout / 2).max(Duration::from_millis(1));
         match channel.ask(version, request, patience).await {
-            Ok(response) if controller_api::is_not_controller(&response) => Attempt::NotTaken,
-            Ok(response) => Attempt::Answered(response),
+            Ok(response) => {
+                let response = envelope::opened(request, response);
+                if controller_api::is_not_controller(&response) {
+                    Attempt::NotTaken
+                } else {
+                    Attempt::Answered(response)
+                }
+            }
             Err(error) => {
                 tracing::debug!(controller = %leader, %error, "the controller did not answer");
                 if channel.was_sent() { Attempt::Unanswered } else { Attempt::NotTaken }
@@ -95,9 +109,10 @@ impl ControllerChannel {
     }
 }
 
-/// Forwards a client's request to the active controller. For `once`, see [`ControllerRequest::changes_topics`].
+/// Forwards a request to the active controller. Without a `caller`, it counts as this broker's own. For `once`, see [`ControllerRequest::changes_topics`].
 pub(crate) async fn forward(
     node: &Arc<Node>,
+    caller: Option<Caller>,
     version: i16,
     request: Request,
     once: bool,
@@ -113,7 +128,7 @@ pub(crate) async fn forward(
     let timeout = Duration::from_millis(u64::try_from(timeout_ms).unwrap_or(0));
     let deadline = node.env.mono() + timeout.min(node.config.settings.request_timeout);
     let (reply, answer) = oneshot::channel();
-    if node.forward.send(Forward { request, version, deadline, once, reply }).await.is_err() {
+    if node.forward.send(Forward { request, version, caller, deadline, once, reply }).await.is_err() {
         return failed(ErrorCode::BrokerNotAvailable);
     }
     match answer.await {
@@ -126,8 +141,17 @@ pub(crate) async fn forward(
 /// Forwards clients' requests, one at a time, in order.
 pub(crate) async fn run(node: Arc<Node>, mut inbox: mpsc::Receiver<Forward>) {
     let mut channel = ControllerChannel::new(node, "forwarding");
-    while let Some(Forward { request, version, deadline, once, reply }) = inbox.recv().await {
-        let response = match channel.ask_until(version, &request, deadline, once).await {
+    while let Some(Forward { request, version, caller, deadline, once, reply }) = inbox.recv().await {
+        let answer = match caller.map(|caller| envelope::wrapped(&caller, version, &request)) {
+            Some(Ok(wrapped)) => channel.ask_until(0, &wrapped, deadline, once).await,
+            Some(Err(_)) => Some(controller_api::refused(&request, &ErrorCode::InvalidRequest.into())),
+            None => channel.ask_until(version, &request, deadline, once).await,
+        };
+        let response = match answer {
+            Some(Response::Envelope(body)) => {
+                tracing::warn!(error = %from_error_code(body.error_code), "the controller refuses what this broker forwards");
+                controller_api::refused(&request, &ErrorCode::UnknownServerError.into())
+            }
             Some(response) => response,
             None => controller_api::refused(&request, &ErrorCode::RequestTimedOut.into()),
         };

@@ -159,7 +159,7 @@ fn registration(node: &Node, previous_epoch: Option<BrokerEpoch>) -> Request {
             .with_name(text(&endpoint.name))
             .with_host(text(host))
             .with_port(port)
-            .with_security_protocol(0)
+            .with_security_protocol(node.config.security.protocol(&endpoint.name) as i16)
     });
     let features = FEATURES.iter().chain([&KRAFT_VERSION]).map(|feature| {
         broker_registration_request::Feature::default()

@@ -55,7 +55,7 @@ impl Peer {
         idle.retain(|channel| channel.leads_to(&endpoint.host, endpoint.port));
         Some(idle.pop().unwrap_or_else(|| {
             let name = format!("broker-{}-transactions", node.config.node_id);
-            Channel::new(node.env.clone(), name, endpoint.host.to_string(), endpoint.port)
+            Channel::new(node.env.clone(), &node.security.to_brokers, name, endpoint.host.to_string(), endpoint.port)
         }))
     }
 }

@@ -22,7 +22,7 @@ pub(crate) async fn next(node: &Arc<Node>) -> Option<ProducerId> {
         let version = controller_api::version(&request);
         let failed =
             |error| controller_api::refused(&Request::AllocateProducerIds(Default::default()), &Refusal::from(error));
-        match forward(node, version, request, false, failed).await {
+        match forward(node, None, version, request, false, failed).await {
             Response::AllocateProducerIds(body) if body.error_code == 0 => {
                 let first = body.producer_id_start.0;
                 *block = Some((first, first + i64::from(body.producer_id_len)));

@@ -1,4 +1,4 @@
-//! One connection: reads requests, handles one at a time, and writes the responses in order.
+//! One connection: passes the gate of its listener, then reads requests, handles one at a time, and writes the responses in order.
 //!
 //! As in Kafka, a connection handles its next request only after it has written the response to the last one. Responses keep
 //! the order of requests without a queue, and a client that never reads them uses the memory of one response and one socket
@@ -11,15 +11,19 @@
 //! `connections.max.idle.ms` limits each wait: for a complete request, for its response, and for the client to accept more of
 //! the response. (In Kafka each received byte restarts the limit. Here a request must be complete in time.)
 
+use super::login::{self, Users};
 use crate::admission::{Admission, Charge, Hold, SMALL};
-use crate::node::{Node, Via};
+use crate::node::{ListenerKind, Node, Via};
 use crate::race::{First, race};
-use crate::requests::{self, Reply, ReplyPart};
+use crate::requests::{self, Context, Reply, ReplyPart, Usage};
+use crate::security::Caller;
 use broker_env::{Connection, ReadHalf, Timer, WriteHalf, watch};
+use broker_security::{Admitted, Gate, Refused};
 use broker_types::MonoTime;
-use broker_wire::decode_request;
+use broker_types::planted::{Bug, planted};
 use broker_wire::frame::FrameReader;
 use broker_wire::messages::ApiKey;
+use broker_wire::{Request, decode_request};
 use bytes::Bytes;
 use std::collections::VecDeque;
 use std::future::poll_fn;
@@ -32,17 +36,26 @@ use std::time::Duration;
 /// The number of bytes to read ahead while a request waits. One read may exceed it.
 const AHEAD: usize = 4 << 10;
 
+/// What the connections of one listener share.
+pub(crate) struct Entrance {
+    pub(crate) via: Via,
+    pub(crate) gate: Gate,
+    pub(crate) admission: Arc<Admission>,
+    /// Neither `max.connections` nor a quota keeps other brokers from connecting.
+    pub(crate) is_exempt: bool,
+}
+
 /// Handles requests until the peer disconnects, the node stops, or the peer sends something invalid.
-pub(crate) async fn serve(node: Arc<Node>, via: &Via, admission: &Arc<Admission>, mut connection: Connection) {
-    let _open = Open::new(&node);
-    match converse(&node, via, admission, &mut connection).await {
-        Ok(()) => {}
-        Err(End::Io(error)) => tracing::debug!(peer = %connection.peer, %error, "connection ended"),
-        Err(End::Refused(reason)) => {
-            node.counters.refuse(reason);
-            tracing::info!(peer = %connection.peer, reason, "connection closed");
-        }
-    }
+pub(crate) async fn serve(node: Arc<Node>, entrance: &Entrance, connection: Connection) {
+    let (_open, peer) = (Open::new(&node), connection.peer);
+    let (reason, why) = match converse(&node, entrance, connection).await {
+        Ok(()) => return,
+        Err(End::Io(error)) => return tracing::debug!(%peer, %error, "connection ended"),
+        Err(End::Refused(reason)) => (reason, None),
+        Err(End::NotAdmitted(reason, why)) => (reason, Some(why)),
+    };
+    node.counters.refuse(reason);
+    tracing::info!(%peer, reason, why, "connection closed");
 }
 
 /// Counts a connection until it is dropped.
@@ -65,6 +78,18 @@ enum End {
     Io(io::Error),
     /// This node closed it. The reason is counted.
     Refused(&'static str),
+    /// The same by its gate, with a sentence.
+    NotAdmitted(&'static str, String),
+}
+
+impl From<Refused> for End {
+    fn from(refused: Refused) -> Self {
+        match refused {
+            Refused::Gone(error) => End::Io(error),
+            Refused::Closed(reason, why) => End::NotAdmitted(reason, why),
+            _ => End::Refused("not-admitted"),
+        }
+    }
 }
 
 impl From<io::Error> for End {
@@ -73,40 +98,63 @@ impl From<io::Error> for End {
     }
 }
 
-async fn converse(
-    node: &Arc<Node>,
-    via: &Via,
-    admission: &Arc<Admission>,
-    connection: &mut Connection,
-) -> Result<(), End> {
+async fn converse(node: &Arc<Node>, entrance: &Entrance, connection: Connection) -> Result<(), End> {
+    let Entrance { via, gate, admission, is_exempt } = entrance;
+    let (address, users) = (connection.peer.ip(), Users(node, via.kind));
+    if via.kind == ListenerKind::Broker
+        && !is_exempt
+        && let Some(delay) = login::excess(node, address)
+    {
+        node.env.sleep(delay).await;
+        return Err(End::Refused("connection-quota"));
+    }
     let max = usize::try_from(node.config.settings.socket_request_max_bytes).unwrap_or(usize::MAX);
-    let Connection { reader, writer, peer, .. } = connection;
-    let host = peer.ip();
-    let mut inbound = FrameReader::new(max);
+    // Boxed, like all that would take memory in every idle connection.
+    let mut peer = Box::pin(gate.admit(&*node.env, &users, connection, max)).await?;
+    let mut caller = Caller::new(peer.session.principal.clone(), address);
     let mut outbound = VecDeque::new();
     let mut idle = Idle::new(node);
     let mut stopping = node.stopping.clone();
+    let mut busy = Duration::ZERO;
     while let Some((frame, charge)) =
-        next_request(node, admission, reader, &mut inbound, &mut idle, &mut stopping).await?
+        next_request(node, admission, &mut peer.connection.reader, &mut peer.frames, &mut idle, &mut stopping).await?
     {
         idle.touch(node);
-        let is_produce = frame.starts_with(&ApiKey::Produce.code().to_be_bytes());
+        let is = |api: ApiKey| frame.starts_with(&api.code().to_be_bytes());
+        let is_produce = is(ApiKey::Produce);
+        if is(ApiKey::SaslHandshake) && peer.session.is_renewable(idle.last) {
+            Box::pin(renew(gate, &users, &mut peer, frame)).await?;
+            continue;
+        }
+        if idle.last >= peer.session.ends {
+            return Err(End::Refused("session-expired"));
+        }
+        let Admitted { connection: Connection { reader, writer, .. }, frames: inbound, .. } = &mut peer;
         let hold = Hold { _turn: admission.turn().await, _charge: charge };
         node.counters.requests.fetch_add(1, Ordering::Relaxed);
+        let usage = Usage::new(node, frame.len(), std::mem::take(&mut busy));
         // Pinned here, because passing it on by value would reserve its memory three times in every idle connection.
         let mut answer = pin!(async {
             match decode_request(via.kind, frame) {
                 Ok((mut header, request)) => {
-                    let client = (request.is_about_groups() || request.is_about_transactions())
-                        .then(|| requests::groups::client(&header, host));
-                    // It is not needed any more, and as a slice of the frame it would keep the frame in memory while the request waits.
-                    header.client_id = None;
-                    requests::handle(node, via, &header, request, client, hold).await
+                    // As a slice of the frame, it would keep the frame in memory while the request waits.
+                    let client_id = header.client_id.take().unwrap_or_default();
+                    if *caller.client_id != *client_id {
+                        caller.client_id = client_id.as_str().into();
+                    }
+                    drop(client_id);
+                    requests::handle(&Context::new(node, via, &header, &caller, &usage), request, hold).await
                 }
                 Err(error) => requests::undecodable(&error),
             }
         });
-        let reply = match race(answer.as_mut(), abandoned(node, reader, &mut inbound, &mut idle)).await {
+        let timed = poll_fn(|cx| {
+            let began = usage.is_limited().then(|| node.env.mono());
+            let polled = answer.as_mut().poll(cx);
+            busy += began.map_or(Duration::ZERO, |began| node.env.mono().since(began));
+            polled
+        });
+        let reply = match race(timed, abandoned(node, reader, inbound, &mut idle)).await {
             First::Left(reply) => reply,
             First::Right(End::Io(_)) => {
                 // Other requests have reached their driver by now.
@@ -127,9 +175,25 @@ async fn converse(
             Reply::Nothing => {}
             Reply::Close(reason) => return Err(End::Refused(reason)),
         }
+        // The response has named the delay. A client that ignores it is not read meanwhile (KIP-219).
+        if !usage.delay().is_zero()
+            && !planted(Bug::Z20)
+            && let First::Right(End::Refused(_)) =
+                Box::pin(race(node.env.sleep(usage.delay()), abandoned(node, reader, inbound, &mut idle))).await
+        {
+            return Err(End::Refused("idle"));
+        }
         idle.touch(node);
     }
     Ok(())
+}
+
+/// Lets a peer log in again, which begins with this frame.
+async fn renew(gate: &Gate, users: &Users<'_>, peer: &mut Admitted, frame: Bytes) -> Result<(), End> {
+    match decode_request(users.1, frame).map_err(|error| End::Refused(error.reason()))? {
+        (header, Request::SaslHandshake(body)) => Ok(gate.renew(&*users.0.env, users, peer, &header, &body).await?),
+        _ => Err(End::Refused("not-logged-in")),
+    }
 }
 
 /// Reads the next complete frame; `None` when the peer disconnects or the node stops.

@@ -1,8 +1,8 @@
 //! Accepts connections within their limits.
 
-use super::connection;
+use super::connection::{self, Entrance};
 use crate::admission::Admission;
-use crate::node::{Node, Via};
+use crate::node::Node;
 use crate::race::{First, race};
 use broker_core::metadata::TopicConfigs;
 use broker_env::Listener;
@@ -11,17 +11,14 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
-/// Accepts connections from when `open` becomes true until the node stops. Earlier connections wait, as in Kafka. An
-/// `exempt` listener ignores `max.connections`.
+/// Accepts connections from when `open` becomes true until the node stops. Earlier connections wait, as in Kafka.
 pub(crate) async fn accept(
     node: Arc<Node>,
-    via: Via,
+    entrance: Arc<Entrance>,
     mut listener: Box<dyn Listener>,
-    admission: Arc<Admission>,
-    exempt: bool,
     open: Option<watch::Receiver<bool>>,
 ) {
-    let mut stopping = node.stopping.clone();
+    let (admission, mut stopping) = (&entrance.admission, node.stopping.clone());
     if let Some(mut open) = open {
         match race(stopping.wait_for(|stop| *stop), open.wait_for(|open| *open)).await {
             First::Right(Ok(_)) => {}
@@ -30,7 +27,7 @@ pub(crate) async fn accept(
     }
     loop {
         let next = async {
-            if !exempt {
+            if !entrance.is_exempt {
                 admission.room().await;
             }
             listener.accept().await
@@ -52,10 +49,10 @@ pub(crate) async fn accept(
             node.counters.connections_refused.fetch_add(1, Ordering::Relaxed);
             continue;
         };
-        let (serving, via, admission) = (node.clone(), via.clone(), admission.clone());
+        let (serving, entrance) = (node.clone(), entrance.clone());
         node.env.go("connection", async move {
             let _place = place;
-            connection::serve(serving, &via, &admission, connection).await;
+            connection::serve(serving, &entrance, connection).await;
         });
     }
 }

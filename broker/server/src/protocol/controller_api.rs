@@ -1,6 +1,7 @@
 //! Requests to the active controller and its responses.
 
 use super::refusal::message;
+use super::security_api::{self, shared};
 use super::{directories, reassignments};
 use broker_core::controller::{
     AlterConfigs, AlterOnePartition, AlterPartition, BrokerHeartbeat, ConfigOp, ControllerRequest, ControllerResponse,
@@ -17,17 +18,16 @@ use broker_wire::messages::{
     AddRaftVoterResponse, AllocateProducerIdsResponse, AlterConfigsRequest, AlterConfigsResponse,
     AlterPartitionResponse, AssignReplicasToDirsResponse, BrokerHeartbeatResponse, BrokerRegistrationResponse,
     ControllerRegistrationResponse, CreatePartitionsResponse, CreateTopicsResponse, DeleteTopicsResponse,
-    ElectLeadersRequest, ElectLeadersResponse, IncrementalAlterConfigsRequest, IncrementalAlterConfigsResponse,
-    RemoveRaftVoterResponse, StrBytes, UnregisterBrokerResponse, UpdateFeaturesRequest, UpdateFeaturesResponse,
-    alter_configs_response, alter_partition_response, broker_registration_request, create_partitions_response,
-    create_topics_response, delete_topics_response, elect_leaders_request, incremental_alter_configs_response,
-    update_features_response,
+    DescribeQuorumResponse, ElectLeadersRequest, ElectLeadersResponse, IncrementalAlterConfigsRequest,
+    IncrementalAlterConfigsResponse, RemoveRaftVoterResponse, StrBytes, UnregisterBrokerResponse,
+    UpdateFeaturesRequest, UpdateFeaturesResponse, alter_configs_response, alter_partition_response,
+    broker_registration_request, create_partitions_response, create_topics_response, delete_topics_response,
+    elect_leaders_request, incremental_alter_configs_response, update_features_response,
 };
 use broker_wire::records::metadata::{
     ConfigResource, ConfigResourceType, Endpoint, LeaderRecoveryState, SupportedFeature,
 };
 use broker_wire::{Request, Response};
-use std::sync::Arc;
 
 /// Converts a request; `None` if it is not for the controller, `Err` if a field has an invalid value.
 pub(crate) fn to_controller(request: &Request) -> Option<Result<ControllerRequest, ErrorCode>> {
@@ -168,12 +168,12 @@ pub(crate) fn to_controller(request: &Request) -> Option<Result<ControllerReques
         Request::IncrementalAlterConfigs(body) => incremental_alter_configs(body),
         Request::AlterConfigs(body) => alter_configs(body),
         Request::UpdateFeatures(body) => update_features(body),
+        Request::CreateAcls(body) => Ok(security_api::create_acls(body)),
+        Request::DeleteAcls(body) => Ok(security_api::delete_acls(body)),
+        Request::AlterUserScramCredentials(body) => Ok(security_api::alter_credentials(body)),
+        Request::AlterClientQuotas(body) => Ok(security_api::alter_quotas(body)),
         _ => return None,
     })
-}
-
-fn shared(text: &StrBytes) -> Arc<str> {
-    text.as_str().into()
 }
 
 fn endpoint(listener: &broker_registration_request::Listener) -> Endpoint {
@@ -462,6 +462,10 @@ fn granted(response: ControllerResponse) -> Response {
         ControllerResponse::AssignReplicasToDirs(results) => {
             Response::AssignReplicasToDirs(directories::response(results))
         }
+        ControllerResponse::CreateAcls(results) => security_api::created_acls(&results),
+        ControllerResponse::DeleteAcls(results) => security_api::deleted_acls(&results),
+        ControllerResponse::AlterCredentials(results) => security_api::altered_credentials(&results),
+        ControllerResponse::AlterQuotas(results) => security_api::altered_quotas(&results),
         ControllerResponse::ReserveOffsets => unreachable!("only the quorum's driver reserves offsets"),
     }
 }
@@ -584,7 +588,11 @@ pub(crate) fn refused(request: &Request, refusal: &Refusal) -> Response {
         Request::RemoveRaftVoter(_) => Response::RemoveRaftVoter(
             RemoveRaftVoterResponse::default().with_error_code(code).with_error_message(message(refusal)),
         ),
-        _ => Response::AlterPartition(AlterPartitionResponse::default().with_error_code(code)),
+        Request::DescribeQuorum(_) => {
+            Response::DescribeQuorum(DescribeQuorumResponse::default().with_error_code(code).with_error_message(None))
+        }
+        _ => security_api::refused(request, refusal)
+            .unwrap_or_else(|| Response::AlterPartition(AlterPartitionResponse::default().with_error_code(code))),
     }
 }
 
@@ -606,6 +614,10 @@ pub(crate) fn is_not_controller(response: &Response) -> bool {
         Response::AssignReplicasToDirs(body) => body.error_code,
         Response::IncrementalAlterConfigs(body) => body.responses.first().map_or(0, |resource| resource.error_code),
         Response::AlterConfigs(body) => body.responses.first().map_or(0, |resource| resource.error_code),
+        Response::CreateAcls(body) => body.results.first().map_or(0, |one| one.error_code),
+        Response::DeleteAcls(body) => body.filter_results.first().map_or(0, |one| one.error_code),
+        Response::AlterUserScramCredentials(body) => body.results.first().map_or(0, |one| one.error_code),
+        Response::AlterClientQuotas(body) => body.entries.first().map_or(0, |one| one.error_code),
         Response::AddRaftVoter(AddRaftVoterResponse { error_code, .. })
         | Response::RemoveRaftVoter(RemoveRaftVoterResponse { error_code, .. }) => {
             return *error_code == ErrorCode::NotLeaderOrFollower.code();

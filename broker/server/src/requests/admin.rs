@@ -1,5 +1,6 @@
 //! Requests for the active controller, and producer ids.
 
+use super::Context;
 use crate::drivers::forward::forward;
 use crate::drivers::producer_ids;
 use crate::mailbox::quorum::QuorumMessage;
@@ -15,12 +16,11 @@ use tokio::sync::oneshot;
 /// Passes on a request for the active controller: from a controller to its own state machine, from a broker to the active
 /// controller.
 pub(super) async fn ask_controller(
-    node: &Arc<Node>,
-    kind: ListenerKind,
-    version: i16,
+    cx: &Context<'_>,
     request: Request,
     asked: Result<ControllerRequest, ErrorCode>,
 ) -> Response {
+    let (node, kind, version) = (cx.node, cx.via.kind, cx.version());
     let asked = match asked {
         Ok(asked) => asked,
         Err(error) => return controller_api::refused(&request, &error.into()),
@@ -30,7 +30,10 @@ pub(super) async fn ask_controller(
     let version = if let Request::ElectLeaders(_) = request { controller_api::version(&request) } else { version };
     if kind == ListenerKind::Broker {
         let again = request.clone();
-        return forward(node, version, request, once, |error| controller_api::refused(&again, &error.into())).await;
+        return forward(node, cx.forwarded(), version, request, once, |error| {
+            controller_api::refused(&again, &error.into())
+        })
+        .await;
     }
     controller_api::to_response(&request, ask_own_controller(node, asked).await)
 }

@@ -3,6 +3,7 @@
 use crate::drivers::forward::forward;
 use crate::node::Node;
 use crate::protocol::controller_api;
+use crate::security::Caller;
 use broker_types::{CoordinatorKind, ErrorCode, TopicName};
 use broker_wire::messages::CreateTopicsRequest;
 use broker_wire::messages::convert::{from_error_code, from_topic_name, text, to_topic_name};
@@ -16,7 +17,7 @@ const MAX_CREATING: usize = 1000;
 
 /// Creates topics, unless they are already being created. Nothing waits for this: the controller may take long, and the client
 /// repeats its request until the topics exist.
-pub(super) fn create(node: &Arc<Node>, mut missing: Vec<CreatableTopic>) {
+pub(super) fn create(node: &Arc<Node>, caller: Option<Caller>, mut missing: Vec<CreatableTopic>) {
     let names = missing.iter().map(|topic| from_topic_name(&topic.name)).collect();
     let names = begin_creating(&mut node.creating.lock().expect("never held across a panic"), names);
     missing.retain(|topic| names.contains(&from_topic_name(&topic.name)));
@@ -30,7 +31,7 @@ pub(super) fn create(node: &Arc<Node>, mut missing: Vec<CreatableTopic>) {
         let version = controller_api::version(&request);
         let again = request.clone();
         let failed = |error: ErrorCode| controller_api::refused(&again, &error.into());
-        if let Response::CreateTopics(response) = forward(&node, version, request, true, failed).await {
+        if let Response::CreateTopics(response) = forward(&node, caller, version, request, true, failed).await {
             for topic in response.topics.iter().filter(|topic| !is_there(topic.error_code)) {
                 let (topic, message) = (&*topic.name.0, topic.error_message.as_deref().unwrap_or_default());
                 tracing::warn!(topic, message, "cannot create a topic that a client needs");
@@ -55,7 +56,7 @@ pub(crate) async fn create_topic(node: &Arc<Node>, name: &str, partitions: i32) 
     let request = Request::CreateTopics(CreateTopicsRequest::default().with_topics(topics).with_timeout_ms(30_000));
     let (version, again) = (controller_api::version(&request), request.clone());
     let failed = |error: ErrorCode| controller_api::refused(&again, &error.into());
-    let Response::CreateTopics(response) = forward(node, version, request, true, failed).await else {
+    let Response::CreateTopics(response) = forward(node, None, version, request, true, failed).await else {
         return Err("the controller sent another response".to_owned());
     };
     let Some(topic) = response.topics.first() else { return Err("the controller sent an empty response".to_owned()) };

@@ -1,21 +1,23 @@
 //! Fetch.
 
-use super::{Reply, ReplyPart, ask_replicas, max_wait, resolve};
+use super::{Context, Reply, ReplyPart, ask_replicas, max_wait, resolve, throttle_time};
 use crate::admission::Hold;
 use crate::mailbox::replicas::{Fetch, FetchAnswer, FetchPartition, ReplicaMessage};
 use crate::node::Node;
 use crate::storage::{FileSlice, Space};
+use broker_core::authorizer::{Operation, Resource};
 use broker_core::fetch_sessions::{PartitionState, Reader, SessionEpoch};
 use broker_core::partition::Read;
+use broker_core::quota::{Kind, WINDOW};
+use broker_types::planted::{Bug, planted};
 use broker_types::{AbortedTransaction, ErrorCode, MonoTime, TopicIdPartition, TopicName};
+use broker_wire::Segment;
 use broker_wire::fetch_response::{self as fetched, CurrentLeader, DivergingEpoch, FetchedPartition, FetchedTopic};
 use broker_wire::messages::FetchRequest;
 use broker_wire::messages::convert::{
     from_broker_epoch, from_broker_id, from_leader_epoch, from_offset, from_topic_name, from_uuid,
 };
-use broker_wire::{RequestHeader, Segment};
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::Arc;
 
 /// The first version whose consumers can read from followers (KIP-392).
 const READS_FROM_FOLLOWERS: i16 = 11;
@@ -39,19 +41,35 @@ struct Wanted {
     has_resting: bool,
 }
 
-pub(super) async fn fetch(node: &Arc<Node>, header: &RequestHeader, body: FetchRequest, hold: Hold) -> Reply {
-    let (version, now) = (header.api_version, node.env.mono());
+pub(super) async fn fetch(cx: &Context<'_>, body: FetchRequest, hold: Hold) -> Reply {
+    let (node, version, now) = (cx.node, cx.version(), cx.node.env.mono());
     let replica_id = if version >= 15 { body.replica_state.replica_id } else { body.replica_id };
     let replica = from_broker_id(replica_id).map(|id| (id, from_broker_epoch(body.replica_state.replica_epoch)));
     let rack = (node.config.reads_from_followers && !body.rack_id.is_empty()).then(|| body.rack_id.clone());
-    let reader = Reader { follower: replica, may_rest: version >= TOPIC_IDS && rack.is_none() };
+    // A follower reads beyond the high watermark, and moves it (CVE-2018-1288).
+    if replica.is_some() && cx.require(Operation::ClusterAction, Resource::Cluster).is_err() && !planted(Bug::Z19) {
+        return respond(cx, ErrorCode::None, 0, denied(&body)).await;
+    }
+    // A consumer can lose its right to a partition that rests.
+    let is_checked = replica.is_none() && cx.has_authorizer();
+    let reader = Reader { follower: replica, may_rest: version >= TOPIC_IDS && rack.is_none() && !is_checked };
     let Wanted { session, partitions: listed, has_resting } = match in_session(node, now, version, reader, &body) {
         Ok(wanted) => wanted,
-        Err(error) => return respond(header, error, 0, Vec::new()).await,
+        Err(error) => return respond(cx, error, 0, Vec::new()).await,
     };
-    let (partitions, refused) = resolve_all(node, &listed, body.session_epoch <= 0);
+    let quota = cx.quota(Kind::FetchedBytes).filter(|_| replica.is_none());
+    // As in Kafka, a consumer above its quota gets nothing, and no new session.
+    if quota.is_some() && cx.charge(Kind::FetchedBytes, 0.0) {
+        if let Some(new) = session.filter(|_| body.session_epoch <= 0) {
+            node.fetch_sessions.lock().expect("never held across a panic").end(new.id);
+        }
+        return respond(cx, ErrorCode::None, if body.session_epoch > 0 { body.session_id } else { 0 }, Vec::new())
+            .await;
+    }
+    let (partitions, refused) = resolve_all(cx, &listed, body.session_epoch <= 0, is_checked);
     let read_committed = body.isolation_level == 1;
     let max_bytes = i64::from(body.max_bytes).min(node.config.settings.fetch_max_bytes);
+    let max_bytes = quota.map_or(max_bytes, |quota| max_bytes.min((quota.rate * WINDOW.as_secs_f64()) as i64));
     let max_bytes = usize::try_from(max_bytes).unwrap_or(0);
     let fetch = Fetch {
         replica,
@@ -72,7 +90,7 @@ pub(super) async fn fetch(node: &Arc<Node>, header: &RequestHeader, body: FetchR
     };
     let mut answers = match answers {
         // The broker stops. The client lists all partitions again, and gets the error for each.
-        Err(_) if has_resting => return respond(header, ErrorCode::FetchSessionIdNotFound, 0, Vec::new()).await,
+        Err(_) if has_resting => return respond(cx, ErrorCode::FetchSessionIdNotFound, 0, Vec::new()).await,
         answers => answers.map(Vec::into_iter),
     };
     let mut space = Space::new(max_bytes);
@@ -92,7 +110,28 @@ pub(super) async fn fetch(node: &Arc<Node>, header: &RequestHeader, body: FetchR
         let answer = to_wire(node, version, read_committed, woken, &mut space).await;
         add_if_new(node, session, key, answer, &mut topics);
     }
-    respond(header, ErrorCode::None, session.map_or(0, |session| session.id), topics).await
+    if replica.is_none() && cx.usage.is_limited() {
+        let records = topics.iter().flat_map(|topic| &topic.partitions).filter_map(|one| one.records.as_ref());
+        cx.charge(Kind::FetchedBytes, records.map(|records| records.size).sum::<usize>() as f64);
+        throttle_time(cx, 0);
+    }
+    respond(cx, ErrorCode::None, session.map_or(0, |session| session.id), topics).await
+}
+
+/// The answers to a follower without the right to be one.
+fn denied(body: &FetchRequest) -> Vec<FetchedTopic<RecordSlot>> {
+    let topics = body.topics.iter().map(|topic| {
+        let partitions = topic
+            .partitions
+            .iter()
+            .map(|one| FetchedPartition::failed(one.partition, ErrorCode::TopicAuthorizationFailed));
+        FetchedTopic {
+            name: from_topic_name(&topic.topic),
+            id: from_uuid(topic.topic_id),
+            partitions: partitions.collect(),
+        }
+    });
+    topics.collect()
 }
 
 /// Returns what a request wants, with the session that it belongs to.
@@ -154,17 +193,24 @@ fn in_session(
 
 /// Looks up the topics of a request. Returns what to read, and the errors of the other partitions by their index.
 fn resolve_all(
-    node: &Node,
+    cx: &Context<'_>,
     listed: &[(Key, FetchPartition)],
     may_repeat: bool,
+    is_checked: bool,
 ) -> (Vec<FetchPartition>, BTreeMap<usize, ErrorCode>) {
-    let image = node.metadata.borrow();
+    let image = cx.node.metadata.borrow();
+    let may_read = |name: &TopicName| {
+        if is_checked { cx.require(Operation::Read, Resource::Topic(name.as_str())) } else { Ok(()) }
+    };
     let mut seen = (may_repeat && listed.len() > 1).then(BTreeSet::new);
     let (mut partitions, mut refused) = (Vec::with_capacity(listed.len()), BTreeMap::new());
     for (index, ((name, partition), wanted)) in listed.iter().enumerate() {
         let topic = match name {
-            Some(name) => resolve(&image, name, None),
-            None => image.topic(partition.topic).map(|topic| topic.id).ok_or(ErrorCode::UnknownTopicId),
+            Some(name) => may_read(name).and_then(|()| resolve(&image, name, None)),
+            None => image
+                .topic(partition.topic)
+                .ok_or(ErrorCode::UnknownTopicId)
+                .and_then(|topic| may_read(&topic.name).map(|()| topic.id)),
         };
         let resolved = topic.and_then(|topic| {
             let partition = TopicIdPartition { topic, ..*partition };
@@ -215,15 +261,15 @@ fn add_if_new(
     }
 }
 
-async fn respond(
-    header: &RequestHeader,
-    error: ErrorCode,
-    session_id: i32,
-    topics: Vec<FetchedTopic<RecordSlot>>,
-) -> Reply {
-    let response =
-        fetched::FetchResponse { throttle_time_ms: 0, error, session_id, topics, node_endpoints: Vec::new() };
-    let segments = match fetched::encode(header.api_version, header.correlation_id, response) {
+async fn respond(cx: &Context<'_>, error: ErrorCode, session_id: i32, topics: Vec<FetchedTopic<RecordSlot>>) -> Reply {
+    let response = fetched::FetchResponse {
+        throttle_time_ms: cx.usage.delay_by(0),
+        error,
+        session_id,
+        topics,
+        node_endpoints: Vec::new(),
+    };
+    let segments = match fetched::encode(cx.version(), cx.header.correlation_id, response) {
         Ok(segments) => segments,
         Err(error) => {
             tracing::error!(%error, "cannot encode the response");

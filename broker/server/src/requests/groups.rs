@@ -1,11 +1,11 @@
 //! Requests about groups. Each goes to the coordinator of its group, which answers it.
 
-use super::acls::AuthorizedOperations;
 use super::auto_create::{coordinators_topic, create};
 use super::metadata::endpoint;
-use super::transactions;
+use super::{Context, transactions};
 use crate::mailbox::coordinators::{self, CoordinatorMessage};
-use crate::node::{Node, Via};
+use crate::node::Node;
+use broker_core::authorizer::{Operation, Resource};
 use broker_core::coordinator::{Client, partition_of};
 use broker_core::group::refused;
 use broker_core::metadata::MetadataImage;
@@ -16,9 +16,8 @@ use broker_wire::messages::find_coordinator_response::Coordinator;
 use broker_wire::messages::groups::*;
 use broker_wire::messages::transactions::TxnOffsetCommitRequest;
 use broker_wire::messages::{FindCoordinatorRequest, FindCoordinatorResponse, StrBytes};
-use broker_wire::{Request, RequestHeader, Response};
+use broker_wire::{Request, Response};
 use std::convert::Infallible;
-use std::net::IpAddr;
 use std::sync::Arc;
 use tokio::sync::mpsc;
 
@@ -33,20 +32,11 @@ const ADDS_PARTITION: i16 = 5;
 /// The first version of TxnOffsetCommit whose clients know TRANSACTION_ABORTABLE.
 const KNOWS_ABORTABLE: i16 = 4;
 
-/// The sender of a request, as the descriptions of groups show it.
-pub(crate) fn client(header: &RequestHeader, host: IpAddr) -> Client {
-    Client { id: header.client_id.as_deref().unwrap_or_default().into(), host: format!("/{host}").into() }
-}
-
-pub(super) async fn find_coordinator(
-    node: &Arc<Node>,
-    via: &Via,
-    version: i16,
-    body: FindCoordinatorRequest,
-) -> Response {
+pub(super) fn find_coordinator(cx: &Context<'_>, body: FindCoordinatorRequest) -> Response {
+    let (node, version) = (cx.node, cx.version());
     let keys = if version < 4 { vec![body.key] } else { body.coordinator_keys };
     let image = node.image();
-    let mut found = keys.into_iter().map(|key| match find(node, via, &image, body.key_type, &key) {
+    let mut found = keys.into_iter().map(|key| match find(cx, &image, body.key_type, &key) {
         Ok(broker) => broker.with_key(key),
         Err((error, message)) => Coordinator::default()
             .with_key(key)
@@ -67,19 +57,20 @@ pub(super) async fn find_coordinator(
 }
 
 fn find(
-    node: &Arc<Node>,
-    via: &Via,
+    cx: &Context<'_>,
     image: &MetadataImage,
     key_type: i8,
     key: &StrBytes,
 ) -> Result<Coordinator, (ErrorCode, &'static str)> {
-    let kind = match key_type {
-        GROUP => CoordinatorKind::Group,
-        TRANSACTION => CoordinatorKind::Transaction,
+    let (node, via) = (cx.node, cx.via);
+    let (kind, resource) = match key_type {
+        GROUP => (CoordinatorKind::Group, Resource::Group(key)),
+        TRANSACTION => (CoordinatorKind::Transaction, Resource::TransactionalId(key)),
         _ => return Err((ErrorCode::InvalidRequest, "this broker has no coordinators of this type")),
     };
+    cx.require(Operation::Describe, resource).map_err(|error| (error, "not authorized"))?;
     let Some(topic) = image.topic_by_name(&TopicName::from(kind.topic())) else {
-        create(node, vec![coordinators_topic(node, kind)]);
+        create(node, None, vec![coordinators_topic(node, kind)]);
         return Err((ErrorCode::CoordinatorNotAvailable, "the coordinator's topic is being created"));
     };
     let partition = partition_of(key.as_str(), i32::try_from(topic.partitions.len()).unwrap_or(1));
@@ -94,7 +85,8 @@ fn find(
 }
 
 /// Answers a request about one or several groups. `None` if a coordinator has stopped while it had the request.
-pub(super) async fn coordinate(node: &Arc<Node>, client: Client, version: i16, request: Request) -> Option<Response> {
+pub(super) async fn coordinate(cx: &Context<'_>, request: Request) -> Option<Response> {
+    let (node, client, version) = (cx.node, cx.client(), cx.version());
     if let Request::SyncGroup(body) = &request
         && version >= NAMES_PROTOCOL
         && (body.protocol_type.is_none() || body.protocol.is_none())
@@ -125,7 +117,8 @@ pub(super) async fn coordinate(node: &Arc<Node>, client: Client, version: i16, r
                 }
             }
             for group in groups.iter_mut().filter(|group| group.error.is_none()) {
-                group.authorized_operations = AuthorizedOperations::Group.if_asked(body.include_authorized_operations);
+                group.authorized_operations =
+                    cx.operations(Resource::Group(group.group.as_str()), body.include_authorized_operations);
             }
             Response::DescribeGroups(DescribeGroupsResponse { throttle_time_ms: 0, groups })
         }
@@ -141,7 +134,8 @@ pub(super) async fn coordinate(node: &Arc<Node>, client: Client, version: i16, r
                 }
             }
             for group in groups.iter_mut().filter(|group| group.error.is_none()) {
-                group.authorized_operations = AuthorizedOperations::Group.if_asked(body.include_authorized_operations);
+                group.authorized_operations =
+                    cx.operations(Resource::Group(group.group.as_str()), body.include_authorized_operations);
             }
             Response::ConsumerGroupDescribe(ConsumerGroupDescribeResponse { throttle_time_ms: 0, groups })
         }

@@ -1,10 +1,12 @@
 //! Metadata, DescribeCluster and DescribeTopicPartitions.
 
-use super::acls::AuthorizedOperations;
+use super::Context;
 use super::auto_create::{coordinators_topic, create};
 use crate::node::{ListenerKind, Node, Via};
+use broker_core::authorizer::{Operation, Resource};
 use broker_core::metadata::{BrokerRegistration, MetadataImage, PartitionRegistration, TopicImage};
 use broker_types::{BrokerId, CoordinatorKind, ErrorCode, TopicId, TopicName};
+use broker_wire::Response;
 use broker_wire::messages::convert::{
     from_optional_uuid, from_topic_name, text, to_broker_id, to_broker_ids, to_topic_name, to_uuid,
 };
@@ -13,20 +15,24 @@ use broker_wire::messages::{
     MetadataRequest, MetadataResponse, create_topics_request, describe_cluster_response,
     describe_topic_partitions_response, metadata_response,
 };
-use broker_wire::{RequestHeader, Response};
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-pub(super) async fn metadata(node: &Arc<Node>, via: &Via, header: &RequestHeader, body: MetadataRequest) -> Response {
-    let image = node.image();
-    let version = header.api_version;
+pub(super) fn metadata(cx: &Context<'_>, body: &MetadataRequest) -> Response {
+    let (node, via, version, image) = (cx.node, cx.via, cx.version(), cx.node.image());
+    let may_create = (version < 4 || body.allow_auto_topic_creation) && node.config.settings.auto_create_topics;
+    let all = || {
+        let visible = image
+            .topics()
+            .values()
+            .filter(|topic| cx.allows(Operation::Describe, Resource::Topic(topic.name.as_str())));
+        visible.map(|topic| described(&image, via, topic, version)).collect()
+    };
     let mut missing = Vec::new();
     let mut topics: Vec<metadata_response::MetadataResponseTopic> = match &body.topics {
         // Null means all topics, and so does an empty list in version 0.
-        None => image.topics().values().map(|topic| described(&image, via, topic, version)).collect(),
-        Some(list) if list.is_empty() && version == 0 => {
-            image.topics().values().map(|topic| described(&image, via, topic, version)).collect()
-        }
+        None => all(),
+        Some(list) if list.is_empty() && version == 0 => all(),
         Some(list) => distinct(list, |wanted| (wanted.topic_id, wanted.name.clone()))
             .map(|wanted| {
                 let id = from_optional_uuid(wanted.topic_id);
@@ -36,6 +42,12 @@ pub(super) async fn metadata(node: &Arc<Node>, via: &Via, header: &RequestHeader
                     (None, Some(name)) => image.topic_by_name(name),
                     (None, None) => None,
                 };
+                let protected = found.map(|topic| &topic.name).or(name.as_ref().filter(|_| id.is_none()));
+                if let Some(Err(error)) =
+                    protected.map(|name| cx.require(Operation::Describe, Resource::Topic(name.as_str())))
+                {
+                    return unknown(name.as_ref().filter(|_| id.is_none()), id, error);
+                }
                 if let Some(topic) = found {
                     return described(&image, via, topic, version);
                 }
@@ -44,7 +56,14 @@ pub(super) async fn metadata(node: &Arc<Node>, via: &Via, header: &RequestHeader
                     (Some(name), None) if !is_legal(name) => ErrorCode::InvalidTopicException,
                     _ => ErrorCode::UnknownTopicOrPartition,
                 };
-                if let (Some(name), ErrorCode::UnknownTopicOrPartition) = (&name, error) {
+                if let (Some(name), ErrorCode::UnknownTopicOrPartition) = (&name, error)
+                    && may_create
+                {
+                    if !cx.allows(Operation::Create, Resource::Cluster)
+                        && let Err(error) = cx.require(Operation::Create, Resource::Topic(name.as_str()))
+                    {
+                        return unknown(Some(name), id, error);
+                    }
                     missing.push(name.clone());
                 }
                 unknown(name.as_ref(), id, error)
@@ -52,11 +71,12 @@ pub(super) async fn metadata(node: &Arc<Node>, via: &Via, header: &RequestHeader
             .collect(),
     };
     for topic in &mut topics {
+        let name = topic.name.as_ref().map_or("", |name| name.0.as_str());
+        let is_denied = topic.error_code == ErrorCode::TopicAuthorizationFailed.code();
         topic.topic_authorized_operations =
-            AuthorizedOperations::Topic.if_asked(body.include_topic_authorized_operations);
+            cx.operations(Resource::Topic(name), body.include_topic_authorized_operations && !is_denied);
     }
-    let may_create = version < 4 || body.allow_auto_topic_creation;
-    if !missing.is_empty() && may_create && node.config.settings.auto_create_topics {
+    if !missing.is_empty() {
         let with_defaults = |name: &TopicName| {
             for kind in [CoordinatorKind::Group, CoordinatorKind::Transaction] {
                 if name.as_str() == kind.topic() {
@@ -66,7 +86,7 @@ pub(super) async fn metadata(node: &Arc<Node>, via: &Via, header: &RequestHeader
             let topic = create_topics_request::CreatableTopic::default().with_name(to_topic_name(name));
             topic.with_num_partitions(-1).with_replication_factor(-1)
         };
-        create(node, missing.iter().map(with_defaults).collect());
+        create(node, cx.forwarded(), missing.iter().map(with_defaults).collect());
     }
     let brokers = active_brokers(&image).filter_map(|broker| {
         let endpoint = endpoint(via, broker)?;
@@ -85,7 +105,7 @@ pub(super) async fn metadata(node: &Arc<Node>, via: &Via, header: &RequestHeader
             .with_controller_id(to_broker_id(contact(node, &image)))
             .with_topics(topics)
             .with_cluster_authorized_operations(
-                AuthorizedOperations::Cluster.if_asked(body.include_cluster_authorized_operations),
+                cx.operations(Resource::Cluster, body.include_cluster_authorized_operations),
             ),
     )
 }
@@ -193,7 +213,8 @@ fn offline(image: &MetadataImage, via: &Via, partition: &PartitionRegistration) 
 }
 
 /// Describes the brokers, or on a controller listener the controllers (KIP-919).
-pub(super) fn describe_cluster(node: &Node, via: &Via, body: &DescribeClusterRequest) -> Response {
+pub(super) fn describe_cluster(cx: &Context<'_>, body: &DescribeClusterRequest) -> Response {
+    let (node, via) = (cx.node, cx.via);
     let endpoint_type = if via.kind == ListenerKind::Broker { 1 } else { 2 };
     if body.endpoint_type != endpoint_type {
         let is_known = matches!(body.endpoint_type, 1 | 2);
@@ -210,7 +231,7 @@ pub(super) fn describe_cluster(node: &Node, via: &Via, body: &DescribeClusterReq
         .with_endpoint_type(endpoint_type)
         .with_cluster_id(text(&node.config.cluster_id))
         .with_cluster_authorized_operations(
-            AuthorizedOperations::Cluster.if_asked(body.include_cluster_authorized_operations),
+            cx.operations(Resource::Cluster, body.include_cluster_authorized_operations),
         );
     if via.kind == ListenerKind::Controller {
         let brokers = node.controllers.voters().into_iter().map(|voter| {
@@ -244,11 +265,16 @@ pub(super) fn describe_cluster(node: &Node, via: &Via, body: &DescribeClusterReq
 }
 
 /// Returns topics in pages, sorted by name (KIP-966).
-pub(super) fn describe_topic_partitions(node: &Node, via: &Via, body: &DescribeTopicPartitionsRequest) -> Response {
+pub(super) fn describe_topic_partitions(cx: &Context<'_>, body: &DescribeTopicPartitionsRequest) -> Response {
     use describe_topic_partitions_response as wire;
-    let image = node.image();
+    let (via, image) = (cx.via, cx.node.image());
     let mut names: Vec<TopicName> = if body.topics.is_empty() {
-        image.topic_ids().keys().cloned().collect()
+        image
+            .topic_ids()
+            .keys()
+            .filter(|name| cx.allows(Operation::Describe, Resource::Topic(name.as_str())))
+            .cloned()
+            .collect()
     } else {
         body.topics.iter().map(|topic| from_topic_name(&topic.name)).collect()
     };
@@ -262,9 +288,12 @@ pub(super) fn describe_topic_partitions(node: &Node, via: &Via, body: &DescribeT
         if from.as_ref().is_some_and(|(first, _)| name < *first) {
             continue;
         }
-        let mut described = wire::DescribeTopicPartitionsResponseTopic::default()
-            .with_topic_authorized_operations(AuthorizedOperations::Topic.if_asked(true));
-        described.name = Some(to_topic_name(&name));
+        let mut described = wire::DescribeTopicPartitionsResponseTopic::default().with_name(Some(to_topic_name(&name)));
+        if let Err(error) = cx.require(Operation::Describe, Resource::Topic(name.as_str())) {
+            topics.push(described.with_error_code(error.code()));
+            continue;
+        }
+        described.topic_authorized_operations = cx.operations(Resource::Topic(name.as_str()), true);
         let Some(topic) = image.topic_by_name(&name) else {
             let error =
                 if is_legal(&name) { ErrorCode::UnknownTopicOrPartition } else { ErrorCode::InvalidTopicException };

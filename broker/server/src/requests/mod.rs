@@ -5,30 +5,34 @@ mod acls;
 mod admin;
 mod auto_create;
 mod configs;
+mod context;
 mod fetch;
-pub(crate) mod groups;
+mod groups;
 mod log_dirs;
 mod metadata;
 mod offsets;
 mod produce;
 mod quorum;
+mod quotas;
 mod reassignments;
+mod refusals;
+mod rights;
 mod transactional_produce;
 mod transactions;
 mod voters;
 
 use crate::admission::Hold;
 use crate::mailbox::replicas::{self, ReplicaMessage};
-use crate::node::{ListenerKind, Node, Via};
-use crate::protocol::controller_api;
+use crate::node::{ListenerKind, Node};
+use crate::protocol::{controller_api, envelope};
 use broker_core::controller::ControllerRequest;
-use broker_core::coordinator::Client;
 use broker_core::metadata::{FEATURES, KRAFT_VERSION, MetadataImage};
+use broker_core::quota::Kind;
 use broker_env::File;
 use broker_types::{ErrorCode, TopicId, TopicName};
 use broker_wire::messages::convert::text;
-use broker_wire::messages::{api_versions_response, encode_unsupported_version};
-use broker_wire::{Request, RequestHeader, Response, WireError, api_versions, encode_response};
+use broker_wire::messages::{EnvelopeRequest, EnvelopeResponse, api_versions_response, encode_unsupported_version};
+use broker_wire::{Request, Response, WireError, api_versions, encode_response};
 use bytes::Bytes;
 use std::sync::Arc;
 use std::time::Duration;
@@ -54,68 +58,99 @@ pub(crate) enum ReplyPart {
     File { file: Arc<dyn File>, position: u64, len: usize },
 }
 
-/// Answers one request. `client` is its sender, if a coordinator answers. `hold` is released once a driver has processed
-/// the request.
-pub(crate) async fn handle(
-    node: &Arc<Node>,
-    via: &Via,
-    header: &RequestHeader,
-    request: Request,
-    client: Option<Client>,
-    hold: Hold,
-) -> Reply {
+/// Answers one request. `hold` is released once a driver has processed it.
+pub(crate) async fn handle(cx: &Context<'_>, request: Request, hold: Hold) -> Reply {
     // Most are boxed, because otherwise every idle connection reserves memory for the largest of these futures.
     match request {
-        Request::Produce(body) => produce::produce(node, header, body, hold).await,
-        Request::Fetch(body) if via.kind == ListenerKind::Broker => {
-            Box::pin(fetch::fetch(node, header, body, hold)).await
+        Request::Produce(body) => produce::produce(cx, body, hold).await,
+        Request::Fetch(body) if cx.via.kind == ListenerKind::Broker => Box::pin(fetch::fetch(cx, body, hold)).await,
+        Request::Envelope(body) => {
+            drop(hold);
+            Box::pin(answer_envelope(cx, body)).await
         }
         request => {
             // The drivers behind these have queues of their own, and some requests wait long.
             drop(hold);
-            match client {
-                Some(client) => Box::pin(coordinate(node, header, request, client)).await,
-                None => Box::pin(answer(node, via, header, request)).await,
-            }
+            Box::pin(answer_allowed(cx, request)).await
         }
     }
 }
 
-async fn coordinate(node: &Arc<Node>, header: &RequestHeader, request: Request, client: Client) -> Reply {
-    let answer = if request.is_about_transactions() {
-        transactions::coordinate(node, client, header.api_version, request).await
-    } else {
-        groups::coordinate(node, client, header.api_version, request).await
+/// Answers the request inside as if its client had sent it. The quotas of that client do not hold up the broker.
+async fn answer_envelope(cx: &Context<'_>, body: EnvelopeRequest) -> Reply {
+    let (content, mut request) = (envelope::content(&body), Request::Envelope(body));
+    if let Err(refusal) = rights::check(cx, &mut request) {
+        return frame(cx, *refusal);
+    }
+    let Some((caller, header, inner)) = content else {
+        return frame(cx, refusals::refused(&request, ErrorCode::InvalidRequest));
     };
-    match answer {
-        Some(response) => frame(header, &response),
-        None => Reply::Close("coordinator-stopped"),
+    let usage = Usage::new(cx.node, 0, Duration::ZERO);
+    match answer_allowed(&Context::new(cx.node, cx.via, &header, &caller, &usage), inner).await {
+        Reply::Frame(bytes) => {
+            let body = EnvelopeResponse::default().with_response_data(Some(bytes.slice(envelope::PREFIX_BYTES..)));
+            frame(cx, Response::Envelope(body))
+        }
+        other => other,
     }
 }
 
-async fn answer(node: &Arc<Node>, via: &Via, header: &RequestHeader, request: Request) -> Reply {
-    let kind = via.kind;
-    let response = match request {
+/// Answers the parts of a request that rights and quotas allow, and refuses the others.
+async fn answer_allowed(cx: &Context<'_>, mut request: Request) -> Reply {
+    let mut refused = match cx.has_authorizer().then(|| rights::check(cx, &mut request)).transpose() {
+        Ok(refused) => refused.unwrap_or_default(),
+        Err(refusal) => return frame(cx, controller_api::for_version(cx.version(), *refusal)),
+    };
+    if cx.via.kind == ListenerKind::Controller && cx.quota(Kind::Mutations).is_some() {
+        refused.extend(quotas::limit_mutations(cx, &mut request));
+    }
+    let whole_groups = rights::whole_groups(&request);
+    let mut response = match () {
+        () if request.is_about_transactions() => {
+            transactions::coordinate(cx, request).await.ok_or("coordinator-stopped")
+        }
+        () if request.is_about_groups() => groups::coordinate(cx, request).await.ok_or("coordinator-stopped"),
+        () => answer(cx, request).await.ok_or("api-not-served"),
+    };
+    if let Ok(response) = &mut response {
+        if cx.has_authorizer() {
+            rights::hide(cx, response, &whole_groups);
+        }
+        refused.into_iter().for_each(|part| refusals::merge(response, part));
+    }
+    response.map_or_else(Reply::Close, |response| frame(cx, response))
+}
+
+async fn answer(cx: &Context<'_>, request: Request) -> Option<Response> {
+    let (node, header, kind) = (cx.node, cx.header, cx.via.kind);
+    Some(match request {
+        // The gate of a listener with SASL has answered those that it expects.
+        Request::SaslHandshake(_) | Request::SaslAuthenticate(_) => {
+            refusals::refused(&request, ErrorCode::IllegalSaslState)
+        }
         Request::ListOffsets(body) => offsets::list_offsets(node, header.api_version, body).await,
         Request::OffsetForLeaderEpoch(body) => offsets::offset_for_leader_epoch(node, body).await,
         Request::DeleteRecords(body) => offsets::delete_records(node, body).await,
-        Request::ApiVersions(_) => api_versions(node, kind, header),
-        Request::Metadata(body) => metadata::metadata(node, via, header, body).await,
-        Request::DescribeCluster(body) => metadata::describe_cluster(node, via, &body),
-        Request::DescribeTopicPartitions(body) => metadata::describe_topic_partitions(node, via, &body),
+        Request::ApiVersions(_) => api_versions(node, kind, header.api_version),
+        Request::Metadata(body) => metadata::metadata(cx, &body),
+        Request::DescribeCluster(body) => metadata::describe_cluster(cx, &body),
+        Request::DescribeTopicPartitions(body) => metadata::describe_topic_partitions(cx, &body),
         Request::ListPartitionReassignments(body) => reassignments::list(node, &body),
-        Request::DescribeAcls(_) => acls::describe(),
-        Request::CreateAcls(body) => acls::create(&body),
-        Request::DeleteAcls(body) => acls::delete(&body),
+        Request::DescribeAcls(_) | Request::CreateAcls(_) | Request::DeleteAcls(_) if !cx.has_authorizer() => {
+            acls::disabled(&request)
+        }
+        Request::DescribeAcls(body) => acls::describe(node, &body),
+        Request::DescribeUserScramCredentials(body) => acls::describe_credentials(node, &body),
+        Request::DescribeClientQuotas(body) => quotas::describe(node, &body),
         Request::DescribeConfigs(body) => configs::describe(node, &body),
         Request::ListConfigResources(body) => configs::list_resources(node, header.api_version, &body),
         Request::DescribeLogDirs(body) => log_dirs::describe(node, body).await,
         Request::AlterReplicaLogDirs(body) => log_dirs::alter(node, &body).await,
-        Request::FindCoordinator(body) => groups::find_coordinator(node, via, header.api_version, body).await,
+        Request::FindCoordinator(body) => groups::find_coordinator(cx, body),
         Request::InitProducerId(_) => admin::init_producer_id(node).await,
         Request::WriteTxnMarkers(body) => transactions::markers(node, &body).await,
         Request::DescribeProducers(body) => transactions::describe_producers(node, &body).await,
-        Request::DescribeQuorum(body) => quorum::describe(node, kind, header.api_version, body).await,
+        Request::DescribeQuorum(body) => quorum::describe(cx, body).await,
         // Kafka reads the key only on the controller. Here it also protects topics if only the brokers have it.
         request @ Request::DeleteTopics(_) if !node.config.settings.delete_topics => {
             let error =
@@ -127,9 +162,7 @@ async fn answer(node: &Arc<Node>, via: &Via, header: &RequestHeader, request: Re
         | Request::EndQuorumEpoch(_)
         | Request::Fetch(_)
         | Request::FetchSnapshot(_)) => quorum::peer(node, header.api_version, request).await,
-        request @ (Request::AddRaftVoter(_) | Request::RemoveRaftVoter(_)) => {
-            voters::change(node, kind, header.api_version, request).await
-        }
+        request @ (Request::AddRaftVoter(_) | Request::RemoveRaftVoter(_)) => voters::change(cx, request).await,
         request => match controller_api::to_controller(&request) {
             Some(Ok(ControllerRequest::UpdateFeatures { updates, validate_only }))
                 if kind == ListenerKind::Controller && updates.iter().any(|one| *one.name == *KRAFT_VERSION.name) =>
@@ -137,17 +170,27 @@ async fn answer(node: &Arc<Node>, via: &Via, header: &RequestHeader, request: Re
                 controller_api::to_response(&request, voters::update_features(node, updates, validate_only).await)
             }
             Some(asked) => {
-                let response = admin::ask_controller(node, kind, header.api_version, request, asked).await;
+                let response = admin::ask_controller(cx, request, asked).await;
                 controller_api::for_version(header.api_version, response)
             }
-            None => return Reply::Close("api-not-served"),
+            None => return None,
         },
-    };
-    frame(header, &response)
+    })
 }
 
-fn frame(header: &RequestHeader, response: &Response) -> Reply {
-    match encode_response(header.api_version, header.correlation_id, response) {
+/// Counts the work of a client against its quota. Returns how long it must wait, which is at least `ms`.
+fn throttle_time(cx: &Context<'_>, ms: i32) -> i32 {
+    cx.charge(Kind::RequestTime, cx.usage.busy.as_secs_f64() * 100.0);
+    cx.usage.delay_by(ms)
+}
+
+fn frame(cx: &Context<'_>, mut response: Response) -> Reply {
+    // Fetches come here only from other nodes.
+    let is_from_client = !matches!(response, Response::Fetch(_));
+    if let Some(ms) = response.throttle_time_ms().filter(|_| is_from_client) {
+        *ms = throttle_time(cx, *ms);
+    }
+    match encode_response(cx.version(), cx.header.correlation_id, &response) {
         Ok(bytes) => Reply::Frame(bytes),
         Err(error) => {
             tracing::error!(%error, "cannot encode the response");
@@ -157,6 +200,7 @@ fn frame(header: &RequestHeader, response: &Response) -> Reply {
 }
 
 pub(crate) use auto_create::create_topic;
+pub(crate) use context::{Context, Usage};
 
 /// Answers bytes that are not a valid request. ApiVersions of an unknown version gets the supported versions (KIP-511);
 /// anything else closes the connection.
@@ -187,13 +231,12 @@ fn max_wait(node: &Node, wire_ms: i32) -> Duration {
     Duration::from_millis(u64::try_from(wire_ms).unwrap_or(0)).min(node.config.settings.connections_max_idle)
 }
 
-fn api_versions(node: &Node, kind: ListenerKind, header: &RequestHeader) -> Response {
+pub(crate) fn api_versions(node: &Node, kind: ListenerKind, version: i16) -> Response {
     let mut response = api_versions::response(kind);
-    if header.api_version >= 3 {
+    if version >= 3 {
         let image = node.metadata.borrow();
         // Older clients take a minimum of 0 for an error (KAFKA-17011).
-        let features =
-            FEATURES.iter().chain([&KRAFT_VERSION]).filter(|feature| feature.min > 0 || header.api_version >= 4);
+        let features = FEATURES.iter().chain([&KRAFT_VERSION]).filter(|feature| feature.min > 0 || version >= 4);
         let features = features.map(|feature| {
             api_versions_response::SupportedFeatureKey::default()
                 .with_name(text(feature.name))

@@ -1,27 +1,29 @@
 //! Produce. Checks the batches, and changes them where the topic's configuration demands it.
 
-use super::{Reply, ask_replicas, frame, max_wait, resolve, transactional_produce};
+use super::{Context, Reply, ask_replicas, frame, max_wait, resolve, throttle_time, transactional_produce};
 use crate::admission::Hold;
 use crate::batch_rules::{DECOMPRESSED_MAX_BYTES, Invalid};
 use crate::mailbox::replicas::{Produce, ReplicaMessage};
-use crate::node::Node;
+use broker_core::authorizer::{Operation, Resource};
 use broker_core::partition::{Acks, AppendOrigin, ProduceResult};
+use broker_core::quota::Kind;
 use broker_types::{ErrorCode, TopicIdPartition, TransactionalId};
+use broker_wire::Response;
 use broker_wire::messages::convert::{from_optional_uuid, from_topic_name, to_broker_id, to_offset, to_topic_name};
 use broker_wire::messages::produce_request::TopicProduceData;
 use broker_wire::messages::produce_response::{self, BatchIndexAndErrorMessage, PartitionProduceResponse};
 use broker_wire::messages::{ProduceRequest, ProduceResponse, StrBytes};
 use broker_wire::record_batch::{RecordBatch, TimestampType};
-use broker_wire::{RequestHeader, Response};
 use bytes::Bytes;
-use std::sync::Arc;
 
-pub(super) async fn produce(node: &Arc<Node>, header: &RequestHeader, mut body: ProduceRequest, hold: Hold) -> Reply {
+pub(super) async fn produce(cx: &Context<'_>, mut body: ProduceRequest, hold: Hold) -> Reply {
+    let (node, header) = (cx.node, cx.header);
+    cx.charge(Kind::ProducedBytes, cx.usage.bytes as f64);
     let acks = match body.acks {
         0 => Acks::None,
         1 => Acks::Leader,
         -1 => Acks::All,
-        _ => return refuse_produce(header, &body, ErrorCode::InvalidRequiredAcks),
+        _ => return refuse_produce(cx, &body, ErrorCode::InvalidRequiredAcks),
     };
     let deadline = node.env.mono() + max_wait(node, body.timeout_ms);
     let now = node.env.wall().0;
@@ -36,7 +38,9 @@ pub(super) async fn produce(node: &Arc<Node>, header: &RequestHeader, mut body: 
             let name = from_topic_name(&topic.name);
             let topic_of = |id| image.topic(id);
             let is_internal = |id| topic_of(id).is_some_and(|topic| topic.name.is_internal());
-            let topic_id = match resolve(&image, &name, id) {
+            let protected = id.map_or(Some(&name), |id| topic_of(id).map(|topic| &topic.name));
+            let allowed = protected.map_or(Ok(()), |name| cx.require(Operation::Write, Resource::Topic(name.as_str())));
+            let topic_id = match allowed.and_then(|()| resolve(&image, &name, id)) {
                 Ok(id) if is_internal(id) => Err(ErrorCode::InvalidTopicException),
                 found => found,
             };
@@ -60,9 +64,10 @@ pub(super) async fn produce(node: &Arc<Node>, header: &RequestHeader, mut body: 
     }
     let transactional_id = body.transactional_id.as_ref().map(|id| TransactionalId::from(id.0.as_str()));
     let is_transactional = batches.iter().any(|(_, batch)| batch.header().is_transactional());
-    // Nobody would end the transaction, and consumers with `read_committed` would wait for that forever.
-    if is_transactional && transactional_id.is_none() {
-        return refuse_produce(header, &body, ErrorCode::TransactionalIdAuthorizationFailed);
+    // Without an id, nobody would end the transaction, and consumers with `read_committed` would wait for that forever.
+    let may_write = |id: &TransactionalId| cx.require(Operation::Write, Resource::TransactionalId(id.as_str())).is_ok();
+    if is_transactional && !transactional_id.as_ref().is_some_and(may_write) {
+        return refuse_produce(cx, &body, ErrorCode::TransactionalIdAuthorizationFailed);
     }
     let failed = ProduceResult::failed;
     let append_times: Vec<i64> = batches.iter().map(|(_, batch)| append_time(batch)).collect();
@@ -85,12 +90,13 @@ pub(super) async fn produce(node: &Arc<Node>, header: &RequestHeader, mut body: 
     };
     if acks == Acks::None {
         // The client reads no response. Closing the connection is the only way to report an error.
+        throttle_time(cx, 0);
         let failed = indexes.iter().any(|index| !result(index).error.is_none());
         return if failed { Reply::Close("acks-0-error") } else { Reply::Nothing };
     }
     let mut indexes = indexes.iter();
     let image = node.image();
-    respond(header, &body, |topic, wire| {
+    respond(cx, &body, |topic, wire| {
         let index = indexes.next().expect("one for each partition");
         let result = result(index);
         wire.error_code = result.error.code();
@@ -121,16 +127,16 @@ pub(super) async fn produce(node: &Arc<Node>, header: &RequestHeader, mut body: 
     })
 }
 
-fn refuse_produce(header: &RequestHeader, body: &ProduceRequest, error: ErrorCode) -> Reply {
+fn refuse_produce(cx: &Context<'_>, body: &ProduceRequest, error: ErrorCode) -> Reply {
     if body.acks == 0 {
         return Reply::Close("acks-0-error");
     }
-    respond(header, body, |_, wire| wire.error_code = error.code())
+    respond(cx, body, |_, wire| wire.error_code = error.code())
 }
 
 /// Answers with one result for each partition of the request. `fill` completes each, in order.
 fn respond(
-    header: &RequestHeader,
+    cx: &Context<'_>,
     body: &ProduceRequest,
     mut fill: impl FnMut(&TopicProduceData, &mut PartitionProduceResponse),
 ) -> Reply {
@@ -151,7 +157,7 @@ fn respond(
             .with_partition_responses(partitions.collect())
     });
     let responses = responses.collect();
-    frame(header, &Response::Produce(ProduceResponse::default().with_responses(responses)))
+    frame(cx, Response::Produce(ProduceResponse::default().with_responses(responses)))
 }
 
 /// Checks and returns the batch of one partition. A produce request has exactly one for each (KIP-98).

@@ -1,5 +1,6 @@
 //! Requests between the nodes of the metadata quorum, and DescribeQuorum.
 
+use super::Context;
 use crate::drivers::forward::forward;
 use crate::mailbox::quorum::QuorumMessage;
 use crate::node::{ListenerKind, Node};
@@ -61,15 +62,12 @@ async fn read_snapshot(node: &Node, asked: &ChunkRequest, current: LeaderAndEpoc
 }
 
 /// Only the leader can answer DescribeQuorum. A broker forwards the request to it.
-pub(super) async fn describe(
-    node: &Arc<Node>,
-    kind: ListenerKind,
-    version: i16,
-    body: DescribeQuorumRequest,
-) -> Response {
+pub(super) async fn describe(cx: &Context<'_>, body: DescribeQuorumRequest) -> Response {
+    let (node, kind, version) = (cx.node, cx.via.kind, cx.version());
     if kind == ListenerKind::Broker {
         let request = Request::DescribeQuorum(body);
-        return forward(node, version, request, false, |error| described(version, error, None, node)).await;
+        return forward(node, cx.forwarded(), version, request, false, |error| described(version, error, None, node))
+            .await;
     }
     let (reply, answer) = oneshot::channel();
     let sent = node.quorum.send(QuorumMessage::Describe { reply }).await.is_ok();

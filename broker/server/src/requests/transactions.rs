@@ -1,6 +1,6 @@
 //! Requests about transactional ids, and questions of this broker to their coordinators.
 
-use super::ask_replicas;
+use super::{Context, ask_replicas};
 use crate::drivers::transactions::write_markers;
 use crate::mailbox::replicas::ReplicaMessage;
 use crate::mailbox::{coordinators, peers};
@@ -14,14 +14,14 @@ use broker_types::{
 };
 use broker_wire::messages::transactions::*;
 use broker_wire::{Request, Response};
-use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
 /// AddPartitionsToTxn as brokers send it, with TRANSACTION_ABORTABLE.
 const ADD_VERSION: i16 = 5;
 
 /// Answers a request about one or several transactional ids. `None` if a coordinator has stopped while it had the request.
-pub(super) async fn coordinate(node: &Arc<Node>, client: Client, version: i16, request: Request) -> Option<Response> {
+pub(super) async fn coordinate(cx: &Context<'_>, request: Request) -> Option<Response> {
+    let (node, client, version) = (cx.node, cx.client(), cx.version());
     let response = match request {
         Request::AddPartitionsToTxn(body) if body.transactions.0.len() != 1 => {
             let mut results = Vec::new();

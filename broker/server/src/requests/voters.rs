@@ -1,5 +1,6 @@
 //! AddRaftVoter, RemoveRaftVoter, and the upgrade of `kraft.version` (KIP-853).
 
+use super::Context;
 use super::admin::ask_own_controller;
 use crate::drivers::channel::Channel;
 use crate::drivers::forward::forward;
@@ -14,7 +15,6 @@ use broker_wire::messages::convert::{from_optional_uuid, text};
 use broker_wire::messages::{AddRaftVoterRequest, ApiVersionsRequest, RemoveRaftVoterRequest, StrBytes};
 use broker_wire::records::control::{RecordedVoter, VoterListener};
 use broker_wire::{Request, Response};
-use std::sync::Arc;
 use tokio::sync::oneshot;
 
 /// Limits of one voter, which keep a Voters record small.
@@ -22,11 +22,12 @@ const MAX_LISTENERS: usize = 16;
 const MAX_NAME_BYTES: usize = 255;
 
 /// Answers AddRaftVoter and RemoveRaftVoter. A broker forwards them.
-pub(super) async fn change(node: &Arc<Node>, kind: ListenerKind, version: i16, request: Request) -> Response {
+pub(super) async fn change(cx: &Context<'_>, request: Request) -> Response {
+    let (node, kind, version) = (cx.node, cx.via.kind, cx.version());
     let answer = |refusal: Refusal| controller_api::refused(&request, &refusal);
     let result = match &request {
         _ if kind == ListenerKind::Broker => {
-            return forward(node, version, request.clone(), true, |error| answer(error.into())).await;
+            return forward(node, cx.forwarded(), version, request.clone(), true, |error| answer(error.into())).await;
         }
         Request::AddRaftVoter(body) => add(node, body).await,
         Request::RemoveRaftVoter(body) => remove(node, body).await,
@@ -84,8 +85,13 @@ fn voter(
 async fn check_support(node: &Node, host: String, port: u16) -> Result<(), Refusal> {
     let body = ApiVersionsRequest::default().with_client_software_name(text("kafka-trial"));
     let request = Request::ApiVersions(body.with_client_software_version(text(env!("CARGO_PKG_VERSION"))));
-    let mut channel =
-        Channel::new(node.env.clone(), format!("raft-client-{}", node.config.node_id), host.clone(), port);
+    let mut channel = Channel::new(
+        node.env.clone(),
+        &node.security.to_controllers,
+        format!("raft-client-{}", node.config.node_id),
+        host.clone(),
+        port,
+    );
     let Ok(Response::ApiVersions(body)) = channel.ask(4, &request, node.config.settings.quorum_request_timeout).await
     else {
         return Err(Refusal::new(ErrorCode::RequestTimedOut, format!("no controller answers at {host}:{port}")));

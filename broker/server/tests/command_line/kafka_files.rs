@@ -208,7 +208,7 @@ fn providers_replace_variables_and_their_values_are_not_logged() {
     assert!(log.contains("stays as written") && !log.contains("sesame"), "{log}");
 
     let start = |setting: &str| node.with_file(&format!("start --override {setting}"));
-    for key in ["num.partitions", "min.insync.replicas", "listeners", "process.roles", "ssl.key.password"] {
+    for key in ["num.partitions", "min.insync.replicas", "listeners", "process.roles", "delegation.token.secret.key"] {
         let error = refused(start(&format!("{key}=${{env:RACK}}")).env("RACK", "sesame`; sesame,b"), key);
         assert!(!error.contains("sesame"), "{error}");
     }

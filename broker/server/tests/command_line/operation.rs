@@ -96,11 +96,15 @@ fn a_dev_cluster_of_any_size_has_groups_and_transactions_despite_a_low_limit_of_
 }
 
 #[test]
-fn an_encrypted_listener_keeps_a_node_from_starting() {
+fn an_encrypted_listener_without_a_key_keeps_a_node_from_starting() {
     let dir = tempfile::tempdir().unwrap();
-    let refused = broker(&["start", "-c", &properties(dir.path(), "listener.security.protocol.map=PLAINTEXT:SSL")]);
+    let refused = broker(&[
+        "start",
+        "-c",
+        &properties(dir.path(), "listener.security.protocol.map=PLAINTEXT:SSL,CONTROLLER:PLAINTEXT"),
+    ]);
     assert_eq!(refused.status.code(), Some(1));
-    assert!(said(&refused).contains("has the security protocol SSL"), "{}", said(&refused));
+    assert!(said(&refused).contains("needs a key and a certificate"), "{}", said(&refused));
 }
 
 #[test]

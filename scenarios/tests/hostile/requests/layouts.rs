@@ -123,6 +123,13 @@ pub fn layout(api: ApiKey) -> (i16, &'static str) {
         ConsumerGroupDescribe => (0, "*group bool"),
         ControllerRegistration => (0, "node uuid bool [ text host i16=9093 i16=0 ] features"),
         AssignReplicasToDirs => (0, "i32=2 broker-epoch [ uuid [ topic-id [ partition ] ] ]"),
+        SaslHandshake => (i16::MAX, "text=PLAIN"),
+        SaslAuthenticate => (2, "bytes"),
+        DescribeClientQuotas => (1, "[ text=user,client-id i8=0,1,2 ?text ] bool"),
+        AlterClientQuotas => (1, "[ [ text=user,client-id ?text ] [ text=producer_byte_rate i64=0 bool ] ] bool"),
+        DescribeUserScramCredentials => (0, "?[ text ]"),
+        AlterUserScramCredentials => (0, "[ text i8=1,2 ] [ text i8=1,2 i32=4096 bytes bytes ]"),
+        Envelope => (0, "bytes bytes bytes"),
         ListConfigResources => (0, "1-:*resource-type"),
         DescribeTopicPartitions => (0, "[ topic ] i32=1,100 present topic partition end"),
     }

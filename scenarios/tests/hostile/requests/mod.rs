@@ -3,5 +3,9 @@
 mod caller;
 mod cases;
 mod layouts;
+mod logins;
+mod quotas;
+mod rights;
+mod secured;
 mod sequences;
 mod values;

@@ -46,6 +46,7 @@ impl Caller {
         match word {
             "bool" => self.value("bool=0,1"),
             "text" => self.value("text=x"),
+            "bytes" => Value::Bytes(self.pick(&[&b"bytes"[..], b"", &[10, 0, 0, 1]]).into()),
             "present" => Value::Fixed(vec![1]),
             "wait" => self.value("i32=0,100"),
             "size" => self.value("i32=1,1000000"),

@@ -9,9 +9,11 @@
 mod brokers;
 mod configs;
 mod features;
+mod security;
 mod topics;
 
 pub use brokers::{BrokerRegistration, ControllerRegistration};
+pub use security::{QuotaEntity, SecurityImage};
 pub use topics::{LOST_DIRECTORY, PartitionRegistration, TopicImage, UNASSIGNED_DIRECTORY};
 
 use broker_types::{
@@ -36,6 +38,7 @@ pub struct MetadataImage {
     topics_by_name: OrdMap<TopicName, TopicId>,
     /// Every resource in it has at least one value. A topic's entry is removed with the topic.
     configs: OrdMap<ConfigResource, OrdMap<Arc<str>, Arc<str>>>,
+    security: Arc<SecurityImage>,
     /// First producer id that is not allocated. Never decreases (KIP-730).
     next_producer_id: ProducerId,
     /// The image before the open metadata transaction, if there is one (KIP-868).
@@ -72,6 +75,7 @@ impl Default for MetadataImage {
             topics: OrdMap::new(),
             topics_by_name: OrdMap::new(),
             configs: OrdMap::new(),
+            security: Arc::default(),
             next_producer_id: ProducerId(0),
             before_transaction: None,
         }
@@ -236,6 +240,11 @@ impl MetadataImage {
             MetadataRecord::BrokerRegistrationChange(r) => self.replay_registration_change(r, at)?,
             MetadataRecord::RegisterController(r) => self.replay_register_controller(r),
             MetadataRecord::Topic(r) => self.replay_topic(r, at)?,
+            MetadataRecord::AccessControlEntry(r) => Arc::make_mut(&mut self.security).add_acl(r),
+            MetadataRecord::RemoveAccessControlEntry(r) => Arc::make_mut(&mut self.security).remove_acl(r.id),
+            MetadataRecord::UserScramCredential(r) => Arc::make_mut(&mut self.security).set_credential(r),
+            MetadataRecord::RemoveUserScramCredential(r) => Arc::make_mut(&mut self.security).remove_credential(r),
+            MetadataRecord::ClientQuota(r) => Arc::make_mut(&mut self.security).change_quota(r),
             MetadataRecord::RemoveTopic(r) => {
                 let topic = self.topics.remove(&r.topic).ok_or(ReplayError::UnknownTopic { at, topic: r.topic })?;
                 self.topics_by_name.remove(&topic.name);
@@ -269,6 +278,12 @@ impl MetadataImage {
         Ok(())
     }
 
+    /// The ACLs, SCRAM credentials and quotas.
+    #[must_use]
+    pub fn security(&self) -> &SecurityImage {
+        &self.security
+    }
+
     fn replay_producer_ids(&mut self, r: &ProducerIdsRecord, at: Offset) -> Result<(), ReplayError> {
         if r.next < self.next_producer_id {
             return Err(ReplayError::Regression { at, what: "the next producer id" });
@@ -287,6 +302,7 @@ impl MetadataImage {
         image.write_nodes(&mut records);
         image.write_topics(&mut records);
         image.write_configs(&mut records);
+        image.security.write(&mut records);
         if image.next_producer_id > ProducerId(0) {
             let next = image.next_producer_id;
             records.push(MetadataRecord::ProducerIds(ProducerIdsRecord { broker: None, broker_epoch: None, next }));

@@ -48,7 +48,9 @@ async fn ask(
     let (config, address) = (&node.config, node.controllers.address(peer)?);
     channel.take_if(|channel| !channel.leads_to(&address.host, address.port));
     let name = || format!("raft-client-{}", config.node_id);
-    let channel = channel.get_or_insert_with(|| Channel::new(node.env.clone(), name(), address.host, address.port));
+    let channel = channel.get_or_insert_with(|| {
+        Channel::new(node.env.clone(), &node.security.to_controllers, name(), address.host, address.port)
+    });
     let max_bytes = i32::try_from(config.settings.quorum_fetch_max_bytes).unwrap_or(i32::MAX);
     let mut message = quorum_api::to_wire(request, &config.cluster_id, peer, max_bytes);
     leader_address::add_to_request(&node.controllers, &mut message);

@@ -201,7 +201,7 @@ async fn copy(
     let config = &node.config;
     let voter = node.controllers.address(leader).ok_or("its address is unknown")?;
     let name = format!("raft-client-{}", config.node_id);
-    let mut channel = Channel::new(node.env.clone(), name, voter.host, voter.port);
+    let mut channel = Channel::new(node.env.clone(), &node.security.to_controllers, name, voter.host, voter.port);
     let file = files.begin(node.env.disk(), id).await.map_err(|error| error.to_string())?;
     loop {
         let epoch = node.leader.borrow().epoch;

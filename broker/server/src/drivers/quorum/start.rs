@@ -83,6 +83,7 @@ pub(crate) async fn open_quorum(
             preferred_election_interval: settings.preferred_election_interval(),
             properties: config.given.clone(),
             voters: config.voter_ids(),
+            initial_credentials: node.security.initial_credentials.clone(),
             ..ControllerConfig::new(config.node_id, &config.cluster_id)
         };
         Controller::new(wanted, env.entropy(&format!("node/{}/controller", config.node_id)))

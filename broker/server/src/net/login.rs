@@ -1,0 +1,46 @@
+//! What the gate of a listener needs from its node, and the quota of new connections.
+
+use crate::node::{ListenerKind, Node};
+use crate::requests;
+use broker_core::quota::Quota;
+use broker_security::{Credentials, Mechanism, ScramKeys};
+use broker_wire::Response;
+use std::net::IpAddr;
+use std::time::Duration;
+
+/// The longest time for which a connection above the quota stays open.
+const MAX_DELAY: Duration = Duration::from_secs(1);
+
+pub(super) struct Users<'a>(pub(super) &'a Node, pub(super) ListenerKind);
+
+impl Credentials for Users<'_> {
+    fn scram(&self, user: &str, mechanism: Mechanism) -> Option<ScramKeys> {
+        let (Users(node, _), code) = (self, mechanism.scram_code());
+        let loaded = node.loaded_image();
+        let image = loaded.clone().unwrap_or_else(|| node.image());
+        let mut initial = node.security.initial_credentials.iter().filter(|_| loaded.is_none());
+        let stored = image.security().credentials().get(&(user.into(), code)).map(|one| &**one);
+        let found = stored.or_else(|| initial.rfind(|one| *one.name == *user && one.mechanism == code))?.clone();
+        let iterations = found.iterations.cast_unsigned();
+        Some(ScramKeys { salt: found.salt, iterations, stored_key: found.stored_key, server_key: found.server_key })
+    }
+
+    fn api_versions(&self, version: i16) -> Response {
+        requests::api_versions(self.0, self.1, version)
+    }
+}
+
+/// Counts a new connection. If its address is above the quota, returns when to close it (KIP-612).
+pub(super) fn excess(node: &Node, address: IpAddr) -> Option<Duration> {
+    let image = node.image();
+    let quota = image
+        .security()
+        .has_quotas()
+        .then(|| Quota::of_address(image.security(), &address.to_canonical().to_string()))??;
+    let delay = node.security.charge(&quota, node.env.mono(), 1.0);
+    if delay.is_zero() {
+        return None;
+    }
+    node.security.charge(&quota, node.env.mono(), -1.0);
+    Some(delay.min(MAX_DELAY))
+}

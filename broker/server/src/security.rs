@@ -1,0 +1,112 @@
+//! What a running node keeps for security: its logins, who calls it, and what they have used of their quotas.
+
+use crate::config::{Config, ConfigError, of_listener};
+use crate::storage::{StorageError, read_whole, write_whole};
+use base64::prelude::{BASE64_STANDARD as BASE64, Engine};
+use broker_core::quota::{Meters, Quota};
+use broker_env::SharedEnv;
+use broker_security::Connector;
+use broker_types::MonoTime;
+use broker_wire::records::metadata::{MetadataRecord, UserScramCredentialRecord};
+use bytes::BytesMut;
+use std::net::IpAddr;
+use std::sync::atomic::AtomicBool;
+use std::sync::{Arc, Mutex};
+use std::time::Duration;
+
+/// In the metadata log's directory. After its first line, each line is one metadata record in base64.
+const CREDENTIALS_FILE: &str = "initial-credentials";
+const CREDENTIALS_VERSION: &str = "version=1";
+
+pub(crate) struct Security {
+    pub(crate) to_brokers: Connector,
+    pub(crate) to_controllers: Connector,
+    /// They count until the node has read the metadata.
+    pub(crate) initial_credentials: Vec<UserScramCredentialRecord>,
+    /// The node has read all ACLs and credentials that existed when it started.
+    pub(crate) is_loaded: AtomicBool,
+    meters: Mutex<Meters>,
+}
+
+impl Security {
+    pub(crate) async fn new(
+        env: &SharedEnv,
+        config: &Config,
+        initial_credentials: Vec<UserScramCredentialRecord>,
+    ) -> Result<Self, ConfigError> {
+        let to_brokers = Connector::new(env.disk(), config.security.to_brokers.clone()).await;
+        Ok(Security {
+            to_brokers: to_brokers.map_err(of_listener(&config.inter_broker_listener))?,
+            to_controllers: to_controllers(env, config).await?,
+            initial_credentials,
+            is_loaded: AtomicBool::new(false),
+            meters: Mutex::default(),
+        })
+    }
+
+    /// See [`Meters::charge`].
+    pub(crate) fn charge(&self, quota: &Quota, now: MonoTime, amount: f64) -> Duration {
+        self.meters.lock().expect("never held across a panic").charge(quota, now, amount)
+    }
+}
+
+pub(crate) async fn to_controllers(env: &SharedEnv, config: &Config) -> Result<Connector, ConfigError> {
+    Connector::new(env.disk(), config.security.to_controllers.clone()).await.map_err(of_listener("of the controllers"))
+}
+
+/// Who has sent a request.
+#[derive(Clone, Debug)]
+pub(crate) struct Caller {
+    /// `User:name`.
+    pub(crate) principal: Arc<str>,
+    pub(crate) address: IpAddr,
+    /// The address as Java prints it, which is what ACLs have.
+    pub(crate) host: Arc<str>,
+    /// Only a claim.
+    pub(crate) client_id: Arc<str>,
+}
+
+impl Caller {
+    pub(crate) fn new(principal: Arc<str>, address: IpAddr) -> Self {
+        let host = match address.to_canonical() {
+            IpAddr::V4(address) => address.to_string(),
+            IpAddr::V6(address) => address.segments().map(|segment| format!("{segment:x}")).join(":"),
+        };
+        Caller { principal, address, host: host.into(), client_id: "".into() }
+    }
+
+    /// The principal without its type.
+    pub(crate) fn user(&self) -> &str {
+        self.principal.split_once(':').map_or("", |(_, name)| name)
+    }
+}
+
+pub(crate) async fn store_credentials(env: &SharedEnv, config: &Config) -> Result<(), StorageError> {
+    if config.security.initial_credentials.is_empty() {
+        return Ok(());
+    }
+    let mut text = format!("{CREDENTIALS_VERSION}\n");
+    for credential in &config.security.initial_credentials {
+        let mut bytes = BytesMut::new();
+        MetadataRecord::UserScramCredential(credential.clone()).encode(&mut bytes);
+        BASE64.encode_string(bytes, &mut text);
+        text.push('\n');
+    }
+    write_whole(env.disk(), &config.metadata_log_dir.join(CREDENTIALS_FILE), text.into()).await
+}
+
+pub(crate) async fn load_credentials(
+    env: &SharedEnv,
+    config: &Config,
+) -> Result<Vec<UserScramCredentialRecord>, StorageError> {
+    let path = config.metadata_log_dir.join(CREDENTIALS_FILE);
+    let Some(bytes) = read_whole(env.disk(), &path).await? else { return Ok(Vec::new()) };
+    let credential = |line: &str| match MetadataRecord::decode(&BASE64.decode(line).ok()?.into()) {
+        Ok(MetadataRecord::UserScramCredential(credential)) => Some(credential),
+        _ => None,
+    };
+    let text = String::from_utf8_lossy(&bytes);
+    let mut lines = text.lines();
+    let all = (lines.next() == Some(CREDENTIALS_VERSION)).then(|| lines.map(credential).collect()).flatten();
+    all.ok_or_else(|| StorageError::corrupt(&path, "expected version 1 and SCRAM credentials"))
+}
