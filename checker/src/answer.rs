@@ -30,6 +30,13 @@ pub enum Answer {
     Transactions(Vec<(TransactionalId, ProducerId, String)>),
     /// A request whose result follows from Kafka's rules and the client's earlier requests.
     Prescribed { request: String, expected: String, found: String },
+    /// A request to a broker that must know whether its principal has the right to it.
+    Access { principal: String, request: String, has_right: bool, was_denied: bool },
+    /// One connection has sent `bytes` as fast as it could, and got the answer to one more request after `took`. `quota` is in bytes
+    /// per second.
+    Throttled { principal: String, quota: u64, bytes: u64, took: std::time::Duration },
+    /// A throttled client has read its own partition to the end, from the leader that acknowledged its records.
+    ReadBack { principal: String, acknowledged: u64, read: u64 },
 }
 
 #[derive(Clone, PartialEq, Eq, Debug)]

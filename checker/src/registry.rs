@@ -461,6 +461,14 @@ checks! {
         "A request got the wrong result",
         "An invalid or outdated request is refused with Kafka's error code, and a valid one has its effect.",
         "the error codes of each API; KIP-98, KIP-339, KIP-345, KIP-496, KIP-848";
+    AUTHORIZATION = WhiteBox "authorization",
+        "A principal got what its ACLs do not say",
+        "A principal without the right never reads or writes, and one with it is not denied. A broker applies every ACL that it has replayed, or that existed when it started.",
+        "KIP-11, KIP-290, KIP-801";
+    QUOTAS = WhiteBox "quotas",
+        "A throttled client was too fast, or lost records",
+        "A connection that ignores its throttle time still keeps its quota, and reads all that was acknowledged to it.",
+        "KIP-13, KIP-219";
     COMMITTED_ON_DISK = WhiteBox "committed-on-disk" loss,
         "No disk has a committed record any more",
         "In the end, at least one replica has every committed record on its disk.",

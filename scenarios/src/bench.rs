@@ -199,7 +199,14 @@ fn saturated(
         let recorder = Recorder::default();
         let (_stop, stop) = watch::channel(false);
         let clock = simulated_clock(&world);
-        let scene = Scene { clock, recorder, shared: shared.clone(), stop, bootstrap: bootstrap(&scenario) };
+        let scene = Scene {
+            clock,
+            recorder,
+            shared: shared.clone(),
+            stop,
+            bootstrap: bootstrap(&scenario),
+            connector: crate::cluster::security::connector(&scenario),
+        };
         let admin = world.add_node("admin", Arc::new(|_, _| Box::pin(std::future::pending())));
         world.start(admin);
         let env = world.env(admin).expect("just started");

@@ -362,6 +362,9 @@ pub struct TortureArgs {
     /// The replication factor of the topics. Default: 3, or the number of brokers if there are fewer.
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u16).range(1..=100), env = "TRIAL_REPLICATION_FACTOR")]
     pub replication_factor: Option<u16>,
+    /// The properties of a Java client, with `security.protocol` and the keys of TLS and SASL. Other keys have no effect.
+    #[arg(long, value_name = "FILE", env = "TRIAL_COMMAND_CONFIG")]
+    pub command_config: Option<PathBuf>,
     /// Does not delete the topics, so that you can look at them.
     #[arg(long, env = "TRIAL_KEEP_TOPICS")]
     pub keep_topics: bool,

@@ -889,6 +889,46 @@ Correct: it is synced before it is renamed.",
         scenario: SWARM,
         check: "log-readable",
     },
+    PlantedBug {
+        bug: Bug::Z18,
+        section: "simple mistakes",
+        title: "The removal of one ACL hides the others of its resource",
+        origin: "CVE-2024-27309; 3.5.0 to 3.6.1, fixed in 3.6.2",
+        story: "A DENY vanished with another ACL of the same topic, and an ALLOW for a prefix let its user in. Correct: \
+ACLs are removed by their ids.",
+        scenario: SWARM,
+        check: "authorization",
+    },
+    PlantedBug {
+        bug: Bug::Z19,
+        section: "simple mistakes",
+        title: "Any client may fetch as a follower",
+        origin: "CVE-2018-1288; up to 1.0.0, fixed in 1.0.1",
+        story: "A fetch with a replica id read beyond the high watermark, and could move it. Correct: such a fetch needs \
+CLUSTER_ACTION.",
+        scenario: SWARM,
+        check: "authorization",
+    },
+    PlantedBug {
+        bug: Bug::Z20,
+        section: "simple mistakes",
+        title: "A broker names the delay of a quota, but goes on reading",
+        origin: "no version of Kafka; a control for quotas",
+        story: "A client that ignores its throttle time is not slowed down. Correct: the connection is not read during \
+the delay (KIP-219).",
+        scenario: SWARM,
+        check: "quotas",
+    },
+    PlantedBug {
+        bug: Bug::Z21,
+        section: "simple mistakes",
+        title: "A snapshot of the metadata lacks the ACLs that deny",
+        origin: "no version of Kafka; a control for restarts",
+        story: "A broker that has loaded a snapshot serves a user that the others deny. Correct: a snapshot has all \
+ACLs.",
+        scenario: SWARM,
+        check: "authorization",
+    },
 ];
 
 #[cfg(test)]

@@ -11,7 +11,7 @@ use crate::context::{Context, seconds};
 use crate::coordinator_losses::CoordinatorLosses;
 use crate::findings::Findings;
 use crate::history::SimTime;
-use crate::registry::{DESCRIBED_STATE, LOG_ANSWERS, REQUEST_RULES};
+use crate::registry::{AUTHORIZATION, DESCRIBED_STATE, LOG_ANSWERS, QUOTAS, REQUEST_RULES};
 use crate::stability::Stability;
 use crate::verdict::about;
 use broker_types::observation::PartitionChanged;
@@ -19,6 +19,11 @@ use broker_types::{LeaderEpoch, NodeId, Observation, TopicIdPartition};
 use coordinators::Coordinators;
 use replica::Replica;
 use std::collections::{BTreeMap, BTreeSet};
+
+/// A new client may use the quota of Kafka's 11 samples at once.
+const QUOTA_WINDOW_MS: u128 = 11_000;
+/// A broker's clock may drift, but not to this multiple of the real speed.
+const FASTEST_CLOCK: u128 = 2;
 
 /// `None` if the answer cannot be checked. An error has what was returned, and why it is wrong.
 type Checked = Option<Result<(), [String; 2]>>;
@@ -91,6 +96,8 @@ impl Queries {
             Answer::Bounds { partition, .. } | Answer::Producers { partition, .. } => (LOG_ANSWERS, Some(*partition)),
             Answer::Partition(answer) => (DESCRIBED_STATE, Some(answer.partition)),
             Answer::Prescribed { .. } => (REQUEST_RULES, None),
+            Answer::Access { .. } => (AUTHORIZATION, None),
+            Answer::Throttled { .. } | Answer::ReadBack { .. } => (QUOTAS, None),
             _ => (DESCRIBED_STATE, None),
         };
         out.opportunity(check, 1);
@@ -136,6 +143,20 @@ impl Queries {
                 self.coordinators.check_transaction(call, id, found)
             }
             Answer::Transactions(listed) => self.coordinators.check_transactions(call, listed),
+            Answer::Access { principal, request, has_right, was_denied } => ensure(has_right != was_denied, || {
+                let (what, right) = if *was_denied { ("a denial", "has the") } else { ("an answer", "has no") };
+                [format!("{what} to {request} of {principal}"), format!("{principal} {right} right to it")]
+            }),
+            Answer::Throttled { principal, quota, bytes, took } => {
+                let allowed = u128::from(*quota) * (took.as_millis() * FASTEST_CLOCK + QUOTA_WINDOW_MS) / 1000;
+                ensure(u128::from(*bytes) <= allowed, || {
+                    let sent = format!("answers to {bytes} bytes of {principal} within {:.3} s", took.as_secs_f64());
+                    [sent, format!("its quota of {quota} bytes per second allows {allowed} in that time")]
+                })
+            }
+            Answer::ReadBack { principal, acknowledged, read } => ensure(read >= acknowledged, || {
+                [format!("{read} records to {principal}"), format!("it had acknowledged {acknowledged}")]
+            }),
             Answer::Prescribed { request, expected, found } => {
                 ensure(expected == found, || [format!("{found} for {request}"), format!("expected {expected}")])
             }

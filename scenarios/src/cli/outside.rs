@@ -17,6 +17,12 @@ pub struct ServeArgs {
     /// The port of broker 1. The other brokers take the next ones. 0 selects free ports.
     #[arg(long, default_value_t = 9092)]
     pub port: u16,
+    /// Makes certificates, serves clients with TLS, and prints their settings.
+    #[arg(long)]
+    pub tls: bool,
+    /// Lets clients log in with PLAIN or SCRAM, and no others. May be repeated.
+    #[arg(long = "user", value_name = "NAME:PASSWORD")]
+    pub users: Vec<broker_security::TestUser>,
     /// The seed of the cluster. Default: the scenario's seed, or a random one.
     #[arg(long, value_parser = parse_seed, env = "TRIAL_SEED")]
     pub seed: Option<u64>,

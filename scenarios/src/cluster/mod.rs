@@ -15,6 +15,7 @@ mod removals;
 mod replica_files;
 pub(crate) mod requests;
 mod scan;
+pub(crate) mod security;
 mod settings;
 pub(crate) mod traffic;
 pub mod view;
@@ -343,7 +344,7 @@ impl Cluster {
                             replace_voters_by_addresses(&mut properties);
                         }
                         let config = match Config::from_properties(&properties) {
-                            Ok(parsed) => Config { check_invariants: true, ..parsed.config },
+                            Ok(parsed) => Config { check_invariants: true, ..security::add_credential(parsed.config) },
                             Err(error) => {
                                 tracing::error!(%error, "the node cannot start");
                                 return;
@@ -418,6 +419,7 @@ struct Running {
 impl Running {
     fn start(world: &World, shared: &Arc<Shared>, node: NodeId) -> Self {
         shared.with(|inner| inner.view.process(world.now(), node, true));
+        shared.with(|inner| inner.view.starts.insert(node, (world.now(), inner.view.metadata_end)));
         shared.with(|inner| inner.opened.retain(|(other, _)| *other != node));
         let is_clean = shared.with(|inner| inner.unclean.insert(node));
         shared.judge(|judge| judge.node_started(node, is_clean));
@@ -517,6 +519,7 @@ pub(crate) fn properties(scenario: &Scenario, node: NodeId) -> BTreeMap<String, 
     if let Some(rack) = cluster.rack_of(node) {
         properties.insert("broker.rack".to_owned(), rack.to_owned());
     }
+    security::add_properties(scenario, &mut properties);
     properties
 }
 
@@ -533,10 +536,12 @@ pub(crate) fn controller_listener(node: NodeId) -> VoterListener {
 /// Adds a listener whose advertised address is the broker's real port, so that no response has to be rewritten.
 fn add_outside_listener(properties: &mut BTreeMap<String, String>, node: NodeId, port: u16) {
     let name = node_name(node);
+    let map =
+        properties.remove(security::PROTOCOL_MAP).unwrap_or("PLAINTEXT:PLAINTEXT,CONTROLLER:PLAINTEXT".to_owned());
     for (key, value) in [
         ("listeners", format!("{},OUTSIDE://{name}:{}", properties["listeners"], desk::OUTSIDE_PORT)),
         ("advertised.listeners", format!("PLAINTEXT://{name}:{BROKER_PORT},OUTSIDE://127.0.0.1:{port}")),
-        ("listener.security.protocol.map", "PLAINTEXT:PLAINTEXT,CONTROLLER:PLAINTEXT,OUTSIDE:PLAINTEXT".to_owned()),
+        (security::PROTOCOL_MAP, format!("{map},OUTSIDE:PLAINTEXT")),
         ("inter.broker.listener.name", "PLAINTEXT".to_owned()),
     ] {
         properties.insert(key.to_owned(), value);

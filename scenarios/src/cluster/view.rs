@@ -95,6 +95,10 @@ pub struct View {
     directories: BTreeMap<(NodeId, TopicIdPartition), u32>,
     /// Brokers whose current process goes on without one of its log directories.
     pub(crate) degraded: BTreeSet<NodeId>,
+    /// The highest high watermark of the metadata log.
+    pub(crate) metadata_end: Offset,
+    /// When the newest process of each node started, and `metadata_end` at that time.
+    pub(crate) starts: BTreeMap<NodeId, (sim::SimTime, Offset)>,
     pub(super) awaited: Events,
     /// The newest producer id of each transactional id.
     producers: BTreeMap<TransactionalId, ProducerId>,
@@ -301,6 +305,9 @@ impl View {
                 }
             }
             Observation::HighWatermark(HighWatermark { partition, leader_epoch, high_watermark, log_end, .. }) => {
+                if *partition == TopicIdPartition::METADATA {
+                    self.metadata_end = self.metadata_end.max(*high_watermark);
+                }
                 *self.log(*partition, node) =
                     LogView { log_end: *log_end, high_watermark: *high_watermark, leader_epoch: *leader_epoch };
             }

@@ -91,6 +91,8 @@ pub(super) fn prepare(
     Settings::read(&args.settings)?.apply(named, &mut scenario, None)?;
     let service = Service {
         port: 0,
+        tls: false,
+        users: Vec::new(),
         command: None,
         restarts: args.restarts,
         time_limit: args.time_limit.unwrap_or(time_limit),

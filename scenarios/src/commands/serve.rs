@@ -33,6 +33,7 @@ pub(super) fn serve(args: &ServeArgs, common: &Common) -> Result<ExitCode, ExitC
     let prints_to = if common.format == Format::Json { Destination::Stderr } else { Destination::Own };
     (service.port, service.command) =
         (args.port, has_command.then(|| Command { words: args.command.clone(), prints_to }));
+    (service.tls, service.users) = (args.tls, args.users.clone());
     let ready = |addresses: &Addresses| {
         let page = format!("{}/page", addresses.control);
         if !common.quiet {
@@ -40,6 +41,7 @@ pub(super) fn serve(args: &ServeArgs, common: &Common) -> Result<ExitCode, ExitC
             eprintln!("Bootstrap servers  {}\nControl            {}", addresses.bootstrap_servers, addresses.control);
             eprintln!("Live picture       {page}");
             if !has_command {
+                addresses.files.iter().for_each(|files| eprintln!("{}", files.text));
                 eprintln!("Ctrl+C heals the cluster and judges the run.");
             }
         }

@@ -5,9 +5,11 @@ use super::explore::signals;
 use super::progress;
 use crate::cli::{CheckArgs, Common, Progress as Show, TortureArgs};
 use crate::torture::{self, Kind, Plan, Progress, Recording};
+use broker_security::ClientSettings;
 use clap::ValueEnum;
 use reports::text::{number, seconds};
 use std::cell::Cell;
+use std::io::Read;
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 use std::sync::atomic::Ordering;
@@ -25,7 +27,16 @@ pub(super) fn torture(args: &TortureArgs, common: &Common) -> ExitCode {
     if workloads.is_empty() {
         workloads = Kind::value_variants().to_vec();
     }
+    let security =
+        match args.command_config.as_deref().map(|file| client_settings(file).map_err(|why| (file, why))).transpose() {
+            Ok(security) => security.unwrap_or_default(),
+            Err((file, why)) => {
+                eprintln!("trial: {}: {why}", file.display());
+                return ExitCode::from(super::INVALID_FILE);
+            }
+        };
     let plan = Plan {
+        security,
         bootstrap: args.bootstrap.clone(),
         workloads,
         time: args.time,
@@ -61,6 +72,17 @@ pub(super) fn torture(args: &TortureArgs, common: &Common) -> ExitCode {
         max_size: crate::file::Bytes(u64::MAX),
     };
     check::check(&check, common)
+}
+
+fn client_settings(file: &Path) -> Result<ClientSettings, String> {
+    const MAX_BYTES: u64 = 1 << 20;
+    let mut bytes = Vec::new();
+    let read = std::fs::File::open(file).and_then(|open| open.take(MAX_BYTES + 1).read_to_end(&mut bytes));
+    if read.map_err(|error| error.to_string())? as u64 > MAX_BYTES {
+        return Err("larger than 1 MiB, the limit for a configuration file".to_owned());
+    }
+    let properties = broker_server::decode_properties(&bytes).map_err(|error| error.to_string())?;
+    ClientSettings::from_properties(&properties).map_err(|error| error.to_string())
 }
 
 /// Writes the history, as `trial run` does.

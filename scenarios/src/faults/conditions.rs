@@ -68,7 +68,7 @@ impl Faults<'_> {
             let node = |host: HostId| self.cluster.node_of(host);
             match fault {
                 Fault::Disk(host, fault) if *fault.inner() == DiskFault::StallSyncs => {
-                    conditions.without_syncs.extend(node(host))
+                    conditions.without_syncs.extend(node(host));
                 }
                 Fault::Disk(host, _) => conditions.without_disk.extend(node(host)),
                 Fault::Clock(host, ClockFault::Drift { ppm }) if ppm.unsigned_abs() > MAX_DRIFT_PPM => {

@@ -163,6 +163,7 @@ const CATALOG: &[(&str, &str)] = embedded![
     "clusters/throttled-move",
     "clusters/broker-leaves",
     "clusters/directory-fails",
+    "clusters/secured-cluster",
     "clusters/replicas-change-directories",
     "clusters/voters-change",
     "clusters/voter-replaced",

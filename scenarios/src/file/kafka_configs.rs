@@ -150,6 +150,10 @@ pub(super) fn find(scope: ConfigScope, name: &str) -> Result<&'static ConfigKey,
 }
 
 pub(super) fn check_value(scope: ConfigScope, name: &str, value: &str) -> Result<(), String> {
+    if KafkaKey::all().iter().any(|key| key.name == name && key.is_for_security() && !key.is_default(value)) {
+        return Err("not supported: a simulated cluster gets SASL and ACLs from the workload `access`, and has no TLS"
+            .to_owned());
+    }
     match scope {
         ConfigScope::Topic => TopicKey::find(name).map_or(Ok(()), |key| key.check(value, 1))?,
         ConfigScope::Broker => broker_server::Config::check_key(name, value).map_err(|error| error.problem)?,

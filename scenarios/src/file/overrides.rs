@@ -56,6 +56,13 @@ impl Overrides {
                 _ if is_structural || name.starts_with("listener.name.") => "replaced by the simulated cluster",
                 _ if name.starts_with("config.providers") => UNSUPPORTED,
                 None => "left out, unknown to Kafka 4",
+                _ if known(name).is_some_and(KafkaKey::is_for_security) => {
+                    if is_supported {
+                        "left out, no effect here"
+                    } else {
+                        UNSUPPORTED
+                    }
+                }
                 Some(KeyState::Works) if text.contains("${") => {
                     return Err(format!("`{name}` has a variable; give its value with --set {name}=VALUE"));
                 }

@@ -12,7 +12,7 @@ use super::words;
 use super::workload::*;
 use toml::de::DeValue;
 
-const WORKLOADS: [&str; 8] = [
+const WORKLOADS: [&str; 9] = [
     "produce",
     "consume",
     "consume-transform-produce",
@@ -21,6 +21,7 @@ const WORKLOADS: [&str; 8] = [
     "admin-churn",
     "query",
     "admin-requests",
+    "access",
 ];
 
 pub(super) fn read_workload<'a>(item: &Value<'a>, references: &References<'a>) -> Option<Workload> {
@@ -35,6 +36,7 @@ pub(super) fn read_workload<'a>(item: &Value<'a>, references: &References<'a>) -
             "list-append" => transactional::read_list_append(value, references).map(Workload::ListAppend),
             "query" => read_requests(value).map(Workload::Query),
             "admin-requests" => read_requests(value).map(Workload::AdminRequests),
+            "access" => read_requests(value).map(Workload::Access),
             _ => read_admin_churn(value, references).map(Workload::AdminChurn),
         },
         [] => {

@@ -32,6 +32,8 @@ pub enum Workload {
     Query(Requests),
     /// Clients that administer topics, groups and transactional ids of their own, and send requests that must be refused.
     AdminRequests(Requests),
+    /// Clients that create users, ACLs and quotas, and try what those users may not do. The whole cluster then has SASL and ACLs.
+    Access(Requests),
 }
 
 impl Workload {

@@ -112,6 +112,7 @@ pub(super) fn start_nodes(world: World, scenario: Scenario, options: &Options, n
         shared,
         stop: stopping,
         bootstrap: bootstrap(&scenario),
+        connector: crate::cluster::security::connector(&scenario),
     };
     let captured =
         options.capture.as_deref().map(|file| (file, cluster.requests.capture(&world, file, scene.shared.sample())));

@@ -53,7 +53,7 @@ impl<'a> Traffic<'a> {
                         traffic.load(topic).readers += u128::from(one.clients.unwrap_or(1));
                     }
                 }
-                Workload::Query(one) | Workload::AdminRequests(one) => {
+                Workload::Query(one) | Workload::AdminRequests(one) | Workload::Access(one) => {
                     traffic.operations += in_turn(one.rate, one.clients);
                 }
                 Workload::Transform(one) => traffic.load(&one.from).readers += 1,

@@ -11,6 +11,9 @@ pub(crate) struct Addresses {
     pub(crate) bootstrap_servers: String,
     /// It has the token.
     pub(crate) control: String,
+    /// With TLS or users.
+    #[serde(flatten)]
+    pub(crate) files: Option<super::entrance::ClientFiles>,
     /// An empty folder for the command's own state. It stays when the command starts again.
     #[serde(skip)]
     pub(super) folder: std::path::PathBuf,
@@ -20,7 +23,7 @@ pub(super) type Reply = oneshot::Sender<Result<Value, String>>;
 
 /// What they send to the gate.
 pub(super) enum Event {
-    Accepted(NodeId, tokio::net::TcpStream),
+    Accepted(NodeId, Box<broker_security::Admitted>),
     Input(Input),
     /// A step in JSON.
     Step(String, Reply),

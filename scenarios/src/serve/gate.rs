@@ -1,5 +1,6 @@
 //! Keeps the world at the pace of the real clock, and passes everything between it and the real world.
 
+use super::entrance::Entrance;
 use super::events::{Addresses, Event, Reply, Time};
 use super::process::Process;
 use super::sockets::{self, Socket};
@@ -9,6 +10,7 @@ use broker_types::NodeId;
 use serde_json::json;
 use std::collections::BTreeMap;
 use std::net::TcpListener;
+use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 use tokio::sync::mpsc::{UnboundedReceiver, UnboundedSender, unbounded_channel};
@@ -69,12 +71,13 @@ impl<'a> Gate<'a> {
     pub(super) async fn run(
         mut self,
         listeners: Vec<TcpListener>,
+        entrance: Arc<Entrance>,
         control: control::Server,
         mut from_world: UnboundedReceiver<Exchange>,
         to_world: std::sync::mpsc::Sender<Grant>,
     ) -> Duration {
         for (broker, listener) in (1..).map(NodeId).zip(listeners) {
-            tokio::spawn(sockets::accept(listener, broker, self.events.0.clone()));
+            tokio::spawn(sockets::accept(listener, entrance.clone(), broker, self.events.0.clone()));
         }
         tokio::spawn(control.run(self.events.0.clone()));
         while let Some(Exchange { tick, outputs, has_skipped }) = from_world.recv().await {
@@ -195,7 +198,7 @@ impl<'a> Gate<'a> {
         match event {
             Event::Accepted(..) if self.sockets.len() >= sockets::MAX_CONNECTIONS => {}
             Event::Accepted(broker, stream) => {
-                self.sockets.insert(id, Socket::new(id, stream, self.events.0.clone()));
+                self.sockets.insert(id, Socket::new(id, *stream, self.events.0.clone()));
                 grant.inputs.push(Input::Open(id, broker));
             }
             Event::Input(input) => grant.inputs.push(input),

@@ -3,6 +3,7 @@
 #![allow(clippy::disallowed_methods, reason = "this module is the real world of a run")]
 
 mod control;
+mod entrance;
 mod events;
 mod gate;
 mod process;
@@ -19,6 +20,7 @@ use reports::RunReport;
 use sim::trace::Checkpoint;
 use std::collections::BTreeMap;
 use std::net::{Ipv4Addr, TcpListener};
+use std::os::unix::fs::PermissionsExt;
 use std::sync::Arc;
 use std::sync::atomic::AtomicUsize;
 use std::time::{Duration, SystemTime};
@@ -28,6 +30,9 @@ use std::time::{Duration, SystemTime};
 pub(crate) struct Service {
     /// The port of the first broker; the others follow it. 0 selects free ports.
     pub(crate) port: u16,
+    pub(crate) tls: bool,
+    /// If there are any, clients must log in.
+    pub(crate) users: Vec<broker_security::TestUser>,
     pub(crate) command: Option<Command>,
     pub(crate) restarts: u32,
     /// In real time.
@@ -70,8 +75,17 @@ pub(crate) fn serve(
     let control = control::Server::new(listen(0)?, &scenario.name)?;
     let servers: Vec<String> = ports.iter().map(|port| format!("127.0.0.1:{port}")).collect();
     let folder = tempfile::tempdir().map_err(|error| format!("no folder for the command: {error}"))?;
-    let addresses =
-        Addresses { bootstrap_servers: servers.join(","), control: control.url(), folder: folder.path().to_owned() };
+    let runtime =
+        tokio::runtime::Builder::new_current_thread().enable_all().build().map_err(|error| error.to_string())?;
+    let private = tempfile::Builder::new().permissions(std::fs::Permissions::from_mode(0o700)).tempdir();
+    let private = private.map_err(|error| format!("no folder for the settings of clients: {error}"))?;
+    let (entrance, files) = runtime.block_on(entrance::Entrance::new(service.tls, &service.users, private.path()))?;
+    let addresses = Addresses {
+        bootstrap_servers: servers.join(","),
+        control: control.url(),
+        files,
+        folder: folder.path().to_owned(),
+    };
     let now = SystemTime::now().duration_since(SystemTime::UNIX_EPOCH).unwrap_or_default();
     let plan = Plan {
         ports,
@@ -84,12 +98,10 @@ pub(crate) fn serve(
     let ((to_gate, from_world), (to_world, from_gate)) =
         (tokio::sync::mpsc::unbounded_channel(), std::sync::mpsc::channel());
     let outside = Outside::new(plan, Source::Gate(to_gate, from_gate));
-    let runtime =
-        tokio::runtime::Builder::new_current_thread().enable_all().build().map_err(|error| error.to_string())?;
     std::thread::scope(|scope| {
         let world = scope.spawn(|| crate::run::run_with(scenario, seed, options, Some(outside.clone())));
         let gate = gate::Gate::new(service, &addresses, ready);
-        let given_up = runtime.block_on(gate.run(listeners, control, from_world, to_world));
+        let given_up = runtime.block_on(gate.run(listeners, Arc::new(entrance), control, from_world, to_world));
         // Closes all sockets, so that no client waits for the verdict.
         drop(runtime);
         let (report, checkpoints) = world.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic));

@@ -83,6 +83,11 @@ impl Command {
             .env("KAFKA_BOOTSTRAP_SERVERS", &addresses.bootstrap_servers)
             .env("KAFKA_TRIAL_CONTROL", &addresses.control);
         command.env("KAFKA_TRIAL_DIR", &addresses.folder);
+        if let Some(files) = &addresses.files {
+            command
+                .env("KAFKA_CLIENT_PROPERTIES", &files.client_properties)
+                .env("KAFKA_LIBRDKAFKA_CONF", &files.librdkafka_conf);
+        }
         // A group in the background that reads the terminal is suspended.
         if std::io::stdin().is_terminal() {
             command.stdin(Stdio::null());

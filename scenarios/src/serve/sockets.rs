@@ -1,35 +1,50 @@
 //! The real connections of Kafka clients.
 
+use super::entrance::Entrance;
 use super::events::Event;
 use crate::outside::Input;
+use broker_env::{Connection, ReadHalf, WriteHalf};
+use broker_security::Admitted;
 use broker_types::NodeId;
-use bytes::{Bytes, BytesMut};
+use broker_wire::ApiKey;
+use broker_wire::frame::FrameReader;
+use bytes::Bytes;
 use std::sync::Arc;
 use std::time::Duration;
-use tokio::io::{AsyncReadExt, AsyncWriteExt};
-use tokio::net::tcp::{OwnedReadHalf, OwnedWriteHalf};
-use tokio::net::{TcpListener, TcpStream};
+use tokio::net::TcpListener;
 use tokio::sync::mpsc::{UnboundedReceiver, UnboundedSender, unbounded_channel};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tokio::task::AbortHandle;
 
 /// Further connections are closed at once.
 pub(super) const MAX_CONNECTIONS: usize = 1000;
-/// Kafka's default of `socket.request.max.bytes`.
-const MAX_REQUEST_BYTES: usize = 100 << 20;
 /// The gate stops reading a socket while the bridge has this much of it.
 const WAITING_BYTES: usize = 8 << 20;
 /// What a request counts at least, so that their number has a limit, too.
 const LEAST_BYTES: usize = 1 << 10;
 /// A client that leaves this much of its responses unread loses its connection.
 const UNREAD_BYTES: usize = 256 << 20;
-const READ_BYTES: usize = 64 << 10;
+/// These requests have credentials, which no recording may keep.
+const SECRET: [ApiKey; 2] = [ApiKey::SaslAuthenticate, ApiKey::AlterUserScramCredentials];
 
-pub(super) async fn accept(listener: std::net::TcpListener, broker: NodeId, events: UnboundedSender<Event>) {
+pub(super) async fn accept(
+    listener: std::net::TcpListener,
+    entrance: Arc<Entrance>,
+    broker: NodeId,
+    events: UnboundedSender<Event>,
+) {
     let Ok(listener) = TcpListener::from_std(listener) else { return };
+    let logins = Arc::new(Semaphore::new(MAX_CONNECTIONS));
     loop {
         match listener.accept().await {
-            Ok((stream, _)) => drop(events.send(Event::Accepted(broker, stream))),
+            Ok((stream, _)) => {
+                let Ok(place) = logins.clone().try_acquire_owned() else { continue };
+                let (entrance, events) = (entrance.clone(), events.clone());
+                tokio::spawn(async move {
+                    let _place = place;
+                    events.send(Event::Accepted(broker, Box::new(entrance.admit(stream).await?))).ok()
+                });
+            }
             // Too many open files, for example.
             Err(_) => tokio::time::sleep(Duration::from_millis(100)).await,
         }
@@ -49,13 +64,13 @@ fn weight(bytes: usize) -> usize {
 }
 
 impl Socket {
-    pub(super) fn new(id: u64, stream: TcpStream, events: UnboundedSender<Event>) -> Self {
-        let _ = stream.set_nodelay(true);
-        let ((reader, writer), (responses, queue)) = (stream.into_split(), unbounded_channel());
+    pub(super) fn new(id: u64, admitted: Admitted, events: UnboundedSender<Event>) -> Self {
+        let Admitted { connection: Connection { reader, writer, .. }, frames, .. } = admitted;
+        let (responses, queue) = unbounded_channel();
         let waiting = Arc::new(Semaphore::new(WAITING_BYTES));
         let credit = waiting.clone();
         let reader = tokio::spawn(async move {
-            let _ = read(id, reader, &credit, &events).await;
+            let _ = read(id, reader, frames, &credit, &events).await;
             let _ = events.send(Event::Input(Input::Close(id)));
         });
         tokio::spawn(write(writer, queue));
@@ -80,22 +95,30 @@ impl Drop for Socket {
     }
 }
 
-/// Returns at the end of the stream, or at a length that no request can have.
-async fn read(id: u64, mut reader: OwnedReadHalf, credit: &Semaphore, events: &UnboundedSender<Event>) -> Option<()> {
-    let mut arrived = BytesMut::new();
+/// Returns at the end of the stream, at a length that no request can have, or at a request with credentials.
+async fn read(
+    id: u64,
+    mut reader: ReadHalf,
+    mut frames: FrameReader,
+    credit: &Semaphore,
+    events: &UnboundedSender<Event>,
+) -> Option<()> {
     loop {
-        while let Some(frame) = broker_wire::next_frame(&mut arrived, MAX_REQUEST_BYTES).ok()? {
+        while let Some(frame) = frames.next_frame().ok()? {
+            if let Some(api) = SECRET.into_iter().find(|api| frame.starts_with(&api.code().to_be_bytes())) {
+                eprintln!("note: a connection was closed, because {api} would put credentials into the recording");
+                return None;
+            }
             credit.acquire_many(u32::try_from(weight(frame.len())).ok()?).await.ok()?.forget();
             // The recording keeps the frame, and must not keep the whole buffer with it.
             events.send(Event::Input(Input::Frame(id, Bytes::copy_from_slice(&frame)))).ok()?;
         }
-        arrived.reserve(READ_BYTES);
-        reader.read_buf(&mut arrived).await.ok().filter(|count| *count > 0)?;
+        reader.read(frames.room()).await.ok().filter(|count| *count > 0)?;
     }
 }
 
-async fn write(mut writer: OwnedWriteHalf, mut queue: UnboundedReceiver<(Bytes, OwnedSemaphorePermit)>) {
+async fn write(mut writer: WriteHalf, mut queue: UnboundedReceiver<(Bytes, OwnedSemaphorePermit)>) {
     while let Some((frame, _unread)) = queue.recv().await
-        && writer.write_all(&frame).await.is_ok()
+        && writer.write(frame).await.is_ok()
     {}
 }

@@ -145,9 +145,9 @@ pub(super) fn keys(scope: ConfigScope, safety: Safety) -> impl Iterator<Item = &
     config_keys(scope).filter(move |key| {
         let works = match scope {
             ConfigScope::Topic => TopicKey::find(key.name).is_some_and(|key| key.support == Support::Used),
-            ConfigScope::Broker => {
-                KafkaKey::all().iter().any(|row| row.state == KeyState::Works && row.name == key.name)
-            }
+            ConfigScope::Broker => KafkaKey::all()
+                .iter()
+                .any(|row| row.name == key.name && row.state == KeyState::Works && !row.is_for_security()),
         };
         let is_cleanup = super::cleanup::KEYS.iter().any(|ending| key.name.ends_with(ending));
         works

@@ -21,6 +21,7 @@ pub(super) fn add(scenario: &mut Scenario, dice: &mut Dice, safety: Safety) {
             "produce" => dice.of([1, 1, 2, 3]),
             "consume" => dice.of([0, 1, 1, 1, 2, 2, 3]),
             "query" => dice.of([0, 1]),
+            "access" => u32::from(dice.percent(15)),
             _ => u32::from(dice.percent(if cluster::is_long(scenario) { 45 } else { 25 })),
         };
         for number in 0..count {
@@ -52,7 +53,7 @@ fn with_workload(
         // The parser rejects an empty name, which leaves consumers without a group.
         fixed.push(("group", dice.of(["", "", "billing", "billing", "audit"]).into()));
     }
-    if matches!(word.name, "query" | "admin-requests") {
+    if matches!(word.name, "query" | "admin-requests" | "access") {
         // These requests are cheap, and many must meet the short moments after a change.
         fixed.push(("rate", format!("{}/min", dice.spread(200, 1200) * 60 / scenario.run.duration.0.as_secs()).into()));
     }

@@ -15,6 +15,7 @@ use crate::recorder::Recorder;
 use crate::workload::{self, LONGEST_READ, Scene};
 use broker_client::{Client, NewTopic};
 use broker_env::{SharedEnv, TokioEnv, watch};
+use broker_security::{ClientSettings, Connector};
 use broker_types::{ErrorCode, TopicId, TopicIdPartition, TopicName};
 use checker::{Context, History, PartitionRules, SimTime, TransactionVersion, WhiteBox};
 use rand_core::Rng;
@@ -42,6 +43,8 @@ pub struct Plan {
     /// Default: 3, or the number of brokers if there are fewer.
     pub replication_factor: Option<u16>,
     pub keep_topics: bool,
+    /// TLS and the login.
+    pub security: ClientSettings,
 }
 
 /// The progress, about ten times per second.
@@ -89,6 +92,23 @@ async fn run_in(env: SharedEnv, plan: &Plan, watch: Watch<'_>) -> Result<Recordi
     created.map(|()| torture.recording())
 }
 
+/// Tries TLS and the login once, because clients would only retry them. A server that does not answer is left to the clients.
+async fn connector(env: &SharedEnv, plan: &Plan) -> Result<Connector, String> {
+    let connector = Connector::new(env.disk(), plan.security.clone()).await.map_err(|error| error.to_string())?;
+    for (host, port) in plan.bootstrap.iter().filter(|_| connector != Connector::default()) {
+        match env.until(env.mono() + CONNECT, connector.connect(&**env, host, *port)).await {
+            Some(Ok(_)) => break,
+            Some(Err(error))
+                if matches!(error.kind(), io::ErrorKind::PermissionDenied | io::ErrorKind::InvalidData) =>
+            {
+                return Err(format!("TLS or the login has failed at {host}:{port}: {error}"));
+            }
+            _ => {}
+        }
+    }
+    Ok(connector)
+}
+
 struct Torture<'a> {
     env: SharedEnv,
     watch: Watch<'a>,
@@ -113,6 +133,7 @@ impl<'a> Torture<'a> {
             shared,
             stop: stopping,
             bootstrap: plan.bootstrap.clone(),
+            connector: connector(&env, plan).await?,
         };
         let client = scene.client(env.clone(), "torture");
         let described = env.until(env.mono() + CONNECT, client.admin().describe_cluster()).await;

@@ -20,6 +20,7 @@ fn judged_after(fault: fn(&World, HostId)) -> Judged {
             time: Duration::from_secs(2),
             replication_factor: None,
             keep_topics: true,
+            security: ClientSettings::default(),
         };
         let fail = async {
             world.sleep(Duration::from_millis(1_500)).await;

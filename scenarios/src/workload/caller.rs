@@ -44,14 +44,8 @@ pub(super) struct Caller {
 
 impl Caller {
     pub(super) fn new(env: SharedEnv, scene: Scene, workload: Requests, scenario: Arc<Scenario>) -> Self {
-        let config = ClientConfig {
-            retries: 0,
-            request_timeout: TIMEOUT,
-            default_api_timeout: TIMEOUT,
-            ..scene.client_config("caller")
-        };
         Caller {
-            client: scene.client_of(env.clone(), config),
+            client: scene.client_of(env.clone(), Self::config(&scene)),
             call: Call { broker: NodeId(1), sent: scene.now(), ended: scene.now() },
             rng: env.entropy("workload/caller"),
             interval: workload.rate.interval() * workload.clients,
@@ -59,6 +53,15 @@ impl Caller {
             env,
             scene,
             scenario,
+        }
+    }
+
+    pub(super) fn config(scene: &Scene) -> ClientConfig {
+        ClientConfig {
+            retries: 0,
+            request_timeout: TIMEOUT,
+            default_api_timeout: TIMEOUT,
+            ..scene.client_config("caller")
         }
     }
 
@@ -79,9 +82,13 @@ impl Caller {
     }
 
     pub(super) async fn send(&mut self, version: i16, request: Request) -> Option<Response> {
+        self.send_with(&self.client.clone(), version, request).await
+    }
+
+    pub(super) async fn send_with(&mut self, client: &Client, version: i16, request: Request) -> Option<Response> {
         self.count_request();
         self.call.sent = self.scene.now();
-        let response = Box::pin(self.client.call(u16::try_from(self.call.broker.0 - 1).ok()?, version, request)).await;
+        let response = Box::pin(client.call(u16::try_from(self.call.broker.0 - 1).ok()?, version, request)).await;
         self.call.ended = self.scene.now();
         response.ok()
     }

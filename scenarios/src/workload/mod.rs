@@ -1,5 +1,6 @@
 //! Clients of a run: loops over our own client library, each on a host of its own, that record what they do and get.
 
+mod access;
 mod admin_churn;
 mod admin_requests;
 mod caller;
@@ -60,6 +61,8 @@ pub struct Scene {
     pub stop: watch::Receiver<bool>,
     /// `bootstrap.servers`.
     pub bootstrap: Vec<(String, u16)>,
+    /// TLS and the login.
+    pub connector: broker_security::Connector,
 }
 
 impl Scene {
@@ -135,6 +138,7 @@ impl Scene {
             client_id: client_id.to_owned(),
             allow_auto_create_topics: false,
             check_invariants: true,
+            connector: self.connector.clone(),
             ..ClientConfig::default()
         }
     }
@@ -199,6 +203,11 @@ pub(crate) fn clients(scenario: &Scenario, scene: &Scene) -> Vec<(String, Client
                 let main =
                     move |env, scene| admin_requests::run(caller::Caller::new(env, scene, workload, scenario.clone()));
                 ("operator", Box::new(main) as ClientMain)
+            })),
+            Workload::Access(workload) => clients.extend((0..workload.clients).map(|_| {
+                let scenario = Arc::new(scenario.clone());
+                let main = move |env, scene| access::run(caller::Caller::new(env, scene, workload, scenario.clone()));
+                ("guests", Box::new(main) as ClientMain)
             })),
             // The hosts of members come last.
             Workload::Transform(_) => {}

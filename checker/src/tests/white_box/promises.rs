@@ -78,9 +78,32 @@ fn deletes(found: &str) -> Event {
     Gets(1, Received::Answer(Answer::Prescribed { request, expected, found: found.into() }))
 }
 
+fn reads(has_right: bool, was_denied: bool) -> Event {
+    Gets(
+        1,
+        Received::Answer(Answer::Access {
+            principal: "User:guest".into(),
+            request: "Fetch".into(),
+            has_right,
+            was_denied,
+        }),
+    )
+}
+
+fn sends(bytes: u64) -> Event {
+    let took = std::time::Duration::from_secs(1);
+    Gets(1, Received::Answer(Answer::Throttled { principal: "User:guest".into(), quota: 1000, bytes, took }))
+}
+
+fn reads_back(read: u64) -> Event {
+    Gets(1, Received::Answer(Answer::ReadBack { principal: "User:guest".into(), acknowledged: 8, read }))
+}
+
 /// A member revokes a partition and falls silent. Offset 0 is committed, offset 2 is aborted, and an offset of the group stays pending.
 pub(super) fn story() -> Vec<Event> {
-    let mut story = [elected(CoordinatorKind::Group, 2, 5), elected(CoordinatorKind::Transaction, 3, 6)].concat();
+    let guests = vec![reads(true, false), reads(false, true), sends(13_000), reads_back(8)];
+    let mut story =
+        [guests, elected(CoordinatorKind::Group, 2, 5), elected(CoordinatorKind::Transaction, 3, 6)].concat();
     story.extend([
         joins("a"),
         group("billing", 2, GroupState::Reconciling),
@@ -152,6 +175,10 @@ pub(super) const CHANGES: &[(&str, &str, Change)] = &[
     ("log-answers", "a fetch has the log end as its high watermark", |story| story.push(bounds(1))),
     ("described-state", "a coordinator leaves a group out of its list", |story| story.push(lists("audit"))),
     ("request-rules", "a group with members is deleted", |story| story.push(deletes("NONE"))),
+    ("authorization", "a principal without the right reads", |story| story.push(reads(false, false))),
+    ("authorization", "a principal with the right is denied", |story| story.push(reads(true, true))),
+    ("quotas", "a client is faster than its quota", |story| story.push(sends(13_001))),
+    ("quotas", "a throttled client misses a record", |story| story.push(reads_back(7))),
 ];
 
 /// The checks of this file that fail if `more` follows `story`.

@@ -210,6 +210,7 @@ impl Workload {
             | Workload::Consume(_)
             | Workload::AdminChurn(_)
             | Workload::Query(_)
+            | Workload::Access(_)
             | Workload::AdminRequests(_) => return None,
         };
         Some(Transactional { id, timeout, version, topics })
