@@ -31,6 +31,8 @@ from cleanup_cost import cleanup_cost
 from move_cost import move_cost
 from quorum import quorum_checks
 from reassignment import reassignment_checks
+from security import security_checks
+from security_cost import security_cost
 from groups import group_checks
 from testbed import BROKER, TALLY, Dev, Failed, Processes, expect, java, run, until
 from transactions import transaction_checks
@@ -687,7 +689,7 @@ def main():
     parser = argparse.ArgumentParser()
     parser.add_argument("--kills", type=int, default=3)
     parser.add_argument("--records", type=int, default=100_000)
-    parser.add_argument("--only", default="bad-input,dev,processes,groups,transactions,kill,full-disk,cleanup,reassignment,quorum,upgrade,applications")
+    parser.add_argument("--only", default="bad-input,dev,processes,groups,transactions,kill,full-disk,cleanup,reassignment,quorum,security,upgrade,applications")
     parser.add_argument("--keep", action="store_true", help="leave the folder with data and logs")
     args = parser.parse_args()
     # A shell lets its background jobs ignore Ctrl+C, and their children with them. Our consumers need it.
@@ -716,6 +718,10 @@ def main():
                 reassignment_checks(folder)
             elif part == "quorum":
                 quorum_checks(folder)
+            elif part == "security":
+                security_checks(folder)
+            elif part == "security-cost":
+                security_cost(folder)
             elif part == "upgrade":
                 upgrade_checks(folder)
             elif part == "move-cost":
@@ -729,7 +735,7 @@ def main():
             elif part == "bad-input":
                 bad_input_checks(folder)
             else:
-                parser.error(f"--only {part}: bad-input, dev, processes, groups, transactions, kill, full-disk, cleanup, reassignment, quorum, upgrade, applications")
+                parser.error(f"--only {part}: bad-input, dev, processes, groups, transactions, kill, full-disk, cleanup, reassignment, quorum, security, upgrade, applications")
         except Exception as error:
             TALLY.failed += 1
             TALLY.failures.append(f"FAIL the rest of {part} ({type(error).__name__}: {error})")

@@ -4,9 +4,11 @@
 #   .ci/clients.sh                     everything
 #   .ci/clients.sh --kills 20          kills more brokers
 #   .ci/clients.sh --only dev,kill     some parts: bad-input, dev, processes, groups, transactions, kill,
-#                                      full-disk, cleanup, reassignment, quorum, upgrade, applications, some-applications
+#                                      full-disk, cleanup, reassignment, quorum, security, upgrade, applications,
+#                                      some-applications
 #   .ci/clients.sh --only cleanup-cost a benchmark of cleaning beside Apache Kafka; set BROKER to a release build
 #   .ci/clients.sh --only move-cost    the same for moving a partition
+#   .ci/clients.sh --only security-cost the same for TLS and ACLs; BASELINE, an earlier build, adds plain listeners
 #   .ci/clients.sh --only serve-cost   a benchmark of `trial serve` beside `broker dev`; set BROKER and TRIAL likewise
 #
 # BROKER and TRIAL are the binaries to test; by default, they are built from this checkout. The clients are installed in
@@ -30,7 +32,7 @@ install() {
     { $root apt-get update -q && $root apt-get install -y -q "${missing[@]}"; } >"$home/apt.log" 2>&1 ||
     { tail -n 5 "$home/apt.log" >&2; echo "clients.sh: cannot install ${missing[*]}" >&2; exit 1; }
 }
-install kcat=kcat javac=default-jdk-headless mvn=maven node=nodejs npm=npm
+install kcat=kcat javac=default-jdk-headless mvn=maven node=nodejs npm=npm openssl=openssl
 
 wanted='kafka-python==3.0.12 confluent-kafka==2.16.1 lz4==4.4.5 python-snappy==0.7.3 zstandard==0.25.0 pytest==8.4.2'
 if [ "$(cat "$home/venv/wanted" 2>/dev/null)" != "$wanted" ]; then

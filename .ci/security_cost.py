@@ -1,0 +1,95 @@
+"""What TLS and 1,000 ACLs cost, beside Apache Kafka. It prints figures and checks none.
+
+BROKER should be a release build. With BASELINE, an earlier build, it also compares their plain listeners.
+"""
+
+import os
+import shutil
+import statistics
+from pathlib import Path
+
+import compare
+import confluent_kafka
+from confluent_kafka import admin as kafka_admin
+from security import AUTHORIZER, make_certificates, stores
+from testbed import expect, run
+
+RECORDS, RECORD = 250_000, 1024
+ROUNDS = 8
+ACLS = 1000
+
+
+def acl(kind: str, name: str, user: str) -> kafka_admin.AclBinding:
+    return kafka_admin.AclBinding(kind, name, "prefixed", f"User:{user}", "*", "all", "allow")
+
+
+def client(folder: Path, user: str) -> dict[str, str]:
+    return {"security.protocol": "SSL", "ssl.ca.location": f"{folder}/ca.pem",
+            "ssl.certificate.location": f"{folder}/{user}.pem", "ssl.key.location": f"{folder}/{user}.key"}
+
+
+def start(cluster: compare.Cluster, folder: Path, is_secured: bool) -> dict[str, str]:
+    """Returns the settings of a client that is no super user."""
+    lines = ["listener.security.protocol.map=PLAINTEXT:SSL,CONTROLLER:SSL", *stores(folder, "admin"),
+             "ssl.client.auth=required", "ssl.principal.mapping.rules=RULE:^CN=([^,]*),.*$/$1/", AUTHORIZER,
+             "super.users=User:admin"]
+    for file in cluster.folder.glob("*.properties") if is_secured else []:
+        file.write_text(file.read_text() + "\n".join(lines) + "\n")
+    settings = {"bootstrap.servers": cluster.bootstrap, **(client(folder, "admin") if is_secured else {})}
+    use_for_kcat(folder, settings)
+    cluster.start()
+    if not is_secured:
+        return settings
+    acls = [acl("topic", f"load-{number}.", f"user-{number}") for number in range(ACLS - 1)]
+    admin = kafka_admin.AdminClient(settings)
+    for created in admin.create_acls([*acls, acl("topic", "load", "alice")]).values():
+        created.result(60)
+    return {**settings, **client(folder, "alice")}
+
+
+def use_for_kcat(folder: Path, settings: dict[str, str]) -> None:
+    (folder / "kcat.conf").write_text("".join(f"{key}={value}\n" for key, value in settings.items()))
+    os.environ["KCAT_CONFIG"] = str(folder / "kcat.conf")
+
+
+def one_round(cluster: compare.Cluster, settings: dict[str, str], topic: str) -> float:
+    """CPU-seconds of the three nodes, to write the records with acks=all and to read them."""
+    admin = kafka_admin.AdminClient(settings)
+    admin.create_topics([kafka_admin.NewTopic(topic, 3, 3)])[topic].result(60)
+    producer, value = confluent_kafka.Producer({**settings, "enable.idempotence": True}), bytes(RECORD)
+    began = cluster.cpu()
+    for number in range(RECORDS):
+        producer.produce(topic, value, partition=number % 3)
+        if number % 50_000 == 49_999:
+            expect(producer.flush(300) == 0, "records are left in the producer")
+    read = run(["kcat", "-C", "-q", "-e", "-t", topic, "-f", "."], timeout=300).stdout
+    expect(len(read) == RECORDS, len(read), "records were read")
+    cost = cluster.cpu() - began
+    admin.delete_topics([topic])[topic].result(60)
+    return cost
+
+
+def measure(folder: Path, name: str, binary: str, is_secured: bool) -> float:
+    """The median of the second half of the rounds."""
+    (folder / name).mkdir()
+    compare.BROKER = binary
+    cluster = compare.Cluster(name, folder / name)
+    try:
+        settings = start(cluster, folder, is_secured)
+        use_for_kcat(folder, settings)
+        costs = [one_round(cluster, settings, f"load{turn}") for turn in range(ROUNDS)]
+    finally:
+        cluster.stop()
+    shutil.rmtree(cluster.folder)
+    print(f"{name}, {'secured' if is_secured else 'plain'}: {' '.join(f'{cost:.2f}' for cost in costs)}")
+    return statistics.median(costs[ROUNDS // 2:])
+
+
+def security_cost(folder: Path) -> None:
+    make_certificates(folder)
+    broker, baseline = compare.BROKER, os.environ.get("BASELINE")
+    ours, kafka = (measure(folder, name, broker, True) for name in ("ours", "kafka"))
+    print(f"with TLS and {ACLS} ACLs: {ours:.2f} CPU-s, Kafka {kafka:.2f}, ratio {ours / kafka:.2f}")
+    if baseline:
+        now, before = (measure(folder, "ours", binary, False) for binary in (broker, baseline))
+        print(f"plain listeners: {now:.2f} CPU-s, the baseline {before:.2f}, ratio {now / before:.2f}")
