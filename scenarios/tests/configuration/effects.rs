@@ -387,3 +387,19 @@ fn three_controllers_can_turn_eligible_leaders_on() {
         set_level(c, 0).await && set_level(c, 1).await
     })));
 }
+
+#[test]
+fn a_forwarded_request_keeps_its_timeout_behind_one_that_waits_longer() {
+    use broker_wire::messages::{CreateTopicsRequest, DeleteTopicsRequest};
+    assert!(ONE.run("", |c| Box::pin(async {
+        c.world.crash(c.host(CONTROLLER));
+        let slow = c.ask(7, Request::CreateTopics(CreateTopicsRequest::default().with_timeout_ms(20_000)));
+        let quick = async {
+            c.sleep(100).await;
+            let began = c.now();
+            c.ask(5, Request::DeleteTopics(DeleteTopicsRequest::default().with_timeout_ms(1000))).await;
+            c.now() - began
+        };
+        (1000..1100).contains(&futures_util::future::join(slow, quick).await.1)
+    })));
+}

@@ -128,14 +128,14 @@ pub(crate) async fn forward(
     let timeout = Duration::from_millis(u64::try_from(timeout_ms).unwrap_or(0));
     let deadline = node.env.mono() + timeout.min(node.config.settings.request_timeout);
     let (reply, answer) = oneshot::channel();
-    if node.forward.send(Forward { request, version, caller, deadline, once, reply }).await.is_err() {
-        return failed(ErrorCode::BrokerNotAvailable);
-    }
-    match answer.await {
-        Ok(response) => response,
+    let queued = async {
+        let sent = node.forward.send(Forward { request, version, caller, deadline, once, reply }).await;
+        sent.map_err(|_| ErrorCode::BrokerNotAvailable)?;
         // This broker is stopping. The request may have been sent.
-        Err(_) => failed(ErrorCode::RequestTimedOut),
-    }
+        answer.await.map_err(|_| ErrorCode::RequestTimedOut)
+    };
+    // A request before this one may have a later deadline.
+    node.env.until(deadline, queued).await.unwrap_or(Err(ErrorCode::RequestTimedOut)).unwrap_or_else(failed)
 }
 
 /// Forwards clients' requests, one at a time, in order.
