@@ -209,6 +209,17 @@ impl<'a> Index<'a> {
             || send.is_tombstone
             || send.key.is_none_or(|key| last(key).is_some_and(|last| *last > offset))
             || self.misdecided_record(ctx, at, offset).is_some()
+            || self.has_misdecided_successor(ctx, send, offset)
+    }
+
+    /// Whether the cleaner has seen a later record of the key, which an allowed loss may have committed against its client's will.
+    fn has_misdecided_successor(&self, ctx: &Context, send: &Send, offset: Offset) -> bool {
+        let cleaned = ctx.cleaned_until(send.partition);
+        self.partitions.get(&send.partition).into_iter().flat_map(|view| &view.sends).any(|at| {
+            let (_, later) = self.send(*at);
+            let place = later.offset.filter(|place| later.key == send.key && offset < *place && *place < cleaned);
+            place.is_some_and(|place| self.misdecided_record(ctx, *at, place).is_some())
+        })
     }
 
     pub(crate) fn op(&self, at: u32) -> &'a Op {

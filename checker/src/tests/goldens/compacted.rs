@@ -69,3 +69,18 @@ fn the_cleaner_may_take_a_committed_record_for_aborted_only_if_its_marker_was_lo
     assert!(is_missed(1, 3), "the marker was for other records");
     assert!(is_missed(0, 0), "nothing was cleaned");
 }
+
+#[test]
+fn an_aborted_record_may_replace_a_committed_one_only_if_its_marker_was_lost() {
+    let is_missed = |key, from, cleaned| {
+        let story = Story::new().op(1, OK, keyed(1, 1, 0));
+        let story = story.op(1, OK, OpKind::Begin).op(1, OK, keyed(key, 2, 1)).op(1, OK, end(false));
+        let offsets = Offset(from)..Offset(3);
+        let lost = Lost::Marker { partition: partition(2), producer: ProducerId(7), offsets };
+        fails("lost-write", story.op(9, OK, read(2, 0, 3, &[(1, 2)], true)), cleaned, lost, None)
+    };
+    assert!(!is_missed(1, 1, 3));
+    assert!(is_missed(2, 1, 3), "it has another key");
+    assert!(is_missed(1, 2, 3), "the marker was for other records");
+    assert!(is_missed(1, 1, 1), "the cleaner had not reached it");
+}
