@@ -129,7 +129,17 @@ pub(super) fn can_run(scenario: &Scenario) -> bool {
     let starves_followers = ["replica.fetch.min.bytes", "replica.fetch.max.bytes"]
         .iter()
         .all(|key| scenario.cluster.config.contains_key(*key));
+    // An answer waits for its commit. With less than half of a session left for that, members expire for ever.
+    let interval = scenario
+        .cluster
+        .config
+        .get("group.consumer.heartbeat.interval.ms")
+        .and_then(|ms| ms.to_string().parse::<u128>().ok());
+    let starves_members = interval.is_some_and(|ms| {
+        scenario.memberships().any(|(_, one)| is_new(&one) && one.session_timeout.0.as_millis() < 2 * ms)
+    });
     !starves_followers
+        && !starves_members
         && !may_refuse_members
         && !may_forget_assignor
         && crate::cluster::refused_by_nodes(scenario).is_none()
