@@ -927,7 +927,7 @@ the delay (KIP-219).",
         story: "A broker that has loaded a snapshot serves a user that the others deny. Correct: a snapshot has all \
 ACLs.",
         scenario: SWARM,
-        check: "authorization",
+        check: "quorum-snapshot",
     },
 ];
 
