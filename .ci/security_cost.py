@@ -32,7 +32,7 @@ def start(cluster: compare.Cluster, folder: Path, is_secured: bool) -> dict[str,
     """Returns the settings of a client that is no super user."""
     lines = ["listener.security.protocol.map=PLAINTEXT:SSL,CONTROLLER:SSL", *stores(folder, "admin"),
              "ssl.client.auth=required", "ssl.principal.mapping.rules=RULE:^CN=([^,]*),.*$/$1/", AUTHORIZER,
-             "super.users=User:admin"]
+             "super.users=User:admin", "inter.broker.listener.name=PLAINTEXT"]
     for file in cluster.folder.glob("*.properties") if is_secured else []:
         file.write_text(file.read_text() + "\n".join(lines) + "\n")
     settings = {"bootstrap.servers": cluster.bootstrap, **(client(folder, "admin") if is_secured else {})}

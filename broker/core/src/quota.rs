@@ -18,7 +18,7 @@ const SAMPLE: Duration = Duration::from_secs(1);
 pub const WINDOW: Duration = Duration::from_secs(10);
 /// The most clients that are measured apart. Further ones share one meter for each kind.
 const MAX_METERS: usize = 100_000;
-/// The part of a name that tells clients apart.
+/// Clients whose names begin with the same bytes, up to this number, share a meter.
 const MAX_NAME_BYTES: usize = 256;
 
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
