@@ -74,7 +74,7 @@ pub(super) fn refused(request: &Request, error: ErrorCode) -> Response {
         _ if request.is_about_transactions() || request.api_key() == ApiKey::InitProducerId => {
             transaction::refused(request, error)
         }
-        Request::Vote(_) | Request::BeginQuorumEpoch(_) | Request::EndQuorumEpoch(_) | Request::Fetch(_) => {
+        Request::Vote(_) | Request::BeginQuorumEpoch(_) | Request::EndQuorumEpoch(_) => {
             quorum_api::refused(request, error)
         }
         Request::FetchSnapshot(_) => only_code!(FetchSnapshot, FetchSnapshotResponse),
@@ -126,6 +126,21 @@ fn for_each_partition(request: &Request, error: ErrorCode) -> Option<Response> {
                 partitions: topic.partitions.iter().map(|asked| one(asked.partition)).collect(),
             });
             Response::ListOffsets(ListOffsetsResponse { throttle_time_ms: 0, topics: topics.collect() })
+        }
+        // The oldest versions have no error for the whole request.
+        Request::Fetch(body) => {
+            use fetch_response::{FetchableTopicResponse, PartitionData};
+            let topics = body.topics.iter().map(|topic| {
+                let partitions = topic
+                    .partitions
+                    .iter()
+                    .map(|one| PartitionData::default().with_partition_index(one.partition).with_error_code(code));
+                FetchableTopicResponse::default()
+                    .with_topic(topic.topic.clone())
+                    .with_topic_id(topic.topic_id)
+                    .with_partitions(partitions.collect())
+            });
+            Response::Fetch(FetchResponse::default().with_error_code(code).with_responses(topics.collect()))
         }
         Request::OffsetForLeaderEpoch(body) => {
             use offset_for_leader_epoch_response::{EpochEndOffset, OffsetForLeaderTopicResult};
