@@ -106,6 +106,10 @@ async fn answer_allowed(cx: &Context<'_>, mut request: Request) -> Reply {
     }
     let whole_groups = rights::whole_groups(&request);
     let mut response = match () {
+        // The controller would write a record to confirm even an empty answer.
+        () if !refused.is_empty() && refusals::changes_nothing(&request) => {
+            Ok(refusals::refused(&request, ErrorCode::None))
+        }
         () if request.is_about_transactions() => {
             transactions::coordinate(cx, request).await.ok_or("coordinator-stopped")
         }

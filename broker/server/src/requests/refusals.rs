@@ -29,6 +29,18 @@ pub(super) fn split<B: Clone, T>(
     responses
 }
 
+/// Whether it would change topics or settings, but has none.
+pub(super) fn changes_nothing(request: &Request) -> bool {
+    match request {
+        Request::CreateTopics(body) => body.topics.is_empty(),
+        Request::CreatePartitions(body) => body.topics.is_empty(),
+        Request::DeleteTopics(body) => body.topics.is_empty() && body.topic_names.is_empty(),
+        Request::AlterConfigs(body) => body.resources.is_empty(),
+        Request::IncrementalAlterConfigs(body) => body.resources.is_empty(),
+        _ => false,
+    }
+}
+
 /// Adds one of the responses of [`split`] to that of the rest.
 pub(super) fn merge(response: &mut Response, part: Response) {
     macro_rules! lists {
