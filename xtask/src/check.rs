@@ -72,7 +72,9 @@ fn dependencies(root: &Path) -> Result<()> {
 
 /// Checks the crates in the `broker` binary.
 fn broker_contents(root: &Path) -> Result<()> {
-    let tree = ["tree", "-p", "broker-server", "--edges", "normal,no-proc-macro", "--prefix", "none"];
+    // The keys of TLS must come from the operating system. TLS does not run in the simulated world.
+    let tree =
+        ["tree", "-p", "broker-server", "--prune", "ring", "--edges", "normal,no-proc-macro", "--prefix", "none"];
     let crates = output_of(cargo(root, &tree))?;
     let unwanted: Vec<String> = NEVER_SHIPPED
         .iter()
