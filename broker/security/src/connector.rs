@@ -1,6 +1,7 @@
 //! The client's end: opens a connection, and logs in.
 
 use crate::mechanism::Mechanism;
+use crate::renewal::Loaded;
 use crate::sasl;
 use crate::settings::{ClientSettings, Login, Protocol, SettingError};
 use crate::{scram, stream, tls};
@@ -26,7 +27,8 @@ type Salted = (Vec<u8>, u32, Vec<u8>);
 #[derive(Clone, Default)]
 pub struct Connector {
     settings: Arc<ClientSettings>,
-    tls: Option<Arc<rustls::ClientConfig>>,
+    /// Clones share it, so that all of them get new certificates.
+    tls: Arc<Mutex<Option<Arc<Loaded<rustls::ClientConfig>>>>>,
     /// All brokers have the same salt, and salting is slow on purpose.
     salted: Arc<Mutex<Option<Salted>>>,
 }
@@ -55,7 +57,27 @@ impl Connector {
             Some(wanted) => Some(Arc::new(tls::client(disk, wanted).await?)),
             None => None,
         };
-        Ok(Connector { settings: Arc::new(settings), tls, salted: Arc::default() })
+        Ok(Connector { settings: Arc::new(settings), tls: Arc::new(Mutex::new(tls)), salted: Arc::default() })
+    }
+
+    fn tls(&self) -> Option<Arc<Loaded<rustls::ClientConfig>>> {
+        self.tls.lock().unwrap_or_else(PoisonError::into_inner).clone()
+    }
+
+    /// Checks that the stores of this connector may take the place of those that a node uses.
+    ///
+    /// # Errors
+    /// Its certificate has another subject or lacks a name, or nodes with the former stores could not talk to it.
+    pub fn check_replaces(&self, former: &Connector) -> Result<(), SettingError> {
+        let Some((new, former)) = self.tls().zip(former.tls()) else { return Ok(()) };
+        new.check_names(&former).and_then(|()| new.check_trust(&former))
+    }
+
+    /// Makes this connector and its clones open further connections with the stores of `newer`, which has the same protocol.
+    pub fn take_stores_of(&self, newer: &Connector) {
+        if let Some(newer) = newer.tls() {
+            *self.tls.lock().unwrap_or_else(PoisonError::into_inner) = Some(newer);
+        }
     }
 
     /// One with SASL, but without TLS.
@@ -68,13 +90,13 @@ impl Connector {
     /// The protocol of its connections.
     #[must_use]
     pub fn protocol(&self) -> Protocol {
-        Protocol::with(self.tls.is_some(), self.settings.login.is_some())
+        Protocol::with(self.settings.tls.is_some(), self.settings.login.is_some())
     }
 
     /// The most round trips until a connection is ready.
     #[must_use]
     pub fn round_trips(&self) -> u32 {
-        1 + 2 * u32::from(self.tls.is_some()) + 3 * u32::from(self.settings.login.is_some())
+        1 + 2 * u32::from(self.settings.tls.is_some()) + 3 * u32::from(self.settings.login.is_some())
     }
 
     /// Returns a connection that is ready for requests, and the time at which to replace it, because its session will soon end
@@ -84,9 +106,9 @@ impl Connector {
     /// Those of the network. `InvalidData` if TLS fails, and `PermissionDenied` if the login does.
     pub async fn connect(&self, env: &dyn Env, host: &str, port: u16) -> io::Result<(Connection, MonoTime)> {
         let mut connection = env.network().connect(host, port).await?;
-        if let Some(config) = &self.tls {
+        if let Some(loaded) = self.tls() {
             let name = ServerName::try_from(host.to_owned()).map_err(io::Error::other)?;
-            let tls = rustls::ClientConnection::new(config.clone(), name).map_err(io::Error::other)?;
+            let tls = rustls::ClientConnection::new(loaded.config.clone(), name).map_err(io::Error::other)?;
             (connection, _) = Box::pin(stream::secure(tls.into(), connection)).await?;
         }
         let Some(login) = &self.settings.login else { return Ok((connection, MonoTime::NEVER)) };

@@ -3,6 +3,7 @@
 use crate::connector::nonce;
 use crate::mechanism::Mechanism;
 use crate::principal::{self, Rules};
+use crate::renewal::Loaded;
 use crate::sasl::{Server, Turn};
 use crate::scram::ScramKeys;
 use crate::settings::{ListenerSettings, Sasl, SettingError, wrong};
@@ -86,7 +87,7 @@ pub struct Admitted {
 /// Admits the connections of one listener.
 pub struct Gate {
     kind: Listener,
-    tls: Option<Arc<rustls::ServerConfig>>,
+    tls: Option<Loaded<rustls::ServerConfig>>,
     rules: Rules,
     sasl: Option<Sasl>,
 }
@@ -98,12 +99,20 @@ impl Gate {
     /// A store cannot be read, or lacks what is needed.
     pub async fn new(disk: &dyn Disk, kind: Listener, settings: &ListenerSettings) -> Result<Self, SettingError> {
         let tls = match &settings.tls {
-            Some(wanted) => Some(Arc::new(tls::server(disk, wanted, settings.client_auth).await?)),
+            Some(wanted) => Some(tls::server(disk, wanted, settings.client_auth).await?),
             None => None,
         };
         let rules =
             Rules::parse(&settings.mapping_rules).map_err(|problem| wrong("ssl.principal.mapping.rules", problem))?;
         Ok(Gate { kind, tls, rules, sasl: settings.sasl.clone() })
+    }
+
+    /// Checks that this gate may take the place of one that is in use.
+    ///
+    /// # Errors
+    /// Its certificate has another subject, or lacks a name.
+    pub fn check_replaces(&self, former: &Gate) -> Result<(), SettingError> {
+        self.tls.as_ref().zip(former.tls.as_ref()).map_or(Ok(()), |(new, former)| new.check_names(former))
     }
 
     /// Completes TLS and SASL within [`LOGIN_TIMEOUT`]. Later requests may have `max_frame_bytes`.
@@ -126,7 +135,7 @@ impl Gate {
             return Ok(admitted);
         }
         let admitting = async move {
-            if let Some(config) = &self.tls {
+            if let Some(Loaded { config, .. }) = &self.tls {
                 let tls = rustls::ServerConnection::new(config.clone()).map_err(io::Error::other)?;
                 let (connection, certificate) =
                     stream::secure(tls.into(), admitted.connection).await.map_err(|error| match error.kind() {

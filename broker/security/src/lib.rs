@@ -11,6 +11,7 @@ mod gate;
 mod jaas;
 mod mechanism;
 mod principal;
+mod renewal;
 mod sasl;
 mod scram;
 mod settings;

@@ -99,6 +99,10 @@ pub(crate) struct Tls {
     /// All if it is empty.
     pub(crate) cipher_suites: Vec<String>,
     pub(crate) checks_host: bool,
+    /// `ssl.allow.dn.changes`.
+    pub(crate) allows_other_subject: bool,
+    /// `ssl.allow.san.changes`.
+    pub(crate) allows_fewer_names: bool,
 }
 
 impl Tls {
@@ -141,7 +145,20 @@ impl Tls {
         }
         let checks_host = get("ssl.endpoint.identification.algorithm").is_none_or(|value| !value.trim().is_empty());
         let cipher_suites = list(set("ssl.cipher.suites").unwrap_or_default()).into_iter().map(str::to_owned).collect();
-        Ok(Tls { keys, key_password: secret("ssl.key.password"), trusted, versions, cipher_suites, checks_host })
+        let is_on = |key: &'static str| {
+            let value = set(key).unwrap_or("false").trim().to_ascii_lowercase();
+            value.parse::<bool>().map_err(|_| wrong(key, "expected true or false"))
+        };
+        Ok(Tls {
+            keys,
+            key_password: secret("ssl.key.password"),
+            trusted,
+            versions,
+            cipher_suites,
+            checks_host,
+            allows_other_subject: is_on("ssl.allow.dn.changes")?,
+            allows_fewer_names: is_on("ssl.allow.san.changes")?,
+        })
     }
 }
 

@@ -1,5 +1,6 @@
 //! Kafka's settings as those of rustls.
 
+use crate::renewal::Loaded;
 use crate::settings::{ClientAuth, SettingError, Store, Tls, wrong};
 use crate::stores;
 use broker_env::Disk;
@@ -13,14 +14,18 @@ use rustls::{
 };
 use std::sync::Arc;
 
-const KEYS: &str = "ssl.keystore.location";
-const TRUSTED: &str = "ssl.truststore.location";
+pub(crate) const KEYS: &str = "ssl.keystore.location";
+pub(crate) const TRUSTED: &str = "ssl.truststore.location";
 const SUITES: &str = "ssl.cipher.suites";
 /// What a client without a trust store trusts.
 const SYSTEM_AUTHORITIES: &str =
     if cfg!(target_os = "macos") { "/etc/ssl/cert.pem" } else { "/etc/ssl/certs/ca-certificates.crt" };
 
-pub(crate) async fn server(disk: &dyn Disk, tls: &Tls, client_auth: ClientAuth) -> Result<ServerConfig, SettingError> {
+pub(crate) async fn server(
+    disk: &dyn Disk,
+    tls: &Tls,
+    client_auth: ClientAuth,
+) -> Result<Loaded<ServerConfig>, SettingError> {
     let provider = provider(tls)?;
     let builder = ServerConfig::builder_with_provider(provider.clone()).with_protocol_versions(&versions(tls));
     let builder = builder.map_err(|error| wrong(SUITES, error))?;
@@ -32,25 +37,41 @@ pub(crate) async fn server(disk: &dyn Disk, tls: &Tls, client_auth: ClientAuth) 
         builder.with_client_cert_verifier(clients.build().map_err(|error| wrong(TRUSTED, error))?)
     };
     let (chain, key) = identity(disk, tls).await?.ok_or_else(|| wrong(KEYS, "missing"))?;
-    let mut config = builder.with_single_cert(chain, key).map_err(|error| wrong(KEYS, error))?;
+    let mut config = builder.with_single_cert(chain.clone(), key).map_err(|error| wrong(KEYS, error))?;
     // Connections last long, and a resumed one would not check the client's certificate again.
     (config.send_tls13_tickets, config.session_storage) = (0, Arc::new(rustls::server::NoServerSessionStorage {}));
-    Ok(config)
+    Ok(Loaded { config: Arc::new(config), settings: tls.clone(), chain, roots: None })
 }
 
-pub(crate) async fn client(disk: &dyn Disk, tls: &Tls) -> Result<ClientConfig, SettingError> {
-    let (provider, roots) = (provider(tls)?, authorities(disk, tls).await?);
+pub(crate) async fn client(disk: &dyn Disk, tls: &Tls) -> Result<Loaded<ClientConfig>, SettingError> {
+    let (provider, roots) = (provider(tls)?, Arc::new(authorities(disk, tls).await?));
     let algorithms = provider.signature_verification_algorithms;
     let builder = ClientConfig::builder_with_provider(provider).with_protocol_versions(&versions(tls));
     let builder = builder.map_err(|error| wrong(SUITES, error))?;
     let builder = match tls.checks_host {
-        true => builder.with_root_certificates(roots),
-        false => builder.dangerous().with_custom_certificate_verifier(Arc::new(AnyHost { roots, algorithms })),
+        true => builder.with_root_certificates(roots.clone()),
+        false => {
+            builder.dangerous().with_custom_certificate_verifier(Arc::new(AnyHost { roots: roots.clone(), algorithms }))
+        }
     };
-    match identity(disk, tls).await? {
-        Some((chain, key)) => builder.with_client_auth_cert(chain, key).map_err(|error| wrong(KEYS, error)),
-        None => Ok(builder.with_no_client_auth()),
-    }
+    let (config, chain) = match identity(disk, tls).await? {
+        Some((chain, key)) => {
+            (builder.with_client_auth_cert(chain.clone(), key).map_err(|error| wrong(KEYS, error))?, chain)
+        }
+        None => (builder.with_no_client_auth(), Vec::new()),
+    };
+    Ok(Loaded { config: Arc::new(config), settings: tls.clone(), chain, roots: Some(roots) })
+}
+
+/// Checks that a client with these settings and authorities would accept the chain from a server, whatever its names.
+pub(crate) fn verify(
+    client: &ClientConfig,
+    roots: &Arc<RootCertStore>,
+    chain: &[CertificateDer<'_>],
+) -> Result<(), rustls::Error> {
+    let (own, intermediates) = chain.split_first().ok_or(rustls::Error::NoCertificatesPresented)?;
+    let algorithms = client.crypto_provider().signature_verification_algorithms.all;
+    verify_server_cert_signed_by_trust_anchor(&own.try_into()?, roots, intermediates, UnixTime::now(), algorithms)
 }
 
 fn versions(tls: &Tls) -> Vec<&'static SupportedProtocolVersion> {
@@ -99,7 +120,7 @@ async fn authorities(disk: &dyn Disk, tls: &Tls) -> Result<RootCertStore, Settin
 /// Checks a server's certificate, except for its names.
 #[derive(Debug)]
 struct AnyHost {
-    roots: RootCertStore,
+    roots: Arc<RootCertStore>,
     algorithms: WebPkiSupportedAlgorithms,
 }
 
