@@ -95,6 +95,14 @@ impl Drop for Socket {
     }
 }
 
+/// The API of a request that may have credentials. The settings of a listener include its keys and passwords.
+fn with_credentials(frame: &[u8]) -> Option<ApiKey> {
+    const OF_LISTENER: &[u8] = b"listener.name.";
+    let is = |api: &ApiKey| frame.starts_with(&api.code().to_be_bytes());
+    let change = [ApiKey::AlterConfigs, ApiKey::IncrementalAlterConfigs].into_iter().find(is);
+    SECRET.into_iter().find(is).or(change.filter(|_| frame.windows(OF_LISTENER.len()).any(|part| part == OF_LISTENER)))
+}
+
 /// Returns at the end of the stream, at a length that no request can have, or at a request with credentials.
 async fn read(
     id: u64,
@@ -105,7 +113,7 @@ async fn read(
 ) -> Option<()> {
     loop {
         while let Some(frame) = frames.next_frame().ok()? {
-            if let Some(api) = SECRET.into_iter().find(|api| frame.starts_with(&api.code().to_be_bytes())) {
+            if let Some(api) = with_credentials(&frame) {
                 eprintln!("note: a connection was closed, because {api} would put credentials into the recording");
                 return None;
             }
@@ -121,4 +129,19 @@ async fn write(mut writer: WriteHalf, mut queue: UnboundedReceiver<(Bytes, Owned
     while let Some((frame, _unread)) = queue.recv().await
         && writer.write(frame).await.is_ok()
     {}
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_a_change_of_a_listener_counts_as_credentials() {
+        assert_eq!(
+            with_credentials(b"\0\x2c..listener.name.a.ssl.key.password"),
+            Some(ApiKey::IncrementalAlterConfigs)
+        );
+        assert_eq!(with_credentials(b"\0\x2c..retention.ms"), None);
+        assert_eq!(with_credentials(b"\0\0..a record about listener.name.a"), None);
+    }
 }
