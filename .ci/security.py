@@ -3,6 +3,7 @@
 import json
 import os
 import re
+import ssl
 import time
 from pathlib import Path
 
@@ -39,7 +40,7 @@ def make_certificates(folder: Path) -> None:
     openssl("req", "-x509", "-newkey", "rsa:2048", "-nodes", "-subj", "/CN=authority", "-keyout", ca_key, "-out", ca,
             "-addext", "keyUsage=keyCertSign")
     (folder / "names").write_text("subjectAltName=DNS:localhost,IP:127.0.0.1\nauthorityKeyIdentifier=keyid\n")
-    for name, user, days in [("admin", "admin", 2), ("alice", "alice", 2), ("expired", "alice", 0)]:
+    for name, user, days in [("admin", "admin", 2), ("renewed", "admin", 3), ("alice", "alice", 2), ("expired", "alice", 0)]:
         key, request, pem, store = (folder / f"{name}.{end}" for end in ("key", "csr", "pem", "p12"))
         subject = f"/O=shop/CN={user}"
         openssl("req", "-newkey", "rsa:2048", "-nodes", "-subj", subject, "-keyout", key, "-out", request)
@@ -196,6 +197,22 @@ def throttled(cluster: Cluster) -> str:
     return f"140 kB in {took:.1f} s"
 
 
+def renew(cluster: Cluster) -> None:
+    def change(user: str) -> None:
+        cluster.tool("configs", "--alter", "--broker", "1", "--add-config",
+                     f"listener.name.sasl_ssl.ssl.keystore.location={cluster.folder}/{user}.p12,"
+                     f"listener.name.sasl_ssl.ssl.keystore.password={PASSWORD}")
+        host, port = cluster.address["SASL_SSL"].split(":")
+        wanted = (cluster.folder / f"{user}.pem").read_text()
+        until(30, f"the certificate is {user}", lambda: ssl.get_server_certificate((host, int(port))) == wanted)
+
+    change("renewed")
+    expect(produce(cluster.librdkafka("SASL_SSL"), "app", [b"x"]) == {"None"})
+    described = cluster.tool("configs", "--describe", "--broker", "1")
+    expect("renewed.p12" in described and PASSWORD not in described, described)
+    change("admin")
+
+
 def java_store(cluster: Cluster) -> None:
     cluster.nodes.pop(0).end()
     override = f"ssl.truststore.location={cluster.folder}/trusted.JKS"
@@ -234,6 +251,7 @@ def security_checks(folder: Path) -> None:
         for protocol, how in [("SASL_SSL", "SASL_SSL"), ("SSL", "a client certificate")]:
             for name, proof in clients.items():
                 TALLY.check(f"security: {name} writes, and reads in a group, with {how}", proof, cluster, protocol)
+        TALLY.check("security: kafka-configs renews the certificate of a running broker", renew, cluster)
         TALLY.check("security: a missing right, a wrong password, an expired certificate and plain text are refused",
                     refusals, cluster)
         TALLY.check("security: a quota from kafka-configs slows a producer down", throttled, cluster)

@@ -6,6 +6,7 @@
 
 mod kafka_keys;
 mod properties;
+pub(crate) mod run_time;
 mod security;
 mod warnings;
 

@@ -14,6 +14,7 @@ mod controllers;
 mod drivers;
 mod initial_voters;
 mod inspect;
+mod listeners;
 mod log_dirs;
 mod mailbox;
 mod net;
@@ -42,7 +43,6 @@ use broker_core::metadata::{LOG_CLEANUP, MetadataImage};
 use broker_core::raft::{LeaderAndEpoch, VoterSet};
 use broker_env::SharedEnv;
 use broker_env::watch;
-use broker_security::Gate;
 use broker_types::observation::DirectoryOffline;
 use broker_types::{LeaderEpoch, Observer, TopicName, Uuid};
 use drivers::lifecycle::{ShutdownRequest, Standing};
@@ -54,7 +54,7 @@ use log_dirs::{LogDirs, Opened};
 use mailbox::coordinators::Coordinators;
 use mailbox::quorum::QuorumMessage;
 use mailbox::replicas::ReplicaMessage;
-use node::{ListenerKind, Node};
+use node::Node;
 use rand_core::Rng;
 use stall::Operations;
 use std::collections::BTreeMap;
@@ -154,7 +154,8 @@ impl Broker {
         if config.voters.is_empty() || initial.are_hints {
             config.voters = find_voters(&env, &config).await?;
         }
-        let security = security::Security::new(&env, &config, security::load_credentials(&env, &config).await?).await?;
+        let listeners = listeners::Listeners::read(&env, &config, &BTreeMap::new()).await?;
+        let security = security::Security::new(listeners, security::load_credentials(&env, &config).await?);
         let directory = meta.directory_id.unwrap_or_default();
         let mut entropy = env.entropy(&format!("node/{}/ids", config.node_id));
         let incarnation = Uuid(u128::from(entropy.next_u64()) << 64 | u128::from(entropy.next_u64()));
@@ -208,7 +209,10 @@ impl Broker {
         let voters = node.config.voter_ids().into_iter().filter(|id| !initial.are_hints || *id != node.config.node_id);
         let voters = VoterSet::of_ids(voters).ok_or_else(|| ConfigError::new(config::VOTERS, "no voters"))?;
         let (driver, voter_disk) = open_quorum(&node, voters, quorum_rx, publish).await?;
-        listen(&node, &unfenced).await?;
+        let sockets = net::sockets::Sockets::bind(node.clone()).await;
+        let sockets =
+            sockets.map_err(|(Endpoint { host, port, .. }, source)| StartError::Listen { host, port, source })?;
+        env.go("sockets", sockets.run(unfenced.clone()));
         env.go("quorum", driver.run(initial.is_founder));
         env.go("cleanup-warning", warn_without_cleanup(node.clone()));
         if node.config.is_controller {
@@ -369,43 +373,4 @@ async fn warn_without_cleanup(node: Arc<Node>) {
              run `kafka-features --bootstrap-server HOST:PORT upgrade --feature {LOG_CLEANUP}=1`"
         );
     }
-}
-
-async fn listen(node: &Arc<Node>, unfenced: &watch::Receiver<bool>) -> Result<(), StartError> {
-    let broker = node.config.listeners.iter().map(|endpoint| (ListenerKind::Broker, endpoint));
-    let controller = node.config.controller_listeners.iter().map(|endpoint| (ListenerKind::Controller, endpoint));
-    let wanted: Vec<_> = broker
-        .filter(|_| node.config.is_broker)
-        .chain(controller.filter(|_| node.config.is_controller))
-        .map(|(kind, endpoint)| (kind, endpoint.clone()))
-        .collect();
-    let [for_brokers, for_controllers] = [(); 2].map(|()| admission::Admission::new(&node.config.settings));
-    if node.config.is_broker {
-        node.env.go("connection-limits", net::listener::follow_limits(node.clone(), for_brokers.clone()));
-    }
-    for (kind, endpoint) in wanted {
-        let gate = Gate::new(node.env.disk(), kind, &node.config.security.of_listener(&endpoint.name)).await;
-        let gate = gate.map_err(config::of_listener(&endpoint.name))?;
-        let network = node.env.network();
-        // Without a host, listen on all interfaces. If the system has IPv6, one socket serves both families.
-        let host = if endpoint.host.is_empty() { "::" } else { &endpoint.host };
-        let mut bound = network.listen(host, endpoint.port).await;
-        if endpoint.host.is_empty() && bound.as_ref().is_err_and(|error| error.kind() != std::io::ErrorKind::AddrInUse)
-        {
-            bound = network.listen("0.0.0.0", endpoint.port).await;
-        }
-        let listener =
-            bound.map_err(|source| StartError::Listen { host: endpoint.host.clone(), port: endpoint.port, source })?;
-        let port = listener.local_addr().port();
-        node.bound.lock().expect("never held across a panic").insert(endpoint.name.clone(), port);
-        // Before a broker is unfenced, its metadata may be too old: it would report existing topics as unknown.
-        let open = (kind == ListenerKind::Broker).then(|| unfenced.clone());
-        let admission = if kind == ListenerKind::Broker { &for_brokers } else { &for_controllers };
-        let exempt = endpoint.name == node.config.inter_broker_listener && node.config.listeners.len() > 1;
-        let via = node::Via::new(&node.config, kind, &endpoint.name);
-        let entrance =
-            Arc::new(net::connection::Entrance { via, gate, admission: admission.clone(), is_exempt: exempt });
-        node.env.go("listener", net::listener::accept(node.clone(), entrance, listener, open));
-    }
-    Ok(())
 }

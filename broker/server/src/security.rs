@@ -1,6 +1,7 @@
 //! What a running node keeps for security: its logins, who calls it, and what they have used of their quotas.
 
-use crate::config::{Config, ConfigError, of_listener};
+use crate::config::Config;
+use crate::listeners::Listeners;
 use crate::storage::{StorageError, read_whole, write_whole};
 use base64::prelude::{BASE64_STANDARD as BASE64, Engine};
 use broker_core::quota::{Meters, Quota};
@@ -21,6 +22,7 @@ const CREDENTIALS_VERSION: &str = "version=1";
 pub(crate) struct Security {
     pub(crate) to_brokers: Connector,
     pub(crate) to_controllers: Connector,
+    listeners: Mutex<Arc<Listeners>>,
     /// They count until the node has read the metadata.
     pub(crate) initial_credentials: Vec<UserScramCredentialRecord>,
     /// The node has read all ACLs and credentials that existed when it started.
@@ -29,29 +31,32 @@ pub(crate) struct Security {
 }
 
 impl Security {
-    pub(crate) async fn new(
-        env: &SharedEnv,
-        config: &Config,
-        initial_credentials: Vec<UserScramCredentialRecord>,
-    ) -> Result<Self, ConfigError> {
-        let to_brokers = Connector::new(env.disk(), config.security.to_brokers.clone()).await;
-        Ok(Security {
-            to_brokers: to_brokers.map_err(of_listener(&config.inter_broker_listener))?,
-            to_controllers: to_controllers(env, config).await?,
+    pub(crate) fn new(listeners: Listeners, initial_credentials: Vec<UserScramCredentialRecord>) -> Self {
+        Security {
+            to_brokers: listeners.to_brokers.clone(),
+            to_controllers: listeners.to_controllers.clone(),
+            listeners: Mutex::new(Arc::new(listeners)),
             initial_credentials,
             is_loaded: AtomicBool::new(false),
             meters: Mutex::default(),
-        })
+        }
+    }
+
+    /// Those in use.
+    pub(crate) fn listeners(&self) -> Arc<Listeners> {
+        self.listeners.lock().expect("never held across a panic").clone()
+    }
+
+    pub(crate) fn set_listeners(&self, listeners: Listeners) {
+        self.to_brokers.take_stores_of(&listeners.to_brokers);
+        self.to_controllers.take_stores_of(&listeners.to_controllers);
+        *self.listeners.lock().expect("never held across a panic") = Arc::new(listeners);
     }
 
     /// See [`Meters::charge`].
     pub(crate) fn charge(&self, quota: &Quota, now: MonoTime, amount: f64) -> Duration {
         self.meters.lock().expect("never held across a panic").charge(quota, now, amount)
     }
-}
-
-pub(crate) async fn to_controllers(env: &SharedEnv, config: &Config) -> Result<Connector, ConfigError> {
-    Connector::new(env.disk(), config.security.to_controllers.clone()).await.map_err(of_listener("of the controllers"))
 }
 
 /// Who has sent a request.

@@ -62,7 +62,7 @@ async fn ask_controllers(env: &SharedEnv, config: &Config) -> Result<Vec<VoterEn
     let meta = read_meta_properties(env.disk(), &config.metadata_log_dir.join("meta.properties")).await?;
     let cluster_id = meta.ok_or_else(|| StartError::NotFormatted(config.metadata_log_dir.clone()))?.cluster_id;
     let request = Request::DescribeCluster(DescribeClusterRequest::default().with_endpoint_type(CONTROLLERS));
-    let connector = crate::security::to_controllers(env, config).await?;
+    let connector = crate::listeners::to_controllers(env, config).await?;
     let mut backoff = Backoff::new(Duration::from_millis(100), Duration::from_secs(2));
     loop {
         for (host, port) in &config.bootstrap_servers {

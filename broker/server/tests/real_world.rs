@@ -4,6 +4,8 @@
 mod ports;
 #[path = "real_world/released.rs"]
 mod released;
+#[path = "real_world/renewal.rs"]
+mod renewal;
 #[path = "real_world/tls.rs"]
 mod tls;
 

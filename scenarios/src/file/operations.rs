@@ -148,7 +148,8 @@ fn check_effect(scope: ConfigScope, key: &str, value: &str) -> Result<(), String
         }
     };
     match known {
-        None => Err("it cannot change while a broker runs".to_owned()),
+        None if key.starts_with("listener") => Err("the testbed sets the listeners".to_owned()),
+        None => Err("it cannot change while a broker runs, or has no effect".to_owned()),
         Some(_) => check_value(scope, key, value),
     }
 }

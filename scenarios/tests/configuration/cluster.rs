@@ -176,6 +176,16 @@ impl Cluster {
         is_served.await.unwrap()
     }
 
+    /// Runs a task on the client.
+    pub async fn as_client<T: Send + 'static, F>(&self, task: impl FnOnce(broker_env::SharedEnv) -> F) -> T
+    where
+        F: Future<Output = T> + Send + 'static,
+    {
+        let (task, (done, result)) = (task(self.world.env(self.client).unwrap()), oneshot::channel());
+        assert!(self.world.spawn_on(self.client, "task", Box::pin(async move { drop(done.send(task.await)) })));
+        result.await.unwrap()
+    }
+
     /// Asks the first broker that is up.
     pub async fn ask(&self, version: i16, request: Request) -> Response {
         self.ask_at(if self.world.is_up(self.host(1)) { 1 } else { 2 }, BROKER_PORT, version, request).await

@@ -101,14 +101,11 @@ impl Cluster {
         self.accepts((32, "g"), key, value).await
     }
 
-    pub async fn accepts(&self, (kind, name): (i8, &str), key: &str, value: &str) -> bool {
-        use incremental_alter_configs_request::{AlterConfigsResource, AlterableConfig};
-        let resource = AlterConfigsResource::default()
-            .with_resource_type(kind)
-            .with_resource_name(text(name))
-            .with_configs(vec![AlterableConfig::default().with_name(text(key)).with_value(Some(text(value)))]);
-        let body = IncrementalAlterConfigsRequest::default().with_resources(vec![resource]);
-        ask!(self, IncrementalAlterConfigs, 1, body).responses[0].error_code == 0
+    pub async fn accepts(&self, resource: (i8, &str), key: &str, value: &str) -> bool {
+        let Response::IncrementalAlterConfigs(body) = self.ask(1, change(resource, &[(key, Some(value))])).await else {
+            panic!()
+        };
+        body.responses[0].error_code == 0
     }
 
     pub async fn produce(&self, acks: i16, batch: &RecordBatch) -> produce_response::PartitionProduceResponse {
@@ -214,4 +211,16 @@ impl Cluster {
         let Response::DescribeCluster(body) = self.ask_at(voter, CONTROLLER_PORT, 1, request).await else { panic!() };
         body.controller_id.0
     }
+}
+
+/// Sets keys of one resource, and deletes those without a value.
+pub fn change((kind, name): (i8, &str), values: &[(&str, Option<&str>)]) -> Request {
+    use incremental_alter_configs_request::{AlterConfigsResource, AlterableConfig};
+    let configs = values.iter().map(|(key, value)| {
+        let config = AlterableConfig::default().with_name(text(key)).with_value(value.map(text));
+        config.with_config_operation(value.is_none().into())
+    });
+    let resource = AlterConfigsResource::default().with_resource_type(kind).with_resource_name(text(name));
+    let resources = vec![resource.with_configs(configs.collect())];
+    Request::IncrementalAlterConfigs(IncrementalAlterConfigsRequest::default().with_resources(resources))
 }

@@ -77,3 +77,26 @@ fn a_broker_describes_each_of_kafkas_keys_once_with_its_source() {
         KafkaKey::all().iter().all(|key| named(key.name).count() == 1)
     });
 }
+
+#[test]
+fn a_key_without_an_effect_is_kept_where_kafka_lets_it_change() {
+    const OF_LOGINS: &str = "sasl.kerberos.min.time.before.relogin";
+    holds!(|c| {
+        set(c, ALL, "num.io.threads", "9").await;
+        set(c, "1", OF_LOGINS, "58000").await;
+        for (broker, key, value) in [
+            ("1", "num.io.threads", "0"),
+            ("1", OF_LOGINS, "soon"),
+            (ALL, OF_LOGINS, "1"),
+            ("1", "metrics.num.samples", "3"),
+            ("1", "num.io.threadz", "3"),
+            ("1", "max.connection.creation.rate", "3"),
+        ] {
+            assert!(!c.accepts((4, broker), key, value).await, "{key}");
+        }
+        for broker in [ALL, "1"] {
+            assert_eq!(c.described(4, broker, "num.io.threads").await.as_deref(), Some("9"));
+        }
+        c.described(4, "1", OF_LOGINS).await.as_deref() == Some("58000")
+    });
+}

@@ -1,6 +1,7 @@
 //! Dynamic configuration in the metadata log (KIP-226, KIP-339).
 //!
-//! Brokers can change the keys of [`TopicKey::all`]. All values are checked here, with that table.
+//! Brokers can change the keys of [`TopicKey::all`]. Their values are checked here, with that table. Those of
+//! [`ControllerConfig::node_keys`] are only stored.
 
 use super::partition_change::{Election, PartitionChange};
 use super::repeated::{refuse_repeated, repeated};
@@ -30,9 +31,19 @@ fn topic_key(kind: ConfigResourceType, key: &str) -> Result<&'static TopicKey, &
 
 /// Refuses an unknown key or an invalid value.
 pub(super) fn check_value(kind: ConfigResourceType, key: &str, value: &str) -> Result<(), Refusal> {
-    let checked = match topic_key(kind, key) {
+    check_with(kind, key, value, topic_key(kind, key).map(Some))
+}
+
+/// `known` is `Ok(None)` for a key that can have any value.
+fn check_with(
+    kind: ConfigResourceType,
+    key: &str,
+    value: &str,
+    known: Result<Option<&TopicKey>, &str>,
+) -> Result<(), Refusal> {
+    let checked = match known {
         Ok(_) if value.len() > MAX_VALUE_BYTES => Err(format!("the value is longer than {MAX_VALUE_BYTES} bytes")),
-        Ok(key) => key.check(value, 1),
+        Ok(key) => key.map_or(Ok(()), |key| key.check(value, 1)),
         Err(problem) => Err(problem.to_owned()),
     };
     // As in Kafka, the two kinds have different errors (KAFKA-13609).
@@ -115,7 +126,11 @@ impl Active {
                     Some(elements.join(",").into())
                 }
             };
-            if let Some(value) = &value {
+            let is_of_node = resource.kind == ConfigResourceType::Broker
+                && config.node_keys.iter().any(|start| key.starts_with(start));
+            if let Some(value) = value.as_ref().filter(|_| is_of_node) {
+                check_with(resource.kind, key, value, Ok(None))?;
+            } else if let Some(value) = &value {
                 check_value(resource.kind, key, value)?;
                 if resource.kind == ConfigResourceType::Group {
                     check_group_limits(key, value, &config.properties)
@@ -125,8 +140,8 @@ impl Active {
                         .map_err(|problem| Refusal::new(ErrorCode::InvalidRequest, format!("{key}: {problem}")))?;
                 }
             }
-            // An unchanged value needs no record.
-            if value != current {
+            // An unchanged value needs no record, except that it makes a node read its certificates again.
+            if value != current || is_of_node && value.is_some() {
                 let (resource, key) = (resource.clone(), key.clone());
                 records.push(MetadataRecord::Config(ConfigRecord { resource, key, value }));
             }

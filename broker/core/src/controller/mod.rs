@@ -82,6 +82,8 @@ pub struct ControllerConfig {
     pub voters: Vec<NodeId>,
     /// The SCRAM credentials with which a new cluster begins.
     pub initial_credentials: Vec<UserScramCredentialRecord>,
+    /// The starts of further broker keys that can change at run time. The caller checks their names and values.
+    pub node_keys: Vec<&'static str>,
 }
 
 impl ControllerConfig {
@@ -102,6 +104,7 @@ impl ControllerConfig {
             max_parked: 10_000,
             voters: vec![node],
             initial_credentials: Vec::new(),
+            node_keys: Vec::new(),
         }
     }
 }

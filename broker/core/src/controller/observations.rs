@@ -68,7 +68,10 @@ fn observation(before: &MetadataImage, record: &MetadataRecord) -> Option<Observ
                 ConfigResourceType::Broker => (None, Some(NodeId(r.resource.name.parse().ok()?))),
                 _ => return None,
             };
-            Some(ConfigChanged { topic, broker, key: (*r.key).into(), value: r.value.as_deref().map(Box::from) }.into())
+            // Observations are logged, and the settings of a listener include passwords and keys.
+            let value =
+                r.value.as_deref().map(|value| if r.key.starts_with("listener.name.") { "[hidden]" } else { value });
+            Some(ConfigChanged { topic, broker, key: (*r.key).into(), value: value.map(Box::from) }.into())
         }
         MetadataRecord::Topic(r) => Some(Observation::TopicCreated(TopicCreated { topic: r.id, name: r.name.clone() })),
         MetadataRecord::RemoveTopic(r) => Some(Observation::TopicDeleted(TopicDeleted { topic: r.topic })),

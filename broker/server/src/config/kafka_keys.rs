@@ -21,6 +21,14 @@ pub enum KeyState {
     Refused,
 }
 
+/// For whom Kafka lets a key change at run time.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(super) enum Update {
+    ReadOnly,
+    PerBroker,
+    ClusterWide,
+}
+
 /// One of Kafka's broker keys.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 #[non_exhaustive]
@@ -32,6 +40,7 @@ pub struct KafkaKey {
     pub default: &'static str,
     /// The values that Kafka accepts, in its notation; `-` for any.
     pub valid: &'static str,
+    pub(super) update: Update,
     pub state: KeyState,
     /// For a key that works, the name of the test that shows its effect. Otherwise, the reason for its state.
     pub note: &'static str,
@@ -42,14 +51,22 @@ static KEYS: LazyLock<Vec<KafkaKey>> =
 
 fn row(line: &'static str) -> KafkaKey {
     let columns: Vec<_> = line.split('\t').collect();
-    let [name, kind, default, valid, state, note] = columns[..] else { panic!("expected six columns: {line}") };
+    let [name, kind, default, valid, update, state, note] = columns[..] else {
+        panic!("expected seven columns: {line}")
+    };
+    let update = match update {
+        "read-only" => Update::ReadOnly,
+        "per-broker" => Update::PerBroker,
+        "cluster-wide" => Update::ClusterWide,
+        _ => panic!("unknown update mode: {line}"),
+    };
     let state = match state {
         "works" => KeyState::Works,
         "no-effect" => KeyState::NoEffect,
         "refused" => KeyState::Refused,
         _ => panic!("unknown state: {line}"),
     };
-    KafkaKey { name, kind, default, valid, state, note }
+    KafkaKey { name, kind, default, valid, update, state, note }
 }
 
 impl KafkaKey {

@@ -7,7 +7,7 @@ use broker_security::{ClientSettings, ListenerSettings, Mechanism, Protocol, Scr
 use broker_wire::records::metadata::UserScramCredentialRecord;
 use std::collections::BTreeMap;
 
-const PROTOCOL_MAP: &str = "listener.security.protocol.map";
+pub(super) const PROTOCOL_MAP: &str = "listener.security.protocol.map";
 const STANDARD_AUTHORIZER: &str = "org.apache.kafka.metadata.authorizer.StandardAuthorizer";
 const SUPER_USERS: &str = "super.users";
 const ALLOW_EVERYONE: &str = "allow.everyone.if.no.acl.found";
@@ -108,7 +108,7 @@ pub(crate) fn of_listener(name: &str) -> impl Fn(SettingError) -> ConfigError {
     move |error| ConfigError::new(error.key, format!("{} (listener {name})", error.problem))
 }
 
-fn prefix(listener: &str) -> String {
+pub(super) fn prefix(listener: &str) -> String {
     format!("listener.name.{}.", listener.to_ascii_lowercase())
 }
 

@@ -39,13 +39,14 @@ const AHEAD: usize = 4 << 10;
 /// What the connections of one listener share.
 pub(crate) struct Entrance {
     pub(crate) via: Via,
-    pub(crate) gate: Gate,
+    /// It has no sender once the listener is removed or the node stops.
+    pub(crate) gate: watch::Receiver<Arc<Gate>>,
     pub(crate) admission: Arc<Admission>,
     /// Neither `max.connections` nor a quota keeps other brokers from connecting.
     pub(crate) is_exempt: bool,
 }
 
-/// Handles requests until the peer disconnects, the node stops, or the peer sends something invalid.
+/// Handles requests until the peer disconnects, the listener closes, or the peer sends something invalid.
 pub(crate) async fn serve(node: Arc<Node>, entrance: &Entrance, connection: Connection) {
     let (_open, peer) = (Open::new(&node), connection.peer);
     let (reason, why) = match converse(&node, entrance, connection).await {
@@ -110,20 +111,20 @@ async fn converse(node: &Arc<Node>, entrance: &Entrance, connection: Connection)
     }
     let max = usize::try_from(node.config.settings.socket_request_max_bytes).unwrap_or(usize::MAX);
     // Boxed, like all that would take memory in every idle connection.
-    let mut peer = Box::pin(gate.admit(&*node.env, &users, connection, max)).await?;
+    let mut peer = Box::pin(async { current(gate).admit(&*node.env, &users, connection, max).await }).await?;
     let mut caller = Caller::new(peer.session.principal.clone(), address);
     let mut outbound = VecDeque::new();
     let mut idle = Idle::new(node);
-    let mut stopping = node.stopping.clone();
+    let mut gate = gate.clone();
     let mut busy = Duration::ZERO;
     while let Some((frame, charge)) =
-        next_request(node, admission, &mut peer.connection.reader, &mut peer.frames, &mut idle, &mut stopping).await?
+        next_request(node, admission, &mut peer.connection.reader, &mut peer.frames, &mut idle, &mut gate).await?
     {
         idle.touch(node);
         let is = |api: ApiKey| frame.starts_with(&api.code().to_be_bytes());
         let is_produce = is(ApiKey::Produce);
         if is(ApiKey::SaslHandshake) && peer.session.is_renewable(idle.last) {
-            Box::pin(renew(gate, &users, &mut peer, frame)).await?;
+            Box::pin(renew(current(&gate), &users, &mut peer, frame)).await?;
             continue;
         }
         if idle.last >= peer.session.ends {
@@ -188,22 +189,26 @@ async fn converse(node: &Arc<Node>, entrance: &Entrance, connection: Connection)
     Ok(())
 }
 
+fn current(gate: &watch::Receiver<Arc<Gate>>) -> Arc<Gate> {
+    gate.borrow().clone()
+}
+
 /// Lets a peer log in again, which begins with this frame.
-async fn renew(gate: &Gate, users: &Users<'_>, peer: &mut Admitted, frame: Bytes) -> Result<(), End> {
+async fn renew(gate: Arc<Gate>, users: &Users<'_>, peer: &mut Admitted, frame: Bytes) -> Result<(), End> {
     match decode_request(users.1, frame).map_err(|error| End::Refused(error.reason()))? {
         (header, Request::SaslHandshake(body)) => Ok(gate.renew(&*users.0.env, users, peer, &header, &body).await?),
         _ => Err(End::Refused("not-logged-in")),
     }
 }
 
-/// Reads the next complete frame; `None` when the peer disconnects or the node stops.
+/// Reads the next complete frame; `None` when the peer disconnects or the listener closes.
 async fn next_request(
     node: &Arc<Node>,
     admission: &Arc<Admission>,
     reader: &mut ReadHalf,
     inbound: &mut FrameReader,
     idle: &mut Idle,
-    stopping: &mut watch::Receiver<bool>,
+    gate: &mut watch::Receiver<Arc<Gate>>,
 ) -> Result<Option<(Bytes, Option<Charge>)>, End> {
     let mut charge = None;
 
@@ -219,7 +224,7 @@ async fn next_request(
             }
             reader.read(inbound.room()).await
         };
-        match race(race(more, idle.expired(node)), stopping.wait_for(|stop| *stop)).await {
+        match race(race(more, idle.expired(node)), gate.wait_for(|_| false)).await {
             First::Left(First::Left(count)) => {
                 if count? == 0 {
                     return Ok(None);

@@ -1,30 +1,16 @@
 //! Accepts connections within their limits.
 
 use super::connection::{self, Entrance};
-use crate::admission::Admission;
 use crate::node::Node;
 use crate::race::{First, race};
-use broker_core::metadata::TopicConfigs;
 use broker_env::Listener;
-use broker_env::watch;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
-/// Accepts connections from when `open` becomes true until the node stops. Earlier connections wait, as in Kafka.
-pub(crate) async fn accept(
-    node: Arc<Node>,
-    entrance: Arc<Entrance>,
-    mut listener: Box<dyn Listener>,
-    open: Option<watch::Receiver<bool>>,
-) {
-    let (admission, mut stopping) = (&entrance.admission, node.stopping.clone());
-    if let Some(mut open) = open {
-        match race(stopping.wait_for(|stop| *stop), open.wait_for(|open| *open)).await {
-            First::Right(Ok(_)) => {}
-            First::Left(_) | First::Right(Err(_)) => return,
-        }
-    }
+/// Accepts connections until the listener is removed or the node stops.
+pub(crate) async fn accept(node: Arc<Node>, entrance: Arc<Entrance>, mut listener: Box<dyn Listener>) {
+    let (admission, mut gate) = (&entrance.admission, entrance.gate.clone());
     loop {
         let next = async {
             if !entrance.is_exempt {
@@ -32,7 +18,7 @@ pub(crate) async fn accept(
             }
             listener.accept().await
         };
-        let accepted = match race(stopping.wait_for(|stop| *stop), next).await {
+        let accepted = match race(gate.wait_for(|_| false), next).await {
             First::Left(_) => return,
             First::Right(accepted) => accepted,
         };
@@ -54,14 +40,5 @@ pub(crate) async fn accept(
             let _place = place;
             connection::serve(serving, &entrance, connection).await;
         });
-    }
-}
-
-/// Applies changes of the limits until the node stops. Controllers keep those of their files, so that no change cuts off the quorum.
-pub(crate) async fn follow_limits(node: Arc<Node>, admission: Arc<Admission>) {
-    let (mut metadata, mut stopping) = (node.metadata.clone(), node.stopping.clone());
-    while let First::Right(Ok(())) = race(stopping.wait_for(|stop| *stop), metadata.changed()).await {
-        let image = metadata.borrow_and_update().clone();
-        admission.configure(TopicConfigs::of_broker(&image, node.config.node_id, &node.config.given));
     }
 }

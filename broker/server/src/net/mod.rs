@@ -1,5 +1,6 @@
 //! Listeners and the connections they accept.
 
-pub(crate) mod connection;
-pub(crate) mod listener;
+mod connection;
+mod listener;
 mod login;
+pub(crate) mod sockets;

@@ -2,7 +2,7 @@
 //! ListConfigResources: what can be described (KIP-1142).
 
 use super::metadata::distinct;
-use crate::config::{Config, KafkaKey};
+use crate::config::{Config, KafkaKey, run_time};
 use crate::node::Node;
 use broker_core::metadata::{
     ConfigSource, ConfigValue, GROUP_KEYS, MetadataImage, TOPIC_KEYS, TopicConfigs, TopicKey, Values,
@@ -100,60 +100,51 @@ fn topic(node: &Node, image: &MetadataImage, name: &TopicName) -> Option<Vec<Des
     Some(all.collect())
 }
 
-/// All of Kafka's broker keys, and the unknown ones in this broker's file.
+/// All of Kafka's broker keys, and the others that are set for this broker.
 fn broker(node: &Node, image: &MetadataImage) -> Vec<DescribeConfigsResourceResult> {
     let given = &node.config.given;
     let defaults = TopicConfigs::of_broker(image, node.config.node_id, given);
-    let dynamic = dynamic_keys().filter_map(|(name, key)| entry(name, key, defaults.values(key)));
-    let keys = Config::keys();
-    let is_dynamic = |name: &str| dynamic_keys().any(|(dynamic, _)| dynamic == name);
-    let fixed = keys.iter().filter(|key| !is_dynamic(key.name)).map(|key| {
-        let given = given.get(key.name).map(|value| (&**value, ConfigSource::File));
-        let default = key.default.as_deref().map(|value| (value, ConfigSource::Default));
-        read_only(key.name, key.kind as i8, given.into_iter().chain(default))
+    let of_table = dynamic_keys().filter_map(|(name, key)| entry(name, key, defaults.values(key)));
+    let layers = [
+        (image.config(&ConfigResource::broker(node.config.node_id)), ConfigSource::Broker),
+        (image.config(&ConfigResource::all_brokers()), ConfigSource::AllBrokers),
+    ];
+    let own = Config::keys();
+    let set = layers.iter().filter_map(|(values, _)| *values).flat_map(|values| values.keys().map(|name| &**name));
+    let mut names: BTreeSet<&str> =
+        KafkaKey::all().iter().map(|key| key.name).chain(given.keys().map(String::as_str)).chain(set).collect();
+    for (name, _) in dynamic_keys() {
+        names.remove(name);
+    }
+    let others = names.into_iter().map(|name| {
+        let set = layers.iter().filter_map(|(values, source)| Some((&**(*values)?.get(name)?, *source)));
+        let in_file = given.get(name).map(|value| (&**value, ConfigSource::File));
+        let default = match own.iter().find(|key| key.name == name) {
+            Some(key) => key.default.as_deref(),
+            None => KafkaKey::find(name).and_then(|key| default_of(&key)),
+        };
+        other_entry(name, set.chain(in_file).chain(default.map(|value| (value, ConfigSource::Default))))
     });
-    let listed: BTreeSet<&str> = dynamic_keys().map(|(name, _)| name).chain(keys.iter().map(|key| key.name)).collect();
-    let is_listed = |name: &str| listed.contains(name);
-    let unset = KafkaKey::all().iter().filter(|key| !is_listed(key.name) && !given.contains_key(key.name));
-    let unset = unset.map(|key| match public_type_code(key.kind) {
-        Some(type_code) => read_only(key.name, type_code, default_of(key).into_iter()),
-        None => read_only(key.name, PASSWORD_TYPE, std::iter::empty()).with_is_sensitive(true),
-    });
-    let rest = given.iter().filter(|(name, _)| !is_listed(name)).map(|(name, value)| {
-        if let Some((key, type_code)) = KafkaKey::find(name).and_then(|key| Some((key, public_type_code(key.kind)?))) {
-            return read_only(name, type_code, [(&**value, ConfigSource::File)].into_iter().chain(default_of(&key)));
-        }
-        // The value of an unknown key may be a password.
-        let synonym = synonym(name, "", ConfigSource::File).with_value(None);
-        result(name, UNKNOWN_TYPE, None, ConfigSource::File)
-            .with_is_sensitive(true)
-            .with_read_only(true)
-            .with_synonyms(vec![synonym])
-    });
-    dynamic.chain(fixed).chain(rest).chain(unset).collect()
+    of_table.chain(others).collect()
 }
 
-fn default_of<'a>(key: &KafkaKey) -> Option<(&'a str, ConfigSource)> {
+fn default_of(key: &KafkaKey) -> Option<&'static str> {
     let value = if key.default == "\"\"" { "" } else { key.default };
-    (!["null", "(required)"].contains(&value)).then_some((value, ConfigSource::Default))
+    (!["null", "(required)"].contains(&value)).then_some(value)
 }
 
-/// Describes a key that cannot change while the broker runs. The first value is in effect.
-fn read_only<'a>(
-    name: &str,
-    type_code: i8,
-    values: impl Iterator<Item = (&'a str, ConfigSource)>,
-) -> DescribeConfigsResourceResult {
-    let values: Vec<_> = values.collect();
-    let effective = values.first().copied();
-    result(
-        name,
-        type_code,
-        effective.map(|(value, _)| value),
-        effective.map_or(ConfigSource::Default, |(_, from)| from),
-    )
-    .with_read_only(true)
-    .with_synonyms(values.into_iter().map(|(value, source)| synonym(name, value, source)).collect())
+/// Describes a broker key that [`TopicKey::all`] lacks. The first value is in effect.
+fn other_entry<'a>(name: &str, values: impl Iterator<Item = (&'a str, ConfigSource)>) -> DescribeConfigsResourceResult {
+    let key = KafkaKey::find(name);
+    let public_type = key.and_then(|key| public_type_code(key.kind));
+    // The value of an unknown key may be a password.
+    let values: Vec<_> = values.map(|(value, source)| (public_type.map(|_| value), source)).collect();
+    let (value, source) = values.first().copied().unwrap_or((None, ConfigSource::Default));
+    let synonyms = values.iter().map(|(value, source)| synonym(name, "", *source).with_value(value.map(text)));
+    result(name, public_type.unwrap_or(key.map_or(UNKNOWN_TYPE, |_| PASSWORD_TYPE)), value, source)
+        .with_is_sensitive(public_type.is_none())
+        .with_read_only(!run_time::can_change(name))
+        .with_synonyms(synonyms.collect())
 }
 
 /// All keys of a group. It need not exist yet.
@@ -173,7 +164,10 @@ fn group(node: &Node, image: &MetadataImage, name: &str) -> Vec<DescribeConfigsR
 fn all_brokers(node: &Node, image: &MetadataImage) -> Vec<DescribeConfigsResourceResult> {
     let defaults = TopicConfigs::of_broker(image, node.config.node_id, &node.config.given);
     let set = |key| defaults.values(key).filter(|value| value.source == ConfigSource::AllBrokers);
-    dynamic_keys().filter_map(|(name, key)| entry(name, key, set(key))).collect()
+    let stored = image.config(&ConfigResource::all_brokers()).into_iter().flatten();
+    let others = stored.filter(|(name, _)| run_time::can_change(name));
+    let others = others.map(|(name, value)| other_entry(name, [(&**value, ConfigSource::AllBrokers)].into_iter()));
+    dynamic_keys().filter_map(|(name, key)| entry(name, key, set(key))).chain(others).collect()
 }
 
 /// The broker keys that can change while a broker runs, with the topic keys whose defaults they are, or their own.

@@ -3,6 +3,7 @@
 
 mod acls;
 mod admin;
+mod alter_configs;
 mod auto_create;
 mod configs;
 mod context;
@@ -104,6 +105,7 @@ async fn answer_allowed(cx: &Context<'_>, mut request: Request) -> Reply {
     if cx.via.kind == ListenerKind::Controller && cx.quota(Kind::Mutations).is_some() {
         refused.extend(quotas::limit_mutations(cx, &mut request));
     }
+    refused.extend(alter_configs::refuse_invalid(cx, &mut request).await);
     let whole_groups = rights::whole_groups(&request);
     let mut response = match () {
         // The controller would write a record to confirm even an empty answer.

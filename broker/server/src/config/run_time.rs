@@ -1,0 +1,141 @@
+//! The broker keys that change at run time beside those of [`TopicKey::all`]: the listeners, and keys without an effect.
+
+use super::kafka_keys::Update;
+use super::security::{PROTOCOL_MAP, prefix};
+use super::{Config, ConfigError, Endpoint, KafkaKey, KeyState, named, parse_endpoints};
+use broker_core::metadata::TopicKey;
+use std::collections::BTreeMap;
+
+const LISTENERS: &str = "listeners";
+const OF_LISTENER: &str = "listener.name.";
+const STORES: [&str; 3] = ["ssl.keystore.", "ssl.truststore.", "ssl.key.password"];
+
+/// Keys with their values.
+pub(crate) type Values = BTreeMap<String, String>;
+
+/// The keys that the controller stores once [`check`] has accepted them.
+pub(crate) fn starts_of_keys() -> Vec<&'static str> {
+    let own = KafkaKey::all().iter().map(|key| key.name).filter(|name| can_change(name));
+    own.chain([OF_LISTENER]).collect()
+}
+
+pub(crate) fn governs_listeners(name: &str) -> bool {
+    [LISTENERS, PROTOCOL_MAP].contains(&name)
+        || name.starts_with(OF_LISTENER) && KafkaKey::find(name).is_some_and(|key| key.is_for_security())
+}
+
+/// Whether it is one of the keys of this module.
+pub(crate) fn can_change(name: &str) -> bool {
+    KafkaKey::find(name).is_some_and(|key| match key.state {
+        KeyState::NoEffect if name.starts_with(OF_LISTENER) => {
+            key.name == "num.network.threads" || key.name.starts_with("sasl.")
+        }
+        KeyState::NoEffect => key.update != Update::ReadOnly,
+        // A change must not lift the limits of changes.
+        _ => governs_listeners(name) && !key.name.starts_with("ssl.allow."),
+    })
+}
+
+/// Checks a new value as far as any node can. Keys of [`TopicKey::all`] are left to the controller.
+pub(crate) fn check(name: &str, value: &str, is_for_all: bool) -> Result<(), ConfigError> {
+    let refuse = |problem: &str| Err(ConfigError::new(name, problem));
+    if TopicKey::of_broker_key(name).is_some() {
+        return Ok(());
+    }
+    let Some(key) = KafkaKey::find(name) else { return refuse("Kafka has no such key") };
+    key.check_supported(value).map_err(|problem| ConfigError::new(name, problem))?;
+    match () {
+        () if can_change(name) && is_for_all && (key.update != Update::ClusterWide || name != key.name) => {
+            refuse("it can be set only for one broker")
+        }
+        () if can_change(name) && key.state == KeyState::NoEffect => check_type(name, &key, value),
+        () if can_change(name) => Ok(()),
+        () if key.is_for_security() && key.update != Update::ReadOnly => {
+            refuse("it can change only for one listener; put `listener.name.NAME.` before it")
+        }
+        () => refuse("cannot change while a broker runs; set it in server.properties"),
+    }
+}
+
+/// Nothing reads a key without an effect, but Kafka would refuse these values.
+fn check_type(name: &str, key: &KafkaKey, value: &str) -> Result<(), ConfigError> {
+    let text = value.trim();
+    let least = key.valid.strip_prefix('[').and_then(|range| range.split(',').next()?.parse().ok());
+    let is_valid = match key.kind {
+        "BOOLEAN" => text.to_ascii_lowercase().parse::<bool>().is_ok(),
+        "SHORT" | "INT" | "LONG" => text.parse().is_ok_and(|number: i64| number >= least.unwrap_or(i64::MIN)),
+        "DOUBLE" => text.parse::<f64>().is_ok(),
+        _ => true,
+    };
+    let range = if least.is_some() { format!(" in {}", key.valid) } else { String::new() };
+    if is_valid { Ok(()) } else { Err(super::refuse(name, value, format_args!("a value of type {}{range}", key.kind))) }
+}
+
+/// Whether these values secure a listener of the file in another way, or remove it.
+pub(crate) fn concern(values: &Values, listener: &str) -> bool {
+    let has = |all: &String| parse_endpoints(LISTENERS, all).is_ok_and(|all| named(&all, listener).is_some());
+    values.keys().any(|name| name.starts_with(&prefix(listener))) || !values.get(LISTENERS).is_none_or(has)
+}
+
+impl Config {
+    /// This configuration with values that [govern listeners](governs_listeners). What other nodes rely on must stay.
+    pub(crate) fn with_listeners(&self, values: &Values) -> Result<Config, ConfigError> {
+        if values.is_empty() {
+            return Ok(self.clone());
+        }
+        let mut properties = self.given.clone();
+        properties.extend(values.clone());
+        if self.is_broker {
+            // Their defaults depend on `listeners`.
+            let advertised =
+                self.advertised_listeners.iter().map(|one| format!("{}://{}:{}", one.name, one.host, one.port));
+            properties.insert("advertised.listeners".to_owned(), advertised.collect::<Vec<_>>().join(","));
+            properties.insert("inter.broker.listener.name".to_owned(), self.inter_broker_listener.clone());
+        }
+        let new = Config::from_properties(&properties)?.config;
+        let is_advertised = |one: &&Endpoint| named(&self.advertised_listeners, &one.name).is_some();
+        if let Some(gone) = self.listeners.iter().filter(is_advertised).find(|one| !new.listeners.contains(one)) {
+            return Err(ConfigError::new(LISTENERS, format!("{} is advertised, and must stay as it is", gone.name)));
+        }
+        if new.controller_listeners != self.controller_listeners || !self.is_broker && new.listeners != self.listeners {
+            return Err(ConfigError::new(LISTENERS, "those of a controller change only with a restart"));
+        }
+        let of_controllers = self.given.get("controller.listener.names").map_or("", String::as_str);
+        for listener in super::entries(of_controllers).chain([self.inter_broker_listener.as_str()]) {
+            if new.security.protocol(listener) != self.security.protocol(listener) {
+                return Err(same_protocol(listener));
+            }
+            let is_fixed = |key: &str| !STORES.iter().any(|start| key.starts_with(start));
+            if let Some(name) = values.keys().find(|name| name.strip_prefix(&prefix(listener)).is_some_and(is_fixed)) {
+                return Err(ConfigError::new(
+                    name,
+                    "nodes use this listener, so only its stores change without a restart",
+                ));
+            }
+        }
+        Ok(Config { listeners: new.listeners, security: new.security, ..self.clone() })
+    }
+
+    /// Checks that each listener which exists in both keeps its address and its protocol.
+    pub(crate) fn check_replaces(&self, former: &Config) -> Result<(), ConfigError> {
+        for listener in &self.listeners {
+            match named(&former.listeners, &listener.name) {
+                Some(old) if old != listener => {
+                    return Err(ConfigError::new(
+                        LISTENERS,
+                        format!("{} exists with another address; remove it first", old.name),
+                    ));
+                }
+                Some(old) if self.security.protocol(&old.name) != former.security.protocol(&old.name) => {
+                    return Err(same_protocol(&old.name));
+                }
+                _ => {}
+            }
+        }
+        Ok(())
+    }
+}
+
+fn same_protocol(listener: &str) -> ConfigError {
+    ConfigError::new(PROTOCOL_MAP, format!("{listener} exists, and must keep its protocol"))
+}
