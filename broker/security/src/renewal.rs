@@ -30,7 +30,9 @@ impl<C> Loaded<C> {
             return Err(wrong(KEYS, problem));
         }
         match former_names.iter().find(|name| !names.contains(name) && !former.settings.allows_fewer_names) {
-            Some(name) => Err(wrong(KEYS, format_args!("the certificate lacks {name:?}; see ssl.allow.san.changes"))),
+            Some(name) => {
+                Err(wrong(KEYS, format_args!("the certificate lacks {}; see ssl.allow.san.changes", shown(name))))
+            }
             None => Ok(()),
         }
     }
@@ -60,5 +62,13 @@ impl Loaded<ClientConfig> {
 
     fn trusts(&self, other: &Self) -> Result<(), rustls::Error> {
         self.roots.as_ref().map_or(Ok(()), |roots| tls::verify(&self.config, roots, &other.chain))
+    }
+}
+
+fn shown(name: &GeneralName) -> String {
+    match name {
+        GeneralName::DnsName(host) => format!("the name {:?}", host.as_str()),
+        GeneralName::IpAddress(bytes) => format!("the address {:?}", bytes.as_bytes()),
+        _ => "an alternative name".to_owned(),
     }
 }
