@@ -203,6 +203,7 @@ const CATALOG: &[(&str, &str)] = embedded![
     "regressions/leader-assigns-twice",
     "regressions/leader-gone-for-good",
     "regressions/leader-of-deleted-topic",
+    "regressions/log-restart-interrupted",
     "regressions/long-transaction-timeout",
     "regressions/nearby-replica-without-record",
     "regressions/offset-of-replaced-topic",

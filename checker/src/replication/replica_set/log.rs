@@ -32,6 +32,10 @@ impl ReplicaSet {
         if fact.last_epoch.is_some() && fact.last_epoch == untruncated.epoch_at(fact.log_end + -1) {
             replica.log.extend_from(&untruncated, fact.log_end);
         }
+        // Recovery has completed the restart of this log at the start of its leader's.
+        if !is_first && fact.log_start > replica.log.end() && fact.log_start == fact.log_end {
+            replica.copied_from = fact.log_start;
+        }
         replica.log.truncate(fact.log_end);
         replica.log.extend(fact.log_end, None);
         replica.log.set_start(fact.log_start);

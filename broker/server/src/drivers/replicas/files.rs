@@ -418,6 +418,10 @@ impl Tools {
                 input = (hosted.log.log_end() < to).then(|| Input::TruncatedFurther { to: hosted.log.log_end() });
             }
             Output::TruncateFullyAndStartAt { offset } => {
+                // First, so that recovery completes what a failure interrupts. Otherwise a part of the former log would remain.
+                if offset > hosted.log.log_end() {
+                    self.checkpoints.write(vec![(OffsetFile::LogStarts, hosted.name.clone(), Some(offset))]).await?;
+                }
                 hosted.truncate_fully(env, offset).await?;
                 let offsets = [
                     (OffsetFile::LogStarts, hosted.name.clone(), Some(offset)),
