@@ -92,6 +92,16 @@ still count a fetch from before the deletion. Correct: the removal of a replica 
         check: "reassignment",
     },
     PlantedBug {
+        bug: Bug::A08,
+        section: "replication",
+        title: "A failed log directory takes the replicas of the others offline",
+        origin: "a common mistake; KIP-858",
+        story: "A broker has several disks so that it can lose one. Here it gives up all its replicas when one directory fails. \
+Correct: only those in that directory go offline.",
+        scenario: SWARM,
+        check: "log-directories",
+    },
+    PlantedBug {
         bug: Bug::C09,
         section: "controller",
         title: "A leader keeps an outdated partition epoch",

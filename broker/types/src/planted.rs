@@ -37,6 +37,8 @@ bugs! {
     A06,
     /// A replica is removed within a leader epoch (KIP-455).
     A07,
+    /// A failed log directory takes the replicas of the others offline (KIP-858).
+    A08,
     /// A leader keeps an outdated partition epoch (KAFKA-2729).
     C09,
     /// The log of a deleted topic is taken for a new one (KAFKA-14616).

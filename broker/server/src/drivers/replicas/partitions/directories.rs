@@ -7,6 +7,7 @@ use crate::log_dirs::number;
 use crate::storage::{CopiedFiles, LogCopy};
 use broker_core::partition::Input;
 use broker_types::observation::{ReplicaOffline, ReplicaPlaced};
+use broker_types::planted::{Bug, planted};
 use broker_types::{DirectoryId, TopicIdPartition, TopicPartition};
 use std::path::PathBuf;
 
@@ -52,7 +53,9 @@ impl Partitions {
     /// The replicas in directories that have failed.
     pub(in crate::drivers::replicas) fn stranded(&self) -> Vec<TopicIdPartition> {
         let all = self.hosted.keys().chain(self.away.keys()).chain(self.damaged.keys()).copied();
-        all.filter(|id| self.directory(*id).is_some_and(|directory| !self.node.log_dirs.is_online(directory))).collect()
+        let dirs = &self.node.log_dirs;
+        let has_failed = |directory| !dirs.is_online(directory) || dirs.offline().next().is_some() && planted(Bug::A08);
+        all.filter(|id| self.directory(*id).is_some_and(has_failed)).collect()
     }
 
     /// Gives up a replica without touching its files.
