@@ -21,7 +21,7 @@ pub fn page(title: &str, nonce: u128) -> String {
     fill(include_str!("html/assets/live.html"), &parts.into())
 }
 
-/// The latest moments, the faults that have not ended, and the partitions of each member of a group.
+/// The latest moments, the faults that have not ended, the partitions of each member of a group, and the controllers that do not vote.
 #[must_use]
 pub fn story(timeline: &Timeline) -> Value {
     let moments = story::moments(timeline, usize::MAX);
@@ -34,5 +34,11 @@ pub fn story(timeline: &Timeline) -> Value {
             .push(timeline.partition_name(partition));
     }
     let faults: Vec<Value> = html::faults(timeline).into_iter().filter(|fault| fault["to"].is_null()).collect();
-    json!({ "moments": moments[moments.len().saturating_sub(MOMENTS)..], "faults": faults, "owners": owners })
+    let observers = html::observers(timeline).pop().unwrap_or_default().1;
+    json!({
+        "moments": moments[moments.len().saturating_sub(MOMENTS)..],
+        "faults": faults,
+        "owners": owners,
+        "observers": observers,
+    })
 }

@@ -4,6 +4,7 @@ use super::lost::LostRecord;
 use super::shown::{Shown, returned};
 use super::tape::Tape;
 use crate::fault::{hosts, is_cut};
+use crate::timeline::What;
 use crate::{Observed, ProcessChange, RunReport, Timeline};
 use broker_types::{NodeId, Observation, TopicId, Uuid};
 use checker::{Op, SessionId};
@@ -36,6 +37,7 @@ pub(super) fn data(report: &RunReport, shown: &Shown<'_>, lost: &[LostRecord]) -
         "columns": columns,
         "faults": faults(timeline),
         "voters": voters(timeline),
+        "observers": observers(timeline),
         "hosts": timeline.traffic.hosts,
         "violations": report.violations.iter().filter_map(|violation| Some(json!({
             "check": violation.check,
@@ -82,6 +84,16 @@ fn voters(timeline: &Timeline) -> Vec<String> {
         false => timeline.voters.contains(&node),
     };
     timeline.nodes.iter().filter(|(node, name)| is_voter(**node, name)).map(|(_, name)| name.clone()).collect()
+}
+
+/// Each change of the voters: its time, and the controllers that do not vote from then on.
+pub(crate) fn observers(timeline: &Timeline) -> Vec<(u64, Vec<String>)> {
+    let changes = timeline.events.iter().filter_map(|event| {
+        let What::Observed(Observation::QuorumVoters(fact)) = &event.what else { return None };
+        let others = timeline.voters.iter().filter(|node| !fact.ids().contains(node));
+        Some((us(event.at), others.map(|node| timeline.node_name(*node)).collect()))
+    });
+    changes.collect()
 }
 
 /// The indexes of nodes and clients in the columns: nodes first, then clients.

@@ -19,7 +19,7 @@ use crate::{RunReport, Timeline};
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use broker_types::{TopicIdPartition, TopicName};
-pub(crate) use data::faults;
+pub(crate) use data::{faults, observers};
 pub(crate) use escape::Text;
 use escape::json_in_script;
 use lost::LostRecord;

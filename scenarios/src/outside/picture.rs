@@ -59,6 +59,7 @@ impl Picture {
         }
         self.story = reports::live::story(&Timeline {
             nodes,
+            voters: scene.shared.desk(|desk| desk.scenario.cluster.controller_ids().collect()),
             faults: scene.shared.desk(|desk| desk.account.clone()),
             context: Context {
                 sessions: scene.recorder.names(&self.changes),

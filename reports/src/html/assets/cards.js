@@ -49,10 +49,10 @@ function card({ x, y, w, h }, look, ...content) {
 }
 
 /** @param {import('./scene.js').Controller} one @param {Box} box */
-export function controllerCard({ name, process, role, epoch }, box) {
+export function controllerCard({ name, process, role, epoch, isObserver }, box) {
   const isActive = role === 'active' && process !== 'down';
   const lines = [
-    PROCESS_WORDS[process] || (isActive ? '★ active' : role),
+    PROCESS_WORDS[process] || (isActive ? '★ active' : isObserver ? 'not a voter' : role),
     process === 'down' || epoch < 0 ? '' : `epoch ${epoch}`,
   ];
   return card(
@@ -89,12 +89,12 @@ export function clientCard({ name, process, partitions }, box) {
  * @param {import('./scene.js').Broker} one @param {Box} box
  * @param {Replica[]} all The replicas of all brokers. @param {number} cut The number of its links that are cut.
  */
-export function brokerCard({ name, process, isFenced, replicas }, box, all, cut) {
+export function brokerCard({ name, process, standing, replicas }, box, all, cut) {
   const partitions = [...new Set(all.map(({ partition }) => partition))].sort(byName);
   const row = (box.h - 21) / Math.max(1, partitions.length);
   const status = [
     PROCESS_WORDS[process],
-    isFenced ? '⊘ fenced' : '',
+    standing && `⊘ ${standing}`,
     cut ? `✂ ${cut} ${cut > 1 ? 'links' : 'link'}` : '',
   ]
     .filter(Boolean)

@@ -242,14 +242,16 @@ export class ClusterPicture {
     const roles = brokers.map((one) => {
       const parts = [
         one.process,
-        one.isFenced ? 'fenced' : '',
+        one.standing,
         ...one.replicas.map(({ partition, role }) => `${partition} ${role}`),
       ];
       return `${one.name}: ${parts.filter(Boolean).join(', ')}`;
     });
     this.root.ariaLabel = [
       ...roles,
-      ...controllers.map((one) => `${one.name}: ${one.process === 'up' ? one.role : one.process}`),
+      ...controllers.map(
+        (one) => `${one.name}: ${one.process === 'up' ? one.role : one.process}${one.isObserver ? ', not a voter' : ''}`,
+      ),
     ].join('; ');
     this.#drawButtons([
       ...links.map(({ names, path }) => ({ names, d: curve(path) })),

@@ -21,7 +21,7 @@ import { Caption, markLine, momentKey } from './stage.js';
  * @property {string[]} own_groups
  * @property {string[]} clients
  * @property {(import('./scene.js').Flow & { at: number, took: number })[]} messages
- * @property {{ moments: import('./older.js').Moment[], faults: import('./older.js').Fault[], owners: Record<string, string[]> }} story
+ * @property {{ moments: import('./older.js').Moment[], faults: import('./older.js').Fault[], owners: Record<string, string[]>, observers: string[] }} story
  */
 
 const POLL_MS = 150;
@@ -64,7 +64,7 @@ function liveScene(picture, selected) {
     brokers: brokers.map((name) => ({
       name,
       process: process(name),
-      isFenced: picture.brokers[name].fenced,
+      standing: picture.brokers[name].fenced ? 'fenced' : '',
       replicas: shown.flatMap((partition) => replica(name, partition)),
     })),
     controllers: picture.voters.map((name) => {
@@ -74,6 +74,7 @@ function liveScene(picture, selected) {
         process: process(name),
         role: isActive ? 'active' : 'standby',
         epoch: isActive ? picture.controller_epoch : -1,
+        isObserver: picture.story.observers.includes(name),
       };
     }),
     clients: [...picture.clients]

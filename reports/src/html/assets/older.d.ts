@@ -38,6 +38,7 @@ export class Run {
   nodes: { id: number; name: string }[];
   actors: string[];
   voters: string[];
+  observers: [number, string[]][];
   hosts: string[];
   nodeIndex: Map<number, number>;
   partitions: { index: number; name: string }[];

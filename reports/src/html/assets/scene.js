@@ -7,10 +7,11 @@ import { countWhile } from './pace.js';
  * @typedef {import('./older.js').Run} Run
  * @typedef {import('./older.js').Fault} Fault
  * @typedef {'up' | 'down' | 'paused' | 'absent'} Process
+ * @typedef {'' | 'fenced' | 'unregistered'} Standing
  * @typedef {'leader' | 'in sync' | 'eligible' | 'not in sync' | 'copy'} Role
  * @typedef {{ partition: string, role: Role, epoch: number, log: import('./older.js').Log, lost: number[] }} Replica
- * @typedef {{ name: string, process: Process, isFenced: boolean, replicas: Replica[] }} Broker
- * @typedef {{ name: string, process: Process, role: string, epoch: number }} Controller
+ * @typedef {{ name: string, process: Process, standing: Standing, replicas: Replica[] }} Broker
+ * @typedef {{ name: string, process: Process, role: string, epoch: number, isObserver: boolean }} Controller
  * @typedef {{ name: string, process: Process, partitions: string[] }} Client
  * @typedef {{ from: string, to: string, isCut: boolean }} BadLink
  * @typedef {{ brokers: Broker[], controllers: Controller[], clients: Client[], links: BadLink[], showsAll: boolean }} Scene
@@ -87,8 +88,8 @@ export class Scenes {
     this.run = run;
     /** @type {Changes<boolean>} */
     this.down = new Changes();
-    /** @type {Changes<boolean>} */
-    this.fenced = new Changes();
+    /** @type {Changes<Standing>} */
+    this.standing = new Changes();
     /** @type {Changes<{ role: string, epoch: number }>} */
     this.quorum = new Changes();
     /** @type {Changes<string[]>} */
@@ -117,7 +118,8 @@ export class Scenes {
       this.quorum.add(run.actors[node], at, { role: 'seeks leader', epoch: -1 });
     });
     eachEvent(run, ['BrokerRegistered', 'BrokerFenced', 'BrokerUnregistered', 'BrokerUnfenced'], (event, kind, at) => {
-      this.fenced.add(run.actors[run.nodeIndex.get(run.get(event, 'broker')) ?? -1], at, kind !== 'BrokerUnfenced');
+      const standing = kind === 'BrokerUnfenced' ? '' : kind === 'BrokerUnregistered' ? 'unregistered' : 'fenced';
+      this.standing.add(run.actors[run.nodeIndex.get(run.get(event, 'broker')) ?? -1], at, standing);
     });
     /** @type {Record<string, string>} */
     const roles = {
@@ -195,13 +197,14 @@ export class Scenes {
     const { links, processes } = faultsAt(run.faults, run.nodes, time);
     /** @type {(name: string) => Process} */
     const process = (name) => (this.down.at(name, time) ? 'down' : (processes.get(name) ?? 'up'));
+    const observers = run.observers[countWhile(run.observers, ([at]) => at <= time) - 1]?.[1] ?? [];
     return {
       links,
       showsAll: this.showsAll,
       brokers: this.brokers.map((name) => ({
         name,
         process: process(name),
-        isFenced: this.fenced.at(name, time) ?? false,
+        standing: this.standing.at(name, time) ?? '',
         replicas: this.histories.flatMap(([partition, history]) => this.#replica(name, partition, history, time)),
       })),
       controllers: run.voters.map((name) => ({
@@ -209,6 +212,7 @@ export class Scenes {
         process: process(name),
         role: '',
         epoch: -1,
+        isObserver: observers.includes(name),
         ...this.quorum.at(name, time),
       })),
       clients: [...this.clients]

@@ -182,7 +182,7 @@ const CHANGES = {
     state.set(run.nodeIndex.get(run.get(i, 'broker')), 'Broker', 'fenced', at);
   },
   BrokerUnregistered(state, run, i, node, at) {
-    state.set(run.nodeIndex.get(run.get(i, 'broker')), 'Broker', 'fenced', at);
+    state.set(run.nodeIndex.get(run.get(i, 'broker')), 'Broker', 'unregistered', at);
   },
   BrokerUnfenced(state, run, i, node, at) {
     state.set(run.nodeIndex.get(run.get(i, 'broker')), 'Broker', 'active', at);
