@@ -464,8 +464,19 @@ impl WhiteBox {
 
     /// `node` may have lost bytes that it had written. A power loss and a disk wipe also end its process.
     pub fn node_lost(&mut self, node: NodeId, at: SimTime, kind: LossKind) {
+        self.replicas_lost(node, at, kind, &|_| true);
+    }
+
+    /// Like [`Self::node_lost`], if only the logs of some partitions are hit, such as those in one log directory.
+    pub fn replicas_lost(
+        &mut self,
+        node: NodeId,
+        at: SimTime,
+        kind: LossKind,
+        is_hit: &dyn Fn(TopicIdPartition) -> bool,
+    ) {
         self.ctx.losses.push(Loss { node, at, kind });
-        for set in &mut self.partitions.sets {
+        for set in self.partitions.sets.iter_mut().filter(|set| is_hit(set.id())) {
             let rules = self.ctx.rules(set.id());
             if kind == LossKind::PowerLoss {
                 set.terms.lost_power(node);
@@ -480,7 +491,7 @@ impl WhiteBox {
             }
             set.node_lost(node, kind == LossKind::DiskWipe);
         }
-        if kind == LossKind::DiskWipe {
+        if kind == LossKind::DiskWipe && is_hit(TopicIdPartition::METADATA) {
             self.quorum.node_wiped(node);
             self.note_voters(at);
         }

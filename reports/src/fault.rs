@@ -91,6 +91,7 @@ pub(crate) fn phrase(fault: &FaultLine, timeline: &Timeline) -> String {
         "skip-time" => format!("the cluster skips {target}"),
         "crash" | "crash-client" | "crash-producer" => verb("crashes", "crash"),
         "power-loss" => verb("loses power", "lose power"),
+        "wipe" if target.contains("(directory ") => verb("loses one of its disks", "lose one of their disks"),
         "wipe" => verb("loses its disk", "lose their disks"),
         "shutdown" => verb("shuts down", "shut down"),
         "restart" | "restart-command" | "restart-consumer" | "restart-producer" => verb("restarts", "restart"),

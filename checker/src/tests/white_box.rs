@@ -207,6 +207,7 @@ fn observe(ctx: Context, story: &[Event]) -> WhiteBox {
             Down(node) => judge.node_down(NodeId(*node), at),
             Safe(node, end) => judge.metadata_is_safe(NodeId(*node), Offset(*end)),
             Lost(node, kind) => judge.node_lost(NodeId(*node), at, *kind),
+            Event::Wiped(node, only) => judge.replicas_lost(NodeId(*node), at, LossKind::DiskWipe, &|id| id == *only),
             Commits(producer) => judge.end_requested(ProducerId(*producer), ProducerEpoch(0), true),
             Fetched(ms, bytes) => judge.exchanged(&fetch(at, *ms, *bytes)),
         }

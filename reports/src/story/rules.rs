@@ -26,7 +26,7 @@ pub(super) fn of_fault(fault: &FaultLine) -> &'static str {
         "power-loss" => {
             "Records that were only in its page cache can be lost, and its connections hang without an error."
         }
-        "wipe" => "It has to copy all its records from the leaders again.",
+        "wipe" => "It has to copy the lost records from the leaders again.",
         "pause" => "Its connections stay open, but it sends no heartbeats and no responses.",
         "shutdown" | "restart" | "rolling-restart" => {
             "Before a broker stops, it asks the controller to move its leaderships away."

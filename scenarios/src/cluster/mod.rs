@@ -19,6 +19,7 @@ pub(crate) mod security;
 mod settings;
 pub(crate) mod traffic;
 pub mod view;
+mod wipes;
 
 pub use encoding::{OBSERVATION, decode, encode};
 pub use scan::{controllers_agree, end_state, metadata_ends};

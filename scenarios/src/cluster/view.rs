@@ -134,6 +134,11 @@ impl View {
         }
     }
 
+    /// The replicas that a broker with several log directories has ever had, also those of deleted topics.
+    pub(super) fn placed_on(&self, node: NodeId) -> impl Iterator<Item = &TopicIdPartition> {
+        self.directories.keys().filter(move |(broker, _)| *broker == node).map(|(_, partition)| partition)
+    }
+
     /// The log directory of a replica, from 1.
     pub(crate) fn directory(&self, node: NodeId, partition: TopicIdPartition) -> u32 {
         self.directories.get(&(node, partition)).copied().unwrap_or(1)

@@ -49,6 +49,13 @@ struct Fired {
     directory: Option<u32>,
 }
 
+impl Fired {
+    /// What follows the target in its description.
+    fn place(&self) -> String {
+        self.directory.map(|number| format!(" (directory {number})")).unwrap_or_default()
+    }
+}
+
 /// One fault, for the report.
 struct Record {
     word: &'static str,
@@ -364,8 +371,7 @@ impl<'a> Faults<'a> {
     /// Starts one record for all nodes of a target.
     fn record_on(&mut self, step: &Fired, target: &Target) -> (usize, Vec<NodeId>) {
         let nodes = self.resolve(target);
-        let directory = step.directory.map(|number| format!(" (directory {number})")).unwrap_or_default();
-        (self.record_of(step, describe(target, &nodes) + &directory, nodes.clone()), nodes)
+        (self.record_of(step, describe(target, &nodes) + &step.place(), nodes.clone()), nodes)
     }
 
     /// A fault that has one record for each node needs one without a node, too. Otherwise the report would leave it out.
@@ -523,7 +529,7 @@ impl<'a> Faults<'a> {
         let now = self.cluster.world.now();
         self.record_miss(step, target, &nodes);
         for node in nodes.clone() {
-            let record = self.record_of(step, describe(target, &nodes), vec![node]);
+            let record = self.record_of(step, describe(target, &nodes) + &step.place(), vec![node]);
             let host = self.host(node);
             let world = &self.cluster.world;
             let stopped = match how {
@@ -539,8 +545,12 @@ impl<'a> Faults<'a> {
                 }
                 Stop::Wipe => {
                     let stopped = world.is_up(host);
-                    world.wipe_disk(host);
-                    self.cluster.shared.lost(node, now, LossKind::DiskWipe);
+                    if let Some(directory) = step.directory {
+                        self.cluster.wipe_directory(node, directory);
+                    } else {
+                        world.wipe_disk(host);
+                        self.cluster.shared.lost(node, now, LossKind::DiskWipe);
+                    }
                     stopped
                 }
                 Stop::Shutdown => self.cluster.shared.ask_to_stop(node),

@@ -179,9 +179,9 @@ actions! {
     "set-transaction-version" SetTransactionVersion(FeatureLevel) [] Nothing "the feature `transaction.version` gets another level";
     "delete-records" DeleteRecords(DeleteRecords) [Repeat<DrawnDeletion>] Nothing "the first records of a partition are deleted";
     "add-voter" AddVoter(ControllerOnly) [] Nothing "a controller becomes a voter of the metadata quorum";
-    "remove-voter" RemoveVoter(ControllerOnly) [] Nothing "a controller stops being a voter";
+    "remove-voter" RemoveVoter(ControllerOnly) [Draw<DrawnVoterAway>] Nothing "a controller stops being a voter";
     "add-broker" AddBroker(BrokerOnly) [] Nothing "a removed broker joins the cluster again";
-    "remove-broker" RemoveBroker(BrokerOnly) [] Nodes "a broker is drained, shut down and unregistered";
+    "remove-broker" RemoveBroker(BrokerOnly) [Draw<DrawnBrokerAway>] Nodes "a broker is drained, shut down and unregistered";
     "join-group" JoinGroup(GroupOnly) [Repeat<DrawnGroup>] Nothing "one more consumer joins the group";
     "leave-group" LeaveGroup(GroupOnly) [Repeat<DrawnGroup>] Nothing "one consumer leaves the group";
     "restart-consumer" RestartConsumer(GroupOnly) [Repeat<DrawnGroup>] Nothing "one consumer leaves the group and joins again as a new member";
@@ -200,13 +200,26 @@ actions! {
     "check" Check(NoArguments) [] Nothing "every check of the cluster's state runs now";
 }
 
+/// They have the arguments of a fault of a disk, except for `directory`.
+pub(super) const OF_WHOLE_NODES: [&str; 6] = ["crash", "power-loss", "shutdown", "pause", "isolate", "clock-freeze"];
+
 impl Action {
+    /// The step that brings back the node which this one removes.
+    pub(crate) fn comeback(&self) -> Option<Action> {
+        match self {
+            Action::RemoveBroker(removed) => Some(Action::AddBroker(removed.clone())),
+            Action::RemoveVoter(_) => Some(Action::AddVoter(ControllerOnly { node: Target::AnyController })),
+            _ => None,
+        }
+    }
+
     /// The log directory that it names, from 1.
     pub(crate) fn directory(&self) -> Option<u32> {
         use Action::*;
         match self {
             StallDisk(one) | StallSyncs(one) | FullDisk(one) | ReadError(one) | WriteError(one) | SyncError(one)
             | BitRot(one) | Pause(one) | Isolate(one) | ClockFreeze(one) => one.directory,
+            Wipe(one) | Crash(one) | PowerLoss(one) | Shutdown(one) => one.directory,
             SlowDisk(one) => one.directory,
             MoveReplicas(one) => one.directory,
             _ => None,

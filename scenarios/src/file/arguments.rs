@@ -53,7 +53,7 @@ macro_rules! arguments {
     };
 }
 
-arguments!(NodeDown { node, down } on node lasts down);
+arguments!(NodeDown { node, directory, down } on node lasts down);
 arguments!(NodeFault { node, directory, lasts } on node lasts lasts);
 arguments!(NodeOnly { node } on node);
 arguments!(RollingRestart { nodes, pause } on nodes);
@@ -108,6 +108,10 @@ impl HasTargets for [Target; 2] {
 pub struct NodeDown {
     /// The node.
     pub node: Target,
+    /// Only for `wipe`: one of the broker's log directories, from 1. Without it, all of them.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schemars(range(min = 1, max = 8))]
+    pub directory: Option<u32>,
     /// How long it stays down. Without it, until a `heal = {}` or the end of the run.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub down: Option<SimDuration>,

@@ -16,6 +16,8 @@ use std::str::FromStr;
 /// The arguments of one action while they are read. Each method reads the field with the method's name, reports what is
 /// wrong with it, and then returns `None`.
 pub(super) struct Body<'r, 'a> {
+    /// The key of the action.
+    pub(super) word: &'r str,
     pub(super) fields: Fields<'a>,
     pub(super) references: &'r References<'a>,
     pub(super) run: &'r Run,
@@ -223,6 +225,9 @@ impl<'a> Body<'_, 'a> {
     }
 
     pub(super) fn directory(&mut self) -> Option<Option<u32>> {
+        if super::action::OF_WHOLE_NODES.contains(&self.word) {
+            return Some(None);
+        }
         Some(self.fields.get("directory").and_then(|value| value.integer(1..=i128::from(Cluster::MAX_LOG_DIRS))))
     }
 

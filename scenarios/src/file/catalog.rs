@@ -163,6 +163,8 @@ const CATALOG: &[(&str, &str)] = embedded![
     "clusters/throttled-move",
     "clusters/broker-leaves",
     "clusters/directory-fails",
+    "clusters/directory-replaced",
+    "clusters/nodes-come-and-go",
     "clusters/secured-cluster",
     "clusters/replicas-change-directories",
     "clusters/voters-change",

@@ -154,11 +154,33 @@ macro_rules! drawn {
 
 drawn! {
     DrawnDown {
+        /// Only for `wipe`: one of the broker's log directories, from 1. Without it, all of them.
+        #[serde(skip_serializing_if = "Option::is_none")]
+        #[schemars(range(min = 1, max = 8))]
+        directory: Option<u32> = directory(),
         /// How long the node stays down, drawn each time.
         down: DurationRange = range("down")
     }
     lasts |fault| Some(fault.down);
-    draw NodeDown = |_, node, down, _| NodeDown { node, down };
+    draw NodeDown = |fault, node, down, _| NodeDown { node, directory: fault.directory, down };
+}
+
+drawn! {
+    DrawnBrokerAway {
+        /// The time until `add-broker` brings it back, drawn each time.
+        down: DurationRange = range("down")
+    }
+    lasts |fault| Some(fault.down);
+    draw BrokerOnly = |_, node, _, _| BrokerOnly { node };
+}
+
+drawn! {
+    DrawnVoterAway {
+        /// The time until `add-voter` brings it back, drawn each time.
+        down: DurationRange = range("down")
+    }
+    lasts |fault| Some(fault.down);
+    draw ControllerOnly = |_, node, _, _| ControllerOnly { node };
 }
 
 drawn! {

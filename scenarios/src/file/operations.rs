@@ -1,12 +1,13 @@
 //! Steps that change topics and settings: which of them a run can carry out and judge.
 
-use super::action::Action;
+use super::action::{Action, NemesisRule, OF_WHOLE_NODES};
 use super::arguments::{AlterConfig, MoveReplicas, PartitionOnly, Reassign};
 use super::cluster::{Config, Topic};
 use super::kafka_configs::ConfigScope;
 use super::kafka_configs::check_value;
 use super::run::Heal;
 use super::scenario::Scenario;
+use super::target::Target;
 use super::workload::{AdminChurn, Workload};
 use broker_core::metadata::{TopicKey, UNCLEAN_LEADER_ELECTION};
 
@@ -75,7 +76,7 @@ pub(super) fn check(scenario: &Scenario, action: &Action) -> Result<(), String> 
     };
     let log_dirs = scenario.cluster.log_dirs;
     match action {
-        Action::Pause(one) | Action::Isolate(one) | Action::ClockFreeze(one) if one.directory.is_some() => {
+        _ if action.directory().is_some() && OF_WHOLE_NODES.contains(&action.word()) => {
             Err("only a fault of a disk has a `directory`".to_owned())
         }
         _ if action.directory().is_some_and(|directory| directory > log_dirs) => {
@@ -115,6 +116,27 @@ pub(super) fn check(scenario: &Scenario, action: &Action) -> Result<(), String> 
             change.config.iter().try_for_each(|(key, value)| {
                 check_change(scenario, change, key, &value.to_string()).map_err(|why| format!("`{key}`: {why}"))
             })
+        }
+        _ => Ok(()),
+    }
+}
+
+/// Returns why a nemesis could draw a node that its step cannot have.
+pub(super) fn check_pool(scenario: &Scenario, rule: &NemesisRule) -> Result<(), String> {
+    let has_only = |is_allowed: &dyn Fn(&Target) -> bool, expected: &str| {
+        let wrong = rule.pool().nodes.0.iter().find(|target| !is_allowed(target));
+        wrong.map_or(Ok(()), |target| Err(format!("`{target}` is not allowed here; expected {expected}")))
+    };
+    let is_controller = |target: &Target| match target {
+        Target::Broker(number) => scenario.cluster.controller_ids().any(|id| id == super::broker_id(*number)),
+        other => matches!(other, Target::Controller(_) | Target::AnyController | Target::ActiveController),
+    };
+    match rule {
+        NemesisRule::RemoveBroker(_) => {
+            has_only(&|target| matches!(target, Target::Broker(_) | Target::AnyBroker), "`broker-1` or `any broker`")
+        }
+        NemesisRule::RemoveVoter(_) => {
+            has_only(&is_controller, "`controller-1`, `any controller` or `active-controller`")
         }
         _ => Ok(()),
     }

@@ -46,7 +46,7 @@ pub(super) fn read_step<'a>(item: &Value<'a>, run: &Run, references: &References
     let required = fields.or("required", true, Value::boolean);
     let words = ACTIONS.iter().map(|action| action.word);
     let action = one_action(&mut fields, words, "step").and_then(|(word, value)| {
-        let mut body = Body { fields: value.table(format!("`{word}`"))?, references, run };
+        let mut body = Body { word, fields: value.table(format!("`{word}`"))?, references, run };
         let mut action = Action::read(word, &mut body);
         body.fields.finish();
         let needs_event = action.iter_mut().flat_map(Action::targets_mut).any(|target| *target == Target::EventNode);
@@ -68,7 +68,7 @@ fn read_trigger<'a>(fields: &mut Fields<'a>, run: &Run, references: &References<
         if at.is_some() || when.is_some() {
             on.contradicts("`on` cannot be combined with `at` or `when`", "remove one of them, or write two steps");
         }
-        let mut body = Body { fields: on.table("`on`".to_string())?, references, run };
+        let mut body = Body { word: "on", fields: on.table("`on`".to_string())?, references, run };
         let event = Event::read(&mut body);
         body.fields.finish();
         return event.map(Trigger::On);
@@ -111,7 +111,7 @@ pub(super) fn read_nemesis<'a>(item: &Value<'a>, run: &Run, references: &Referen
     let mut fields = item.table("`[[nemesis]]`".to_string())?;
     let words = ACTIONS.iter().filter(|action| action.in_nemesis).map(|action| action.word);
     let rule = one_action(&mut fields, words, "nemesis").and_then(|(word, value)| {
-        let mut body = Body { fields: value.table(format!("`{word}` of a nemesis"))?, references, run };
+        let mut body = Body { word, fields: value.table(format!("`{word}` of a nemesis"))?, references, run };
         let rule = NemesisRule::read(word, &mut body);
         body.fields.finish();
         rule

@@ -71,7 +71,9 @@ fn find_unsupported(scenario: &Scenario) -> Vec<(Vec<At<'_>>, Diagnostic)> {
     let mut found: Vec<(Vec<At<'_>>, Diagnostic)> = Vec::new();
     let places = (0..scenario.steps.len()).map(|index| ("step", index)).chain((0..).map(|index| ("nemesis", index)));
     for ((section, index), action) in places.zip(scenario.actions()) {
-        if let Err(why) = super::operations::check(scenario, &action) {
+        let rule = scenario.nemesis.get(index).filter(|_| section == "nemesis");
+        let pool = rule.map_or(Ok(()), |rule| super::operations::check_pool(scenario, rule));
+        if let Err(why) = pool.and_then(|()| super::operations::check(scenario, &action)) {
             let error =
                 Diagnostic::new(DiagnosticKind::Unsupported, None, format!("this `{}` cannot run", action.word()));
             found.push((vec![At::Key(section), At::Item(index), At::Key(action.word())], error.help(why)));

@@ -5,7 +5,7 @@
 //! - A majority of the controllers can always reach each other.
 //! - The number of brokers that are away is at most the replication factor minus `min.insync.replicas` of every topic, but
 //!   at least one.
-//! - The disk of a controller is never wiped, because it does not vote for an unknown time afterwards.
+//! - The metadata log of a controller is never wiped, because it does not vote for an unknown time afterwards.
 //! - Power losses less than 30 s apart count as simultaneous. For that long, a record that every in-sync replica
 //!   acknowledged may exist only in page caches.
 //! - A group keeps one member, unless a nemesis lets consumers join it.

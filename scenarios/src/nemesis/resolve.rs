@@ -70,11 +70,11 @@ pub fn resolve(scenario: &Scenario, mut stream: impl FnMut(&str) -> ChaCha8Rng) 
         let (rule, pool, rng) = &mut rules[index];
         let moment = Moment { rule, at, lasts, end, cluster: &scenario.cluster };
         if let Some(action) = moment.draw(pool, rng, &mut budget) {
-            let trigger = Trigger::At(SimDuration::from_nanos(at));
-            timed.push((
-                at,
-                ScheduledStep { trigger, action, required: false, origin: Origin::Nemesis { index, draw } },
-            ));
+            let back = lasts.map(|lasts| at + lasts).filter(|back| *back < end).zip(action.comeback());
+            for (at, action) in [(at, action)].into_iter().chain(back) {
+                let (trigger, origin) = (Trigger::At(SimDuration::from_nanos(at)), Origin::Nemesis { index, draw });
+                timed.push((at, ScheduledStep { trigger, action, required: false, origin }));
+            }
         }
     }
     // The sort is stable: at the same time, steps of the file come before draws.
@@ -244,7 +244,8 @@ impl Moment<'_> {
         if let NemesisRule::RollingRestart(rule) = self.rule {
             return self.roll(pool, rule.fault.pause, budget);
         }
-        if self.rule.pool().cost == Cost::Nothing {
+        // Without one of its voters, the quorum can spare fewer of the others.
+        if self.rule.pool().cost == Cost::Nothing && !matches!(self.rule, NemesisRule::RemoveVoter(_)) {
             let node = draw_one(rng, pool)?;
             return Some(self.rule.draw(node, lasts, &mut |bound| draw_below(rng, bound)));
         }
@@ -277,12 +278,13 @@ impl Moment<'_> {
     }
 
     fn may_hit(&self, target: &Target, budget: &FaultBudget) -> bool {
-        if let NemesisRule::Wipe(_) = self.rule
+        if let NemesisRule::Wipe(wipe) = self.rule
             && !budget.is_unlimited()
         {
             let is_voter =
                 fixed(target, self.cluster).is_none_or(|nodes| nodes.iter().any(|node| budget.is_controller(*node)));
-            if is_voter || !budget.wipes {
+            let hits_metadata = wipe.fault.directory.is_none_or(|directory| directory == 1);
+            if is_voter && hits_metadata || !budget.wipes {
                 return false;
             }
         }

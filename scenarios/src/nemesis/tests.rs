@@ -190,3 +190,18 @@ fn the_budget_uses_the_highest_minimum_that_a_step_sets() {
     };
     assert_eq!([1, 2].map(crashes), [2, 1]);
 }
+
+#[test]
+fn a_removed_node_returns_before_the_next_one_leaves() {
+    for (kind, nodes) in [("broker", "any broker"), ("voter", "any controller")] {
+        let scenario =
+            scenario(&format!("[[nemesis]]\nremove-{kind} = {{ nodes = '{nodes}', every = '1s', down = '2s..5s' }}"));
+        let schedule = resolve(&scenario, streams(1));
+        assert!(schedule.steps.len() > 6);
+        for pair in schedule.steps.chunks_exact(2) {
+            assert_eq!(pair[0].action.word(), format!("remove-{kind}"));
+            assert_eq!(pair[0].action.comeback().as_ref(), Some(&pair[1].action));
+        }
+        parse("t", &schedule.written_into(&scenario).to_toml()).unwrap();
+    }
+}

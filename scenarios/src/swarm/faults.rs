@@ -5,7 +5,7 @@ use super::grammar::{self, Word};
 use super::safety::{Safety, VICTIM};
 use super::targets;
 use super::values::Values;
-use crate::file::{self, Action, ControllerOnly, EventKind, PartitionOnly, Scenario, Step, Target, Trigger};
+use crate::file::{self, Action, EventKind, NemesisRule, PartitionOnly, Scenario, Step, Target, Trigger};
 use crate::nemesis::Origin;
 use broker_types::Mark;
 
@@ -25,7 +25,6 @@ const CHANCES: &[(&str, u64)] = &[
     ("pause", 20),
     ("add-partitions", 8),
     ("partition", 30),
-    ("isolate", 15),
     ("shutdown", 15),
     ("delay-", 30),
     ("drop-", 20),
@@ -44,7 +43,7 @@ pub(super) fn add(scenario: &mut Scenario, dice: &mut Dice, safety: Safety) {
         let chance = match (scenario.cluster.log_dirs, step.name) {
             (1, "move-replicas") => 0,
             (2.., "move-replicas") => 60,
-            (2.., "write-error" | "sync-error" | "full-disk") => 25,
+            (2.., "write-error" | "sync-error" | "full-disk" | "wipe") => 25,
             _ => chance.map_or(OTHER_CHANCE, |(_, chance)| *chance),
         };
         if !dice.percent(chance) {
@@ -79,6 +78,7 @@ fn keep_a_majority(scenario: &mut Scenario) {
     if in_steps || pools.any(|pool| pool.nodes.0.iter().any(is_voter)) {
         let mut spares = 3..scenario.cluster.controller_ids().count();
         scenario.steps.retain(|step| !matches!(step.action, Action::RemoveVoter(_)) || spares.next().is_some());
+        scenario.nemesis.retain(|rule| !matches!(rule, NemesisRule::RemoveVoter(_)));
     }
 }
 
@@ -101,7 +101,7 @@ pub(super) fn add_fault(
     };
     let first = (head.contains("\non = ") && dice.percent(70)).then_some(Target::EventNode);
     let mut fixed = fixed.to_vec();
-    let is_of_disk = ["-disk", "-syncs", "-error", "bit-rot"].iter().any(|end| word.name.ends_with(end));
+    let is_of_disk = ["-disk", "-syncs", "-error", "bit-rot", "wipe"].iter().any(|end| word.name.ends_with(end));
     if is_of_disk && scenario.cluster.log_dirs > 1 && dice.percent(80) {
         // Without the first one, which has the metadata log, the broker stops.
         fixed.push(("directory", dice.of([1, 2, 2, 2, 3, 3]).min(scenario.cluster.log_dirs).into()));
@@ -143,14 +143,11 @@ pub(super) fn add_fault(
 
 /// Creates a deleted topic again, so that its clients have something to do, and brings most nodes back that were removed.
 fn opposite_after(scenario: &Scenario, step: &Step, dice: &mut Dice) -> Option<Step> {
-    let any_controller = Action::AddVoter(ControllerOnly { node: Target::AnyController });
     let action = match &step.action {
         Action::DeleteTopic(deleted) => {
             Action::CreateTopic(scenario.topics.iter().find(|topic| topic.name == deleted.topic)?.clone())
         }
-        Action::RemoveBroker(removed) if dice.percent(70) => Action::AddBroker(removed.clone()),
-        Action::RemoveVoter(_) if dice.percent(70) => any_controller,
-        _ => return None,
+        other => other.comeback().filter(|_| dice.percent(70))?,
     };
     let mut trigger = step.trigger.clone();
     if let Trigger::At(at) = &mut trigger {

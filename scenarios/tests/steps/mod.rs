@@ -67,6 +67,12 @@ fn a_step_that_cannot_run_is_refused_with_its_reason() {
         ("crash = { node = 'event-node' }", "needs an event"),
         ("on = { event = 'apended' }\nheal = {}", "did you mean `appended`"),
         ("on = { event = 'appended' }\nheal = {}", "cannot be combined"),
+        ("crash = { node = 'broker-1', directory = 1 }", "unknown key `directory`"),
+        ("heal = {}\n[[nemesis]]\nremove-broker = { nodes = 'any node', every = '1s', down = '1s' }", "`any broker`"),
+        (
+            "heal = {}\n[[nemesis]]\nremove-voter = { nodes = 'broker-1', every = '1s', down = '1s' }",
+            "`any controller`",
+        ),
         ("crash-producer = { topic = 'idle' }", "no workload writes"),
         ("create-topic = { name = 'idle' }", "no step deletes it"),
         ("create-topic = { name = 'late', replication-factor = 4 }", "only 3 brokers"),

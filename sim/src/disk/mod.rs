@@ -265,6 +265,11 @@ impl HostDisk {
         drop((old, void));
     }
 
+    /// Deletes one directory, if it exists.
+    pub(crate) fn wipe_directory(&self, path: &Path) {
+        let _ = lock(&self.state).tree.destroy(path, self.alarm.now());
+    }
+
     /// See [`World::synced_from`](crate::World::synced_from).
     pub(crate) fn synced_from(&self, path: &Path, from: u64) -> Bytes {
         let mut state = lock(&self.state);

@@ -224,6 +224,15 @@ impl Tree {
         Ok(())
     }
 
+    /// Removes a directory with its content, for good.
+    pub(crate) fn destroy(&mut self, path: &Path, now: SimTime) -> io::Result<()> {
+        let (parent, name) = self.parent_and_name(path)?;
+        self.remove((parent, name), now)?;
+        let dir = self.dir(parent)?;
+        dir.synced(dir.next_change());
+        Ok(())
+    }
+
     /// All files with their paths, as processes see them.
     pub(crate) fn files(&self) -> Vec<(String, InodeId)> {
         let mut found = Vec::new();

@@ -134,6 +134,14 @@ impl World {
         self.0.record(host.id, kind::WIPE, &[]);
     }
 
+    /// Like [`World::wipe_disk`], for a directory that is a disk of its own. All other files keep their page cache.
+    pub fn wipe_directory(&self, host: HostId, directory: &str) {
+        self.crash(host);
+        let host = self.0.host(host);
+        host.disk.wipe_directory(directory.as_ref());
+        self.0.record(host.id, kind::WIPE, &[]);
+    }
+
     /// Whether a host's process is running or paused.
     #[must_use]
     pub fn is_up(&self, host: HostId) -> bool {

@@ -104,6 +104,12 @@ fn a_log_may_start_at_its_end_but_not_after_it() {
 }
 
 #[test]
+fn the_wipe_of_one_directory_excuses_no_log_in_another() {
+    assert_eq!(after(&[Event::Wiped(3, data()), opened(3, [0, 0, 0])]), Vec::<String>::new());
+    assert!(after(&[Event::Wiped(3, META), opened(3, [0, 0, 0])]).contains(&"recovered-log".to_owned()));
+}
+
+#[test]
 fn a_wiped_node_may_forget_a_vote_for_itself_unless_it_has_won() {
     let again = |node, in_epoch, loss| [Lost(node, loss), Says(node, 1, votes(in_epoch, 101))];
     let stood = [Says(103, 0, epoch(3)), Says(103, 0, votes(3, 103))];

@@ -18,6 +18,8 @@ pub(super) enum Event {
     /// Broker 2 cleans two records of one key in partition 1, and keeps the one at this offset.
     Keeps(i64),
     Lost(i32, LossKind),
+    /// A node loses the log directory that has only this partition.
+    Wiped(i32, TopicIdPartition),
     /// The disk of a voter has the metadata log up to this offset, exclusive.
     Safe(i32, i64),
     /// A client fetched from broker 2: how many milliseconds that took, and how many bytes it returned.

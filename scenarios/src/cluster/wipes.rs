@@ -1,0 +1,36 @@
+//! Replaces the disk of one log directory by an empty one.
+
+use super::{Cluster, log_dir};
+use crate::recorder::moment;
+use broker_types::{NodeId, TopicIdPartition};
+use checker::LossKind;
+use std::collections::BTreeSet;
+
+impl Cluster {
+    /// Ends the process. The judge allows only the loss of the logs that the node has nowhere else.
+    pub(crate) fn wipe_directory(&self, node: NodeId, directory: u32) {
+        let (host, now) = (self.hosts[&node], self.world.now());
+        let before = self.folders(node);
+        self.world.wipe_directory(host, &log_dir(directory));
+        let gone = &before - &self.folders(node);
+        let mut hit: BTreeSet<TopicIdPartition> = self.shared.view(|view| {
+            let known = view.partitions.keys().chain(view.placed_on(node));
+            known.copied().filter(|id| gone.contains(&view.partition_name(*id))).collect()
+        });
+        self.shared.with(|inner| {
+            inner.unclean.insert(node);
+            if directory == 1 {
+                hit.insert(TopicIdPartition::METADATA);
+                inner.disks.forget(node);
+                inner.wiped.insert(node, None);
+            }
+        });
+        self.shared.judge(|judge| judge.replicas_lost(node, moment(now), LossKind::DiskWipe, &|id| hit.contains(&id)));
+    }
+
+    /// The folders in all log directories. While a log moves, it is briefly in two of them.
+    fn folders(&self, node: NodeId) -> BTreeSet<String> {
+        let disk = self.world.disk_snapshot(self.hosts[&node]);
+        disk.files().filter_map(|(path, _)| Some(path.rsplit('/').nth(1)?.to_owned())).collect()
+    }
+}
