@@ -3,9 +3,9 @@
 use super::dice::Dice;
 use super::grammar::{self, Word};
 use super::safety::{Safety, VICTIM};
-use super::targets;
 use super::values::Values;
-use crate::file::{self, Action, EventKind, NemesisRule, PartitionOnly, Scenario, Step, Target, Trigger};
+use super::{settings, targets};
+use crate::file::{self, Action, AlterConfig, EventKind, NemesisRule, PartitionOnly, Scenario, Step, Target, Trigger};
 use crate::nemesis::Origin;
 use broker_types::Mark;
 
@@ -131,6 +131,15 @@ pub(super) fn add_fault(
         let before = scenario.steps.len();
         scenario.steps.extend(drawn.steps);
         scenario.nemesis.extend(drawn.nemesis);
+        let brokers = scenario.cluster.brokers;
+        if let Some(Step { action: Action::AlterConfig(change), .. }) = scenario.steps.get_mut(before)
+            && fixed.is_empty()
+            && dice.percent(40)
+            && let Some(config) = settings::of_running_broker(dice, safety)
+        {
+            let node = dice.pick(1..=brokers).map(Target::Broker).filter(|_| dice.percent(50));
+            *change = AlterConfig { topic: None, node, config };
+        }
         let step = scenario.steps.get(before);
         let undo = step.and_then(|step| opposite_after(scenario, step, dice).or_else(|| cancel_after(step, dice)));
         scenario.steps.extend(undo);

@@ -151,6 +151,13 @@ pub(super) fn of_topic(dice: &mut Dice, safety: Safety) -> Config {
     dice.pick(keys(ConfigScope::Topic, safety)).and_then(|key| entry(key, dice)).into_iter().collect()
 }
 
+/// One broker key that can change at run time.
+pub(super) fn of_running_broker(dice: &mut Dice, safety: Safety) -> Option<Config> {
+    let can_change = |name: &str| TopicKey::of_broker_key(name).is_some_and(|(key, _)| key.is_dynamic(name));
+    let key = dice.pick(keys(ConfigScope::Broker, safety).filter(|key| can_change(key.name)))?;
+    Some([entry(key, dice)?].into_iter().collect())
+}
+
 pub(super) fn keys(scope: ConfigScope, safety: Safety) -> impl Iterator<Item = &'static ConfigKey> {
     config_keys(scope).filter(move |key| {
         let works = match scope {
