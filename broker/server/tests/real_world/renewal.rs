@@ -1,9 +1,10 @@
 //! New certificates for a broker that runs.
 
-use super::{CLUSTER, CONTROLLER, Cluster, env, in_the_real_world};
+use super::{CLUSTER, CONTROLLER, Cluster, env, in_the_real_world, produce, topic};
+use broker_client::NewTopic;
 use broker_security::{ClientSettings, Connector, TestCertificates};
 use broker_server::{Broker, parse_properties};
-use broker_types::Silent;
+use broker_types::{NodeId, Silent};
 use broker_wire::messages::IncrementalAlterConfigsRequest;
 use broker_wire::messages::convert::text;
 use broker_wire::messages::incremental_alter_configs_request::{AlterConfigsResource, AlterableConfig};
@@ -129,5 +130,26 @@ fn nodes_change_their_authority_only_in_steps_that_keep_them_connected() {
         }
         it.until_signed("INSIDE", &it.new).await;
         assert_eq!(only_new().await, Ok(()));
+
+        // This leader knows only the new authority, and its follower must show the new certificate.
+        let lines = format!(
+            "listeners=PLAINTEXT://127.0.0.1:0,INSIDE://127.0.0.1:0\ninter.broker.listener.name=INSIDE\nssl.client.auth=required\n\
+             listener.security.protocol.map=CONTROLLER:PLAINTEXT,INSIDE:SSL\nssl.keystore.location={}\nssl.truststore.location={}",
+            file(&it.cluster, "2.pem", &it.new.server),
+            file(&it.cluster, "2-ca.pem", &it.new.authority),
+        );
+        let (config, mut cluster) = (it.cluster.config_with(2, &lines), it.cluster);
+        broker_server::format(&env(), &config, CLUSTER).await.unwrap();
+        cluster.add(2, Broker::start(env(), Arc::new(Silent), config).await.unwrap());
+        cluster.nodes[&2].knows_brokers(2).await;
+        let wanted = NewTopic {
+            name: topic(),
+            partitions: None,
+            replication_factor: None,
+            assignment: [(0, vec![NodeId(2), NodeId(1)])].into(),
+            config: [("min.insync.replicas".to_owned(), "2".to_owned())].into(),
+        };
+        cluster.client().admin().create_topic(&wanted).await.unwrap();
+        produce(&cluster.client(), 0..1).await;
     });
 }
