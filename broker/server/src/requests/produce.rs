@@ -64,7 +64,7 @@ pub(super) async fn produce(cx: &Context<'_>, mut body: ProduceRequest, hold: Ho
     }
     let transactional_id = body.transactional_id.as_ref().map(|id| TransactionalId::from(id.0.as_str()));
     let is_transactional = batches.iter().any(|(_, batch)| batch.header().is_transactional());
-    // Without an id, nobody would end the transaction, and consumers with `read_committed` would wait for that forever.
+    // A transaction without an id never ends, so it would block consumers with `read_committed` forever.
     let may_write = |id: &TransactionalId| cx.require(Operation::Write, Resource::TransactionalId(id.as_str())).is_ok();
     if is_transactional && !transactional_id.as_ref().is_some_and(may_write) {
         return refuse_produce(cx, &body, ErrorCode::TransactionalIdAuthorizationFailed);
