@@ -234,6 +234,7 @@ const CATALOG: &[(&str, &str)] = embedded![
     "regressions/static-leader-misses-partitions",
     "regressions/static-member-restarts",
     "regressions/throttle-outlasts-its-end",
+    "regressions/throttled-follower-blocks-commits",
     "regressions/truncated-marker",
     "regressions/truncation-into-a-gap",
     "regressions/epochs-while-a-log-restarts",

@@ -6,7 +6,7 @@ use crate::node::Node;
 use broker_core::metadata::MetadataImage;
 use broker_core::partition::{FetchPosition, FetchResult};
 use broker_core::throttle::{Side, Throttle, Traffic};
-use broker_types::{Mark, MonoTime, NodeId, Observation, TopicIdPartition, TopicName};
+use broker_types::{Mark, MonoTime, NodeId, Observation, Offset, TopicIdPartition, TopicName};
 use std::collections::btree_map::Entry;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
@@ -42,6 +42,8 @@ struct Leader {
     writing: BTreeSet<TopicIdPartition>,
     /// The next fetch confirms these records. It waits for them until this time.
     holds_until: MonoTime,
+    /// The last high watermark of each throttled partition. The leader waits for a follower that has reached it.
+    high_watermarks: BTreeMap<TopicIdPartition, Offset>,
 }
 
 impl Leader {
@@ -87,7 +89,10 @@ impl Leader {
         let (mut listed, mut forgotten) = (Vec::new(), Vec::new());
         self.changed.retain(|&partition| {
             let mut next = self.positions.get_mut(&partition);
-            if let Some((due, _)) = next.as_deref_mut().filter(|(due, _)| *due <= now) {
+            // As in Kafka, a throttle only holds back a follower that lags.
+            if let Some((due, position)) = next.as_deref_mut().filter(|(due, _)| *due <= now)
+                && self.high_watermarks.get(&partition).is_none_or(|committed| position.offset < *committed)
+            {
                 *due = held_until(partition).unwrap_or(*due);
             }
             if let Some((_, position)) = next.as_deref().filter(|(due, _)| *due <= now) {
@@ -122,7 +127,7 @@ impl Leaders {
 
     /// Fetches from `position` after `delay`. Replaces the partition's earlier position.
     pub(super) fn fetch(&mut self, partition: TopicIdPartition, position: FetchPosition, delay: Duration) {
-        self.stop(partition);
+        self.withdraw(partition);
         let due = if delay.is_zero() { MonoTime(0) } else { self.node.env.mono() + delay };
         let leader = self.leader(position.leader);
         leader.positions.insert(partition, (due, position));
@@ -144,6 +149,14 @@ impl Leaders {
     }
 
     pub(super) fn stop(&mut self, partition: TopicIdPartition) {
+        self.withdraw(partition);
+        for leader in &mut self.leaders {
+            leader.high_watermarks.remove(&partition);
+        }
+    }
+
+    /// Removes what a partition was to ask next.
+    fn withdraw(&mut self, partition: TopicIdPartition) {
         for leader in &mut self.leaders {
             if leader.positions.remove(&partition).is_some() {
                 leader.changed.insert(partition);
@@ -181,11 +194,12 @@ impl Leaders {
         };
         let mut fetched = Vec::with_capacity(answers.len());
         for (partition, result) in answers {
-            if let FetchedResult::Records { batches, .. } = &result
+            if let FetchedResult::Records { batches, high_watermark, .. } = &result
                 && let Some(traffic) = self.throttle.traffic(image, partition, self.node.config.node_id)
             {
                 let bytes = batches.iter().map(|batch| batch.bytes().len()).sum();
                 self.throttle.record(self.node.env.mono(), traffic, bytes);
+                leader.high_watermarks.insert(partition, *high_watermark);
             }
             if let Some(position) = leader.session.get(&partition).copied() {
                 leader.leave(partition, position);
@@ -259,6 +273,7 @@ impl Leaders {
                 out_of_range: VecDeque::new(),
                 writing: BTreeSet::new(),
                 holds_until: MonoTime(0),
+                high_watermarks: BTreeMap::new(),
             });
         }
         &mut self.leaders[index]
