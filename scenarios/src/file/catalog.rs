@@ -232,6 +232,7 @@ const CATALOG: &[(&str, &str)] = embedded![
     "regressions/snapshot-expires-during-its-copy",
     "regressions/stale-epoch-checkpoint",
     "regressions/static-leader-misses-partitions",
+    "regressions/static-member-forgets-revocation",
     "regressions/static-member-restarts",
     "regressions/throttle-outlasts-its-end",
     "regressions/throttled-follower-blocks-commits",

@@ -84,6 +84,7 @@ pub(super) struct Classic {
     /// The last generation that this member led.
     led: Option<i32>,
     /// This leader took over an assignment that it has not seen (KIP-814), or sent two for one generation, of which either may win.
+    /// Or this static member may follow a process that gave up partitions, and did not join again.
     has_unseen_assignment: bool,
     /// The DescribeGroups in flight that shows it.
     describing: Option<u64>,
@@ -163,6 +164,8 @@ impl Classic {
     fn joined(&mut self, context: &mut Context<'_>, response: &JoinGroupResponse) {
         self.failures = 0;
         (self.has_unseen_assignment, self.describing) = (response.skip_assignment, None);
+        self.has_unseen_assignment |=
+            self.generation.is_none() && self.config.instance.is_some() && self.is_cooperative();
         self.member = response.member.clone();
         self.is_mixed = response.leader.as_str().is_empty();
         let protocol = response.protocol.0.clone().unwrap_or_else(|| "".into());
@@ -361,21 +364,30 @@ impl Classic {
     }
 
     /// Only the leader watches for new partitions. If they appeared while a static leader was down, no member would ever get
-    /// them: see docs/findings/static-leader-misses-new-partitions.md.
+    /// them. The same holds for those that a static member gave up: see docs/findings/static-leader-misses-new-partitions.md.
     fn describe(&mut self, context: &mut Context<'_>) {
         let request =
             DescribeGroupsRequest { groups: vec![self.config.group.clone()], include_authorized_operations: false };
         self.describing = context.send(Ask::Plain(Request::DescribeGroups(request)));
     }
 
-    fn described(&mut self, answer: &Answer) {
+    fn described(&mut self, context: &Context<'_>, answer: &Answer) {
         let Ok(Response::DescribeGroups(response)) = answer else { return };
         let Some(group) = response.groups.first().filter(|group| group.error.is_none()) else { return };
         let assignments = group.members.iter().filter_map(|member| Assignment::decode(member.assignment.clone()));
-        let owned: usize = assignments.map(|assignment| assignment.partitions.len()).sum();
-        let existing: i32 = self.assigned.values().map(|(_, partitions)| partitions).sum();
-        self.joins_again |= self.state == State::Stable && i32::try_from(owned).is_ok_and(|owned| owned < existing);
+        let owned: Vec<TopicPartition> = assignments.flat_map(|assignment| assignment.partitions).collect();
         self.has_unseen_assignment = false;
+        for topic in self.assigned.keys().chain(&self.topics) {
+            match context.topics.topic(topic) {
+                Topic::Known { partitions, .. } => {
+                    let count = owned.iter().filter(|partition| partition.topic == *topic).count();
+                    self.joins_again |=
+                        self.state == State::Stable && i32::try_from(count).is_ok_and(|count| count < partitions);
+                }
+                Topic::Unknown => self.has_unseen_assignment = true,
+                Topic::Missing => {}
+            }
+        }
     }
 
     /// Whether the topics that this member assigned as the leader have changed. A missing topic does not count, because a
@@ -426,7 +438,7 @@ impl Membership for Classic {
 
     fn answered(&mut self, context: &mut Context<'_>, token: u64, answer: &Answer) {
         if self.describing.take_if(|sent| *sent == token).is_some() {
-            return self.described(answer);
+            return self.described(context, answer);
         }
         let code = error_of(answer);
         if let Some((sent, generation)) = self.heartbeat
