@@ -177,6 +177,7 @@ const CATALOG: &[(&str, &str)] = embedded![
     "network/slow-lossy-links",
     "time/clock-drift",
     "time/clock-step-controller",
+    "regressions/cleaner-slows-down",
     "regressions/close-during-automatic-commit",
     "regressions/commit-after-expired-request",
     "regressions/committed-offset-at-deposed-leader",

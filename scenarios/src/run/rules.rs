@@ -98,6 +98,16 @@ pub(super) fn time_for_cleanup(scenario: &Scenario) -> Option<Duration> {
     // As in Kafka, the cleaner gives up a damaged log until its broker restarts.
     let may_give_up = scenario.actions().any(|action| action.word() == "bit-rot")
         || scenario.cluster.config.get("log.cleaner.enable").is_some_and(|value| value.to_string().trim() == "false")
-        || millis(scenario, "log.cleaner.threads", 1) == 0;
-    time_limits::cleanup_rounds(|key, default| millis(scenario, key, default)).filter(|_| is_needed && !may_give_up)
+        || all_values(scenario, "log.cleaner.threads", 1).contains(&0);
+    let longest = |key: &str, default| all_values(scenario, key, default).into_iter().max().unwrap_or(default);
+    time_limits::cleanup_rounds(longest).filter(|_| is_needed && !may_give_up)
+}
+
+/// The first value of a broker's setting, and those that steps give it.
+fn all_values(scenario: &Scenario, key: &str, default: u64) -> Vec<u64> {
+    let later = scenario.steps.iter().filter_map(|step| match &step.action {
+        Action::AlterConfig(change) => change.config.get(key)?.to_string().trim().parse().ok(),
+        _ => None,
+    });
+    later.chain([millis(scenario, key, default)]).collect()
 }
