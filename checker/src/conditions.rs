@@ -65,6 +65,8 @@ pub(crate) struct Surroundings {
     cut_at: BTreeMap<(NodeId, NodeId), SimTime>,
     /// Since when each broker is fenced.
     fenced: BTreeMap<NodeId, SimTime>,
+    /// When each broker last held back replication because of a throttle.
+    throttled_at: BTreeMap<NodeId, SimTime>,
     active_controller: Option<NodeId>,
     /// The active controller has been down since it last committed a change of a partition.
     may_elect: bool,
@@ -151,6 +153,14 @@ impl Surroundings {
     pub(crate) fn counted(&self, isr: &[NodeId], replicas: &[NodeId]) -> impl Iterator<Item = NodeId> {
         let counts = |replica: &NodeId| isr.contains(replica) || !self.fenced.contains_key(replica);
         replicas.iter().copied().filter(counts)
+    }
+
+    pub(crate) fn throttled(&mut self, at: SimTime, broker: NodeId) {
+        self.throttled_at.insert(broker, at);
+    }
+
+    pub(crate) fn has_throttled(&self, broker: NodeId, since: SimTime) -> bool {
+        self.throttled_at.get(&broker).is_some_and(|at| *at >= since)
     }
 
     pub(crate) fn change(&mut self, at: SimTime, conditions: Conditions) {

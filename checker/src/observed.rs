@@ -288,6 +288,7 @@ impl WhiteBox {
                 }
             }
             Observation::GroupDeleting(fact) => self.groups.deleting(&fact.group),
+            Observation::Mark(Mark::ReplicationThrottled) => self.surroundings.throttled(at, node),
             Observation::Mark(Mark::OffsetExpired) => self.coordinator_losses.offsets_expired(at, node),
             Observation::CoordinatorUnloaded(fact) => self.groups.coordinator_unloaded(source, fact),
             Observation::GroupChanged(fact) => self.groups.group_changed(source, out, fact),

@@ -106,7 +106,16 @@ impl ReplicaSet {
         if lacks_controller && !(self.knows_registration(leader) && isr.iter().copied().all(follows)) {
             return Some((usual.0.max(ctx.patience?.fencing), false));
         }
-        Some(usual)
+        Some(if self.waits_for_throttled(around, leader) { (usual.0.max(ctx.patience?.lag), usual.1) } else { usual })
+    }
+
+    /// As in Kafka, a leader waits for a replica outside the ISR that has caught up recently, even while a throttle keeps records from it.
+    fn waits_for_throttled(&self, around: &Surroundings, leader: NodeId) -> bool {
+        let Progress { isr, replicas, appended: Some(goal), .. } = &self.progress else { return false };
+        around.counted(isr, replicas).filter(|node| !isr.contains(node)).any(|node| {
+            self.log_end_of(node) < goal.offset
+                && [leader, node].iter().any(|one| around.has_throttled(*one, goal.since))
+        })
     }
 
     fn knows_registration(&self, leader: NodeId) -> bool {
