@@ -218,6 +218,8 @@ pub struct Patience {
     pub fencing: Duration,
     /// For a record to be committed after a member of the ISR has stopped fetching. The leader must remove it from the ISR.
     pub lag: Duration,
+    /// For 1 MiB of a response to arrive. A connection carries one send buffer in each round trip.
+    pub per_mebibyte: Duration,
 }
 
 impl Patience {

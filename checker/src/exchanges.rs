@@ -48,7 +48,8 @@ pub(crate) fn check(ctx: &Context, around: &Surroundings, out: &mut Findings, ex
     let Some(patience) = ctx.patience else { return };
     let Some(took) = around.undisturbed(exchange.broker, exchange.began, exchange.ended) else { return };
     out.opportunity(ANSWER_IN_TIME, 1);
-    if took > exchange.timeout + patience.high_watermark {
+    let mebibytes = exchange.fetched.map_or(0.0, |fetched| fetched.bytes as f64 / f64::from(1 << 20));
+    if took > exchange.timeout + patience.high_watermark + patience.per_mebibyte.mul_f64(mebibytes) {
         out.find(ANSWER_IN_TIME, ctx, None, Some(exchange.ended), || {
             let (broker, api, ended) = (ctx.node_name(exchange.broker), exchange.api, seconds(exchange.ended));
             let answered = if exchange.is_answered { "answered" } else { "had not answered" };

@@ -79,7 +79,8 @@ pub(crate) fn patience(scenario: &Scenario, delay: Duration) -> Option<Patience>
     }
     let time = |key, default| Duration::from_millis(millis(scenario, key, default));
     // A few requests, one after the other: to the leader, to the controller, and the fetches of records and metadata.
-    let request = (network.latency.max.0 + delay) * 2 + scenario.disk.sync_latency.max.0;
+    let round_trip = (network.latency.max.0 + delay) * 2;
+    let request = round_trip + scenario.disk.sync_latency.max.0;
     let wait = time("replica.fetch.wait.max.ms", 500);
     // With a minimum, a fetch waits although it has records. With small fetches, the partitions take turns.
     let waits = if millis(scenario, "replica.fetch.min.bytes", 1) > 1 { wait } else { Duration::ZERO };
@@ -92,6 +93,7 @@ pub(crate) fn patience(scenario: &Scenario, delay: Duration) -> Option<Patience>
         fencing: time("broker.session.timeout.ms", 9000) + commit,
         // The leader looks for lagging members twice in this time.
         lag: time("replica.lag.time.max.ms", 30_000) * 3 / 2 + commit,
+        per_mebibyte: round_trip * u32::try_from((1u64 << 20).div_ceil(network.send_buffer.0.max(1))).unwrap_or(1),
     })
 }
 

@@ -174,6 +174,7 @@ fn ctx() -> Context {
             transaction_check: Duration::from_secs(10),
         }),
         patience: Some(Patience {
+            per_mebibyte: Duration::from_secs(4),
             high_watermark: Duration::from_secs(2),
             commit: Duration::from_secs(5),
             fencing: Duration::from_secs(10),

@@ -197,6 +197,7 @@ const CATALOG: &[(&str, &str)] = embedded![
     "regressions/group-lost-with-power",
     "regressions/hanging-syncs",
     "regressions/lagging-follower-rejoins",
+    "regressions/large-fetch-small-buffer",
     "regressions/last-replica-standing",
     "regressions/last-static-member-leaves",
     "regressions/last-subscriber-leaves",

@@ -354,3 +354,10 @@ fn a_coordinator_that_starts_late_may_load_the_end_of_the_transaction_before_the
     assert_eq!(late(CompleteCommit), Vec::<String>::new());
     assert!(late(PrepareCommit).contains(&"producer-epochs".to_owned()));
 }
+
+#[test]
+fn a_large_response_gets_the_time_for_its_bytes_and_no_more() {
+    let is_late =
+        |ms: u64| after(&[Event::Waits(10), Event::Fetched(ms, 1 << 20)]).contains(&"answer-in-time".to_owned());
+    assert_eq!([6400, 6600].map(is_late), [false, true]);
+}
