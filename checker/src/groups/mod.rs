@@ -62,7 +62,10 @@ pub(crate) struct Groups {
 impl Groups {
     /// The coordinator of a group has lost records. `has_gaps`: not only its latest ones.
     pub(crate) fn forget(&mut self, group: &GroupId, has_gaps: bool) {
-        self.groups.insert(group.clone(), Group { may_lack_targets: has_gaps, ..Group::default() });
+        let group = self.groups.entry(group.clone()).or_default();
+        // Another election can bring back the replica that has a deletion.
+        let Group { deletions, may_be_deleted, known_since, .. } = *group;
+        *group = Group { deletions, may_be_deleted, known_since, may_lack_targets: has_gaps, ..Group::default() };
     }
 
     pub(crate) fn deleting(&mut self, group: &GroupId) {
@@ -355,5 +358,19 @@ mod tests {
             groups.reloaded(&name, LeaderEpoch(7), |epochs| epochs.contains(&LeaderEpoch(committed)))
         };
         assert_eq!([2, 5, 6, 7].map(may_return), [true, false, false, true]);
+    }
+
+    #[test]
+    fn a_lost_deletion_can_return_until_the_next_coordinator_commits() {
+        let returns = |was_written: bool, has_committed: bool| {
+            let (mut groups, group) = (Groups::default(), GroupId::from("g"));
+            if was_written {
+                groups.deleting(&group);
+            }
+            groups.forget(&group, false);
+            groups.reloaded(&group, LeaderEpoch(2), |_| false);
+            groups.reloaded(&group, LeaderEpoch(3), |_| has_committed)
+        };
+        assert_eq!([returns(true, false), returns(true, true), returns(false, false)], [true, false, false]);
     }
 }
