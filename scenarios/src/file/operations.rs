@@ -23,6 +23,8 @@ const CLEANUP_KEYS: [&str; 8] = [
     "log.cleaner.backoff.ms",
     "log.cleaner.threads",
 ];
+/// `config-answers` knows only the values that `admin-churn` has given this setting.
+const STAMP_KEYS: [&str; 2] = ["file.delete.delay.ms", "log.segment.delete.delay.ms"];
 const FLUSH_KEYS: [&str; 2] = ["flush.messages", "log.flush.interval.messages"];
 
 impl Scenario {
@@ -180,6 +182,9 @@ fn check_change(scenario: &Scenario, change: &AlterConfig, key: &str, value: &st
     check_effect(if change.topic.is_some() { ConfigScope::Topic } else { ConfigScope::Broker }, key, value)?;
     if change.node.is_some() && ([MIN_ISR, UNCLEAN_LEADER_ELECTION].contains(&key) || CLEANUP_KEYS.contains(&key)) {
         return Err("all nodes must use the same value; set it for a topic or the cluster".to_owned());
+    }
+    if STAMP_KEYS.contains(&key) && scenario.workloads.iter().any(|one| matches!(one, Workload::AdminChurn(_))) {
+        return Err("the workload `admin-churn` sets and reads it".to_owned());
     }
     if key == "producer.id.expiration.ms" {
         return Err("the checks of duplicates cannot follow a change".to_owned());

@@ -81,6 +81,10 @@ fn a_step_that_cannot_run_is_refused_with_its_reason() {
         ("alter-config = { config.broker.session.timeout.ms = 5000 }", "cannot change while a broker runs"),
         ("alter-config = { node = 'broker-1', config.min.insync.replicas = 2 }", "the same value"),
         ("alter-config = { node = 'broker-1', config.log.retention.ms = 2 }", "the same value"),
+        (
+            "alter-config = { config.log.segment.delete.delay.ms = 5 }\n[[workload]]\nadmin-churn = {}",
+            "sets and reads it",
+        ),
         ("alter-config = { topic = 'idle', config.flush.messages = 1 }", "to or from 1"),
     ] {
         let error = read(&format!("[[step]]\nat = '1s'\n{step}")).unwrap_err();
