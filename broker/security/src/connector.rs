@@ -1,9 +1,9 @@
 //! The client's end: opens a connection, and logs in.
 
 use crate::mechanism::Mechanism;
-use crate::renewal::Loaded;
 use crate::sasl;
 use crate::settings::{ClientSettings, Login, Protocol, SettingError};
+use crate::tls::Loaded;
 use crate::{scram, stream, tls};
 use broker_env::{Connection, Disk, Env};
 use broker_types::MonoTime;

@@ -3,10 +3,10 @@
 use crate::connector::nonce;
 use crate::mechanism::Mechanism;
 use crate::principal::{self, Rules};
-use crate::renewal::Loaded;
 use crate::sasl::{Server, Turn};
 use crate::scram::ScramKeys;
 use crate::settings::{ListenerSettings, Sasl, SettingError, wrong};
+use crate::tls::Loaded;
 use crate::{stream, tls};
 use broker_env::{Connection, Disk, Env};
 use broker_types::{ErrorCode, MonoTime};

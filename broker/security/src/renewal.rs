@@ -1,24 +1,12 @@
 //! Whether new certificates may replace those in use, by Kafka's rules (KIP-226, KIP-978).
 
-use crate::settings::{SettingError, Tls, wrong};
-use crate::tls::{self, KEYS, TRUSTED};
-use rustls::pki_types::CertificateDer;
-use rustls::{ClientConfig, RootCertStore};
-use std::sync::Arc;
+use crate::settings::{SettingError, wrong};
+use crate::tls::{self, KEYS, Loaded, TRUSTED};
+use rustls::ClientConfig;
 use x509_cert::Certificate;
 use x509_cert::der::Decode;
 use x509_cert::ext::pkix::SubjectAltName;
 use x509_cert::ext::pkix::name::GeneralName;
-
-/// The settings of rustls for one end, and what they were made of.
-pub(crate) struct Loaded<C> {
-    pub(crate) config: Arc<C>,
-    pub(crate) settings: Tls,
-    /// Empty for a client without a certificate.
-    pub(crate) chain: Vec<CertificateDer<'static>>,
-    /// What a client trusts.
-    pub(crate) roots: Option<Arc<RootCertStore>>,
-}
 
 impl<C> Loaded<C> {
     /// ACLs name the subject, and clients check the alternative names.

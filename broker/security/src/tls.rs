@@ -1,6 +1,5 @@
 //! Kafka's settings as those of rustls.
 
-use crate::renewal::Loaded;
 use crate::settings::{ClientAuth, SettingError, Store, Tls, wrong};
 use crate::stores;
 use broker_env::Disk;
@@ -20,6 +19,16 @@ const SUITES: &str = "ssl.cipher.suites";
 /// What a client without a trust store trusts.
 const SYSTEM_AUTHORITIES: &str =
     if cfg!(target_os = "macos") { "/etc/ssl/cert.pem" } else { "/etc/ssl/certs/ca-certificates.crt" };
+
+/// The settings of rustls for one end, and what they were made of.
+pub(crate) struct Loaded<C> {
+    pub(crate) config: Arc<C>,
+    pub(crate) settings: Tls,
+    /// Empty for a client without a certificate.
+    pub(crate) chain: Vec<CertificateDer<'static>>,
+    /// What a client trusts.
+    pub(crate) roots: Option<Arc<RootCertStore>>,
+}
 
 pub(crate) async fn server(
     disk: &dyn Disk,

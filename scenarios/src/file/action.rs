@@ -200,9 +200,6 @@ actions! {
     "check" Check(NoArguments) [] Nothing "every check of the cluster's state runs now";
 }
 
-/// They have the arguments of a fault of a disk, except for `directory`.
-pub(super) const OF_WHOLE_NODES: [&str; 6] = ["crash", "power-loss", "shutdown", "pause", "isolate", "clock-freeze"];
-
 impl Action {
     /// The step that brings back the node which this one removes.
     pub(crate) fn comeback(&self) -> Option<Action> {

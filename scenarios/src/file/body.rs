@@ -13,6 +13,9 @@ use super::target::{TARGETS, Target, Targets};
 use super::words;
 use std::str::FromStr;
 
+/// These actions have the arguments of a fault of a disk, except for `directory`.
+pub(super) const OF_WHOLE_NODES: [&str; 6] = ["crash", "power-loss", "shutdown", "pause", "isolate", "clock-freeze"];
+
 /// The arguments of one action while they are read. Each method reads the field with the method's name, reports what is
 /// wrong with it, and then returns `None`.
 pub(super) struct Body<'r, 'a> {
@@ -225,7 +228,7 @@ impl<'a> Body<'_, 'a> {
     }
 
     pub(super) fn directory(&mut self) -> Option<Option<u32>> {
-        if super::action::OF_WHOLE_NODES.contains(&self.word) {
+        if OF_WHOLE_NODES.contains(&self.word) {
             return Some(None);
         }
         Some(self.fields.get("directory").and_then(|value| value.integer(1..=i128::from(Cluster::MAX_LOG_DIRS))))

@@ -1,7 +1,8 @@
 //! Steps that change topics and settings: which of them a run can carry out and judge.
 
-use super::action::{Action, NemesisRule, OF_WHOLE_NODES};
+use super::action::{Action, NemesisRule};
 use super::arguments::{AlterConfig, MoveReplicas, PartitionOnly, Reassign};
+use super::body::OF_WHOLE_NODES;
 use super::cluster::{Config, Topic};
 use super::kafka_configs::ConfigScope;
 use super::kafka_configs::check_value;
