@@ -110,12 +110,11 @@ impl ReplicaSet {
     }
 
     /// As in Kafka, a leader waits for a replica outside the ISR that has caught up recently, even while a throttle keeps records from it.
+    /// Once all have the records, the short limit for the high watermark applies.
     fn waits_for_throttled(&self, around: &Surroundings, leader: NodeId) -> bool {
         let Progress { isr, replicas, appended: Some(goal), .. } = &self.progress else { return false };
-        around.counted(isr, replicas).filter(|node| !isr.contains(node)).any(|node| {
-            self.log_end_of(node) < goal.offset
-                && [leader, node].iter().any(|one| around.has_throttled(*one, goal.since))
-        })
+        let mut joining = around.counted(isr, replicas).filter(|node| !isr.contains(node));
+        joining.any(|node| around.has_throttled(leader, goal.since) || around.has_throttled(node, goal.since))
     }
 
     fn knows_registration(&self, leader: NodeId) -> bool {

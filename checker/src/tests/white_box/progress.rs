@@ -434,7 +434,7 @@ fn a_follower_learns_its_leader_only_when_it_has_found_the_new_controller() {
 
 #[test]
 fn only_a_throttled_replica_outside_the_isr_may_delay_a_commit_until_it_counts_as_lagging() {
-    let passes = |isr: &[i32], throttled: Option<(u64, i32)>, seconds: u64| {
+    let passes_with = |isr: &[i32], throttled: Option<(u64, i32)>, copied: u64, seconds: u64| {
         let mut cluster = Cluster::new(ctx());
         cluster.says(1, 101, changed(Some(1), 1, 1, isr));
         cluster.says(1, 1, leads(1, 0, isr));
@@ -443,10 +443,12 @@ fn only_a_throttled_replica_outside_the_isr_may_delay_a_commit_until_it_counts_a
         cluster.says(20, 1, appended(data(), 0, 1, 20, Leader));
         cluster.says(20, 2, appended(data(), 0, 1, 20, Follower));
         throttled.into_iter().filter(|(at, _)| *at >= 20).for_each(|(at, node)| cluster.says(at, node, mark()));
-        cluster.says(20 + seconds, 3, appended(data(), 0, 1, 20, Follower));
+        cluster.says(20 + copied, 3, appended(data(), 0, 1, 20, Follower));
         cluster.says(20 + seconds, 1, watermark(data(), 1, 1, 1, Leader));
         !cluster.fired().contains(&"commit-progress".to_owned())
     };
+    let passes = |isr: &[i32], throttled, seconds| passes_with(isr, throttled, seconds, seconds);
+    assert!(!passes_with(&[1, 2], Some((21, 3)), 2, 6), "the throttled replica has the record");
     assert!(passes(&[1, 2], Some((21, 1)), 29) && passes(&[1, 2], Some((21, 3)), 29));
     assert!(!passes(&[1, 2], Some((21, 1)), 31));
     for throttled in [None, Some((19, 1)), Some((21, 2))] {
