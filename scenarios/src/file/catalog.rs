@@ -223,6 +223,7 @@ const CATALOG: &[(&str, &str)] = embedded![
     "regressions/quorum-restart",
     "regressions/removed-during-rebalance",
     "regressions/replicas-on-stopped-broker",
+    "regressions/revoked-partitions-return",
     "regressions/search-by-time-at-new-leader",
     "regressions/second-assignment",
     "regressions/second-leader-crash",

@@ -153,8 +153,10 @@ impl Ownership {
         let before = self.held.len();
         self.held.retain(|_, held| !matches!(held.stage, Stage::Releasing { commits } if is_settled(commits)));
         if self.held.len() < before {
-            // The group may have assigned them again in the meantime.
+            // The group may have assigned them again in the meantime. That assignment was reported without them.
+            let kept = self.held.len();
             self.follow();
+            self.is_new |= self.held.len() > kept;
         }
     }
 

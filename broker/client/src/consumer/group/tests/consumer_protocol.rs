@@ -78,6 +78,21 @@ fn revoked_partitions_are_reported_only_after_the_application_gave_them_up() {
 }
 
 #[test]
+fn partitions_that_return_during_their_revocation_are_assigned_again() {
+    let mut member = Member::alone();
+    member.later(5000);
+    member.beat(2, Some(&[0, 1]));
+    assert_eq!(member.poll(), ["revoking [2 3] in 2, owns [0 1]"]);
+    member.later(5000);
+    member.beat(2, Some(&[0, 1, 2]));
+    member.start_commit(11);
+    assert_eq!(member.poll(), ["assigned [] in 2, owns [0 1]"]);
+    member.commit(ErrorCode::None);
+    member.locate(Some(11));
+    assert_eq!(member.poll(), ["found 1", "assigned [2] in 2, owns [0 1 2]"]);
+}
+
+#[test]
 fn after_a_lost_response_the_next_heartbeat_has_all_fields() {
     let mut member = Member::alone();
     member.later(5000);
