@@ -13,6 +13,9 @@ use broker_types::{LeaderEpoch, Offset, TopicIdPartition};
 /// Checks the files of every replica of a partition.
 pub(crate) fn check(partition: TopicIdPartition, replicas: &[ReplicaEnd], ctx: &Context, out: &mut Findings) {
     let deleted = ctx.deleted_below.get(&partition).copied().unwrap_or_default();
+    // As in Kafka, a follower truncates no further than to its log start, so the deleted batches of a lost history stay.
+    let is_abandoned =
+        |batch: &BatchEnd| batch.last < ctx.trimmed_below(partition) && ctx.was_lost(partition, batch.last);
     for replica in replicas {
         let mut report = |check: &'static CheckInfo, opportunities: u64, wrong: Option<String>| {
             out.opportunity(check, opportunities);
@@ -22,7 +25,7 @@ pub(crate) fn check(partition: TopicIdPartition, replicas: &[ReplicaEnd], ctx: &
                 vec![format!("{name} on {node}: {wrong}")]
             });
         };
-        report(LOG_READABLE, 1, replica.damage.clone().or_else(|| wrong_order(replica)));
+        report(LOG_READABLE, 1, replica.damage.clone().or_else(|| wrong_order(replica, is_abandoned)));
         if let Some(starts) = &replica.epoch_starts {
             report(EPOCH_CACHE, 1, wrong_epoch_starts(replica, starts, deleted));
         }
@@ -42,10 +45,12 @@ fn describe(batch: &BatchEnd) -> String {
     format!("batch {}..={} of leader epoch {}", batch.base, batch.last, batch.leader_epoch)
 }
 
-/// Finds batches that do not continue the log.
-fn wrong_order(replica: &ReplicaEnd) -> Option<String> {
+/// Finds batches that do not continue the log. Any epoch may follow a batch that `is_abandoned`.
+fn wrong_order(replica: &ReplicaEnd, is_abandoned: impl Fn(&BatchEnd) -> bool) -> Option<String> {
     let reversed = replica.batches.iter().find(|batch| batch.last < batch.base);
-    let overlaps = |pair: &&[BatchEnd]| pair[1].base <= pair[0].last || pair[1].leader_epoch < pair[0].leader_epoch;
+    let overlaps = |pair: &&[BatchEnd]| {
+        pair[1].base <= pair[0].last || pair[1].leader_epoch < pair[0].leader_epoch && !is_abandoned(&pair[0])
+    };
     let pair = replica.batches.windows(2).find(overlaps);
     let past = replica.batches.last().filter(|last| last.last >= replica.log_end);
     reversed

@@ -79,6 +79,14 @@ impl Context {
         self.ledger.iter().flatten().find(|entry| applies(entry)).map(|entry| entry.reason)
     }
 
+    /// Whether a committed record at `offset` was lost for an allowed reason.
+    pub(crate) fn was_lost(&self, of: TopicIdPartition, offset: Offset) -> bool {
+        self.ledger.iter().flatten().any(|entry| {
+            entry.reason.loses_committed()
+                && matches!(&entry.lost, Lost::Records { partition, offsets, .. } if *partition == of && offsets.contains(&offset))
+        })
+    }
+
     /// Whether the generations of a group at these two times cannot be compared.
     pub(crate) fn has_deleted_group(
         &self,

@@ -273,6 +273,24 @@ fn replicas_may_have_diverged_only_in_deleted_records() {
 }
 
 #[test]
+fn an_older_epoch_may_follow_only_a_batch_that_was_deleted_and_lost() {
+    let fails = |deleted: i64, lost_from: i64, reason| {
+        let mut end = well();
+        // Offsets 0 to 4.
+        end.partitions[0].replicas[1].batches[0].leader_epoch = LeaderEpoch(9);
+        let offsets = Offset(lost_from)..Offset(9);
+        let lost = crate::Lost::Records { partition: partition(0), offsets, leader: NodeId(1) };
+        let ledger = Some(vec![crate::LedgerEntry::instant(crate::SimTime(7), reason, lost)]);
+        let below = || [(partition(0), Offset(deleted))].into();
+        let ctx = crate::Context { ledger, deleted_below: below(), log_starts: below(), ..Default::default() };
+        fired(&converged(&end, &ctx)).contains(&"log-readable")
+    };
+    let (unclean, clean) = (crate::Reason::UncleanElection, crate::Reason::LeaderChange);
+    let results = [fails(5, 4, unclean), fails(4, 4, unclean), fails(5, 5, unclean), fails(5, 4, clean)];
+    assert_eq!(results, [false, true, true, true]);
+}
+
+#[test]
 fn replicas_may_differ_only_in_batches_that_were_cleaned() {
     let fails = |cleaned: i64| {
         let mut end = well();

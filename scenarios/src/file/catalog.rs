@@ -212,6 +212,7 @@ const CATALOG: &[(&str, &str)] = embedded![
     "regressions/nearby-replica-without-record",
     "regressions/offset-of-replaced-topic",
     "regressions/offsets-held-by-former-member",
+    "regressions/older-epoch-after-deleted-records",
     "regressions/one-account-left",
     "regressions/one-power-loss",
     "regressions/only-member-never-returns",
