@@ -186,6 +186,7 @@ const CATALOG: &[(&str, &str)] = embedded![
     "regressions/crash-during-automatic-commit",
     "regressions/damaged-log-at-restart",
     "regressions/deleted-largest-timestamp",
+    "regressions/deleted-offsets-return",
     "regressions/expiry-before-committed-removal",
     "regressions/failed-deletion-of-group",
     "regressions/fenced-only-member",

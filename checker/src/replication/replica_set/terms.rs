@@ -49,6 +49,15 @@ impl Term {
         batch.base < self.log.end() && epoch.is_none_or(|epoch| epoch == batch.leader_epoch)
     }
 
+    /// The offset from which `next` lacks the records of this term. If it has none of its log, deleted records count too: `next`
+    /// can bring back others at their offsets.
+    fn shared_with(&self, next: &Term) -> Offset {
+        let differs = next.log.first_difference(&self.log, Offset::ZERO, next.start);
+        let shared = differs.unwrap_or(next.start).min(self.log.end());
+        let replaced = next.log.first_difference(&self.deleted, Offset::ZERO, shared);
+        replaced.filter(|_| shared <= self.log.start()).unwrap_or(shared)
+    }
+
     /// The offsets below `end`, with the deleted ones.
     fn below(&self, end: Offset) -> Runs {
         let mut runs = Runs::default();
@@ -180,11 +189,7 @@ impl Terms {
 
             let Some((next_epoch, next)) = later.clone().next() else { break };
             committed = committed.max(term.high_watermark);
-            let shared = next
-                .log
-                .first_difference(&term.log, Offset::ZERO, next.start)
-                .unwrap_or(next.start)
-                .min(term.log.end());
+            let shared = term.shared_with(next);
             let records = |reason, offsets: Range<Offset>| {
                 let lost = Lost::Records { partition, offsets: offsets.clone(), leader: next.node };
                 (!offsets.is_empty()).then_some(LedgerEntry {
@@ -269,19 +274,41 @@ impl Terms {
 mod tests {
     use super::*;
 
-    #[test]
-    fn a_leader_knows_the_epochs_of_records_that_were_deleted_before_its_term() {
-        let term = |log, deleted| Term {
+    fn term(log: Runs, deleted: Runs) -> Term {
+        Term {
             node: NodeId(1),
             began: SimTime(0),
             ended: NEVER,
             has_lost_power: false,
+            start: log.end(),
             log,
             deleted,
-            start: Offset::ZERO,
             high_watermark: Offset::ZERO,
             recovered: NEVER,
-        };
+        }
+    }
+
+    /// A log from the ends of its epochs.
+    fn log(start: i64, ends: &[(i32, i64)]) -> Runs {
+        let mut log = Runs::default();
+        log.reset(Offset(start));
+        for (epoch, end) in ends {
+            log.extend(Offset(*end), Some(LeaderEpoch(*epoch)));
+        }
+        log
+    }
+
+    #[test]
+    fn deleted_records_are_lost_if_the_next_leader_has_others_in_their_place() {
+        let former = term(log(50, &[(2, 70)]), log(0, &[(0, 11), (2, 50)]));
+        let shared = |ends: &[(i32, i64)]| former.shared_with(&term(log(0, ends), Runs::default())).0;
+        assert_eq!([shared(&[(0, 100)]), shared(&[(0, 30)])], [11, 11]);
+        assert_eq!([shared(&[(0, 11), (2, 40)]), shared(&[(0, 11), (2, 60)])], [40, 60]);
+        assert_eq!(shared(&[(0, 50), (2, 60)]), 60, "the records that both have are not lost");
+    }
+
+    #[test]
+    fn a_leader_knows_the_epochs_of_records_that_were_deleted_before_its_term() {
         let (mut whole, mut trimmed) = (Runs::default(), Runs::default());
         whole.extend(Offset(9), Some(LeaderEpoch(0)));
         whole.extend(Offset(20), Some(LeaderEpoch(3)));
