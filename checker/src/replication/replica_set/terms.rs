@@ -49,13 +49,18 @@ impl Term {
         batch.base < self.log.end() && epoch.is_none_or(|epoch| epoch == batch.leader_epoch)
     }
 
-    /// The offset from which `next` lacks the records of this term. If it has none of its log, deleted records count too: `next`
-    /// can bring back others at their offsets.
+    /// The offset from which `next` lacks the records of this term.
     fn shared_with(&self, next: &Term) -> Offset {
         let differs = next.log.first_difference(&self.log, Offset::ZERO, next.start);
         let shared = differs.unwrap_or(next.start).min(self.log.end());
-        let replaced = next.log.first_difference(&self.deleted, Offset::ZERO, shared);
-        replaced.filter(|_| shared <= self.log.start()).unwrap_or(shared)
+        if shared > self.log.start().max(next.log.start()) {
+            return shared;
+        }
+        // The logs have no record in common, so they may have diverged in records that one of them has deleted.
+        let history = self.below(shared);
+        let replaced = next.log.first_difference(&history, Offset::ZERO, shared);
+        let too_new = next.log.epoch_at(next.log.start()).map(|first| history.end_below(first.next()));
+        replaced.into_iter().chain(too_new.filter(|offset| *offset < next.log.start())).min().unwrap_or(shared)
     }
 
     /// The offsets below `end`, with the deleted ones.
@@ -305,6 +310,14 @@ mod tests {
         assert_eq!([shared(&[(0, 100)]), shared(&[(0, 30)])], [11, 11]);
         assert_eq!([shared(&[(0, 11), (2, 40)]), shared(&[(0, 11), (2, 60)])], [40, 60]);
         assert_eq!(shared(&[(0, 50), (2, 60)]), 60, "the records that both have are not lost");
+    }
+
+    #[test]
+    fn records_below_the_next_log_start_are_lost_if_that_log_begins_with_an_older_epoch() {
+        let former = term(log(0, &[(1, 52), (3, 64)]), Runs::default());
+        let shared = |start, epoch| former.shared_with(&term(log(start, &[(epoch, 85)]), Runs::default())).0;
+        assert_eq!([shared(57, 2), shared(71, 2)], [52, 52]);
+        assert_eq!([shared(57, 3), shared(71, 3), shared(57, 4)], [64, 64, 57]);
     }
 
     #[test]
