@@ -36,6 +36,11 @@ impl Runs {
         self.end
     }
 
+    /// Whether it has no offsets, or only deleted ones.
+    pub(crate) fn is_empty(&self) -> bool {
+        self.start == self.end
+    }
+
     /// The newest epoch that is known.
     pub(crate) fn last_epoch(&self) -> Option<LeaderEpoch> {
         self.runs.iter().rev().find_map(|run| run.epoch)

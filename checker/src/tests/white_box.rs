@@ -5,6 +5,7 @@ mod boundaries;
 mod changes;
 mod cleaned;
 mod coordinator_answers;
+mod deleted_and_lost;
 mod deposed;
 mod directories;
 mod excuses;

@@ -187,6 +187,7 @@ const CATALOG: &[(&str, &str)] = embedded![
     "regressions/damaged-log-at-restart",
     "regressions/deleted-largest-timestamp",
     "regressions/deleted-offsets-return",
+    "regressions/deletions-and-lost-histories",
     "regressions/expiry-before-committed-removal",
     "regressions/failed-deletion-of-group",
     "regressions/fenced-only-member",

@@ -48,7 +48,7 @@ impl ReplicaSet {
                 }
                 log.extend(batch.last + 1, Some(batch.leader_epoch));
             }
-            let differs = log.first_difference(committed, log.start(), committed.end());
+            let differs = log.first_difference(committed, self.abandoned_below(ctx), committed.end());
             differs.or((log.end() < committed.end()).then_some(log.end()))
         };
         let missing: Vec<Option<Offset>> = replicas.iter().map(missing).collect();

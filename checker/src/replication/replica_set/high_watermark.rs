@@ -1,6 +1,7 @@
 //! The high watermark, and the answers that depend on it.
 
 use super::ReplicaSet;
+use crate::context::Context;
 use crate::findings::{Findings, Source};
 use crate::registry::{
     ACK_RULE, CONTROLLER_ANSWER, CheckInfo, HIGH_WATERMARK, HIGH_WATERMARK_MONOTONE, QUORUM_HIGH_WATERMARK,
@@ -41,6 +42,11 @@ impl ReplicaSet {
     /// A node in this leader epoch does not know yet that committed records were given up.
     pub(crate) fn is_outdated(&self, epoch: LeaderEpoch) -> bool {
         self.gave_up.is_some_and(|later| epoch < later)
+    }
+
+    /// Below this offset, replicas can have deleted other records than the leader has: it began after a loss.
+    pub(super) fn abandoned_below(&self, ctx: &Context) -> Offset {
+        self.gave_up.map_or(Offset::ZERO, |_| ctx.trimmed_below(self.id))
     }
 
     /// The highest high watermark that a leader of an earlier epoch has set.
@@ -125,7 +131,9 @@ impl ReplicaSet {
                 let is_same = || log.first_difference(&self.replicas[at].log, former, to).is_none();
                 node == member && epoch < *removed_in && log.end() >= to && is_same()
             });
-            if replica.is_lossy || self.elections.is_lossy(*member) || had_them {
+            // It fetched from its log start, in the middle of a batch. As in Kafka, it restarts its log at that batch.
+            let had_deleted_them = replica.log.is_empty() && to <= self.abandoned_below(source.ctx);
+            if replica.is_lossy || self.elections.is_lossy(*member) || had_them || had_deleted_them {
                 continue;
             }
             let name = || {

@@ -96,6 +96,10 @@ impl ReplicaSet {
             replica.log.extend(base, None);
             replica.verified_to = replica.verified_to.min(base);
         }
+        if self.gave_up.is_some() && self.replicas[at].log.is_empty() {
+            // After a loss, the deleted records can be of a later epoch.
+            self.replicas[at].log.reset(base);
+        }
         if let Some(former) = self.replicas[at].log.last_epoch().filter(|former| *former > epoch) {
             self.mismatch(source, out, base, || {
                 let (node, at) = (source.name(), source.time());
@@ -197,8 +201,8 @@ impl ReplicaSet {
         let replica = &mut self.replicas[at];
         replica.truncated_to = Some(to).filter(|_| !is_gap);
         self.differs_by_cleaning |= self.gave_up.is_some() && to < replica.cleaned;
-        if to < replica.log.start() || to == replica.log.start() && self.gave_up.is_some() {
-            // The deleted records do not precede the next ones. After a loss, they can be of a later epoch.
+        if to < replica.log.start() {
+            // The deleted records do not precede the next ones.
             replica.log.reset(to);
         }
         replica.log.truncate(to);
