@@ -462,7 +462,7 @@ impl View {
 
     fn transaction_changed(&mut self, changed: &TransactionChanged) {
         match changed.state {
-            TransactionState::Ongoing => {
+            TransactionState::Ongoing | TransactionState::PrepareCommit | TransactionState::PrepareAbort => {
                 self.open_transactions.insert(changed.transactional_id.clone(), changed.partitions.clone());
             }
             _ => drop(self.open_transactions.remove(&changed.transactional_id)),

@@ -218,6 +218,7 @@ const CATALOG: &[(&str, &str)] = embedded![
     "regressions/one-account-left",
     "regressions/one-power-loss",
     "regressions/only-member-never-returns",
+    "regressions/open-transaction-of-empty-group",
     "regressions/pattern-without-topics",
     "regressions/paused-member-of-mixed-group",
     "regressions/paused-while-stopping",

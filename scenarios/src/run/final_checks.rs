@@ -5,7 +5,7 @@ use super::evidence::Evidence;
 use super::groups::{self, GroupResults};
 use super::heal::Recovery;
 use super::options::Phase;
-use super::readable::{ReadablePartitions, has_transactions};
+use super::readable::{ReadablePartitions, has_transactions, wait_for_timeouts};
 use super::rules;
 use crate::cluster::{Cluster, end_state, metadata_ends};
 use crate::file::Isolation;
@@ -32,6 +32,7 @@ pub(super) async fn collect(setup: &Setup, recovery: Recovery<'_>) -> Evidence {
     recovery.catch_up(cluster).await;
     let GroupResults { ends: groups, canaries: of_groups } = groups::finish(setup).await;
     canaries.extend(of_groups);
+    let clients_ended = world.now();
     readable.wait().await;
     canaries.extend(send_canaries(setup, |partition| late.contains(partition)).await);
     let mut reached_end = Vec::new();
@@ -50,6 +51,8 @@ pub(super) async fn collect(setup: &Setup, recovery: Recovery<'_>) -> Evidence {
         reached_end.extend(complete);
     }
     setup.report_progress();
+    // No reader waits for a transaction that has only the offsets of a group without members.
+    wait_for_timeouts(setup, clients_ended).await;
     let idle = match rules::time_for_cleanup(scenario) {
         Some(time) => Some(wait_for_cleanup(cluster, time).await),
         None => None,

@@ -9,6 +9,7 @@ use crate::time_limits;
 use broker_client::{Client, IsolationLevel, OffsetSpec};
 use broker_types::{Offset, TopicIdPartition, TopicPartition};
 use checker::Readable;
+use sim::SimTime;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
@@ -81,4 +82,11 @@ impl<'a> ReadablePartitions<'a> {
     pub(super) fn results(&self) -> Vec<Readable> {
         self.all.values().copied().collect()
     }
+}
+
+/// Waits until the coordinators have ended all transactions, at most until those that began by `began` have timed out.
+pub(super) async fn wait_for_timeouts(setup: &Setup, began: SimTime) {
+    let deadline = began + time_limits::open_transactions(&setup.scenario);
+    let have_ended = || !setup.scene.shared.view(|view| view.has_open_transactions());
+    let _ = setup.cluster.world.wait_for(deadline, Duration::from_millis(100), have_ended).await;
 }

@@ -1,7 +1,6 @@
 //! The second phase with outside clients: they work while faults happen, for as long as they want.
 
 use super::boot::Setup;
-use super::time_limits;
 use crate::faults::Faults;
 use crate::file::{self, Action, Clients, Diagnostics, NoArguments, Scenario, SimDuration, Step, Trigger};
 use crate::nemesis::{Origin, Schedule, ScheduledStep};
@@ -136,12 +135,8 @@ pub(super) async fn run<'a>(setup: &'a Setup, mut schedule: Schedule, outside: &
 
 /// Waits until the transactions of clients that are gone have timed out.
 pub(super) async fn wait_for_transactions(setup: &Setup) {
-    let (world, scene) = (&setup.cluster.world, &setup.scene);
-    let longest = scene.recorder.wire(|wire| wire.longest_transaction()).unwrap_or_default();
-    let deadline = world.now() + longest + time_limits::open_transactions(&setup.scenario);
-    let _ = world
-        .wait_for(deadline, Duration::from_millis(100), || !scene.shared.view(|view| view.has_open_transactions()))
-        .await;
+    let longest = setup.scene.recorder.wire(|wire| wire.longest_transaction()).unwrap_or_default();
+    super::readable::wait_for_timeouts(setup, setup.cluster.world.now() + longest).await;
 }
 
 fn scheduled(step: Step, index: usize) -> ScheduledStep {
