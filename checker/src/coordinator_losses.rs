@@ -262,8 +262,15 @@ impl CoordinatorLosses {
             sets.iter().filter_map(|set| Some((set.id(), (set.coordinator?, set.id().partition)))).collect();
         for entry in ledger.clone() {
             match entry.lost {
-                Lost::Records { partition, .. } | Lost::Marker { partition, .. } if entry.reason.loses_committed() => {
-                    homes.get(&partition).into_iter().for_each(|home| self.list_states(*home, &entry, ledger));
+                Lost::Records { partition, ref offsets, .. } | Lost::Marker { partition, ref offsets, .. }
+                    if entry.reason.loses_committed() =>
+                {
+                    let was_cleaned =
+                        sets.iter().any(|set| set.id() == partition && set.terms.was_cleaned(offsets.start, entry.at));
+                    homes
+                        .get(&partition)
+                        .into_iter()
+                        .for_each(|home| self.list_states(*home, &entry, was_cleaned, ledger));
                 }
                 Lost::Leadership { partition, node } => {
                     for group in homes.get(&partition).into_iter().flat_map(|home| self.groups_in(*home)) {
@@ -280,12 +287,14 @@ impl CoordinatorLosses {
         ledger.extend_from_slice(&self.events);
     }
 
-    /// The groups and transactional ids that had records among the lost ones.
-    fn list_states(&self, home: Home, loss: &LedgerEntry, ledger: &mut Vec<LedgerEntry>) {
+    /// The groups and transactional ids that had records among the lost ones. `was_cleaned`: these had replaced older ones.
+    fn list_states(&self, home: Home, loss: &LedgerEntry, was_cleaned: bool, ledger: &mut Vec<LedgerEntry>) {
         for group in
             self.groups_in(home).filter(|group| any_between(&self.groups[*group].reports, loss.since, loss.until))
         {
-            ledger.push(LedgerEntry { lost: Lost::GroupState { group: group.as_str().to_owned() }, ..*loss });
+            let group = || group.as_str().to_owned();
+            ledger.push(LedgerEntry { lost: Lost::GroupState { group: group() }, ..*loss });
+            ledger.extend(was_cleaned.then(|| LedgerEntry { lost: Lost::ReplacedOffsets { group: group() }, ..*loss }));
         }
         for id in self.transactions_in(home) {
             let Transactional { reports, setbacks, .. } = &self.transactions[id];

@@ -27,6 +27,9 @@ impl LedgerEntry {
             }
             Lost::GroupState { group } => format!("the coordinator of group {group} lost its latest records"),
             Lost::GroupMarker { group } => format!("offsets of group {group} lost the marker of their transaction"),
+            Lost::ReplacedOffsets { group } => {
+                format!("the log cleaner had removed offsets of group {group} because of commits that are lost")
+            }
             Lost::GroupOffsets { group } => format!("offsets of group {group} expired while it had no members"),
             Lost::TopicOffsets { group, .. } => {
                 format!("offsets of group {group} expired for a topic that no member read")

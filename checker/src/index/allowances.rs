@@ -257,8 +257,9 @@ impl Index<'_> {
         })
     }
 
-    /// Why an offset that was committed with or after the operation `first` was gone when `second` returned.
-    fn expired(
+    /// Why an offset that was committed with or after the operation `first` was gone when `second` returned: it had expired,
+    /// or the log cleaner had removed it because of a commit that is lost.
+    fn removed(
         &self,
         ctx: &Context,
         name: &str,
@@ -266,14 +267,19 @@ impl Index<'_> {
         first: u32,
         second: u32,
     ) -> Option<Reason> {
+        let commits = || self.groups.get(name).into_iter().flat_map(|group| group.commits_of(self, partition));
         ctx.listed(|entry| {
-            let is_old = self.op(first).invoked <= entry.at && ctx.may_forget_offset(self.op(first).invoked, entry.at);
-            let is_own = match &entry.lost {
-                Lost::GroupOffsets { group } => group == name,
-                Lost::TopicOffsets { group, topic } => group == name && *topic == partition.topic,
+            let is_old =
+                || self.op(first).invoked <= entry.at && ctx.may_forget_offset(self.op(first).invoked, entry.at);
+            let is_gone = match &entry.lost {
+                Lost::GroupOffsets { group } => group == name && is_old(),
+                Lost::TopicOffsets { group, topic } => group == name && *topic == partition.topic && is_old(),
+                Lost::ReplacedOffsets { group } if group == name && self.op(first).invoked <= entry.until => {
+                    commits().any(|(lost, ..)| entry.overlaps(self.span(lost)))
+                }
                 _ => false,
             };
-            is_own && is_old && entry.at <= self.span(second).1
+            is_gone && entry.at <= self.span(second).1
         })
     }
 
@@ -296,13 +302,13 @@ impl Index<'_> {
             .filter(|(.., effect)| Some(effect.from) > written && effect.done.is_some_and(|done| done < invoked));
         let gone = |commit: u32| {
             self.doubtful_commit(ctx, commit)
-                .or_else(|| self.expired(ctx, &fetch.group, partition, commit, at).filter(|_| offset.is_none()))
+                .or_else(|| self.removed(ctx, &fetch.group, partition, commit, at).filter(|_| offset.is_none()))
         };
         let reasons: Option<Vec<Reason>> = newer.map(|(commit, ..)| gone(*commit)).collect();
         // A commit can take effect and expire before its client sees the result.
         let unconfirmed = || {
             let mut earlier = commits.iter().filter(|_| offset.is_none());
-            earlier.find_map(|(commit, ..)| self.expired(ctx, &fetch.group, partition, *commit, at))
+            earlier.find_map(|(commit, ..)| self.removed(ctx, &fetch.group, partition, *commit, at))
         };
         let reason = reasons.and_then(|reasons| reasons.last().copied().or_else(unconfirmed));
         reason.or_else(|| self.deposed_coordinator(ctx, at))
@@ -358,6 +364,6 @@ impl Index<'_> {
         let loss = self
             .lost_under(ctx, group, partition)
             .find(|(entry, _)| self.op(first).invoked <= entry.until.max(entry.at) && has_sought(entry));
-        loss.map(|(entry, _)| entry.reason).or_else(|| self.expired(ctx, &group.name, partition, first, second))
+        loss.map(|(entry, _)| entry.reason).or_else(|| self.removed(ctx, &group.name, partition, first, second))
     }
 }

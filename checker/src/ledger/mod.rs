@@ -40,6 +40,8 @@ pub enum Lost {
     GroupState { group: String },
     /// The marker for offsets that a group committed in a transaction. They stay pending, and the group cannot fetch them.
     GroupMarker { group: String },
+    /// The offsets of a group that the log cleaner had removed because of commits that are lost.
+    ReplacedOffsets { group: String },
     /// The old offsets of a group.
     GroupOffsets { group: String },
     /// Its old offsets of a topic that none of its members reads.

@@ -243,7 +243,7 @@ impl ReplicaSet {
         self.replicas[at].following = None;
         self.leaders.push(ActingLeader { node: source.node, epoch, isr: isr.clone(), joining: Vec::new(), start });
         let risk = self.elections.risk(self.terms.before(epoch), epoch);
-        self.terms.began(source, epoch, &self.replicas[at].log);
+        self.terms.began(source, epoch, &self.replicas[at].log, source.ctx.cleaned_until(self.id));
         self.elections.became_leader(source.node, epoch);
         if self.is_outdated(epoch) {
             return None;

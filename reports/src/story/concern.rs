@@ -67,6 +67,7 @@ impl<'a> Concern<'a> {
             | Lost::ProducerState { partition, .. } => self.partitions.contains(partition),
             Lost::GroupState { group, .. }
             | Lost::GroupMarker { group, .. }
+            | Lost::ReplacedOffsets { group, .. }
             | Lost::GroupOffsets { group, .. }
             | Lost::TopicOffsets { group, .. } => self.has(CoordinatorKind::Group, group),
             Lost::TransactionState { id, .. } | Lost::TransactionEnd { id, .. } => {

@@ -181,6 +181,7 @@ const CATALOG: &[(&str, &str)] = embedded![
     "regressions/close-during-automatic-commit",
     "regressions/commit-after-expired-request",
     "regressions/committed-offset-at-deposed-leader",
+    "regressions/compacted-for-a-lost-commit",
     "regressions/core-without-transaction-log",
     "regressions/crash-before-producer-id",
     "regressions/crash-during-automatic-commit",

@@ -21,6 +21,8 @@ struct Term {
     log: Runs,
     /// The offsets below the start of that log, as the leaders before it had them.
     deleted: Runs,
+    /// How far the log cleaner of any replica had got when it began.
+    cleaned: Offset,
     /// Where its epoch starts.
     start: Offset,
     high_watermark: Offset,
@@ -88,7 +90,7 @@ impl Terms {
         self.terms.keys().next_back() > Some(&epoch)
     }
 
-    pub(super) fn began(&mut self, source: Source<'_>, epoch: LeaderEpoch, log: &Runs) {
+    pub(super) fn began(&mut self, source: Source<'_>, epoch: LeaderEpoch, log: &Runs, cleaned: Offset) {
         let (node, began, start) = (source.node, source.at, log.end());
         let recovered = if start == Offset::ZERO { began } else { NEVER };
         let former = self.terms.range(..epoch).next_back();
@@ -99,6 +101,7 @@ impl Terms {
             ended: NEVER,
             has_lost_power: false,
             log: log.clone(),
+            cleaned,
             start,
             high_watermark: Offset::ZERO,
             recovered,
@@ -145,6 +148,11 @@ impl Terms {
             let mut later = self.terms.range(epoch.next()..);
             later.any(|(_, next)| next.began.max(from) < term.ended.min(to))
         })
+    }
+
+    /// Whether a log cleaner had passed `offset` when the term began that lost records `at` that time.
+    pub(crate) fn was_cleaned(&self, offset: Offset, at: SimTime) -> bool {
+        self.terms.values().any(|term| term.began == at && offset < term.cleaned)
     }
 
     /// Whether a term other than the first began between these times.
@@ -285,6 +293,7 @@ mod tests {
             began: SimTime(0),
             ended: NEVER,
             has_lost_power: false,
+            cleaned: Offset::ZERO,
             start: log.end(),
             log,
             deleted,

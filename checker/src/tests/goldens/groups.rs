@@ -323,6 +323,26 @@ fn an_offset_can_expire_before_its_client_sees_the_result_of_the_commit() {
 }
 
 #[test]
+fn an_offset_may_be_compacted_away_only_for_a_later_commit_that_is_lost() {
+    let fires = |reported: Option<i64>, was_cleaned: bool, has_lost_commit: bool| {
+        let story = delivered(3, 1).op(5, OK, commit(1, 2)).op(5, OK, commit(1, 3));
+        let history = story.op(5, OK, reported_offset(true, reported)).history;
+        let [.., last, lookup] = &history.ops[..] else { unreachable!() };
+        let (group, at) = (|| "billing".to_owned(), lookup.invoked);
+        let entry =
+            |lost, since| crate::LedgerEntry { at, reason: crate::Reason::LossBeyondBudget, lost, since, until: at };
+        let mut ledger = vec![entry(crate::Lost::GroupState { group: group() }, last.invoked)];
+        let since = if has_lost_commit { last.invoked } else { at };
+        ledger.extend(was_cleaned.then(|| entry(crate::Lost::ReplacedOffsets { group: group() }, since)));
+        fired(&judge(&history, &Context { ledger: Some(ledger), ..ctx() })).contains(&"lost-offset")
+    };
+    assert!(!fires(None, true, true));
+    assert!(fires(None, false, true), "the commit before the lost one is still in the log");
+    assert!(fires(None, true, false), "the lost records were no commits of this partition");
+    assert!(fires(Some(1), true, true), "the cleaner removes the oldest offsets first");
+}
+
+#[test]
 fn a_coordinator_that_lost_its_log_may_have_lost_commits() {
     let story = succeeded(Classic, 4, OK).history;
     let loss = crate::Excuse { kind: crate::ExcuseKind::LossBeyondBudget, at: SimTime(0), until: Some(SimTime(1)) };
