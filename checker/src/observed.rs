@@ -180,7 +180,6 @@ impl WhiteBox {
 
             Observation::BecameLeader(fact) => {
                 self.registrations.became_leader(source, fact);
-                self.transactions.became_leader(node, fact.partition);
                 let set = partitions.get(fact.partition);
                 set.informed(&self.ctx, &self.surroundings, node, at);
                 if let Some(((since, reason), kind)) = set.became_leader(source, out, fact).zip(set.coordinator) {
@@ -190,6 +189,7 @@ impl WhiteBox {
                     losses.groups_in(home).for_each(|group| self.groups.forget(group, set.differs_by_cleaning));
                     losses.transactions_in(home).for_each(|id| self.transactions.forget(id));
                 }
+                self.transactions.became_leader(node, fact.partition, set.terms.lost_at(at));
                 let copied_from = set.copied_from(node);
                 if copied_from > Offset::ZERO || self.ctx.copied_from.contains_key(&fact.partition) {
                     self.ctx.copied_from.entry(fact.partition).or_default().push((fact.start, copied_from));

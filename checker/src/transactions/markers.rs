@@ -8,7 +8,7 @@ use crate::ledger::Reason;
 use crate::registry::{CheckInfo, TRANSACTION_DATA, TRANSACTION_MARKERS};
 use crate::verdict::about;
 use broker_types::observation::{Appended, TransactionChanged, TransactionMarker};
-use broker_types::{Offset, ProducerEpoch, ProducerId, ProducerStamp, TransactionState};
+use broker_types::{LeaderEpoch, Offset, ProducerEpoch, ProducerId, ProducerStamp, TopicIdPartition, TransactionState};
 use checker_histories::Proof;
 use std::collections::BTreeMap;
 
@@ -32,6 +32,8 @@ struct Latest {
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Markers {
     latest: BTreeMap<Key, Latest>,
+    /// Where the coordinator epoch of the markers changes in the leader's log, and to what.
+    coordinators: BTreeMap<Key, Vec<(Offset, LeaderEpoch)>>,
 }
 
 fn violation(
@@ -124,14 +126,16 @@ impl Markers {
         let latest = self.latest.entry(key).or_default();
         let decided = if marker.commit { "committed" } else { "aborted" };
         let did = || format!("had its transaction {decided} by the marker at offset {}", marker.offset);
-        if let Some(former) = latest.marker.filter(|former| marker.coordinator_epoch < former.coordinator_epoch) {
+        let (epoch, coordinators) = (marker.coordinator_epoch, self.coordinators.entry(key).or_default());
+        let former = coordinators.last().map(|(_, former)| *former);
+        coordinators.extend((former != Some(epoch)).then_some((marker.offset, epoch)));
+        if let Some(former) = former.filter(|former| epoch < *former) {
             // A partition forgets the coordinator's epoch with an idle producer. New data does not bring it back.
             let idle_until = latest.open.map_or(source.at, |open| open.at);
             let idle_ms = idle_until.0.saturating_sub(latest.marked_at.0) / 1_000_000;
             let has_expired = source.ctx.producer_expiration_ms.is_some_and(|limit| idle_ms >= limit);
             let excuse = excuse.or(has_expired.then_some(Reason::ProducerExpired));
             violation(source, out, TRANSACTION_MARKERS, key, excuse, did, || {
-                let (epoch, former) = (marker.coordinator_epoch, former.coordinator_epoch);
                 format!("its coordinator epoch is {epoch}; the marker before had {former}")
             });
         }
@@ -152,6 +156,13 @@ impl Markers {
             });
         }
         *latest = Latest { open: None, marker: Some(*marker), marked_at: source.at };
+    }
+
+    /// A new leader lacks the records from `lost` on, so it cannot know the coordinator epochs of their markers.
+    pub(super) fn forget_from(&mut self, partition: TopicIdPartition, lost: Offset) {
+        for (_, epochs) in self.coordinators.iter_mut().filter(|(key, _)| key.0 == partition) {
+            epochs.retain(|(offset, _)| *offset < lost);
+        }
     }
 
     /// A transaction is complete once every partition in it has its marker, after all of its data.

@@ -109,8 +109,11 @@ impl Transactions {
         }
     }
 
-    /// What a node wrote as a deposed leader cannot be acknowledged in its next epoch.
-    pub(crate) fn became_leader(&mut self, node: NodeId, partition: TopicIdPartition) {
+    /// What a node wrote as a deposed leader cannot be acknowledged in its next epoch. It lacks the offsets from `lost` on.
+    pub(crate) fn became_leader(&mut self, node: NodeId, partition: TopicIdPartition, lost: Option<Offset>) {
+        if let Some(lost) = lost {
+            self.markers.forget_from(partition, lost);
+        }
         self.stale_markers.retain(|key, _| (key.0, key.1) != (node, partition));
     }
 

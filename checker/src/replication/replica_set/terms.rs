@@ -150,6 +150,13 @@ impl Terms {
         })
     }
 
+    /// If the newest term began `at` this time, the offset from which it lacks the records of the one before.
+    pub(crate) fn lost_at(&self, at: SimTime) -> Option<Offset> {
+        let mut terms = self.terms.values().rev();
+        let newest = terms.next().filter(|newest| newest.began == at)?;
+        Some(terms.next()?.shared_with(newest))
+    }
+
     /// Whether a log cleaner had passed `offset` when the term began that lost records `at` that time.
     pub(crate) fn was_cleaned(&self, offset: Offset, at: SimTime) -> bool {
         self.terms.values().any(|term| term.began == at && offset < term.cleaned)

@@ -114,6 +114,24 @@ fn the_next_leader_may_write_its_marker_at_the_offset_of_a_stale_one() {
 }
 
 #[test]
+fn a_deposed_coordinator_may_write_a_marker_only_if_that_of_its_successor_is_lost() {
+    let leads = |node: i32, epoch: i32, start: i64| {
+        let mut fact = leads(epoch, start, &[node]);
+        if let Observation::BecameLeader(fact) = &mut fact {
+            fact.partition = partition(1);
+        }
+        Says(node, 0, fact)
+    };
+    // The markers below offset 8 have coordinator epoch 6.
+    let fires = |kept: i64, coordinator_epoch: i32| {
+        let newer = [leads(2, 3, 8), stamped(8, stamp(50, 0, None), true), marker(8, 7, false)];
+        let events = [&newer[..], &[leads(1, 4, kept), marker(kept, coordinator_epoch, false)]].concat();
+        after(&events).contains(&"transaction-markers".to_owned())
+    };
+    assert_eq!([fires(8, 6), fires(9, 6), fires(8, 5)], [false, true, true]);
+}
+
+#[test]
 fn the_last_member_of_the_isr_keeps_its_markers_although_the_controller_has_given_it_up() {
     let state = |state| transaction("transfer", 50, 0, state, &[1]);
     let gone = |isr: &[i32]| {
