@@ -85,11 +85,30 @@ def fixture(folder):
     expect("no outside client sent a request" in printed, printed[-1500:])
 
 
+def released_examples(folder, examples):
+    """The control routes, the fixture and the variables of a release still work."""
+    folder.mkdir()
+    run(["javac", "-cp", classpath(folder), "-d", folder / "classes", *examples.glob("*/*.java")], timeout=300)
+    done = pytest(folder, examples / "tests" / "test_failover.py")
+    expect(done.returncode == 0, done.stdout[-1500:])
+    served(folder, *junit(folder))
+    served(folder, "node", "--test", examples / "tests" / "failover.test.mjs")
+    commands = [[sys.executable, file] for file in examples.glob("applications/*.py")]
+    commands += [["java", "-cp", classpath(folder), file.stem] for file in examples.glob("applications/*.java")]
+    for command in commands:
+        code, report, printed = trial(folder, "serve", "--port", 0, *COPIES, "at-least-once", "--", *command)
+        expect(code == 0, command[-1], report["verdict"], printed[-1500:])
+
+
+def junit(folder):
+    launcher = ["java", "-cp", classpath(folder), "org.junit.platform.console.ConsoleLauncher"]
+    return [*launcher, "execute", "-c", "FailoverTest", "--fail-if-no-tests"]
+
+
 def application_checks(folder, is_sample):
     run(["javac", "-cp", classpath(folder), "-d", folder / "classes", *EXAMPLES.glob("*/*.java")], timeout=300)
     TALLY.check("the pytest fixture crashes a leader, and names the report of a failed test", fixture, folder)
-    junit = ["java", "-cp", classpath(folder), "org.junit.platform.console.ConsoleLauncher", "execute", "-c", "FailoverTest"]
-    TALLY.check("a JUnit test crashes a leader", served, folder, *junit, "--fail-if-no-tests")
+    TALLY.check("a JUnit test crashes a leader", served, folder, *junit(folder))
     TALLY.check("a Node test crashes a leader", served, folder, "node", "--test", EXAMPLES / "tests" / "failover.test.mjs")
     runs = 12 if is_sample else 50
     for language in ["Python"] if is_sample else ["Python", "Java"]:
@@ -100,6 +119,9 @@ def application_checks(folder, is_sample):
             sentence = f"{language}: the corrected program passes {runs} runs with {' '.join(arguments[2:])}"
             TALLY.check(sentence, passes, folder, language, has_transactions, arguments, runs)
     if not is_sample:
+        for tests in sorted(ROOT.glob("released/*/examples/tests")):
+            release = tests.parent.parent.name
+            TALLY.check(f"the examples of {release} pass", released_examples, folder / release, tests.parent)
         TALLY.check("Kafka Streams copies exactly once in 50 runs", passes, folder, "Streams", True, [*COPIES, "exactly-once"], 50)
 
 

@@ -7,7 +7,7 @@ from pathlib import Path
 
 from testbed import BROKER, TALLY, Process, Processes, expect, run, until
 
-RELEASE = "154ba51"
+RELEASE = "55cbfc5"
 ROOT = Path(__file__).resolve().parent.parent
 SECONDS = 90
 

@@ -5,20 +5,21 @@ Needs confluent-kafka. The tests that read the result are listed in CONTRIBUTING
 """
 
 import json
+import os
 import re
-import signal
+import shutil
 import subprocess
 import sys
 import tarfile
 import tempfile
-import time
 from pathlib import Path
-from typing import Any
 
-from confluent_kafka import Consumer, Producer, TopicPartition
-from confluent_kafka.admin import AdminClient, NewTopic
+from data_directories import freeze_broker
 
 HERE = Path(__file__).resolve().parent
+# The version of the data directories and run folders that a release writes, if it is not the latest.
+VERSIONS = {"7e41871": 1, "154ba51": 2}
+LATEST = 3
 
 
 def output(*command: str | Path) -> str:
@@ -40,73 +41,41 @@ def help_texts(program: Path, *words: str) -> dict[str, str]:
     return texts
 
 
-def fill(servers: str) -> list[Any]:
-    """Writes what broker/server/tests/real_world/released.rs expects. Returns the clients, which must stay connected."""
-    base = {"bootstrap.servers": servers, "log_level": 0}
-    admin = AdminClient(base)
-    config = {"retention.ms": "-1", "internal.segment.bytes": "300", "max.message.bytes": "5000"}
-    admin.create_topics([NewTopic("orders", 1, 1, config=config)])["orders"].result()
-
-    def send(producer: Producer, value: str) -> None:
-        producer.produce("orders", key="key", value=value, headers={"header": value})
-        assert producer.flush(30) == 0
-
-    plain = Producer(base | {"enable.idempotence": True})
-    transactional = Producer(base | {"transactional.id": "writer", "transaction.timeout.ms": 900_000})
-    transactional.init_transactions()
-    send(plain, "first")
-    for value, end in [("committed", transactional.commit_transaction), ("aborted", transactional.abort_transaction)]:
-        transactional.begin_transaction()
-        send(transactional, value)
-        end()
-    transactional.begin_transaction()
-    send(transactional, "open")
-    send(plain, "last")
-    clients = [transactional]
-    for protocol, offset in [("classic", 1), ("consumer", 2)]:
-        member = Consumer(base | {"group.id": protocol, "group.protocol": protocol, "enable.auto.commit": False})
-        member.subscribe(["orders"])
-        while not member.assignment():
-            member.poll(0.1)
-        member.commit(offsets=[TopicPartition("orders", 0, offset)], asynchronous=False)
-        clients.append(member)
-    return clients
-
-
-def freeze_broker(broker: Path, out: Path) -> None:
-    settings = ["offsets.topic.num.partitions", "transaction.state.log.num.partitions"]
-    settings += ["transaction.state.log.replication.factor", "transaction.state.log.min.isr"]
-    for name, ending in [("stopped", signal.SIGTERM), ("killed", signal.SIGKILL)]:
-        command = [str(broker), "dev", "--brokers", "1", "--port", "0", "--format", "json", "--dir", str(out / name)]
-        with subprocess.Popen(command + [f"--override={key}=1" for key in settings], stdout=subprocess.PIPE) as cluster:
-            try:
-                assert cluster.stdout is not None
-                ready = json.loads(cluster.stdout.readline())
-                clients = fill(ready["bootstrap_servers"])
-            finally:
-                cluster.send_signal(ending)
-        del clients
-        write(out / name / "ended-ms.txt", str(time.time_ns() // 1_000_000))
-    write(out / "dev.json", json.dumps(ready | {"data": "data"}))
-
-
-def freeze_trial(trial: Path, out: Path) -> None:
+def freeze_trial(trial: Path, out: Path, version: int) -> None:
     def run(*words: str) -> subprocess.CompletedProcess[str]:
-        return subprocess.run([trial, *words], capture_output=True, text=True, cwd=out, check=False)
+        # A run records its command, which must not contain a path of this machine.
+        path = {"PATH": os.pathsep.join([str(trial.parent), str(Path(sys.executable).parent), os.defpath])}
+        done = subprocess.run(["trial", *words], capture_output=True, text=True, cwd=out, env=path, check=False)
+        assert done.returncode in (0, 10), done
+        return done
+
+    def record(name: str, command: str, *words: str) -> None:
+        run(command, "--seed", "1", "--out", f"runs/{name}", *words)
+        # From version 3, a folder also has findings that its history alone does not show.
+        for file, history in [(name, f"{name}/history.jsonl"), *([(f"{name}.folder", name)] if version >= 3 else [])]:
+            checked = run("check", f"runs/{history}", "--format", "json")
+            verdict = json.loads(checked.stdout)[0] | {"exit": checked.returncode}
+            write(out / "verdicts" / f"{file}.json", json.dumps(verdict))
 
     write(out / "scenario-schema.json", output(trial, "scenario", "schema"))
     for listed in json.loads(output(trial, "scenario", "list", "--format", "json")):
         write(out / "catalog" / f"{listed['name']}.toml", output(trial, "scenario", "show", listed["name"]))
     for file in sorted((HERE / "scenarios").glob("*.toml")):
-        write(out / file.name, file.read_text())
-        folder = f"runs/{file.stem}"
-        ran = run("run", file.name, "--seed", "1", "--out", folder)
-        assert ran.returncode in (0, 10), ran
-        checked = run("check", folder, "--format", "json")
-        verdict = json.loads(checked.stdout)[0] | {"exit": checked.returncode}
-        write(out / "verdicts" / f"{file.stem}.json", json.dumps(verdict))
-        # The page is large, and no command reads it.
-        (out / folder / "report.html").unlink()
+        if version >= 2 or not file.name.startswith("transactions"):
+            write(out / file.name, file.read_text())
+            record(file.stem, "run", file.name)
+    if version >= 3:
+        write(out / "billing.py", (HERE.parent / "scenarios/examples/applications/billing.py").read_text())
+        copies = ["--copies", "orders:invoices", "--records", "20", "--expect", "at-least-once"]
+        record("serve", "serve", "--port", "0", *copies, "--", "python", "billing.py")
+        campaign = ["explore", "no-fault.toml", "acks-1-forbidden.toml", "--seeds", "6", "--no-shrink"]
+        for shard in ("0/2", "1/2"):
+            run(*campaign, "--shard", shard, "--out", "shards")
+        write(out / "merged.json", run("merge", "shards", "--out", "merged", "--format", "json").stdout)
+        shutil.rmtree(out / "merged")
+    # Pages are large, and no command reads them.
+    for page in out.rglob("*.html"):
+        page.unlink()
 
 
 def anonymous(entry: tarfile.TarInfo) -> tarfile.TarInfo:
@@ -116,16 +85,18 @@ def anonymous(entry: tarfile.TarInfo) -> tarfile.TarInfo:
 
 
 def main(commit: str, binaries: Path) -> None:
-    release = HERE / commit
+    release, version = HERE / commit, VERSIONS.get(commit, LATEST)
     release.mkdir()
     for file in output("git", "ls-tree", "-r", "--name-only", commit).splitlines():
-        kept = re.search(r"/(examples/.*\.rs|schemas/.*\.json)$", file)
-        if kept and "/src/" not in file and not file.startswith("released/"):
+        kept = re.search(r"/(examples/.*\.(?:rs|py|java|mjs)|schemas/.*\.json)$", file)
+        # The interfaces of 154ba51 replaced those of the first release, so only its data is kept.
+        if kept and version >= 2 and "/src/" not in file and not file.startswith("released/"):
             write(release / kept[1], output("git", "show", f"{commit}:{file}"))
     for name, freeze in [("trial", freeze_trial), ("broker", freeze_broker)]:
         with tempfile.TemporaryDirectory() as out, tarfile.open(release / f"{name}.tar.gz", "w:gz") as archive:
-            write(Path(out, "help.json"), json.dumps(help_texts(binaries / name)))
-            freeze(binaries / name, Path(out))
+            if version >= 2:
+                write(Path(out, "help.json"), json.dumps(help_texts(binaries / name)))
+            freeze(binaries / name, Path(out), version)
             archive.add(out, ".", filter=anonymous)
 
 

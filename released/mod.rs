@@ -3,24 +3,27 @@
 
 use serde_json::Value;
 use std::collections::BTreeSet;
+use std::ops::RangeBounds;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 use tempfile::TempDir;
 
-const RELEASES: [&str; 1] = ["154ba51"];
+/// Each release, with the version of its data directories and run folders. Of version 1, only the data is kept.
+const RELEASES: [(&str, u8); 3] = [("7e41871", 1), ("154ba51", 2), ("55cbfc5", 3)];
 
 /// The root of the repository.
 pub fn root() -> &'static Path {
     Path::new(env!("CARGO_MANIFEST_DIR")).ancestors().find(|dir| dir.join("released").is_dir()).unwrap()
 }
 
-pub fn releases() -> impl Iterator<Item = PathBuf> {
-    RELEASES.iter().map(|name| root().join("released").join(name))
+pub fn releases(versions: impl RangeBounds<u8>) -> impl Iterator<Item = PathBuf> {
+    let chosen = RELEASES.iter().filter(move |(_, version)| versions.contains(version));
+    chosen.map(|(name, _)| root().join("released").join(name))
 }
 
-/// A copy of what `program` wrote, for each release.
-pub fn unpacked(program: &str) -> impl Iterator<Item = TempDir> {
-    releases().map(move |release| {
+/// A copy of what `program` wrote, for each release with one of these versions.
+pub fn unpacked(program: &str, versions: impl RangeBounds<u8>) -> impl Iterator<Item = TempDir> {
+    releases(versions).map(move |release| {
         let (dir, archive) = (tempfile::tempdir().unwrap(), release.join(format!("{program}.tar.gz")));
         assert!(Command::new("tar").arg("-xmzf").arg(archive).current_dir(&dir).status().unwrap().success());
         dir
@@ -41,7 +44,7 @@ pub fn assert_kept(what: &str, released: &BTreeSet<String>, current: &BTreeSet<S
 
 /// Compares the help of each released command with that of `binary`.
 pub fn assert_flags_kept(program: &str, binary: &str) {
-    for dir in unpacked(program) {
+    for dir in unpacked(program, 2..) {
         for (command, released) in json(&dir.path().join("help.json")).as_object().unwrap() {
             let what = format!("`{program} {command}`");
             let help = Command::new(binary).args(command.split_whitespace()).arg("-h").output().unwrap();

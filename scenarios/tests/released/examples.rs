@@ -14,3 +14,19 @@ mod release_154ba51 {
     #[path = "transaction_load.rs"]
     mod transaction_load;
 }
+
+#[path = "../../../released/55cbfc5/examples"]
+mod release_55cbfc5 {
+    #[path = "echo.rs"]
+    mod echo;
+    #[path = "group_load.rs"]
+    mod group_load;
+    #[path = "own_workload.rs"]
+    mod own_workload;
+    #[path = "round_trips.rs"]
+    mod round_trips;
+    #[path = "project/tests/settings.rs"]
+    mod settings;
+    #[path = "transaction_load.rs"]
+    mod transaction_load;
+}

@@ -77,7 +77,7 @@ fn flags_are_read_from_wrapped_help() {
 /// schemas.rs compares the current schemas with the output.
 #[test]
 fn json_fields_are_kept() {
-    for release in frozen::releases() {
+    for release in frozen::releases(2..) {
         for name in stems(&release.join("schemas")) {
             let read = |dir: &Path| {
                 fields(&json(&dir.join(format!("schemas/{name}.json"))), &["type", "enum", "const", "required"])
@@ -89,12 +89,15 @@ fn json_fields_are_kept() {
 
 #[test]
 fn scenarios_keep_their_names_and_their_grammar() {
-    for dir in unpacked("trial") {
+    for dir in unpacked("trial", ..) {
         let dir = dir.path();
         let names = stems(&dir.join("catalog"));
         assert_kept("the catalog", &names, &column(&trial_json(dir, "scenario list", 0), "name"));
         let files: String = names.iter().map(|name| format!(" catalog/{name}.toml")).collect();
         trial(dir, &format!("scenario check{files}"), &[0]);
+    }
+    for dir in unpacked("trial", 2..) {
+        let dir = dir.path();
         let [released, current] = [json(&dir.join("scenario-schema.json")), trial_json(dir, "scenario schema", 0)]
             .map(|schema| fields(&schema, &["type", "enum", "const"]));
         assert_kept("the grammar", &released, &current);
@@ -103,7 +106,7 @@ fn scenarios_keep_their_names_and_their_grammar() {
 
 #[test]
 fn a_run_keeps_its_checks_and_its_files() {
-    for dir in unpacked("trial") {
+    for dir in unpacked("trial", 2..) {
         let (dir, released) = (dir.path(), dir.path().join("runs/no-fault"));
         let current = trial_json(dir, "run no-fault.toml --seed 1 --out new", 0);
         assert_kept(
@@ -121,18 +124,25 @@ fn histories_keep_their_verdicts_and_their_allowed_losses() {
         let found = items(&judged["checks"]).filter(|check| check["allowed"] != 0 || check["violations"] != 0);
         found.map(|check| ["id", "allowed", "violations"].map(|key| check[key].to_string())).collect::<BTreeSet<_>>()
     };
-    for dir in unpacked("trial") {
+    let first = unpacked("trial", ..2).map(|dir| (dir, false));
+    for (dir, keeps_names) in first.chain(unpacked("trial", 2..).map(|dir| (dir, true))) {
         let dir = dir.path();
         for name in stems(&dir.join("runs")) {
-            let released = json(&dir.join(format!("verdicts/{name}.json")));
-            let code = i32::try_from(released["exit"].as_i64().unwrap()).unwrap();
-            for history in [format!("runs/{name}"), format!("runs/{name}/history.jsonl")] {
+            let [of_file, of_folder] = ["json", "folder.json"].map(|end| dir.join(format!("verdicts/{name}.{end}")));
+            let of_folder = if of_folder.exists() { &of_folder } else { &of_file };
+            for (history, verdict) in
+                [(format!("runs/{name}"), of_folder), (format!("runs/{name}/history.jsonl"), &of_file)]
+            {
+                let released = json(verdict);
+                let code = i32::try_from(released["exit"].as_i64().unwrap()).unwrap();
                 let current = &trial_json(dir, &format!("check {history}"), code)[0];
                 for key in ["verdict", "model", "operations"] {
                     assert_eq!(current[key], released[key], "{key} of {history}");
                 }
                 assert_eq!(findings(current), findings(&released), "{history}");
-                assert_kept(&history, &column(&released["checks"], "id"), &column(&current["checks"], "id"));
+                if keeps_names {
+                    assert_kept(&history, &column(&released["checks"], "id"), &column(&current["checks"], "id"));
+                }
             }
         }
     }
@@ -141,7 +151,7 @@ fn histories_keep_their_verdicts_and_their_allowed_losses() {
 /// A seed belongs to one build, so the run may differ (13). The folder must not be invalid (14).
 #[test]
 fn the_folder_of_a_run_is_replayed() {
-    for dir in unpacked("trial") {
+    for dir in unpacked("trial", 2..) {
         let replayed = trial(dir.path(), "replay runs/no-fault", &[0, 13]);
         assert!(replayed.stdout.starts_with(b"PASS  no-fault"), "{replayed:?}");
         for name in stems(&dir.path().join("runs")) {
@@ -151,8 +161,8 @@ fn the_folder_of_a_run_is_replayed() {
 }
 
 #[test]
-fn the_folder_of_a_run_is_reported() {
-    for dir in unpacked("trial") {
+fn the_folder_of_a_run_without_a_timeline_is_reported_as_it_was_written() {
+    for dir in unpacked("trial", ..3) {
         let runs = dir.path().join("runs");
         for name in stems(&runs) {
             let (words, folder) = (format!("report {name}"), runs.join(&name));
@@ -163,10 +173,57 @@ fn the_folder_of_a_run_is_reported() {
     }
 }
 
+/// Accepts new fields, and nothing else.
+fn assert_values_kept(path: &str, released: &Value, current: &Value) {
+    match (released, current) {
+        (Value::Object(fields), Value::Object(_)) => {
+            fields.iter().for_each(|(key, value)| assert_values_kept(&format!("{path}.{key}"), value, &current[key]));
+        }
+        (Value::Array(released), Value::Array(current)) if released.len() == current.len() => {
+            released.iter().zip(current).for_each(|(released, current)| assert_values_kept(path, released, current));
+        }
+        _ => assert_eq!(current, released, "{path}"),
+    }
+}
+
+#[test]
+fn a_timeline_gives_the_results_and_the_page_of_its_run() {
+    for dir in unpacked("trial", 3..) {
+        let runs = dir.path().join("runs");
+        for name in stems(&runs) {
+            let (words, folder) = (format!("report {name}"), runs.join(&name));
+            let released = json(&folder.join("run.json"));
+            std::fs::remove_file(folder.join("run.json")).unwrap();
+            assert_values_kept(&name, &released, &trial_json(&runs, &words, 0));
+            trial(&runs, &words, &[0]);
+            let page = std::fs::read_to_string(folder.join("report.html")).unwrap();
+            assert!(page.contains(released["fingerprint"].as_str().unwrap()), "{name}");
+        }
+    }
+}
+
+/// With another build the responses may differ (13), but the recorded requests must arrive.
+#[test]
+fn the_recording_of_outside_clients_is_replayed() {
+    for dir in unpacked("trial", 3..) {
+        let printed = String::from_utf8(trial(dir.path(), "replay runs/serve", &[0, 13]).stdout).unwrap();
+        assert!(printed.contains("billing-in (") && printed.contains("billing-out ("), "{printed}");
+    }
+}
+
+#[test]
+fn shards_are_merged_with_the_same_results() {
+    for dir in unpacked("trial", 3..) {
+        let merged = trial_json(dir.path(), "merge shards --out merged", 10);
+        assert_values_kept("merged", &json(&dir.path().join("merged.json")), &merged);
+        trial(dir.path(), &format!("check {}", merged["failures"][0]["folder"].as_str().unwrap()), &[10]);
+    }
+}
+
 /// The histories cover 0 and 10.
 #[test]
 fn exit_codes_are_kept() {
-    for dir in unpacked("trial") {
+    for dir in unpacked("trial", 2..) {
         let dir = dir.path();
         std::fs::write(dir.join("empty.edn"), "").unwrap();
         std::fs::write(dir.join("invalid.toml"), "name =").unwrap();

@@ -1,4 +1,4 @@
-//! The data directories of each release open with all that they contain. `fill` in released/freeze.py wrote them.
+//! The data directories of each release open with all that they contain. released/data_directories.py wrote them.
 
 #[path = "../../../../released/mod.rs"]
 mod frozen;
@@ -9,8 +9,9 @@ use broker_client::{
     ProducerConfig, Record, TransactionalConfig, TransactionalProducer,
 };
 use broker_env::{Disk, Env, Network, SharedEnv, Task, Timer};
-use broker_server::Broker;
-use broker_types::{ErrorCode, GroupId, MonoTime, Offset, Silent, WallTime};
+use broker_security::{ClientSettings, Connector};
+use broker_server::{Broker, parse_properties};
+use broker_types::{ErrorCode, GroupId, MonoTime, Offset, Silent, TopicPartition, WallTime};
 use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
@@ -51,18 +52,23 @@ impl Env for Past {
     }
 }
 
-async fn start(data: &Path, more: &str) -> Cluster {
-    let mut cluster = Cluster::new();
+/// The world at the moment when the release ended its work on `data`.
+fn past(data: &Path) -> SharedEnv {
     let ago_ms = env().wall().0 - frozen::json(&data.join("ended-ms.txt")).as_i64().unwrap();
+    Arc::new(Past { world: env(), ago_ms })
+}
+
+async fn start(data: &Path, more: &str) -> Cluster {
+    let (mut cluster, past) = (Cluster::new(), past(data));
     for (id, role) in [(CONTROLLER, "controller"), (1, "broker")] {
         std::fs::rename(data.join(format!("{role}-{id}")), cluster.dir(id)).unwrap();
         // A broker that was killed registers again when its old session has ended.
         let settings =
             "broker.session.timeout.ms=3000\noffsets.topic.num.partitions=1\ntransaction.state.log.num.partitions=1";
-        let past = Arc::new(Past { world: env(), ago_ms });
-        let node = Broker::start(past, Arc::new(Silent), cluster.config_with(id, &format!("{settings}\n{more}")))
-            .await
-            .unwrap();
+        let node =
+            Broker::start(past.clone(), Arc::new(Silent), cluster.config_with(id, &format!("{settings}\n{more}")))
+                .await
+                .unwrap();
         node.ready().await;
         cluster.add(id, node);
     }
@@ -71,10 +77,14 @@ async fn start(data: &Path, more: &str) -> Cluster {
 
 /// Offset and value of each record, up to the one with the value `last`.
 async fn read(client: &Client, isolation: IsolationLevel) -> Vec<String> {
+    read_partition(client, 0, isolation).await
+}
+
+async fn read_partition(client: &Client, index: i32, isolation: IsolationLevel) -> Vec<String> {
     let config =
         ConsumerConfig { auto_offset_reset: AutoOffsetReset::Earliest, isolation, ..ConsumerConfig::default() };
     let mut consumer = Consumer::new(client, config);
-    consumer.assign(&[partition()]);
+    consumer.assign(&[TopicPartition { partition: index, ..partition() }]);
     let mut read: Vec<String> = Vec::new();
     while !read.last().is_some_and(|record| record.ends_with("last")) {
         for record in consumer.poll(Duration::from_millis(200)).await.records {
@@ -110,15 +120,63 @@ async fn assert_whole(client: &Client) {
     };
     TransactionalProducer::new(client, config).await.unwrap();
     assert_eq!(read(client, IsolationLevel::ReadCommitted).await, ["0 first", "1 committed", "6 last"]);
+    assert_continues(client, Offset(8)).await;
+}
 
+async fn assert_continues(client: &Client, end: Offset) {
     let producer = Producer::new(client, ProducerConfig::default());
-    assert_eq!(producer.send(record(0)).await.unwrap().offset, Some(Offset(8)));
+    assert_eq!(producer.send(record(0)).await.unwrap().offset, Some(end));
     let refused = producer.send(Record { value: Some(vec![0; 6000].into()), ..record(1) }).await.unwrap_err();
     assert_eq!(refused.code, ErrorCode::MessageTooLarge, "the topic has its configuration");
 }
 
+async fn log_in(cluster: &Cluster, user: &str) -> Client {
+    let text = format!(
+        "security.protocol=SASL_PLAINTEXT\nsasl.mechanism=SCRAM-SHA-256\nsasl.jaas.config=\
+         org.apache.kafka.common.security.scram.ScramLoginModule required username=\"{user}\" password=\"{user}\";"
+    );
+    let settings = ClientSettings::from_properties(&parse_properties(&text)).unwrap();
+    let connector = Connector::new(env().disk(), settings).await.unwrap();
+    cluster.client_with(|config| config.connector = connector)
+}
+
+/// Alice and her right to read are only in a snapshot. Bob and his right to write are in the log after it.
+async fn assert_secured_whole(data: &Path) {
+    let mut cluster = Cluster::new();
+    let settings = format!(
+        "{}log.dirs={data}/first,{data}/second\nbroker.session.timeout.ms=3000\n\
+         listeners=CLIENTS://127.0.0.1:0,CONTROLLER://127.0.0.1:{port}\ncontroller.quorum.voters=1@127.0.0.1:{port}",
+        std::fs::read_to_string(data.join("server.properties")).unwrap(),
+        data = data.display(),
+        port = cluster.controller_port.port(),
+    );
+    let node = Broker::start(past(data), Arc::new(Silent), cluster.config_with(1, &settings)).await.unwrap();
+    node.ready().await;
+    cluster.ports.insert(1, node.bound_ports()["CLIENTS"]);
+    let (alice, bob) = (log_in(&cluster, "alice").await, log_in(&cluster, "bob").await);
+    for index in [0, 1] {
+        assert_eq!(read_partition(&alice, index, IsolationLevel::ReadCommitted).await, ["2 kept", "3 last"]);
+    }
+    let written = Producer::new(&bob, ProducerConfig::default()).send(record(0)).await;
+    assert_eq!(written.unwrap().offset, Some(Offset(4)));
+    let plain = ProducerConfig { idempotence: false, ..ProducerConfig::default() };
+    let refused = Producer::new(&alice, plain).send(record(0)).await;
+    assert_eq!(refused.unwrap_err().code, ErrorCode::TopicAuthorizationFailed);
+}
+
 fn opens(name: &str) {
-    for dir in frozen::unpacked("broker") {
+    for dir in frozen::unpacked("broker", ..2) {
+        in_the_real_world(async {
+            let cluster = start(&dir.path().join(name), "").await;
+            let all = read(&cluster.client(), IsolationLevel::ReadCommitted).await;
+            assert_eq!(all, ["0 first", "1 second", "2 third", "3 fourth", "4 last"]);
+            assert_continues(&cluster.client(), Offset(5)).await;
+        });
+    }
+    for dir in frozen::unpacked("broker", 3..) {
+        in_the_real_world(assert_secured_whole(&dir.path().join(format!("secured-{name}"))));
+    }
+    for dir in frozen::unpacked("broker", 2..) {
         in_the_real_world(async {
             let cluster = start(&dir.path().join(name), "").await;
             assert_whole(&cluster.client()).await;
@@ -138,7 +196,7 @@ fn the_data_of_a_release_that_was_killed_is_whole() {
 
 #[test]
 fn the_records_of_a_release_expire_only_after_its_owner_turns_cleanup_on() {
-    for dir in frozen::unpacked("broker") {
+    for dir in frozen::unpacked("broker", 2..=2) {
         in_the_real_world(async {
             let often = "log.retention.check.interval.ms=10\nlog.initial.task.delay.ms=0";
             let cluster = start(&dir.path().join("stopped"), often).await;

@@ -1,0 +1,167 @@
+"""Lets the broker of a release write the data directories that broker/server/tests/real_world/released.rs expects."""
+
+import json
+import signal
+import socket
+import subprocess
+import time
+from collections.abc import Callable
+from pathlib import Path
+from typing import Any
+
+from confluent_kafka import Consumer, Producer, TopicPartition
+from confluent_kafka.admin import (
+    AclBinding,
+    AdminClient,
+    NewTopic,
+    ScramCredentialInfo,
+    ScramMechanism,
+    UserScramCredentialUpsertion,
+)
+
+ENDINGS = {"stopped": signal.SIGTERM, "killed": signal.SIGKILL}
+SECURED = """node.id=1
+process.roles=broker,controller
+log.dirs=first,second
+controller.listener.names=CONTROLLER
+inter.broker.listener.name=CLIENTS
+listener.security.protocol.map=CLIENTS:SASL_PLAINTEXT,CONTROLLER:SASL_PLAINTEXT
+sasl.enabled.mechanisms=SCRAM-SHA-256
+sasl.mechanism.inter.broker.protocol=SCRAM-SHA-256
+sasl.mechanism.controller.protocol=SCRAM-SHA-256
+sasl.jaas.config=org.apache.kafka.common.security.scram.ScramLoginModule required username="admin" password="admin";
+authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer
+super.users=User:admin
+"""
+CLEANUP = """log.initial.task.delay.ms=0
+log.cleaner.backoff.ms=100
+log.segment.delete.delay.ms=100
+metadata.log.max.snapshot.interval.ms=3000
+metadata.log.segment.ms=1000
+metadata.max.retention.ms=1000
+"""
+
+
+def send(producer: Producer, value: str, partition: int = 0) -> None:
+    producer.produce("orders", key="key", value=value, headers={"header": value}, partition=partition)
+    assert producer.flush(30) == 0
+
+
+def wait_until(holds: Callable[[], object]) -> None:
+    deadline = time.monotonic() + 120
+    while not holds():
+        assert time.monotonic() < deadline
+        time.sleep(0.1)
+
+
+def fill(servers: str, version: int) -> list[Any]:
+    """Returns the clients, which must stay connected."""
+    base = {"bootstrap.servers": servers, "log_level": 0}
+    admin = AdminClient(base)
+    config = {"retention.ms": "-1", "internal.segment.bytes": "300", "max.message.bytes": "5000"}
+    admin.create_topics([NewTopic("orders", 1, 1, config=config)])["orders"].result()
+    plain = Producer(base | {"enable.idempotence": True})
+    if version == 1:
+        for value in ("first", "second", "third", "fourth", "last"):
+            send(plain, value)
+        return []
+    transactional = Producer(base | {"transactional.id": "writer", "transaction.timeout.ms": 900_000})
+    transactional.init_transactions()
+    send(plain, "first")
+    for value, end in [("committed", transactional.commit_transaction), ("aborted", transactional.abort_transaction)]:
+        transactional.begin_transaction()
+        send(transactional, value)
+        end()
+    transactional.begin_transaction()
+    send(transactional, "open")
+    send(plain, "last")
+    clients = [transactional]
+    for protocol, offset in [("classic", 1), ("consumer", 2)]:
+        member = Consumer(base | {"group.id": protocol, "group.protocol": protocol, "enable.auto.commit": False})
+        member.subscribe(["orders"])
+        while not member.assignment():
+            member.poll(0.1)
+        member.commit(offsets=[TopicPartition("orders", 0, offset)], asynchronous=False)
+        clients.append(member)
+    return clients
+
+
+def fill_secured(servers: str, data: Path) -> None:
+    """Writes a compacted log into each directory. Alice is only in a snapshot, and Bob is in the log after it."""
+    base = {"bootstrap.servers": servers, "log_level": 0, "security.protocol": "SASL_PLAINTEXT"}
+    base |= {"sasl.mechanism": "SCRAM-SHA-256", "sasl.username": "admin", "sasl.password": "admin"}
+    admin = AdminClient(base)
+
+    def add_user(name: str, operation: str) -> None:
+        mechanism = ScramCredentialInfo(ScramMechanism.SCRAM_SHA_256, 4096)
+        credential = UserScramCredentialUpsertion(name, mechanism, name.encode())
+        admin.alter_user_scram_credentials([credential])[name].result()
+        acl = AclBinding("topic", "orders", "literal", f"User:{name}", "*", operation, "allow")
+        admin.create_acls([acl])[acl].result()
+
+    def logs_with(pattern: str, text: bytes) -> list[Path]:
+        return [log for log in data.glob(f"*/{pattern}/*.log") if text in log.read_bytes()]
+
+    config = {"cleanup.policy": "compact", "internal.segment.bytes": "150", "min.cleanable.dirty.ratio": "0"}
+    admin.create_topics([NewTopic("orders", 2, 1, config=config)])["orders"].result()
+    add_user("alice", "read")
+    producer = Producer(base | {"enable.idempotence": True})
+    for partition in (0, 1):
+        for value in ("replaced", "replaced", "kept", "last"):
+            send(producer, value, partition=partition)
+    wait_until(lambda: not logs_with("orders-*", b"replaced") and not logs_with("__cluster_metadata-0", b"alice"))
+    add_user("bob", "write")
+    assert len({log.parent for log in data.glob("*/orders-*")}) == 2
+
+
+def free_port() -> int:
+    with socket.create_server(("127.0.0.1", 0)) as listener:
+        return int(listener.getsockname()[1])
+
+
+def freeze_secured(broker: Path, data: Path, ending: signal.Signals) -> None:
+    clients, controller = (f"127.0.0.1:{free_port()}" for _ in range(2))
+    addresses = f"listeners=CLIENTS://{clients},CONTROLLER://{controller}\ncontroller.quorum.voters=1@{controller}\n"
+    data.mkdir()
+    file = data / "server.properties"
+    file.write_text(SECURED + CLEANUP + addresses)
+    cluster = ["-t", "vPeOCWypqUOSepEvx0cbog", "--add-scram", "SCRAM-SHA-256=[name=admin,password=admin]"]
+    subprocess.run([broker, "format", "-c", file, *cluster], cwd=data, check=True)
+    with subprocess.Popen([broker, "start", "--log", "warn", "-c", file], cwd=data) as node:
+        try:
+            fill_secured(clients, data)
+        finally:
+            node.send_signal(ending)
+    file.write_text(SECURED)
+
+
+def freeze_dev(broker: Path, data: Path, ending: signal.Signals, version: int) -> None:
+    port = free_port()
+    command = [str(broker), "dev", "--brokers", "1", "--port", str(port), "--dir", str(data)]
+    if version >= 2:
+        settings = ["offsets.topic.num.partitions", "transaction.state.log.num.partitions"]
+        settings += ["transaction.state.log.replication.factor", "transaction.state.log.min.isr"]
+        command += ["--format", "json", *(f"--override={key}=1" for key in settings)]
+    with subprocess.Popen(command, stdout=subprocess.PIPE) as cluster:
+        try:
+            assert cluster.stdout is not None
+            ready = cluster.stdout.readline()
+            clients = fill(f"127.0.0.1:{port}", version)
+        finally:
+            cluster.send_signal(ending)
+        cluster.communicate()
+    del clients
+    if version >= 2:
+        (data.parent / "dev.json").write_text(json.dumps(json.loads(ready) | {"data": "data"}))
+
+
+def freeze_broker(broker: Path, out: Path, version: int) -> None:
+    def record_end(data: Path) -> None:
+        (data / "ended-ms.txt").write_text(str(time.time_ns() // 1_000_000))
+
+    for name, ending in ENDINGS.items():
+        freeze_dev(broker, out / name, ending, version)
+        record_end(out / name)
+        if version >= 3:
+            freeze_secured(broker, out / f"secured-{name}", ending)
+            record_end(out / f"secured-{name}")
