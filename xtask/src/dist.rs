@@ -4,7 +4,7 @@ mod container;
 mod wheel;
 
 use crate::guided;
-use crate::run::{cargo, output_of, stage, succeed, target_dir};
+use crate::run::{cargo, command, output_of, stage, succeed, target_dir};
 use anyhow::{Context, Result};
 use std::path::Path;
 use std::process::Command;
@@ -28,7 +28,7 @@ pub(crate) fn dist(root: &Path, profile: &str) -> Result<()> {
     };
     match wheel::maturin(root) {
         Some(maturin) => {
-            let mut maturin = Command::new(maturin);
+            let mut maturin = command(maturin);
             maturin.envs(flags.clone());
             stage("wheel", || wheel::build(root, maturin, profile, &binaries.join("broker"), &target.join("dist")))?;
         }

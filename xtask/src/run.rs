@@ -1,19 +1,28 @@
 //! Runs other programs and reports how long they take.
 
 use anyhow::{Context, Result, bail};
+use std::ffi::OsStr;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 use std::time::Instant;
 
-/// The `cargo` that started this program.
-pub(crate) fn cargo(root: &Path, args: &[&str]) -> Command {
-    let mut command = Command::new(std::env::var_os("CARGO").unwrap_or_else(|| "cargo".into()));
-    command.current_dir(root).args(args);
-    // Cargo sets these for this program. In another build they would cause everything to be compiled again.
-    for variable in ["CARGO_MANIFEST_DIR", "CARGO_PKG_NAME", "CARGO_PKG_VERSION"] {
-        command.env_remove(variable);
+/// A program that may start Cargo. It does not get the variables with which Cargo describes the package xtask: the build script
+/// of `ring` watches them, so it and all crates above it would be compiled again.
+pub(crate) fn command(program: impl AsRef<OsStr>) -> Command {
+    let mut command = Command::new(program);
+    for (name, _) in std::env::vars_os() {
+        if name.to_str().is_some_and(|name| name.starts_with("CARGO_PKG_") || name.starts_with("CARGO_MANIFEST_")) {
+            command.env_remove(name);
+        }
     }
     command
+}
+
+/// The `cargo` that started this program.
+pub(crate) fn cargo(root: &Path, args: &[&str]) -> Command {
+    let mut cargo = command(std::env::var_os("CARGO").unwrap_or_else(|| "cargo".into()));
+    cargo.current_dir(root).args(args);
+    cargo
 }
 
 /// Runs a command. Returns an error unless it succeeds.
@@ -67,4 +76,16 @@ pub(crate) fn stage(name: &str, work: impl FnOnce() -> Result<()>) -> Result<()>
     let verdict = if result.is_ok() { "ok" } else { "FAILED" };
     eprintln!("    {name}: {verdict} after {:.1} s", started.elapsed().as_secs_f64());
     result
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_child_does_not_get_the_variables_of_this_package() {
+        let variables = output_of(command("env")).unwrap();
+        assert!(variables.contains("PATH="));
+        assert!(!variables.contains("CARGO_PKG_VERSION_MAJOR=") && !variables.contains("CARGO_MANIFEST_DIR="));
+    }
 }
