@@ -4,6 +4,7 @@ use crate::run::{cargo, code_and_output_of, output_of, stage, succeed, target_di
 use crate::tidy;
 use anyhow::{Result, bail};
 use clap::Args;
+use std::collections::BTreeSet;
 use std::ffi::OsString;
 use std::path::Path;
 use std::process::Command;
@@ -32,7 +33,6 @@ const NEVER_SHIPPED: &[(&str, &str)] = &[
     ("checker ", "the broker does not depend on its checks"),
     ("scenarios ", "no other crate may import it"),
     ("broker-client ", "broker and client must be independent"),
-    ("getrandom v0.2", "random numbers come from Env::entropy"),
     ("ahash ", "it is seeded at run time, so its iteration order differs between runs"),
 ];
 
@@ -47,6 +47,7 @@ pub(crate) fn check(root: &Path, args: &CheckArgs) -> Result<()> {
         COMPILE_ALONE.iter().try_for_each(|package| succeed(cargo(root, &[&["check", "--quiet"], *package].concat())))
     })?;
     stage("contents of the broker", || broker_contents(root))?;
+    stage("shared crates", || shared_crates(root))?;
     if !args.skip_tests {
         stage("tests", || succeed(cargo(root, &["test", "--quiet", "--workspace"])))?;
     }
@@ -72,9 +73,15 @@ fn dependencies(root: &Path) -> Result<()> {
 
 /// Checks the crates in the `broker` binary.
 fn broker_contents(root: &Path) -> Result<()> {
-    // The keys of TLS must come from the operating system. TLS does not run in the simulated world.
-    let tree =
-        ["tree", "-p", "broker-server", "--prune", "ring", "--edges", "normal,no-proc-macro", "--prefix", "none"];
+    let tree = ["tree", "-p", "broker-server", "--edges", "normal,no-proc-macro", "--prefix", "none"];
+    // The keys of TLS must come from the operating system. TLS does not run in the simulated world. broker-server only
+    // selects a feature.
+    let users = output_of(cargo(root, &[&tree[..], &["--invert", "getrandom@0.2", "--depth", "1"]].concat()))?;
+    if let Some(user) =
+        users.lines().skip(1).find(|user| !user.starts_with("ring ") && !user.starts_with("broker-server "))
+    {
+        bail!("{user} uses getrandom 0.2, but the broker's random numbers come from Env::entropy");
+    }
     let crates = output_of(cargo(root, &tree))?;
     let unwanted: Vec<String> = NEVER_SHIPPED
         .iter()
@@ -83,6 +90,33 @@ fn broker_contents(root: &Path) -> Result<()> {
         .collect();
     if !unwanted.is_empty() {
         bail!("the broker binary must not contain these crates:\n  {}", unwanted.join("\n  "));
+    }
+    Ok(())
+}
+
+/// Checks that a build of `trial` has compiled all libraries of `broker`. One different feature would compile most of them again.
+fn shared_crates(root: &Path) -> Result<()> {
+    let crates = |package| -> Result<BTreeSet<String>> {
+        let tree = [
+            "tree",
+            "-p",
+            package,
+            "--edges",
+            "normal,build",
+            "--prefix",
+            "none",
+            "--color=never",
+            "--format",
+            "{p} [{f}]",
+        ];
+        Ok(output_of(cargo(root, &tree))?.lines().map(|line| line.replace(" (*)", "")).collect())
+    };
+    let different: Vec<String> = crates("broker-server")?.difference(&crates("scenarios")?).cloned().collect();
+    if !different.is_empty() {
+        bail!(
+            "`trial` has more features of these crates; add them to `server` in broker/server/Cargo.toml:\n  {}",
+            different.join("\n  ")
+        );
     }
     Ok(())
 }
