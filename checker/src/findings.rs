@@ -24,6 +24,10 @@ impl Source<'_> {
         self.ctx.node_name(self.node)
     }
 
+    fn attribute(&self, proof: Proof) -> Proof {
+        Proof { by: Some(self.name()), ..proof }
+    }
+
     /// The time as evidence shows it: `12.345s`.
     pub(crate) fn time(&self) -> String {
         seconds(self.at)
@@ -76,8 +80,7 @@ impl Findings {
         excuse: Option<Reason>,
         proof: impl FnOnce() -> P,
     ) {
-        let proof = || Proof { by: Some(source.name()), ..proof().into() };
-        self.find(check, source.ctx, excuse, Some(source.at), proof);
+        self.find(check, source.ctx, excuse, Some(source.at), || source.attribute(proof().into()));
     }
 
     /// Like [`Self::unless_excused`], for what has no source: with `at: None` only the end of the run shows it.

@@ -47,20 +47,33 @@ impl KafkaCheckResult for CheckResult {
         at_ns: Option<u64>,
         proof: impl FnOnce() -> P,
     ) {
-        match excuse {
-            // Histories without a ledger keep their rule: `none` concerns only lost records.
-            Some(reason) if ctx.allowed.counts(reason) || ctx.ledger.is_none() && !check.is_loss => {
-                self.allow_with(reason.name(), check.guarantee, || proof().into(), at_ns);
-            }
-            Some(reason) => {
-                let mut proof = proof().into();
-                let why = format!("Kafka documents this as possible here ({reason}); this run allows no loss");
-                proof.evidence.push(why);
-                self.violate(check.guarantee, proof, at_ns);
-            }
-            None if self.violations.len() < Self::KEPT => self.violate(check.guarantee, proof(), at_ns),
-            None => self.violate(check.guarantee, Vec::new(), at_ns),
+        let mut proof = Some(proof);
+        record(self, check, ctx, excuse, at_ns, &mut || proof.take().expect("a finding has one proof")().into());
+    }
+}
+
+/// Not generic, because it would be compiled again for each kind of finding.
+fn record(
+    result: &mut CheckResult,
+    check: &CheckInfo,
+    ctx: &Context,
+    excuse: Option<Reason>,
+    at_ns: Option<u64>,
+    proof: &mut dyn FnMut() -> Proof,
+) {
+    match excuse {
+        // Histories without a ledger keep their rule: `none` concerns only lost records.
+        Some(reason) if ctx.allowed.counts(reason) || ctx.ledger.is_none() && !check.is_loss => {
+            result.allow_with(reason.name(), check.guarantee, proof, at_ns);
         }
+        Some(reason) => {
+            let mut proof = proof();
+            let why = format!("Kafka documents this as possible here ({reason}); this run allows no loss");
+            proof.evidence.push(why);
+            result.violate(check.guarantee, proof, at_ns);
+        }
+        None if result.violations.len() < CheckResult::KEPT => result.violate(check.guarantee, proof(), at_ns),
+        None => result.violate(check.guarantee, Vec::new(), at_ns),
     }
 }
 
