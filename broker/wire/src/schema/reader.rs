@@ -1,7 +1,7 @@
 //! Reads fields from bytes of a peer or a disk, with limits on time and memory.
 
 use super::{Message, RecordError};
-use bytes::{Buf, Bytes};
+use bytes::{Buf, Bytes, TryGetError};
 use proto_kafka::protocol::buf::{ByteBuf, NotEnoughBytesError};
 use std::ops::Range;
 
@@ -191,7 +191,26 @@ impl Reader {
     }
 }
 
+/// The defaults of these methods are slower, because they also handle a number that spans several chunks.
+macro_rules! numbers {
+    ($($method:ident: $type:ty),*) => {$(
+        #[inline]
+        fn $method(&mut self) -> Result<$type, TryGetError> {
+            match self.bytes.first_chunk().copied() {
+                Some(bytes) if !self.is_spent() => {
+                    self.reads_left -= 1;
+                    self.bytes.advance(bytes.len());
+                    Ok(<$type>::from_be_bytes(bytes))
+                }
+                _ => Err(TryGetError { requested: size_of::<$type>(), available: self.remaining() }),
+            }
+        }
+    )*};
+}
+
 impl Buf for Reader {
+    numbers!(try_get_u8: u8, try_get_i8: i8, try_get_i16: i16, try_get_i32: i32, try_get_i64: i64);
+
     fn remaining(&self) -> usize {
         if self.is_spent() { 0 } else { self.bytes.len().min(self.max_elements) }
     }
