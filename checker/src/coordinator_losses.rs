@@ -3,6 +3,7 @@
 use crate::history::SimTime;
 use crate::ledger::{LedgerEntry, Lost, NEVER, Reason};
 use crate::replication::replica_set::ReplicaSet;
+use broker_types::lean::LeanCollect;
 use broker_types::observation::{CoordinatorLoaded, TransactionChanged};
 use broker_types::{
     CoordinatorKind, GroupId, GroupState, LeaderEpoch, MemberId, NodeId, Observation, ProducerEpoch, ProducerId,
@@ -144,7 +145,7 @@ impl CoordinatorLosses {
             }
             Observation::MemberChanged(fact) => {
                 let group = self.groups.entry(fact.group.clone()).or_default();
-                let topics: BTreeSet<_> = fact.target.iter().map(|partition| partition.topic).collect();
+                let topics: BTreeSet<_> = fact.target.iter().map(|partition| partition.topic).lean_collect();
                 group.topics.extend(&topics);
                 group.targets.insert(fact.member.clone(), topics);
                 &fact.group
@@ -259,7 +260,7 @@ impl CoordinatorLosses {
     /// Appends what follows from the losses of partitions, which `ledger` has already.
     pub(crate) fn list(&self, sets: &[ReplicaSet], ledger: &mut Vec<LedgerEntry>) {
         let homes: BTreeMap<_, Home> =
-            sets.iter().filter_map(|set| Some((set.id(), (set.coordinator?, set.id().partition)))).collect();
+            sets.iter().filter_map(|set| Some((set.id(), (set.coordinator?, set.id().partition)))).lean_collect();
         for entry in ledger.clone() {
             match entry.lost {
                 Lost::Records { partition, ref offsets, .. } | Lost::Marker { partition, ref offsets, .. }

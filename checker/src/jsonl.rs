@@ -142,6 +142,7 @@ fn write_line(value: &impl Serialize, text: &mut Vec<u8>) {
 
 /// Serializes maps as lists of pairs, because keys of JSON objects must be strings.
 pub(crate) mod pairs {
+    use broker_types::lean::LeanCollect;
     use serde::{Deserialize, Deserializer, Serialize, Serializer};
     use std::collections::BTreeMap;
 
@@ -155,12 +156,13 @@ pub(crate) mod pairs {
     pub(crate) fn deserialize<'de, K: Deserialize<'de> + Ord, V: Deserialize<'de>, D: Deserializer<'de>>(
         from: D,
     ) -> Result<BTreeMap<K, V>, D::Error> {
-        Ok(Vec::<(K, V)>::deserialize(from)?.into_iter().collect())
+        Ok(Vec::<(K, V)>::deserialize(from)?.into_iter().lean_collect())
     }
 
     /// The same for an optional map.
     pub(crate) mod optional {
         use super::{BTreeMap, Deserialize, Deserializer, Serialize, Serializer};
+        use broker_types::lean::LeanCollect;
 
         pub(crate) fn serialize<K: Serialize, V: Serialize, S: Serializer>(
             map: &Option<BTreeMap<K, V>>,
@@ -172,7 +174,7 @@ pub(crate) mod pairs {
         pub(crate) fn deserialize<'de, K: Deserialize<'de> + Ord, V: Deserialize<'de>, D: Deserializer<'de>>(
             from: D,
         ) -> Result<Option<BTreeMap<K, V>>, D::Error> {
-            Ok(Option::<Vec<(K, V)>>::deserialize(from)?.map(|pairs| pairs.into_iter().collect()))
+            Ok(Option::<Vec<(K, V)>>::deserialize(from)?.map(|pairs| pairs.into_iter().lean_collect()))
         }
     }
 }

@@ -33,6 +33,7 @@ use crate::stability::Stability;
 use crate::timeouts::Timeouts;
 use crate::transactions::Transactions;
 use crate::verdict::CheckResult;
+use broker_types::lean::{LeanCollect, LeanSort};
 use broker_types::observation::{
     Appended, BecameFollower, BecameLeader, PartitionChanged, QuorumFollower, QuorumLeader,
 };
@@ -550,14 +551,14 @@ impl WhiteBox {
         self.partitions.sets.iter().for_each(|set| set.list_losses(&self.ctx, &mut ledger));
         self.coordinator_losses.list(&self.partitions.sets, &mut ledger);
         ledger.extend_from_slice(&self.retries);
-        ledger.sort_by_key(|entry| entry.at);
+        ledger.lean_sort_by_key(|entry| entry.at);
         ledger
     }
 
     /// The losses of [`Self::ledger`] as periods in which whole partitions are excused, for [`Context::excuses`].
     #[must_use]
     pub fn excuses(&self) -> BTreeMap<TopicIdPartition, Vec<Excuse>> {
-        let mut excuses: BTreeMap<_, _> = self.partitions.sets.iter().map(|set| (set.id(), Vec::new())).collect();
+        let mut excuses: BTreeMap<_, _> = self.partitions.sets.iter().map(|set| (set.id(), Vec::new())).lean_collect();
         for (partition, excuse) in self.ledger().iter().filter_map(LedgerEntry::as_excuse) {
             excuses.entry(partition).or_default().push(excuse);
         }

@@ -2,6 +2,7 @@
 
 use crate::CheckLine;
 use crate::text::{counted, moment, number};
+use broker_types::lean::LeanSort;
 use checker::{CHECKS, CheckInfo, Context, LedgerEntry, Lost, Reason};
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -45,7 +46,7 @@ pub(crate) fn allowances(checks: &[CheckLine]) -> Vec<Allowance<'_>> {
         }
     }
     let mut all: Vec<_> = reasons.into_iter().map(|(reason, findings)| Allowance { reason, findings }).collect();
-    all.sort_by_key(Allowance::harm);
+    all.lean_sort_by_key(Allowance::harm);
     all
 }
 
@@ -95,7 +96,7 @@ impl Allowance<'_> {
         let mut others: Vec<(&str, u64)> =
             self.findings.iter().map(|(id, count)| (*id, *count)).filter(|(id, _)| !MISSING.contains(id)).collect();
         let order = || WORST.into_iter().chain(CHECKS.iter().map(|check| check.id));
-        others.sort_by_key(|(id, _)| order().position(|other| other == *id));
+        others.lean_sort_by_key(|(id, _)| order().position(|other| other == *id));
         let lost = (self.missing() > 0).then(|| format!("{} lost", counted(self.missing(), "acknowledged record")));
         let named = others.iter().take(NAMED).map(|(id, count)| {
             let what = CheckInfo::find(id).map_or(*id, |check| check.failure);
@@ -121,7 +122,7 @@ impl Allowance<'_> {
         let hangs = self.findings.contains_key("hanging-transaction") && losses.iter().any(is_marker);
         let more = if verbose { 0 } else { losses.len().saturating_sub(NAMED) };
         // The other losses follow from those of records.
-        losses.sort_by_key(|entry| (entry.at, !matches!(entry.lost, Lost::Records { .. })));
+        losses.lean_sort_by_key(|entry| (entry.at, !matches!(entry.lost, Lost::Records { .. })));
         losses.truncate(losses.len() - more);
         let sentence = |entry: &LedgerEntry| {
             format!("At {}, {}.", moment(Duration::from_nanos(entry.at.0)), entry.describe(context))

@@ -2,6 +2,7 @@
 
 use crate::allowed::{Allowance, rule};
 use crate::text::{counted, number, wrapped};
+use broker_types::lean::LeanCollect;
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write;
 use std::time::Duration;
@@ -89,13 +90,13 @@ impl AllowedRuns {
 
 /// The names of the scenarios in these keys, or their number if there are many.
 fn scenarios<'a>(keys: impl Iterator<Item = &'a (String, String)>) -> String {
-    let names: BTreeSet<&str> = keys.map(|(scenario, _)| scenario.as_str()).collect();
+    let names: BTreeSet<&str> = keys.map(|(scenario, _)| scenario.as_str()).lean_collect();
     if names.len() > NAMED { counted(names.len() as u64, "scenario") } else { Vec::from_iter(names).join(", ") }
 }
 
 /// What the verdicts do not show: checks that were turned off, and allowed findings.
 pub(crate) fn notes(report: &CampaignReport) -> Vec<String> {
-    let checks: BTreeSet<&str> = report.turned_off.keys().map(|(_, check)| check.as_str()).collect();
+    let checks: BTreeSet<&str> = report.turned_off.keys().map(|(_, check)| check.as_str()).lean_collect();
     let off = (!checks.is_empty()).then(|| {
         format!("Turned off in {}: {}.", scenarios(report.turned_off.keys()), Vec::from_iter(checks).join(", "))
     });

@@ -4,6 +4,7 @@ use crate::campaign::{CampaignReport, FailureReport, FaultRuns, ScenarioRuns, no
 use crate::html::{Text, fill};
 use crate::text::{counted, number};
 use broker_types::Mark;
+use broker_types::lean::LeanSort;
 use checker::{CHECKS, CheckInfo};
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -92,7 +93,7 @@ pub(crate) fn guarantees(report: &CampaignReport) -> Vec<GuaranteeLine> {
         }
     };
     let mut lines: Vec<GuaranteeLine> = CHECKS.iter().map(line).collect();
-    lines.sort_by_key(|line| (line.violated_runs == 0, line.runs > 0));
+    lines.lean_sort_by_key(|line| (line.violated_runs == 0, line.runs > 0));
     lines
 }
 
@@ -130,7 +131,9 @@ fn faults(report: &CampaignReport) -> String {
 
 fn scenarios(report: &CampaignReport) -> String {
     let mut all: Vec<(&String, &ScenarioRuns)> = report.scenarios.iter().collect();
-    all.sort_by_key(|(_, runs)| std::cmp::Reverse(runs.total / u32::try_from(runs.runs.max(1)).unwrap_or(u32::MAX)));
+    all.lean_sort_by_key(|(_, runs)| {
+        std::cmp::Reverse(runs.total / u32::try_from(runs.runs.max(1)).unwrap_or(u32::MAX))
+    });
     let row = |(name, runs): (&String, &ScenarioRuns)| {
         let mean = runs.total / u32::try_from(runs.runs.max(1)).unwrap_or(u32::MAX);
         let failed = if runs.failed == 0 { "0".to_owned() } else { rate(runs.failed, runs.runs) };

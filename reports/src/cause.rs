@@ -6,6 +6,7 @@ use crate::story::{Concern, Replicas};
 use crate::text::{counted, moment};
 use crate::timeline::partition;
 use crate::{RunReport, Timeline, story};
+use broker_types::lean::{LeanCollect, LeanSort};
 use broker_types::{Offset, TopicIdPartition};
 use checker::{CHECKS, CheckInfo, Evidence, Lost, Reason, Subject, Violation};
 use std::collections::BTreeSet;
@@ -216,7 +217,7 @@ fn checks_of<'a>(timeline: &Timeline, violations: &[&'a Violation], steps: &[Ste
     let is_its = |violation: &&&Violation| {
         violation.at_ns.map(Duration::from_nanos) == Some(step.at) && violation.by.as_ref() == Some(&name)
     };
-    violations.iter().filter(is_its).map(|violation| violation.check.as_str()).collect()
+    violations.iter().filter(is_its).map(|violation| violation.check.as_str()).lean_collect()
 }
 
 /// At most two names, and how many more there are.
@@ -249,7 +250,7 @@ fn before(report: &RunReport, first: &Violation, concern: &Concern<'_>) -> Vec<L
     let events = [story::events(timeline, concern), concern.losses(), concern.transactions(end)];
     let events = events.into_iter().flatten().filter(|(at, _)| *at <= end);
     lines.extend(events.map(|(at, text)| Line { at: Some(at), text, note: String::new(), is_violation: false }));
-    lines.sort_by_key(|line| line.at);
+    lines.lean_sort_by_key(|line| line.at);
     lines.extend(line_of(first).filter(|_| !speaks_for_itself(first)));
     lines
 }

@@ -3,6 +3,7 @@
 use crate::fault::{merged, phrase};
 use crate::text::list;
 use crate::{Observed, Timeline};
+use broker_types::lean::LeanSort;
 use broker_types::observation::{Appended, ReplicaRole};
 use broker_types::{LeaderEpoch, NodeId, Observation, Offset, TopicIdPartition};
 use checker::{Acks, OpKind, Outcome};
@@ -70,7 +71,7 @@ pub fn life(timeline: &Timeline, partition: TopicIdPartition, offset: Offset) ->
     acks.for_each(|(at, acks)| life.acknowledged(at, acks));
     life.faults();
     // The sort is stable: of a fault and an event at the same time, the fault comes first.
-    life.steps.sort_by_key(|step| (step.at, step.fault.is_none()));
+    life.steps.lean_sort_by_key(|step| (step.at, step.fault.is_none()));
     life.steps
 }
 
@@ -85,7 +86,7 @@ fn acks(timeline: &Timeline, partition: TopicIdPartition, offset: Offset) -> Vec
             acks.push((Duration::from_nanos(returned.0), send.acks));
         }
     }
-    acks.sort_unstable_by_key(|(at, _)| *at);
+    acks.lean_sort_by_key(|(at, _)| *at);
     acks
 }
 

@@ -3,6 +3,7 @@
 use crate::Timeline;
 use crate::text::{counted, list, seconds};
 use broker_types::TopicIdPartition;
+use broker_types::lean::{LeanCollect, LeanSort};
 use checker::{History, OpKind, Outcome};
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -33,12 +34,12 @@ pub fn outages(history: &History) -> BTreeMap<TopicIdPartition, Outage> {
         }
     }
     let longest = |sends: Vec<(u64, u64, bool)>| longest(sends).filter(|outage| outage.to - outage.from > NOTABLE);
-    sends.into_iter().filter_map(|(partition, sends)| Some((partition, longest(sends)?))).collect()
+    sends.into_iter().filter_map(|(partition, sends)| Some((partition, longest(sends)?))).lean_collect()
 }
 
 /// `sends`: when each was answered and sent, and whether it was acknowledged.
 fn longest(mut sends: Vec<(u64, u64, bool)>) -> Option<Outage> {
-    sends.sort_unstable();
+    sends.lean_sort();
     // Backwards, so that `waiting` is the first request that was sent and not answered before the next acknowledgement.
     let mut waiting = u64::MAX;
     // If the last records were never acknowledged, the outage lasts until the producer gave up.
@@ -76,7 +77,7 @@ pub fn lines(timeline: &Timeline) -> Vec<String> {
         by_time.entry(rounded).or_default().push(timeline.partition_name(partition));
     }
     let mut all: Vec<(Outage, Vec<String>)> = by_time.into_iter().collect();
-    all.sort_by_key(|(outage, _)| std::cmp::Reverse(outage.to - outage.from));
+    all.lean_sort_by_key(|(outage, _)| std::cmp::Reverse(outage.to - outage.from));
     let kept = if all.len() > LINES { LINES - 1 } else { all.len() };
     let others = all.split_off(kept);
     let mut lines: Vec<String> = all

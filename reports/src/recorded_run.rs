@@ -1,5 +1,6 @@
 //! Reads from the JSON of a run what its history cannot show: the checks of nodes and of the end state, and missing progress.
 
+use broker_types::lean::LeanSort;
 use checker::{AllowedFinding, CheckOutcome, CheckResult, Judged, Progress, Subject, Verdict, Violation};
 use serde::Deserialize;
 use std::collections::BTreeMap;
@@ -92,7 +93,7 @@ pub fn add_recorded_run(judged: &mut Judged, json: &str) -> Result<(), String> {
             ..CheckResult::new(&check.id)
         });
     }
-    judged.checks.sort_by(|a, b| a.id.cmp(&b.id));
+    judged.checks.lean_sort_by(|a, b| a.id.cmp(&b.id));
     let of_checks = checker::verdict(&judged.checks, &Progress::default());
     if of_checks.0 != Verdict::Violation && run.verdict == Verdict::Inconclusive {
         (judged.verdict, judged.reasons) = (run.verdict, run.reasons);

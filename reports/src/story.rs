@@ -16,6 +16,7 @@ pub(crate) use replicas::Replicas;
 use crate::fault::{is_operation, merged, phrase};
 use crate::text::{counted, list, moment, number, seconds};
 use crate::{Event, FaultLine, Outcomes, Timeline, What};
+use broker_types::lean::{LeanCollect, LeanSort};
 use broker_types::observation::{GroupChanged, GroupState};
 use broker_types::{NodeId, Observation, Offset, TopicIdPartition};
 use std::collections::BTreeSet;
@@ -79,9 +80,9 @@ pub fn story(timeline: &Timeline, max_lines: usize) -> Vec<String> {
 /// The most important lines, in order of time.
 fn kept(lines: &[Line], max_lines: usize) -> Vec<&Line> {
     let mut kept: Vec<usize> = (0..lines.len()).collect();
-    kept.sort_by_key(|index| lines[*index].importance);
+    kept.lean_sort_by_key(|index| lines[*index].importance);
     kept.truncate(max_lines);
-    kept.sort_unstable();
+    kept.lean_sort();
     kept.into_iter().map(|index| &lines[index]).collect()
 }
 
@@ -89,7 +90,7 @@ fn kept(lines: &[Line], max_lines: usize) -> Vec<&Line> {
 pub(crate) fn events(timeline: &Timeline, concern: &Concern<'_>) -> Vec<(Duration, String)> {
     let replicas = Replicas::of(timeline);
     let concerned = timeline.events.iter().filter(|event| concern.includes(event) == Some(true));
-    let times: BTreeSet<Duration> = concerned.map(|event| event.at).collect();
+    let times: BTreeSet<Duration> = concerned.map(|event| event.at).lean_collect();
     let lines = causes_first(timeline).into_iter().flat_map(|event| {
         let is_cause = is_fencing(event) && times.contains(&event.at);
         let is_shown = concern.includes(event).or(is_cause.then_some(true));
@@ -102,7 +103,7 @@ pub(crate) fn events(timeline: &Timeline, concern: &Concern<'_>) -> Vec<(Duratio
 /// The events in order of time. The controller records a fencing after the changes that follow from it.
 fn causes_first(timeline: &Timeline) -> Vec<&Event> {
     let mut events: Vec<&Event> = timeline.events.iter().collect();
-    events.sort_by_key(|event| (event.at, !is_fencing(event)));
+    events.lean_sort_by_key(|event| (event.at, !is_fencing(event)));
     events
 }
 
@@ -135,7 +136,7 @@ fn lines(timeline: &Timeline) -> Vec<Line> {
     });
     let mut all: Vec<Line> = faults.chain(events).chain(Owners::of(timeline).lines()).chain(remarks).collect();
     // The sort is stable: of a fault and an event at the same time, the fault comes first.
-    all.sort_by_key(|line| line.at);
+    all.lean_sort_by_key(|line| line.at);
     let mut lines: Vec<Line> = Vec::new();
     for line in all {
         match joinable(&mut lines, &line) {

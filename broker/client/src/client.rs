@@ -10,6 +10,7 @@ use crate::signal::{Alarm, Signal, lock};
 use broker_env::SharedEnv;
 use broker_env::watch;
 use broker_security::Connector;
+use broker_types::lean::{LeanCollect, LeanSort};
 use broker_types::{ErrorCode, MonoTime, NodeId, TopicName};
 use broker_wire::messages::convert::{
     from_broker_id, from_broker_ids, from_error_code, from_leader_epoch, from_optional_uuid, from_topic_name, text,
@@ -373,7 +374,7 @@ impl Core {
                 let mut answer = read_metadata(&answer);
                 if wants_all {
                     let mut names: Vec<_> = answer.topics.iter().map(|(name, _)| name.clone()).collect();
-                    names.sort_unstable();
+                    names.lean_sort();
                     answer.topics.retain(|(name, _)| topics.contains(name));
                     let missing = topics.iter().filter(|name| names.binary_search(name).is_err());
                     answer.topics.extend(missing.map(|name| (name.clone(), Err(ErrorCode::UnknownTopicOrPartition))));
@@ -419,13 +420,13 @@ pub(crate) fn read_metadata(answer: &MetadataResponse) -> MetadataAnswer {
             };
             (partition.partition_index, metadata)
         });
-        let metadata = TopicMetadata { id: from_optional_uuid(topic.topic_id), partitions: partitions.collect() };
+        let metadata = TopicMetadata { id: from_optional_uuid(topic.topic_id), partitions: partitions.lean_collect() };
         Some((name, Ok(metadata)))
     });
     MetadataAnswer {
         cluster_id: answer.cluster_id.as_ref().map(ToString::to_string),
         controller: from_broker_id(answer.controller_id),
-        nodes: nodes.collect(),
+        nodes: nodes.lean_collect(),
         topics: topics.collect(),
     }
 }

@@ -16,6 +16,7 @@ use crate::features::Features;
 use crate::metadata_cache::NodeAddress;
 use crate::signal::{Alarm, Signal, lock};
 use broker_env::{Connection, ReadHalf, SharedEnv, WriteHalf};
+use broker_types::lean::LeanCollect;
 use broker_types::{ErrorCode, MonoTime, NodeId};
 use broker_wire::api_versions::highest_common_version;
 use broker_wire::frame::FrameReader;
@@ -629,5 +630,5 @@ fn read_api_versions(version: i16, frame: Bytes) -> Option<ApiVersionsResponse> 
 }
 
 fn agree(answer: &ApiVersionsResponse) -> BTreeMap<ApiKey, i16> {
-    ApiKey::ALL.iter().filter_map(|api| Some((*api, highest_common_version(*api, answer)?))).collect()
+    ApiKey::ALL.iter().filter_map(|api| Some((*api, highest_common_version(*api, answer)?))).lean_collect()
 }

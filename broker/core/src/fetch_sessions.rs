@@ -6,6 +6,7 @@
 //! Kafka still reads all partitions of a session for each request. Here, a partition without news *rests*: requests leave it out
 //! until its replica changes or the client lists it. The responses are the same, and idle partitions cost no time.
 
+use broker_types::lean::LeanCollect;
 use broker_types::{BrokerEpoch, BrokerId, ErrorCode, MonoTime, Offset, TopicIdPartition};
 use rand_chacha::ChaCha8Rng;
 use rand_core::Rng;
@@ -140,7 +141,7 @@ impl<W: Clone, K: Clone + Ord> FetchSessions<W, K> {
         partitions: impl IntoIterator<Item = (K, W)>,
     ) -> Option<SessionEpoch> {
         let new = |wanted| Partition { wanted, sent: None };
-        let partitions: BTreeMap<_, _> = partitions.into_iter().map(|(id, wanted)| (id, new(wanted))).collect();
+        let partitions: BTreeMap<_, _> = partitions.into_iter().map(|(id, wanted)| (id, new(wanted))).lean_collect();
         if partitions.is_empty() || !self.make_room(now, follower.is_some(), partitions.len()) {
             return None;
         }

@@ -4,6 +4,7 @@
 //! of a fetch is known only afterwards, so a fetch may overdraw the rate. The next one waits until that debt is paid.
 
 use crate::metadata::{MetadataImage, TopicConfigs, listed_replica};
+use broker_types::lean::LeanCollect;
 use broker_types::{BrokerId, MonoTime, TopicId, TopicIdPartition, TopicName};
 use broker_wire::records::metadata::ConfigResourceType;
 use std::collections::{BTreeMap, BTreeSet};
@@ -60,9 +61,9 @@ impl Throttle {
             let list = values.get(list_key)?;
             let topic = image.topic_by_name(&TopicName::from(&*resource.name))?.id;
             let own = list.split(',').filter_map(listed_replica).filter(|(_, holder)| *holder == broker.0);
-            Some((topic, (list.trim() != "*").then(|| own.map(|(partition, _)| partition).collect())))
+            Some((topic, (list.trim() != "*").then(|| own.map(|(partition, _)| partition).lean_collect())))
         });
-        self.listed = listed.collect();
+        self.listed = listed.lean_collect();
     }
 
     /// How the records for `follower` count; `None` if this broker's replica of the partition is not throttled.

@@ -6,6 +6,7 @@
 use crate::config::{Config, VoterEndpoint};
 use broker_core::raft::VoterChange;
 use broker_types::NodeId;
+use broker_types::lean::LeanCollect;
 use broker_wire::records::control::{VoterListener, Voters};
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard};
@@ -86,7 +87,7 @@ impl Controllers {
 
     /// The change that records the configured voters.
     pub(crate) fn upgrade(&self) -> VoterChange {
-        VoterChange::Upgrade(self.voters().iter().map(|voter| (voter.id, self.listener(voter))).collect())
+        VoterChange::Upgrade(self.voters().iter().map(|voter| (voter.id, self.listener(voter))).lean_collect())
     }
 
     /// Whether `kraft.version` is 1.

@@ -9,6 +9,8 @@ mod batch;
 mod epoch;
 mod error_code;
 mod ids;
+#[doc(hidden)]
+pub mod lean;
 pub mod observation;
 mod offset;
 pub mod planted;

@@ -7,6 +7,7 @@ use crate::findings::Findings;
 use crate::ledger::{Lost, NEVER, Reason};
 use crate::registry::{CANARIES, FATAL_ERROR};
 use crate::verdict::Subject;
+use broker_types::lean::LeanCollect;
 use broker_types::{ErrorCode, GroupId};
 use checker_histories::Proof;
 use std::collections::BTreeMap;
@@ -98,7 +99,7 @@ fn obstacle(awaited: &Awaited, ctx: &Context) -> Option<Reason> {
 pub(crate) fn about_group(end: &EndState, group: &GroupId, mut evidence: Vec<String>) -> Proof {
     let role = ClientRole::Member(group.clone());
     let own = end.client_failures.iter().filter(|failure| failure.role == role);
-    let last: BTreeMap<_, _> = own.map(|failure| (&failure.client, failure)).collect();
+    let last: BTreeMap<_, _> = own.map(|failure| (&failure.client, failure)).lean_collect();
     evidence.extend(last.into_values().map(ClientFailure::line));
     about(role.to_string(), evidence)
 }

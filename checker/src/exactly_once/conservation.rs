@@ -9,6 +9,7 @@ use crate::index::{Index, excuse};
 use crate::ledger::Reason;
 use crate::registry::CONSERVATION;
 use crate::verdict::{CheckResult, KafkaCheckResult};
+use broker_types::lean::LeanCollect;
 use broker_types::{Offset, TopicIdPartition};
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -22,7 +23,8 @@ type Account = (TopicIdPartition, u64);
 pub(crate) fn check(index: &Index<'_>, ctx: &Context) -> CheckResult {
     let mut result = CheckResult::of(CONSERVATION);
     let Some(total) = ctx.conserved_total else { return result };
-    let partitions: BTreeSet<TopicIdPartition> = index.balances.iter().map(|at| index.send(*at).1.partition).collect();
+    let partitions: BTreeSet<TopicIdPartition> =
+        index.balances.iter().map(|at| index.send(*at).1.partition).lean_collect();
     // The last balance of each account, and its send.
     let mut accounts: BTreeMap<Account, (i64, u32)> = BTreeMap::new();
     let mut readable = BTreeSet::new();

@@ -5,6 +5,7 @@ use crate::history::{OpKind, Outcome, SessionId, SimTime};
 use crate::index::{Index, lost_commits};
 use crate::registry::{INITIALISED_EPOCHS, ZOMBIE_WRITE};
 use crate::verdict::{CheckResult, KafkaCheckResult};
+use broker_types::lean::{LeanCollect, LeanSort};
 use std::collections::BTreeMap;
 
 /// An InitProducerId that succeeded.
@@ -23,7 +24,7 @@ pub(crate) fn check(index: &Index<'_>, ctx: &Context) -> Vec<CheckResult> {
             inits.entry(&init.transactional_id).or_default().push(Init { at, invoked: op.invoked, returned });
         }
     }
-    inits.values_mut().for_each(|inits| inits.sort_by_key(|init| init.returned));
+    inits.values_mut().for_each(|inits| inits.lean_sort_by_key(|init| init.returned));
     vec![zombies(index, ctx, &inits), epochs(index, ctx, &inits)]
 }
 
@@ -43,7 +44,7 @@ fn zombies(index: &Index<'_>, ctx: &Context, inits: &BTreeMap<&str, Vec<Init>>) 
             };
             (*id, inits.iter().map(later).collect())
         })
-        .collect();
+        .lean_collect();
     let mut own: BTreeMap<SessionId, (&str, Init)> = BTreeMap::new();
     for (at, op) in (0..).zip(index.ops) {
         let is_read = match &op.kind {
@@ -90,7 +91,7 @@ fn epochs(index: &Index<'_>, ctx: &Context, inits: &BTreeMap<&str, Vec<Init>>) -
     };
     for returned in inits.values() {
         let mut invoked = returned.clone();
-        invoked.sort_by_key(|init| init.invoked);
+        invoked.lean_sort_by_key(|init| init.invoked);
         let mut before = returned.iter().peekable();
         // The highest epoch of each producer id so far, and the operation that returned it.
         let mut highest = BTreeMap::new();

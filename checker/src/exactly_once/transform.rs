@@ -13,6 +13,7 @@ use crate::index::{Index, lost_commits};
 use crate::ledger::Reason;
 use crate::registry::TRANSFORM_ONCE;
 use crate::verdict::{CheckResult, KafkaCheckResult, about};
+use broker_types::lean::LeanCollect;
 use broker_types::{Offset, TopicIdPartition};
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -75,8 +76,8 @@ impl<'a> Transform<'a> {
         for at in sends {
             made.entry(index.send(*at).1.source.as_ref()?.1).or_default().push(*at);
         }
-        let ours: BTreeSet<u32> = sends.iter().copied().collect();
-        let partitions: BTreeSet<TopicIdPartition> = sends.iter().map(|at| index.send(*at).1.partition).collect();
+        let ours: BTreeSet<u32> = sends.iter().copied().lean_collect();
+        let partitions: BTreeSet<TopicIdPartition> = sends.iter().map(|at| index.send(*at).1.partition).lean_collect();
         let mut outputs: BTreeMap<Offset, Vec<u32>> = BTreeMap::new();
         let mut written = Vec::new();
         for partition in partitions {
@@ -193,7 +194,7 @@ impl<'a> Transform<'a> {
             let name = self.ctx.partition_name(self.input);
             let head = format!("group {}: offset {offset} of {name} {what}", self.group.name);
             let ends = operations.iter().filter_map(|at| self.index.transactions.of(*at)?.end);
-            let ends: BTreeSet<u32> = ends.collect();
+            let ends: BTreeSet<u32> = ends.lean_collect();
             let lines = operations.iter().copied().chain(ends).map(|at| self.index.describe(self.ctx, at));
             about(self.ctx, self.input, offset, std::iter::once(head).chain(lines).collect())
         });

@@ -7,6 +7,7 @@ use crate::index::{Index, lost_commits};
 use crate::ledger::Reason;
 use crate::registry::{LOST_OFFSET, STALE_COMMIT};
 use crate::verdict::{CheckResult, KafkaCheckResult};
+use broker_types::lean::{LeanCollect, LeanSort};
 use broker_types::{Offset, TopicIdPartition};
 use std::collections::BTreeMap;
 
@@ -36,7 +37,7 @@ impl Latest {
     fn new(index: &Index<'_>, at: u32, before: Option<&Latest>) -> Self {
         let Assign { generation, partitions, .. } = index.assign(at);
         let since = |of: &TopicIdPartition| *before.and_then(|before| before.since.get(of)).unwrap_or(generation);
-        Latest { at, generation: *generation, since: partitions.iter().map(|of| (*of, since(of))).collect() }
+        Latest { at, generation: *generation, since: partitions.iter().map(|of| (*of, since(of))).lean_collect() }
     }
 }
 
@@ -88,7 +89,7 @@ fn generations(index: &Index<'_>, ctx: &Context, group: &GroupView) -> Vec<(SimT
     let assigns = group.assigns.iter();
     let mut all: Vec<_> =
         assigns.filter_map(|at| Some((index.op(*at).returned?, index.assign(*at).generation, *at))).collect();
-    all.sort_unstable();
+    all.lean_sort();
     for at in 1..all.len() {
         if all[at].1 < all[at - 1].1 && !ctx.has_deleted_group(&group.name, index.began(ctx, all[at - 1].2), all[at].0)
         {
@@ -124,8 +125,8 @@ fn check_overlaps(
     // What each session got, gave up, polled and committed, in its order.
     let mut events: Vec<u32> = view.polls.iter().chain(&group.assigns).chain(&group.revokes).copied().collect();
     events.extend(done.iter().map(|(at, _)| *at));
-    events.sort_unstable();
-    let offsets: BTreeMap<u32, Offset> = done.into_iter().collect();
+    events.lean_sort();
+    let offsets: BTreeMap<u32, Offset> = done.into_iter().lean_collect();
     let mut begun: BTreeMap<SessionId, Option<Offset>> = BTreeMap::new();
     let mut ranges = Vec::new();
     for at in events {
@@ -163,7 +164,7 @@ fn check_overlaps(
         }
     }
     ranges.retain(|(_, range)| range.from < range.to);
-    ranges.sort_by_key(|(_, range)| (range.from, range.to));
+    ranges.lean_sort_by_key(|(_, range)| (range.from, range.to));
     result.opportunity(ranges.len().saturating_sub(1) as u64);
     let mut furthest: Option<(SessionId, Range)> = None;
     for (session, range) in ranges {
@@ -204,7 +205,7 @@ fn check_fetches(
     // The commits that took effect: when, and the one that began last until then.
     let mut done: Vec<(SimTime, SimTime, u32)> =
         commits.iter().filter_map(|(at, _, effect)| Some((effect.done?, index.op(*at).invoked, *at))).collect();
-    done.sort_unstable();
+    done.lean_sort();
     for at in 1..done.len() {
         if done[at].1 < done[at - 1].1 {
             (done[at].1, done[at].2) = (done[at - 1].1, done[at - 1].2);

@@ -9,6 +9,7 @@ use crate::index::{Index, PartitionView};
 use crate::registry::GROUP_DELIVERY;
 use crate::verdict::{CheckResult, KafkaCheckResult, about};
 use broker_types::Offset;
+use broker_types::lean::LeanCollect;
 use std::collections::BTreeSet;
 
 /// `group-delivery`.
@@ -36,7 +37,7 @@ fn check_delivery(index: &Index<'_>, ctx: &Context, group: &GroupView, view: &Pa
     };
     let Some((from, position)) = from.zip(group.position(index, partition)) else { return };
     let delivered: BTreeSet<_> =
-        polls.iter().flat_map(|poll| &poll.records).filter_map(|read| Some((read.value?, read.offset))).collect();
+        polls.iter().flat_map(|poll| &poll.records).filter_map(|read| Some((read.value?, read.offset))).lean_collect();
     for at in &view.sends {
         let Some(offset) = index.acknowledged(*at).filter(|offset| (from..position.offset).contains(offset)) else {
             continue;

@@ -7,6 +7,7 @@
 use crate::context::Context;
 use crate::history::{History, OpKind, Outcome, SessionId, SimTime};
 use broker_types::TopicIdPartition;
+use broker_types::lean::{LeanCollect, LeanSort};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -50,12 +51,12 @@ struct Held {
 #[must_use]
 pub fn group_gaps(history: &History, ctx: &Context) -> Vec<GroupGaps> {
     let all = held(history);
-    let members: BTreeSet<SessionId> = all.values().flatten().map(|held| held.session).collect();
+    let members: BTreeSet<SessionId> = all.values().flatten().map(|held| held.session).lean_collect();
     let mut signs: BTreeMap<SessionId, Vec<SimTime>> = BTreeMap::new();
     for op in history.ops.iter().filter(|op| op.outcome == Outcome::Ok && members.contains(&op.session)) {
         signs.entry(op.session).or_default().extend(op.returned);
     }
-    signs.values_mut().for_each(|signs| signs.sort_unstable());
+    signs.values_mut().for_each(|signs| signs.lean_sort());
     let mut groups: BTreeMap<&str, Vec<PartitionGaps>> = BTreeMap::new();
     for ((group, partition), held) in all {
         let gaps = PartitionGaps { partition: ctx.partition_name(partition), gaps: gaps(held, &signs) };
@@ -104,7 +105,7 @@ fn held(history: &History) -> BTreeMap<(&str, TopicIdPartition), Vec<Held>> {
 
 /// Returns the gaps of one partition.
 fn gaps(mut held: Vec<Held>, signs: &BTreeMap<SessionId, Vec<SimTime>>) -> Vec<Gap> {
-    held.sort_by_key(|held| held.from);
+    held.lean_sort_by_key(|held| held.from);
     let last_sign = |session: SessionId, before: SimTime| {
         let signs = &signs[&session];
         signs.partition_point(|sign| *sign <= before).checked_sub(1).map(|last| signs[last])

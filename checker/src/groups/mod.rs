@@ -13,6 +13,7 @@ use crate::findings::{Findings, Source};
 use crate::registry::{
     COMMIT_FENCING, COORDINATOR_PER_EPOCH, CheckInfo, GROUP_EPOCH_MONOTONE, SINGLE_OWNER, STABLE_GROUP,
 };
+use broker_types::lean::LeanSort;
 use broker_types::observation::{
     CoordinatorLoaded, CoordinatorUnloaded, GroupChanged, MemberChanged, MemberGone, OffsetCommitted,
 };
@@ -299,7 +300,7 @@ impl Group {
             }
             let sorted = |partitions: &[TopicIdPartition]| {
                 let mut sorted = partitions.to_vec();
-                sorted.sort_unstable();
+                sorted.lean_sort();
                 sorted
             };
             if sorted(assigned) != sorted(target) && !(self.may_lack_targets && target.is_empty()) {

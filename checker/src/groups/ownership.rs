@@ -19,6 +19,7 @@ use crate::index::{Index, lost_commits};
 use crate::registry::DOUBLE_OWNERSHIP;
 use crate::verdict::{CheckResult, KafkaCheckResult};
 use broker_types::TopicIdPartition;
+use broker_types::lean::{LeanCollect, LeanSort};
 use std::collections::BTreeMap;
 
 /// The time in which a session owns a partition: from the first assignment with it to the first one without it.
@@ -115,7 +116,7 @@ fn holdings<'a>(index: &Index<'a>, group: &GroupView, alive: &BTreeMap<SessionId
         all.entry(partition).or_default().push(holding);
     }
     for (partition, held) in &mut all {
-        held.sort_by_key(|holding| (holding.from, holding.first));
+        held.lean_sort_by_key(|holding| (holding.from, holding.first));
         set_first_polls(index, *partition, held);
     }
     all
@@ -139,13 +140,13 @@ fn has_given_up(
 fn set_first_polls(index: &Index<'_>, partition: TopicIdPartition, held: &mut [Holding<'_>]) {
     let Some(view) = index.partitions.get(&partition) else { return };
     let mut polls: BTreeMap<SessionId, Vec<(SimTime, SimTime)>> =
-        held.iter().map(|holding| (holding.session, Vec::new())).collect();
+        held.iter().map(|holding| (holding.session, Vec::new())).lean_collect();
     for op in view.polls.iter().map(|at| index.op(*at)).filter(|op| op.outcome == Outcome::Ok) {
         if let (Some(polls), Some(returned)) = (polls.get_mut(&op.session), op.returned) {
             polls.push((op.invoked, returned));
         }
     }
-    polls.values_mut().for_each(|polls| polls.sort_unstable());
+    polls.values_mut().for_each(|polls| polls.lean_sort());
     for holding in held {
         let polls = &polls[&holding.session];
         let first = polls.partition_point(|(invoked, _)| *invoked < holding.from);
@@ -207,7 +208,7 @@ impl Owned<'_> {
         for (number, holding) in self.held.iter().enumerate() {
             by_session.entry(holding.session).or_default().push(number);
         }
-        by_session.values_mut().for_each(|numbers| numbers.sort_by_key(|number| self.held[*number].first));
+        by_session.values_mut().for_each(|numbers| numbers.lean_sort_by_key(|number| self.held[*number].first));
         for at in commits {
             let op = self.index.op(*at);
             // What the session owns in its own view at that time.

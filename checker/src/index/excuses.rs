@@ -5,6 +5,7 @@ use crate::context::{Context, ExcuseKind};
 use crate::history::{Acks, SimTime};
 use crate::ledger::Reason;
 use broker_types::TopicIdPartition;
+use broker_types::lean::LeanSort;
 
 /// Returns the allowed reason for which a record may be lost. `at` is when the operation was invoked that sent or read
 /// it; its durability is that of `acks`.
@@ -18,7 +19,7 @@ pub(crate) fn excuse(ctx: &Context, partition: TopicIdPartition, acks: Acks, at:
     let rules = ctx.rules(partition);
     let Some(all) = &ctx.excuses else {
         let mut lost: Vec<_> = ctx.losses.iter().filter(|loss| loss.at >= at).map(|loss| loss.node).collect();
-        lost.sort_unstable();
+        lost.lean_sort();
         lost.dedup();
         let is_beyond_budget = lost.len() >= rules.min_isr as usize;
         return match acks {

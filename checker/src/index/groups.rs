@@ -3,6 +3,7 @@
 use crate::history::{Assign, CommitOffsets, FetchOffsets, OpKind, Outcome, SessionId, SimTime};
 use crate::index::Index;
 use crate::index::transactions::{Fate, Transaction};
+use broker_types::lean::LeanCollect;
 use broker_types::{Offset, TopicIdPartition};
 use std::collections::BTreeSet;
 
@@ -63,7 +64,7 @@ impl GroupView {
     pub(crate) fn partitions(&self, index: &Index<'_>) -> BTreeSet<TopicIdPartition> {
         let assigned = self.assigns.iter().flat_map(|at| index.assign(*at).partitions.iter().copied());
         let committed = self.commits.iter().flat_map(|at| index.commit(*at).offsets.iter().map(|(at, _)| *at));
-        assigned.chain(committed).collect()
+        assigned.chain(committed).lean_collect()
     }
 
     /// The commits for `partition` that may have taken effect, with their offsets.

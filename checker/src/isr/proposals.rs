@@ -6,6 +6,7 @@ use crate::registration::Registration;
 use crate::registry::{ISR_COMPLETE, ISR_PROPOSAL};
 use crate::replication::replica_set::ReplicaSet;
 use crate::verdict::about;
+use broker_types::lean::LeanSort;
 use broker_types::observation::{BrokerRegistered, IsrCommitted, IsrProposed, PartitionChanged};
 use broker_types::{BrokerEpoch, LeaderEpoch, NodeId, PartitionEpoch, TopicIdPartition};
 use std::collections::{BTreeMap, VecDeque};
@@ -36,7 +37,7 @@ pub(crate) struct Proposals {
 
 fn sorted(isr: &[NodeId]) -> Vec<NodeId> {
     let mut isr = isr.to_vec();
-    isr.sort_unstable();
+    isr.lean_sort();
     isr
 }
 

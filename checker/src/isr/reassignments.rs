@@ -3,6 +3,7 @@
 use crate::findings::{Findings, Source};
 use crate::registry::REASSIGNMENT;
 use crate::verdict::about;
+use broker_types::lean::LeanCollect;
 use broker_types::observation::{PartitionChanged, ReplicaRemoved};
 use broker_types::{NodeId, TopicIdPartition};
 use std::collections::{BTreeMap, BTreeSet};
@@ -15,7 +16,7 @@ pub(crate) struct Reassignments {
 }
 
 fn without(all: &[NodeId], others: &[NodeId]) -> BTreeSet<NodeId> {
-    all.iter().copied().filter(|one| !others.contains(one)).collect()
+    all.iter().copied().filter(|one| !others.contains(one)).lean_collect()
 }
 
 fn is_moving(fact: &PartitionChanged) -> bool {

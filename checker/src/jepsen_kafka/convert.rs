@@ -7,6 +7,7 @@ use crate::context::{Context, SourceNames};
 use crate::history::{
     Acks, EndTransaction, History, Isolation, Op, OpId, OpKind, Outcome, Poll, Read, Send, SessionId, SimTime, ValueId,
 };
+use broker_types::lean::LeanCollect;
 use broker_types::{NodeId, Offset, TopicIdPartition, Uuid};
 use checker_histories::readers::atoms::{Atom, Names, shortened};
 use checker_histories::readers::edn::{Kind, Value};
@@ -114,7 +115,7 @@ impl<'a> Converter<'a> {
         consumer.subscribes = operation.name == "subscribe";
         if from_beginning {
             consumer.positions.clear();
-            consumer.from_beginning = keys.iter().map(|key| (*key, operation.invoked)).collect();
+            consumer.from_beginning = keys.iter().map(|key| (*key, operation.invoked)).lean_collect();
         } else {
             consumer.positions.retain(|key, _| keys.contains(key));
             consumer.from_beginning.retain(|key, _| keys.contains(key));
@@ -314,7 +315,7 @@ impl<'a> Converter<'a> {
     fn keys(&mut self, value: &Value<'a>) -> Result<BTreeSet<Key>, String> {
         match &value.kind {
             Kind::Vector(keys) | Kind::List(keys) | Kind::Set(keys) => {
-                Ok(keys.iter().map(|key| self.key(key)).collect())
+                Ok(keys.iter().map(|key| self.key(key)).lean_collect())
             }
             Kind::Nil => Ok(BTreeSet::new()),
             _ => Err(format!("expected a vector of keys, not `{}`", shortened(value))),
@@ -356,7 +357,7 @@ impl<'a> Converter<'a> {
         }
         let finally_read = self.last_start.into_iter().filter(|(key, start)| is_final(*key, *start));
         let ctx = Context {
-            final_reads_reached_end: finally_read.map(|(key, _)| partition(key)).collect(),
+            final_reads_reached_end: finally_read.map(|(key, _)| partition(key)).lean_collect(),
             nodes: BTreeMap::from([(NodeId(-1), "an unknown broker".to_owned())]),
             every_record_is_read: true,
             source: Some(self.names),

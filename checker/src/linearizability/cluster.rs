@@ -8,6 +8,7 @@ use crate::index::{Index, excuse, lost_commits};
 use crate::ledger::Reason;
 use crate::registry::{CheckInfo, LINEARIZABLE_OFFSET, LINEARIZABLE_TOPIC, PRODUCER_ID_ONCE};
 use crate::verdict::{CheckOutcome, CheckResult, KafkaCheckResult};
+use broker_types::lean::LeanCollect;
 use broker_types::{Offset, ProducerId, TopicIdPartition};
 use checker_histories::linearizability::objects::{self, Labels, Object};
 use checker_histories::linearizability::register::{self, Register, Values};
@@ -109,8 +110,8 @@ fn offset(
     without: &BTreeMap<u32, Reason>,
 ) -> Option<Object<Register>> {
     let commits: Vec<_> = group.commits_of(index, partition).filter(|(at, ..)| !without.contains_key(at)).collect();
-    let done: BTreeSet<SimTime> = commits.iter().filter_map(|(.., effect)| effect.done).collect();
-    let written: BTreeSet<Offset> = commits.iter().map(|(_, offset, _)| *offset).collect();
+    let done: BTreeSet<SimTime> = commits.iter().filter_map(|(.., effect)| effect.done).lean_collect();
+    let written: BTreeSet<Offset> = commits.iter().map(|(_, offset, _)| *offset).lean_collect();
     let mut values = Values::new();
     let register = Register { accesses: Vec::new(), values: Vec::new().into() };
     let mut object = Object::new(name, Labels::SESSION_AND_OPERATION, register);

@@ -6,6 +6,7 @@ use crate::index::Index;
 use crate::ledger::Reason;
 use crate::registry::LOG_START;
 use crate::verdict::{CheckResult, KafkaCheckResult};
+use broker_types::lean::LeanSort;
 use broker_types::{NodeId, Offset};
 use std::collections::BTreeMap;
 
@@ -22,11 +23,11 @@ pub(crate) fn check(index: &Index<'_>, ctx: &Context) -> CheckResult {
                 returned.push((time, poll.broker, start, *at));
             }
         }
-        returned.sort_unstable();
+        returned.lean_sort();
         let mut returned = returned.into_iter().peekable();
         let mut highest: BTreeMap<NodeId, (Offset, u32)> = BTreeMap::new();
         let mut polls = view.polls.clone();
-        polls.sort_by_key(|at| index.op(*at).invoked);
+        polls.lean_sort_by_key(|at| index.op(*at).invoked);
         for at in &polls {
             let (op, poll) = index.poll(*at);
             let Some(start) = poll.log_start else { continue };

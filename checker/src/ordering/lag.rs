@@ -1,6 +1,7 @@
 //! How far consumers were behind the end of the log. This is a measure, not a check: no guarantee limits it.
 
 use crate::history::{History, OpKind, Outcome, SessionId, SimTime};
+use broker_types::lean::LeanSort;
 use broker_types::{Offset, TopicIdPartition};
 use std::collections::BTreeMap;
 
@@ -54,7 +55,7 @@ pub fn realtime_lag(history: &History) -> Option<RealtimeLag> {
         }
     }
     for ends in known.values_mut() {
-        ends.sort_unstable();
+        ends.lean_sort();
         let mut furthest = Offset(i64::MIN);
         ends.retain(|(_, end)| {
             let is_further = *end > furthest;

@@ -6,6 +6,7 @@ use crate::answer::{DescribedGroup, DescribedMember};
 use crate::calls::Call;
 use crate::coordinator_losses::CoordinatorLosses;
 use crate::history::SimTime;
+use broker_types::lean::LeanCollect;
 use broker_types::observation::{CoordinatorLoaded, CoordinatorUnloaded, GroupChanged, MemberChanged};
 use broker_types::{
     CoordinatorKind, GroupId, GroupState, MemberId, NodeId, Observation, ProducerEpoch, ProducerId, TopicId,
@@ -103,7 +104,7 @@ impl Coordinators {
         if !states.flatten().any(is_it) {
             return Some(Err(wrong(format!("state {} in epoch {}", found.state, found.epoch.unwrap_or(-1)))));
         }
-        let ids: BTreeSet<_> = group.members.keys().chain(found.members.iter().map(|member| &member.id)).collect();
+        let ids: BTreeSet<_> = group.members.keys().chain(found.members.iter().map(|member| &member.id)).lean_collect();
         let unknown = Recent::default();
         let results = ids.into_iter().filter_map(|id| {
             let (states, described) =
@@ -127,8 +128,8 @@ impl Coordinators {
             known.into_iter().filter(exists).eq(described.iter().filter(exists))
         };
         described.epoch.is_none_or(|epoch| epoch == known.epoch)
-            && are_equal(known.assigned.iter().chain(&known.revoking).collect(), &described.owned)
-            && are_equal(known.target.iter().collect(), &described.target)
+            && are_equal(known.assigned.iter().chain(&known.revoking).lean_collect(), &described.owned)
+            && are_equal(known.target.iter().lean_collect(), &described.target)
     }
 
     /// Groups that only have offsets are not reported, so the list may have more.

@@ -14,6 +14,7 @@ use crate::history::SimTime;
 use crate::registry::{AUTHORIZATION, DESCRIBED_STATE, LOG_ANSWERS, QUOTAS, REQUEST_RULES};
 use crate::stability::Stability;
 use crate::verdict::about;
+use broker_types::lean::LeanCollect;
 use broker_types::observation::PartitionChanged;
 use broker_types::{LeaderEpoch, NodeId, Observation, TopicIdPartition};
 use coordinators::Coordinators;
@@ -51,7 +52,7 @@ impl Queries {
                 return self.registrations.entry((fact.partition, fact.leader_epoch)).or_default().push(fact.clone());
             }
             Observation::QuorumVoters(fact) => {
-                self.recorded_voters.insert(fact.ids().into_iter().collect());
+                self.recorded_voters.insert(fact.ids().into_iter().lean_collect());
                 None
             }
             Observation::QuorumLeader(_) | Observation::QuorumFollower(_) => Some(TopicIdPartition::METADATA),

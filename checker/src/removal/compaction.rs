@@ -8,6 +8,7 @@
 //! | the last batch of a producer | never, unless producers can expire; its records can |
 
 use super::{Log, StoredBatch, StoredRecord};
+use broker_types::lean::LeanCollect;
 use broker_types::{Offset, ProducerId};
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
@@ -41,7 +42,7 @@ struct Old<'a> {
 impl<'a> Old<'a> {
     fn read(log: Log<'a>) -> Self {
         let all = log.segments.iter().flat_map(|segment| &segment.batches);
-        let batches: BTreeMap<_, _> = all.map(|batch| (batch.base, batch)).collect();
+        let batches: BTreeMap<_, _> = all.map(|batch| (batch.base, batch)).lean_collect();
         let mut open: BTreeMap<ProducerId, Vec<&StoredBatch>> = BTreeMap::new();
         let mut aborted = BTreeSet::new();
         for batch in batches.values().filter(|batch| batch.is_transactional && batch.last < log.high_watermark) {
@@ -66,7 +67,7 @@ impl<'a> Old<'a> {
             is_old && !batch.is_control && batch.last < self.stable && !self.aborted.contains(&batch.base)
         };
         let records = self.batches.values().filter(counts).flat_map(|batch| &batch.records);
-        records.filter_map(|record| Some((record.key.as_deref()?, record.offset))).collect()
+        records.filter_map(|record| Some((record.key.as_deref()?, record.offset))).lean_collect()
     }
 
     fn has_passed(&self, batch: &StoredBatch) -> Result<(), String> {
@@ -107,10 +108,10 @@ fn find(batch: &StoredBatch, offset: Offset) -> Option<&StoredRecord> {
 
 /// Finds something that had to stay.
 fn removed(old: &Old<'_>, new: &Rewrite<'_>) -> Option<(Offset, String)> {
-    let kept: BTreeMap<Offset, &StoredBatch> = new.batches.iter().map(|batch| (batch.base, batch)).collect();
+    let kept: BTreeMap<Offset, &StoredBatch> = new.batches.iter().map(|batch| (batch.base, batch)).lean_collect();
     let successors = old.successors();
     let last_batches: BTreeMap<ProducerId, Offset> =
-        old.batches.values().filter_map(|batch| Some((batch.producer?, batch.base))).collect();
+        old.batches.values().filter_map(|batch| Some((batch.producer?, batch.base))).lean_collect();
     // What a consumer has read of the new log so far.
     let mut keys: BTreeMap<&[u8], Offset> = BTreeMap::new();
     let mut open: BTreeMap<ProducerId, Offset> = BTreeMap::new();

@@ -2,6 +2,7 @@
 
 use super::log::{End, Span, TransactionLog};
 use crate::calls::FetchedPartition;
+use broker_types::lean::LeanSort;
 use broker_types::{LeaderEpoch, Offset};
 use std::collections::BTreeMap;
 
@@ -31,7 +32,7 @@ pub(super) fn wrong_last_stable(log: &TransactionLog, fetched: &FetchedPartition
 /// Returns why a consumer would keep aborted records, or drop others. The list may go beyond the returned records, as in Kafka.
 pub(super) fn wrong_aborted(log: &TransactionLog, decisions: &Decisions, fetched: &FetchedPartition) -> Option<String> {
     let mut listed = fetched.aborted.clone();
-    listed.sort_unstable();
+    listed.lean_sort();
     for &(producer, last) in &fetched.batches {
         let Some(Span { first, end: End::Marker(marker, epoch), .. }) = log.around(producer, last) else { continue };
         if decisions.get(&(marker, epoch)) != Some(&false) {

@@ -3,6 +3,7 @@
 use super::describe;
 use crate::end_state::{BatchEnd, ReplicaEnd};
 use crate::end_state::{LastBatch, ProducerRow, SnapshotEnd};
+use broker_types::lean::LeanCollect;
 use broker_types::{Offset, ProducerId, increment_sequence};
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -92,7 +93,7 @@ fn difference(
     required: &BTreeSet<ProducerId>,
     leeway: Leeway,
 ) -> Option<String> {
-    let written: BTreeMap<ProducerId, &ProducerRow> = rows.iter().map(|row| (row.id, row)).collect();
+    let written: BTreeMap<ProducerId, &ProducerRow> = rows.iter().map(|row| (row.id, row)).lean_collect();
     if written.len() < rows.len() {
         return Some(format!("has {} entries for {} producers", rows.len(), written.len()));
     }

@@ -5,6 +5,7 @@
 
 use crate::fault::phrase;
 use crate::{RunReport, Timeline};
+use broker_types::lean::LeanCollect;
 use broker_types::observation::{BecameLeader, HighWatermark, ReplicaRole};
 use broker_types::{NodeId, Observation, TopicIdPartition};
 use checker::{OpKind, Outcome};
@@ -45,7 +46,7 @@ fn faults(trace: &mut Trace, timeline: &Timeline, end: Duration) {
 
 fn nodes(trace: &mut Trace, timeline: &Timeline, end: Duration) {
     let tracks: BTreeMap<NodeId, u64> =
-        timeline.nodes.iter().map(|(node, name)| (*node, trace.track(name, None, false))).collect();
+        timeline.nodes.iter().map(|(node, name)| (*node, trace.track(name, None, false))).lean_collect();
     let mut started: BTreeMap<NodeId, Duration> = BTreeMap::new();
     let mut runs = Vec::new();
     for change in &timeline.processes {

@@ -6,6 +6,7 @@ use super::tape::Tape;
 use crate::fault::{hosts, is_cut};
 use crate::timeline::What;
 use crate::{Observed, ProcessChange, RunReport, Timeline};
+use broker_types::lean::{LeanCollect, LeanSort};
 use broker_types::{NodeId, Observation, TopicId, Uuid};
 use checker::{Op, SessionId};
 use serde::Serialize;
@@ -24,7 +25,7 @@ enum Process {
 pub(super) fn data(report: &RunReport, shown: &Shown<'_>, lost: &[LostRecord]) -> std::io::Result<(Value, Vec<u8>)> {
     let timeline = &report.timeline;
     let nodes: BTreeMap<NodeId, usize> =
-        timeline.nodes.keys().enumerate().map(|(index, node)| (*node, index)).collect();
+        timeline.nodes.keys().enumerate().map(|(index, node)| (*node, index)).lean_collect();
     let sessions: BTreeMap<SessionId, usize> = BTreeMap::new();
     let mut actors = Actors { nodes, sessions };
     let tape = tape(timeline, shown, &mut actors);
@@ -123,7 +124,7 @@ fn tape(timeline: &Timeline, shown: &Shown<'_>, actors: &mut Actors) -> Tape {
     let clients = shown.ops.iter().map(|op| (returned(op), Event::Client(op)));
     let nodes = shown.observed.iter().map(|one| (one.at, Event::Node(one)));
     let mut events: Vec<(Duration, Event<'_>)> = processes.chain(clients).chain(nodes).collect();
-    events.sort_by_key(|(at, _)| *at);
+    events.lean_sort_by_key(|(at, _)| *at);
     let mut tape = Tape::default();
     for (at, event) in events {
         let node = match &event {

@@ -1,6 +1,7 @@
 //! Finds acknowledged records that are gone at the end of a run, for the drawings. The verdict comes from the checks.
 
 use crate::Timeline;
+use broker_types::lean::{LeanCollect, LeanSort};
 use broker_types::observation::{Appended, BecameLeader, ReplicaRole};
 use broker_types::{LeaderEpoch, Observation, Offset, TopicIdPartition};
 use checker::{Isolation, OpKind, Outcome, SimTime, ValueId};
@@ -41,7 +42,7 @@ pub(super) fn lost_records(timeline: &Timeline) -> Vec<LostRecord> {
     if !lost.is_empty() {
         follow(&mut lost, timeline);
     }
-    lost.sort_by_key(|record| record.acknowledged);
+    lost.lean_sort_by_key(|record| record.acknowledged);
     lost
 }
 
@@ -61,7 +62,7 @@ fn finally_read(timeline: &Timeline) -> BTreeMap<TopicIdPartition, Found> {
             Observation::Cleaned(fact) => Some(fact.partition),
             _ => None,
         })
-        .collect();
+        .lean_collect();
     let mut found: BTreeMap<TopicIdPartition, Found> = BTreeMap::new();
     for op in &timeline.history.ops {
         let OpKind::Poll(poll) = &op.kind else { continue };

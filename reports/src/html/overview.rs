@@ -8,6 +8,7 @@ use crate::answer::answer;
 use crate::run_report::{Standing, tally};
 use crate::text::{counted, moment, number, seconds};
 use crate::{RunReport, story};
+use broker_types::lean::LeanSort;
 use checker::{Verdict, Violation};
 use std::fmt::Write;
 use std::time::Duration;
@@ -145,7 +146,7 @@ pub(super) fn moments(report: &RunReport) -> Vec<story::Moment> {
         let why = format!("It requires: {}", violation.guarantee);
         Some(story::Moment::new(Duration::from_nanos(violation.at_ns?), text, &why))
     }));
-    moments.sort_by_key(|moment| moment.at);
+    moments.lean_sort_by_key(|moment| moment.at);
     moments
 }
 
@@ -157,7 +158,7 @@ fn first_violations(report: &RunReport) -> Vec<&Violation> {
             first.push(violation);
         }
     }
-    first.sort_by_key(|violation| violation.at_ns.unwrap_or(u64::MAX));
+    first.lean_sort_by_key(|violation| violation.at_ns.unwrap_or(u64::MAX));
     first
 }
 

@@ -4,6 +4,7 @@ use super::escape::Text;
 use super::lost::LostRecord;
 use crate::Timeline;
 use crate::text::seconds;
+use broker_types::lean::LeanSort;
 use broker_types::observation::PartitionChanged;
 use broker_types::{NodeId, Observation, TopicIdPartition};
 use std::fmt::Write;
@@ -49,7 +50,7 @@ pub(super) fn picture(
     let changes = registrations(timeline, partition);
     let (_, first) = changes.first()?;
     let mut replicas = first.replicas.to_vec();
-    replicas.sort_unstable();
+    replicas.lean_sort();
     let window = Window::of(timeline, &changes, end);
     let height = ROW * (replicas.len() as f64 + 2.0);
     let mut svg = String::new();

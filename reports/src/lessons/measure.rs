@@ -2,6 +2,7 @@
 
 use crate::text::{counted, seconds};
 use crate::{RunReport, Timeline, outages};
+use broker_types::lean::{LeanCollect, LeanSort};
 use broker_types::{Observation, Offset, TopicIdPartition};
 use checker::{Gap, Op, OpKind, Outcome, SimTime, ValueId};
 use serde::Deserialize;
@@ -159,7 +160,7 @@ pub(super) fn median_delivery(timeline: &Timeline) -> Option<Delivery> {
             }
         }
     }
-    all.sort_by_key(|one| one.delay());
+    all.lean_sort_by_key(|one| one.delay());
     all.get(all.len() / 2).copied()
 }
 
@@ -167,7 +168,7 @@ pub(super) fn median_delivery(timeline: &Timeline) -> Option<Delivery> {
 /// for each other.
 pub(super) fn no_reads(timeline: &Timeline) -> Option<(Duration, Duration)> {
     let of_groups = timeline.clients.groups.iter().flat_map(|group| &group.partitions);
-    let of_groups: BTreeSet<&str> = of_groups.map(|partition| partition.partition.as_str()).collect();
+    let of_groups: BTreeSet<&str> = of_groups.map(|partition| partition.partition.as_str()).lean_collect();
     let reads = timeline.history.ops.iter().filter_map(|op| {
         let OpKind::Poll(poll) = &op.kind else { return None };
         let is_in_group = of_groups.contains(timeline.partition_name(poll.partition).as_str());

@@ -1,6 +1,7 @@
 //! The partitions, groups and transactional ids that a violation concerns. Its story leaves out the events of others.
 
 use crate::{Event, Timeline, What};
+use broker_types::lean::LeanCollect;
 use broker_types::{CoordinatorKind, Observation, TopicIdPartition};
 use checker::{Lost, Violation};
 use std::collections::BTreeSet;
@@ -25,7 +26,7 @@ impl<'a> Concern<'a> {
         let mut partitions: Vec<TopicIdPartition> = match subject {
             Some(partition) => vec![partition],
             None => {
-                let all: BTreeSet<_> = timeline.observed.iter().filter_map(|one| one.fact.partition()).collect();
+                let all: BTreeSet<_> = timeline.observed.iter().filter_map(|one| one.fact.partition()).lean_collect();
                 all.into_iter().filter(|partition| is_named(&timeline.partition_name(*partition))).collect()
             }
         };

@@ -3,6 +3,7 @@
 use super::{Importance, Line, rules};
 use crate::Timeline;
 use broker_types::TopicIdPartition;
+use broker_types::lean::LeanSort;
 use checker::{OpKind, SessionId};
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -51,7 +52,7 @@ impl<'a> Owners<'a> {
     /// A partition that no member takes over, as at the end of a run, has no line.
     pub(super) fn lines(self) -> impl Iterator<Item = Line> {
         self.lines.into_values().map(|mut line| {
-            line.partitions.sort_unstable();
+            line.partitions.lean_sort();
             line
         })
     }

@@ -27,6 +27,7 @@ pub use view::{PartitionView, View};
 
 use crate::file::{GroupProtocol, Scenario};
 use broker_server::{Broker, Config, MetadataView};
+use broker_types::lean::LeanCollect;
 use broker_types::observation::{Decided, HighWatermark, SnapshotLoaded, SnapshotWritten};
 use broker_types::{ErrorCode, Mark, NodeId, Observation, Observer, Offset, ReplicaRole, TopicIdPartition, Uuid};
 use broker_wire::records::control::VoterListener;
@@ -389,7 +390,7 @@ impl Cluster {
             );
         }
         let racks =
-            hosts.keys().filter_map(|node| Some((*node, scenario.cluster.rack_of(*node)?.to_owned()))).collect();
+            hosts.keys().filter_map(|node| Some((*node, scenario.cluster.rack_of(*node)?.to_owned()))).lean_collect();
         let voters = scenario.cluster.controller_ids().collect();
         let requests = RequestFaults::watch(&world, scenario, !ports.is_empty(), shared.sample());
         Cluster { world, hosts, racks, voters, shared, requests }
@@ -476,7 +477,7 @@ pub(crate) fn properties(scenario: &Scenario, node: NodeId) -> BTreeMap<String, 
         _ => "controller",
     };
     let mut properties: BTreeMap<String, String> =
-        cluster.config.iter().map(|(key, value)| (key.clone(), value.to_string())).collect();
+        cluster.config.iter().map(|(key, value)| (key.clone(), value.to_string())).lean_collect();
     for (key, value) in [
         ("offsets.topic.num.partitions", cluster.offsets_partitions().to_string()),
         ("offsets.topic.replication.factor", cluster.offsets_replicas().to_string()),

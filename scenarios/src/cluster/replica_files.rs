@@ -1,5 +1,6 @@
 //! Reads the files of one replica by Kafka's formats, independently of the broker's own code.
 
+use broker_types::lean::{LeanCollect, LeanSort};
 use broker_types::{LeaderEpoch, NodeId, Offset, ProducerEpoch, ProducerId};
 use broker_wire::record_batch::{BatchError, split_batches};
 use bytes::{Buf, Bytes};
@@ -30,7 +31,7 @@ pub(super) fn read_replica(disk: &DiskSnapshot, folder: &str, node: NodeId, high
     // The cleaner may be replacing segments. Once the first old one is gone, the `.swap` files count in place of all of them.
     let swaps: Vec<i64> = named(disk, folder, ".log.swap").into_iter().filter(|base| !logs.contains(base)).collect();
     let mut replaced_until = i64::MIN;
-    for base in logs.iter().chain(&swaps).copied().collect::<BTreeSet<i64>>() {
+    for base in logs.iter().chain(&swaps).copied().lean_collect::<BTreeSet<i64>>() {
         if base < replaced_until {
             continue;
         }
@@ -110,7 +111,7 @@ fn last_stable(batches: &[BatchEnd], high_watermark: Offset) -> Option<Offset> {
 pub(super) fn named(disk: &DiskSnapshot, folder: &str, suffix: &str) -> Vec<i64> {
     let names = disk.names_after(folder).filter_map(|name| name.strip_suffix(suffix)?.parse().ok());
     let mut offsets: Vec<i64> = names.collect();
-    offsets.sort_unstable();
+    offsets.lean_sort();
     offsets
 }
 

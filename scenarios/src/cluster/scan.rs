@@ -2,6 +2,7 @@
 
 use super::replica_files::read_replica;
 use super::{Cluster, DATA};
+use broker_types::lean::LeanCollect;
 use broker_types::{NodeId, Offset, TopicIdPartition};
 use checker::{BrokerEnd, Canary, ControllerEnd, Convergence, EndState, ImageEnd, PartitionEnd, Registration};
 use std::collections::BTreeMap;
@@ -104,7 +105,7 @@ fn images(cluster: &Cluster) -> Vec<ImageEnd> {
             };
             (id, registration)
         });
-        Some(ImageEnd { node: *node, end: image.end().offset, partitions: partitions.collect() })
+        Some(ImageEnd { node: *node, end: image.end().offset, partitions: partitions.lean_collect() })
     });
     known.collect()
 }

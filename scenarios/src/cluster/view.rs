@@ -5,6 +5,7 @@
 use super::events::Events;
 use crate::file::{EventKind, PartitionGauge, Subject};
 use crate::recorder::{START, moment};
+use broker_types::lean::LeanCollect;
 use broker_types::observation::{
     Appended, BrokerFenced, BrokerRegistered, BrokerUnfenced, CoordinatorKind, CoordinatorLoaded, GroupChanged,
     GroupState, HighWatermark, LogLoaded, PartitionChanged, QuorumLeader, TopicCreated, TopicDeleted,
@@ -215,7 +216,7 @@ impl View {
             let partition = broker_core::coordinator::partition_of(name, partitions);
             Some(((kind, name.to_owned()), TopicIdPartition { topic, partition }))
         });
-        all.collect()
+        all.lean_collect()
     }
 
     /// Counts a record that was acknowledged to its producer.

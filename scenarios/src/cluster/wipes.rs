@@ -2,6 +2,7 @@
 
 use super::{Cluster, log_dir};
 use crate::recorder::moment;
+use broker_types::lean::LeanCollect;
 use broker_types::{NodeId, TopicIdPartition};
 use checker::LossKind;
 use std::collections::BTreeSet;
@@ -15,7 +16,7 @@ impl Cluster {
         let gone = &before - &self.folders(node);
         let mut hit: BTreeSet<TopicIdPartition> = self.shared.view(|view| {
             let known = view.partitions.keys().chain(view.placed_on(node));
-            known.copied().filter(|id| gone.contains(&view.partition_name(*id))).collect()
+            known.copied().filter(|id| gone.contains(&view.partition_name(*id))).lean_collect()
         });
         self.shared.with(|inner| {
             inner.unclean.insert(node);
@@ -31,6 +32,6 @@ impl Cluster {
     /// The folders in all log directories. While a log moves, it is briefly in two of them.
     fn folders(&self, node: NodeId) -> BTreeSet<String> {
         let disk = self.world.disk_snapshot(self.hosts[&node]);
-        disk.files().filter_map(|(path, _)| Some(path.rsplit('/').nth(1)?.to_owned())).collect()
+        disk.files().filter_map(|(path, _)| Some(path.rsplit('/').nth(1)?.to_owned())).lean_collect()
     }
 }

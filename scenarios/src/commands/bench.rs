@@ -2,13 +2,14 @@
 
 use crate::bench::{Figures, beside_idle_partitions, measure};
 use crate::cli::{BenchArgs, Common, Format};
+use broker_types::lean::{LeanCollect, LeanSort};
 use serde_json::json;
 use std::collections::BTreeMap;
 use std::io::Write;
 use std::process::ExitCode;
 
 fn median(mut values: Vec<f64>) -> f64 {
-    values.sort_by(f64::total_cmp);
+    values.lean_sort_by(f64::total_cmp);
     values[values.len() / 2]
 }
 
@@ -36,7 +37,7 @@ pub(super) fn bench(args: &BenchArgs, common: &Common) -> ExitCode {
             let shares = all.iter().filter_map(|figures| figures.layers.get(layer).copied()).collect();
             (*layer, median(shares))
         })
-        .collect();
+        .lean_collect();
     // This comes last, so that it does not count for the peak resident set.
     let beside_idle = args.idle_partitions.map(|count| {
         let shares: Vec<_> = (0..args.repeat).map(|_| beside_idle_partitions(count)).collect();
@@ -80,7 +81,7 @@ pub(super) fn bench(args: &BenchArgs, common: &Common) -> ExitCode {
             outln!();
             outln!("CPU time of the produce requests by layer:");
             let mut by_share: Vec<_> = layers.iter().collect();
-            by_share.sort_by(|left, right| right.1.total_cmp(left.1));
+            by_share.lean_sort_by(|left, right| right.1.total_cmp(left.1));
             for (layer, share) in by_share {
                 outln!("{:>9.1}%  {layer}", share * 100.0);
             }

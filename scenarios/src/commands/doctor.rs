@@ -7,6 +7,7 @@ use crate::explore::{Named, in_parallel, seed_of};
 use crate::file;
 use crate::rerun::{Compared, OtherRun, first_difference, read_checkpoints, with_checkpoints};
 use crate::run::{Options, run_traced};
+use broker_types::lean::LeanSort;
 use serde_json::json;
 use std::io::Write;
 use std::path::Path;
@@ -54,7 +55,7 @@ pub(super) fn doctor(args: &DoctorArgs, common: &Common) -> ExitCode {
             }
         }
     });
-    pairs.sort_by(|a, b| (&a.scenario, a.seed).cmp(&(&b.scenario, b.seed)));
+    pairs.lean_sort_by(|a, b| (&a.scenario, a.seed).cmp(&(&b.scenario, b.seed)));
     let equal = pairs.iter().filter(|pair| pair.difference.is_none()).count();
     let well = canaries.iter().all(|canary| canary.ok);
     if text {

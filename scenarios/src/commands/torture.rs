@@ -6,6 +6,7 @@ use super::progress;
 use crate::cli::{CheckArgs, Common, Progress as Show, TortureArgs};
 use crate::torture::{self, Kind, Plan, Progress, Recording};
 use broker_security::ClientSettings;
+use broker_types::lean::LeanSort;
 use clap::ValueEnum;
 use reports::text::{number, seconds};
 use std::cell::Cell;
@@ -22,7 +23,7 @@ pub(super) fn torture(args: &TortureArgs, common: &Common) -> ExitCode {
         return ExitCode::from(super::USAGE);
     }
     let mut workloads = args.workload.clone();
-    workloads.sort_unstable();
+    workloads.lean_sort();
     workloads.dedup();
     if workloads.is_empty() {
         workloads = Kind::value_variants().to_vec();

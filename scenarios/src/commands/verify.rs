@@ -9,6 +9,7 @@ use crate::bench::real_time;
 use crate::cli::{Common, Format, VerifyArgs};
 use crate::explore::{Named, Plan, Record, Summary, seed_of, shard};
 use crate::file;
+use broker_types::lean::LeanCollect;
 use checker::CHECKS;
 use reports::text::counted;
 use reports::verify::{PartReport, Verification};
@@ -84,7 +85,7 @@ pub(super) fn verify(args: &VerifyArgs, common: &Common) -> Result<ExitCode, Exi
         parts[0].verdict = verdict(NOT_DETERMINISTIC);
     }
 
-    let by_name: BTreeMap<_, _> = plan.scenarios.iter().map(|one| (&one.scenario.name, one)).collect();
+    let by_name: BTreeMap<_, _> = plan.scenarios.iter().map(|one| (&one.scenario.name, one)).lean_collect();
     let keeper = dir.map(|dir| Keeper {
         dir,
         plan: &plan,

@@ -3,6 +3,7 @@
 use crate::file::{CatalogEntry, Scenario};
 use crate::run::Options;
 use crate::swarm;
+use broker_types::lean::LeanSort;
 use broker_types::planted::Bug;
 use serde::{Deserialize, Serialize};
 use std::borrow::Cow;
@@ -111,6 +112,6 @@ pub(crate) fn interleaved(entries: impl Iterator<Item = CatalogEntry>) -> Vec<St
         *round += 1;
         names.push((*round, entry.name));
     }
-    names.sort_by_key(|(round, _)| *round);
+    names.lean_sort_by_key(|(round, _)| *round);
     names.into_iter().map(|(_, name)| name).collect()
 }

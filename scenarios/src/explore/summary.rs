@@ -4,6 +4,7 @@ use super::record::Problem;
 use super::{Done, Identity, Plan, Record};
 use crate::file::{ACTIONS, OUTSIDE_ACTIONS};
 use crate::rerun::Compared;
+use broker_types::lean::LeanSort;
 use checker::Verdict;
 use reports::campaign::FaultRuns;
 use reports::text::counted;
@@ -251,7 +252,7 @@ impl Summary {
         };
         let sorted = |groups: &BTreeMap<String, Failure>| {
             let mut groups: Vec<FailureReport> = groups.values().map(failure).collect();
-            groups.sort_by_key(|group| std::cmp::Reverse(group.count));
+            groups.lean_sort_by_key(|group| std::cmp::Reverse(group.count));
             groups
         };
         let (mut remarks, mut gaps) = (Vec::new(), Vec::new());

@@ -16,6 +16,7 @@ use crate::file::{
 use crate::recorder::Recorder;
 use broker_client::{Admin, Client, ClientConfig, ClientError, NewTopic};
 use broker_env::SharedEnv;
+use broker_types::lean::LeanCollect;
 use broker_types::{NodeId, Offset, TopicId, TopicIdPartition, TopicName, TopicPartition};
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -231,7 +232,7 @@ pub(crate) fn new_topic(topic: &Topic) -> NewTopic {
         partitions: i32::try_from(topic.partitions).ok(),
         replication_factor: i16::try_from(topic.replication_factor).ok(),
         assignment: BTreeMap::new(),
-        config: topic.config.iter().map(|(key, value)| (key.clone(), value.to_string())).collect(),
+        config: topic.config.iter().map(|(key, value)| (key.clone(), value.to_string())).lean_collect(),
     }
 }
 

@@ -3,6 +3,7 @@
 use super::Faults;
 use crate::cluster::{PartitionView, node_name};
 use crate::file::{FIRST_CONTROLLER_ID, Partition, Target, Targets, broker_id};
+use broker_types::lean::LeanSort;
 use broker_types::{CoordinatorKind, NodeId, TopicPartition};
 use rand_core::Rng;
 use sim::{HostId, NetworkFault};
@@ -59,7 +60,7 @@ impl Faults<'_> {
             Target::EventNode => self.event_node.into_iter().collect(),
             Target::Rest | Target::Clients => Vec::new(),
         };
-        nodes.sort();
+        nodes.lean_sort();
         nodes
     }
 

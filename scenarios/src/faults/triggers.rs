@@ -3,6 +3,7 @@
 use super::Faults;
 use crate::cluster::events::Happened;
 use crate::file::{Event, EventKind, Trigger};
+use broker_types::lean::LeanCollect;
 use sim::SimTime;
 use std::task::Poll;
 
@@ -36,7 +37,7 @@ impl Faults<'_> {
 
     pub(super) fn watch_events(&self) {
         let batches = self.rotting.iter().any(|rot| rot.awaits_batch).then_some(APPENDED);
-        let watched = self.listening.iter().map(|(_, on)| on.event).chain(batches).collect();
+        let watched = self.listening.iter().map(|(_, on)| on.event).chain(batches).lean_collect();
         self.cluster.shared.events(|events| events.watched = watched);
     }
 

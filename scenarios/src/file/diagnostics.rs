@@ -1,6 +1,7 @@
 //! The errors of a scenario file, and how they are printed.
 
 use annotate_snippets::{AnnotationKind, Group, Level, Renderer, Snippet};
+use broker_types::lean::LeanSort;
 use std::fmt;
 use std::ops::Range;
 
@@ -73,7 +74,7 @@ impl Diagnostics {
     /// Sorts the errors by position and removes duplicates.
     #[must_use]
     pub fn new(file: &str, source: &str, mut errors: Vec<Diagnostic>) -> Self {
-        errors.sort_by_key(|error| (error.span.as_ref().map_or(0, |span| span.start), error.kind));
+        errors.lean_sort_by_key(|error| (error.span.as_ref().map_or(0, |span| span.start), error.kind));
         errors.dedup();
         Diagnostics { file: file.to_string(), source: source.to_string(), errors }
     }

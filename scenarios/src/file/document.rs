@@ -4,6 +4,7 @@
 
 use super::quantity::SimDuration;
 use super::scenario::Scenario;
+use broker_types::lean::LeanSort;
 use toml::de::{DeTable, DeValue};
 
 /// Later steps keep their default values, because the whole file is parsed again for each value.
@@ -62,7 +63,7 @@ impl Node {
 
     fn of_table(table: &DeTable<'_>, text: &str) -> Node {
         let mut entries: Vec<_> = table.iter().collect();
-        entries.sort_by_key(|(key, _)| key.span().start);
+        entries.lean_sort_by_key(|(key, _)| key.span().start);
         let entries = entries.into_iter().map(|(key, value)| Node::entry(key.get_ref(), value, text));
         Node::Table(entries.collect())
     }

@@ -12,6 +12,7 @@ use super::run::Run;
 use super::table::{Fields, Value};
 use super::target::Target;
 use super::words;
+use broker_types::lean::LeanSort;
 
 /// Finds the one action of a step or nemesis. Reports an error if there is none or more than one.
 fn one_action<'a>(
@@ -21,7 +22,7 @@ fn one_action<'a>(
 ) -> Option<(&'static str, Value<'a>)> {
     let mut present: Vec<(&'static str, Value<'a>)> =
         words.clone().filter_map(|word| Some((word, fields.get(word)?))).collect();
-    present.sort_by_key(|(_, value)| value.key_span.start);
+    present.lean_sort_by_key(|(_, value)| value.key_span.start);
     if let [(first, _), (second, value), ..] = present.as_slice() {
         let message = format!("a {table} has one action, and this one has two: `{first}` and `{second}`");
         let error = Diagnostic::new(DiagnosticKind::Shape, Some(value.key_span.clone()), message);

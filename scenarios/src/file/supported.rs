@@ -8,6 +8,7 @@ use super::event::EventKind;
 use super::kafka_configs::{ConfigScope, check_value};
 use super::outside::OUTSIDE_ACTIONS;
 use super::scenario::Scenario;
+use broker_types::lean::LeanCollect;
 use std::ops::Range;
 use toml::de::{DeTable, DeValue};
 
@@ -49,7 +50,7 @@ pub(crate) fn check_supported_for(
 
 /// Lines that name the scenario's settings without an effect.
 pub(crate) fn config_warnings(scenario: &Scenario) -> Vec<String> {
-    let properties = scenario.cluster.config.iter().map(|(key, value)| (key.clone(), value.to_string())).collect();
+    let properties = scenario.cluster.config.iter().map(|(key, value)| (key.clone(), value.to_string())).lean_collect();
     broker_server::Config::warnings(&properties)
 }
 

@@ -5,6 +5,7 @@
 
 use super::diagnostics::{Diagnostic, DiagnosticKind};
 use super::words;
+use broker_types::lean::LeanSort;
 use std::cell::RefCell;
 use std::ops::{Range, RangeInclusive};
 use std::str::FromStr;
@@ -104,7 +105,7 @@ impl<'a> Fields<'a> {
                 value,
             })
             .collect();
-        entries.sort_by_key(|entry| entry.key_span.start);
+        entries.lean_sort_by_key(|entry| entry.key_span.start);
         entries
     }
 
@@ -125,7 +126,7 @@ impl<'a> Fields<'a> {
                 _ => found.push(entry),
             }
         }
-        found.sort_by_key(|entry| entry.key_span.start);
+        found.lean_sort_by_key(|entry| entry.key_span.start);
         found
     }
 

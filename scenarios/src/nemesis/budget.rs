@@ -13,6 +13,7 @@
 use crate::cluster::members::spare_consumers;
 use crate::file::{Action, Budget, Scenario};
 use broker_types::NodeId;
+use broker_types::lean::LeanCollect;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// After this time the operating system has written a dirty page to the disk.
@@ -66,8 +67,8 @@ struct Seats {
 impl FaultBudget {
     pub fn of(scenario: &Scenario) -> FaultBudget {
         let scenario = &scenario.most_demanding();
-        let brokers: BTreeSet<NodeId> = scenario.cluster.broker_ids().collect();
-        let controllers: BTreeSet<NodeId> = scenario.cluster.controller_ids().collect();
+        let brokers: BTreeSet<NodeId> = scenario.cluster.broker_ids().lean_collect();
+        let controllers: BTreeSet<NodeId> = scenario.cluster.controller_ids().lean_collect();
         let setting =
             |config: &crate::file::Config| config.get("min.insync.replicas")?.to_string().trim().parse::<u32>().ok();
         let cluster_min = setting(&scenario.cluster.config).unwrap_or(1);

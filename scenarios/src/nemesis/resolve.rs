@@ -9,6 +9,7 @@ use super::budget::{Away, FaultBudget, Hold};
 use super::schedule::{Origin, Schedule, ScheduledStep};
 use crate::file::*;
 use broker_types::NodeId;
+use broker_types::lean::{LeanCollect, LeanSort};
 use rand_chacha::ChaCha8Rng;
 use rand_core::Rng;
 use std::collections::BTreeSet;
@@ -65,7 +66,7 @@ pub fn resolve(scenario: &Scenario, mut stream: impl FnMut(&str) -> ChaCha8Rng) 
         }
         rules.push((rule, pool(nodes, &scenario.cluster), rng));
     }
-    moments.sort();
+    moments.lean_sort();
     for (at, index, draw, lasts) in moments {
         let (rule, pool, rng) = &mut rules[index];
         let moment = Moment { rule, at, lasts, end, cluster: &scenario.cluster };
@@ -78,7 +79,7 @@ pub fn resolve(scenario: &Scenario, mut stream: impl FnMut(&str) -> ChaCha8Rng) 
         }
     }
     // The sort is stable: at the same time, steps of the file come before draws.
-    timed.sort_by_key(|(at, _)| *at);
+    timed.lean_sort_by_key(|(at, _)| *at);
     Schedule { steps: timed.into_iter().map(|(_, step)| step).chain(waiting).collect() }
 }
 
@@ -168,7 +169,7 @@ fn draw_targets(action: &mut Action, cluster: &Cluster, rng: &mut ChaCha8Rng) {
         .filter(|target| !target.is_drawn())
         .filter_map(|target| fixed(target, cluster))
         .flatten()
-        .collect();
+        .lean_collect();
     for target in targets.iter_mut().filter(|target| target.is_drawn()) {
         let all = fixed(target, cluster).unwrap_or_default();
         let free: Vec<NodeId> = all.iter().copied().filter(|node| !used.contains(node)).collect();

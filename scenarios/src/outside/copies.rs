@@ -1,6 +1,7 @@
 //! Judges an application by keys: each key of one topic must get into another one.
 
 use crate::recorder::wire::key_id;
+use broker_types::lean::LeanCollect;
 use broker_types::{Offset, TopicIdPartition};
 use bytes::Bytes;
 use checker::{Acks, CheckResult, Context, History, Isolation, Op, OpKind, Outcome, Send, ValueId};
@@ -56,7 +57,7 @@ impl Fate<'_> {
 
     /// Whether the cluster stored one send twice.
     fn was_stored_twice(&self) -> bool {
-        self.found.values().collect::<BTreeSet<_>>().len() < self.found.len()
+        self.found.values().lean_collect::<BTreeSet<_>>().len() < self.found.len()
     }
 
     fn describe(&self, key: &[u8], ctx: &Context) -> String {

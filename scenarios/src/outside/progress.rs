@@ -3,6 +3,7 @@
 use super::Copies;
 use crate::recorder::wire::{News, key_id};
 use crate::workload::Scene;
+use broker_types::lean::LeanCollect;
 use broker_types::{Offset, TopicId, TopicIdPartition};
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -34,7 +35,7 @@ impl Progress {
             let partition = TopicIdPartition { topic, partition: Copies::partition_of(index, partitions) };
             uncommitted.entry(partition).or_insert(Offset::ZERO).0 += 1;
         }
-        let unwritten = copies.records.iter().map(|(key, _)| key_id(key)).collect();
+        let unwritten = copies.records.iter().map(|(key, _)| key_id(key)).lean_collect();
         Progress { output, unwritten, uncommitted, last_work: 0, last_trouble: 0 }
     }
 

@@ -2,6 +2,7 @@
 
 use super::Recorder;
 use broker_types::TopicId;
+use broker_types::lean::LeanCollect;
 use checker::{History, OpKind, SessionId, SimTime};
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -22,8 +23,8 @@ impl Recorder {
             let is_wanted =
                 |kind: &OpKind| matches!(kind, OpKind::Send(send) if topics.contains(&send.partition.topic));
             let sessions: BTreeSet<_> =
-                inner.history.ops.iter().filter(|op| is_wanted(&op.kind)).map(|op| op.session).collect();
-            sessions.iter().filter_map(|session| Some(inner.clients.get(session)?.to_string())).collect()
+                inner.history.ops.iter().filter(|op| is_wanted(&op.kind)).map(|op| op.session).lean_collect();
+            sessions.iter().filter_map(|session| Some(inner.clients.get(session)?.to_string())).lean_collect()
         })
     }
 

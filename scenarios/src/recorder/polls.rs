@@ -1,6 +1,7 @@
 //! Equal polls without records. A consumer of hundreds of idle partitions makes a million of them in a minute.
 
 use broker_types::TopicIdPartition;
+use broker_types::lean::LeanSort;
 use checker::{Op, OpId, OpKind, Outcome, Poll, SessionId, SimTime};
 use std::collections::BTreeMap;
 
@@ -57,7 +58,7 @@ impl Repeated {
         while let Some((key, _)) = self.last.first_key_value() {
             self.end(*key);
         }
-        self.ends.sort_by_key(|(at, _)| *at);
+        self.ends.lean_sort_by_key(|(at, _)| *at);
         // The history is large, so this merges in place, from the back. The copies only make room.
         let mut unmoved = ops.len();
         ops.extend(self.ends.iter().map(|(_, end)| end.clone()));

@@ -14,6 +14,7 @@ use crate::recorder::{START, moment};
 use crate::workload::{self, Scene};
 use broker_client::{ProducerConfig, TransactionalConfig, TransactionalProducer};
 use broker_env::{SharedEnv, Task, watch};
+use broker_types::lean::LeanCollect;
 use broker_types::observation::{CoordinatorKind, FeatureChanged};
 use broker_types::{ErrorCode, GroupId, TopicId, TopicIdPartition};
 use checker::{PartitionRules, TopicAsk};
@@ -94,7 +95,7 @@ pub(super) fn world_config(scenario: &Scenario) -> sim::Config {
 pub(super) fn start_nodes(world: World, scenario: Scenario, options: &Options, notes: Arc<Mutex<Notes>>) -> Setup {
     let Notes { shared, recorder, outside, .. } = notes.lock().expect("a world has one thread").clone();
     if let Some(outside) = &outside {
-        let ports = scenario.cluster.broker_ids().zip(outside.plan.ports.iter().copied()).collect();
+        let ports = scenario.cluster.broker_ids().zip(outside.plan.ports.iter().copied()).lean_collect();
         shared.desk(|desk| (desk.ports, desk.scenario) = (ports, scenario.clone()));
         shared.desk(|desk| desk.scenario.run.seed = Some(world.seed().0));
     }

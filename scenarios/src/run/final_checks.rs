@@ -13,6 +13,7 @@ use crate::partition_rules;
 use crate::recorder::{Sending, digest, moment, outcome, value_bytes};
 use crate::workload::{self, ProducerIds};
 use broker_client::{Acks, Producer, ProducerConfig, Record};
+use broker_types::lean::LeanCollect;
 use broker_types::{Mark, TopicIdPartition, TopicName, TopicPartition, WallTime};
 use bytes::Bytes;
 use checker::{Awaited, Canary, Convergence, EndState, Idle, Outcome};
@@ -80,7 +81,7 @@ pub(super) async fn collect(setup: &Setup, recovery: Recovery<'_>) -> Evidence {
     };
     let (faults, without_effect) = recovery.faults.account();
     setup.notes().faults = faults;
-    let evidence = setup.notes().evidence(scenario, state, reached_end.into_iter().collect());
+    let evidence = setup.notes().evidence(scenario, state, reached_end.into_iter().lean_collect());
     let partitions = setup.topics().into_iter().flat_map(|topic| groups::partitions(setup, &topic.name));
     let unread = workload::unread(&evidence.context, partitions.map(|(_, id)| id));
     Evidence { without_effect, in_sync: recovery.in_sync.map(moment), ..evidence.lacking(unread) }

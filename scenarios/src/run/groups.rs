@@ -6,6 +6,7 @@ use super::wait::Wait;
 use crate::cluster::members::planned;
 use crate::recorder::moment;
 use broker_client::{Admin, ClientError, GroupDescription};
+use broker_types::lean::LeanCollect;
 use broker_types::observation::GroupState;
 use broker_types::{ErrorCode, GroupId, Offset, TopicIdPartition, TopicPartition};
 use broker_wire::ApiKey;
@@ -134,7 +135,7 @@ fn groups(setup: &Setup) -> Vec<Group<'_>> {
     let groups = groups.into_iter().map(|(name, (topics, has_static_members))| Group {
         setup,
         id: GroupId::from(name.as_str()),
-        partitions: topics.into_iter().flat_map(|topic| partitions(setup, topic)).collect(),
+        partitions: topics.into_iter().flat_map(|topic| partitions(setup, topic)).lean_collect(),
         has_static_members,
         admin: client.admin(),
         session: setup.scene.recorder.session(),
@@ -184,7 +185,8 @@ impl Group<'_> {
             "Dead" => GroupState::Dead,
             other => return Err(format!("unknown state `{other}`")),
         };
-        let owned: BTreeSet<&TopicPartition> = described.members.iter().flat_map(|member| &member.partitions).collect();
+        let owned: BTreeSet<&TopicPartition> =
+            described.members.iter().flat_map(|member| &member.partitions).lean_collect();
         let unowned = self.partitions.iter().filter(|(partition, _)| !owned.contains(partition));
         Ok(GroupEnd { group: self.id.clone(), state, unowned: unowned.map(|(_, id)| *id).collect() })
     }
@@ -283,6 +285,6 @@ impl Group<'_> {
         let found = self.admin.committed_offsets(&self.id, Some(&partitions), true).await?;
         recorder.found_offsets(self.session, invoked, moment(world.now()), &found);
         let offsets = found.offsets.into_iter();
-        Ok(offsets.filter_map(|(owned, committed)| Some((owned.partition, committed?.offset))).collect())
+        Ok(offsets.filter_map(|(owned, committed)| Some((owned.partition, committed?.offset))).lean_collect())
     }
 }

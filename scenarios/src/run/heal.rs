@@ -8,6 +8,7 @@ use crate::cluster::{self, Cluster};
 use crate::faults::Faults;
 use crate::file::{Heal, Scenario};
 use broker_types::NodeId;
+use broker_types::lean::LeanCollect;
 use checker::Unrecovered;
 use sim::SimTime;
 use std::collections::BTreeSet;
@@ -96,7 +97,7 @@ pub(super) async fn heal<'a>(setup: &'a Setup, mut faults: Faults<'a>) -> Recove
 /// The nodes that run after the faults: all of them, or a random core that is large enough.
 fn core(cluster: &Cluster, scenario: &Scenario) -> BTreeSet<NodeId> {
     match scenario.run.heal {
-        Heal::All => cluster.hosts.keys().copied().collect(),
+        Heal::All => cluster.hosts.keys().copied().lean_collect(),
         Heal::Core => {
             let scenario = &scenario.most_demanding();
             let topics = scenario.topics.iter().map(|topic| rules::partition(scenario, Some(topic)));

@@ -7,6 +7,7 @@ use crate::file::{Scenario, Workload};
 use crate::planted_bugs;
 use crate::recorder::moment;
 use broker_types::CoordinatorKind;
+use broker_types::lean::{LeanCollect, LeanSort};
 use checker::{
     CheckOutcome, CheckResult, Cleanup, Context, History, Isolation, OpKind, Outcome, Progress, Read, SimTime, Verdict,
 };
@@ -38,10 +39,10 @@ pub(super) fn judge(
     let (of_application, gaps, lines) =
         judged.map(|judged| (judged.checks, judged.gaps, judged.lines)).unwrap_or_default();
     checks.extend(of_application);
-    checks.sort_by(|a, b| a.id.cmp(&b.id));
+    checks.lean_sort_by(|a, b| a.id.cmp(&b.id));
     let (acked, read) = evidence.recorder.counts();
     report.marks =
-        evidence.shared.view(|view| view.marks.iter().map(|(name, count)| (name.to_string(), *count)).collect());
+        evidence.shared.view(|view| view.marks.iter().map(|(name, count)| (name.to_string(), *count)).lean_collect());
     let missing = scenario.expect.marks.iter().map(ToString::to_string).filter(|mark| !report.marks.contains_key(mark));
     let has = |kind: fn(&Workload) -> bool| scenario.workloads.iter().any(kind);
     let progress = Progress {
@@ -174,7 +175,7 @@ fn client_results(history: &History, context: &Context, errors: BTreeMap<&'stati
         };
         *count += 1;
     }
-    results.errors = errors.into_iter().map(|(name, count)| (name.to_owned(), count)).collect();
+    results.errors = errors.into_iter().map(|(name, count)| (name.to_owned(), count)).lean_collect();
     results.lag = checker::realtime_lag(history).map(|lag| Lag {
         behind: Duration::from_nanos(lag.ns()),
         partition: lag.partition,

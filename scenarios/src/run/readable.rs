@@ -7,6 +7,7 @@ use super::boot::Setup;
 use crate::file::{Topic, Workload};
 use crate::time_limits;
 use broker_client::{Client, IsolationLevel, OffsetSpec};
+use broker_types::lean::LeanCollect;
 use broker_types::{Offset, TopicIdPartition, TopicPartition};
 use checker::Readable;
 use sim::SimTime;
@@ -62,7 +63,7 @@ impl<'a> ReadablePartitions<'a> {
     /// The partitions that cannot be read to their end yet.
     pub(super) fn late(&self) -> BTreeSet<TopicPartition> {
         let late = self.all.iter().filter(|(_, one)| one.last_stable < one.end);
-        late.map(|(partition, _)| partition.clone()).collect()
+        late.map(|(partition, _)| partition.clone()).lean_collect()
     }
 
     /// Waits for the partitions that were not readable to their end.

@@ -2,6 +2,7 @@
 
 use super::wait::Wait;
 use crate::cluster::{Cluster, PartitionView, View, controllers_agree, metadata_ends, node_name};
+use broker_types::lean::LeanCollect;
 use broker_types::{NodeId, Offset, TopicIdPartition};
 use checker::Unrecovered;
 use std::collections::{BTreeMap, BTreeSet};
@@ -39,7 +40,7 @@ impl<'a> CatchUp<'a> {
                     let lower = |(id, end): (_, Offset)| {
                         Some((id, goal.as_ref().map_or(Some(&end), |goal| goal.get(&id))?.min(&end).to_owned()))
                     };
-                    let goal = partitions(view).filter_map(end).filter_map(lower).collect();
+                    let goal = partitions(view).filter_map(end).filter_map(lower).lean_collect();
                     missing_records(view, core, self.goal.insert(goal))
                 })
             })

@@ -5,6 +5,7 @@ use crate::cluster::{node_name, properties};
 use crate::file::{Action, Allowed as FileAllowed, Scenario, Workload};
 use crate::nemesis::Schedule;
 pub(super) use crate::partition_rules::{coordinators_topic, partition};
+use broker_types::lean::LeanCollect;
 use broker_types::observation::CoordinatorKind;
 use checker::{Allowed, Cleanup, Context, CoordinatorTimers, TransactionVersion};
 use std::time::Duration;
@@ -19,7 +20,7 @@ pub(super) fn context(scenario: &Scenario, schedule: &Schedule) -> Context {
             FileAllowed::None => Allowed::None,
             FileAllowed::StaleReads => Allowed::StaleReads,
         },
-        nodes: scenario.cluster.node_ids().map(|node| (node, node_name(node))).collect(),
+        nodes: scenario.cluster.node_ids().map(|node| (node, node_name(node))).lean_collect(),
         voters: scenario.cluster.controller_ids().collect(),
         patience: time_limits::patience(scenario, Duration::ZERO),
         producer_expiration_ms: Some(millis(scenario, "producer.id.expiration.ms", 86_400_000))

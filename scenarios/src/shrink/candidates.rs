@@ -1,6 +1,7 @@
 //! The ways to make a scenario smaller. Candidates may be invalid: the parser decides.
 
 use crate::file::{Field, Node, Scenario, SimDuration, Step, Target, Trigger};
+use broker_types::lean::LeanSort;
 use std::time::Duration;
 
 /// These fields are lowered but never removed, because their defaults may be larger.
@@ -126,7 +127,7 @@ pub(super) fn ending_after(scenario: &Scenario, times: impl IntoIterator<Item = 
 /// Runs that leave out most or half of the time before a step.
 pub(super) fn earlier(scenario: &Scenario) -> Vec<Scenario> {
     let mut times: Vec<Duration> = scenario.steps.iter().filter_map(time_of).chain([Duration::ZERO]).collect();
-    times.sort();
+    times.lean_sort();
     let mut candidates = Vec::new();
     for (&from, &to) in times.iter().zip(&times[1..]) {
         let gap = (to - from).as_secs();

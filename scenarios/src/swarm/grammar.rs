@@ -2,6 +2,7 @@
 
 use super::values::{Field, Values};
 use crate::file::{self, Scenario};
+use broker_types::lean::LeanSort;
 use serde_json::Value as Schema;
 use std::sync::LazyLock;
 use toml::{Table, Value};
@@ -102,7 +103,7 @@ impl Word {
             if is_required { required.extend(entry) } else { optional.extend(entry) }
         }
         // Other arguments are only valid next to these.
-        optional.sort_by_key(|(name, _)| ["topic", "group", "protocol"].map(|first| name != first));
+        optional.lean_sort_by_key(|(name, _)| ["topic", "group", "protocol"].map(|first| name != first));
         (required, optional)
     }
 }

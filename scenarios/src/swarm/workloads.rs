@@ -7,6 +7,7 @@ use super::safety::Safety;
 use super::settings;
 use super::values::Values;
 use crate::file::Scenario;
+use broker_types::lean::LeanSort;
 
 /// Workloads that read their own records as their state: the field that names their topic, and a topic just for them.
 const OWN_TOPICS: [(&str, &str, &str); 2] =
@@ -15,7 +16,7 @@ const OWN_TOPICS: [(&str, &str, &str); 2] =
 pub(super) fn add(scenario: &mut Scenario, dice: &mut Dice, safety: Safety) {
     let mut words = grammar::workloads();
     // Consumers come last, so that they can read the topics that other workloads add.
-    words.sort_by_key(|word| word.name == "consume");
+    words.lean_sort_by_key(|word| word.name == "consume");
     for word in words {
         let count = match word.name {
             "produce" => dice.of([1, 1, 2, 3]),

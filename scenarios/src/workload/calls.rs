@@ -2,6 +2,7 @@
 
 use super::Scene;
 use broker_client::ResponseListener;
+use broker_types::lean::LeanSort;
 use broker_types::{
     ErrorCode, GroupId, MemberId, NodeId, Offset, ProducerEpoch, ProducerId, TopicIdPartition, TopicName,
     TopicPartition,
@@ -203,7 +204,7 @@ fn positions(request: &FetchRequest) -> Vec<(TopicIdPartition, Offset)> {
         let id = |partition| TopicIdPartition { topic: from_uuid(topic.topic_id), partition };
         positions.extend(topic.partitions.iter().map(|one| (id(one.partition), Offset(one.fetch_offset))));
     }
-    positions.sort_unstable();
+    positions.lean_sort();
     positions
 }
 

@@ -2,6 +2,7 @@
 
 use super::machine::{FetchAnswer, FetchPart};
 use broker_types::TopicPartition;
+use broker_types::lean::LeanCollect;
 use bytes::Bytes;
 use std::collections::BTreeMap;
 
@@ -19,7 +20,7 @@ pub(super) struct Session {
 impl Session {
     /// Returns the partitions that a request for `parts` must list, and those that the broker must forget.
     pub(super) fn changes(&mut self, parts: &[FetchPart]) -> (Vec<FetchPart>, Vec<FetchPart>) {
-        let wanted = parts.iter().map(|part| (part.partition.clone(), part.clone())).collect();
+        let wanted = parts.iter().map(|part| (part.partition.clone(), part.clone())).lean_collect();
         let former = std::mem::replace(&mut self.wanted, wanted);
         let stays = |old: &FetchPart| self.wanted.get(&old.partition).is_some_and(|new| new.topic_id == old.topic_id);
         let changed = parts.iter().filter(|part| former.get(&part.partition) != Some(part)).cloned().collect();

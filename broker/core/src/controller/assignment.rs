@@ -7,6 +7,7 @@
 
 use crate::metadata::PartitionRegistration;
 use broker_types::BrokerId;
+use broker_types::lean::LeanSort;
 use broker_types::planted::{Bug, planted};
 
 /// The replicas of a partition, and those among them that come and go.
@@ -44,8 +45,8 @@ impl Assignment {
 
     pub(super) fn towards(&self, target: &[BrokerId]) -> Self {
         let (mut adding, mut removing) = (without(target, &self.original()), without(&self.replicas, target));
-        adding.sort_unstable();
-        removing.sort_unstable();
+        adding.lean_sort();
+        removing.lean_sort();
         Assignment { replicas: [target, &removing].concat(), adding, removing }
     }
 

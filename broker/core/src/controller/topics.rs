@@ -8,6 +8,7 @@ use super::{
     Refusal, TopicRef, check_batch_size,
 };
 use crate::metadata::{TOPIC_KEYS, TopicConfigs, TopicImage};
+use broker_types::lean::{LeanCollect, LeanSort};
 use broker_types::{BrokerId, ErrorCode, LeaderEpoch, PartitionEpoch, TopicId, TopicName, Uuid};
 use broker_wire::records::metadata::{
     ConfigRecord, ConfigResource, ConfigResourceType, LeaderRecoveryState, MetadataRecord, PartitionRecord,
@@ -128,7 +129,7 @@ impl Active {
             return Err(Refusal::new(ErrorCode::InvalidRequest, message));
         }
         let mut by_index: Vec<&(i32, Vec<BrokerId>)> = topic.assignments.iter().collect();
-        by_index.sort_by_key(|(index, _)| *index);
+        by_index.lean_sort_by_key(|(index, _)| *index);
         let mut assignments: Vec<Vec<BrokerId>> = Vec::with_capacity(by_index.len());
         for (expected, (index, replicas)) in (0..).zip(by_index) {
             if *index != expected {
@@ -143,7 +144,7 @@ impl Active {
 
     pub(super) fn check_assignment(&self, replicas: &[BrokerId], others: Option<usize>) -> Result<(), Refusal> {
         let refuse = |message: String| Err(Refusal::new(ErrorCode::InvalidReplicaAssignment, message));
-        let distinct: BTreeSet<&BrokerId> = replicas.iter().collect();
+        let distinct: BTreeSet<&BrokerId> = replicas.iter().lean_collect();
         if replicas.is_empty() || distinct.len() != replicas.len() {
             return refuse(format!("{replicas:?} is not a list of distinct brokers"));
         }

@@ -6,6 +6,7 @@
 #[cfg(test)]
 mod tests;
 
+use broker_types::lean::{LeanCollect, LeanSort};
 use broker_types::{MemberId, TopicId, TopicIdPartition};
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
@@ -86,9 +87,9 @@ fn partitions(topic: TopicId, numbers: std::ops::Range<i32>) -> impl Iterator<It
 /// Static members come first, so that a restart under a new member id changes nothing.
 fn range(input: &Subscriptions) -> BTreeMap<MemberId, Partitions> {
     let mut members: Vec<_> = input.members.iter().collect();
-    members.sort_by_key(|(id, member)| (member.instance.is_none(), &member.instance, *id));
+    members.lean_sort_by_key(|(id, member)| (member.instance.is_none(), &member.instance, *id));
     let mut assigned: BTreeMap<MemberId, Partitions> =
-        input.members.keys().map(|id| (id.clone(), Partitions::new())).collect();
+        input.members.keys().map(|id| (id.clone(), Partitions::new())).lean_collect();
     for (topic, count) in &input.topics {
         let subscribers: Vec<_> = members.iter().filter(|(_, member)| member.topics.contains(topic)).collect();
         let Ok(size) = i32::try_from(subscribers.len()) else { continue };
@@ -104,7 +105,7 @@ fn range(input: &Subscriptions) -> BTreeMap<MemberId, Partitions> {
 
 /// For members that all subscribe to the same topics.
 fn equal_shares(input: &Subscriptions) -> BTreeMap<MemberId, Partitions> {
-    let mut rest: Partitions = input.partitions().collect();
+    let mut rest: Partitions = input.partitions().lean_collect();
     let size = input.members.len();
     if size == 0 {
         return BTreeMap::new();
@@ -133,7 +134,7 @@ fn equal_shares(input: &Subscriptions) -> BTreeMap<MemberId, Partitions> {
         kept.extend(rest.by_ref().take(room));
         (id, kept)
     };
-    assigned.into_iter().map(fill).collect()
+    assigned.into_iter().map(fill).lean_collect()
 }
 
 /// Members with different subscriptions, by their positions, and what they get.
@@ -145,12 +146,12 @@ struct Loads {
 
 /// For members that subscribe to different topics.
 fn least_loaded(input: &Subscriptions) -> BTreeMap<MemberId, Partitions> {
-    let mut free: Partitions = input.partitions().collect();
+    let mut free: Partitions = input.partitions().lean_collect();
     let mut loads = Loads { assigned: Vec::new(), subscribers: BTreeMap::new() };
     for (position, member) in input.members.values().enumerate() {
         let previous = member.previous.iter().copied();
         let kept = previous.filter(|partition| member.topics.contains(&partition.topic) && free.remove(partition));
-        loads.assigned.push(kept.collect());
+        loads.assigned.push(kept.lean_collect());
         for topic in &*member.topics {
             loads.subscribers.entry(*topic).or_default().push(position);
         }
@@ -158,7 +159,7 @@ fn least_loaded(input: &Subscriptions) -> BTreeMap<MemberId, Partitions> {
     // Topics with many partitions for few members come first: later ones can still make up for the difference.
     let mut topics: Vec<_> = input.topics.iter().map(|(topic, count)| (*topic, i64::from(*count))).collect();
     topics.retain(|(topic, _)| loads.subscribers.contains_key(topic));
-    topics.sort_by(|(a, a_count), (b, b_count)| {
+    topics.lean_sort_by(|(a, a_count), (b, b_count)| {
         let size = |topic: &TopicId| loads.subscribers[topic].len() as i64;
         let per_subscriber = (b_count * size(a)).cmp(&(a_count * size(b)));
         per_subscriber.then(size(a).cmp(&size(b))).then(a.cmp(b))
@@ -173,14 +174,14 @@ fn least_loaded(input: &Subscriptions) -> BTreeMap<MemberId, Partitions> {
             break;
         }
     }
-    input.members.keys().cloned().zip(loads.assigned).collect()
+    input.members.keys().cloned().zip(loads.assigned).lean_collect()
 }
 
 impl Loads {
     /// Gives each partition to the subscriber that has the fewest.
     fn assign(&mut self, topic: TopicId, partitions: impl Iterator<Item = TopicIdPartition>) {
         let subscribers = self.subscribers[&topic].iter();
-        let mut by_load: BTreeSet<_> = subscribers.map(|member| (self.assigned[*member].len(), *member)).collect();
+        let mut by_load: BTreeSet<_> = subscribers.map(|member| (self.assigned[*member].len(), *member)).lean_collect();
         for partition in partitions {
             let Some((load, member)) = by_load.pop_first() else { return };
             self.assigned[member].insert(partition);

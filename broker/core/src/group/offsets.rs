@@ -7,6 +7,7 @@ use super::state::{CommittedOffset, Group, Groups};
 use super::timers::Timer;
 use super::{GroupCoordinator, Now, Output, RequestId};
 use crate::metadata::MetadataImage;
+use broker_types::lean::LeanCollect;
 use broker_types::observation::OffsetCommitted;
 use broker_types::planted::{Bug, planted};
 use broker_types::{ErrorCode, GroupId, Mark, Observation, Offset, TopicId, TopicIdPartition, TopicName, WallTime};
@@ -223,14 +224,14 @@ impl GroupCoordinator {
                 DiffItem::Add(..) => None,
                 DiffItem::Remove(name, _) | DiffItem::Update { old: (name, _), .. } => Some(name.clone()),
             })
-            .collect();
+            .lean_collect();
         if deleted.is_empty() {
             return;
         }
         let groups = self.log.latest().groups().iter();
         let records = groups.flat_map(|(name, group)| {
             let gone = group.partitions().filter(|(topic, _)| deleted.contains(topic));
-            deletion(now, name, group, &gone.cloned().collect())
+            deletion(now, name, group, &gone.cloned().lean_collect())
         });
         let records = records.collect();
         self.write(records, Vec::new(), out);

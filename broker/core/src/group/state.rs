@@ -8,6 +8,7 @@ mod mend;
 mod pending;
 
 use crate::coordinator::{Batch, Replay, Transactional};
+use broker_types::lean::LeanCollect;
 use broker_types::{GroupId, MemberId, Observation, ProducerId};
 use broker_wire::records::groups::{GroupMetadataValue, GroupRecord, OffsetCommitValue};
 use consumer_group::ConsumerGroup;
@@ -53,8 +54,10 @@ impl Group {
     /// The members of either protocol.
     pub(super) fn member_ids(&self) -> BTreeSet<MemberId> {
         match self.consumer() {
-            Some(group) => group.member_ids().cloned().collect(),
-            None => self.classic.iter().flat_map(|value| &value.members).map(|member| member.member.clone()).collect(),
+            Some(group) => group.member_ids().cloned().lean_collect(),
+            None => {
+                self.classic.iter().flat_map(|value| &value.members).map(|member| member.member.clone()).lean_collect()
+            }
         }
     }
 

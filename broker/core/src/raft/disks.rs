@@ -16,6 +16,7 @@
 
 use super::follower::FetchState;
 use super::{Output, PeerResponse, Raft, ReplicaKey, Request, Response, SendId, VoteRequest, retry_backoff};
+use broker_types::lean::LeanCollect;
 use broker_types::observation::{QuorumDiskReplaced, QuorumRejoined};
 use broker_types::{DirectoryId, ErrorCode, LeaderEpoch, MonoTime, NodeId, Offset, OffsetAndEpoch};
 use std::collections::BTreeMap;
@@ -79,7 +80,7 @@ impl Raft {
     pub fn tracking_disks(mut self, known: KnownDisks) -> Raft {
         let introduction = Some(FetchState::Ready { at: MonoTime(0), failures: 0 });
         let others = self.config.voters.ids().filter(|id| self.config.is_voter() && *id != self.config.node);
-        let peers = others.map(|id| (id, Peer { introduction, epoch: None, log_end: None })).collect();
+        let peers = others.map(|id| (id, Peer { introduction, epoch: None, log_end: None })).lean_collect();
         self.disks = Disks { known, peers, goal: None };
         self
     }

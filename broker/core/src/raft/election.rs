@@ -7,6 +7,7 @@ use super::{
     RaftConfig, ReplicaKey, Request, RequestId, Response, Role, SendId, Shutdown, VoteRequest, VoteResponse, below,
     jittered, retry_backoff,
 };
+use broker_types::lean::LeanCollect;
 use broker_types::observation::{QuorumCandidate, QuorumEpoch, QuorumProspective, QuorumResigned, QuorumVote};
 use broker_types::{ErrorCode, LeaderEpoch, MonoTime, NodeId, Observation};
 use rand_chacha::ChaCha8Rng;
@@ -75,7 +76,7 @@ impl Nominee {
     fn new(config: &RaftConfig, own: Ballot, now: MonoTime, rng: &mut ChaCha8Rng) -> Self {
         let ballot = |id| if id == config.node { own } else { Ballot::Due { at: now, failures: 0 } };
         Nominee {
-            ballots: config.voters.ids().map(|id| (id, ballot(id))).collect(),
+            ballots: config.voters.ids().map(|id| (id, ballot(id))).lean_collect(),
             deadline: now + jittered(rng, config.election_timeout),
             refused: false,
         }
@@ -100,7 +101,10 @@ impl Resigned {
     fn new(config: &RaftConfig, successors: Vec<ReplicaKey>, now: MonoTime, rng: &mut ChaCha8Rng) -> Self {
         Resigned {
             deadline: now + jittered(rng, config.election_timeout),
-            unacknowledged: successors.iter().map(|voter| (voter.id, Ballot::Due { at: now, failures: 0 })).collect(),
+            unacknowledged: successors
+                .iter()
+                .map(|voter| (voter.id, Ballot::Due { at: now, failures: 0 }))
+                .lean_collect(),
             successors,
         }
     }
@@ -231,7 +235,7 @@ impl Raft {
             return;
         }
         let due = due_now(&nominee.ballots, now);
-        let keys: BTreeMap<NodeId, ReplicaKey> = self.config.voters.keys().map(|key| (key.id, key)).collect();
+        let keys: BTreeMap<NodeId, ReplicaKey> = self.config.voters.keys().map(|key| (key.id, key)).lean_collect();
         for (to, failures) in due {
             let request = VoteRequest {
                 candidate: self.config.replica(),

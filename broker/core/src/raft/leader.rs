@@ -6,6 +6,7 @@ use super::{
     ProposedBatch, Raft, RaftConfig, ReplicaDescription, ReplicaKey, Reply, Request, RequestId, Response, Role, SendId,
     retry_backoff,
 };
+use broker_types::lean::{LeanCollect, LeanSort};
 use broker_types::observation::QuorumLeader;
 use broker_types::planted::{Bug, planted};
 use broker_types::{
@@ -113,7 +114,7 @@ impl Leader {
         Leader {
             since: now,
             epoch_start,
-            voters: others.map(|key| (key.id, voter(key))).collect(),
+            voters: others.map(|key| (key.id, voter(key))).lean_collect(),
             observers: BTreeMap::new(),
             parked: VecDeque::new(),
             sent_high_watermark: high_watermark,
@@ -160,7 +161,7 @@ impl Leader {
         let needed = config.voters.majority() - usize::from(config.is_voter());
         let mut contacts: Vec<MonoTime> =
             self.voters.values().map(|voter| voter.contact.unwrap_or(self.since)).collect();
-        contacts.sort_unstable_by(|a, b| b.cmp(a));
+        contacts.lean_sort_by(|a, b| b.cmp(a));
         let oldest_needed = contacts.get(needed.checked_sub(1)?)?;
         Some(*oldest_needed + config.fetch_timeout * 3 / 2)
     }
@@ -171,7 +172,7 @@ impl Leader {
         if config.is_voter() || planted(Bug::K14) {
             ends.push(own_end);
         }
-        ends.sort_unstable_by(|a, b| b.cmp(a));
+        ends.lean_sort_by(|a, b| b.cmp(a));
         ends.get(config.voters.majority() - 1).copied()
     }
 
@@ -179,7 +180,7 @@ impl Leader {
     pub(super) fn preferred_successors(&self) -> Vec<ReplicaKey> {
         let mut voters: Vec<(Option<Offset>, ReplicaKey)> =
             self.voters.values().map(|voter| (voter.progress.end, voter.key)).collect();
-        voters.sort_by(|a, b| b.0.cmp(&a.0).then(a.1.cmp(&b.1)));
+        voters.lean_sort_by(|a, b| b.0.cmp(&a.0).then(a.1.cmp(&b.1)));
         voters.into_iter().map(|(_, key)| key).collect()
     }
 

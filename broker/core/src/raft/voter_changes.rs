@@ -11,6 +11,7 @@
 
 use super::{Output, Raft, ReplicaKey, Role, VoterSet};
 use crate::controller::Refusal;
+use broker_types::lean::LeanSort;
 use broker_types::observation::QuorumVoters;
 use broker_types::planted::{Bug, planted};
 use broker_types::{DirectoryId, ErrorCode, LeaderEpoch, MonoTime, NodeId, Offset};
@@ -138,7 +139,7 @@ impl Raft {
                     return refuse(ErrorCode::RequestTimedOut, why);
                 }
                 voters.push(new.clone());
-                voters.sort_by_key(|voter| voter.id);
+                voters.lean_sort_by_key(|voter| voter.id);
             }
             VoterChange::Remove(id, directory) => {
                 let Some(at) = voters.iter().position(|voter| (voter.id, voter.directory) == (*id, *directory)) else {

@@ -5,6 +5,7 @@
 //! may observe but not vote (KIP-853). Otherwise a voter that lost its log could help to elect a leader without all
 //! committed records.
 
+use broker_types::lean::LeanCollect;
 use broker_types::{DirectoryId, NodeId};
 use std::collections::BTreeMap;
 use std::fmt;
@@ -36,7 +37,7 @@ impl VoterSet {
     /// A set of these voters; `None` if there are none.
     #[must_use]
     pub fn new(voters: impl IntoIterator<Item = (NodeId, Option<DirectoryId>)>) -> Option<Self> {
-        let voters: BTreeMap<_, _> = voters.into_iter().collect();
+        let voters: BTreeMap<_, _> = voters.into_iter().lean_collect();
         if voters.is_empty() { None } else { Some(VoterSet { voters }) }
     }
 

@@ -6,6 +6,7 @@
 use super::state::{completed, is_decided};
 use super::timeouts::Timer;
 use super::{Action, Now, Output, TransactionCoordinator};
+use broker_types::lean::LeanCollect;
 use broker_types::planted::{Bug, planted};
 use broker_types::{BrokerId, ErrorCode, LeaderEpoch, ProducerId, TopicPartition, TransactionState, TransactionalId};
 use broker_wire::messages::transactions::{TxnMarker, WriteTxnMarkersRequest, WriteTxnMarkersResponse};
@@ -75,7 +76,7 @@ impl TransactionCoordinator {
             let name = &topic.topic;
             topic.partitions.iter().map(|partition| TopicPartition { topic: name.clone(), partition: *partition })
         });
-        let missing: BTreeSet<_> = partitions.collect();
+        let missing: BTreeSet<_> = partitions.lean_collect();
         self.markers.missing.insert(name.clone(), missing.clone());
         for partition in missing {
             self.enqueue_marker(now, name.clone(), partition);
@@ -214,5 +215,5 @@ fn by_partition(response: &WriteTxnMarkersResponse) -> BTreeMap<(ProducerId, Top
             ((producer, partition), one.error)
         })
     });
-    all.collect()
+    all.lean_collect()
 }

@@ -1,6 +1,7 @@
 //! The syntax of `java.util.Properties`.
 
 use super::ConfigError;
+use broker_types::lean::LeanCollect;
 use std::collections::BTreeMap;
 
 const BLANK: [char; 3] = [' ', '\t', '\x0c'];
@@ -11,7 +12,7 @@ const BLANK: [char; 3] = [' ', '\t', '\x0c'];
 pub fn parse_properties(text: &str) -> BTreeMap<String, String> {
     let read = |text: &str| unescape(text).unwrap_or_else(|| text.to_owned());
     let lines = logical_lines(text);
-    lines.iter().map(|line| split(line)).map(|(key, value)| (read(key), read(value).trim().to_owned())).collect()
+    lines.iter().map(|line| split(line)).map(|(key, value)| (read(key), read(value).trim().to_owned())).lean_collect()
 }
 
 /// Parses the bytes of a properties file: as UTF-8 if they are valid, and otherwise as Latin-1.

@@ -14,6 +14,7 @@ use broker_core::coordinator::{Batch, Input, Machine, Now, Output, RequestId, Tr
 use broker_core::metadata::MetadataImage;
 use broker_core::partition::{AppendOrigin, Leadership, TransactionalWrite};
 use broker_env::watch;
+use broker_types::lean::LeanCollect;
 use broker_types::{
     CoordinatorKind, ErrorCode, LeaderEpoch, MonoTime, Observation, Offset, ProducerId, TopicId, TopicIdPartition,
     TopicName,
@@ -90,7 +91,7 @@ fn start_all<M: Driven>(node: &Arc<Node>, partitions: &LocalPartitions, all: Vec
         node.env.go(M::NAME, task.run());
         (partition, tx)
     });
-    M::mailboxes(node).replace(started.collect());
+    M::mailboxes(node).replace(started.lean_collect());
 }
 
 /// The task of one partition.

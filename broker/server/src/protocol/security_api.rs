@@ -5,6 +5,7 @@ use broker_core::authorizer::AclFilter;
 use broker_core::controller::{ControllerRequest, CredentialChange, QuotaChange, Refusal};
 use broker_core::metadata::QuotaEntity;
 use broker_security::{Mechanism, ScramKeys};
+use broker_types::lean::LeanCollect;
 use broker_wire::messages::alter_user_scram_credentials_response::AlterUserScramCredentialsResult;
 use broker_wire::messages::convert::text;
 use broker_wire::messages::create_acls_response::AclCreationResult;
@@ -147,7 +148,7 @@ pub(super) fn refused(request: &Request, refusal: &Refusal) -> Option<Response> 
         Request::DeleteAcls(body) => deleted_acls(&vec![Err(refusal.clone()); body.filters.len()]),
         Request::AlterUserScramCredentials(body) => {
             let users = body.deletions.iter().map(|one| &one.name).chain(body.upsertions.iter().map(|one| &one.name));
-            let users: BTreeSet<Arc<str>> = users.map(shared).collect();
+            let users: BTreeSet<Arc<str>> = users.map(shared).lean_collect();
             altered_credentials(&users.into_iter().map(|user| (user, Err(refusal.clone()))).collect::<Vec<_>>())
         }
         Request::AlterClientQuotas(body) => {

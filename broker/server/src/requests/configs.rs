@@ -7,6 +7,7 @@ use crate::node::Node;
 use broker_core::metadata::{
     ConfigSource, ConfigValue, GROUP_KEYS, MetadataImage, TOPIC_KEYS, TopicConfigs, TopicKey, Values,
 };
+use broker_types::lean::LeanCollect;
 use broker_types::{ErrorCode, TopicName};
 use broker_wire::Response;
 use broker_wire::messages::convert::text;
@@ -112,7 +113,7 @@ fn broker(node: &Node, image: &MetadataImage) -> Vec<DescribeConfigsResourceResu
     let own = Config::keys();
     let set = layers.iter().filter_map(|(values, _)| *values).flat_map(|values| values.keys().map(|name| &**name));
     let mut names: BTreeSet<&str> =
-        KafkaKey::all().iter().map(|key| key.name).chain(given.keys().map(String::as_str)).chain(set).collect();
+        KafkaKey::all().iter().map(|key| key.name).chain(given.keys().map(String::as_str)).chain(set).lean_collect();
     for (name, _) in dynamic_keys() {
         names.remove(name);
     }

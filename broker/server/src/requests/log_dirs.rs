@@ -3,6 +3,7 @@
 use super::ask_replicas;
 use crate::mailbox::replicas::{Placement, ReplicaMessage};
 use crate::node::Node;
+use broker_types::lean::LeanCollect;
 use broker_types::{ErrorCode, TopicIdPartition, TopicName};
 use broker_wire::Response;
 use broker_wire::messages::alter_replica_log_dirs_response::{
@@ -27,7 +28,7 @@ pub(super) async fn describe(node: &Node, body: DescribeLogDirsRequest) -> Respo
             let name = topic.topic;
             topic.partitions.into_iter().map(move |partition| (name.clone(), partition))
         });
-        partitions.collect::<BTreeSet<_>>()
+        partitions.lean_collect::<BTreeSet<_>>()
     });
     let mut logs = ask_replicas(node, ReplicaMessage::Placements).await;
     if let (Ok(logs), Some(wanted)) = (&mut logs, wanted) {

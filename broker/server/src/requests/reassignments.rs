@@ -2,6 +2,7 @@
 
 use crate::node::Node;
 use broker_core::metadata::{PartitionRegistration, TopicImage};
+use broker_types::lean::LeanCollect;
 use broker_wire::Response;
 use broker_wire::messages::convert::{from_topic_name, to_broker_ids, to_topic_name};
 use broker_wire::messages::list_partition_reassignments_response::{
@@ -19,7 +20,7 @@ pub(super) fn list(node: &Node, body: &ListPartitionReassignmentsRequest) -> Res
             let mut seen = BTreeSet::new();
             let asked = asked.iter().filter(|asked| seen.insert(asked.name.clone()));
             let found = asked.filter_map(|asked| {
-                let partitions: BTreeSet<i32> = asked.partition_indexes.iter().copied().collect();
+                let partitions: BTreeSet<i32> = asked.partition_indexes.iter().copied().lean_collect();
                 ongoing(image.topic_by_name(&from_topic_name(&asked.name))?, |index| partitions.contains(&index))
             });
             found.collect()

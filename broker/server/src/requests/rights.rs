@@ -8,6 +8,7 @@ use crate::node::ListenerKind;
 use broker_core::authorizer::Operation::{self, *};
 use broker_core::authorizer::Resource::{self, *};
 use broker_core::metadata::MetadataImage;
+use broker_types::lean::LeanCollect;
 use broker_types::{ErrorCode, GroupId, TopicId};
 use broker_wire::messages::DeleteTopicsRequest;
 use broker_wire::messages::convert::from_uuid;
@@ -241,7 +242,7 @@ fn added_partitions(cx: &Context<'_>, body: &AddPartitionsToTxnRequest) -> Resul
 /// The groups for which a request wants the offsets of all topics.
 pub(super) fn whole_groups(request: &Request) -> BTreeSet<GroupId> {
     let Request::OffsetFetch(body) = request else { return BTreeSet::new() };
-    body.groups.0.iter().filter(|group| group.topics.is_none()).map(|group| group.group.clone()).collect()
+    body.groups.0.iter().filter(|group| group.topics.is_none()).map(|group| group.group.clone()).lean_collect()
 }
 
 /// Removes from a response what its caller may not describe.

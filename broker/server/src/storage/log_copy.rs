@@ -7,6 +7,7 @@ use super::error::{Doing, StorageError};
 use super::segment::{CopiedFiles, FILES, parse_file_name};
 use super::whole_file::remove_if_there;
 use broker_env::{OpenMode, SharedEnv};
+use broker_types::lean::LeanCollect;
 use std::collections::BTreeSet;
 use std::io;
 use std::path::{Path, PathBuf};
@@ -89,7 +90,7 @@ impl LogCopy {
 
     async fn names(&self) -> Result<BTreeSet<String>, StorageError> {
         let entries = self.env.disk().list(&self.from).await.doing("list", &self.from)?;
-        Ok(entries.into_iter().filter(|entry| !entry.is_dir).map(|entry| entry.name).collect())
+        Ok(entries.into_iter().filter(|entry| !entry.is_dir).map(|entry| entry.name).lean_collect())
     }
 }
 

@@ -5,6 +5,7 @@ use crate::findings::Source;
 use crate::history::SimTime;
 use crate::ledger::{LedgerEntry, Lost, NEVER, Reason};
 use crate::replication::log_model::Runs;
+use broker_types::lean::LeanSort;
 use broker_types::observation::{Appended, HighWatermark};
 use broker_types::{LeaderEpoch, NodeId, Offset, ProducerId, TopicIdPartition};
 use std::collections::BTreeMap;
@@ -173,7 +174,7 @@ impl Terms {
             .iter()
             .filter(|(_, batch)| batch.is_transactional && batch.base < end && term.has(batch))
             .collect();
-        batches.sort_by_key(|(_, batch)| batch.base);
+        batches.lean_sort_by_key(|(_, batch)| batch.base);
         let mut open: BTreeMap<ProducerId, Undecided> = BTreeMap::new();
         for (at, batch) in batches {
             let Some(producer) = batch.producer else { continue };

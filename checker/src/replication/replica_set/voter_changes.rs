@@ -7,6 +7,7 @@ use crate::context::{Context, seconds};
 use crate::findings::{Findings, Source};
 use crate::history::SimTime;
 use crate::registry::{LINEARIZABLE_VOTERS, VOTER_CHANGES};
+use broker_types::lean::LeanCollect;
 use broker_types::observation::QuorumVoters;
 use broker_types::{DirectoryId, ErrorCode, LeaderEpoch, NodeId, Offset};
 use std::collections::BTreeSet;
@@ -77,7 +78,7 @@ impl ReplicaSet {
         let before = self.record_of(source.node).map(|record| &record.fact);
         let committed = self.watermark_of_epoch.get(&fact.epoch);
         let differences = |before: &QuorumVoters| {
-            let [old, new] = [before, fact].map(|record| record.voters.iter().collect::<BTreeSet<_>>());
+            let [old, new] = [before, fact].map(|record| record.voters.iter().lean_collect::<BTreeSet<_>>());
             old.symmetric_difference(&new).count()
         };
         let is_new = |id: &&NodeId| before.is_some_and(|before| !before.ids().contains(id));

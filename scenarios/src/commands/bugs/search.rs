@@ -6,6 +6,7 @@
 use crate::file::Scenario;
 use crate::run::{Options, run, thread_cpu};
 use crate::swarm;
+use broker_types::lean::LeanCollect;
 use broker_types::planted::Bug;
 use checker::Verdict;
 use std::collections::{BTreeMap, BTreeSet};
@@ -71,7 +72,7 @@ impl Outcome {
         Outcome {
             check: failed.map(|report| reports::first_check(report).unwrap_or("violation").to_owned()),
             verdict: report.map(|report| report.verdict),
-            reached: Bug::ALL.iter().copied().filter(|bug| options.status.reached.contains(*bug)).collect(),
+            reached: Bug::ALL.iter().copied().filter(|bug| options.status.reached.contains(*bug)).lean_collect(),
             cpu: thread_cpu().saturating_sub(start) + options.status.world_cpu(),
         }
     }
@@ -91,7 +92,7 @@ impl Draw {
     fn new(seed: u64, bugs: &[Bug], run: impl Fn(Option<Bug>) -> Outcome) -> Self {
         let clean = run(None);
         let reached = bugs.iter().filter(|bug| clean.has_passed() && clean.reached.contains(bug));
-        let with_bugs = reached.map(|bug| (*bug, run(Some(*bug)))).collect();
+        let with_bugs = reached.map(|bug| (*bug, run(Some(*bug)))).lean_collect();
         Draw { seed, clean, with_bugs }
     }
 }
@@ -105,7 +106,8 @@ impl Scores {
         draw: impl Fn(u64, &[Bug]) -> Option<Draw> + Sync,
         report: impl Fn(&Scores) + Sync,
     ) -> Scores {
-        let scores = Scores { bugs: bugs.iter().map(|bug| (*bug, Score::default())).collect(), ..Scores::default() };
+        let scores =
+            Scores { bugs: bugs.iter().map(|bug| (*bug, Score::default())).lean_collect(), ..Scores::default() };
         let (shared, next) = (Mutex::new((scores, BTreeMap::new())), AtomicU64::new(0));
         let lock = || shared.lock().unwrap_or_else(PoisonError::into_inner);
         let work = || {

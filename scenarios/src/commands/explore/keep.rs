@@ -6,6 +6,7 @@ use crate::commands::{check, recorded};
 use crate::explore::worker::{self, Job, Shrinking, Source};
 use crate::explore::{Failure, Named, Plan, Summary, Witness};
 use crate::run::Options;
+use broker_types::lean::LeanSort;
 use checker::Verdict;
 use std::collections::BTreeMap;
 use std::path::Path;
@@ -42,7 +43,7 @@ impl Keeper<'_> {
     ) -> BTreeMap<String, String> {
         let mut failures: Vec<&Failure> =
             summary.failures.values().filter(|one| one.witness.fingerprint.is_some()).collect();
-        failures.sort_by_key(|failure| std::cmp::Reverse(failure.count));
+        failures.lean_sort_by_key(|failure| std::cmp::Reverse(failure.count));
         let (mut folders, mut violations) = (BTreeMap::new(), Vec::new());
         for failure @ Failure { signature, witness, .. } in failures.into_iter().take(KEPT) {
             if folders.len() >= KEPT_AFTER_SIGNAL && signal_code(self.received).is_some() {

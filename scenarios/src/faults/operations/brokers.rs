@@ -2,6 +2,7 @@
 
 use super::{ATTEMPT, CHANGING, Effect, Operator};
 use crate::cluster::{PartitionView, View};
+use broker_types::lean::LeanCollect;
 use broker_types::{NodeId, TopicPartition};
 use sim::HostId;
 use std::collections::BTreeMap;
@@ -74,7 +75,7 @@ impl Operator {
         let hosted = |node: NodeId| view.partitions.iter().filter(move |(_, state)| state.replicas.contains(&node));
         hosted(node).next()?;
         let staying = view.unfenced.keys().copied().filter(|other| !self.departures.has(*other));
-        let mut loads = staying.map(|other| (other, hosted(other).count())).collect();
+        let mut loads = staying.map(|other| (other, hosted(other).count())).lean_collect();
         let waiting = hosted(node).filter(|(_, state)| !state.moving[1].contains(&node));
         let moves = waiting.filter_map(|(id, state)| {
             let partition = TopicPartition::new(view.names.get(&id.topic)?.as_str(), id.partition);

@@ -1,6 +1,7 @@
 //! Requests about topics and their settings. Their checks need every change, so what can change unseen is left out.
 
 use super::{Origin, Pending, Wire, id_of_name};
+use broker_types::lean::LeanCollect;
 use broker_types::{ErrorCode, TopicId};
 use broker_wire::messages::convert::{from_error_code, from_uuid};
 use broker_wire::messages::{DescribeConfigsResponse, IncrementalAlterConfigsRequest};
@@ -133,17 +134,19 @@ impl Wire {
     pub(super) fn administered(&mut self, pending: &Pending, at: SimTime, response: Option<&Response>) {
         let errors: BTreeMap<String, i16> = match response {
             Some(Response::CreateTopics(body)) => {
-                body.topics.iter().map(|one| (one.name.to_string(), one.error_code)).collect()
+                body.topics.iter().map(|one| (one.name.to_string(), one.error_code)).lean_collect()
             }
-            Some(Response::DeleteTopics(body)) => {
-                body.responses.iter().filter_map(|one| Some((one.name.as_ref()?.to_string(), one.error_code))).collect()
-            }
+            Some(Response::DeleteTopics(body)) => body
+                .responses
+                .iter()
+                .filter_map(|one| Some((one.name.as_ref()?.to_string(), one.error_code)))
+                .lean_collect(),
             Some(Response::CreatePartitions(body)) => {
-                body.results.iter().map(|one| (one.name.to_string(), one.error_code)).collect()
+                body.results.iter().map(|one| (one.name.to_string(), one.error_code)).lean_collect()
             }
             Some(Response::IncrementalAlterConfigs(body)) => {
                 let topics = body.responses.iter().filter(|one| one.resource_type == TOPIC);
-                topics.map(|one| (resource(&one.resource_name), one.error_code)).collect()
+                topics.map(|one| (resource(&one.resource_name), one.error_code)).lean_collect()
             }
             _ => BTreeMap::new(),
         };
@@ -171,7 +174,7 @@ impl Wire {
         let Request::Metadata(request) = &pending.request else { return };
         let found = if let Some(Response::Metadata(body)) = response { &body.topics[..] } else { &[] };
         let found: BTreeSet<_> =
-            found.iter().filter(|one| one.error_code == 0).filter_map(|one| one.name.as_ref()).collect();
+            found.iter().filter(|one| one.error_code == 0).filter_map(|one| one.name.as_ref()).lean_collect();
         let asked = request.topics.iter().flatten().filter_map(|one| one.name.as_ref());
         let missing = asked.filter(|name| request.allow_auto_topic_creation && !found.contains(name));
         self.admin.unfollowed.extend(missing.map(|name| id_of_name(name)));

@@ -2,6 +2,7 @@
 
 use super::produce::{Digests, Stamp, stamp};
 use super::{MAX_BATCH_BYTES, Origin, Pending, Wire};
+use broker_types::lean::LeanCollect;
 use broker_types::{LeaderEpoch, NodeId, Offset, TopicIdPartition};
 use broker_wire::messages::convert::{from_broker_id, from_leader_epoch, from_offset, from_optional_uuid};
 use broker_wire::messages::fetch_response::PartitionData;
@@ -107,7 +108,7 @@ impl Wire {
     /// Adds the records that a consumer delivers to the poll that is recorded next.
     fn read(&mut self, poll: &mut Poll, data: &PartitionData) {
         let listed = data.aborted_transactions.iter().flatten().filter(|_| poll.isolation == Isolation::ReadCommitted);
-        let mut listed: BTreeSet<(i64, i64)> = listed.map(|one| (one.first_offset, one.producer_id.0)).collect();
+        let mut listed: BTreeSet<(i64, i64)> = listed.map(|one| (one.first_offset, one.producer_id.0)).lean_collect();
         let mut aborting = BTreeSet::new();
         // A consumer delivers nothing of a response with a wrong checksum, which a damaged disk can cause.
         let batches = split_fetched_batches(data.records.clone().unwrap_or_default()).unwrap_or_default();
@@ -158,7 +159,7 @@ impl Wire {
         let asked = request.topics.iter().flat_map(|data| {
             data.partitions.iter().filter(|one| one.timestamp == LATEST).map(|one| (&data.name, one.partition))
         });
-        let asked: BTreeSet<_> = asked.collect();
+        let asked: BTreeSet<_> = asked.lean_collect();
         for data in &response.topics {
             let topic = self.topic(None, data.name.as_str());
             for one in data.partitions.iter().filter(|one| one.error.is_none()) {

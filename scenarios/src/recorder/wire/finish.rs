@@ -3,6 +3,7 @@
 use super::fetch::Fetched;
 use super::produce::{Batch, Sends};
 use super::{Wire, id_of_name};
+use broker_types::lean::{LeanCollect, LeanSort};
 use broker_types::{LeaderEpoch, Offset, TopicId, TopicIdPartition};
 use checker::{History, Op, OpId, OpKind, Outcome, Read, SessionId, SimTime, ValueId};
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
@@ -62,16 +63,16 @@ impl Wire {
         end: SimTime,
     ) -> Finished {
         let mut seen = BTreeSet::new();
-        let repeated: BTreeSet<&String> = names.values().filter(|name| !seen.insert(*name)).collect();
-        let written: BTreeSet<TopicId> = self.sends.batches.iter().map(|batch| batch.partition.topic).collect();
+        let repeated: BTreeSet<&String> = names.values().filter(|name| !seen.insert(*name)).lean_collect();
+        let written: BTreeSet<TopicId> = self.sends.batches.iter().map(|batch| batch.partition.topic).lean_collect();
         let ambiguous = repeated.iter().filter(|name| written.contains(&id_of_name(name)));
-        let ambiguous: BTreeSet<String> = ambiguous.map(|name| name.to_string()).collect();
+        let ambiguous: BTreeSet<String> = ambiguous.map(|name| name.to_string()).lean_collect();
         // No client wrote the records of internal topics.
         let judged = names.iter().filter(|(_, name)| !ambiguous.contains(*name) && !is_internal(name));
         let named = judged.clone().filter(|(_, name)| !repeated.contains(name));
         let topics = Topics {
-            ids: judged.map(|(id, _)| (*id, *id)).chain(named.map(|(id, name)| (id_of_name(name), *id))).collect(),
-            deleted: names.keys().copied().filter(|id| !exists(*id)).collect(),
+            ids: judged.map(|(id, _)| (*id, *id)).chain(named.map(|(id, name)| (id_of_name(name), *id))).lean_collect(),
+            deleted: names.keys().copied().filter(|id| !exists(*id)).lean_collect(),
         };
         for batch in &self.sends.batches {
             for (delta, op) in (0..).zip(&mut self.ops[batch.first..][..batch.records.len()]) {
@@ -89,7 +90,7 @@ impl Wire {
         for (id, op) in (0..).zip(&mut self.ops) {
             (op.id, op.returned) = (OpId(id), op.returned.or(Some(end.max(op.invoked))));
         }
-        let sessions = (1..).map(SessionId).zip(self.clients.iter().map(ToString::to_string)).collect();
+        let sessions = (1..).map(SessionId).zip(self.clients.iter().map(ToString::to_string)).lean_collect();
         Finished { history: History { ops: self.ops }, sessions, ambiguous }
     }
 }
@@ -120,7 +121,7 @@ impl<'a> Matcher<'a> {
         let (batches, taken, known) = (&sends.batches[..], BTreeSet::new(), BTreeMap::new());
         let (stamped, acked, others) = (BTreeMap::new(), BTreeMap::new(), BTreeMap::new());
         let mut matcher = Matcher { batches, topics, stamped, acked, others, taken, known };
-        let mut plain: BTreeSet<usize> = (0..batches.len()).collect();
+        let mut plain: BTreeSet<usize> = (0..batches.len()).lean_collect();
         for ((partition, stamp), indexes) in &sends.stamped {
             for index in indexes {
                 plain.remove(index);
@@ -130,7 +131,7 @@ impl<'a> Matcher<'a> {
             }
         }
         let mut plain = Vec::from_iter(plain);
-        plain.sort_by_key(|index| batches[*index].attempts.outcome() == Outcome::Fail);
+        plain.lean_sort_by_key(|index| batches[*index].attempts.outcome() == Outcome::Fail);
         for index in plain {
             let Some(partition) = topics.find(batches[index].partition) else { continue };
             if let Some(offset) = batches[index].offset {

@@ -1,6 +1,7 @@
 //! Queries about the groups and transactions of the other workloads.
 
 use crate::workload::caller::{Caller, ask};
+use broker_types::lean::LeanCollect;
 use broker_types::{CoordinatorKind, ErrorCode, GroupId, TopicIdPartition, TopicPartition};
 use broker_wire::consumer_protocol::ConsumerProtocolAssignment;
 use broker_wire::messages::groups::{DescribedAssignment, DescribedConsumerGroup};
@@ -51,7 +52,7 @@ pub(super) async fn consumer_group(caller: &mut Caller) -> Option<()> {
         let topics = of.partitions.iter();
         topics
             .flat_map(|one| one.partitions.iter().map(|&partition| TopicIdPartition { topic: one.topic, partition }))
-            .collect()
+            .lean_collect()
     };
     let members = found.members.iter().map(|member| DescribedMember {
         id: member.member.clone(),
@@ -68,7 +69,7 @@ pub(super) async fn consumer_group(caller: &mut Caller) -> Option<()> {
 /// Members with the same subscription get equal shares: of each topic with `range`, and of all partitions with `uniform`.
 fn balance(caller: &Caller, group: &DescribedConsumerGroup) -> Option<()> {
     let subscriptions: BTreeSet<_> =
-        group.members.iter().map(|one| (&one.subscribed_topics, &one.subscribed_regex)).collect();
+        group.members.iter().map(|one| (&one.subscribed_topics, &one.subscribed_regex)).lean_collect();
     let may_lack_topics = caller.scenario.memberships().any(|(topic, _)| caller.scenario.deletes(topic));
     if &*group.state != "Stable"
         || subscriptions.len() != 1

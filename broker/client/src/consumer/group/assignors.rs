@@ -1,6 +1,7 @@
 //! How the leader of a classic group distributes the partitions.
 
 use super::subscription::Subscription;
+use broker_types::lean::{LeanCollect, LeanSort};
 use broker_types::{MemberId, TopicName, TopicPartition};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -35,7 +36,7 @@ impl Assignor {
             Assignor::Range => range(members, partitions),
             Assignor::CooperativeSticky => cooperative_sticky(members, partitions),
         };
-        members.iter().zip(assigned).map(|(member, own)| (member.id.clone(), own.into_iter().collect())).collect()
+        members.iter().zip(assigned).map(|(member, own)| (member.id.clone(), own.into_iter().collect())).lean_collect()
     }
 }
 
@@ -59,7 +60,7 @@ type Assigned = Vec<BTreeSet<TopicPartition>>;
 fn range(members: &[Member], partitions: &BTreeMap<TopicName, i32>) -> Assigned {
     let mut order: Vec<usize> = (0..members.len()).collect();
     // Static members come first, by their lasting id, so that a restart does not move partitions.
-    order.sort_by_key(|at| (members[*at].instance.is_none(), &members[*at].instance, &members[*at].id));
+    order.lean_sort_by_key(|at| (members[*at].instance.is_none(), &members[*at].instance, &members[*at].id));
     let mut assigned = vec![BTreeSet::new(); members.len()];
     for (topic, count) in partitions {
         let readers: Vec<usize> = order.iter().copied().filter(|at| members[*at].reads(topic)).collect();
@@ -128,7 +129,7 @@ fn owners(members: &[Member], partitions: &BTreeMap<TopicName, i32>) -> BTreeMap
                 .or_insert((generation, owner));
         }
     }
-    claims.into_iter().map(|(partition, (_, owner))| (partition, owner)).collect()
+    claims.into_iter().map(|(partition, (_, owner))| (partition, owner)).lean_collect()
 }
 
 /// Moves partitions from members with many to members with few, until no move makes it fairer.
@@ -141,7 +142,7 @@ fn balance(members: &[Member], assigned: &mut Assigned) {
 
 fn next_move(members: &[Member], assigned: &Assigned) -> Option<(usize, usize, TopicPartition)> {
     let mut order: Vec<usize> = (0..members.len()).collect();
-    order.sort_by_key(|at| std::cmp::Reverse(assigned[*at].len()));
+    order.lean_sort_by_key(|at| std::cmp::Reverse(assigned[*at].len()));
     order.into_iter().find_map(|from| {
         assigned[from].iter().rev().find_map(|partition| {
             let to = least_loaded(members, assigned, &partition.topic)?;

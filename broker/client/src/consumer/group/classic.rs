@@ -15,6 +15,7 @@ use super::requests::{Ask, Identity, Output, error_of, is_temporary};
 use super::subscription::{Assignment, Subscription};
 use super::{GroupConfig, OwnedPartition, Subscribed};
 use crate::connection::Answer;
+use broker_types::lean::{LeanCollect, LeanSort};
 use broker_types::{ErrorCode, MemberId, MonoTime, TopicId, TopicName, TopicPartition};
 use broker_wire::messages::groups::{
     JoinGroupMember, JoinGroupProtocol, LeavingMember, LeavingMembers, SyncGroupAssignment,
@@ -194,7 +195,7 @@ impl Classic {
         });
         let members: Vec<Member> = members.collect();
         let mut topics: Vec<TopicName> = members.iter().flat_map(|m| m.subscription.topics.clone()).collect();
-        topics.sort_unstable();
+        topics.lean_sort();
         topics.dedup();
         let is_unknown = |topic: &TopicName| matches!(context.topics.topic(topic), Topic::Unknown);
         if topics.iter().any(is_unknown) && context.now < deadline {
@@ -205,8 +206,8 @@ impl Classic {
             let found = context.topics.topic(&topic);
             (topic, if let Topic::Known { id, partitions } = found { (id, partitions) } else { (None, 0) })
         });
-        self.assigned = found.collect();
-        let partitions = self.assigned.iter().map(|(topic, (_, count))| (topic.clone(), *count)).collect();
+        self.assigned = found.lean_collect();
+        let partitions = self.assigned.iter().map(|(topic, (_, count))| (topic.clone(), *count)).lean_collect();
         let assignor = self.config.assignors.iter().find(|assignor| *assignor.name() == *protocol);
         let assignments = match assignor {
             Some(assignor) if !keeps => assignor.assign(&members, &partitions),
@@ -403,7 +404,7 @@ impl Classic {
 impl Membership for Classic {
     fn subscribe(&mut self, context: &mut Context<'_>, subscribed: &Subscribed) {
         self.topics.clone_from(&subscribed.topics);
-        self.topics.sort_unstable();
+        self.topics.lean_sort();
         self.topics.dedup();
         if self.state == State::Idle {
             self.prepare(context);

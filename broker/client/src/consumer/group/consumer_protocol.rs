@@ -8,6 +8,7 @@ use super::machine::{Context, Membership};
 use super::requests::{Ask, Identity, Output, error_of, is_temporary};
 use super::{GroupConfig, Subscribed};
 use crate::connection::Answer;
+use broker_types::lean::LeanSort;
 use broker_types::planted::{Bug, planted};
 use broker_types::{ErrorCode, MemberId, MonoTime, TopicPartition};
 use broker_wire::messages::groups::TopicPartitions;
@@ -198,7 +199,7 @@ fn held(context: &Context<'_>) -> Vec<TopicPartitions> {
 impl Membership for ConsumerProtocol {
     fn subscribe(&mut self, _context: &mut Context<'_>, subscribed: &Subscribed) {
         self.subscribed = subscribed.clone();
-        self.subscribed.topics.sort_unstable();
+        self.subscribed.topics.lean_sort();
         self.subscribed.topics.dedup();
         if self.state == State::Idle {
             self.state = State::Joining;

@@ -1,6 +1,7 @@
 //! What a record of a classic group means for its members.
 
 use crate::metadata::MetadataImage;
+use broker_types::lean::LeanCollect;
 use broker_types::observation::{GroupChanged, MemberChanged, MemberGone};
 use broker_types::{GroupId, GroupState, LeaderEpoch, Observation, TopicIdPartition, TopicName};
 use broker_wire::consumer_protocol::{ConsumerProtocolAssignment, ConsumerProtocolSubscription};
@@ -17,7 +18,7 @@ pub(in crate::group) fn facts(
     image: &MetadataImage,
 ) -> Vec<Observation> {
     let mut facts: Vec<Observation> = Vec::new();
-    let current: BTreeSet<_> = value.members.iter().map(|member| &member.member).collect();
+    let current: BTreeSet<_> = value.members.iter().map(|member| &member.member).lean_collect();
     for former in before.iter().flat_map(|before| &before.members).filter(|former| !current.contains(&former.member)) {
         facts.push(MemberGone { group: group.clone(), member: former.member.clone() }.into());
     }

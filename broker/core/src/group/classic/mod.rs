@@ -17,6 +17,7 @@ use super::refusal::{join_refused, sync_refused};
 use super::timers::Timer;
 use super::{Client, GroupConfig, Now, Output, RequestId};
 use crate::coordinator::Timers;
+use broker_types::lean::LeanCollect;
 use broker_types::{ErrorCode, GroupId, MemberId, MonoTime, TopicName, WallTime};
 use broker_wire::Response;
 use broker_wire::messages::groups::{DescribedMember, JoinGroupMember, JoinGroupProtocol, SyncGroupResponse};
@@ -179,7 +180,7 @@ impl ClassicGroup {
             protocol_type,
             protocol: value.protocol.clone(),
             leader: value.leader.clone(),
-            members: members.collect(),
+            members: members.lean_collect(),
             reserved: BTreeSet::new(),
             since: value.current_state_timestamp.unwrap_or(now.wall),
         }

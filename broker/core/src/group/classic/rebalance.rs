@@ -3,6 +3,7 @@
 use super::{ClassicGroup, Member, NEW_MEMBER_TIMEOUT, Phase, Step, join_refused, sync_refused};
 use crate::group::RequestId;
 use crate::group::timers::Timer;
+use broker_types::lean::LeanCollect;
 use broker_types::planted::{Bug, planted};
 use broker_types::{ErrorCode, MemberId};
 use broker_wire::Response;
@@ -226,8 +227,8 @@ impl ClassicGroup {
 
     fn shared_protocols(&self) -> BTreeSet<&str> {
         let mut members = self.members.values().map(|member| member.protocols.iter().map(|known| &*known.name));
-        let first: BTreeSet<_> = members.next().into_iter().flatten().collect();
-        members.fold(first, |shared, names| names.filter(|name| shared.contains(name)).collect())
+        let first: BTreeSet<_> = members.next().into_iter().flatten().lean_collect();
+        members.fold(first, |shared, names| names.filter(|name| shared.contains(name)).lean_collect())
     }
 
     /// Each member votes for the first of its protocols that all members support.

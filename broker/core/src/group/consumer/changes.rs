@@ -6,6 +6,7 @@ use crate::group::state::Group;
 use crate::group::timers::Timer;
 use crate::group::{GroupCoordinator, Now, Output, classic};
 use crate::metadata::{MetadataImage, SESSION_TIMEOUT};
+use broker_types::lean::LeanSort;
 use broker_types::observation::{GroupChanged, MemberChanged, MemberGone};
 use broker_types::{ErrorCode, GroupId, GroupState, LeaderEpoch, MemberId, Observation};
 use broker_wire::records::groups::MemberState;
@@ -126,7 +127,7 @@ pub(in crate::group) fn facts(
             let former = before.consumer().unwrap_or(&none);
             let mut members: Vec<_> = changed_members(former, group).into_iter().collect();
             // The member that sent the request is in the newest epoch, and may have got what another one had before.
-            members.sort_by_key(|id| group.member_epoch(id));
+            members.lean_sort_by_key(|id| group.member_epoch(id));
             facts.extend(members.iter().map(|id| member_changed(name, id, group, coordinator_epoch)));
             facts.push(changed(after, group.epoch(), group.state()));
         }

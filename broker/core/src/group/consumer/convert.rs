@@ -8,6 +8,7 @@ use super::{Assignment, ConsumerGroup, MemberMetadata, Owned, Partitions, by_top
 use crate::group::classic::ClassicGroup;
 use crate::group::{GroupCoordinator, Now, Output};
 use crate::metadata::MetadataImage;
+use broker_types::lean::LeanCollect;
 use broker_types::{ErrorCode, GroupId, MemberId, TopicIdPartition, TopicName, WallTime};
 use broker_wire::consumer_protocol::{
     ConsumerProtocolAssignment, ConsumerProtocolPartitions, ConsumerProtocolSubscription,
@@ -51,7 +52,7 @@ impl GroupCoordinator {
         // The first KIP-848 member gets a target without delay.
         draft.set_assignment_epoch(epoch, WallTime(0));
         for (id, _, assigned) in members {
-            let assigned: Owned = assigned.into_iter().map(|partition| (partition, epoch)).collect();
+            let assigned: Owned = assigned.into_iter().map(|partition| (partition, epoch)).lean_collect();
             draft.set_current(&id, &Assignment { epoch, previous_epoch: epoch, assigned, ..Assignment::default() });
         }
         Ok(())
@@ -142,7 +143,7 @@ pub(super) fn partitions_by_name(topics: &[ConsumerProtocolPartitions], image: &
     let known = topics.iter().filter_map(|one| Some((*image.topic_ids().get(&one.topic)?, &one.partitions)));
     known
         .flat_map(|(topic, all)| all.iter().map(move |partition| TopicIdPartition { topic, partition: *partition }))
-        .collect()
+        .lean_collect()
 }
 
 /// An assignment as classic members read it, in the version of their subscription.

@@ -7,6 +7,7 @@ use crate::group::assignors::Assignor;
 use crate::group::refusal::refused;
 use crate::group::{Client, GroupCoordinator, Now, Output, RequestId};
 use crate::metadata::HEARTBEAT_INTERVAL;
+use broker_types::lean::{LeanCollect, LeanSort};
 use broker_types::planted::{Bug, planted};
 use broker_types::{ErrorCode, GroupId, MemberId, TopicName, Uuid};
 use broker_wire::messages::groups::{
@@ -207,7 +208,7 @@ impl ConsumerGroup {
 
     /// The partitions that a member may consume and need not revoke.
     pub(super) fn assigned(&self, id: &MemberId) -> Partitions {
-        self.current.get(id).map(|current| current.assigned.keys().copied().collect()).unwrap_or_default()
+        self.current.get(id).map(|current| current.assigned.keys().copied().lean_collect()).unwrap_or_default()
     }
 }
 
@@ -283,7 +284,7 @@ fn updated(former: Option<&MemberMetadata>, client: Client, body: &ConsumerGroup
 }
 
 pub(super) fn sorted(mut topics: Vec<TopicName>) -> Vec<TopicName> {
-    topics.sort_unstable();
+    topics.lean_sort();
     topics.dedup();
     topics
 }

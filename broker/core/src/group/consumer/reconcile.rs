@@ -4,6 +4,7 @@
 use super::{Assignment, ConsumerGroup, Owned, Partitions};
 use crate::metadata::MetadataImage;
 use broker_types::MemberId;
+use broker_types::lean::LeanCollect;
 use broker_types::planted::{Bug, planted};
 use broker_wire::records::groups::MemberState;
 
@@ -14,8 +15,8 @@ impl ConsumerGroup {
             return Partitions::new();
         };
         let topics: std::collections::BTreeSet<_> =
-            self.topics_of(member).filter_map(|name| image.topic_ids().get(name)).collect();
-        target.iter().filter(|partition| topics.contains(&partition.topic)).copied().collect()
+            self.topics_of(member).filter_map(|name| image.topic_ids().get(name)).lean_collect();
+        target.iter().filter(|partition| topics.contains(&partition.topic)).copied().lean_collect()
     }
 
     /// Removes partitions that other members may still consume.
@@ -50,7 +51,7 @@ impl ConsumerGroup {
             return Assignment { state: MemberState::UnrevokedPartitions, assigned, revoking: dropped, ..current };
         }
         let missing: Partitions =
-            wanted.iter().filter(|partition| !assigned.contains_key(partition)).copied().collect();
+            wanted.iter().filter(|partition| !assigned.contains_key(partition)).copied().lean_collect();
         let mut free = missing.clone();
         self.retain_free(id, &mut free);
         let epoch = self.assignment_epoch();

@@ -5,6 +5,7 @@ use super::{ConsumerGroup, Partitions};
 use crate::group::assignors::{Assignor, Subscriber, Subscriptions};
 use crate::group::{GroupCoordinator, Now};
 use crate::metadata::{MetadataImage, TopicImage};
+use broker_types::lean::LeanCollect;
 use broker_types::{MemberId, NodeId, TopicName, WallTime};
 use imbl::ordmap::DiffItem;
 use std::collections::{BTreeMap, BTreeSet};
@@ -76,17 +77,17 @@ fn subscriptions(group: &ConsumerGroup, image: &MetadataImage) -> Subscriptions 
         // Most members subscribe to the same topics.
         let topics =
             known.entry((&member.subscribed_topics, member.subscribed_regex.as_deref())).or_insert_with(|| {
-                Arc::new(group.topics_of(member).filter_map(|name| image.topic_ids().get(name)).copied().collect())
+                Arc::new(group.topics_of(member).filter_map(|name| image.topic_ids().get(name)).copied().lean_collect())
             });
         let previous = group.targets.get(id).map(|target| Partitions::clone(target)).unwrap_or_default();
         (id.clone(), Subscriber { instance: member.instance.clone(), topics: topics.clone(), previous })
     });
-    let members: BTreeMap<MemberId, Subscriber> = members.collect();
+    let members: BTreeMap<MemberId, Subscriber> = members.lean_collect();
     let topics = known.values().flat_map(|topics| topics.iter()).filter_map(|id| {
         let count = image.topic(*id)?.partitions.len();
         Some((*id, i32::try_from(count).ok()?))
     });
-    Subscriptions { topics: topics.collect(), members }
+    Subscriptions { topics: topics.lean_collect(), members }
 }
 
 /// A hash of the subscribed topics: their ids, names, partitions and racks. It is written to the log, so it must be the same
@@ -109,7 +110,7 @@ pub(super) fn metadata_hash(group: &ConsumerGroup, image: &MetadataImage) -> i64
         add(name.as_str().as_bytes());
         add(&(partitions.len() as u32).to_be_bytes());
         for partition in partitions.values() {
-            let racks: BTreeSet<_> = partition.replicas.iter().filter_map(|broker| rack(image, *broker)).collect();
+            let racks: BTreeSet<_> = partition.replicas.iter().filter_map(|broker| rack(image, *broker)).lean_collect();
             racks.into_iter().for_each(|rack| add(rack.as_bytes()));
             add(&[]);
         }

@@ -7,6 +7,7 @@
 mod counts;
 
 use crate::group::assignors::Partitions;
+use broker_types::lean::LeanCollect;
 use broker_types::{GroupState, MemberId, TopicId, TopicIdPartition, TopicName};
 use broker_wire::messages::groups::TopicPartitions;
 use broker_wire::records::groups::{
@@ -131,7 +132,7 @@ pub(in crate::group) fn partitions_of(topics: &[TopicPartitions]) -> Partitions 
         let topic = one.topic;
         one.partitions.clone().into_iter().map(move |partition| TopicIdPartition { topic, partition })
     };
-    topics.iter().flat_map(of_topic).collect()
+    topics.iter().flat_map(of_topic).lean_collect()
 }
 
 /// Sets the latest value of a key. `None` is a tombstone, maybe of something that never existed.
@@ -230,7 +231,7 @@ impl ConsumerGroup {
     /// The topics that any member consumes.
     pub(in crate::group) fn subscribed_topics(&self) -> BTreeSet<TopicName> {
         let resolved = self.used_regexes().filter_map(|regex| self.regexes.get(regex));
-        self.counts.topics.keys().chain(resolved.flat_map(|resolved| &resolved.topics)).cloned().collect()
+        self.counts.topics.keys().chain(resolved.flat_map(|resolved| &resolved.topics)).cloned().lean_collect()
     }
 
     /// Checks what must hold after each step.

@@ -5,6 +5,7 @@
 
 use super::consumer_group::ConsumerGroup;
 use super::{Group, Groups};
+use broker_types::lean::LeanSort;
 use broker_types::{GroupId, MemberId, WallTime};
 use broker_wire::records::groups::{
     ConsumerGroupMetadataValue, ConsumerGroupTargetAssignmentMetadataValue, GroupRecord,
@@ -54,7 +55,7 @@ fn corrections(name: &GroupId, known: &ConsumerGroup) -> Vec<GroupRecord> {
 /// The members that have a partition of a member in a later epoch. They have to join again.
 fn displaced(known: &ConsumerGroup) -> Vec<&MemberId> {
     let mut members: Vec<_> = known.current.iter().filter(|(id, _)| known.members.contains_key(*id)).collect();
-    members.sort_by_key(|(_, current)| Reverse(current.epoch));
+    members.lean_sort_by_key(|(_, current)| Reverse(current.epoch));
     let mut taken = BTreeSet::new();
     members.retain(|(_, current)| {
         let collides = current.all().any(|(partition, _)| taken.contains(partition));

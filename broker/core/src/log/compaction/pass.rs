@@ -3,6 +3,7 @@
 use super::Dirty;
 use super::offset_map::{MapLimits, OffsetMap};
 use crate::log::ProducerState;
+use broker_types::lean::LeanCollect;
 use broker_types::planted::{Bug, planted};
 use broker_types::{AbortedTransaction, BatchSummary, LeaderEpoch, Offset, ProducerEpoch, ProducerId, WallTime};
 use std::collections::{BTreeMap, BTreeSet};
@@ -95,7 +96,7 @@ impl Pass {
             now,
             delete_retention_ms,
             may_forget,
-            producers: producers.collect(),
+            producers: producers.lean_collect(),
             aborted: BTreeMap::new(),
             open: BTreeSet::new(),
             epoch: None,
@@ -117,7 +118,7 @@ impl Pass {
     /// Begins a segment. `aborted` are the transactions that have records or their marker in it.
     pub fn begin_segment(&mut self, aborted: &[AbortedTransaction]) {
         let is_known = |one: &&AbortedTransaction| one.first < self.dirty.end || !planted(Bug::X03);
-        self.aborted = aborted.iter().filter(is_known).map(|one| ((one.producer, one.marker), *one)).collect();
+        self.aborted = aborted.iter().filter(is_known).map(|one| ((one.producer, one.marker), *one)).lean_collect();
     }
 
     /// Begins a group. A transaction can span several, so what is open stays (KAFKA-8351).

@@ -1,6 +1,7 @@
 //! ACLs, SCRAM credentials and quotas.
 
 use broker_types::Uuid;
+use broker_types::lean::LeanSort;
 use broker_types::planted::{Bug, planted};
 use broker_wire::records::metadata::{
     AccessControlEntryRecord, Acl, ClientQuotaRecord, MetadataRecord, QuotaName, RemoveUserScramCredentialRecord,
@@ -87,7 +88,7 @@ impl SecurityImage {
 
     pub(super) fn change_quota(&mut self, record: &ClientQuotaRecord) {
         let mut entity = record.entity.clone();
-        entity.sort();
+        entity.lean_sort();
         let mut values = self.quotas.remove(&entity).unwrap_or_default();
         if record.remove {
             values.remove(&record.key);

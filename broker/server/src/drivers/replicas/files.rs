@@ -21,6 +21,7 @@ use crate::storage::{
 };
 use broker_core::metadata::MetadataImage;
 use broker_core::partition::{Input, Output, ReplicaConfig};
+use broker_types::lean::LeanCollect;
 use broker_types::observation::Decided;
 use broker_types::observation::ReplicaRemoved;
 use broker_types::planted::{Bug, planted};
@@ -280,7 +281,7 @@ impl Files {
     ) -> bool {
         self.jobs.remove_ended();
         let mut changes: BTreeMap<usize, Vec<_>> =
-            self.node.log_dirs.online().map(|index| (index, Vec::new())).collect();
+            self.node.log_dirs.online().map(|index| (index, Vec::new())).lean_collect();
         for (hosted, offset) in offsets.filter(|(hosted, _)| hosted.frozen.is_none()) {
             changes.entry(hosted.directory).and_modify(|list| list.push((file, hosted.name.clone(), Some(offset))));
         }

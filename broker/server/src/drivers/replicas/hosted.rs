@@ -9,6 +9,7 @@ use crate::storage::{
 use broker_core::log::{LeaderEpochCache, ProducerSnapshotRow, ProducerState, RecoveredLog};
 use broker_core::partition::{BatchId, Input, PartitionMetadata, Reach, Replica, ReplicaConfig};
 use broker_env::SharedEnv;
+use broker_types::lean::LeanSort;
 use broker_types::observation::LogLoaded;
 use broker_types::{AbortedTransaction, BatchSummary, LeaderEpoch, MonoTime, Observation, Offset, TopicPartition};
 use broker_wire::record_batch::RecordBatch;
@@ -219,7 +220,7 @@ async fn replay_producers(
     // To find where an aborted transaction began, the log is read from a snapshot before its marker.
     let newest = aborted_from.map_or(up_to, |from| from.min(up_to));
     snapshots.retain(|end| *end <= newest && *end >= from);
-    snapshots.sort();
+    snapshots.lean_sort();
     while let Some(end) = snapshots.pop() {
         // Skip a corrupt snapshot. The log contains the same, but takes longer to read.
         if let Ok(Some(entries)) = read_producer_snapshot(disk, dir, end).await {

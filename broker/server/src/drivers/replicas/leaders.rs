@@ -6,6 +6,7 @@ use crate::node::Node;
 use broker_core::metadata::MetadataImage;
 use broker_core::partition::{FetchPosition, FetchResult};
 use broker_core::throttle::{Side, Throttle, Traffic};
+use broker_types::lean::LeanCollect;
 use broker_types::{Mark, MonoTime, NodeId, Observation, Offset, TopicIdPartition, TopicName};
 use std::collections::btree_map::Entry;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
@@ -75,7 +76,7 @@ impl Leader {
 
     fn begin_session(&mut self) {
         self.session.clear();
-        self.changed = self.positions.keys().copied().collect();
+        self.changed = self.positions.keys().copied().lean_collect();
     }
 
     /// Returns the changes to the session for the next request. `None` if there is nothing to fetch.

@@ -23,6 +23,7 @@ use crate::storage::segment::{
 use crate::storage::swap::{self, CLEANED, DELETED, SWAP};
 use crate::storage::whole_file::{TEMPORARY, create_dir_durably, remove_if_there};
 use broker_env::{OpenMode, SharedEnv};
+use broker_types::lean::LeanSort;
 use broker_types::{BatchSummary, Offset};
 use std::collections::BTreeSet;
 use std::io;
@@ -206,7 +207,7 @@ async fn sweep(env: &SharedEnv, dir: &Path) -> Result<(Vec<Offset>, BTreeSet<Off
             _ => {}
         }
     }
-    bases.sort_unstable();
+    bases.lean_sort();
     for entry in entries.iter().filter(|entry| !entry.is_dir) {
         let leftover = LEFTOVERS.iter().filter_map(|suffix| entry.name.strip_suffix(suffix)).any(is_own);
         let orphan = matches!(parse_file_name(&entry.name),
