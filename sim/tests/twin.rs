@@ -17,9 +17,9 @@ mod timers;
 macro_rules! on_both_worlds {
     ($($module:ident: { $($test:ident),* $(,)? })*) => {
         /// With Tokio, TCP over the loopback interface, and a temporary directory.
-        mod real { $(mod $module { $(#[test] fn $test() { crate::harness::in_the_real_world(crate::$module::$test); })* })* }
+        mod real { $(mod $module { $(#[test] fn $test() { crate::harness::in_the_real_world(|stage| Box::pin(crate::$module::$test(stage))); })* })* }
         /// In a simulated world.
-        mod simulated { $(mod $module { $(#[test] fn $test() { crate::harness::in_a_simulated_world(crate::$module::$test); })* })* }
+        mod simulated { $(mod $module { $(#[test] fn $test() { crate::harness::in_a_simulated_world(|stage| Box::pin(crate::$module::$test(stage))); })* })* }
     };
 }
 

@@ -1,8 +1,7 @@
 //! Sets up equivalent nodes in the real world and in a simulated one.
 
-use broker_env::{Disk, Env, TokioEnv};
+use broker_env::{Disk, Env, Task, TokioEnv};
 use sim::{Config, World};
-use std::future::Future;
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
@@ -32,7 +31,7 @@ pub struct Stage {
 
 /// Runs `test` on tokio.
 #[expect(clippy::disallowed_methods, reason = "the real world has real folders")]
-pub fn in_the_real_world<F: Future<Output = ()>>(test: fn(Stage) -> F) {
+pub fn in_the_real_world(test: fn(Stage) -> Task) {
     let runtime = tokio::runtime::Builder::new_multi_thread().worker_threads(2).enable_all().build().unwrap();
     let root = tempfile::tempdir().unwrap();
     let node = |name: &str| {
@@ -50,10 +49,7 @@ pub fn in_the_real_world<F: Future<Output = ()>>(test: fn(Stage) -> F) {
 const SEEDS: [u64; 3] = [1, 2, 3];
 
 /// Runs `test` in a simulated world with two hosts.
-pub fn in_a_simulated_world<F>(test: fn(Stage) -> F)
-where
-    F: Future<Output = ()> + Send + 'static,
-{
+pub fn in_a_simulated_world(test: fn(Stage) -> Task) {
     for seed in SEEDS {
         let config = Config { time_limit: Some(Duration::from_secs(3600)), ..Config::default() };
         let outcome = sim::run(seed, config, move |world: World| async move {

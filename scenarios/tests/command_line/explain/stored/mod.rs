@@ -66,7 +66,8 @@ fn a_question_and_a_path_stay_text() {
 
 /// Never write this file again: if it does not open, a new field lacks `#[serde(default)]`.
 fn version_1() -> Vec<u8> {
-    std::fs::read(concat!(env!("CARGO_MANIFEST_DIR"), "/tests/stored/version-1.jsonl.gz")).expect("a file")
+    std::fs::read(concat!(env!("CARGO_MANIFEST_DIR"), "/tests/command_line/explain/stored/version-1.jsonl.gz"))
+        .expect("a file")
 }
 
 fn with_timeline(bytes: &[u8], words: &[&str]) -> (String, String, Option<i32>) {

@@ -39,7 +39,7 @@ fn json(folder: &TempDir, words: &str, code: i32) -> Value {
 fn the_smallest_file_has_only_the_cause_and_repeats_the_reported_run() {
     let folder = folder();
     let shrunk = json(&folder, "shrink loss.toml --seed 1 --out out --set replica.lag.time.max.ms=9000", 0);
-    let schema = serde_json::from_str(include_str!("../../../reports/schemas/shrink.v1.json")).expect("JSON");
+    let schema = serde_json::from_str(include_str!("../../../../../reports/schemas/shrink.v1.json")).expect("JSON");
     jsonschema::draft7::new(&schema).expect("a schema").validate(&shrunk).expect("valid");
     assert_eq!(shrunk["faults"], serde_json::json!([{ "kind": "wipe", "without": { "verdict": "pass" } }]));
     assert!(shrunk["original"]["settings"] == 1 && shrunk["seeds"]["tried"] == 20, "{shrunk:#}");
