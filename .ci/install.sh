@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Installs the last commit in each way that docs/INSTALL.md describes, outside the checkout, and uses the result.
 #
-#   .ci/install.sh                all parts: flag git dist project
+#   .ci/install.sh                all parts: flag clone git dist project
 #   PROFILE=dev .ci/install.sh    with another Cargo profile than users get
 set -euo pipefail
 
@@ -30,15 +30,20 @@ use() (
   diff <(grep '^Fingerprint' first) <(grep '^Fingerprint' second)
 )
 
-[ "$#" -gt 0 ] || set -- flag git dist project
+[ "$#" -gt 0 ] || set -- flag clone git dist project
 for part in "$@"; do
   case $part in
     flag)
       RUSTFLAGS='' cargo check --manifest-path "$root/Cargo.toml" -p sim 2>log || true
       grep -m 1 '^error' log | grep -F 'RUSTFLAGS="--cfg madsim"'
       ;;
+    clone)
+      grep -E '^\$ cargo install ' "$root/README.md" | cut -c 3- | (cd "$root" && CARGO_INSTALL_ROOT=$work/clone bash -e)
+      use "$work/clone/bin"
+      ;;
     git)
-      RUSTFLAGS='--cfg madsim' cargo install --locked --git "$url" scenarios broker-server --root "$work/git" "${profile[@]}"
+      RUSTFLAGS='--cfg madsim' cargo install --locked --target-dir "$CARGO_TARGET_DIR" --git "$url" scenarios broker-server \
+        --root "$work/git" "${profile[@]}"
       use "$work/git/bin"
       ;;
     dist)
