@@ -14,6 +14,9 @@ pub(crate) struct CheckArgs {
     /// Do not run the tests
     #[arg(long)]
     skip_tests: bool,
+    /// Do not check that single crates compile alone, which checks their dependencies several times
+    #[arg(long)]
+    skip_single_crates: bool,
 }
 
 /// Packages that must also compile alone. Features that other crates of the workspace enable can hide missing ones.
@@ -43,9 +46,13 @@ pub(crate) fn check(root: &Path, args: &CheckArgs) -> Result<()> {
     stage("clippy", || {
         succeed(cargo(root, &["clippy", "--quiet", "--workspace", "--all-targets", "--", "-D", "warnings"]))
     })?;
-    stage("single crates", || {
-        COMPILE_ALONE.iter().try_for_each(|package| succeed(cargo(root, &[&["check", "--quiet"], *package].concat())))
-    })?;
+    if !args.skip_single_crates {
+        stage("single crates", || {
+            COMPILE_ALONE
+                .iter()
+                .try_for_each(|package| succeed(cargo(root, &[&["check", "--quiet"], *package].concat())))
+        })?;
+    }
     stage("contents of the broker", || broker_contents(root))?;
     stage("shared crates", || shared_crates(root))?;
     if !args.skip_tests {
