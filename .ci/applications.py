@@ -9,6 +9,7 @@ import sys
 import time
 
 import confluent_kafka
+from tables import print_table
 from testbed import BROKER, KAFKA_LIBS, TALLY, expect, run
 
 ROOT = pathlib.Path(__file__).resolve().parent.parent
@@ -165,9 +166,10 @@ def serve_cost(folder):
             subprocess.run([*cluster, "--port", "0", "--topic", "load:3", "--", "sh", "-c", script], cwd=folder, capture_output=True, check=True)
             ready = float((folder / "ready").read_text()) - began
             figures[name].append({**json.loads((folder / "figures").read_text()), "ready": ready})
-    for key, what in [("writes", "records written per second"), ("reads", "records read per second"), ("ready", "seconds until ready"), ("idle", "percent of a core when idle")]:
-        served_, real = (statistics.median(one[key] for one in runs) for runs in figures.values())
-        print(f"{what}: {served_:,.2f} with trial serve, {real:,.2f} with broker dev; ratio {served_ / max(real, 1e-9):.2f}")
+    rows = {"writes": "records written per second", "reads": "records read per second", "ready": "seconds until ready",
+            "idle": "percent of a core with an idle producer"}
+    print_table({what: [statistics.median(one[key] for one in runs) for runs in figures.values()]
+                 for key, what in rows.items()}, "`trial serve` | `broker dev`")
 
 
 if __name__ == "__main__":

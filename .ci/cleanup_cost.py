@@ -1,6 +1,7 @@
 """What cleaning and starting cost. It prints figures and checks none, so BROKER should be a release build."""
 
 import datetime
+import functools
 import re
 import shutil
 import statistics
@@ -8,32 +9,37 @@ import struct
 import time
 
 import confluent_kafka
+from compare import cpu_seconds, warm_rounds
+from loads import measured
 from single import Single
+from tables import print_table
 from testbed import run
 
 KEYS, RECORDS, ROUNDS = 500_000, 2_000_000, 5
-BUFFER_MIB = 32
+LOGS, BUFFER_MIB = 12, 32
 # Two records a second show that the controller is alive.
 TEN_IDLE_DAYS = 10 * 86_400 * 2
 
 
 def cleaning(name, folder, lines):
-    """The median CPU time of the last three cleanings of equal logs, and the memory that they added."""
+    """The CPU time for cleaning one of several equal logs, and the memory that cleaning added."""
+    def clean(topic):
+        node.alter(topic, {"cleanup.policy": "compact"})
+        node.await_cleaning(topic)
+        return RECORDS
+
+    topics = [f"log{turn}" for turn in range(LOGS)]
     with Single(name, folder, [f"log.cleaner.dedupe.buffer.size={BUFFER_MIB << 20}"]) as node:
-        for turn in range(ROUNDS):
-            node.create(f"log{turn}", {"segment.bytes": str(32 << 20), "min.cleanable.dirty.ratio": "0"})
-            run(["kcat", "-P", "-b", node.bootstrap, "-t", f"log{turn}", "-K", ":", "-l", str(lines)], timeout=600)
+        for topic in topics:
+            node.create(topic, {"segment.bytes": str(32 << 20), "min.cleanable.dirty.ratio": "0"})
+            run(["kcat", "-P", "-b", node.bootstrap, "-t", topic, "-K", ":", "-l", str(lines)], timeout=600)
     with node:
         time.sleep(5)
-        before, costs = node.peak_mib(), []
-        for turn in range(ROUNDS):
-            began = node.cpu()
-            node.alter(f"log{turn}", {"cleanup.policy": "compact"})
-            node.await_cleaning(f"log{turn}")
-            costs.append(node.cpu() - began)
+        before = node.peak_mib()
+        rounds = warm_rounds(name, "cleaning", (measured(node, functools.partial(clean, topic)) for topic in topics))
         added = node.peak_mib() - before
     shutil.rmtree(node.data)
-    return statistics.median(costs[-3:]), added
+    return cpu_seconds(rounds, RECORDS), added
 
 
 def coordinator_load(folder, commits):
@@ -83,9 +89,11 @@ def cleanup_cost(folder):
     with lines.open("w") as file:
         file.writelines(f"key-{number * 7919 % KEYS:012}:{number:0100}\n" for number in range(RECORDS))
     (ours, memory), (kafka, _) = (cleaning(name, folder, lines) for name in ("ours", "kafka"))
-    print(f"cleaning {RECORDS:,} records with {KEYS:,} keys: {ours:.2f} CPU-s, Kafka {kafka:.2f}, ratio {ours / kafka:.2f}")
-    print(f"memory for cleaning: {memory:.0f} MiB with log.cleaner.dedupe.buffer.size of {BUFFER_MIB} MiB")
     few, many = (coordinator_load(folder / str(commits), commits) for commits in (2_000, 20_000))
-    print(f"loading a coordinator after 2,000 and 20,000 commits: {few * 1000:.1f} and {many * 1000:.1f} ms, "
-          f"ratio {many / few:.2f}")
-    print(f"starting from ten idle days of metadata without a snapshot: {old_controller(folder / 'old'):.0f} MiB")
+    print_table({
+        "cleaning one log, CPU-seconds": (ours, kafka),
+        f"more memory while cleaning with a buffer of {BUFFER_MIB} MiB, MiB": (memory, None),
+        "loading a coordinator after 2,000 commits, ms": (few * 1000, None),
+        "the same after 20,000 commits, ms": (many * 1000, None),
+        "starting from ten idle days of metadata without a snapshot, MiB": (old_controller(folder / "old"), None),
+    })

@@ -15,6 +15,7 @@ import time
 from collections.abc import Iterator
 
 import loads
+from tables import print_table
 
 BROKER = os.environ["BROKER"]
 LIBS = os.environ["KAFKA_LIBS"]
@@ -25,6 +26,8 @@ TICKS = os.sysconf("SC_CLK_TCK")
 PARTS = ["produce", "consume", "latency", "transactions", "groups", "idle"]
 # Each figure is the median of this many rounds.
 WINDOW = 3
+# The seconds after which a load ends, even if the brokers are not warm.
+WARM_UP = float(os.environ.get("WARM_UP", 600))
 
 
 def free_ports(count):
@@ -42,6 +45,16 @@ def run(args, **more):
     if done.returncode != 0:
         raise SystemExit(f"{args[0]} exits {done.returncode}: {done.stdout[-300:]}{done.stderr[-600:]}")
     return done.stdout
+
+
+def compiler_cpu(pid: int) -> float:
+    ticks = 0
+    for thread in pathlib.Path(f"/proc/{pid}/task").iterdir():
+        with contextlib.suppress(FileNotFoundError, ProcessLookupError):
+            name, fields = (thread / "stat").read_text().rsplit(")", 1)
+            if "CompilerThre" in name:
+                ticks += sum(map(int, fields.split()[11:13]))
+    return ticks / TICKS
 
 
 class Cluster:
@@ -89,14 +102,7 @@ class Cluster:
 
     def compiler_cpu(self) -> float:
         """The part of `cpu` that JVMs have spent on compiling."""
-        ticks = 0
-        for process in self.processes:
-            for thread in pathlib.Path(f"/proc/{process.pid}/task").iterdir():
-                with contextlib.suppress(FileNotFoundError, ProcessLookupError):
-                    name, fields = (thread / "stat").read_text().rsplit(")", 1)
-                    if "CompilerThre" in name:
-                        ticks += sum(map(int, fields.split()[11:13]))
-        return ticks / TICKS
+        return sum(compiler_cpu(process.pid) for process in self.processes)
 
     def rss(self):
         mib = []
@@ -121,23 +127,34 @@ def is_warm(rounds: list[loads.Round]) -> bool:
     return is_level and statistics.median(one.compiling for one in last) < 0.1
 
 
-def measure(cluster: Cluster, args: argparse.Namespace, notes: list[str]) -> dict[str, float]:
+def warm_rounds(name: str, what: str, load: Iterator[loads.Round], seconds: float = WARM_UP) -> list[loads.Round]:
+    """Repeats a load until the brokers are warm, and returns the last rounds. Returns none if Kafka does not get there."""
+    rounds, deadline = [], time.monotonic() + seconds
+    with contextlib.closing(load):
+        for one in load:
+            rounds.append(one)
+            print(f"{name}, {what}, round {len(rounds)}: {one.rate:,.0f}/s, {one.cost:,.2f} CPU-s per million, "
+                  f"{one.compiling:.0%} compiling", file=sys.stderr)
+            if is_warm(rounds) or (len(rounds) >= WINDOW and time.monotonic() > deadline):
+                break
+    if name == "kafka" and not is_warm(rounds):
+        print(f"NOT WARM: {name}, {what}: left out after {len(rounds)} rounds", file=sys.stderr)
+        return []
+    return rounds[-WINDOW:]
+
+
+def cpu_seconds(rounds: list[loads.Round], operations: int) -> float | None:
+    """The median for this many operations."""
+    return statistics.median(one.cost for one in rounds) * operations / 1e6 if rounds else None
+
+
+def measure(cluster: Cluster, args: argparse.Namespace) -> dict[str, float]:
     figures = {"start to the first acknowledged record, s": cluster.start(), "memory of a broker idle, MiB": cluster.rss()}
 
-    def warm(what: str, load: Iterator[loads.Round]) -> float:
-        """Repeats a load until the brokers are warm, and records the last rounds. Returns their rate."""
-        rounds, deadline = [], time.monotonic() + args.warm_up
-        with contextlib.closing(load):
-            for one in load:
-                rounds.append(one)
-                print(f"{cluster.name}, {what}, round {len(rounds)}: {one.rate:,.0f}/s, {one.cost:,.2f} CPU-s per million, "
-                      f"{one.compiling:.0%} compiling", file=sys.stderr)
-                if is_warm(rounds) or (len(rounds) >= WINDOW and time.monotonic() > deadline):
-                    break
-        last = rounds[-WINDOW:]
-        if not is_warm(rounds):
-            notes.append(f"NOT WARM: {cluster.name}, {what}: --warm-up ended after {len(rounds)} rounds, with "
-                         f"{statistics.median(one.compiling for one in last):.0%} of the CPU time for compiling")
+    def warm(what: str, load: Iterator[loads.Round]) -> float | None:
+        """Records the warm rounds of a load. Returns their rate."""
+        if not (last := warm_rounds(cluster.name, what, load, args.warm_up)):
+            return None
         figures[f"{what}: CPU-s per million"] = statistics.median(one.cost for one in last)
         figures[f"{what}: per second"] = rate = statistics.median(one.rate for one in last)
         if len(latencies := [1000 * seconds for one in last for seconds in one.latencies]) > 1:
@@ -160,7 +177,8 @@ def measure(cluster: Cluster, args: argparse.Namespace, notes: list[str]) -> dic
     if "idle" in args.parts:
         loads.create_idle_partitions(cluster, args.idle_partitions)
         what = f"the same with {args.idle_partitions:,} idle partitions"
-        figures[f"{what}: share of the rate"] = warm(what, loads.requests(cluster, args.seconds)) / alone
+        if (beside := warm(what, loads.requests(cluster, args.seconds))) and alone:
+            figures[f"{what}: share of the rate"] = beside / alone
     return figures
 
 
@@ -171,7 +189,7 @@ def arguments() -> argparse.Namespace:
     parser.add_argument("--records", type=int, default=1_000_000,
                         help="records of 100 bytes in a round of produce or consume; a fifth as many of 1 KiB")
     parser.add_argument("--seconds", type=float, default=3, help="the length of a round of the other loads")
-    parser.add_argument("--warm-up", type=float, default=600, help=f"ends a load after these seconds, and {WINDOW} rounds")
+    parser.add_argument("--warm-up", type=float, default=WARM_UP, help=f"ends a load after these seconds, and {WINDOW} rounds")
     parser.add_argument("--idle-partitions", type=int, default=5000, help="each has three replicas")
     args = parser.parse_args()
     if args.records < 5 or args.seconds <= 0 or args.idle_partitions < 1:
@@ -183,25 +201,20 @@ def main():
     args = arguments()
     # Unwinds, so that the brokers and their files are removed.
     signal.signal(signal.SIGTERM, lambda *_: sys.exit(143))
-    table, notes = {}, []
+    table = {}
     for name in ("ours", "kafka"):
         if args.only not in (None, name):
             continue
         folder = pathlib.Path(tempfile.mkdtemp(prefix=f"compare-{name}-"))
         cluster = Cluster(name, folder)
         try:
-            for what, figure in measure(cluster, args, notes).items():
+            for what, figure in measure(cluster, args).items():
                 table.setdefault(what, {})[name] = figure
         finally:
             cluster.stop()
             shutil.rmtree(folder, ignore_errors=True)
-    print(f"{'':58}{'ours':>12}{'Kafka 4.3.1':>14}{'ours/Kafka':>12}")
-    for what, row in table.items():
-        ours, kafka = row.get("ours"), row.get("kafka")
-        ratio = f"{ours / kafka:.3f}" if ours and kafka else ""
-        cells = [f"{cell:,.0f}" if cell and cell > 1000 else f"{cell:.2f}" if cell is not None else "" for cell in (ours, kafka)]
-        print(f"{what:58}{cells[0]:>12}{cells[1]:>14}{ratio:>12}")
-    print("CPU-seconds are the total of three nodes.", *notes, sep="\n")
+    print_table({what: (row.get("ours"), row.get("kafka")) for what, row in table.items()})
+    print("CPU-seconds are the total of three nodes.")
 
 
 if __name__ == "__main__":

@@ -1,19 +1,20 @@
 """What moving a partition costs, beside Apache Kafka. It prints figures and checks none, so BROKER should be a release build."""
 
 import contextlib
+import itertools
 import json
 import shutil
-import statistics
 import time
 from pathlib import Path
 
 import confluent_kafka
-from compare import Cluster
+from compare import Cluster, cpu_seconds, warm_rounds
 from confluent_kafka.admin import AdminClient, NewTopic
+from loads import measured
+from tables import print_table
 from testbed import expect, java, until
 
 RECORD, RECORDS = 1 << 14, 1 << 16
-ROUNDS = 5
 THROTTLE = 32 << 20
 
 
@@ -38,8 +39,8 @@ def await_move(cluster: Cluster, admin: AdminClient, node: int) -> None:
     until(60, "the move ends", lambda: admin.list_topics(timeout=10).topics["moved"].partitions[0].replicas == [node])
 
 
-def measure(cluster: Cluster) -> tuple[float, float]:
-    """The median CPU time of the last three moves, and the rate of a throttled one relative to its throttle."""
+def measure(cluster: Cluster) -> tuple[float | None, float]:
+    """The CPU time of a move, and the rate of a throttled one relative to its throttle."""
     cluster.start()
     admin = AdminClient({"bootstrap.servers": cluster.bootstrap})
     topic = NewTopic("moved", 1, replica_assignment=[[1]], config={"min.insync.replicas": "1"})
@@ -49,17 +50,19 @@ def measure(cluster: Cluster) -> tuple[float, float]:
         producer.produce("moved", bytes(RECORD))
         if number % 4096 == 4095:
             expect(producer.flush(300) == 0, "records are left in the producer")
-    costs = []
-    for turn in range(1, ROUNDS + 1):
-        began = cluster.cpu()
-        move(cluster, admin, turn % 3 + 1)
-        costs.append(cluster.cpu() - began)
-    node = (ROUNDS + 1) % 3 + 1
+    targets = itertools.cycle([2, 3, 1])
+
+    def move_on() -> int:
+        move(cluster, admin, next(targets))
+        return RECORDS
+
+    rounds = warm_rounds(cluster.name, "moving", (measured(cluster, move_on) for _ in itertools.count()))
+    node = next(targets)
     move(cluster, admin, node, "--throttle", str(THROTTLE))
     began, copied = time.monotonic(), size(cluster, node)
     await_move(cluster, admin, node)
     rate = (size(cluster, node) - copied) / (time.monotonic() - began)
-    return statistics.median(costs[-3:]), rate / THROTTLE
+    return cpu_seconds(rounds, RECORDS), rate / THROTTLE
 
 
 def move_cost(folder: Path) -> None:
@@ -73,5 +76,5 @@ def move_cost(folder: Path) -> None:
             cluster.stop()
         shutil.rmtree(cluster.folder)
     (ours, our_rate), (kafka, its_rate) = figures
-    print(f"moving 1 GiB: {ours:.2f} CPU-s, Kafka {kafka:.2f}, ratio {ours / kafka:.2f}")
-    print(f"rate of a move with a throttle of {THROTTLE >> 20} MiB/s: {our_rate:.1%} of it, Kafka {its_rate:.1%}")
+    print_table({"moving 1 GiB, CPU-seconds": (ours, kafka),
+                 f"rate of a move, as a share of its throttle of {THROTTLE >> 20} MiB/s": (our_rate, its_rate)})

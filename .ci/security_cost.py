@@ -3,19 +3,20 @@
 BROKER should be a release build. With BASELINE, an earlier build, it also compares their plain listeners.
 """
 
+import itertools
 import os
 import shutil
-import statistics
 from pathlib import Path
 
 import compare
 import confluent_kafka
 from confluent_kafka import admin as kafka_admin
+from loads import Round, measured
 from security import AUTHORIZER, make_certificates, stores
+from tables import print_table
 from testbed import expect, run
 
 RECORDS, RECORD = 250_000, 1024
-ROUNDS = 8
 ACLS = 1000
 
 
@@ -52,44 +53,47 @@ def use_for_kcat(folder: Path, settings: dict[str, str]) -> None:
     os.environ["KCAT_CONFIG"] = str(folder / "kcat.conf")
 
 
-def one_round(cluster: compare.Cluster, settings: dict[str, str], topic: str) -> float:
-    """CPU-seconds of the three nodes, to write the records with acks=all and to read them."""
+def one_round(cluster: compare.Cluster, settings: dict[str, str], topic: str) -> Round:
+    """Writes the records with acks=all, and reads them."""
     admin = kafka_admin.AdminClient(settings)
     admin.create_topics([kafka_admin.NewTopic(topic, 3, 3)])[topic].result(60)
     producer, value = confluent_kafka.Producer({**settings, "enable.idempotence": True}), bytes(RECORD)
-    began = cluster.cpu()
-    for number in range(RECORDS):
-        producer.produce(topic, value, partition=number % 3)
-        if number % 50_000 == 49_999:
-            expect(producer.flush(300) == 0, "records are left in the producer")
-    read = run(["kcat", "-C", "-q", "-e", "-t", topic, "-f", "."], timeout=300).stdout
-    expect(len(read) == RECORDS, len(read), "records were read")
-    cost = cluster.cpu() - began
+
+    def work() -> int:
+        for number in range(RECORDS):
+            producer.produce(topic, value, partition=number % 3)
+            if number % 50_000 == 49_999:
+                expect(producer.flush(300) == 0, "records are left in the producer")
+        read = run(["kcat", "-C", "-q", "-e", "-t", topic, "-f", "."], timeout=300).stdout
+        expect(len(read) == RECORDS, len(read), "records were read")
+        return RECORDS
+
+    cost = measured(cluster, work)
     admin.delete_topics([topic])[topic].result(60)
     return cost
 
 
-def measure(folder: Path, name: str, binary: str, is_secured: bool) -> float:
-    """The median of the second half of the rounds."""
+def measure(folder: Path, name: str, binary: str, is_secured: bool) -> float | None:
+    """CPU-seconds of the three nodes for one round."""
     (folder / name).mkdir()
     compare.BROKER = binary
     cluster = compare.Cluster(name, folder / name)
     try:
         settings = start(cluster, folder, is_secured)
         use_for_kcat(folder, settings)
-        costs = [one_round(cluster, settings, f"load{turn}") for turn in range(ROUNDS)]
+        load = (one_round(cluster, settings, f"load{turn}") for turn in itertools.count())
+        rounds = compare.warm_rounds(name, "secured" if is_secured else "plain", load)
     finally:
         cluster.stop()
     shutil.rmtree(cluster.folder)
-    print(f"{name}, {'secured' if is_secured else 'plain'}: {' '.join(f'{cost:.2f}' for cost in costs)}")
-    return statistics.median(costs[ROUNDS // 2:])
+    return compare.cpu_seconds(rounds, RECORDS)
 
 
 def security_cost(folder: Path) -> None:
     make_certificates(folder)
     broker, baseline = compare.BROKER, os.environ.get("BASELINE")
-    ours, kafka = (measure(folder, name, broker, True) for name in ("ours", "kafka"))
-    print(f"with TLS and {ACLS} ACLs: {ours:.2f} CPU-s, Kafka {kafka:.2f}, ratio {ours / kafka:.2f}")
+    secured = [measure(folder, name, broker, True) for name in ("ours", "kafka")]
+    plain, row = measure(folder, "ours", broker, False), "plain listeners, CPU-seconds"
+    print_table({f"TLS and {ACLS:,} ACLs, CPU-seconds": secured, row: (plain, None)})
     if baseline:
-        now, before = (measure(folder, "ours", binary, False) for binary in (broker, baseline))
-        print(f"plain listeners: {now:.2f} CPU-s, the baseline {before:.2f}, ratio {now / before:.2f}")
+        print_table({row: (plain, measure(folder, "ours", baseline, False))}, "ours | baseline")

@@ -5,10 +5,10 @@ import signal
 import time
 
 import confluent_kafka
+from compare import KAFKA, compiler_cpu
 from confluent_kafka.admin import AdminClient, AlterConfigOpType, ConfigEntry, ConfigResource, NewTopic
-from testbed import BROKER, JAVA, KAFKA_LIBS, Process, free_ports, run, until
+from testbed import BROKER, JAVA, Process, free_ports, run, until
 
-KAFKA = ["java", "-XX:+UseG1GC", "-Xmx1G", "-Xms1G", "-Dlog4j2.level=ERROR", "-cp", f"{KAFKA_LIBS}/*", "kafka.Kafka"]
 SETTINGS = [
     "offsets.topic.replication.factor=1", "offsets.topic.num.partitions=1", "group.initial.rebalance.delay.ms=0",
     "transaction.state.log.replication.factor=1", "transaction.state.log.min.isr=1",
@@ -95,6 +95,9 @@ class Single:
     def cpu(self):
         """CPU-seconds of the process. The id is that of clock_getcpuclockid(3), which Python lacks."""
         return time.clock_gettime(~self.process.process.pid << 3 | 2)
+
+    def compiler_cpu(self):
+        return compiler_cpu(self.process.process.pid)
 
     def peak_mib(self):
         status = pathlib.Path(f"/proc/{self.process.process.pid}/status").read_text()

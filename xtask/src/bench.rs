@@ -5,7 +5,7 @@ mod table;
 
 use crate::run::stage;
 use anyhow::{Context, Result, ensure};
-use builds::{Baseline, Build};
+pub(crate) use builds::{Baseline, Build};
 use clap::{Args, ValueEnum};
 use std::path::{Path, PathBuf};
 use std::process::Command;
@@ -23,7 +23,7 @@ pub(crate) struct BenchArgs {
     #[arg(long, value_name = "FILE", conflicts_with = "profile")]
     binary: Vec<PathBuf>,
     /// How often `bench` and `run` are measured. The median is printed
-    #[arg(long, default_value_t = 3, value_parser = clap::value_parser!(u32).range(1..))]
+    #[arg(long, default_value_t = ROUNDS, value_parser = clap::value_parser!(u32).range(1..))]
     rounds: u32,
     /// What to measure
     #[arg(long, value_delimiter = ',', default_value = "bench,run,catalog,instructions,idle")]
@@ -32,7 +32,7 @@ pub(crate) struct BenchArgs {
     #[arg(long, value_name = "N", default_value_t = 1, value_parser = clap::value_parser!(u16).range(1..))]
     every: u16,
     /// The number of partitions for `idle`
-    #[arg(long, value_name = "N", default_value_t = 5000)]
+    #[arg(long, value_name = "N", default_value_t = IDLE_PARTITIONS)]
     idle_partitions: u32,
 }
 
@@ -60,9 +60,11 @@ const FIGURES: &[(&str, &str)] = &[
 ];
 /// The number of scenarios that a build runs in one turn.
 const TURN: usize = 10;
+const ROUNDS: u32 = 3;
+const IDLE_PARTITIONS: u32 = 5000;
 
 pub(crate) fn bench(root: &Path, args: &BenchArgs) -> Result<()> {
-    ensure!(is_installed("time"), "GNU time is needed: install the package `time`");
+    require_time()?;
     let baseline = Baseline::check_out(root, &args.against)?;
     let mut builds = vec![baseline.build()?];
     for binary in &args.binary {
@@ -87,6 +89,22 @@ pub(crate) fn bench(root: &Path, args: &BenchArgs) -> Result<()> {
     }
     print!("{table}");
     ensure!(errors.is_empty(), "{}", errors.join("\n"));
+    Ok(())
+}
+
+/// The table of the simulation in docs/PERFORMANCE.md.
+pub(crate) fn published(commit: &Baseline, builds: &[Build]) -> Result<String> {
+    let mut table = Table::new(builds.iter().map(|build| build.name.clone()).collect());
+    for _ in 0..ROUNDS {
+        figures(builds, &mut table)?;
+        short_and_long(commit, builds, &mut table)?;
+    }
+    idle(IDLE_PARTITIONS, builds, &mut table)?;
+    Ok(table.markdown())
+}
+
+pub(crate) fn require_time() -> Result<()> {
+    ensure!(is_installed("time"), "GNU time is needed: install the package `time`");
     Ok(())
 }
 

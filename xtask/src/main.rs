@@ -1,10 +1,11 @@
 //! The development tasks of this repository: `cargo xtask check`, `cargo xtask tidy`, `cargo xtask museum`,
-//! `cargo xtask coverage`, `cargo xtask bench`, `cargo xtask guided`, `cargo xtask dist`.
+//! `cargo xtask coverage`, `cargo xtask bench`, `cargo xtask figures`, `cargo xtask guided`, `cargo xtask dist`.
 
 mod bench;
 mod check;
 mod coverage;
 mod dist;
+mod figures;
 mod guided;
 mod llvm;
 mod museum;
@@ -36,6 +37,8 @@ enum Task {
     Coverage(coverage::CoverageArgs),
     /// Compare the speed and the memory of `trial` with those of another commit
     Bench(bench::BenchArgs),
+    /// Measure one commit, and write the figures of the README and of docs/PERFORMANCE.md
+    Figures(figures::FiguresArgs),
     /// Build the fastest `trial`, with profile-guided optimization, and print its path
     Guided,
     /// Write an archive with `trial`, `broker`, completions, manual pages and the scenarios, and a Python wheel
@@ -56,6 +59,7 @@ fn main() -> ExitCode {
         Task::Museum(args) => museum::museum(&root, &args),
         Task::Coverage(args) => coverage::coverage(&root, &args),
         Task::Bench(args) => bench::bench(&root, &args),
+        Task::Figures(args) => figures::figures(&root, &args),
         Task::Guided => guided::build(&root).map(|trial| println!("{}", trial.display())),
         Task::Dist { profile } => dist::dist(&root, &profile),
     });

@@ -1,5 +1,5 @@
-//! Measures how the cost of judging grows. Generated histories start at 10^3 operations and grow tenfold. Each line shows the CPU
-//! time, its ratio to the line above, and the peak memory, including the history.
+//! Measures how the cost of judging grows. Generated histories start at 10^3 operations and grow tenfold. Each row of the Markdown
+//! table has the CPU times, and the peak memory of its largest history, including that history.
 //!
 //! `cargo bench -p checker`, or `cargo bench -p checker -- 7` to continue up to 10^7.
 
@@ -30,17 +30,13 @@ fn cpu_time() -> Option<Duration> {
 
 /// Calls `run` for each power of ten up to `decades`. It returns the duration of the measured part.
 fn grow(what: &str, decades: u32, unit: &str, mut run: impl FnMut(u64) -> Duration) {
-    println!("{what}");
-    let mut former: Option<Duration> = None;
+    let mut times = String::new();
     for decade in 3..=decades {
         reset_peak();
-        let took = run(10u64.pow(decade));
-        let factor =
-            former.map_or(String::new(), |former| format!("{:5.1}x", took.as_secs_f64() / former.as_secs_f64()));
-        let peak = peak_megabytes().map_or(String::new(), |peak| format!("{peak:6} MB"));
-        println!("  10^{decade} {unit:12} {:>12} {factor:>7} {peak}", format!("{took:.1?}"));
-        former = Some(took);
+        times += &format!(" {:.1?} |", run(10u64.pow(decade)));
     }
+    let peak = peak_megabytes().map_or(String::new(), |peak| peak.to_string());
+    println!("| {what} | {unit} | {peak} |{times}");
 }
 
 /// The CPU time may have the resolution of the system's clock tick. Below this limit, elapsed time is more accurate.
@@ -67,6 +63,8 @@ fn judge_edn(text: &str, wanted: Verdict) {
 fn main() {
     let wanted = std::env::args().skip(1).find_map(|word| word.parse::<u32>().ok());
     let decades = wanted.unwrap_or(6).clamp(3, 7);
+    let sizes: String = (3..=decades).map(|decade| format!(" 10^{decade} |")).collect();
+    println!("| what | size in | peak MiB |{sizes}\n|---|---|{}", "--:|".repeat(decades as usize - 1));
     grow("linearizability of logs, L1 to L4: acknowledged appends", decades, "sends", |sends| {
         let history = kafka::appends(sends);
         timed(|| kafka::judge_logs(&history))

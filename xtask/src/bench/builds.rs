@@ -7,10 +7,10 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 
 /// The commit to compare with.
-pub(super) struct Baseline {
-    name: String,
+pub(crate) struct Baseline {
+    pub(crate) name: String,
     /// Holds `source/`, `trial`, and the files of the runs.
-    folder: PathBuf,
+    pub(crate) folder: PathBuf,
 }
 
 fn git(folder: &Path, args: &[&str]) -> Command {
@@ -33,7 +33,7 @@ fn resolve(root: &Path, commit: &str) -> Result<String> {
 }
 
 impl Baseline {
-    pub(super) fn check_out(root: &Path, commit: &str) -> Result<Self> {
+    pub(crate) fn check_out(root: &Path, commit: &str) -> Result<Self> {
         let hash = resolve(root, commit)?;
         let folder = target_dir(root).join("bench").join(&hash);
         let source = folder.join("source");
@@ -48,10 +48,14 @@ impl Baseline {
         Ok(Baseline { name: hash[..7].to_owned(), folder })
     }
 
+    pub(crate) fn source(&self) -> PathBuf {
+        self.folder.join("source")
+    }
+
     pub(super) fn build(&self) -> Result<Build> {
         let (binary, target) = (self.folder.join("trial"), self.folder.join("build"));
         if !binary.exists() {
-            let built = compile(&self.folder.join("source"), "release", &target)?;
+            let built = compile(&self.source(), "release", &target)?;
             fs::rename(built, &binary)?;
             fs::remove_dir_all(target)?;
         }
@@ -60,7 +64,7 @@ impl Baseline {
 
     /// The files that `trial explore` runs by default, relative to the folder of the runs.
     pub(super) fn catalog(&self) -> Result<Vec<String>> {
-        let listed = output_of(git(&self.folder.join("source"), &["ls-files", "scenarios/catalog/*.toml"]))?;
+        let listed = output_of(git(&self.source(), &["ls-files", "scenarios/catalog/*.toml"]))?;
         let mut files = Vec::new();
         for file in listed.lines().map(|file| format!("source/{file}")) {
             let scenario = self.scenario(&file)?;
@@ -102,7 +106,7 @@ fn compile(source: &Path, profile: &str, target: &Path) -> Result<PathBuf> {
     Ok(target.join(if profile == "dev" { "debug" } else { profile }).join("trial"))
 }
 
-pub(super) struct Build {
+pub(crate) struct Build {
     pub(super) name: String,
     binary: PathBuf,
     /// The working directory of its runs.
@@ -128,7 +132,7 @@ impl Run {
 }
 
 impl Build {
-    pub(super) fn new(name: &str, binary: &Path, baseline: &Baseline) -> Result<Self> {
+    pub(crate) fn new(name: &str, binary: &Path, baseline: &Baseline) -> Result<Self> {
         let binary = binary.canonicalize().with_context(|| format!("cannot find {}", binary.display()))?;
         Ok(Build { name: name.to_owned(), binary, folder: baseline.folder.clone() })
     }

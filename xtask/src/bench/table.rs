@@ -20,6 +20,16 @@ impl Table {
         });
         self.rows[row].1[column].push(figure);
     }
+
+    /// The medians without their ratios.
+    pub(super) fn markdown(&self) -> String {
+        let mut text = format!("| what | {} |\n|---|{}\n", self.builds.join(" | "), "--:|".repeat(self.builds.len()));
+        for (what, columns) in &self.rows {
+            let cells: Vec<String> = columns.iter().map(|figures| cell(median(figures))).collect();
+            text += &format!("| {what} | {} |\n", cells.join(" | "));
+        }
+        text
+    }
 }
 
 fn median(figures: &[f64]) -> Option<f64> {
@@ -71,5 +81,9 @@ mod tests {
         let expected =
             ["          old      new  ratio", "time     4.00     2.00   0.50", "rate        -     1234      -"];
         assert_eq!(table.to_string().lines().collect::<Vec<_>>(), expected);
+        assert_eq!(
+            table.markdown(),
+            "| what | old | new |\n|---|--:|--:|\n| time | 4.00 | 2.00 |\n| rate | - | 1234 |\n"
+        );
     }
 }

@@ -1,0 +1,138 @@
+//! `cargo xtask figures`: measures one commit, and writes the tables of docs/PERFORMANCE.md and the README.
+//!
+//! The programs are built in a clone of the commit. Each finished table is kept beside it, so the same command continues after
+//! an interruption, and tables of different commits never meet.
+
+mod pages;
+
+use crate::bench::{self, Baseline, Build};
+use crate::guided;
+use crate::run::{cargo, command, output_of, stage, succeed};
+use anyhow::{Context, Result, ensure};
+use clap::{Args, ValueEnum};
+use std::fs;
+use std::path::{Path, PathBuf};
+
+#[derive(Args, Debug)]
+pub(crate) struct FiguresArgs {
+    /// The commit to measure
+    #[arg(long, default_value = "HEAD")]
+    commit: String,
+    /// Measures these tables, even if they were measured before. Default: those that the commit lacks
+    #[arg(long, value_delimiter = ',')]
+    parts: Vec<Part>,
+    /// A guided `trial` of this commit, as in its archive. Default: it is built
+    #[arg(long, value_name = "FILE")]
+    guided: Option<PathBuf>,
+    /// How long Apache Kafka may take to become warm under each load
+    #[arg(long, value_name = "SECONDS", default_value_t = 600)]
+    warm_up: u32,
+}
+
+#[derive(ValueEnum, Clone, Copy, Debug)]
+enum Part {
+    Build,
+    Simulation,
+    Broker,
+    Cleanup,
+    Move,
+    Security,
+    Serve,
+    Histories,
+}
+
+impl Part {
+    fn name(self) -> String {
+        format!("{self:?}").to_lowercase()
+    }
+}
+
+/// The commands that build the two programs, in the order in which they are measured.
+const FIRST_COMMANDS: [&str; 2] = ["trial run leader-crash --seed 42", "broker --version"];
+
+pub(crate) fn figures(root: &Path, args: &FiguresArgs) -> Result<()> {
+    bench::require_time()?;
+    let commit = Baseline::check_out(root, &args.commit)?;
+    let file = |part: &Part| commit.folder.join(format!("{}.md", part.name()));
+    let missing = || Vec::from_iter(Part::value_variants().iter().copied().filter(|part| !file(part).exists()));
+    for part in if args.parts.is_empty() { missing() } else { args.parts.clone() } {
+        stage(&part.name(), || {
+            let table = pages::table_in(&measure(root, &commit, part, args)?)?;
+            println!("{table}");
+            Ok(fs::write(file(&part), table)?)
+        })?;
+    }
+    let missing: Vec<String> = missing().into_iter().map(Part::name).collect();
+    if !missing.is_empty() {
+        eprintln!("The manual is unchanged, because {} still lacks these tables: {}", commit.name, missing.join(", "));
+        return Ok(());
+    }
+    let tables = Part::value_variants().iter().map(|part| Ok((part.name(), fs::read_to_string(file(part))?)));
+    pages::publish(root, &format!("Commit {}, on {}.\n", commit.name, machine()?), &tables.collect::<Result<Vec<_>>>()?)
+}
+
+/// Returns a text that contains the table of `part`.
+fn measure(root: &Path, commit: &Baseline, part: Part, args: &FiguresArgs) -> Result<String> {
+    let script = |name: &str, words: &[&str]| {
+        let mut script = command(root.join(".ci").join(name));
+        script.args(words).env("WARM_UP", args.warm_up.to_string());
+        script.env("BROKER", program(commit, "broker")?).env("TRIAL", program(commit, "trial")?);
+        output_of(script)
+    };
+    match part {
+        Part::Build => first_commands(commit),
+        Part::Simulation => {
+            let release = Build::new("`cargo trial`", &program(commit, "trial")?, commit)?;
+            let guided = Build::new("guided", &guided_trial(commit, args.guided.as_deref())?, commit)?;
+            bench::published(commit, &[release, guided])
+        }
+        Part::Broker => script("compare.sh", &["--parts", "produce", "consume", "latency", "transactions", "groups"]),
+        Part::Cleanup | Part::Move | Part::Security | Part::Serve => {
+            script("clients.sh", &["--only", &format!("{}-cost", part.name())])
+        }
+        Part::Histories => {
+            output_of(cargo(&commit.source(), &["bench", "--target-dir=target", "-p", "checker", "--bench", "growth"]))
+        }
+    }
+}
+
+/// The build that the README's commands give.
+fn program(commit: &Baseline, name: &str) -> Result<PathBuf> {
+    let package = if name == "trial" { "scenarios" } else { "broker-server" };
+    succeed(cargo(&commit.source(), &["build", "--release", "--target-dir=target", "-p", package, "--bin", name]))?;
+    Ok(commit.source().join("target/release").join(name))
+}
+
+fn guided_trial(commit: &Baseline, given: Option<&Path>) -> Result<PathBuf> {
+    let Some(file) = given else { return guided::build(&commit.source()) };
+    let mut ask = command(std::path::absolute(file)?);
+    ask.arg("--version");
+    let version = output_of(ask)?;
+    ensure!(version.contains(&commit.name), "{} is {}, not a build of {}", file.display(), version.trim(), commit.name);
+    Ok(file.to_owned())
+}
+
+fn first_commands(commit: &Baseline) -> Result<String> {
+    let (target, usage) = (commit.source().join("target"), commit.folder.join("build-usage"));
+    if target.exists() {
+        fs::remove_dir_all(&target)?;
+    }
+    succeed(cargo(&commit.source(), &["fetch", "--quiet"]))?;
+    let mut table = "| command | CPU-seconds |\n|---|--:|\n".to_owned();
+    for words in FIRST_COMMANDS {
+        let mut time = command("time");
+        time.current_dir(commit.source()).env("CARGO_TARGET_DIR", &target).stdout(std::io::stderr());
+        time.args(["--format=%U %S", "--output"]).arg(&usage).arg("cargo").args(words.split(' '));
+        succeed(time)?;
+        let seconds = fs::read_to_string(&usage)?.split_whitespace().map(str::parse::<f64>).sum::<Result<f64, _>>()?;
+        table += &format!("| `cargo {words}` | {seconds:.0} |\n");
+    }
+    Ok(table)
+}
+
+fn machine() -> Result<String> {
+    let processors = fs::read_to_string("/proc/cpuinfo").context("the figures are measured on Linux")?;
+    let model = processors.lines().find_map(|line| line.strip_prefix("model name")?.split_once(": "));
+    let cores = std::thread::available_parallelism()?;
+    Ok(format!("{cores} cores ({})", model.map_or(std::env::consts::ARCH, |(_, name)| name)))
+}
