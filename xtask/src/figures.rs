@@ -24,6 +24,9 @@ pub(crate) struct FiguresArgs {
     /// A guided `trial` of this commit, as in its archive. Default: it is built
     #[arg(long, value_name = "FILE")]
     guided: Option<PathBuf>,
+    /// Leaves out the column of the guided build, which takes most of an hour to compile
+    #[arg(long, conflicts_with = "guided")]
+    no_guided: bool,
     /// How long Apache Kafka may take to become warm under each load
     #[arg(long, value_name = "SECONDS", default_value_t = 600)]
     warm_up: u32,
@@ -82,9 +85,11 @@ fn measure(root: &Path, commit: &Baseline, part: Part, args: &FiguresArgs) -> Re
     match part {
         Part::Build => first_commands(commit),
         Part::Simulation => {
-            let release = Build::new("`cargo trial`", &program(commit, "trial")?, commit)?;
-            let guided = Build::new("guided", &guided_trial(commit, args.guided.as_deref())?, commit)?;
-            bench::published(commit, &[release, guided])
+            let mut builds = vec![Build::new("`cargo trial`", &program(commit, "trial")?, commit)?];
+            if !args.no_guided {
+                builds.push(Build::new("guided", &guided_trial(commit, args.guided.as_deref())?, commit)?);
+            }
+            bench::published(commit, &builds)
         }
         Part::Broker => script("compare.sh", &["--parts", "produce", "consume", "latency", "transactions", "groups"]),
         Part::Cleanup | Part::Move | Part::Security | Part::Serve => {
