@@ -9,6 +9,7 @@ mod certificates;
 mod connector;
 mod gate;
 mod jaas;
+mod limits;
 mod mechanism;
 mod principal;
 mod renewal;
@@ -19,6 +20,7 @@ mod stores;
 mod stream;
 mod test_listener;
 mod tls;
+mod trust;
 
 pub use certificates::TestCertificates;
 pub use connector::Connector;
@@ -34,6 +36,8 @@ pub fn fuzz(bytes: &[u8]) {
     sasl::fuzz(bytes);
     stores::fuzz(bytes);
     let _ = principal::subject(bytes);
+    trust::fuzz(bytes);
+    limits::fuzz(bytes);
     if let Ok(text) = str::from_utf8(bytes) {
         let _ = jaas::options(text);
         let _ = principal::Rules::parse(text).map(|rules| rules.name_of("CN=alice,O=example"));

@@ -1,12 +1,11 @@
 //! Whether new certificates may replace those in use, by Kafka's rules (KIP-226, KIP-978).
 
 use crate::settings::{SettingError, wrong};
-use crate::tls::{self, KEYS, Loaded, TRUSTED};
+use crate::tls::{KEYS, Loaded, TRUSTED};
+use crate::{principal, trust};
 use rustls::ClientConfig;
-use x509_cert::Certificate;
-use x509_cert::der::Decode;
-use x509_cert::ext::pkix::SubjectAltName;
-use x509_cert::ext::pkix::name::GeneralName;
+use rustls::pki_types::UnixTime;
+use x509_parser::prelude::GeneralName;
 
 impl<C> Loaded<C> {
     /// ACLs name the subject, and clients check the alternative names.
@@ -18,18 +17,19 @@ impl<C> Loaded<C> {
             return Err(wrong(KEYS, problem));
         }
         match former_names.iter().find(|name| !names.contains(name) && !former.settings.allows_fewer_names) {
-            Some(name) => {
-                Err(wrong(KEYS, format_args!("the certificate lacks {}; see ssl.allow.san.changes", shown(name))))
-            }
+            Some(name) => Err(wrong(KEYS, format_args!("the certificate lacks {name}; see ssl.allow.san.changes"))),
             None => Ok(()),
         }
     }
 
-    fn names(&self) -> Option<(String, Vec<GeneralName>)> {
-        let certificate = Certificate::from_der(self.chain.first()?).ok()?;
-        let content = certificate.tbs_certificate();
-        let alternatives = content.get_extension::<SubjectAltName>().ok().flatten();
-        Some((content.subject().to_string(), alternatives.map(|(_, names)| names.0).unwrap_or_default()))
+    fn names(&self) -> Option<(String, Vec<String>)> {
+        let own = self.chain.first()?;
+        let certificate = trust::parse(own)?;
+        let alternatives = certificate.subject_alternative_name().ok().flatten();
+        Some((
+            principal::subject(own)?,
+            alternatives.iter().flat_map(|all| &all.value.general_names).map(shown).collect(),
+        ))
     }
 }
 
@@ -49,14 +49,15 @@ impl Loaded<ClientConfig> {
     }
 
     fn trusts(&self, other: &Self) -> Result<(), rustls::Error> {
-        self.roots.as_ref().map_or(Ok(()), |roots| tls::verify(&self.config, roots, &other.chain))
+        let (own, others) = other.chain.split_first().ok_or(rustls::Error::NoCertificatesPresented)?;
+        self.trust.as_ref().map_or(Ok(()), |trust| trust.check_server(own, others, UnixTime::now()))
     }
 }
 
-fn shown(name: &GeneralName) -> String {
+fn shown(name: &GeneralName<'_>) -> String {
     match name {
-        GeneralName::DnsName(host) => format!("the name {:?}", host.as_str()),
-        GeneralName::IpAddress(bytes) => format!("the address {:?}", bytes.as_bytes()),
-        _ => "an alternative name".to_owned(),
+        GeneralName::DNSName(host) => format!("the name {host:?}"),
+        GeneralName::IPAddress(bytes) => format!("the address {bytes:?}"),
+        other => format!("the alternative name {:?}", other.to_string()),
     }
 }

@@ -16,6 +16,8 @@ pub(crate) struct Contents {
     pub(crate) keys: Vec<PrivateKeyDer<'static>>,
     /// That of a key comes first.
     pub(crate) certificates: Vec<CertificateDer<'static>>,
+    /// Those that count in a trust store. As in Java, the issuers in a key's chain do not.
+    pub(crate) trusted: Vec<CertificateDer<'static>>,
 }
 
 pub(crate) async fn read(disk: &dyn Disk, store: &Store, key_password: Option<&Secret>) -> Result<Contents, String> {
@@ -65,6 +67,7 @@ fn pem(text: &str, key_password: Option<&Secret>) -> Result<Contents, String> {
             _ => {}
         }
     }
+    contents.trusted.clone_from(&contents.certificates);
     Ok(contents)
 }
 
@@ -76,12 +79,14 @@ fn pkcs12(bytes: &[u8], password: Option<&Secret>) -> Result<Contents, String> {
         match entry {
             KeyStoreEntry::PrivateKeyChain(chain) => {
                 contents.keys.push(PrivateKeyDer::Pkcs8(chain.key().as_der().to_vec().into()));
+                contents.trusted.extend(chain.certs().first().map(|one| one.as_der().to_vec().into()));
                 contents.certificates.extend(chain.certs().iter().map(|one| one.as_der().to_vec().into()));
             }
             KeyStoreEntry::Certificate(one) => others.push(CertificateDer::from(one.as_der().to_vec())),
             KeyStoreEntry::Secret(_) => {}
         }
     }
+    contents.trusted.extend(others.iter().cloned());
     others.retain(|one| !contents.certificates.contains(one));
     contents.certificates.append(&mut others);
     Ok(contents)

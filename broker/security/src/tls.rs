@@ -1,16 +1,12 @@
 //! Kafka's settings as those of rustls.
 
 use crate::settings::{ClientAuth, SettingError, Store, Tls, wrong};
-use crate::stores;
+use crate::trust::{self, Trust};
+use crate::{limits, stores};
 use broker_env::Disk;
-use rustls::client::danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier};
-use rustls::client::verify_server_cert_signed_by_trust_anchor;
-use rustls::crypto::{CryptoProvider, WebPkiSupportedAlgorithms, verify_tls12_signature, verify_tls13_signature};
-use rustls::pki_types::{CertificateDer, PrivateKeyDer, ServerName, UnixTime};
-use rustls::server::{ParsedCertificate, WebPkiClientVerifier};
-use rustls::{
-    ClientConfig, DigitallySignedStruct, RootCertStore, ServerConfig, SignatureScheme, SupportedProtocolVersion,
-};
+use rustls::crypto::CryptoProvider;
+use rustls::pki_types::{CertificateDer, PrivateKeyDer};
+use rustls::{ClientConfig, RootCertStore, ServerConfig, SupportedProtocolVersion};
 use std::sync::Arc;
 
 pub(crate) const KEYS: &str = "ssl.keystore.location";
@@ -27,7 +23,7 @@ pub(crate) struct Loaded<C> {
     /// Empty for a client without a certificate.
     pub(crate) chain: Vec<CertificateDer<'static>>,
     /// What a client trusts.
-    pub(crate) roots: Option<Arc<RootCertStore>>,
+    pub(crate) trust: Option<Arc<Trust>>,
 }
 
 pub(crate) async fn server(
@@ -35,52 +31,34 @@ pub(crate) async fn server(
     tls: &Tls,
     client_auth: ClientAuth,
 ) -> Result<Loaded<ServerConfig>, SettingError> {
-    let provider = provider(tls)?;
-    let builder = ServerConfig::builder_with_provider(provider.clone()).with_protocol_versions(&versions(tls));
+    let builder = ServerConfig::builder_with_provider(provider(tls)?).with_protocol_versions(&versions(tls));
     let builder = builder.map_err(|error| wrong(SUITES, error))?;
     let builder = if client_auth == ClientAuth::None {
         builder.with_no_client_auth()
     } else {
-        let clients = WebPkiClientVerifier::builder_with_provider(Arc::new(authorities(disk, tls).await?), provider);
-        let clients = if client_auth == ClientAuth::Requested { clients.allow_unauthenticated() } else { clients };
-        builder.with_client_cert_verifier(clients.build().map_err(|error| wrong(TRUSTED, error))?)
+        let mut trust = trust(disk, tls).await?;
+        trust.needs_certificate = client_auth == ClientAuth::Required;
+        builder.with_client_cert_verifier(Arc::new(trust))
     };
     let (chain, key) = identity(disk, tls).await?.ok_or_else(|| wrong(KEYS, "missing"))?;
     let mut config = builder.with_single_cert(chain.clone(), key).map_err(|error| wrong(KEYS, error))?;
     // Connections last long, and a resumed one would not check the client's certificate again.
     (config.send_tls13_tickets, config.session_storage) = (0, Arc::new(rustls::server::NoServerSessionStorage {}));
-    Ok(Loaded { config: Arc::new(config), settings: tls.clone(), chain, roots: None })
+    Ok(Loaded { config: Arc::new(config), settings: tls.clone(), chain, trust: None })
 }
 
 pub(crate) async fn client(disk: &dyn Disk, tls: &Tls) -> Result<Loaded<ClientConfig>, SettingError> {
-    let (provider, roots) = (provider(tls)?, Arc::new(authorities(disk, tls).await?));
-    let algorithms = provider.signature_verification_algorithms;
-    let builder = ClientConfig::builder_with_provider(provider).with_protocol_versions(&versions(tls));
-    let builder = builder.map_err(|error| wrong(SUITES, error))?;
-    let builder = match tls.checks_host {
-        true => builder.with_root_certificates(roots.clone()),
-        false => {
-            builder.dangerous().with_custom_certificate_verifier(Arc::new(AnyHost { roots: roots.clone(), algorithms }))
-        }
-    };
+    let trust = Arc::new(trust(disk, tls).await?);
+    let builder = ClientConfig::builder_with_provider(provider(tls)?).with_protocol_versions(&versions(tls));
+    let builder =
+        builder.map_err(|error| wrong(SUITES, error))?.dangerous().with_custom_certificate_verifier(trust.clone());
     let (config, chain) = match identity(disk, tls).await? {
         Some((chain, key)) => {
             (builder.with_client_auth_cert(chain.clone(), key).map_err(|error| wrong(KEYS, error))?, chain)
         }
         None => (builder.with_no_client_auth(), Vec::new()),
     };
-    Ok(Loaded { config: Arc::new(config), settings: tls.clone(), chain, roots: Some(roots) })
-}
-
-/// Checks that a client with these settings and authorities would accept the chain from a server, whatever its names.
-pub(crate) fn verify(
-    client: &ClientConfig,
-    roots: &Arc<RootCertStore>,
-    chain: &[CertificateDer<'_>],
-) -> Result<(), rustls::Error> {
-    let (own, intermediates) = chain.split_first().ok_or(rustls::Error::NoCertificatesPresented)?;
-    let algorithms = client.crypto_provider().signature_verification_algorithms.all;
-    verify_server_cert_signed_by_trust_anchor(&own.try_into()?, roots, intermediates, UnixTime::now(), algorithms)
+    Ok(Loaded { config: Arc::new(config), settings: tls.clone(), chain, trust: Some(trust) })
 }
 
 fn versions(tls: &Tls) -> Vec<&'static SupportedProtocolVersion> {
@@ -110,62 +88,32 @@ async fn identity(
     let mut contents =
         stores::read(disk, store, tls.key_password.as_ref()).await.map_err(|problem| wrong(KEYS, problem))?;
     let (keys, certificates) = (contents.keys.len(), contents.certificates.len());
-    match contents.keys.pop().filter(|_| keys == 1 && certificates > 0) {
-        Some(key) => Ok(Some((contents.certificates, key))),
-        None => {
-            Err(wrong(KEYS, format_args!("expected one key with its certificate, but found {keys} and {certificates}")))
-        }
+    let Some(key) = contents.keys.pop().filter(|_| keys == 1 && certificates > 0) else {
+        return Err(wrong(
+            KEYS,
+            format_args!("expected one key with its certificate, but found {keys} and {certificates}"),
+        ));
+    };
+    let own = &contents.certificates[0];
+    if let Some(limit) = trust::parse(own).and_then(|own| limits::of_key_holder(&own)) {
+        return Err(wrong(KEYS, limit));
     }
+    let (loader, completed) = (provider(tls)?.key_provider, limits::with_public_key(&key, own));
+    let key = [key].into_iter().chain(completed).find(|key| loader.load_private_key(key.clone_key()).is_ok());
+    let problem = "the key does not match the public key of its certificate, or is not supported; expected P-256, P-384, \
+        Ed25519, or RSA with 2048 to 4096 bits";
+    Ok(Some((contents.certificates, key.ok_or_else(|| wrong(KEYS, problem))?)))
 }
 
-async fn authorities(disk: &dyn Disk, tls: &Tls) -> Result<RootCertStore, SettingError> {
+async fn trust(disk: &dyn Disk, tls: &Tls) -> Result<Trust, SettingError> {
     let system = Store::File { path: SYSTEM_AUTHORITIES.to_owned(), password: None };
     let contents = stores::read(disk, tls.trusted.as_ref().unwrap_or(&system), tls.key_password.as_ref()).await;
-    let mut roots = RootCertStore::empty();
-    roots.add_parsable_certificates(contents.map_err(|problem| wrong(TRUSTED, problem))?.certificates);
-    if roots.is_empty() { Err(wrong(TRUSTED, "it has no certificate")) } else { Ok(roots) }
-}
-
-/// Checks a server's certificate, except for its names.
-#[derive(Debug)]
-struct AnyHost {
-    roots: Arc<RootCertStore>,
-    algorithms: WebPkiSupportedAlgorithms,
-}
-
-impl ServerCertVerifier for AnyHost {
-    fn verify_server_cert(
-        &self,
-        own: &CertificateDer<'_>,
-        intermediates: &[CertificateDer<'_>],
-        _: &ServerName<'_>,
-        _: &[u8],
-        now: UnixTime,
-    ) -> Result<ServerCertVerified, rustls::Error> {
-        let own = ParsedCertificate::try_from(own)?;
-        verify_server_cert_signed_by_trust_anchor(&own, &self.roots, intermediates, now, self.algorithms.all)?;
-        Ok(ServerCertVerified::assertion())
+    let mut listed = contents.map_err(|problem| wrong(TRUSTED, problem))?.trusted;
+    if tls.trusted.is_none() {
+        // The user has not chosen these, and cannot repair them.
+        listed.retain(|one| trust::parse(one).is_some() && RootCertStore::empty().add(one.clone()).is_ok());
     }
-
-    fn verify_tls12_signature(
-        &self,
-        message: &[u8],
-        own: &CertificateDer<'_>,
-        signed: &DigitallySignedStruct,
-    ) -> Result<HandshakeSignatureValid, rustls::Error> {
-        verify_tls12_signature(message, own, signed, &self.algorithms)
-    }
-
-    fn verify_tls13_signature(
-        &self,
-        message: &[u8],
-        own: &CertificateDer<'_>,
-        signed: &DigitallySignedStruct,
-    ) -> Result<HandshakeSignatureValid, rustls::Error> {
-        verify_tls13_signature(message, own, signed, &self.algorithms)
-    }
-
-    fn supported_verify_schemes(&self) -> Vec<SignatureScheme> {
-        self.algorithms.supported_schemes()
-    }
+    let mut trust = Trust::new(listed, provider(tls)?).map_err(|problem| wrong(TRUSTED, problem))?;
+    trust.checks_host = tls.checks_host;
+    Ok(trust)
 }

@@ -1,6 +1,8 @@
 //! Nodes on real sockets and disks, used by our own client.
 #![allow(clippy::disallowed_methods, clippy::disallowed_types)] // The real world is the point.
 
+#[path = "real_world/certificates.rs"]
+mod certificates;
 mod ports;
 #[path = "real_world/released.rs"]
 mod released;

@@ -1,0 +1,97 @@
+//! Certificates as other tools make them, at both ends of one connection. tests/data/certificates/make.sh describes each.
+
+use super::{env, in_the_real_world};
+use broker_security::*;
+use broker_server::parse_properties;
+
+struct NoUsers;
+
+impl Credentials for NoUsers {
+    fn scram(&self, _: &str, _: Mechanism) -> Option<ScramKeys> {
+        None
+    }
+
+    fn api_versions(&self, _: i16) -> broker_wire::Response {
+        unreachable!("there is no login")
+    }
+}
+
+fn stores(own: &str, trusted: &str) -> String {
+    let folder = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/data/certificates");
+    format!(
+        "ssl.keystore.location={folder}/{own}\nssl.keystore.password=hunter2\nssl.truststore.location={folder}/{trusted}\n\
+         ssl.truststore.password=hunter2\nssl.client.auth=required\n"
+    )
+}
+
+async fn connector(settings: &str) -> Result<Connector, SettingError> {
+    let settings = ClientSettings::from_properties(&parse_properties(&format!("security.protocol=SSL\n{settings}")))?;
+    Connector::new(env().disk(), settings).await
+}
+
+/// The client's principal, or the errors.
+async fn handshake(server: &str, client: &str) -> Result<String, String> {
+    let (env, server) = (env(), parse_properties(server));
+    let settings = ListenerSettings::read(Protocol::Ssl, &|key| server.get(key).map(String::as_str)).unwrap();
+    let gate =
+        Gate::new(env.disk(), broker_wire::Listener::Broker, &settings).await.map_err(|error| error.to_string())?;
+    let connector = connector(client).await.map_err(|error| error.to_string())?;
+    let mut listener = env.network().listen("127.0.0.1", 0).await.unwrap();
+    let port = listener.local_addr().port();
+    let connecting = tokio::spawn(async move { connector.connect(&*super::env(), "127.0.0.1", port).await });
+    match (gate.admit(&*env, &NoUsers, listener.accept().await.unwrap(), 1000).await, connecting.await.unwrap()) {
+        (Ok(admitted), _) => Ok(admitted.session.principal.to_string()),
+        (Err(refused), client) => Err(format!("{refused:?} {:?}", client.err())),
+    }
+}
+
+/// Each row has a key store, the other end's trust store, and a subject or a part of the error. It must hold in both directions.
+fn assert_rows(rows: &[(&str, &str, Result<&str, &str>)]) {
+    in_the_real_world(async {
+        for (own, trusted, expected) in rows {
+            let checked = stores(own, "root.pem");
+            let checking = stores("node.pem", trusted) + "ssl.endpoint.identification.algorithm=";
+            match (handshake(&checking, &checked).await, handshake(&checked, &checking).await, expected) {
+                (Ok(name), Ok(_), Ok(subject)) if name == format!("User:{subject}") => {}
+                (Err(one), Err(other), Err(word)) if one.contains(word) && other.contains(word) => {}
+                other => panic!("{own} with {trusted}: {other:?}"),
+            }
+        }
+    });
+}
+
+#[test]
+fn only_an_authority_can_sign_for_others() {
+    assert_rows(&[
+        ("forged.pem", "own.pem", Err("not an authority")),
+        ("own.pem", "own.pem", Ok("CN=own")),
+        ("ann.pem", "chain.p12", Err("UnknownIssuer")),
+        ("node.pem", "chain.p12", Ok("CN=node")),
+        ("below-middle.pem", "root.pem", Ok("CN=bob")),
+        ("below-unfit.pem", "root.pem", Err("keyCertSign")),
+        ("below-unfit.pem", "unfit.pem", Err("keyCertSign")),
+        ("no-signature.pem", "root.pem", Err("digitalSignature")),
+    ]);
+}
+
+#[test]
+fn what_java_takes_is_admitted_or_refused_with_the_reason() {
+    assert_rows(&[
+        ("root.pem", "root.pem", Ok("CN=root")),
+        ("ann.pem", "ann.pem", Ok("CN=ann")),
+        ("keytool.p12", "keytool.p12", Ok("CN=keytool")),
+        ("version-1.pem", "root.pem", Err("version 1")),
+        ("p-521.pem", "root.pem", Err("P-521")),
+        ("sha-512.pem", "root.pem", Err("SHA-512")),
+    ]);
+}
+
+#[test]
+fn an_unreadable_certificate_in_a_trust_store_is_an_error() {
+    in_the_real_world(async {
+        let good = include_str!("../data/certificates/root.pem").replace('\n', " ");
+        let store =
+            format!("ssl.truststore.certificates={good} -----BEGIN CERTIFICATE----- AAAA -----END CERTIFICATE-----");
+        assert!(connector(&store).await.unwrap_err().to_string().contains("certificate number 2"));
+    });
+}
