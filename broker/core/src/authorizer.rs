@@ -84,6 +84,14 @@ pub struct Subject<'a> {
     pub principal: &'a str,
     /// Its address, as Java prints it.
     pub host: &'a str,
+    /// Another spelling of the principal, from an earlier release. The ACLs of both apply.
+    pub former_principal: Option<&'a str>,
+}
+
+impl Subject<'_> {
+    fn names(&self) -> impl Iterator<Item = &str> {
+        [self.principal].into_iter().chain(self.former_principal)
+    }
 }
 
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
@@ -104,7 +112,7 @@ impl Authorizer {
         operation: Operation,
         resource: Resource<'_>,
     ) -> bool {
-        if self.super_users.contains(subject.principal) {
+        if subject.names().any(|name| self.super_users.contains(name)) {
             return true;
         }
         let Some(acls) = acls else { return false };
@@ -163,7 +171,7 @@ fn applies(acl: &Acl, subject: Subject<'_>, operation: Operation) -> bool {
         DescribeConfigs if acl.permission == ALLOW => &[AlterConfigs],
         _ => &[],
     };
-    (*acl.principal == *subject.principal || &*acl.principal == "User:*")
+    (subject.names().any(|name| *acl.principal == *name) || &*acl.principal == "User:*")
         && (*acl.host == *subject.host || &*acl.host == "*")
         && (acl.operation == ALL || including.iter().chain([&operation]).any(|one| *one as i8 == acl.operation))
 }

@@ -56,6 +56,8 @@ impl From<io::Error> for Refused {
 pub struct Session {
     /// `User:name`.
     pub principal: Arc<str>,
+    /// The principal that release 55cbfc5 gave the same certificate, if that was another one.
+    pub former_principal: Option<Arc<str>>,
     /// From then on, the only request that it may send is SaslHandshake.
     pub ends: MonoTime,
     mechanism: Option<Mechanism>,
@@ -64,7 +66,13 @@ pub struct Session {
 
 impl Session {
     fn without_login(principal: Arc<str>) -> Self {
-        Session { principal, ends: MonoTime::NEVER, mechanism: None, renewable_from: MonoTime::NEVER }
+        Session {
+            principal,
+            former_principal: None,
+            ends: MonoTime::NEVER,
+            mechanism: None,
+            renewable_from: MonoTime::NEVER,
+        }
     }
 
     /// Whether a SaslHandshake at this time begins a new login.
@@ -144,11 +152,8 @@ impl Gate {
                     })?;
                 admitted.connection = connection;
                 if let Some(certificate) = certificate.filter(|_| self.sasl.is_none()) {
-                    let subject = principal::subject(&certificate);
-                    let name = subject.as_ref().and_then(|subject| self.rules.name_of(subject));
-                    let name =
-                        name.ok_or_else(|| Refused::Closed("tls-failed", format!("no mapping rule for {subject:?}")))?;
-                    admitted.session = Session::without_login(format!("User:{name}").into());
+                    admitted.session =
+                        self.session_of(&certificate).map_err(|why| Refused::Closed("tls-failed", why))?;
                 }
             }
             if let Some(sasl) = &self.sasl {
@@ -161,6 +166,17 @@ impl Gate {
             Ok(admitted)
         };
         in_time(env, Box::pin(admitting)).await
+    }
+
+    fn session_of(&self, certificate: &[u8]) -> Result<Session, String> {
+        let subject = principal::subject(certificate).ok_or("cannot read the subject of the certificate")?;
+        let user = |subject: &str| self.rules.name_of(subject).map(|name| Arc::<str>::from(format!("User:{name}")));
+        let former = principal::former_subject(certificate).and_then(|subject| user(&subject));
+        let principal = user(&subject).or(former.clone()).ok_or_else(|| format!("no mapping rule for {subject:?}"))?;
+        Ok(Session {
+            former_principal: former.filter(|former| *former != principal),
+            ..Session::without_login(principal)
+        })
     }
 
     /// Answers a SaslHandshake of a session that [is renewable](Session::is_renewable), and the login after it.
@@ -242,6 +258,7 @@ impl Login<'_> {
                     let (now, lifetime) = (self.env.mono(), self.sasl.lifetime);
                     self.peer.session = Session {
                         principal: format!("User:{user}").into(),
+                        former_principal: None,
                         ends: lifetime.map_or(MonoTime::NEVER, |lifetime| now + lifetime),
                         mechanism: Some(mechanism),
                         renewable_from: if former.is_some() { now + RENEWAL_INTERVAL } else { now },

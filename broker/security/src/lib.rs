@@ -35,7 +35,7 @@ pub use test_listener::{TestListener, TestUser};
 pub fn fuzz(bytes: &[u8]) {
     sasl::fuzz(bytes);
     stores::fuzz(bytes);
-    let _ = principal::subject(bytes);
+    let _ = (principal::subject(bytes), principal::former_subject(bytes));
     trust::fuzz(bytes);
     limits::fuzz(bytes);
     if let Ok(text) = str::from_utf8(bytes) {

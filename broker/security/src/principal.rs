@@ -3,10 +3,73 @@
 use regex_lite::Regex;
 use x509_cert::Certificate;
 use x509_cert::der::Decode;
+use x509_parser::asn1_rs::{Any, Class, Tag, ToDer};
+use x509_parser::prelude::AttributeTypeAndValue;
+
+/// The only attributes that Java prints by name.
+const KEYWORDS: [(&str, &str); 9] = [
+    ("2.5.4.3", "CN"),
+    ("2.5.4.6", "C"),
+    ("2.5.4.7", "L"),
+    ("2.5.4.8", "ST"),
+    ("2.5.4.9", "STREET"),
+    ("2.5.4.10", "O"),
+    ("2.5.4.11", "OU"),
+    ("0.9.2342.19200300.100.1.1", "UID"),
+    ("0.9.2342.19200300.100.1.25", "DC"),
+];
 
 /// The subject of a certificate in the form of RFC 2253, as Java prints it.
 pub(crate) fn subject(certificate: &[u8]) -> Option<String> {
+    let mut parts = Vec::new();
+    for part in crate::trust::parse(certificate)?.subject().iter() {
+        parts.push(part.iter().map(attribute).collect::<Option<Vec<_>>>()?.join("+"));
+    }
+    parts.reverse();
+    Some(parts.join(","))
+}
+
+/// The subject as release 55cbfc5 printed it. ACLs and mapping rules may still have this spelling.
+pub(crate) fn former_subject(certificate: &[u8]) -> Option<String> {
     Some(Certificate::from_der(certificate).ok()?.tbs_certificate().subject().to_string())
+}
+
+fn attribute(one: &AttributeTypeAndValue<'_>) -> Option<String> {
+    let (oid, value) = (one.attr_type().to_id_string(), one.attr_value());
+    let keyword = KEYWORDS.iter().find(|(known, _)| *known == oid).map(|(_, keyword)| *keyword);
+    if let Some((keyword, text)) = keyword.zip(text_of(value)) {
+        return Some(format!("{keyword}={}", escaped(&text)));
+    }
+    let hex: Vec<_> = value.to_der_vec().ok()?.iter().map(|byte| format!("{byte:02x}")).collect();
+    Some(format!("{}=#{}", keyword.unwrap_or(&oid), hex.concat()))
+}
+
+fn text_of(value: &Any<'_>) -> Option<String> {
+    match (value.tag(), value.data.as_chunks()) {
+        _ if value.class() != Class::Universal => None,
+        (Tag::Utf8String, _) => String::from_utf8(value.data.to_vec()).ok(),
+        (Tag::PrintableString | Tag::T61String | Tag::Ia5String | Tag::GeneralString, _) => {
+            Some(value.data.iter().copied().map(char::from).collect())
+        }
+        (Tag::BmpString, (units, [])) => {
+            char::decode_utf16(units.iter().copied().map(u16::from_be_bytes)).map(Result::ok).collect()
+        }
+        _ => None,
+    }
+}
+
+fn escaped(text: &str) -> String {
+    const BLANK: [char; 2] = [' ', '\r'];
+    let inner = text.len() - text.trim_start_matches(BLANK).len()..text.trim_end_matches(BLANK).len();
+    let mut out = String::new();
+    for (at, letter) in text.char_indices() {
+        match letter {
+            '\0' => out += "\\00",
+            _ if ",=+<>#;\"\\".contains(letter) || !inner.contains(&at) => out.extend(['\\', letter]),
+            _ => out.push(letter),
+        }
+    }
+    out
 }
 
 #[derive(Clone, Debug)]

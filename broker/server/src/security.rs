@@ -4,12 +4,14 @@ use crate::config::Config;
 use crate::listeners::Listeners;
 use crate::storage::{StorageError, read_whole, write_whole};
 use base64::prelude::{BASE64_STANDARD as BASE64, Engine};
-use broker_core::quota::{Meters, Quota};
+use broker_core::metadata::SecurityImage;
+use broker_core::quota::{Meters, Quota, USER};
 use broker_env::SharedEnv;
 use broker_security::Connector;
 use broker_types::MonoTime;
 use broker_wire::records::metadata::{MetadataRecord, UserScramCredentialRecord};
 use bytes::BytesMut;
+use std::collections::BTreeSet;
 use std::net::IpAddr;
 use std::sync::atomic::AtomicBool;
 use std::sync::{Arc, Mutex};
@@ -28,6 +30,8 @@ pub(crate) struct Security {
     /// The node has read all ACLs and credentials that existed when it started.
     pub(crate) is_loaded: AtomicBool,
     meters: Mutex<Meters>,
+    /// The former spellings of principals that the log has a warning for.
+    pub(crate) warned: Mutex<BTreeSet<Arc<str>>>,
 }
 
 impl Security {
@@ -39,6 +43,7 @@ impl Security {
             initial_credentials,
             is_loaded: AtomicBool::new(false),
             meters: Mutex::default(),
+            warned: Mutex::default(),
         }
     }
 
@@ -64,6 +69,8 @@ impl Security {
 pub(crate) struct Caller {
     /// `User:name`.
     pub(crate) principal: Arc<str>,
+    /// See [`broker_security::Session::former_principal`].
+    pub(crate) former_principal: Option<Arc<str>>,
     pub(crate) address: IpAddr,
     /// The address as Java prints it, which is what ACLs have.
     pub(crate) host: Arc<str>,
@@ -77,7 +84,17 @@ impl Caller {
             IpAddr::V4(address) => address.to_string(),
             IpAddr::V6(address) => address.segments().map(|segment| format!("{segment:x}")).join(":"),
         };
-        Caller { principal, address, host: host.into(), client_id: "".into() }
+        Caller { principal, former_principal: None, address, host: host.into(), client_id: "".into() }
+    }
+
+    /// The former spelling of [`Caller::user`], if a quota has it.
+    pub(crate) fn former_user_with_quota(&self, image: &SecurityImage) -> Option<&str> {
+        let former = self.former_principal.as_ref()?.strip_prefix("User:")?;
+        image
+            .quota_entities()
+            .flatten()
+            .any(|part| &*part.kind == USER && part.name.as_deref() == Some(former))
+            .then_some(former)
     }
 
     /// The principal without its type.

@@ -5,7 +5,7 @@ use broker_types::{LeaderEpoch, Uuid};
 use broker_wire::records::metadata::{AccessControlEntryRecord, MetadataRecord, RemoveAccessControlEntryRecord};
 use proptest::prelude::*;
 
-const ALICE: Subject<'_> = Subject { principal: "User:alice", host: "10.0.0.1" };
+const ALICE: Subject<'_> = Subject { principal: "User:alice", host: "10.0.0.1", former_principal: None };
 
 /// A name that ends in a dot is a prefix.
 fn acl(permission: i8, operation: Operation, name: &str) -> Acl {

@@ -16,7 +16,6 @@ use crate::admission::{Admission, Charge, Hold, SMALL};
 use crate::node::{ListenerKind, Node, Via};
 use crate::race::{First, race};
 use crate::requests::{self, Context, Reply, ReplyPart, Usage};
-use crate::security::Caller;
 use broker_env::{Connection, ReadHalf, Timer, WriteHalf, watch};
 use broker_security::{Admitted, Gate, Refused};
 use broker_types::MonoTime;
@@ -112,7 +111,7 @@ async fn converse(node: &Arc<Node>, entrance: &Entrance, connection: Connection)
     let max = usize::try_from(node.config.settings.socket_request_max_bytes).unwrap_or(usize::MAX);
     // Boxed, like all that would take memory in every idle connection.
     let mut peer = Box::pin(async { current(gate).admit(&*node.env, &users, connection, max).await }).await?;
-    let mut caller = Caller::new(peer.session.principal.clone(), address);
+    let mut caller = login::caller(node, &peer.session, address);
     let mut outbound = VecDeque::new();
     let mut idle = Idle::new(node);
     let mut gate = gate.clone();

@@ -20,7 +20,8 @@ pub(crate) fn wrapped(caller: &Caller, version: i16, request: &Request) -> Resul
     let body = EnvelopeRequest::default()
         .with_request_data(frame.slice(PREFIX_BYTES..))
         .with_client_host_address(address.into());
-    Ok(Request::Envelope(body.with_request_principal(Some(broker_wire::principal::encode(&caller.principal)))))
+    let principal = broker_wire::principal::encode_with_former(&caller.principal, caller.former_principal.clone());
+    Ok(Request::Envelope(body.with_request_principal(Some(principal))))
 }
 
 /// The response inside that to `request`, if both are envelopes. Anything else is returned as it is.
@@ -40,7 +41,7 @@ pub(crate) fn content(body: &EnvelopeRequest) -> Option<(Caller, RequestHeader, 
     let bytes = &body.client_host_address[..];
     let address =
         <[u8; 4]>::try_from(bytes).map(IpAddr::from).or(<[u8; 16]>::try_from(bytes).map(IpAddr::from)).ok()?;
-    let principal = broker_wire::principal::decode(body.request_principal.as_ref()?)?;
+    let (principal, former_principal) = broker_wire::principal::decode_with_former(body.request_principal.as_ref()?)?;
     let (header, request) = decode_request(Listener::Controller, body.request_data.clone()).ok()?;
     let is_about_topics = matches!(
         header.api_key,
@@ -51,6 +52,6 @@ pub(crate) fn content(body: &EnvelopeRequest) -> Option<(Caller, RequestHeader, 
     let is_about_users = matches!(header.api_key, CreateAcls | DeleteAcls | AlterUserScramCredentials);
     let is_about_nodes = matches!(header.api_key, DescribeQuorum | UnregisterBroker | AddRaftVoter | RemoveRaftVoter);
     let client_id = header.client_id.as_deref().unwrap_or_default().into();
-    let caller = Caller { client_id, ..Caller::new(principal, address) };
+    let caller = Caller { client_id, former_principal, ..Caller::new(principal, address) };
     (is_about_topics || is_about_settings || is_about_users || is_about_nodes).then_some((caller, header, request))
 }

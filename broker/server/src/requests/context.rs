@@ -90,7 +90,11 @@ impl<'a> Context<'a> {
     }
 
     fn subject(&self) -> Subject<'_> {
-        Subject { principal: &self.caller.principal, host: &self.caller.host }
+        Subject {
+            principal: &self.caller.principal,
+            host: &self.caller.host,
+            former_principal: self.caller.former_principal.as_deref(),
+        }
     }
 
     pub(super) fn allows(&self, operation: Operation, resource: Resource<'_>) -> bool {
@@ -109,7 +113,7 @@ impl<'a> Context<'a> {
             return Ok(());
         }
         if !self.has_logged.swap(true, Ordering::Relaxed) {
-            let (Subject { principal, host }, request) = (self.subject(), self.header.api_key.name());
+            let (Subject { principal, host, .. }, request) = (self.subject(), self.header.api_key.name());
             let why = self.acls.is_none().then_some("only super.users are served until the node has read all ACLs");
             tracing::info!(principal, host, request, ?operation, ?resource, why, "denied");
         }
@@ -136,7 +140,9 @@ impl<'a> Context<'a> {
     }
 
     pub(super) fn quota(&self, kind: Kind) -> Option<Quota> {
-        Quota::of_client(self.usage.quotas.as_ref()?.security(), kind, self.caller.user(), &self.caller.client_id)
+        let image = self.usage.quotas.as_ref()?.security();
+        let user = self.caller.former_user_with_quota(image).unwrap_or(self.caller.user());
+        Quota::of_client(image, kind, user, &self.caller.client_id)
     }
 
     /// Counts an amount against a quota of the caller. Returns whether the caller is above it.

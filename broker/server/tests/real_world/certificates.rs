@@ -1,8 +1,11 @@
 //! Certificates as other tools make them, at both ends of one connection. tests/data/certificates/make.sh describes each.
 
-use super::{env, in_the_real_world};
+use super::{CLUSTER, CONTROLLER, Cluster, env, in_the_real_world};
 use broker_security::*;
-use broker_server::parse_properties;
+use broker_server::{Broker, parse_properties};
+use broker_wire::messages::convert::text;
+use broker_wire::messages::{CreateAclsRequest, create_acls_request::AclCreation};
+use broker_wire::{Request, Response};
 
 struct NoUsers;
 
@@ -93,5 +96,61 @@ fn an_unreadable_certificate_in_a_trust_store_is_an_error() {
         let store =
             format!("ssl.truststore.certificates={good} -----BEGIN CERTIFICATE----- AAAA -----END CERTIFICATE-----");
         assert!(connector(&store).await.unwrap_err().to_string().contains("certificate number 2"));
+    });
+}
+
+/// The names are those that Java's `X500Principal.getName()` returns.
+#[test]
+fn a_certificate_has_the_same_name_as_in_kafka() {
+    assert_rows(&[
+        ("device.pem", "root.pem", Ok("CN=device,2.5.4.5=#130431323334")),
+        ("signs.pem", "root.pem", Ok(r"CN=\ \ zoë\ ,O=x\,y+OU=a\=b\#c,1.2.840.113549.1.9.1=#1603614062,DC=org")),
+        ("long-serial.pem", "root.pem", Ok("CN=long")),
+    ]);
+}
+
+/// `None` if the connection is refused.
+async fn ask(port: u16, own: &str, version: i16, request: Request) -> Option<Response> {
+    let connector = connector(&stores(own, "root.pem")).await.unwrap();
+    let (mut connection, _) = connector.connect(&*env(), "127.0.0.1", port).await.ok()?;
+    connection.writer.write(broker_wire::encode_request(version, 1, None, &request).unwrap()).await.ok()?;
+    let mut arrived = bytes::BytesMut::new();
+    loop {
+        if let Some(frame) = broker_wire::next_frame(&mut arrived, 1 << 20).unwrap() {
+            return Some(broker_wire::decode_response(request.api_key(), version, frame).unwrap().1);
+        }
+        connection.reader.read(&mut arrived).await.ok().filter(|count| *count > 0)?;
+    }
+}
+
+async fn start(cluster: &Cluster, id: i32, more: &str) -> Broker {
+    let secured = stores("node.pem", "root.pem") + "listener.security.protocol.map=CONTROLLER:SSL,PLAINTEXT:SSL\n";
+    let config = cluster.config_with(id, &(secured + more));
+    broker_server::format(&env(), &config, CLUSTER).await.unwrap();
+    let node = Broker::start(env(), std::sync::Arc::new(broker_types::Silent), config).await.unwrap();
+    node.ready().await;
+    node
+}
+
+#[test]
+fn acls_apply_under_kafkas_spelling_and_the_former_one_also_when_forwarded() {
+    in_the_real_world(async {
+        let more =
+            "super.users=User:CN=node\nauthorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer";
+        let cluster = Cluster::new();
+        let (_controller, broker) = (start(&cluster, CONTROLLER, more).await, start(&cluster, 1, more).await);
+        let create = async |own: &str, principal: &str, permission: i8| {
+            let acl = AclCreation::default().with_resource_type(4).with_resource_name(text("kafka-cluster"));
+            let acl = acl.with_resource_pattern_type(3).with_principal(text(principal)).with_host(text("*"));
+            let body = CreateAclsRequest::default()
+                .with_creations(vec![acl.with_operation(2).with_permission_type(permission)]);
+            let answer = ask(broker.bound_ports()["PLAINTEXT"], own, 3, Request::CreateAcls(body)).await;
+            matches!(answer.unwrap(), Response::CreateAcls(body) if body.results[0].error_code == 0)
+        };
+        assert!(!create("device.pem", "User:x", 3).await);
+        assert!(create("node.pem", "User:CN=device,SERIALNUMBER=1234", 3).await);
+        while !create("device.pem", "User:x", 3).await {}
+        assert!(create("node.pem", "User:CN=device,2.5.4.5=#130431323334", 2).await);
+        assert!(!create("device.pem", "User:x", 3).await);
     });
 }
