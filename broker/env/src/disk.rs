@@ -85,6 +85,10 @@ pub trait File: Send + Sync {
     /// Makes the current contents and length of the file durable. After an error, all bytes that were not durable may
     /// be lost, even if a later call succeeds, as on Linux.
     fn sync_data(&self) -> Completion<()>;
+    /// Keeps other users of the machine from reading the file. Does nothing where there are none.
+    fn make_private(&self) -> Completion<()> {
+        Completion::ready(Ok(()))
+    }
     /// Lets the implementation that created the file recover its own type.
     fn as_any(&self) -> &dyn Any;
 }

@@ -12,6 +12,7 @@ mod batch_rules;
 mod config;
 mod controllers;
 mod drivers;
+mod early_logins;
 mod initial_voters;
 mod inspect;
 mod listeners;
@@ -208,7 +209,10 @@ impl Broker {
         let publish = Publish { metadata: metadata_tx, leader: leader_tx };
         let voters = node.config.voter_ids().into_iter().filter(|id| !initial.are_hints || *id != node.config.node_id);
         let voters = VoterSet::of_ids(voters).ok_or_else(|| ConfigError::new(config::VOTERS, "no voters"))?;
-        let (driver, voter_disk) = open_quorum(&node, voters, quorum_rx, publish).await?;
+        let (mut driver, voter_disk) = open_quorum(&node, voters, quorum_rx, publish).await?;
+        if node.has_secured_quorum() {
+            node.security.early.begin(driver.stored_image().await?);
+        }
         let sockets = net::sockets::Sockets::bind(node.clone()).await;
         let sockets =
             sockets.map_err(|(Endpoint { host, port, .. }, source)| StartError::Listen { host, port, source })?;

@@ -266,6 +266,13 @@ impl Node {
         Some(image)
     }
 
+    /// Whether a connection to a controller needs a certificate or a login.
+    pub(crate) fn has_secured_quorum(&self) -> bool {
+        let own = self.config.controller_listeners.iter().map(|one| self.config.security.protocol(&one.name));
+        own.chain([self.security.to_controllers.protocol()])
+            .any(|protocol| protocol != broker_security::Protocol::Plaintext)
+    }
+
     pub(crate) fn image(&self) -> Arc<MetadataImage> {
         self.metadata.borrow().clone()
     }

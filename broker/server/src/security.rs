@@ -1,8 +1,9 @@
 //! What a running node keeps for security: its logins, who calls it, and what they have used of their quotas.
 
 use crate::config::Config;
+use crate::early_logins::EarlyLogins;
 use crate::listeners::Listeners;
-use crate::storage::{StorageError, read_whole, write_whole};
+use crate::storage::{StorageError, read_whole, write_private};
 use base64::prelude::{BASE64_STANDARD as BASE64, Engine};
 use broker_core::metadata::SecurityImage;
 use broker_core::quota::{Meters, Quota, USER};
@@ -25,7 +26,8 @@ pub(crate) struct Security {
     pub(crate) to_brokers: Connector,
     pub(crate) to_controllers: Connector,
     listeners: Mutex<Arc<Listeners>>,
-    /// They count until the node has read the metadata.
+    pub(crate) early: EarlyLogins,
+    /// They count while the node has no metadata.
     pub(crate) initial_credentials: Vec<UserScramCredentialRecord>,
     /// The node has read all ACLs and credentials that existed when it started.
     pub(crate) is_loaded: AtomicBool,
@@ -40,6 +42,7 @@ impl Security {
             to_brokers: listeners.to_brokers.clone(),
             to_controllers: listeners.to_controllers.clone(),
             listeners: Mutex::new(Arc::new(listeners)),
+            early: EarlyLogins::default(),
             initial_credentials,
             is_loaded: AtomicBool::new(false),
             meters: Mutex::default(),
@@ -114,7 +117,7 @@ pub(crate) async fn store_credentials(env: &SharedEnv, config: &Config) -> Resul
         BASE64.encode_string(bytes, &mut text);
         text.push('\n');
     }
-    write_whole(env.disk(), &config.metadata_log_dir.join(CREDENTIALS_FILE), text.into()).await
+    write_private(env.disk(), &config.metadata_log_dir.join(CREDENTIALS_FILE), text.into()).await
 }
 
 pub(crate) async fn load_credentials(

@@ -1,6 +1,7 @@
 //! A small simulated cluster whose requests and files a test can inspect.
 
 use crate::world::{CLUSTER, Raw};
+use broker_security::{Mechanism, ScramKeys};
 use broker_server::{Broker, Config, parse_properties};
 use broker_types::Silent;
 use broker_wire::messages::ApiKey;
@@ -47,7 +48,13 @@ impl Setup {
         if id >= CONTROLLER {
             text += &format!("process.roles=controller\nlisteners=CONTROLLER://node-{id}:{CONTROLLER_PORT}");
         }
-        Config::from_properties(&parse_properties(&text.replace("{id}", &id.to_string()))).unwrap().config
+        let mut config =
+            Config::from_properties(&parse_properties(&text.replace("{id}", &id.to_string()))).unwrap().config;
+        for user in ["node", "admin"].into_iter().filter(|_| text.contains("# with SCRAM users")) {
+            let keys = ScramKeys::of_password(Mechanism::ScramSha256, "first", "salt".into(), 4096);
+            config.security.add_credential(user, Mechanism::ScramSha256, keys);
+        }
+        config
     }
 
     /// Runs `probe` on a new cluster with one more line of properties. All brokers have the partition `t-0`; broker 1 leads it.

@@ -3,6 +3,7 @@
 mod changing_listeners;
 mod cleanup;
 mod cluster;
+mod credentials;
 mod directories;
 mod effects;
 mod listeners;

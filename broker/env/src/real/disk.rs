@@ -6,7 +6,7 @@ use bytes::Bytes;
 use std::any::Any;
 use std::fs;
 use std::io::{self, IoSlice, Seek, SeekFrom, Write};
-use std::os::unix::fs::FileExt;
+use std::os::unix::fs::{FileExt, PermissionsExt};
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, PoisonError};
 use tokio::runtime::Handle;
@@ -176,6 +176,10 @@ impl File for LocalFile {
     fn sync_data(&self) -> Completion<()> {
         let file = self.file.clone();
         on_blocking_thread(&self.handle, move || file.sync_data())
+    }
+
+    fn make_private(&self) -> Completion<()> {
+        Completion::ready(self.file.set_permissions(fs::Permissions::from_mode(0o600)))
     }
 
     fn as_any(&self) -> &dyn Any {

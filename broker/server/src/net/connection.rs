@@ -109,6 +109,7 @@ async fn converse(node: &Arc<Node>, entrance: &Entrance, connection: Connection)
         return Err(End::Refused("connection-quota"));
     }
     let max = usize::try_from(node.config.settings.socket_request_max_bytes).unwrap_or(usize::MAX);
+    let is_early = node.security.early.stored().is_some();
     // Boxed, like all that would take memory in every idle connection.
     let mut peer = Box::pin(async { current(gate).admit(&*node.env, &users, connection, max).await }).await?;
     let mut caller = login::caller(node, &peer.session, address);
@@ -128,6 +129,9 @@ async fn converse(node: &Arc<Node>, entrance: &Entrance, connection: Connection)
         }
         if idle.last >= peer.session.ends {
             return Err(End::Refused("session-expired"));
+        }
+        if is_early && node.security.early.are_revoked() {
+            return Err(End::Refused("login-outdated"));
         }
         let Admitted { connection: Connection { reader, writer, .. }, frames: inbound, .. } = &mut peer;
         let hold = Hold { _turn: admission.turn().await, _charge: charge };

@@ -17,11 +17,7 @@ pub(super) struct Users<'a>(pub(super) &'a Node, pub(super) ListenerKind);
 impl Credentials for Users<'_> {
     fn scram(&self, user: &str, mechanism: Mechanism) -> Option<ScramKeys> {
         let (Users(node, _), code) = (self, mechanism.scram_code());
-        let loaded = node.loaded_image();
-        let image = loaded.clone().unwrap_or_else(|| node.image());
-        let mut initial = node.security.initial_credentials.iter().filter(|_| loaded.is_none());
-        let stored = image.security().credentials().get(&(user.into(), code)).map(|one| &**one);
-        let found = stored.or_else(|| initial.rfind(|one| *one.name == *user && one.mechanism == code))?.clone();
+        let found = node.security.early.credential(&node.image(), &node.security.initial_credentials, user, code)?;
         let iterations = found.iterations.cast_unsigned();
         Some(ScramKeys { salt: found.salt, iterations, stored_key: found.stored_key, server_key: found.server_key })
     }

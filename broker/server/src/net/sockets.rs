@@ -33,18 +33,30 @@ pub(crate) struct Sockets {
     for_brokers: Arc<Admission>,
     /// Controllers keep the limits of their files, so that no change cuts off the quorum.
     for_controllers: Arc<Admission>,
-    /// The last settings; `None` until the node has read the metadata.
-    seen: Option<Stored>,
+    /// The last settings.
+    seen: Stored,
+    /// They come from the current metadata.
+    is_current: bool,
 }
 
 impl Sockets {
-    /// Binds the listeners of the file.
+    /// Binds the listeners of the file, with the changes in the metadata on the disk.
     pub(crate) async fn bind(node: Arc<Node>) -> Result<Self, (Endpoint, io::Error)> {
         let [for_brokers, for_controllers] = [(); 2].map(|()| Admission::new(&node.config.settings));
         let planned = node.security.listeners();
-        let mut sockets = Sockets { node, by_name: BTreeMap::new(), for_brokers, for_controllers, seen: None };
+        let mut sockets = Sockets {
+            node,
+            by_name: BTreeMap::new(),
+            for_brokers,
+            for_controllers,
+            seen: Vec::new(),
+            is_current: false,
+        };
         for one in &planned.all {
             sockets.add(one).await.map_err(|error| (one.endpoint.clone(), error))?;
+        }
+        if let Some(stored) = sockets.node.security.early.stored() {
+            sockets.apply(&stored).await;
         }
         Ok(sockets)
     }
@@ -63,7 +75,12 @@ impl Sockets {
             was_unfenced |= *unfenced.borrow_and_update();
             let image = metadata.borrow_and_update().clone();
             if was_unfenced || self.node.loaded_image().is_some_and(|loaded| Arc::ptr_eq(&loaded, &image)) {
+                let early = (!self.is_current).then(|| self.seen.clone());
                 self.apply(&image).await;
+                if let Some(early) = early {
+                    self.is_current = true;
+                    self.node.security.early.end(&image, early != self.seen);
+                }
             }
             // Before a broker is unfenced, its metadata may be too old: it would report existing topics as unknown.
             if was_unfenced {
@@ -83,8 +100,8 @@ impl Sockets {
         let stored: Stored = stored.map(|(key, value)| (key.clone(), value.clone())).collect();
         // Each record has its own copy of the value. Setting the same path again must read the file again.
         let places = |all: &Stored| all.iter().map(|(_, value)| value.as_ptr()).collect::<Vec<_>>();
-        let is_first = self.seen.is_none();
-        if places(&self.seen.replace(stored.clone()).unwrap_or_default()) == places(&stored) {
+        let is_first = !self.is_current;
+        if places(&std::mem::replace(&mut self.seen, stored.clone())) == places(&stored) {
             return;
         }
         let mut values: Values = stored.iter().map(|(key, value)| (key.to_string(), value.to_string())).collect();
@@ -108,6 +125,7 @@ impl Sockets {
                     let name = &socket.endpoint.name;
                     socket.waiting.is_none()
                         || *name == node.config.inter_broker_listener
+                        || node.config.controller_listeners.contains(&socket.endpoint)
                         || !run_time::concern(&values, name)
                 });
             }

@@ -68,4 +68,5 @@ pub(crate) use snapshot_file::{MAX_SNAPSHOT_BYTES, SnapshotContent, SnapshotFile
 pub(crate) use swap::{Swap, remove_retired};
 pub(crate) use voter_disks_file::{read_voter_disks, write_voter_disks};
 pub(crate) use voter_records::{voters_batch, voters_in};
+pub(crate) use whole_file::write_private;
 pub use whole_file::{read_whole, remove_durably, write_whole};

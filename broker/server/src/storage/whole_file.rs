@@ -31,6 +31,14 @@ pub async fn write_whole(disk: &dyn Disk, path: &Path, bytes: Bytes) -> Result<(
     disk.sync_dir(dir).await.doing("sync", dir)
 }
 
+/// The same for a file that only its owner may read.
+pub(crate) async fn write_private(disk: &dyn Disk, path: &Path, bytes: Bytes) -> Result<(), StorageError> {
+    let beside = with_suffix(path, TEMPORARY);
+    let file = disk.open(&beside, OpenMode::Create).await.doing("create", &beside)?;
+    file.make_private().await.doing("protect", &beside)?;
+    write_whole(disk, path, bytes).await
+}
+
 /// Reads a whole file; `None` if it is missing.
 pub async fn read_whole(disk: &dyn Disk, path: &Path) -> Result<Option<Bytes>, StorageError> {
     let file = match disk.open(path, OpenMode::Read).await {

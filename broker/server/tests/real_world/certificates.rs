@@ -4,7 +4,8 @@ use super::{CLUSTER, CONTROLLER, Cluster, env, in_the_real_world};
 use broker_security::*;
 use broker_server::{Broker, parse_properties};
 use broker_wire::messages::convert::text;
-use broker_wire::messages::{CreateAclsRequest, create_acls_request::AclCreation};
+use broker_wire::messages::incremental_alter_configs_request::{AlterConfigsResource, AlterableConfig};
+use broker_wire::messages::{CreateAclsRequest, IncrementalAlterConfigsRequest, create_acls_request::AclCreation};
 use broker_wire::{Request, Response};
 
 struct NoUsers;
@@ -152,5 +153,35 @@ fn acls_apply_under_kafkas_spelling_and_the_former_one_also_when_forwarded() {
         while !create("device.pem", "User:x", 3).await {}
         assert!(create("node.pem", "User:CN=device,2.5.4.5=#130431323334", 2).await);
         assert!(!create("device.pem", "User:x", 3).await);
+    });
+}
+
+#[test]
+fn a_controller_without_a_quorum_keeps_a_removed_authority_out() {
+    in_the_real_world(async {
+        let (cluster, absent) = (Cluster::new(), super::ports::Reserved::new(0).unwrap());
+        let (port, both) = (cluster.controller_port.port(), cluster.root.path().join("both.pem"));
+        let trusted = [include_str!("../data/certificates/root.pem"), include_str!("../data/certificates/own.pem")];
+        std::fs::write(&both, trusted.concat()).unwrap();
+        let more = format!("ssl.truststore.location={}\n", both.display());
+        let mut controller = start(&cluster, CONTROLLER, &more).await;
+        let admits = async |own| ask(port, own, 0, Request::ApiVersions(Default::default())).await.is_some();
+        assert!(admits("own.pem").await);
+        let only_root = AlterableConfig::default()
+            .with_name(text("listener.name.controller.ssl.truststore.location"))
+            .with_value(Some(text(&parse_properties(&stores("", "root.pem"))["ssl.truststore.location"])));
+        let own =
+            AlterConfigsResource::default().with_resource_type(4).with_resource_name(text(&CONTROLLER.to_string()));
+        let change = IncrementalAlterConfigsRequest::default().with_resources(vec![own.with_configs(vec![only_root])]);
+        while admits("own.pem").await {
+            ask(port, "node.pem", 1, Request::IncrementalAlterConfigs(change.clone())).await;
+        }
+        controller.shutdown().await;
+        while std::net::TcpStream::connect(("127.0.0.1", port)).is_ok() {
+            tokio::task::yield_now().await;
+        }
+        let voters = format!("controller.quorum.voters={CONTROLLER}@127.0.0.1:{port},7@127.0.0.1:{}", absent.port());
+        let _alone = start(&cluster, CONTROLLER, &(more + &voters)).await;
+        assert_eq!([admits("node.pem").await, admits("own.pem").await], [true, false]);
     });
 }

@@ -140,6 +140,23 @@ impl Quorum {
         }
     }
 
+    /// The metadata after all records on the disk. Which of them are committed is unknown until there is a quorum.
+    pub(crate) async fn stored_image(&mut self) -> Result<MetadataImage, StorageError> {
+        let (mut image, end) = (self.image.clone(), self.log.log_end());
+        while image.end().offset < end {
+            let from = image.end().offset;
+            let bytes = self.read_bytes(from, COMMIT_READ_BYTES, end).await?;
+            for batch in split_fetched_batches(bytes).map_err(|error| self.corrupt(error.to_string()))? {
+                let batch = decode(&batch).map_err(|what| self.corrupt(what))?;
+                image.try_replay(&batch).map_err(|error| self.corrupt(error.to_string()))?;
+            }
+            if image.end().offset <= from {
+                return Err(self.corrupt(format!("no batch at {from} below {end}")));
+            }
+        }
+        Ok(image.visible().clone())
+    }
+
     /// Runs until the node stops or the metadata log fails. With `upgrades`, a leader sets `kraft.version` to 1 as soon as it can.
     pub(crate) async fn run(mut self, upgrades: bool) {
         self.voters.upgrades = upgrades;
