@@ -19,21 +19,48 @@ pub(crate) fn options(text: &str) -> Result<BTreeMap<String, String>, &'static s
     }
     let mut options = BTreeMap::new();
     loop {
-        if let Some(after) = rest.trim_start().strip_prefix(';') {
-            return if after.trim().is_empty() { Ok(options) } else { Err("expected only one module") };
+        if let Some(after) = skip(rest)?.strip_prefix(';') {
+            return if skip(after)?.is_empty() { Ok(options) } else { Err("expected only one module") };
         }
         let key = word(&mut rest)?;
-        rest = rest.trim_start().strip_prefix('=').ok_or("expected options of the form key=\"value\"")?;
+        rest = skip(rest)?.strip_prefix('=').ok_or("expected options of the form key=\"value\"")?;
         options.insert(key, word(&mut rest)?);
     }
 }
 
+/// Skips blanks and comments.
+fn skip(mut rest: &str) -> Result<&str, &'static str> {
+    loop {
+        rest = rest.trim_start();
+        rest = match rest.split_at_checked(2) {
+            Some(("/*", comment)) => comment.split_once("*/").ok_or("a comment is not closed")?.1,
+            Some(("//", comment)) => comment.split_once(['\n', '\r']).map_or("", |(_, after)| after),
+            _ => return Ok(rest),
+        };
+    }
+}
+
+/// Takes what follows a backslash, like Java's StreamTokenizer.
+fn escape(letters: &mut std::str::Chars<'_>) -> Option<char> {
+    let first = letters.next()?;
+    let Some(mut code) = first.to_digit(8) else {
+        return Some("abfnrtv".find(first).map_or(first, |at| char::from(b"\x07\x08\x0c\n\r\t\x0b"[at])));
+    };
+    for _ in 0..if code < 4 { 2 } else { 1 } {
+        let Some(digit) = letters.clone().next().and_then(|next| next.to_digit(8)) else { break };
+        code = code * 8 + digit;
+        letters.next();
+    }
+    char::from_u32(code)
+}
+
 /// Takes a plain or quoted word from the front.
 fn word(rest: &mut &str) -> Result<String, &'static str> {
-    let text = rest.trim_start();
+    let text = skip(rest)?;
     let mut letters = text.chars();
     let Some(quote @ ('"' | '\'')) = letters.next() else {
         let end = text.find(|letter: char| letter.is_whitespace() || "=;".contains(letter)).unwrap_or(text.len());
+        let end = text[..end].find("/*").unwrap_or(end);
         *rest = &text[end..];
         return if end > 0 { Ok(text[..end].to_owned()) } else { Err("expected more, and a `;` at the end") };
     };
@@ -43,7 +70,7 @@ fn word(rest: &mut &str) -> Result<String, &'static str> {
             *rest = letters.as_str();
             return Ok(word);
         }
-        word.extend(if letter == '\\' { letters.next() } else { Some(letter) });
+        word.extend(if letter == '\\' { escape(&mut letters) } else { Some(letter) });
     }
     Err("a quotation is not closed")
 }
@@ -51,6 +78,12 @@ fn word(rest: &mut &str) -> Result<String, &'static str> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn comments_and_escapes_are_those_of_java() {
+        let text = format!("/* a */ {} required/* b */ // c\n {} ; // d", MODULES[0], r#"p="\t\101\477\q\\/*e*/""#);
+        assert_eq!(options(&text).unwrap()["p"], "\tA'7q\\/*e*/");
+    }
 
     #[test]
     fn options_may_be_quoted_in_any_way() {

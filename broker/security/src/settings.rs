@@ -262,7 +262,9 @@ impl ListenerSettings {
     /// A key is missing, invalid or not supported.
     pub fn read(protocol: Protocol, get: Get<'_>) -> Result<Self, SettingError> {
         let sasl = protocol.has_sasl().then(|| Sasl::read(get)).transpose()?;
-        let Some(tls) = protocol.has_tls().then(|| Tls::read(get)).transpose()? else {
+        // In Java, this key limits only the client's end.
+        let of_server = |key: &str| get(key).filter(|_| key != "ssl.protocol");
+        let Some(tls) = protocol.has_tls().then(|| Tls::read(&of_server)).transpose()? else {
             return Ok(ListenerSettings { sasl, ..ListenerSettings::default() });
         };
         let client_auth = match &*get("ssl.client.auth").unwrap_or("none").trim().to_ascii_lowercase() {

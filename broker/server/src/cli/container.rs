@@ -8,6 +8,7 @@ use std::path::Path;
 use std::process::ExitCode;
 
 const MOUNTED_FILE: &str = "/mnt/shared/config/server.properties";
+const SECRETS: &str = "/etc/kafka/secrets";
 /// The default of `apache/kafka`. It is fixed, so that nodes without `CLUSTER_ID` form one cluster.
 const DEFAULT_CLUSTER_ID: &str = "5L6g3nShT-eMCtK--X86sw";
 /// Keys that describe one node, and so cannot apply to all nodes of a local cluster.
@@ -84,7 +85,31 @@ fn variables() -> anyhow::Result<Properties> {
         let value = value.replace("\\\n", "").replace(['\r', '\n'], " ");
         found.extend(broker_server::decode_properties(format!("{key}={value}").as_bytes())?);
     }
+    read_secrets(&mut found)?;
     Ok(found)
+}
+
+/// Replaces the variables that name files in [`SECRETS`] by Kafka's keys.
+fn read_secrets(found: &mut Properties) -> anyhow::Result<()> {
+    for store in ["keystore", "key", "truststore"] {
+        let variable = |end: &str| format!("KAFKA_SSL_{}_{end}", store.to_ascii_uppercase());
+        if store != "key"
+            && let Some(name) = found.remove(&format!("ssl.{store}.filename"))
+        {
+            let path = Path::new(SECRETS).join(name);
+            ensure!(path.is_file(), "{}: {} is missing", variable("FILENAME"), path.display());
+            found.insert(format!("ssl.{store}.location"), path.display().to_string());
+        }
+        if let Some(name) = found.remove(&format!("ssl.{store}.credentials")) {
+            // The name is left out, because it is easily mistaken for the password.
+            let password = properties::read_bytes(&Path::new(SECRETS).join(name)).ok();
+            let password = password.with_context(|| {
+                format!("{}: expected the name of a readable file in {SECRETS}", variable("CREDENTIALS"))
+            })?;
+            found.insert(format!("ssl.{store}.password"), String::from_utf8_lossy(&password).trim().to_owned());
+        }
+    }
+    Ok(())
 }
 
 fn on_all_interfaces(advertised: &str) -> String {

@@ -28,7 +28,7 @@ pub(crate) fn governs_listeners(name: &str) -> bool {
 pub(crate) fn can_change(name: &str) -> bool {
     KafkaKey::find(name).is_some_and(|key| match key.state {
         KeyState::NoEffect if name.starts_with(OF_LISTENER) => {
-            key.name == "num.network.threads" || key.name.starts_with("sasl.")
+            key.name == "num.network.threads" || key.name.starts_with("sasl.") || key.name.starts_with("ssl.")
         }
         KeyState::NoEffect => key.update != Update::ReadOnly,
         // A change must not lift the limits of changes.

@@ -185,3 +185,15 @@ fn a_controller_without_a_quorum_keeps_a_removed_authority_out() {
         assert_eq!([admits("node.pem").await, admits("own.pem").await], [true, false]);
     });
 }
+
+#[test]
+fn the_usual_settings_of_java_leave_a_listener_with_tls_1_3() {
+    in_the_real_world(async {
+        let usual = "ssl.protocol=TLSv1.2\nssl.keymanager.algorithm=PKIX\nssl.secure.random.implementation=SHA1PRNG";
+        let client = stores("ann.pem", "root.pem") + "ssl.enabled.protocols=TLSv1.3";
+        assert_eq!(handshake(&(stores("node.pem", "root.pem") + usual), &client).await.as_deref(), Ok("User:CN=ann"));
+        assert!(
+            parse_properties(usual).iter().all(|(key, value)| broker_server::Config::check_key(key, value).is_ok())
+        );
+    });
+}
