@@ -60,6 +60,14 @@ impl Server {
         {
             return None;
         }
+        let is_escaped = user.split('=').skip(1).all(|rest| rest.starts_with("2C") || rest.starts_with("3D"));
+        if !is_escaped
+            || user.contains('\0')
+            || theirs.is_empty()
+            || !theirs.bytes().all(|byte| byte.is_ascii_graphic())
+        {
+            return None;
+        }
         let user = user.replace("=2C", ",").replace("=3D", "=");
         let (keys, nonce) = (keys_of(&user)?, format!("{theirs}{}", self.nonce));
         let challenge = format!("r={nonce},s={},i={}", BASE64.encode(&keys.salt), keys.iterations);
@@ -152,6 +160,18 @@ mod tests {
         };
         assert_eq!(last, expected.as_bytes());
         Some(user)
+    }
+
+    #[test]
+    fn scram_needs_an_escaped_name_and_a_nonce() {
+        let keys = |_: &str| Some(ScramKeys::of_salted(SHA256, b"salted", "salt".into(), 4096));
+        let goes_on = |first: &str| {
+            Server::new(SHA256, "n".to_owned()).answer(first.as_bytes(), &BTreeMap::new(), keys).is_some()
+        };
+        assert_eq!(
+            ["n,,n=a=3Db,r=x", "n,,n=a=b,r=x", "n,,n=a,r=", "n,,n=a,r=x y"].map(goes_on),
+            [true, false, false, false]
+        );
     }
 
     #[test]

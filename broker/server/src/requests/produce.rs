@@ -13,7 +13,7 @@ use broker_wire::messages::convert::{from_optional_uuid, from_topic_name, to_bro
 use broker_wire::messages::produce_request::TopicProduceData;
 use broker_wire::messages::produce_response::{self, BatchIndexAndErrorMessage, PartitionProduceResponse};
 use broker_wire::messages::{ProduceRequest, ProduceResponse, StrBytes};
-use broker_wire::record_batch::{RecordBatch, TimestampType};
+use broker_wire::record_batch::{BatchHeader, RecordBatch, TimestampType};
 use bytes::Bytes;
 
 pub(super) async fn produce(cx: &Context<'_>, mut body: ProduceRequest, hold: Hold) -> Reply {
@@ -25,6 +25,15 @@ pub(super) async fn produce(cx: &Context<'_>, mut body: ProduceRequest, hold: Ho
         -1 => Acks::All,
         _ => return refuse_produce(cx, &body, ErrorCode::InvalidRequiredAcks),
     };
+    let transactional_id = body.transactional_id.as_ref().map(|id| TransactionalId::from(id.0.as_str()));
+    let mut sent = body.topic_data.iter().flat_map(|topic| &topic.partition_data).flat_map(|one| &one.records);
+    let is_transactional =
+        sent.any(|records| BatchHeader::parse(records).is_ok_and(|header| header.is_transactional()));
+    // A transaction without an id never ends, so it would block consumers with `read_committed` forever.
+    let may_write = |id: &TransactionalId| cx.require(Operation::Write, Resource::TransactionalId(id.as_str())).is_ok();
+    if is_transactional && !transactional_id.as_ref().is_some_and(may_write) {
+        return refuse_produce(cx, &body, ErrorCode::TransactionalIdAuthorizationFailed);
+    }
     let deadline = node.env.mono() + max_wait(node, body.timeout_ms);
     let now = node.env.wall().0;
     let mut batches: Vec<(TopicIdPartition, RecordBatch)> = Vec::new();
@@ -61,13 +70,6 @@ pub(super) async fn produce(cx: &Context<'_>, mut body: ProduceRequest, hold: Ho
                 }));
             }
         }
-    }
-    let transactional_id = body.transactional_id.as_ref().map(|id| TransactionalId::from(id.0.as_str()));
-    let is_transactional = batches.iter().any(|(_, batch)| batch.header().is_transactional());
-    // A transaction without an id never ends, so it would block consumers with `read_committed` forever.
-    let may_write = |id: &TransactionalId| cx.require(Operation::Write, Resource::TransactionalId(id.as_str())).is_ok();
-    if is_transactional && !transactional_id.as_ref().is_some_and(may_write) {
-        return refuse_produce(cx, &body, ErrorCode::TransactionalIdAuthorizationFailed);
     }
     let failed = ProduceResult::failed;
     let append_times: Vec<i64> = batches.iter().map(|(_, batch)| append_time(batch)).collect();

@@ -200,11 +200,12 @@ fn referenced(cx: &Context<'_>, operation: Operation, topic: &TopicRef) -> Resul
 fn deleted_topics(cx: &Context<'_>, body: &mut DeleteTopicsRequest) -> Vec<Response> {
     let image = cx.node.image();
     // Only who may describe a topic learns that it does not exist.
-    let named = |name: &str| match image.topic_by_name(&name.into()) {
-        None if cx.allows(Describe, Topic(name)) && !cx.allows(Delete, Topic(name)) => {
-            Err(ErrorCode::UnknownTopicOrPartition)
+    let named = |name: &str| {
+        cx.require(Describe, Topic(name))?;
+        match image.topic_by_name(&name.into()) {
+            None if !cx.allows(Delete, Topic(name)) => Err(ErrorCode::UnknownTopicOrPartition),
+            _ => cx.require(Delete, Topic(name)),
         }
-        _ => cx.require(Delete, Topic(name)),
     };
     let mut denied = split(body, Request::DeleteTopics, |body| &mut body.topic_names, |name| named(name));
     denied.extend(split(
@@ -213,7 +214,7 @@ fn deleted_topics(cx: &Context<'_>, body: &mut DeleteTopicsRequest) -> Vec<Respo
         |body| &mut body.topics,
         |one| match &one.name {
             Some(name) => named(name),
-            None => named(name_of(&image, from_uuid(one.topic_id))?),
+            None => cx.require(Delete, Topic(name_of(&image, from_uuid(one.topic_id))?)),
         },
     ));
     denied

@@ -2,6 +2,7 @@
 
 mod caller;
 mod cases;
+mod denials;
 mod layouts;
 mod logins;
 mod quotas;

@@ -20,8 +20,8 @@ fn errors(listener: Listener, api: ApiKey, version: i16) -> &'static [ErrorCode]
         DescribeCluster if listener == Listener::Broker => &[],
         SaslHandshake | SaslAuthenticate => &[IllegalSaslState],
         Fetch if listener == Listener::Broker => &[TopicAuthorizationFailed],
-        Produce
-        | ListOffsets
+        Produce => &[TopicAuthorizationFailed, TransactionalIdAuthorizationFailed],
+        ListOffsets
         | Metadata
         | CreateTopics
         | DeleteTopics

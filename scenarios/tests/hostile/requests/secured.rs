@@ -105,6 +105,10 @@ impl Secured {
 
     /// Allows `alice` an operation, by Kafka's numbers.
     pub async fn allow(&self, resource_type: i8, name: &str, operation: i8) {
+        self.permit(resource_type, name, operation, 3).await;
+    }
+
+    pub async fn permit(&self, resource_type: i8, name: &str, operation: i8, permission: i8) {
         let acl = AclCreation::default()
             .with_resource_type(resource_type)
             .with_resource_name(text(name))
@@ -113,7 +117,7 @@ impl Secured {
             .with_principal(text("User:alice"))
             .with_host(text("*"))
             .with_operation(operation)
-            .with_permission_type(3);
+            .with_permission_type(permission);
         let created =
             ask!(self.log_in("admin").await, CreateAcls, 3, CreateAclsRequest::default().with_creations(vec![acl]));
         assert_eq!(created.results[0].error_code, 0);
