@@ -94,7 +94,33 @@ impl Subject<'_> {
     }
 }
 
-#[derive(Clone, PartialEq, Eq, Debug, Default)]
+/// A subject with its authorizer, for a decision that is made after its request.
+#[derive(Clone, PartialEq, Eq, Hash, Debug)]
+pub struct Rights {
+    authorizer: Authorizer,
+    principal: Box<str>,
+    former_principal: Option<Box<str>>,
+    host: Box<str>,
+}
+
+impl Rights {
+    #[must_use]
+    pub fn new(authorizer: &Authorizer, Subject { principal, host, former_principal }: Subject<'_>) -> Self {
+        let (authorizer, former_principal) = (authorizer.clone(), former_principal.map(Into::into));
+        Rights { authorizer, principal: principal.into(), former_principal, host: host.into() }
+    }
+
+    pub(crate) fn may_describe(&self, acls: &SecurityImage, topic: &str) -> bool {
+        let subject = Subject {
+            principal: &self.principal,
+            host: &self.host,
+            former_principal: self.former_principal.as_deref(),
+        };
+        self.authorizer.allows(Some(acls), subject, Operation::Describe, Resource::Topic(topic))
+    }
+}
+
+#[derive(Clone, PartialEq, Eq, Hash, Debug, Default)]
 pub struct Authorizer {
     /// `super.users`
     pub super_users: BTreeSet<String>,

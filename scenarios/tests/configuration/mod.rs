@@ -10,3 +10,5 @@ mod listeners;
 mod requests;
 mod run_time;
 mod table;
+
+pub use requests::new_member;

@@ -1,5 +1,6 @@
 //! What the coordinators of groups and of transactions share when they answer clients.
 
+use crate::authorizer::Rights;
 use broker_types::{ErrorCode, MonoTime, WallTime};
 use std::sync::Arc;
 
@@ -14,6 +15,8 @@ pub struct Client {
     pub id: Arc<str>,
     /// Its address, with a slash in front.
     pub host: Arc<str>,
+    /// Limits the topics that its regular expression matches. `None` for no limit.
+    pub rights: Option<Arc<Rights>>,
 }
 
 /// The current time on both clocks of the node.

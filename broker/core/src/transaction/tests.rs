@@ -269,7 +269,7 @@ impl World {
     fn send(&mut self, version: i16, request: Request) -> RequestId {
         self.requests += 1;
         let id = RequestId(self.requests);
-        let client = Client { id: "c".into(), host: "/1.2.3.4".into() };
+        let client = Client { id: "c".into(), host: "/1.2.3.4".into(), rights: None };
         self.step(Input::Request { id, client, version, request });
         id
     }

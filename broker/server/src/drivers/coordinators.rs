@@ -310,6 +310,7 @@ impl<M: Driven> Active<M> {
         let image = self.node.image();
         let is_same = image.topics().ptr_eq(self.image.topics())
             && image.configs().ptr_eq(self.image.configs())
+            && image.security().acls().ptr_eq(self.image.security().acls())
             && image.brokers().ptr_eq(self.image.brokers());
         if !is_same {
             self.step(Input::Metadata(MetadataImage::clone(&image)));

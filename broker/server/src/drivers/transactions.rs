@@ -166,7 +166,7 @@ async fn end_offsets(node: &Node, marker: &TxnMarker, partition: i32) -> ErrorCo
     let topic = CoordinatorKind::Group.topic().into();
     let topics = vec![TransactionPartitions { topic, partitions: vec![partition] }];
     let request = WriteTxnMarkersRequest { markers: vec![TxnMarker { topics, ..marker.clone() }] };
-    let client = Client { id: "".into(), host: "".into() };
+    let client = Client { id: "".into(), host: "".into(), rights: None };
     let response = coordinators::ask(&coordinator, &client, MARKERS_VERSION, Request::WriteTxnMarkers(request)).await;
     let Some(Response::WriteTxnMarkers(response)) = response else { return ErrorCode::NotLeaderOrFollower };
     let mut results = response.markers.iter().flat_map(|marker| &marker.topics).flat_map(|topic| &topic.partitions);

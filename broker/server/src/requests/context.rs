@@ -2,13 +2,13 @@
 
 use crate::node::{Node, Via};
 use crate::security::Caller;
-use broker_core::authorizer::{Operation, Resource, Subject};
+use broker_core::authorizer::{Operation, Resource, Rights, Subject};
 use broker_core::coordinator::Client;
 use broker_core::metadata::MetadataImage;
 use broker_core::quota::{Kind, Quota};
 use broker_security::Protocol;
 use broker_types::ErrorCode;
-use broker_wire::RequestHeader;
+use broker_wire::{ApiKey, RequestHeader};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicI32, Ordering};
 use std::time::Duration;
@@ -74,7 +74,15 @@ impl<'a> Context<'a> {
 
     /// The sender, as the descriptions of groups show it.
     pub(super) fn client(&self) -> Client {
-        Client { id: self.caller.client_id.clone(), host: format!("/{}", self.caller.address).into() }
+        let authorizer = self
+            .node
+            .config
+            .security
+            .authorizer
+            .as_ref()
+            .filter(|_| self.header.api_key == ApiKey::ConsumerGroupHeartbeat);
+        let rights = authorizer.map(|authorizer| Arc::new(Rights::new(authorizer, self.subject())));
+        Client { id: self.caller.client_id.clone(), host: format!("/{}", self.caller.address).into(), rights }
     }
 
     /// The caller, if the controller could treat it otherwise than this broker. Without one, a request needs no envelope, which

@@ -262,15 +262,6 @@ pub(super) fn hide(cx: &Context<'_>, response: &mut Response, whole_groups: &BTr
                 hide_offsets(cx, group, whole_groups.contains(&group.group));
             }
         }
-        // A regular expression matches all topics.
-        Response::ConsumerGroupHeartbeat(body) => {
-            let image = cx.node.image();
-            if let Some(assignment) = &mut body.assignment.0 {
-                assignment
-                    .partitions
-                    .retain(|one| name_of(&image, one.topic).ok().is_none_or(|name| sees(Topic(name))));
-            }
-        }
         Response::ConsumerGroupDescribe(body) => {
             for group in &mut body.groups {
                 let mut topics =

@@ -227,7 +227,7 @@ async fn ask_anywhere(node: &Node, id: &TransactionalId, request: Request) -> Re
     };
     match leader {
         Some(leader) if leader == node.config.node_id => {
-            let client = Client { id: "".into(), host: "".into() };
+            let client = Client { id: "".into(), host: "".into(), rights: None };
             let coordinator = node.transactions.get(partition).ok_or(ErrorCode::NotCoordinator)?;
             let response = coordinators::ask(&coordinator, &client, ADD_VERSION, request).await;
             response.ok_or(ErrorCode::NotCoordinator)

@@ -1,6 +1,6 @@
 //! Requests that need several rights.
 
-use super::secured::{ask, secured};
+use super::secured::{ask, creation, secured};
 use broker_types::{ProducerEpoch, ProducerId, ProducerStamp};
 use broker_wire::messages::convert::text;
 use broker_wire::messages::*;
@@ -38,5 +38,31 @@ fn the_right_to_a_transactional_id_is_checked_before_that_to_a_topic() {
             ask!(cluster.log_in("alice").await, Produce, 9, body).responses[0].partition_responses[0].error_code,
             53
         );
+    });
+}
+
+#[test]
+fn a_pattern_matches_the_topics_that_its_user_may_describe_at_each_refresh() {
+    let settings = "offsets.topic.num.partitions=1\noffsets.topic.replication.factor=1\ngroup.consumer.regex.refresh.interval.ms=10000";
+    secured(settings, |cluster| async move {
+        ask!(cluster.log_in("admin").await, CreateTopics, 7, creation(&["t-1", "t-2"], 1));
+        cluster.allow(3, "g", 3).await;
+        let mut alice = cluster.log_in("alice").await;
+        ask!(alice, FindCoordinator, 3, FindCoordinatorRequest::default().with_key(text("g")));
+        let mut heartbeat = ConsumerGroupHeartbeatRequest {
+            subscribed_topics: None,
+            subscribed_regex: Some("t-.*".into()),
+            ..crate::configuration::new_member("m")
+        };
+        for (count, topic) in [(1, "t-1"), (2, "t-2")] {
+            cluster.allow(2, topic, 3).await;
+            for _ in 0..6 {
+                cluster.sleep(3000).await;
+                heartbeat.member_epoch = ask!(alice, ConsumerGroupHeartbeat, 1, heartbeat.clone()).member_epoch;
+            }
+            let body = ConsumerGroupDescribeRequest { groups: vec!["g".into()], include_authorized_operations: false };
+            let group = ask!(alice, ConsumerGroupDescribe, 0, body).groups.remove(0);
+            assert_eq!(group.members.first().map(|one| one.assignment.partitions.len()), Some(count), "{group:?}");
+        }
     });
 }

@@ -161,7 +161,7 @@ impl ClassicGroup {
             let name = value.protocol.clone().unwrap_or_default();
             let restored = Member {
                 instance: member.group_instance.clone(),
-                client: Client { id: member.client_id.clone(), host: member.client_host.clone() },
+                client: Client { id: member.client_id.clone(), host: member.client_host.clone(), rights: None },
                 session_timeout: member.session_timeout,
                 rebalance_timeout: member.rebalance_timeout.unwrap_or(member.session_timeout),
                 protocols: vec![JoinGroupProtocol { name, metadata: member.subscription.clone() }],

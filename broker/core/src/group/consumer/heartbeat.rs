@@ -40,6 +40,7 @@ impl GroupCoordinator {
             let bits = u128::from(self.rng.next_u64()) << 64 | u128::from(self.rng.next_u64());
             body.member = MemberId(Uuid(bits).to_string().into());
         }
+        let rights = client.rights.clone();
         let result = self.check_heartbeat(&body).and_then(|()| match body.member_epoch {
             AWAY | LEAVING => self.leave_by_heartbeat(now, &body, out),
             _ => self.continue_member(now, client, &body, out),
@@ -49,7 +50,7 @@ impl GroupCoordinator {
                 let name = body.group.clone();
                 let response = Response::ConsumerGroupHeartbeat(response);
                 self.park(now, id, Request::ConsumerGroupHeartbeat(body), response, out);
-                self.maybe_resolve_regexes(now, &name, out);
+                self.maybe_resolve_regexes(now, &name, rights, out);
             }
             Err(Refusal(error, message)) => {
                 let request = Request::ConsumerGroupHeartbeat(body);

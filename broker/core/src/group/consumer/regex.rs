@@ -5,6 +5,7 @@
 use super::ConsumerGroup;
 use super::draft::Draft;
 use super::target::{is_within, metadata_hash};
+use crate::authorizer::Rights;
 use crate::coordinator::{Alphabet, Pattern};
 use crate::group::timers::Timer;
 use crate::group::{GroupCoordinator, Now, Output};
@@ -29,6 +30,8 @@ const MAX_UNFINISHED: usize = 16;
 pub(in crate::group) struct Resolution {
     group: GroupId,
     image: MetadataImage,
+    /// Those of the member whose heartbeat began it, as in Kafka.
+    rights: Option<Arc<Rights>>,
     waiting: Vec<Arc<str>>,
     current: Option<Search>,
     /// Without topics if the expression is invalid.
@@ -54,7 +57,10 @@ impl Resolution {
                         search.next = Bound::Included(name.clone());
                         return false;
                     };
-                    search.found.extend(is_match.then(|| name.clone()));
+                    let is_visible = |rights: &Arc<Rights>| rights.may_describe(self.image.security(), name.as_str());
+                    search
+                        .found
+                        .extend((is_match && self.rights.as_ref().is_none_or(is_visible)).then(|| name.clone()));
                 }
             }
             self.done.extend(self.current.take().map(|search| (search.regex, Some(search.found))));
@@ -76,7 +82,13 @@ impl Resolution {
 
 impl GroupCoordinator {
     /// Matches the expressions of a group again if one is new, topics were created, or the last time was long ago.
-    pub(super) fn maybe_resolve_regexes(&mut self, now: Now, name: &GroupId, out: &mut Vec<Output>) {
+    pub(super) fn maybe_resolve_regexes(
+        &mut self,
+        now: Now,
+        name: &GroupId,
+        rights: Option<Arc<Rights>>,
+        out: &mut Vec<Output>,
+    ) {
         let Some(group) = self.consumer_group(name) else { return };
         let used: Vec<_> = group.used_regexes().cloned().collect();
         let last = group.regexes.values().map(|resolved| resolved.timestamp).max();
@@ -91,7 +103,7 @@ impl GroupCoordinator {
             return;
         }
         let (group, image) = (name.clone(), self.image.clone());
-        self.resolve(now, Resolution { group, image, waiting: used, current: None, done: Vec::new() }, out);
+        self.resolve(now, Resolution { group, image, rights, waiting: used, current: None, done: Vec::new() }, out);
     }
 
     /// The timer of the unfinished resolutions, which take turns.
