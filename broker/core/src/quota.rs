@@ -73,6 +73,12 @@ impl Quota {
     /// The limit for new connections from an address.
     #[must_use]
     pub fn of_address(image: &SecurityImage, address: &str) -> Option<Quota> {
+        // An address has many spellings.
+        let parse = |text: &str| text.parse::<core::net::IpAddr>().ok().map(|address| address.to_canonical());
+        let mut named =
+            image.quota_entities().flatten().filter(|part| &*part.kind == IP).filter_map(|part| part.name.as_deref());
+        let address =
+            parse(address).and_then(|wanted| named.find(|name| parse(name) == Some(wanted))).unwrap_or(address);
         [true, false]
             .into_iter()
             .find_map(|is_named| Quota::of(image, Kind::Connections, [((IP, address), is_named)].into_iter()))

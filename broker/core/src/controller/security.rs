@@ -179,6 +179,10 @@ fn quota_records(entity: &QuotaEntity, values: &[(Arc<str>, Option<u64>)]) -> Re
                 if may_be_partial { "" } else { "whole " }
             )));
         }
+        let most = if is_address { i32::MAX.into() } else { i64::MAX };
+        if !may_be_partial && bits.is_some_and(|bits| f64::from_bits(bits) > most as f64) {
+            return Err(invalid(format!("{key} must be at most {most}")));
+        }
         let (entity, key, value) = (entity.clone(), key.clone(), bits.unwrap_or(0).cast_signed());
         Ok(MetadataRecord::ClientQuota(ClientQuotaRecord { entity, key, value, remove: bits.is_none() }))
     };

@@ -116,7 +116,6 @@ async fn converse(node: &Arc<Node>, entrance: &Entrance, connection: Connection)
     let mut outbound = VecDeque::new();
     let mut idle = Idle::new(node);
     let mut gate = gate.clone();
-    let mut busy = Duration::ZERO;
     while let Some((frame, charge)) =
         next_request(node, admission, &mut peer.connection.reader, &mut peer.frames, &mut idle, &mut gate).await?
     {
@@ -136,7 +135,7 @@ async fn converse(node: &Arc<Node>, entrance: &Entrance, connection: Connection)
         let Admitted { connection: Connection { reader, writer, .. }, frames: inbound, .. } = &mut peer;
         let hold = Hold { _turn: admission.turn().await, _charge: charge };
         node.counters.requests.fetch_add(1, Ordering::Relaxed);
-        let usage = Usage::new(node, frame.len(), std::mem::take(&mut busy));
+        let (usage, mut busy) = (Usage::new(node, frame.len()), Duration::ZERO);
         // Pinned here, because passing it on by value would reserve its memory three times in every idle connection.
         let mut answer = pin!(async {
             match decode_request(via.kind, frame) {
@@ -169,6 +168,7 @@ async fn converse(node: &Arc<Node>, entrance: &Entrance, connection: Connection)
             }
             First::Right(end) => return Err(end),
         };
+        usage.end(node, busy);
         idle.touch(node);
         match reply {
             Reply::Frame(bytes) => {

@@ -9,8 +9,8 @@ use broker_core::quota::{Kind, Quota};
 use broker_security::Protocol;
 use broker_types::ErrorCode;
 use broker_wire::{ApiKey, RequestHeader};
-use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicI32, Ordering};
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 pub(crate) struct Context<'a> {
@@ -31,15 +31,27 @@ pub(crate) struct Usage {
     /// `None` while the cluster has no quotas.
     quotas: Option<Arc<MetadataImage>>,
     pub(super) bytes: usize,
-    /// How long the connection has worked on its previous request.
-    pub(super) busy: Duration,
+    /// The quota that gets the time of the request, once that is known.
+    time_quota: OnceLock<Quota>,
     delay_ms: AtomicI32,
 }
 
 impl Usage {
-    pub(crate) fn new(node: &Node, bytes: usize, busy: Duration) -> Self {
+    pub(crate) fn new(node: &Node, bytes: usize) -> Self {
         let image = node.metadata.borrow();
-        Usage { quotas: image.security().has_quotas().then(|| image.clone()), bytes, busy, delay_ms: AtomicI32::new(0) }
+        Usage {
+            quotas: image.security().has_quotas().then(|| image.clone()),
+            bytes,
+            time_quota: OnceLock::new(),
+            delay_ms: AtomicI32::new(0),
+        }
+    }
+
+    /// Counts the time that the request has taken. It delays the client's next request, on whichever connection.
+    pub(crate) fn end(&self, node: &Node, busy: Duration) {
+        if let Some(quota) = self.time_quota.get() {
+            node.security.charge(quota, node.env.mono(), busy.as_secs_f64() * 100.0);
+        }
     }
 
     pub(crate) fn is_limited(&self) -> bool {
@@ -151,6 +163,27 @@ impl<'a> Context<'a> {
         let image = self.usage.quotas.as_ref()?.security();
         let user = self.caller.former_user_with_quota(image).unwrap_or(self.caller.user());
         Quota::of_client(image, kind, user, &self.caller.client_id)
+    }
+
+    /// Whether the cluster needs this request to keep running. No quota delays it.
+    pub(super) fn is_from_node(&self) -> bool {
+        use ApiKey::*;
+        let api = self.header.api_key;
+        let is_of_quorum = matches!(api, Fetch | FetchSnapshot | ControllerRegistration);
+        let is_of_broker = matches!(
+            api,
+            AlterPartition | BrokerRegistration | BrokerHeartbeat | AllocateProducerIds | AssignReplicasToDirs
+        );
+        (is_of_quorum || is_of_broker || api == AddPartitionsToTxn && self.version() >= super::rights::FROM_BROKERS)
+            && self.allows(Operation::ClusterAction, Resource::Cluster)
+    }
+
+    /// Delays a caller that is above its `request_percentage`, and lets [`Usage::end`] count this request.
+    pub(super) fn count_time(&self) {
+        if let Some(quota) = self.quota(Kind::RequestTime) {
+            self.charge(Kind::RequestTime, 0.0);
+            let _ = self.usage.time_quota.set(quota);
+        }
     }
 
     /// Counts an amount against a quota of the caller. Returns whether the caller is above it.

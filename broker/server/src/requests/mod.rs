@@ -28,7 +28,6 @@ use crate::node::{ListenerKind, Node};
 use crate::protocol::{controller_api, envelope};
 use broker_core::controller::ControllerRequest;
 use broker_core::metadata::{FEATURES, KRAFT_VERSION, MetadataImage};
-use broker_core::quota::Kind;
 use broker_env::File;
 use broker_types::{ErrorCode, TopicId, TopicName};
 use broker_wire::messages::convert::text;
@@ -86,7 +85,7 @@ async fn answer_envelope(cx: &Context<'_>, body: EnvelopeRequest) -> Reply {
     let Some((caller, header, inner)) = content else {
         return frame(cx, refusals::refused(&request, ErrorCode::InvalidRequest));
     };
-    let usage = Usage::new(cx.node, 0, Duration::ZERO);
+    let usage = Usage::new(cx.node, 0);
     match answer_allowed(&Context::new(cx.node, cx.via, &header, &caller, &usage), inner).await {
         Reply::Frame(bytes) => {
             let body = EnvelopeResponse::default().with_response_data(Some(bytes.slice(envelope::PREFIX_BYTES..)));
@@ -102,8 +101,8 @@ async fn answer_allowed(cx: &Context<'_>, mut request: Request) -> Reply {
         Ok(refused) => refused.unwrap_or_default(),
         Err(refusal) => return frame(cx, controller_api::for_version(cx.version(), *refusal)),
     };
-    if cx.via.kind == ListenerKind::Controller && cx.quota(Kind::Mutations).is_some() {
-        refused.extend(quotas::limit_mutations(cx, &mut request));
+    if cx.via.kind == ListenerKind::Controller {
+        refused.extend(quotas::limit_mutations(cx, &mut request).await);
     }
     refused.extend(alter_configs::refuse_invalid(cx, &mut request).await);
     let whole_groups = rights::whole_groups(&request);
@@ -186,14 +185,12 @@ async fn answer(cx: &Context<'_>, request: Request) -> Option<Response> {
 
 /// Counts the work of a client against its quota. Returns how long it must wait, which is at least `ms`.
 fn throttle_time(cx: &Context<'_>, ms: i32) -> i32 {
-    cx.charge(Kind::RequestTime, cx.usage.busy.as_secs_f64() * 100.0);
+    cx.count_time();
     cx.usage.delay_by(ms)
 }
 
 fn frame(cx: &Context<'_>, mut response: Response) -> Reply {
-    // Fetches come here only from other nodes.
-    let is_from_client = !matches!(response, Response::Fetch(_));
-    if let Some(ms) = response.throttle_time_ms().filter(|_| is_from_client) {
+    if let Some(ms) = response.throttle_time_ms().filter(|_| !cx.is_from_node()) {
         *ms = throttle_time(cx, *ms);
     }
     match encode_response(cx.version(), cx.header.correlation_id, &response) {

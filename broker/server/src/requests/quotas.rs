@@ -1,17 +1,21 @@
 //! DescribeClientQuotas, and the quota for changes of topics.
 
 use super::Context;
+use super::admin::ask_own_controller;
 use super::refusals::split;
 use crate::node::Node;
+use crate::protocol::controller_api;
 use broker_core::metadata::TopicImage;
 use broker_core::quota::{CLIENT_ID, IP, Kind, USER};
 use broker_types::ErrorCode;
+use broker_types::lean::LeanCollect;
 use broker_wire::messages::convert::{from_topic_name, from_uuid, text};
 use broker_wire::messages::describe_client_quotas_request::ComponentData;
 use broker_wire::messages::describe_client_quotas_response::{EntityData, EntryData, ValueData};
 use broker_wire::messages::{DescribeClientQuotasRequest, DescribeClientQuotasResponse, TopicName};
 use broker_wire::records::metadata::QuotaName;
 use broker_wire::{Request, Response};
+use std::collections::BTreeSet;
 
 /// How a component of a filter matches (KIP-546).
 const EXACT: i8 = 0;
@@ -66,19 +70,24 @@ fn problem(components: &[ComponentData]) -> Option<(ErrorCode, &'static str)> {
 
 /// On the active controller, counts the partitions that a request creates or deletes (KIP-599). Newer versions lose the topics
 /// for which the quota has no room; their responses are returned. Older ones are only delayed.
-pub(super) fn limit_mutations(cx: &Context<'_>, request: &mut Request) -> Vec<Response> {
-    let (node, image) = (cx.node, cx.node.image());
-    if node.leader.borrow().leader != Some(node.config.node_id) {
+pub(super) async fn limit_mutations(cx: &Context<'_>, request: &mut Request) -> Vec<Response> {
+    let node = cx.node;
+    let Some(quota) = cx.quota(Kind::Mutations).filter(|_| node.leader.borrow().leader == Some(node.config.node_id))
+    else {
         return Vec::new();
-    }
-    let charge = |first_strict: i16, partitions: i64| match partitions {
-        ..=0 => Ok(()),
-        _ if cx.version() >= first_strict && cx.charge(Kind::Mutations, 0.0) => Err(ErrorCode::ThrottlingQuotaExceeded),
-        _ => {
-            cx.charge(Kind::Mutations, partitions as f64);
-            Ok(())
-        }
     };
+    let (invalid, image) = (invalid_topics(node, request).await, node.image());
+    let charge = |first_strict: i16, partitions: i64| {
+        match partitions {
+            ..=0 => {}
+            _ if cx.version() < first_strict => drop(cx.charge(Kind::Mutations, partitions as f64)),
+            _ if cx.charge(Kind::Mutations, 0.0) => return Err(ErrorCode::ThrottlingQuotaExceeded),
+            _ => drop(node.security.charge(&quota, node.env.mono(), partitions as f64)),
+        }
+        Ok(())
+    };
+    // Brokers create the internal topics, on the connection on which they forward for all clients.
+    let is_free = |name: &TopicName| invalid.contains(name.as_str()) || from_topic_name(name).is_internal();
     let size = |topic: &TopicImage| topic.partitions.len() as i64;
     let size_of = |name: &TopicName| image.topic_by_name(&from_topic_name(name)).map(&size);
     match request {
@@ -92,16 +101,23 @@ pub(super) fn limit_mutations(cx: &Context<'_>, request: &mut Request) -> Vec<Re
                     (0, count) => count.into(),
                     (count, _) => count as i64,
                 };
-                charge(6, if size_of(&one.name).is_some() { 0 } else { partitions })
+                charge(6, if is_free(&one.name) { 0 } else { partitions })
             },
         ),
         Request::CreatePartitions(body) if !body.validate_only => split(
             body,
             Request::CreatePartitions,
             |body| &mut body.topics,
-            |one| charge(3, size_of(&one.name).map_or(0, |now| i64::from(one.count) - now)),
+            |one| {
+                charge(
+                    3,
+                    size_of(&one.name)
+                        .filter(|_| !invalid.contains(one.name.as_str()))
+                        .map_or(0, |now| i64::from(one.count) - now),
+                )
+            },
         ),
-        Request::DeleteTopics(body) => {
+        Request::DeleteTopics(body) if node.config.settings.delete_topics => {
             let mut refused = split(
                 body,
                 Request::DeleteTopics,
@@ -121,4 +137,24 @@ pub(super) fn limit_mutations(cx: &Context<'_>, request: &mut Request) -> Vec<Re
         }
         _ => Vec::new(),
     }
+}
+
+/// The topics that the controller would neither create nor extend. They cost nothing.
+async fn invalid_topics(node: &Node, request: &Request) -> BTreeSet<String> {
+    let trial = match request {
+        Request::CreateTopics(body) if !body.validate_only => {
+            Request::CreateTopics(body.clone().with_validate_only(true))
+        }
+        Request::CreatePartitions(body) if !body.validate_only => {
+            Request::CreatePartitions(body.clone().with_validate_only(true))
+        }
+        _ => return BTreeSet::new(),
+    };
+    let Some(Ok(asked)) = controller_api::to_controller(&trial) else { return BTreeSet::new() };
+    let results: Vec<_> = match controller_api::to_response(&trial, ask_own_controller(node, asked).await) {
+        Response::CreateTopics(body) => body.topics.into_iter().map(|one| (one.name, one.error_code)).collect(),
+        Response::CreatePartitions(body) => body.results.into_iter().map(|one| (one.name, one.error_code)).collect(),
+        _ => Vec::new(),
+    };
+    results.iter().filter(|(_, error)| *error != 0).map(|(name, _)| name.as_str().to_owned()).lean_collect()
 }

@@ -18,7 +18,7 @@ use broker_wire::{Request, Response};
 use std::collections::BTreeSet;
 
 /// The first version of AddPartitionsToTxn that only brokers send.
-const FROM_BROKERS: i16 = 4;
+pub(super) const FROM_BROKERS: i16 = 4;
 
 /// Takes the parts out of a request that its caller has no right to, and returns their responses. Fails if that is the whole request.
 pub(super) fn check(cx: &Context<'_>, request: &mut Request) -> Result<Vec<Response>, Box<Response>> {

@@ -19,7 +19,7 @@ pub(super) struct Running(pub(super) Child);
 
 impl Running {
     /// Starts `broker` with a soft limit of 256 open files. Returns its first line.
-    fn start(args: &[&str]) -> (Running, String) {
+    pub(super) fn start(args: &[&str]) -> (Running, String) {
         let mut shell = Command::new("sh");
         shell.args(["-c", "ulimit -Sn 256 && exec \"$@\"", "sh", env!("CARGO_BIN_EXE_broker"), "--log=error"]);
         let mut running = Running(shell.args(args).stdout(Stdio::piped()).spawn().unwrap());
@@ -152,5 +152,23 @@ fn metrics_accept_a_query_and_do_not_count_a_loaded_group_as_a_rebalance() {
         rustix::process::kill_process(rustix::process::Pid::from_child(&node.0), rustix::process::Signal::TERM)
             .unwrap();
         assert!(node.0.wait().unwrap().success());
+    }
+}
+
+/// In a simulated world, a request takes no time.
+#[test]
+fn the_time_of_a_request_counts_if_it_is_the_only_one_of_its_connection() {
+    use broker_wire::messages::alter_client_quotas_request::{AlterClientQuotasRequest, EntityData, EntryData, OpData};
+    let (_cluster, ready) = Running::start(&["dev", "--brokers", "1", "--port", "0", "--format", "json"]);
+    let ready: serde_json::Value = serde_json::from_str(&ready).unwrap();
+    let address = ready["bootstrap_servers"].as_str().unwrap();
+    let entry = EntryData::default()
+        .with_entity(vec![EntityData::default().with_entity_type(text("user")).with_entity_name(None)])
+        .with_ops(vec![OpData::default().with_key(text("request_percentage")).with_value(1e-6)]);
+    ask(address, &Request::AlterClientQuotas(AlterClientQuotasRequest::default().with_entries(vec![entry])));
+    let began = Instant::now();
+    while ask(address, &Request::ApiVersions(Default::default())).throttle_time_ms() == Some(&mut 0) {
+        assert!(began.elapsed() < Duration::from_secs(60), "no request was throttled");
+        std::thread::sleep(Duration::from_millis(20));
     }
 }
