@@ -7,11 +7,13 @@
 mod kafka_keys;
 mod properties;
 pub(crate) mod run_time;
+mod secrets;
 mod security;
 mod warnings;
 
 pub use kafka_keys::{KafkaKey, KeyState};
 pub use properties::{decode_properties, parse_properties};
+pub use secrets::is_secret;
 pub use security::SecurityConfig;
 pub(crate) use security::of_listener;
 

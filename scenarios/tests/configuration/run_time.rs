@@ -100,3 +100,9 @@ fn a_key_without_an_effect_is_kept_where_kafka_lets_it_change() {
         c.described(4, "1", OF_LOGINS).await.as_deref() == Some("58000")
     });
 }
+
+#[test]
+fn a_variable_never_becomes_a_password() {
+    const KEY: &str = "listener.name.plaintext.ssl.key.password";
+    holds!(|c| c.accepts((4, "1"), KEY, "a$b{c}").await && !c.accepts((4, "1"), KEY, "${file:/secrets:ann}").await);
+}

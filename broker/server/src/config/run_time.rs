@@ -45,6 +45,9 @@ pub(crate) fn check(name: &str, value: &str, is_for_all: bool) -> Result<(), Con
     let Some(key) = KafkaKey::find(name) else { return refuse("Kafka has no such key") };
     key.check_supported(value).map_err(|problem| ConfigError::new(name, problem))?;
     match () {
+        () if has_variable(value) => {
+            refuse("a value that is set at run time cannot have a variable; write the value itself")
+        }
         () if can_change(name) && is_for_all && (key.update != Update::ClusterWide || name != key.name) => {
             refuse("it can be set only for one broker")
         }
@@ -55,6 +58,11 @@ pub(crate) fn check(name: &str, value: &str, is_for_all: bool) -> Result<(), Con
         }
         () => refuse("cannot change while a broker runs; set it in server.properties"),
     }
+}
+
+/// Whether it has `${PROVIDER:KEY}`. That text would otherwise become a password.
+fn has_variable(value: &str) -> bool {
+    value.split("${").skip(1).any(|rest| rest.split_once('}').is_some_and(|(variable, _)| variable.contains(':')))
 }
 
 /// Nothing reads a key without an effect, but Kafka would refuse these values.
@@ -82,6 +90,9 @@ impl Config {
     pub(crate) fn with_listeners(&self, values: &Values) -> Result<Config, ConfigError> {
         if values.is_empty() {
             return Ok(self.clone());
+        }
+        if let Some((name, _)) = values.iter().find(|(_, value)| has_variable(value)) {
+            return Err(ConfigError::new(name, "the stored value has a variable; set the value itself"));
         }
         let mut properties = self.given.clone();
         properties.extend(values.clone());

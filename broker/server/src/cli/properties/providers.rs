@@ -54,7 +54,7 @@ pub(super) fn resolve(written: &Properties) -> anyhow::Result<Properties> {
     Ok(rest)
 }
 
-/// As in Kafka, a variable without a value stays as written, and inserted text is not searched again.
+/// As in Kafka, a variable without a value stays as written, except in a secret. Inserted text is not searched again.
 fn replace(key: &str, mut rest: &str, providers: &[Provider<'_>], bytes_left: &mut usize) -> anyhow::Result<String> {
     let mut value = String::new();
     while let Some((before, open)) = rest.split_once("${")
@@ -63,6 +63,10 @@ fn replace(key: &str, mut rest: &str, providers: &[Provider<'_>], bytes_left: &m
         let (name, reference) = variable.split_once(':').unwrap_or_default();
         let provider = providers.iter().find(|provider| provider.name == name);
         let found = provider.map(|provider| provider.get(reference)).transpose()?.flatten();
+        ensure!(
+            found.is_some() || reference.is_empty() || !broker_server::is_secret(key),
+            "a variable has no value, and its own text would become the secret; check config.providers"
+        );
         let text = found.unwrap_or_else(|| {
             let reason = if provider.is_some() { "it is not set" } else { "its provider is not in config.providers" };
             tracing::warn!(key, "a variable stays as written, because {reason}");
