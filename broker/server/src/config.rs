@@ -13,7 +13,7 @@ mod warnings;
 
 pub use kafka_keys::{KafkaKey, KeyState};
 pub use properties::{decode_properties, parse_properties};
-pub use secrets::is_secret;
+pub use secrets::{is_secret, shown_key};
 pub use security::SecurityConfig;
 pub(crate) use security::of_listener;
 

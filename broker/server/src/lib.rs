@@ -30,7 +30,7 @@ mod voters;
 
 pub use config::{
     Config, ConfigError, Endpoint, KafkaKey, KeyState, Parsed, SecurityConfig, Settings, VoterEndpoint,
-    decode_properties, is_secret, parse_properties,
+    decode_properties, is_secret, parse_properties, shown_key,
 };
 pub use drivers::local_partitions::LocalPartitions;
 pub use inspect::{Inspector, MetadataView, PartitionCounts};

@@ -7,6 +7,8 @@ mod frozen;
 mod kafka_files;
 #[path = "command_line/operation.rs"]
 mod operation;
+#[path = "command_line/output.rs"]
+mod output;
 mod ports;
 
 use broker_types::Uuid;

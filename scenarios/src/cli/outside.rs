@@ -21,7 +21,7 @@ pub struct ServeArgs {
     #[arg(long)]
     pub tls: bool,
     /// Lets clients log in with PLAIN or SCRAM, and no others. May be repeated.
-    #[arg(long = "user", value_name = "NAME:PASSWORD")]
+    #[arg(long = "user", value_name = "NAME:PASSWORD", value_parser = UserParser)]
     pub users: Vec<broker_security::TestUser>,
     /// The seed of the cluster. Default: the scenario's seed, or a random one.
     #[arg(long, value_parser = parse_seed, env = "TRIAL_SEED")]
@@ -165,4 +165,23 @@ fn parse_size(text: &str) -> Result<crate::file::Bytes, String> {
     Some(size)
         .filter(|size| (1 << 20..=crate::outside::MAX_SIZE).contains(&size.0))
         .ok_or_else(|| "expected 1MiB to 16GiB".to_owned())
+}
+
+/// Reads `--user`. Unlike clap's own parsers, it does not repeat an invalid value, which has a password.
+#[derive(Clone)]
+struct UserParser;
+
+impl clap::builder::TypedValueParser for UserParser {
+    type Value = broker_security::TestUser;
+
+    fn parse_ref(
+        &self,
+        _: &clap::Command,
+        _: Option<&clap::Arg>,
+        text: &std::ffi::OsStr,
+    ) -> Result<Self::Value, clap::Error> {
+        text.to_string_lossy()
+            .parse()
+            .map_err(|why| clap::Error::raw(clap::error::ErrorKind::InvalidValue, format!("--user: {why}\n")))
+    }
 }

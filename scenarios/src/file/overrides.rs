@@ -79,6 +79,7 @@ impl Overrides {
                 Some(KeyState::Refused) if !is_supported => UNSUPPORTED,
                 Some(_) => "left out, no effect here",
             };
+            let name = if known(name).is_some() { name } else { broker_server::shown_key(name, text) };
             by_outcome.entry(outcome).or_default().push(words::shortened(name));
         }
         Ok(by_outcome.iter().map(|(outcome, keys)| format!("{outcome}: {}", keys.join(", "))).collect())

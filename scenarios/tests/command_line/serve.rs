@@ -1,6 +1,8 @@
 //! `trial serve` with a client that writes its requests by hand.
 #![allow(clippy::disallowed_methods, reason = "the test is an outside client in real time")]
 
+mod output;
+
 use broker_types::ErrorCode;
 use broker_wire::messages::ProduceRequest;
 use broker_wire::messages::convert::{from_error_code, to_topic_name};

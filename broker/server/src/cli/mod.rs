@@ -137,7 +137,7 @@ struct DevArgs {
     #[arg(long)]
     tls: bool,
     /// Lets clients log in with PLAIN or SCRAM, and no others; may be repeated
-    #[arg(long = "user", value_name = "NAME:PASSWORD")]
+    #[arg(long = "user", value_name = "NAME:PASSWORD", value_parser = UserParser)]
     users: Vec<broker_security::TestUser>,
     /// How to describe the cluster when it is ready
     #[arg(long, value_enum, default_value_t = Format::Text)]
@@ -231,5 +231,24 @@ fn random_uuid(runtime: &Runtime) -> Uuid {
         if !id.to_string().starts_with('-') {
             return id;
         }
+    }
+}
+
+/// Reads `--user`. Unlike clap's own parsers, it does not repeat an invalid value, which has a password.
+#[derive(Clone)]
+struct UserParser;
+
+impl clap::builder::TypedValueParser for UserParser {
+    type Value = broker_security::TestUser;
+
+    fn parse_ref(
+        &self,
+        _: &clap::Command,
+        _: Option<&clap::Arg>,
+        text: &std::ffi::OsStr,
+    ) -> Result<Self::Value, clap::Error> {
+        text.to_string_lossy()
+            .parse()
+            .map_err(|why| clap::Error::raw(clap::error::ErrorKind::InvalidValue, format!("--user: {why}\n")))
     }
 }

@@ -36,6 +36,7 @@ pub(super) fn apply_overrides(properties: &mut BTreeMap<String, String>, overrid
             Some((key, value)) if !key.trim().is_empty() => {
                 properties.insert(key.trim().to_owned(), value.trim().to_owned());
             }
+            _ if broker_server::is_secret(one) => bail!("--override: expected KEY=VALUE"),
             _ => bail!("--override {one}: expected KEY=VALUE"),
         }
     }
@@ -50,6 +51,7 @@ pub(super) fn check(written: &Properties) -> anyhow::Result<Config> {
     let parsed = Config::from_properties(&properties).map_err(|error| providers::conceal(error, written))?;
     WARNED.call_once(|| {
         for key in &parsed.unknown {
+            let key = broker_server::shown_key(key, &properties[key]);
             tracing::warn!(key, "ignoring an unknown configuration key");
         }
         for warning in Config::warnings(&properties) {

@@ -22,9 +22,20 @@ pub fn decode_properties(bytes: &[u8]) -> Result<BTreeMap<String, String>, Confi
     }
     let text = String::from_utf8(bytes.to_vec()).unwrap_or_else(|_| bytes.iter().copied().map(char::from).collect());
     if let Some(line) = logical_lines(&text).iter().find(|line| unescape(line).is_none()) {
-        return Err(ConfigError::new(split(line).0, r"expected four hex digits after \u; write \\ for a backslash"));
+        return Err(ConfigError::new(
+            super::shown_key(split(line).0, split(line).1),
+            r"expected four hex digits after \u; write \\ for a backslash",
+        ));
     }
-    Ok(parse_properties(&text))
+    let properties = parse_properties(&text);
+    if let Some((key, value)) = properties.iter().find(|(key, value)| super::secrets::has_swallowed_secret(key, value))
+    {
+        return Err(ConfigError::new(
+            super::shown_key(key, value),
+            "the value includes the next key; remove the backslash at the end of the line",
+        ));
+    }
+    Ok(properties)
 }
 
 /// Drops comments and empty lines, and joins each line that ends in an odd number of backslashes with the next one.

@@ -1,0 +1,54 @@
+//! Secrets and the names of clients in what `broker` prints.
+
+use super::{broker, properties, said};
+use std::process::Command;
+
+const SECRET: &str = "Planted7Secret";
+
+#[test]
+fn no_log_or_error_has_a_planted_secret() {
+    let dir = tempfile::tempdir().unwrap();
+    let run = |args: &[&str]| {
+        let output = broker(&[&["--log", "trace"], args].concat());
+        let all = said(&output) + &String::from_utf8_lossy(&output.stdout);
+        assert!(!output.status.success() && !all.is_empty() && !all.contains(SECRET), "{args:?}: {all}");
+    };
+    let (file, user) = (properties(dir.path(), ""), format!("SCRAM-SHA-256=[name=a,password={SECRET}]"));
+    run(&["format", "-t", "x", "-c", &file, "--add-scram", &user.replace(']', ",]")]);
+    run(&["dev", "--user", &format!("a:{SECRET} ")]);
+    run(&["start", "-c", &file, "--override", &format!("ssl.key.password:{SECRET}")]);
+    assert!(broker(&["format", "-t", "x", "-c", &file, "--add-scram", &user]).status.success());
+    let stored = std::fs::metadata(dir.path().join("data/initial-credentials")).unwrap();
+    assert_eq!(std::os::unix::fs::MetadataExt::mode(&stored) & 0o777, 0o600);
+
+    // No node starts with these, because the key is not valid.
+    let secured = format!(
+        "listener.security.protocol.map=CONTROLLER:SASL_SSL,PLAINTEXT:SSL\nsasl.enabled.mechanisms=PLAIN\n\
+         sasl.mechanism.controller.protocol=PLAIN\nssl.keystore.key={SECRET}\nssl.keystore.certificate.chain=x\n\
+         sasl.jaas.config=org.apache.kafka.common.security.plain.PlainLoginModule required username=a password={SECRET};"
+    );
+    let keys =
+        broker_server::KafkaKey::all().iter().filter(|key| key.kind == "PASSWORD" && !key.name.contains("certificate"));
+    for key in keys.map(|key| key.name).chain(["listener.name.controller.ssl.key.password"]) {
+        for line in [
+            "K=S",
+            "K=-----BEGIN PRIVATE KEY-----\nS\nS==\n-----END PRIVATE KEY-----",
+            "K=\nS\\u",
+            "num.partitions=1\\\nK=S",
+            "K=\"S",
+        ] {
+            let line = line.replace('S', SECRET).replace("K=", &format!("{key}="));
+            run(&["start", "-c", &properties(dir.path(), &format!("{secured}\n{line}"))]);
+        }
+    }
+}
+
+#[test]
+fn a_container_names_the_variable_of_a_missing_secret() {
+    for variable in ["KAFKA_SSL_KEYSTORE_FILENAME", "KAFKA_SSL_KEY_CREDENTIALS", "KAFKA_SSL_TRUSTSTORE_CREDENTIALS"] {
+        let mut container = Command::new(env!("CARGO_BIN_EXE_broker"));
+        let refused =
+            said(&container.arg("container").env("KAFKA_NODE_ID", "1").env(variable, "none").output().unwrap());
+        assert!(refused.contains(variable) && refused.contains("/etc/kafka/secrets"), "{refused}");
+    }
+}
