@@ -8,6 +8,7 @@ use crate::run_report::{Standing, tally};
 use crate::story::SHORT_STORY;
 use crate::text::{counted, labeled, moment, number, seconds, wrapped};
 use crate::{CheckLine, Checked, FaultLine, RunReport, Timeline, answer, cause, groups, outages, story};
+use broker_types::OneLine;
 use checker::{Context, Verdict, Violation};
 use owo_colors::{OwoColorize, Style};
 use std::fmt::Write;
@@ -114,7 +115,7 @@ fn allowed_evidence(text: &mut String, checks: &[CheckLine], paint: &Paint) {
     for one in checks.iter().flat_map(|check| &check.allowed_findings) {
         let _ = writeln!(text, "\n{}  allowed ({})", paint.warn(&one.finding.check), one.reason);
         for line in &one.finding.evidence {
-            let _ = writeln!(text, "    {line}");
+            let _ = writeln!(text, "    {}", OneLine(&line));
         }
     }
 }
@@ -145,7 +146,7 @@ fn details(text: &mut String, report: &RunReport, paint: &Paint) {
     if !report.violations.is_empty() {
         let _ = writeln!(text, "\n{}", paint.head("What happened"));
         for line in story::story(timeline, usize::MAX) {
-            let _ = writeln!(text, "  {line}");
+            let _ = writeln!(text, "  {}", OneLine(&line));
         }
     }
     let _ = writeln!(text, "\n{}\n  {}", paint.head("Traffic"), story::clients(timeline));
@@ -183,11 +184,11 @@ pub fn render_checked(checked: &Checked, color: bool, verbose: bool) -> String {
         let _ = writeln!(text, "  Consumers were up to {} behind.", seconds(Duration::from_nanos(lag.ns())));
     }
     for line in groups::lines(&judged.groups, verbose) {
-        let _ = writeln!(text, "  {line}");
+        let _ = writeln!(text, "  {}", OneLine(&line));
     }
     // The reasons of a violation follow with their evidence.
     for reason in judged.reasons.iter().filter(|_| judged.verdict != Verdict::Violation) {
-        let _ = writeln!(text, "  {reason}");
+        let _ = writeln!(text, "  {}", OneLine(&reason));
     }
     let found: Vec<Violation> = judged.checks.iter().flat_map(|check| check.violations.clone()).collect();
     violations(&mut text, &found, &lines, &paint, verbose);
@@ -258,7 +259,7 @@ fn violations(text: &mut String, violations: &[Violation], checks: &[CheckLine],
         seen.push(&violation.check);
         let _ = writeln!(text, "\n{}  {}", paint.bad(&violation.check), violation.guarantee);
         for line in &violation.evidence {
-            let _ = writeln!(text, "    {line}");
+            let _ = writeln!(text, "    {}", OneLine(&line));
         }
         let total = checks.iter().find(|check| check.id == violation.check).map_or(1, |check| check.violations);
         if is_first && total > 1 && !verbose {

@@ -58,7 +58,7 @@ pub fn wrapped(text: &str, indent: usize) -> String {
 pub fn labeled(label: &str, text: &str, indent: usize) -> String {
     let mut lines = vec![label.to_owned()];
     let mut is_first_word = true;
-    for word in text.split(' ') {
+    for word in broker_types::OneLine(text).to_string().split(' ') {
         let columns = lines.last().map_or(0, |line| line.chars().count());
         if columns + word.chars().count() >= COLUMNS && !is_first_word {
             lines.push(" ".repeat(indent));

@@ -1,13 +1,16 @@
 //! `--log`: the logs of all nodes in one file, with simulated times. It does not change a run's fingerprint.
 
 use crate::recorder::START;
+use broker_types::OneLine;
 use sim::World;
 use std::fs::File;
 use std::io::BufWriter;
 use std::path::Path;
 use std::sync::Mutex;
+use tracing_subscriber::field::MakeExt;
 use tracing_subscriber::filter::Targets;
 use tracing_subscriber::fmt::format::Writer;
+use tracing_subscriber::fmt::format::debug_fn;
 use tracing_subscriber::fmt::time::FormatTime;
 use tracing_subscriber::layer::SubscriberExt;
 
@@ -29,8 +32,15 @@ pub(crate) fn start(filter: &str, path: &Path, world: &World) -> Option<tracing:
             return None;
         }
     };
-    let lines =
-        tracing_subscriber::fmt::layer().with_ansi(false).with_timer(TimeAndNode(world.clone())).with_writer(file);
+    let fields = debug_fn(|out, field, value| match field.name() {
+        "message" => write!(out, "{}", OneLine(format_args!("{value:?}"))),
+        name => write!(out, "{name}={}", OneLine(format_args!("{value:?}"))),
+    });
+    let lines = tracing_subscriber::fmt::layer()
+        .fmt_fields(fields.delimited(" "))
+        .with_ansi(false)
+        .with_timer(TimeAndNode(world.clone()))
+        .with_writer(file);
     Some(tracing::subscriber::set_default(tracing_subscriber::registry().with(filter).with(lines)))
 }
 

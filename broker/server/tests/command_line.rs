@@ -5,6 +5,7 @@
 mod frozen;
 #[path = "command_line/kafka_files.rs"]
 mod kafka_files;
+mod names;
 #[path = "command_line/operation.rs"]
 mod operation;
 #[path = "command_line/output.rs"]

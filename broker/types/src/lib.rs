@@ -13,6 +13,7 @@ mod ids;
 pub mod lean;
 pub mod observation;
 mod offset;
+mod one_line;
 pub mod planted;
 mod time;
 
@@ -27,4 +28,5 @@ pub use observation::{
     CoordinatorKind, GroupState, Mark, Observation, Observer, ReplicaRole, Silent, TransactionState,
 };
 pub use offset::{Offset, OffsetAndEpoch};
+pub use one_line::OneLine;
 pub use time::{MonoTime, WallTime};

@@ -1,6 +1,8 @@
 //! `trial serve` with a client that writes its requests by hand.
 #![allow(clippy::disallowed_methods, reason = "the test is an outside client in real time")]
 
+#[path = "../../../broker/server/tests/names/mod.rs"]
+mod names;
 mod output;
 
 use broker_types::ErrorCode;

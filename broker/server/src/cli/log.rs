@@ -1,11 +1,13 @@
 //! Log lines on stderr, each with the id of its node.
 
 use broker_env::{Disk, Env, Network, SharedEnv, Task, Timer};
-use broker_types::{MonoTime, NodeId, WallTime};
+use broker_types::{MonoTime, NodeId, OneLine, WallTime};
 use clap::{Args, ValueEnum};
 use std::io::IsTerminal;
 use tracing::Instrument;
+use tracing_subscriber::field::MakeExt;
 use tracing_subscriber::filter::Targets;
+use tracing_subscriber::fmt::format::debug_fn;
 use tracing_subscriber::layer::SubscriberExt;
 use tracing_subscriber::util::SubscriberInitExt;
 
@@ -35,8 +37,14 @@ impl LogArgs {
         let logger = tracing_subscriber::registry().with(filter);
         // The layer would report a closed stderr on stderr, and panic.
         let lines = tracing_subscriber::fmt::layer().with_writer(std::io::stderr).log_internal_errors(false);
+        let fields = debug_fn(|out, field, value| match field.name() {
+            "message" => write!(out, "{}", OneLine(format_args!("{value:?}"))),
+            name => write!(out, "{name}={}", OneLine(format_args!("{value:?}"))),
+        });
         match self.log_format {
-            LogFormat::Text => logger.with(lines.with_ansi(std::io::stderr().is_terminal())).init(),
+            LogFormat::Text => {
+                logger.with(lines.fmt_fields(fields.delimited(" ")).with_ansi(std::io::stderr().is_terminal())).init();
+            }
             LogFormat::Json => logger.with(lines.json().flatten_event(true)).init(),
         }
         Ok(())

@@ -19,7 +19,7 @@ pub(super) struct Running(pub(super) Child);
 
 impl Running {
     /// Starts `broker` with a soft limit of 256 open files. Returns its first line.
-    pub(super) fn start(args: &[&str]) -> (Running, String) {
+    fn start(args: &[&str]) -> (Running, String) {
         let mut shell = Command::new("sh");
         shell.args(["-c", "ulimit -Sn 256 && exec \"$@\"", "sh", env!("CARGO_BIN_EXE_broker"), "--log=error"]);
         let mut running = Running(shell.args(args).stdout(Stdio::piped()).spawn().unwrap());

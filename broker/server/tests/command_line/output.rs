@@ -52,3 +52,19 @@ fn a_container_names_the_variable_of_a_missing_secret() {
         assert!(refused.contains(variable) && refused.contains("/etc/kafka/secrets"), "{refused}");
     }
 }
+
+#[test]
+fn no_name_of_a_client_forges_a_line_of_the_log() {
+    use std::io::BufRead;
+    let log = tempfile::NamedTempFile::new().unwrap();
+    let mut dev = Command::new(env!("CARGO_BIN_EXE_broker"));
+    dev.args("--log trace dev --brokers 1 --port 0 --format json".split(' ')).stderr(log.reopen().unwrap());
+    let mut dev = super::operation::Running(dev.stdout(std::process::Stdio::piped()).spawn().unwrap());
+    let ready = std::io::BufReader::new(dev.0.stdout.as_mut().unwrap()).lines().next().unwrap().unwrap();
+    super::names::send_all(
+        serde_json::from_str::<serde_json::Value>(&ready).unwrap()["bootstrap_servers"].as_str().unwrap(),
+    );
+    let log = std::fs::read_to_string(&log).unwrap();
+    assert!(log.contains("FORGED"));
+    super::names::assert_not_forged("the log", &log);
+}

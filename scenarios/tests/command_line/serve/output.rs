@@ -16,7 +16,7 @@ fn everything(mut server: Server) -> Vec<(String, String)> {
     server.post("stop", json!({}));
     let output = server.process.take().unwrap().wait_with_output().unwrap();
     let mut all = vec![("stdout".to_owned(), [output.stdout, output.stderr].concat())];
-    for words in ["-v replay run", "-v check run", "explain run"] {
+    for words in ["-v replay run", "-v check run", "-v report run"] {
         let mut command = Command::new(env!("CARGO_BIN_EXE_trial"));
         let output = command.current_dir(server.dir.path()).args(words.split(' ')).output().unwrap();
         assert!(!output.stdout.is_empty(), "{words}: {output:?}");
@@ -60,5 +60,16 @@ fn no_report_or_recording_has_a_planted_secret() {
     assert_eq!(code, 2);
     for (name, text) in everything(server).into_iter().chain([("--user".to_owned(), refused.to_string())]) {
         assert!(!text.contains(SECRET), "{name}");
+    }
+}
+
+#[test]
+fn no_name_of_a_client_forges_a_line_of_a_report() {
+    let server = Server::start("", &[]);
+    names::send_all(server.addresses["bootstrap_servers"].as_str().unwrap());
+    let all = everything(server);
+    assert!(all.iter().any(|(name, text)| name == "report.txt" && text.contains("FORGED")));
+    for (name, text) in all.iter().filter(|(name, _)| !name.ends_with(".bin") && !name.ends_with(".gz")) {
+        names::assert_not_forged(name, text);
     }
 }
