@@ -77,6 +77,7 @@ pub(crate) struct Rules {
     max_after: i64,
     /// The largest batch in bytes.
     max_bytes: i64,
+    segment_bytes: i64,
     /// The topic is compacted, so each record needs a key.
     needs_keys: bool,
 }
@@ -103,6 +104,8 @@ impl Rules {
             max_before: configs.number("message.timestamp.before.max.ms"),
             max_after: configs.number("message.timestamp.after.max.ms"),
             max_bytes: configs.number("max.message.bytes"),
+            // `internal.segment.bytes` does not count, because scenarios use it to give each batch its own segment.
+            segment_bytes: configs.number("segment.bytes"),
             needs_keys: configs.has_policy("compact"),
         }
     }
@@ -119,13 +122,17 @@ impl Rules {
             }
             batch = batch.recompressed(codec, level, DECOMPRESSED_MAX_BYTES).map_err(|error| error.code())?;
         }
+        // Above both limits, the leader's MESSAGE_TOO_LARGE comes first.
+        if i64::try_from(batch.size()).is_ok_and(|size| size > self.segment_bytes && size <= self.max_bytes) {
+            return Err(ErrorCode::RecordListTooLarge.into());
+        }
         Ok(if self.append_time { batch.with_log_append_time(now) } else { batch })
     }
 
     fn check(&self, batch: &RecordBatch, now: i64) -> Result<(), Invalid> {
         let is_valid = |timestamp: i64| {
             let (before, after) = (now.saturating_sub(timestamp), timestamp.saturating_sub(now));
-            self.append_time || timestamp < 0 || (before <= self.max_before && after <= self.max_after)
+            self.append_time || timestamp == -1 || (before <= self.max_before && after <= self.max_after)
         };
         // Only the broker may set this type.
         if batch.header().timestamp_type() == TimestampType::LogAppendTime {

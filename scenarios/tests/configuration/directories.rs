@@ -1,6 +1,6 @@
 //! A broker with several log directories. The partition `t-0` begins in `/a`.
 
-use super::cluster::{CONTROLLER, Cluster, ONE, Setup, TWO};
+use super::cluster::{BROKER_PORT, CONTROLLER, Cluster, ONE, Setup, TWO};
 use super::effects::shows;
 use broker_types::ErrorCode;
 use broker_wire::messages::alter_replica_log_dirs_request::{AlterReplicaLogDir, AlterReplicaLogDirTopic};
@@ -35,10 +35,16 @@ async fn restart(c: &Cluster) {
 }
 
 async fn move_to(c: &Cluster, path: &str) -> ErrorCode {
-    let topic = AlterReplicaLogDirTopic::default().with_name(TopicName(text("t"))).with_partitions(vec![0]);
+    move_at(c, 1, "t", path).await
+}
+
+async fn move_at(c: &Cluster, broker: i32, topic: &str, path: &str) -> ErrorCode {
+    let topic = AlterReplicaLogDirTopic::default().with_name(TopicName(text(topic))).with_partitions(vec![0]);
     let dirs = vec![AlterReplicaLogDir::default().with_path(text(path)).with_topics(vec![topic])];
     let request = Request::AlterReplicaLogDirs(AlterReplicaLogDirsRequest::default().with_dirs(dirs));
-    let Response::AlterReplicaLogDirs(body) = c.ask(2, request).await else { panic!("another response") };
+    let Response::AlterReplicaLogDirs(body) = c.ask_at(broker, BROKER_PORT, 2, request).await else {
+        panic!("another response")
+    };
     c.sleep(500).await;
     from_error_code(body.results[0].partitions[0].error_code)
 }
@@ -125,5 +131,14 @@ fn a_slow_move_can_be_cancelled_and_goes_on_after_a_restart() {
         c.sleep(3000).await;
         assert_eq!((described(c).await, c.files("/a/t-0", "").len()), ("/a /b t".to_owned(), 0));
         assert_eq!(c.fetched_bytes().await, bytes);
+    });
+}
+
+#[test]
+fn a_broker_without_the_replica_answers_a_move_with_the_error_that_kafkas_tool_retries() {
+    check!(TWO, |c| {
+        assert!(c.create("u", 1).await.is_none());
+        c.sleep(1000).await;
+        assert_eq!(move_at(c, 2, "u", "/b").await, ErrorCode::ReplicaNotAvailable);
     });
 }

@@ -106,3 +106,14 @@ fn a_variable_never_becomes_a_password() {
     const KEY: &str = "listener.name.plaintext.ssl.key.password";
     holds!(|c| c.accepts((4, "1"), KEY, "a$b{c}").await && !c.accepts((4, "1"), KEY, "${file:/secrets:ann}").await);
 }
+
+#[test]
+fn a_batch_must_fit_a_segment_and_only_minus_one_is_no_timestamp() {
+    holds!(|c| {
+        set(c, ALL, "log.segment.bytes", "1048576").await;
+        set(c, ALL, "message.max.bytes", "3000000").await;
+        set(c, ALL, "log.message.timestamp.before.max.ms", "60000").await;
+        let error = async |timestamp, words| c.produce(1, &batch(timestamp, words).build().unwrap()).await.error_code;
+        [error(c.now(), 200_000).await, error(-5, 1).await, error(-1, 1).await] == [18, 32, 0]
+    });
+}

@@ -109,6 +109,9 @@ pub(crate) async fn write_markers(node: &Node, request: &WriteTxnMarkersRequest)
 
 /// Returns a result for each partition of the marker, in order.
 async fn write_marker(node: &Node, marker: &TxnMarker) -> Vec<ErrorCode> {
+    if marker.producer_id.0 < 0 || marker.producer_epoch.0 < 0 || marker.coordinator_epoch.0 < 0 {
+        return marker.topics.iter().flat_map(|topic| &topic.partitions).map(|_| ErrorCode::InvalidRecord).collect();
+    }
     let image = node.image();
     let mut batches = Vec::new();
     let mut errors = Vec::new();

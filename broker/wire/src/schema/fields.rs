@@ -55,7 +55,10 @@ macro_rules! ids {
             }
 
             fn read(from: &mut Reader) -> Result<Self, RecordError> {
-                Option::read(from)?.ok_or(from.invalid())
+                match $inner::read(from)? {
+                    ..0 if from.is_record => Err(from.invalid()),
+                    id => Ok($type(id)),
+                }
             }
         }
 
@@ -68,9 +71,9 @@ macro_rules! ids {
 
             fn read(from: &mut Reader) -> Result<Self, RecordError> {
                 match $inner::read(from)? {
-                    -1 => Ok(None),
-                    id if id >= 0 => Ok(Some($type(id))),
-                    _ => Err(from.invalid()),
+                    ..-1 if from.is_record => Err(from.invalid()),
+                    ..0 => Ok(None),
+                    id => Ok(Some($type(id))),
                 }
             }
         }

@@ -27,6 +27,8 @@ pub(crate) struct Reader {
     len: usize,
     reads_left: usize,
     max_elements: usize,
+    /// It reads a stored record, whose ids cannot be negative. Those of a message are left to its handler.
+    pub(crate) is_record: bool,
     /// The version of the message being read.
     pub(crate) version: i16,
     /// The version has compact lengths and tagged fields (KIP-482).
@@ -38,7 +40,7 @@ pub(crate) struct Reader {
 impl Reader {
     /// Reads a record: its size is limited by that of its batch.
     pub(crate) fn record(bytes: Bytes) -> Self {
-        Reader::new(bytes, usize::MAX, usize::MAX)
+        Reader { is_record: true, ..Reader::new(bytes, usize::MAX, usize::MAX) }
     }
 
     pub(crate) fn request(bytes: Bytes) -> Self {
@@ -50,7 +52,16 @@ impl Reader {
     }
 
     fn new(bytes: Bytes, reads_left: usize, max_elements: usize) -> Self {
-        Reader { len: bytes.len(), bytes, reads_left, max_elements, version: 0, flexible: false, field: "header" }
+        Reader {
+            len: bytes.len(),
+            bytes,
+            reads_left,
+            max_elements,
+            is_record: false,
+            version: 0,
+            flexible: false,
+            field: "header",
+        }
     }
 
     /// The number of unread bytes.

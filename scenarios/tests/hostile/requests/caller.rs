@@ -92,7 +92,7 @@ impl Caller {
     /// Sends a request with these fields. Panics if there is no response although there must be one.
     pub async fn call_with(&mut self, api: ApiKey, version: i16, fields: &str) -> Option<Response> {
         let frame = draw(self, api, version, fields);
-        // The decoder refuses oversized strings, and some negative ids and epochs.
+        // The decoder refuses oversized strings.
         let request = decode_request(self.listener, frame.clone()).map(|(_, request)| request);
         self.print(format!("v{version} {request:?}"));
         // These wait as long as a client wants, for records, replicas or other members.

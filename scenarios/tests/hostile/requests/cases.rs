@@ -182,3 +182,20 @@ fn configurations_that_exceed_one_batch_of_metadata_are_refused() {
         assert_eq!(body.responses[0].error_code, ErrorCode::PolicyViolation.code());
     });
 }
+
+#[test]
+fn a_negative_producer_id_or_epoch_gets_an_error() {
+    converse(|mut caller| async move {
+        for producer in [(-2, 0), (-1, 0), (caller.producer.0, -2)] {
+            caller.producer = producer;
+            let errors = [
+                ask!(caller, AddPartitionsToTxn, 3).results.0[0].topics[0].partitions[0].error,
+                ask!(caller, AddOffsetsToTxn, 3).error,
+                ask!(caller, EndTxn, 3).error,
+                ask!(caller, WriteTxnMarkers, 1).markers[0].topics[0].partitions[0].error,
+                ask!(caller, TxnOffsetCommit, 3).topics[0].partitions[0].error,
+            ];
+            assert!(!errors.contains(&ErrorCode::None), "{producer:?}: {errors:?}");
+        }
+    });
+}

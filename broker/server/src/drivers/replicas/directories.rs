@@ -89,7 +89,8 @@ impl Replicas {
         self.moves.wanted.retain(|id, _| image.partition(*id).is_some());
         self.moves.wanted.insert(partition, to);
         self.advance_moves();
-        if self.partitions.directory(partition).is_some() { ErrorCode::None } else { ErrorCode::NotLeaderOrFollower }
+        // Kafka's tool repeats the request only after this error.
+        if self.partitions.directory(partition).is_some() { ErrorCode::None } else { ErrorCode::ReplicaNotAvailable }
     }
 
     /// Ends the copies that are of no use any more, and begins those that are missing.
