@@ -85,6 +85,13 @@ pub trait File: Send + Sync {
     /// Makes the current contents and length of the file durable. After an error, all bytes that were not durable may
     /// be lost, even if a later call succeeds, as on Linux.
     fn sync_data(&self) -> Completion<()>;
+    /// Runs a read that needs the implementation's own type, such as `sendfile`. A file that wraps another lends that one.
+    ///
+    /// # Errors
+    /// Those of `read`, and of opening the file again.
+    fn lend(&self, read: &mut dyn FnMut(&dyn Any) -> std::io::Result<usize>) -> std::io::Result<usize> {
+        read(self.as_any())
+    }
     /// Keeps other users of the machine from reading the file. Does nothing where there are none.
     fn make_private(&self) -> Completion<()> {
         Completion::ready(Ok(()))

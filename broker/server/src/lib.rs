@@ -11,6 +11,7 @@ mod admission;
 mod batch_rules;
 mod config;
 mod controllers;
+mod disks;
 mod drivers;
 mod early_logins;
 mod initial_voters;
@@ -24,7 +25,6 @@ mod protocol;
 mod race;
 mod requests;
 mod security;
-mod stall;
 pub mod storage;
 mod voters;
 
@@ -57,12 +57,11 @@ use mailbox::quorum::QuorumMessage;
 use mailbox::replicas::ReplicaMessage;
 use node::Node;
 use rand_core::Rng;
-use stall::Operations;
 use std::collections::BTreeMap;
 use std::path::PathBuf;
 use std::pin::Pin;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, Mutex};
+use std::sync::{Arc, Mutex, Weak};
 use storage::{LogDir, MetaProperties, StorageError};
 use tokio::sync::{mpsc, oneshot};
 
@@ -148,6 +147,8 @@ impl Broker {
     }
 
     async fn start_node(env: SharedEnv, observer: Arc<dyn Observer>, mut config: Config) -> Result<Broker, StartError> {
+        let (disk, failed_reads) = disks::WatchedDisk::new(&env, config.directories());
+        let env = disks::with_disk(env, disk.clone());
         let (log_dirs, mut opened) = LogDirs::open(&env, &config).await?;
         let meta = identity(&config, &opened)?;
         config.cluster_id = meta.cluster_id.clone();
@@ -184,9 +185,7 @@ impl Broker {
             stopping,
             stop,
             failed: AtomicBool::new(false),
-            appends: Operations::default(),
-            syncs: Operations::default(),
-            metadata_log: Operations::default(),
+            disk,
             metadata,
             leader,
             broker_epoch,
@@ -218,6 +217,7 @@ impl Broker {
             sockets.map_err(|(Endpoint { host, port, .. }, source)| StartError::Listen { host, port, source })?;
         env.go("sockets", sockets.run(unfenced.clone()));
         env.go("quorum", driver.run(initial.is_founder));
+        env.go("failed-reads", fail_unreadable(Arc::downgrade(&node), failed_reads));
         env.go("cleanup-warning", warn_without_cleanup(node.clone()));
         if node.config.is_controller {
             env.go("controller-registration", drivers::controller_registration::run(node.clone()));
@@ -365,6 +365,15 @@ fn identity(config: &Config, opened: &Opened) -> Result<MetaProperties, StartErr
         return Err(StartError::WrongDirectory { dir: dir.root().to_owned(), what });
     }
     seen.first().map(|first| (*first).clone()).ok_or_else(|| StartError::NotFormatted(config.log_dir.clone()))
+}
+
+/// Takes the directories offline in which a read fails, as Kafka does.
+async fn fail_unreadable(node: Weak<Node>, mut errors: mpsc::Receiver<StorageError>) {
+    while let Some(error) = errors.recv().await
+        && let Some(node) = node.upgrade()
+    {
+        node.fail_log_dir(&error);
+    }
 }
 
 /// Names the step that turns on cleanup, if the cluster of an earlier release still lacks it.

@@ -3,6 +3,7 @@
 use crate::batch_rules::BatchRules;
 use crate::config::Config;
 use crate::controllers::Controllers;
+use crate::disks::WatchedDisk;
 use crate::log_dirs::{self, LogDirs};
 use crate::mailbox::coordinators::Coordinators;
 use crate::mailbox::forward::Forward;
@@ -10,7 +11,6 @@ use crate::mailbox::peers::PeerRequest;
 use crate::mailbox::quorum::QuorumMessage;
 use crate::mailbox::replicas::{FetchPartition, ReplicaMessage};
 use crate::security::Security;
-use crate::stall::Operations;
 use crate::storage::StorageError;
 use broker_core::fetch_sessions::FetchSessions;
 use broker_core::metadata::MetadataImage;
@@ -61,12 +61,8 @@ pub(crate) struct Node {
     pub(crate) stop: watch::Sender<bool>,
     /// The node stops because of a failure.
     pub(crate) failed: AtomicBool,
-    /// Appends to the page cache, which block if the disk has not accepted data for long.
-    pub(crate) appends: Operations,
-    /// Syncs of the partitions' files.
-    pub(crate) syncs: Operations,
-    /// Everything that the metadata log waits for.
-    pub(crate) metadata_log: Operations,
+    /// That of `env`.
+    pub(crate) disk: Arc<WatchedDisk>,
     /// The metadata this node has replayed.
     pub(crate) metadata: watch::Receiver<Arc<MetadataImage>>,
     /// The quorum's leader, as far as this node knows.
@@ -201,8 +197,8 @@ impl Node {
 
     /// Whether a disk has not answered for a whole session. Others must then take over this broker's partitions.
     pub(crate) fn disk_has_stalled(&self) -> bool {
-        let (now, limit) = (self.env.mono(), self.config.settings.session_timeout);
-        [&self.appends, &self.syncs, &self.metadata_log].iter().any(|operations| operations.have_stalled(now, limit))
+        let is_in_use = |root| self.log_dirs.holding(root).is_none_or(|index| self.log_dirs.is_online(index));
+        self.disk.stalled(self.config.settings.session_timeout).any(is_in_use)
     }
 
     /// Logs a fact about this node and passes it to the observer.

@@ -212,18 +212,19 @@ impl StreamWriter for TcpWriter {
         len: usize,
     ) -> Poll<io::Result<usize>> {
         #[cfg(target_os = "linux")]
-        if let Some(local) = file.as_any().downcast_ref::<LocalFile>() {
-            loop {
-                ready!(self.stream.poll_write_ready(cx))?;
-                let sent = self.stream.try_io(Interest::WRITABLE, || {
+        loop {
+            ready!(self.stream.poll_write_ready(cx))?;
+            let sent = file.lend(&mut |file| {
+                let local = file.downcast_ref::<LocalFile>().ok_or(io::ErrorKind::Unsupported)?;
+                self.stream.try_io(Interest::WRITABLE, || {
                     let mut from = position;
                     Ok(rustix::fs::sendfile(&*self.stream, local.descriptor(), Some(&mut from), len)?)
-                });
-                match sent {
-                    Err(error) if error.kind() == io::ErrorKind::WouldBlock => {}
-                    Err(error) if error.kind() == io::ErrorKind::Interrupted => {}
-                    outcome => return Poll::Ready(outcome),
-                }
+                })
+            });
+            match sent {
+                Err(error) if error.kind() == io::ErrorKind::Unsupported => break,
+                Err(error) if matches!(error.kind(), io::ErrorKind::WouldBlock | io::ErrorKind::Interrupted) => {}
+                outcome => return Poll::Ready(outcome),
             }
         }
         self.poll_copy_file(cx, file, position, len)

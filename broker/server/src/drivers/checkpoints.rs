@@ -103,9 +103,8 @@ impl Writer {
             for (file, partition, offset) in requests.iter_mut().flat_map(|request| request.changes.drain(..)) {
                 self.files.get_mut(&file).expect("all files are there").set(partition, offset);
             }
-            let node = self.node.clone();
-            if let Err(error) = node.syncs.watch(&*node.env, self.write()).await {
-                node.fail_log_dir(&error);
+            if let Err(error) = self.write().await {
+                self.node.fail_log_dir(&error);
                 return;
             }
             for request in requests.drain(..) {

@@ -328,9 +328,8 @@ impl Quorum {
         if self.node.config.check_invariants {
             self.raft.check_invariants();
         }
-        let node = self.node.clone();
         for output in out.drain(..) {
-            node.metadata_log.watch(&*node.env, self.execute(output)).await?;
+            self.execute(output).await?;
         }
         self.raft_out = out;
         // Drop the fetched batches that raft did not append.

@@ -191,7 +191,7 @@ impl Files {
         self.jobs.start(&hosted.name, hosted.directory, async move {
             // Producers may wait for a flush. Nobody waits for the epochs of many partitions after an election.
             let _place = if save.is_flush() { None } else { syncing.acquire().await.ok() };
-            let flushed = node.syncs.watch(&*node.env, save.run(&node.env)).await?;
+            let flushed = save.run(&node.env).await?;
             let _ = done.send(Done::Saved { partition, flushed }).await;
             Ok(())
         });

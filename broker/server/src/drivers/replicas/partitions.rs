@@ -330,7 +330,7 @@ impl Partitions {
         through: BatchId,
     ) -> (Input, VecDeque<Input>) {
         let hosted = self.hosted.get_mut(&partition).expect("its replica waits for this");
-        let result = match self.node.appends.watch(&*self.node.env, hosted.append(batches)).await {
+        let result = match hosted.append(batches).await {
             Ok(rolled) => {
                 if rolled {
                     self.files.save(partition, hosted);
@@ -411,7 +411,7 @@ impl Partitions {
     /// Starts a new segment. Returns `false` if the disk has failed.
     pub(super) async fn roll(&mut self, partition: TopicIdPartition) -> bool {
         let Some(hosted) = self.hosted.get_mut(&partition) else { return false };
-        let rolled = self.node.appends.watch(&*self.node.env, hosted.roll()).await;
+        let rolled = hosted.roll().await;
         rolled.map(|()| self.files.save(partition, hosted)).inspect_err(|error| self.node.fail_log_dir(error)).is_ok()
     }
 

@@ -98,7 +98,7 @@ impl Files {
                 let files = copy.complete().await?;
                 new.checkpoints.write(offsets).await.map(|()| files)
             };
-            let files = match old.node.syncs.watch(&*old.node.env, completing).await {
+            let files = match completing.await {
                 Ok(files) => files,
                 Err(error) => {
                     new.node.fail_log_dir(&error);

@@ -2,7 +2,6 @@
 
 use broker_env::Env;
 use broker_types::MonoTime;
-use std::future::Future;
 use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 
@@ -19,22 +18,22 @@ struct Progress {
 }
 
 impl Operations {
-    /// Waits for an operation. The future must not be dropped before it is ready, unless the node stops.
-    pub(crate) async fn watch<T>(&self, env: &dyn Env, operation: impl Future<Output = T>) -> T {
+    pub(crate) fn begin(&self, env: &dyn Env) {
         self.change(|progress| {
             if progress.pending == 0 {
                 progress.latest = env.mono();
             }
             progress.pending += 1;
         });
-        let result = operation.await;
+    }
+
+    pub(crate) fn end(&self, env: &dyn Env) {
         self.change(|progress| {
             progress.pending -= 1;
             if progress.pending > 0 {
                 progress.latest = env.mono();
             }
         });
-        result
     }
 
     /// Whether operations are pending and none has ended for `limit`.
