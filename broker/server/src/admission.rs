@@ -43,6 +43,8 @@ pub(crate) struct Admission {
 struct Open {
     max_connections: i64,
     max_connections_per_ip: i64,
+    /// What the limit of open files leaves for connections.
+    descriptors: Option<i64>,
     connections: i64,
     /// Only addresses with a connection.
     by_address: BTreeMap<IpAddr, i64>,
@@ -50,7 +52,7 @@ struct Open {
 
 impl Open {
     fn has_room(&self) -> bool {
-        self.connections < self.max_connections
+        self.connections < self.max_connections && self.descriptors.is_none_or(|most| self.connections < most)
     }
 }
 
@@ -73,6 +75,11 @@ impl Admission {
             bytes: Mutex::new(0),
             drained: Notify::new(),
         })
+    }
+
+    /// Keeps connections from taking the descriptors that files need.
+    pub(crate) fn leave_files(&self, open_files: Option<u32>) {
+        lock(&self.open).descriptors = open_files.map(crate::disks::max_connections);
     }
 
     /// Takes over the limits of connections from this broker's settings. Open connections stay.

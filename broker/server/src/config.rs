@@ -411,6 +411,8 @@ pub struct Config {
     /// Whether every state machine checks its invariants, and panics if one is broken. This is not a key: the caller of
     /// [`Broker::start`](crate::Broker::start) sets it. Small machines are checked after each step, so it suits tests.
     pub check_invariants: bool,
+    /// How many files and connections the node can have open; `None` for any number. This is not a key either.
+    pub open_files: Option<u32>,
 }
 
 #[derive(Clone, Debug)]
@@ -635,6 +637,7 @@ impl Config {
                 settings,
                 given,
                 check_invariants: false,
+                open_files: None,
             },
             unknown,
             stored,

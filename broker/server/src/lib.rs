@@ -147,6 +147,10 @@ impl Broker {
     }
 
     async fn start_node(env: SharedEnv, observer: Arc<dyn Observer>, mut config: Config) -> Result<Broker, StartError> {
+        let env = match config.open_files {
+            Some(limit) => disks::with_disk(env.clone(), Arc::new(disks::OpenFiles::new(env, limit))),
+            None => env,
+        };
         let (disk, failed_reads) = disks::WatchedDisk::new(&env, config.directories());
         let env = disks::with_disk(env, disk.clone());
         let (log_dirs, mut opened) = LogDirs::open(&env, &config).await?;

@@ -279,7 +279,8 @@ fn plan(
             properties.extend(listener.properties.clone());
         }
         properties::apply_overrides(&mut properties, &args.overrides)?;
-        properties::check(&properties)
+        let open_files = super::open_files::share(controllers.len() + ports.len());
+        properties::check(&properties).map(|config| Config { open_files, ..config })
     };
     let mut configs = Vec::new();
     for (id, port) in &controllers {

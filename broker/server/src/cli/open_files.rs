@@ -4,10 +4,9 @@ use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 
 /// The limit to ask for if there is no hard one.
 const PLENTY: u64 = 1 << 20;
-/// The internal topics of `broker dev` alone need about half of this.
-const LOW: u64 = 2048;
+const LOW: u64 = 1024;
 
-/// Raises the soft limit to the hard one, as Kafka's JVM does. Each segment keeps three files open.
+/// Raises the soft limit to the hard one, as Kafka's JVM does.
 pub(super) fn raise_limit() {
     let Rlimit { current: Some(soft), maximum } = getrlimit(Resource::Nofile) else { return };
     let mut wanted = maximum.unwrap_or(PLENTY);
@@ -18,7 +17,12 @@ pub(super) fn raise_limit() {
     let limit = wanted.max(soft);
     if limit < LOW {
         tracing::warn!(
-            "only {limit} files can be open, and each replica needs three; raise the hard limit (ulimit -Hn)"
+            "only {limit} files can be open, so at most half as many clients can connect; raise the hard limit (ulimit -Hn)"
         );
     }
+}
+
+/// The share of one node, if the process has this many.
+pub(super) fn share(nodes: usize) -> Option<u32> {
+    getrlimit(Resource::Nofile).current.map(|limit| u32::try_from(limit / nodes as u64).unwrap_or(u32::MAX))
 }

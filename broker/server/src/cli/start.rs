@@ -16,6 +16,7 @@ pub(super) fn run(args: &StartArgs) -> anyhow::Result<ExitCode> {
 /// Runs a formatted node until a signal arrives or it fails.
 pub(super) fn serve(mut config: Config, metrics_address: Option<&str>) -> anyhow::Result<ExitCode> {
     let begun = Instant::now();
+    config.open_files = super::open_files::share(1);
     let _locks = directory::take(&config)?;
     let runtime = runtime()?;
     let env = env(&runtime);

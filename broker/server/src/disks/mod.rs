@@ -1,8 +1,10 @@
 //! What lies between a node and its file system, so that it sees every operation.
 
+mod open_files;
 mod stall;
 mod watched;
 
+pub(crate) use open_files::{OpenFiles, max_connections};
 pub(crate) use watched::WatchedDisk;
 
 use broker_env::{Completion, Disk, Env, Network, SharedEnv, Task, Timer};

@@ -43,6 +43,8 @@ impl Sockets {
     /// Binds the listeners of the file, with the changes in the metadata on the disk.
     pub(crate) async fn bind(node: Arc<Node>) -> Result<Self, (Endpoint, io::Error)> {
         let [for_brokers, for_controllers] = [(); 2].map(|()| Admission::new(&node.config.settings));
+        for_brokers.leave_files(node.config.open_files);
+        for_controllers.leave_files(node.config.open_files);
         let planned = node.security.listeners();
         let mut sockets = Sockets {
             node,

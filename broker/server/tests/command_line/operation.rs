@@ -20,8 +20,18 @@ pub(super) struct Running(pub(super) Child);
 impl Running {
     /// Starts `broker` with a soft limit of 256 open files. Returns its first line.
     fn start(args: &[&str]) -> (Running, String) {
+        Running::limited("-Sn 256", args)
+    }
+
+    fn limited(limit: &str, args: &[&str]) -> (Running, String) {
         let mut shell = Command::new("sh");
-        shell.args(["-c", "ulimit -Sn 256 && exec \"$@\"", "sh", env!("CARGO_BIN_EXE_broker"), "--log=error"]);
+        shell.args([
+            "-c",
+            &format!("ulimit {limit} && exec \"$@\""),
+            "sh",
+            env!("CARGO_BIN_EXE_broker"),
+            "--log=error",
+        ]);
         let mut running = Running(shell.args(args).stdout(Stdio::piped()).spawn().unwrap());
         let line = BufReader::new(running.0.stdout.as_mut().unwrap()).lines().next().expect("it starts").unwrap();
         (running, line)
@@ -170,5 +180,15 @@ fn the_time_of_a_request_counts_if_it_is_the_only_one_of_its_connection() {
     while ask(address, &Request::ApiVersions(Default::default())).throttle_time_ms() == Some(&mut 0) {
         assert!(began.elapsed() < Duration::from_secs(60), "no request was throttled");
         std::thread::sleep(Duration::from_millis(20));
+    }
+}
+
+#[test]
+fn a_broker_has_more_files_than_its_hard_limit() {
+    let (data, words) = (tempfile::tempdir().unwrap(), "dev --brokers 1 --port 0 --topic t:200 --dir");
+    let args: Vec<_> = words.split(' ').chain([data.path().to_str().unwrap(), "--", "echo"]).collect();
+    // The second start is ready only when all logs are open.
+    for _ in 0..2 {
+        assert!(Running::limited("-n 256", &args).0.0.wait().unwrap().success());
     }
 }
