@@ -55,11 +55,11 @@ pub(crate) use log::Recovery;
 pub use log::{Flush, Flushed, LoadedLog, Log, LogConfig, OpenLog, RemovedSegments, SegmentInfo, Truncation};
 pub(crate) use log_copy::LogCopy;
 pub use log_dir::{LogDir, LogDirContents, PartitionDir};
-pub(crate) use producer_snapshot::remove_producer_snapshots_below;
 pub use producer_snapshot::{
     ProducerSnapshotEntry, list_producer_snapshots, read_producer_snapshot, remove_old_producer_snapshots,
     remove_producer_snapshots_beyond, write_producer_snapshot,
 };
+pub(crate) use producer_snapshot::{remove_producer_snapshots_below, thin_producer_snapshots};
 pub use quorum_state_file::{QuorumStateFile, read_quorum_state, write_quorum_state};
 pub use read::{ColdRead, FileSlice, Read, Scan, Space, TimeSearch, TimestampedOffset, read_slices};
 pub(crate) use segment::CopiedFiles;

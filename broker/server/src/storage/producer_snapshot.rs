@@ -97,6 +97,17 @@ pub async fn remove_old_producer_snapshots(disk: &dyn Disk, dir: &Path, kept: us
     remove(disk, dir, &ends[..ends.len().saturating_sub(kept)]).await
 }
 
+/// Keeps the newest snapshot, and the first one in each of the segments with these base offsets.
+pub(crate) async fn thin_producer_snapshots(disk: &dyn Disk, dir: &Path, bases: &[Offset]) -> Result<(), StorageError> {
+    let (mut ends, mut former) = (list_producer_snapshots(disk, dir).await?, 0);
+    ends.pop();
+    ends.retain(|end| {
+        let segment = bases.partition_point(|base| base <= end);
+        std::mem::replace(&mut former, segment) == segment
+    });
+    remove(disk, dir, &ends).await
+}
+
 async fn remove(disk: &dyn Disk, dir: &Path, ends: &[Offset]) -> Result<(), StorageError> {
     for end in ends {
         remove_if_there(disk, &file_name(dir, *end, SNAPSHOT)).await?;

@@ -200,7 +200,9 @@ impl Files {
     /// Writes the new start of a log, then deletes the segments below it.
     pub(super) fn move_log_start(&mut self, hosted: &Hosted, removed: RemovedSegments) {
         let (tools, name, to) = (self.tools(hosted.directory), hosted.name.clone(), hosted.log.log_start());
+        let (dir, first) = (hosted.log.dir().to_owned(), hosted.log.first_base());
         self.jobs.start(&hosted.name, hosted.directory, async move {
+            hosted::keep_producers(&tools.node.env, &dir, &removed, first).await?;
             tools.checkpoints.write(vec![(OffsetFile::LogStarts, name.clone(), Some(to))]).await?;
             tools.remove_later(&name, removed.retire().await?);
             Ok(())

@@ -1,15 +1,14 @@
-//! One replica with its files: opening them, appending batches, saving what changed, and rebuilding the producers.
+//! One replica with its files: opening them, appending batches, and saving what changed.
 
 use crate::drivers::checks::Checks;
 use crate::storage::{
     EpochEntry, Flush, Flushed, Log, LogBatch, LogConfig, OpenLog, ProducerSnapshotEntry, Recovery, StorageError,
-    list_producer_snapshots, read_epoch_checkpoint, read_producer_snapshot, remove_old_producer_snapshots,
-    remove_producer_snapshots_beyond, write_epoch_checkpoint, write_producer_snapshot,
+    list_producer_snapshots, read_epoch_checkpoint, remove_producer_snapshots_beyond, thin_producer_snapshots,
+    write_epoch_checkpoint, write_producer_snapshot,
 };
-use broker_core::log::{LeaderEpochCache, ProducerSnapshotRow, ProducerState, RecoveredLog};
+use broker_core::log::{LeaderEpochCache, RecoveredLog};
 use broker_core::partition::{BatchId, Input, PartitionMetadata, Reach, Replica, ReplicaConfig};
 use broker_env::SharedEnv;
-use broker_types::lean::LeanSort;
 use broker_types::observation::LogLoaded;
 use broker_types::{AbortedTransaction, BatchSummary, LeaderEpoch, MonoTime, Observation, Offset, TopicPartition};
 use broker_wire::record_batch::RecordBatch;
@@ -18,13 +17,15 @@ use std::path::{Path, PathBuf};
 
 #[cfg(test)]
 mod properties;
+mod rebuild;
 #[cfg(test)]
 mod tests;
 
+use rebuild::{entry, replay_producers};
+pub(super) use rebuild::{keep_producers, producers};
+
 /// Name of the epoch checkpoint in a partition's directory.
 const EPOCHS: &str = "leader-epoch-checkpoint";
-/// The number of producer snapshots to keep: the newest, and one older than the last segment.
-const SNAPSHOTS_KEPT: usize = 2;
 
 pub(super) struct Hosted {
     pub(super) name: TopicPartition,
@@ -101,6 +102,8 @@ pub(super) struct Save {
     epochs: Option<Vec<EpochEntry>>,
     flush: Option<Flush>,
     producers: Option<(Offset, Vec<ProducerSnapshotEntry>)>,
+    /// Of all segments, if there are `producers`.
+    bases: Vec<Offset>,
 }
 
 /// Opens a partition's log and creates its replica.
@@ -197,113 +200,6 @@ fn rows_of(epochs: &LeaderEpochCache) -> Vec<EpochEntry> {
     epochs.entries().iter().map(|entry| EpochEntry { epoch: entry.epoch, start: entry.start }).collect()
 }
 
-/// Rebuilds the producers as of `up_to`: from a snapshot at or below it, and every batch after that.
-pub(super) async fn producers(env: &SharedEnv, hosted: &Hosted, up_to: Offset) -> Result<ProducerState, StorageError> {
-    let high_watermark = hosted.replica.log().offsets().high_watermark;
-    replay_producers(env, &hosted.log, up_to, high_watermark, None).await.map(|(producers, _)| producers)
-}
-
-/// Also returns the transactions that were aborted at or after `aborted_from`.
-async fn replay_producers(
-    env: &SharedEnv,
-    log: &Log,
-    up_to: Offset,
-    high_watermark: Offset,
-    aborted_from: Option<Offset>,
-) -> Result<(ProducerState, Vec<AbortedTransaction>), StorageError> {
-    let (disk, dir, now) = (env.disk(), log.dir(), env.mono());
-    let mut from = log.log_start();
-    let mut state = None;
-    let mut aborted = Vec::new();
-    let mut snapshots = list_producer_snapshots(disk, dir).await?;
-    let latest = snapshots.iter().copied().filter(|end| (from..=up_to).contains(end)).max();
-    // To find where an aborted transaction began, the log is read from a snapshot before its marker.
-    let newest = aborted_from.map_or(up_to, |from| from.min(up_to));
-    snapshots.retain(|end| *end <= newest && *end >= from);
-    snapshots.lean_sort();
-    while let Some(end) = snapshots.pop() {
-        // Skip a corrupt snapshot. The log contains the same, but takes longer to read.
-        if let Ok(Some(entries)) = read_producer_snapshot(disk, dir, end).await {
-            // A transaction limits readers until its marker is committed, but a snapshot contains only open transactions.
-            if end > high_watermark.max(from) && entries.iter().any(|entry| entry.coordinator_epoch.is_some()) {
-                continue;
-            }
-            state = Some(ProducerState::from_snapshot(end, entries.iter().map(row), now));
-            from = end;
-            break;
-        }
-    }
-    let mut state = match (state, latest) {
-        (Some(state), _) => state,
-        (None, Some(end)) => deleted_producers(env, log, end).await,
-        (None, None) => trimmed_producers(env, log).await?,
-    };
-    let mut scan = log.scan(from);
-    while let Some(batch) = scan.next().await? {
-        if batch.base_offset >= up_to {
-            break;
-        }
-        // The log can start inside a batch, whose other records are still read.
-        if batch.end_offset() > from {
-            if aborted_from.is_some_and(|from| batch.base_offset >= from) {
-                aborted.extend(state.aborted_by(batch.base_offset, &batch, std::iter::empty()));
-            }
-            state.replay(batch.base_offset, &batch, now);
-        }
-    }
-    Ok((state, aborted))
-}
-
-/// The idempotent producers of the batches that DeleteRecords has left in the first segment, below the log start.
-async fn trimmed_producers(env: &SharedEnv, log: &Log) -> Result<ProducerState, StorageError> {
-    let mut state = ProducerState::default();
-    if log.first_base() < log.log_start() {
-        let mut scan = log.scan(log.first_base());
-        while let Some(batch) = scan.next().await?.filter(|batch| batch.end_offset() <= log.log_start()) {
-            if !batch.is_transactional {
-                state.replay(batch.base_offset, &batch, env.mono());
-            }
-        }
-    }
-    Ok(state)
-}
-
-/// The idempotent producers in the snapshot at `end` whose batches are all deleted. Reading the log would not find them.
-async fn deleted_producers(env: &SharedEnv, log: &Log, end: Offset) -> ProducerState {
-    let entries = read_producer_snapshot(env.disk(), log.dir(), end).await.ok().flatten().unwrap_or_default();
-    let deleted = entries.iter().filter(|entry| {
-        let is_transactional = entry.coordinator_epoch.is_some() || entry.current_txn_first_offset.is_some();
-        !is_transactional && entry.last_offset.is_some_and(|last| last < log.log_start())
-    });
-    ProducerState::from_rows(deleted.map(row), env.mono())
-}
-
-fn row(entry: &ProducerSnapshotEntry) -> ProducerSnapshotRow {
-    ProducerSnapshotRow {
-        id: entry.producer_id,
-        epoch: entry.producer_epoch,
-        last_sequence: entry.last_sequence,
-        last_offset: entry.last_offset,
-        offset_delta: entry.offset_delta,
-        timestamp: entry.timestamp,
-        coordinator_epoch: entry.coordinator_epoch,
-        transaction_start: entry.current_txn_first_offset,
-    }
-}
-
-fn entry(row: &ProducerSnapshotRow) -> ProducerSnapshotEntry {
-    ProducerSnapshotEntry {
-        producer_id: row.id,
-        producer_epoch: row.epoch,
-        last_sequence: row.last_sequence,
-        last_offset: row.last_offset,
-        offset_delta: row.offset_delta,
-        timestamp: row.timestamp,
-        coordinator_epoch: row.coordinator_epoch,
-        current_txn_first_offset: row.transaction_start,
-    }
-}
-
 impl Hosted {
     /// Takes out a batch, which is usually the oldest.
     pub(super) fn take_batch(&mut self, batch: BatchId) -> Option<RecordBatch> {
@@ -354,7 +250,8 @@ impl Hosted {
         if let Some(epochs) = &epochs {
             self.saved_epochs.clone_from(epochs);
         }
-        Some(Save { dir: self.log.dir().to_owned(), epochs, flush, producers })
+        let bases = producers.iter().flat_map(|_| self.log.segments()).map(|segment| segment.base).collect();
+        Some(Save { dir: self.log.dir().to_owned(), epochs, flush, producers, bases })
     }
 
     /// Records the result of a save. Returns up to where the log is durable.
@@ -439,7 +336,7 @@ impl Save {
         };
         if let Some((end, producers)) = self.producers {
             write_producer_snapshot(env.disk(), &self.dir, end, &producers).await?;
-            remove_old_producer_snapshots(env.disk(), &self.dir, SNAPSHOTS_KEPT).await?;
+            thin_producer_snapshots(env.disk(), &self.dir, &self.bases).await?;
         }
         Ok(flushed)
     }

@@ -3,6 +3,7 @@
 use super::{Log, RemovedSegments};
 use crate::storage::cleaner::{CleanedSegment, Cleaning, IoLimits};
 use crate::storage::error::{Doing, StorageError};
+use crate::storage::read::Scan;
 use crate::storage::segment::Segment;
 use crate::storage::swap::{self, Swap};
 use broker_core::log::SegmentFacts;
@@ -76,6 +77,16 @@ impl RemovedSegments {
     /// The base offset of the first one.
     pub(crate) fn start(&self) -> Option<Offset> {
         self.segments.first().map(|segment| segment.base)
+    }
+
+    /// Syncs them, and reads their headers from an offset on.
+    pub(crate) async fn synced_scan(&self, from: Offset) -> Result<Scan, StorageError> {
+        for segment in self.segments.iter().filter(|segment| segment.is_dirty()) {
+            segment.sync().await?;
+        }
+        self.env.disk().sync_dir(&self.dir).await.doing("sync", &self.dir)?;
+        let first = self.segments.partition_point(|segment| segment.base <= from).saturating_sub(1);
+        Ok(Scan::new(self.segments[first..].iter().map(Segment::view).collect(), from))
     }
 
     /// Like [`RemovedSegments::delete`], but only renames the files. Returns their new paths.

@@ -169,3 +169,27 @@ fn aborted_transactions_are_found_again_after_a_power_loss_and_a_truncation() {
     now(hosted.truncate_to(&shared, Offset(3))).expect("the disk works");
     assert_eq!(aborted(&hosted, 0), [(0, 1)]);
 }
+
+/// The only batch of producer 5 is deleted. Then the log rolls often, and is truncated below the newer snapshots.
+#[test]
+fn a_producer_outlives_its_segment_in_each_reload() {
+    let (env, plain) = (MemEnv::new(), |at: i64| {
+        let mut builder = RecordBatchBuilder::new(Compression::None);
+        builder.push(0, None, Some(b"v"), &[]).unwrap();
+        Hosted::place(builder.build().unwrap(), Offset(at), LeaderEpoch(0), None)
+    });
+    let (shared, mut hosted): (SharedEnv, _) = (env.clone(), open_small(&env));
+    now(hosted.append(vec![record(0), plain(1), plain(2)])).unwrap();
+    hosted.log.advance_log_start(Offset(2));
+    let removed = hosted.log.remove_segments_below_start();
+    now(keep_producers(&shared, Path::new(DIR), &removed, Offset(2))).unwrap();
+    now(removed.delete()).unwrap();
+    for at in 3..8 {
+        hosted = open_small(&env);
+        now(hosted.append(vec![plain(at)])).unwrap();
+        save(&env, &mut hosted);
+    }
+    assert_eq!(snapshots(&env), [2, 3, 4, 5, 6, 7].map(Offset), "a start reads at most one segment for its producers");
+    now(hosted.truncate_to(&shared, Offset(2))).unwrap();
+    assert_eq!(known(&env, &hosted), Some(0));
+}
