@@ -26,6 +26,7 @@ mod race;
 mod requests;
 mod security;
 pub mod storage;
+mod uptime;
 mod voters;
 
 pub use config::{
@@ -162,6 +163,7 @@ impl Broker {
         }
         let listeners = listeners::Listeners::read(&env, &config, &BTreeMap::new()).await?;
         let security = security::Security::new(listeners, security::load_credentials(&env, &config).await?);
+        let (uptime, uptime_file) = uptime::Uptime::open(&env, &config).await?;
         let directory = meta.directory_id.unwrap_or_default();
         let mut entropy = env.entropy(&format!("node/{}/ids", config.node_id));
         let incarnation = Uuid(u128::from(entropy.next_u64()) << 64 | u128::from(entropy.next_u64()));
@@ -186,6 +188,7 @@ impl Broker {
             incarnation,
             directory,
             log_dirs,
+            uptime,
             stopping,
             stop,
             failed: AtomicBool::new(false),
@@ -247,6 +250,7 @@ impl Broker {
             let (applied_tx, applied) = watch::channel(Applied::default());
             let driver =
                 Replicas::new(node.clone(), replicas_rx, replicas_tx.clone(), proposals_tx, opened, applied_tx);
+            env.go("uptime", uptime::run(node.clone(), uptime_file));
             env.go("replicas", driver.run());
             env.go("alter-partition", isr::run(node.clone(), replicas_tx.clone(), proposals_rx));
             env.go("directories", drivers::directories::run(node.clone()));

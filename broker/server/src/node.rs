@@ -12,6 +12,7 @@ use crate::mailbox::quorum::QuorumMessage;
 use crate::mailbox::replicas::{FetchPartition, ReplicaMessage};
 use crate::security::Security;
 use crate::storage::StorageError;
+use crate::uptime::Uptime;
 use broker_core::fetch_sessions::FetchSessions;
 use broker_core::metadata::MetadataImage;
 use broker_core::raft::LeaderAndEpoch;
@@ -56,6 +57,7 @@ pub(crate) struct Node {
     /// The metadata log's directory.
     pub(crate) directory: DirectoryId,
     pub(crate) log_dirs: LogDirs,
+    pub(crate) uptime: Uptime,
     /// Becomes true when the node must stop.
     pub(crate) stopping: watch::Receiver<bool>,
     pub(crate) stop: watch::Sender<bool>,

@@ -117,3 +117,17 @@ fn a_batch_must_fit_a_segment_and_only_minus_one_is_no_timestamp() {
         [error(c.now(), 200_000).await, error(-5, 1).await, error(-1, 1).await] == [18, 32, 0]
     });
 }
+
+#[test]
+fn a_producer_expires_although_its_broker_keeps_restarting() {
+    assert!(ONE.run("producer.id.expiration.ms=30000", |c| Box::pin(async move {
+        let stamp = ProducerStamp { id: ProducerId(7), epoch: ProducerEpoch(0), base_sequence: Some(0) };
+        let (repeated, mut offsets) = (batch(1, 1).producer(stamp).build().unwrap(), Vec::new());
+        for _ in 0..6 {
+            offsets.push(c.produce(1, &repeated).await.base_offset);
+            c.world.restart(c.host(1));
+            c.sleep(14_000).await;
+        }
+        offsets[..3] == [0; 3] && offsets[5] == 1
+    })));
+}

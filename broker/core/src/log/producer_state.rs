@@ -64,6 +64,8 @@ pub struct ProducerEntry {
     pub coordinator_epoch: Option<LeaderEpoch>,
     /// When this broker last saw one of its batches, or loaded the producer after a restart.
     pub last_seen: MonoTime,
+    /// How long it had been idle when it was loaded.
+    idle_before: Duration,
 }
 
 /// One entry of a producer snapshot. Kafka's file format keeps only the last batch.
@@ -128,6 +130,7 @@ impl ProducerEntry {
             transaction_start: None,
             coordinator_epoch: None,
             last_seen: now,
+            idle_before: Duration::ZERO,
         }
     }
 
@@ -161,7 +164,7 @@ impl ProducerEntry {
         let last_offset = summary.last_from(base);
         self.last_offset = last_offset;
         self.last_timestamp = summary.max_timestamp;
-        self.last_seen = now;
+        (self.last_seen, self.idle_before) = (now, Duration::ZERO);
         if summary.is_control {
             self.transaction_start = None;
             self.coordinator_epoch = summary.marker.map(|marker| marker.coordinator_epoch).or(self.coordinator_epoch);
@@ -241,6 +244,11 @@ impl ProducerState {
             state.producers.insert(row.id, entry);
         }
         state
+    }
+
+    /// Counts time before a producer was loaded towards its expiry.
+    pub fn set_idle_before(&mut self, id: ProducerId, idle: Duration) {
+        self.producers.entry(id).and_modify(|entry| entry.idle_before = idle);
     }
 
     /// The entries of a snapshot, by producer id.
@@ -427,7 +435,7 @@ impl ProducerState {
         self.producers.retain(|_, entry| {
             entry.transaction_start.is_some()
                 || uncommitted.is_some_and(|marker| entry.last_offset >= *marker)
-                || now.since(entry.last_seen) < expiration
+                || now.since(entry.last_seen) + entry.idle_before < expiration
         });
     }
 

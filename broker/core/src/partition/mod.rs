@@ -124,7 +124,8 @@ impl Replica {
         let log = LogState::recovered(found);
         let reported_ends = log.ends();
         let flush_requested = log.offsets().flushed_end;
-        let next_expiry = now + expiry_interval(&config);
+        // Early, because loaded producers may be idle already, and the broker may not run for long.
+        let next_expiry = now + expiry_interval(&config) / if log.producers().is_empty() { 1 } else { 16 };
         Replica {
             config,
             topic: TopicConfig::default(),

@@ -3,9 +3,9 @@
 //! A missing file is read as `None` or as empty, and an invalid one is an error, `Corrupt`. The caller decides what to do: a log
 //! can be recovered without its offset checkpoint, but `meta.properties` is required.
 
-use super::error::{Doing, StorageError};
-use super::whole_file::{read_text, remove_durably, write_whole};
-use broker_env::{Disk, OpenMode};
+use super::error::StorageError;
+use super::whole_file::{read_text, remove_durably, write_unsynced, write_whole};
+use broker_env::Disk;
 use broker_types::{BrokerEpoch, DirectoryId, LeaderEpoch, NodeId, Offset, TopicId, TopicPartition, Uuid};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
@@ -105,10 +105,7 @@ pub async fn write_partition_metadata(
     path: &Path,
     metadata: PartitionMetadata,
 ) -> Result<(), StorageError> {
-    let file = disk.open(path, OpenMode::Create).await.doing("create", path)?;
-    file.truncate(0).await.doing("truncate", path)?;
-    let text = format!("version: 0\ntopic_id: {}", metadata.topic_id);
-    file.append(vec![text.into()]).await.doing("write", path).map(drop)
+    write_unsynced(disk, path, format!("version: 0\ntopic_id: {}", metadata.topic_id).into()).await
 }
 
 pub async fn read_partition_metadata(disk: &dyn Disk, path: &Path) -> Result<Option<PartitionMetadata>, StorageError> {

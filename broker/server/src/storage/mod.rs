@@ -15,6 +15,7 @@ mod aborted_index;
 mod batch_scan;
 mod checkpoints;
 mod cleaner;
+mod counter_file;
 mod error;
 mod index_file;
 mod log;
@@ -50,6 +51,7 @@ pub use checkpoints::{
     write_epoch_checkpoint, write_meta_properties, write_offset_checkpoint, write_partition_metadata,
 };
 pub(crate) use cleaner::{CleanedSegment, Cleaning, IoLimits};
+pub(crate) use counter_file::CounterFile;
 pub use error::StorageError;
 pub(crate) use log::Recovery;
 pub use log::{Flush, Flushed, LoadedLog, Log, LogConfig, OpenLog, RemovedSegments, SegmentInfo, Truncation};
@@ -68,5 +70,5 @@ pub(crate) use snapshot_file::{MAX_SNAPSHOT_BYTES, SnapshotContent, SnapshotFile
 pub(crate) use swap::{Swap, remove_retired};
 pub(crate) use voter_disks_file::{read_voter_disks, write_voter_disks};
 pub(crate) use voter_records::{voters_batch, voters_in};
-pub(crate) use whole_file::write_private;
 pub use whole_file::{read_whole, remove_durably, write_whole};
+pub(crate) use whole_file::{write_private, write_unsynced};

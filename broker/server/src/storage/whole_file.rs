@@ -39,6 +39,13 @@ pub(crate) async fn write_private(disk: &dyn Disk, path: &Path, bytes: Bytes) ->
     write_whole(disk, path, bytes).await
 }
 
+/// Replaces the contents of a file that may be lost or torn.
+pub(crate) async fn write_unsynced(disk: &dyn Disk, path: &Path, bytes: Bytes) -> Result<(), StorageError> {
+    let file = disk.open(path, OpenMode::Create).await.doing("create", path)?;
+    file.truncate(0).await.doing("truncate", path)?;
+    file.append(vec![bytes]).await.doing("write", path).map(drop)
+}
+
 /// Reads a whole file; `None` if it is missing.
 pub async fn read_whole(disk: &dyn Disk, path: &Path) -> Result<Option<Bytes>, StorageError> {
     let file = match disk.open(path, OpenMode::Read).await {

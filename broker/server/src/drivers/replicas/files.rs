@@ -8,7 +8,7 @@ mod moving;
 
 pub(super) use moving::{Copying, Moved};
 
-use super::hosted::{self, Hosted};
+use super::hosted::{self, Hosted, Known};
 use super::jobs::Jobs;
 use super::metadata;
 use crate::drivers::checkpoints::{Change, Checkpoints, OffsetFile};
@@ -374,7 +374,8 @@ impl Tools {
         };
         let log_config = metadata::log_config(&self.node.image(), &self.node.config, &name.topic);
         let path = self.dir.partition_path(&name);
-        let opened = hosted::open(&self.node.env, &path, name.clone(), config, log_config, opening, high_watermark);
+        let known = Known { high_watermark, uptime_ms: self.node.uptime.ms(self.node.env.mono()) };
+        let opened = hosted::open(&self.node.env, &path, name.clone(), config, log_config, opening, known);
         let (mut hosted, fact) = match opened.await {
             Err(error @ StorageError::Corrupt { .. }) => {
                 tracing::error!(partition = %name, %error, "this replica stays offline; restore or remove its directory, and restart");
@@ -433,7 +434,14 @@ impl Tools {
                 self.checkpoints.write(offsets.into()).await?;
             }
             Output::ReloadProducers { up_to } => {
-                let producers = hosted::producers(env, &hosted, up_to).await?;
+                let mut producers = hosted::producers(env, &hosted, up_to).await?;
+                hosted::restore_idle_times(
+                    env.disk(),
+                    hosted.log.dir(),
+                    &mut producers,
+                    self.node.uptime.ms(env.mono()),
+                )
+                .await?;
                 input = Some(Input::ProducersReloaded { up_to, producers: Box::new(producers) });
             }
             other => unreachable!("{other:?} does not change the whole log"),

@@ -15,12 +15,14 @@ use broker_wire::record_batch::RecordBatch;
 use std::collections::VecDeque;
 use std::path::{Path, PathBuf};
 
+mod idle;
 #[cfg(test)]
 mod properties;
 mod rebuild;
 #[cfg(test)]
 mod tests;
 
+pub(super) use idle::restore_idle_times;
 use rebuild::{entry, replay_producers};
 pub(super) use rebuild::{keep_producers, producers};
 
@@ -106,6 +108,13 @@ pub(super) struct Save {
     bases: Vec<Offset>,
 }
 
+/// What the broker knows of a log before it opens it.
+#[derive(Clone, Copy, Default)]
+pub(super) struct Known {
+    pub(super) high_watermark: Offset,
+    pub(super) uptime_ms: i64,
+}
+
 /// Opens a partition's log and creates its replica.
 pub(super) async fn open(
     env: &SharedEnv,
@@ -114,7 +123,7 @@ pub(super) async fn open(
     config: ReplicaConfig,
     log_config: LogConfig,
     opening: OpenLog,
-    high_watermark: Offset,
+    Known { high_watermark, uptime_ms }: Known,
 ) -> Result<(Hosted, Observation), StorageError> {
     let disk = env.disk();
     // A snapshot is written after the segments below it were synced, so they cannot have lost their ends. A partition that Kafka has
@@ -150,9 +159,10 @@ pub(super) async fn open(
     // Remove snapshots beyond the log's end: the log continues with other batches. They exist because the log was damaged, or because
     // an earlier release synced a snapshot before the batches below it.
     remove_producer_snapshots_beyond(disk, dir, loaded.log_end).await?;
-    let (producers, aborted) =
+    let (mut producers, aborted) =
         replay_producers(env, &log, loaded.log_end, high_watermark, loaded.recovered_from).await?;
     log.restore_aborted(aborted).await?;
+    restore_idle_times(disk, dir, &mut producers, uptime_ms).await?;
     let found = RecoveredLog {
         log_start: loaded.log_start,
         log_end: loaded.log_end,

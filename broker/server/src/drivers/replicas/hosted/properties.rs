@@ -5,6 +5,7 @@
 
 use super::*;
 use crate::storage::mem_disk::{MemEnv, now};
+use broker_core::log::ProducerState;
 use broker_core::partition::{BatchId, FetchPosition, FetchResponse, FetchResult, Output, TopicConfig};
 use broker_types::{
     BrokerEpoch, EndTransactionMarker, NodeId, PartitionEpoch, ProducerEpoch, ProducerId, ProducerStamp,
@@ -102,7 +103,18 @@ impl Follower {
         let small = LogConfig { segment_bytes: 330, index_interval_bytes: 100, ..LogConfig::default() };
         let opening = self.opening;
         self.opening.clean_shutdown = false;
-        self.hosted = Some(now(open(&env, Path::new(DIR), name, config, small, opening, self.high_watermark))?.0);
+        self.hosted = Some(
+            now(open(
+                &env,
+                Path::new(DIR),
+                name,
+                config,
+                small,
+                opening,
+                Known { high_watermark: self.high_watermark, ..Known::default() },
+            ))?
+            .0,
+        );
         self.opening.recovery_point = self.hosted().log.recovery_point();
         self.drive(Input::Metadata(Box::new(PartitionMetadata {
             leader: Some(NodeId(2)),

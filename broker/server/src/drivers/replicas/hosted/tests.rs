@@ -16,7 +16,7 @@ fn open_small(env: &Arc<MemEnv>) -> Hosted {
     let config = ReplicaConfig::new(NodeId(1), TopicIdPartition { topic: Uuid(7), partition: 0 });
     // Two batches do not fit into one segment.
     let small = LogConfig { segment_bytes: 100, ..LogConfig::default() };
-    let opened = open(&env, Path::new(DIR), name, config, small, OpenLog::default(), Offset::ZERO);
+    let opened = open(&env, Path::new(DIR), name, config, small, OpenLog::default(), Known::default());
     now(opened).expect("the disk works").0
 }
 
