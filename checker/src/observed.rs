@@ -206,6 +206,12 @@ impl WhiteBox {
                 partitions.get(fact.partition).replica_removed(source);
             }
             Observation::ReplicaOffline(fact) => partitions.get(fact.partition).node_down(node, at),
+            Observation::ReplicaDamaged(fact) => {
+                self.eligible.node_started(node, false);
+                self.reassignments.allow_removal(fact.partition, node);
+                self.directories.replica_damaged(source, out, fact);
+                partitions.get(fact.partition).node_lost(node, false);
+            }
             // Its registration lacks a directory, like that of a broker that has lost one.
             Observation::DirectoryOffline(_) => self.eligible.node_started(node, false),
             Observation::IsrProposed(fact) => {
@@ -447,6 +453,11 @@ impl WhiteBox {
         self.directories.node_down(node);
         // The last process may have ended by itself.
         self.queries.node_down(self.latest, node);
+    }
+
+    /// A fault has changed or hidden files of a replica. Its broker may take it offline; that allows no loss.
+    pub fn files_damaged(&mut self, node: NodeId, partition: TopicIdPartition) {
+        self.directories.damaged.insert((node, partition));
     }
 
     /// The process of `node` was asked to shut down.

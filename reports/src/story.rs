@@ -249,6 +249,10 @@ fn event(event: &Event, timeline: &Timeline, replicas: &Replicas<'_>) -> Vec<Lin
                 one(Importance::Routine, format!("{node} removes the torn end of its log of "))
             }
             Observation::ReplicaOffline(_) => one(Importance::Change, format!("{node} takes its replica offline: ")),
+            Observation::ReplicaDamaged(fact) => one(
+                Importance::Danger,
+                format!("{node} finds its log of {} damaged", timeline.partition_name(fact.partition)),
+            ),
             Observation::ReplicaPlaced(fact) => {
                 one(Importance::Change, format!("{node} has moved a replica to directory {}: ", fact.directory))
             }

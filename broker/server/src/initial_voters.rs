@@ -26,6 +26,7 @@ impl InitialVoters {
         let [is_founder, are_hints] =
             ["founder", "hints"].map(|key| file.get(key).is_some_and(|value| value == "true"));
         let voters = file.get("voters").filter(|_| file.get("version").is_some_and(|version| version == "1"));
+        let voters = voters.filter(|_| bytes.ends_with(b"\n") && !bytes.contains(&0));
         let voters = voters
             .and_then(|text| if text.is_empty() && are_hints { Some(Vec::new()) } else { parse_voters(text).ok() });
         let voters = voters.ok_or_else(|| StorageError::corrupt(&path, "expected version 1 and a list of voters"))?;

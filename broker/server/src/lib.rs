@@ -21,6 +21,7 @@ mod log_dirs;
 mod mailbox;
 mod net;
 mod node;
+mod own_directories;
 mod protocol;
 mod race;
 mod requests;
@@ -52,7 +53,7 @@ use drivers::quorum::{Publish, create_metadata_dir, open_quorum, own_disks};
 use drivers::replicas::{Applied, Replicas};
 use drivers::{forward, groups, isr, lifecycle, peers, transactions};
 use initial_voters::InitialVoters;
-use log_dirs::{LogDirs, Opened};
+use log_dirs::LogDirs;
 use mailbox::coordinators::Coordinators;
 use mailbox::quorum::QuorumMessage;
 use mailbox::replicas::ReplicaMessage;
@@ -108,12 +109,14 @@ pub async fn format(env: &SharedEnv, config: &Config, cluster_id: &str) -> Resul
             None => {
                 let directory_id = Uuid(u128::from(ids.next_u64()) << 64 | u128::from(ids.next_u64()));
                 // First, so that a crash cannot leave a formatted directory without voters.
-                if root == config.metadata_log_dir && config.is_controller {
+                let gets_metadata =
+                    root == config.metadata_log_dir && own_directories::misplaced_metadata(env, config).await.is_none();
+                if gets_metadata && config.is_controller {
                     initial_voters::store(env, config).await?;
                     // `kafka-metadata-quorum` reads a controller's directory id from `meta.properties`.
                     own_disks(env, &create_metadata_dir(env, config).await?, directory_id).await?;
                 }
-                if root == config.metadata_log_dir {
+                if gets_metadata {
                     security::store_credentials(env, config).await?;
                 }
                 let meta = MetaProperties {
@@ -154,13 +157,16 @@ impl Broker {
         };
         let (disk, failed_reads) = disks::WatchedDisk::new(&env, config.directories());
         let env = disks::with_disk(env, disk.clone());
-        let (log_dirs, mut opened) = LogDirs::open(&env, &config).await?;
-        let meta = identity(&config, &opened)?;
+        let (mut log_dirs, mut opened) = LogDirs::open(&env, &config).await?;
+        let meta = own_directories::identity(&env, &config, &opened).await?;
+        let known = own_directories::Known::read(&env, &config).await?;
+        log_dirs.dropped = known.dropped(&log_dirs).map(|(id, _)| *id).collect();
         config.cluster_id = meta.cluster_id.clone();
         let initial = InitialVoters::load(&env, &config).await?.unwrap_or_default();
         if config.voters.is_empty() || initial.are_hints {
             config.voters = find_voters(&env, &config).await?;
         }
+        known.check_only_voter(&env, &config, &opened).await?;
         let listeners = listeners::Listeners::read(&env, &config, &BTreeMap::new()).await?;
         let security = security::Security::new(listeners, security::load_credentials(&env, &config).await?);
         let (uptime, uptime_file) = uptime::Uptime::open(&env, &config).await?;
@@ -215,7 +221,9 @@ impl Broker {
         let publish = Publish { metadata: metadata_tx, leader: leader_tx };
         let voters = node.config.voter_ids().into_iter().filter(|id| !initial.are_hints || *id != node.config.node_id);
         let voters = VoterSet::of_ids(voters).ok_or_else(|| ConfigError::new(config::VOTERS, "no voters"))?;
-        let (mut driver, voter_disk) = open_quorum(&node, voters, quorum_rx, publish).await?;
+        let (mut driver, voter_disk) =
+            open_quorum(&node, voters, quorum_rx, publish).await.map_err(|error| with_advice(&node.config, error))?;
+        known.update(&env, &node.config, &node.log_dirs).await?;
         if node.has_secured_quorum() {
             node.security.early.begin(driver.stored_image().await?);
         }
@@ -355,24 +363,18 @@ impl Broker {
     }
 }
 
-/// Checks that all directories were formatted for this node, and returns the `meta.properties` of the first.
-fn identity(config: &Config, opened: &Opened) -> Result<MetaProperties, StartError> {
-    let mut seen: Vec<&MetaProperties> = Vec::new();
-    for (dir, found) in opened.values() {
-        let meta = found.meta.as_ref().ok_or_else(|| StartError::NotFormatted(dir.root().to_owned()))?;
-        let what = if meta.node_id != config.node_id {
-            format!("formatted for node {}, but node.id is {}", meta.node_id, config.node_id)
-        } else if let Some(first) = seen.first().filter(|first| first.cluster_id != meta.cluster_id) {
-            format!("formatted for cluster {}, but another directory for {}", meta.cluster_id, first.cluster_id)
-        } else if seen.iter().any(|other| other.directory_id == meta.directory_id) {
-            "has the directory.id of another directory; remove the copy from log.dirs".to_owned()
-        } else {
-            seen.push(meta);
-            continue;
-        };
-        return Err(StartError::WrongDirectory { dir: dir.root().to_owned(), what });
+/// Adds what to do about damage in the folder of the metadata log.
+fn with_advice(config: &Config, mut error: StorageError) -> StorageError {
+    if let StorageError::Corrupt { what, .. } = &mut error {
+        *what += "; restore it as it was when the node stopped";
+        if config.voter_ids() != [config.node_id] {
+            *what += &format!(
+                ". If the quorum has a leader without this node, you can instead remove {}, and the node copies the metadata",
+                config.metadata_partition_dir().display()
+            );
+        }
     }
-    seen.first().map(|first| (*first).clone()).ok_or_else(|| StartError::NotFormatted(config.log_dir.clone()))
+    error
 }
 
 /// Takes the directories offline in which a read fails, as Kafka does.

@@ -15,6 +15,8 @@ use tokio::sync::Notify;
 
 pub(crate) struct LogDirs {
     all: Vec<Known>,
+    /// Those that the node had, and that `log.dirs` no longer has.
+    pub(crate) dropped: Vec<DirectoryId>,
     /// Changes when a directory goes offline.
     pub(crate) failures: watch::Sender<()>,
     /// The replicas whose directory is another one in the metadata.
@@ -52,7 +54,10 @@ impl LogDirs {
             all.push(known);
         }
         let failures = watch::Sender::new(());
-        Ok((LogDirs { all, failures, unreported: Mutex::default(), to_report: Notify::new() }, opened))
+        Ok((
+            LogDirs { all, dropped: Vec::new(), failures, unreported: Mutex::default(), to_report: Notify::new() },
+            opened,
+        ))
     }
 
     pub(crate) fn count(&self) -> usize {

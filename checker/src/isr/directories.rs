@@ -5,14 +5,19 @@ use crate::conditions::Surroundings;
 use crate::context::seconds;
 use crate::findings::{Findings, Source};
 use crate::history::SimTime;
-use crate::registry::LOG_DIRECTORIES;
+use crate::registry::{LOG_DIRECTORIES, RECOVERED_LOG};
+use broker_types::observation::ReplicaDamaged;
 use broker_types::{NodeId, Observation, TopicIdPartition};
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-/// What the current process of each broker has reported.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Directories(BTreeMap<NodeId, Broker>);
+pub(crate) struct Directories {
+    /// What the current process of each broker has reported.
+    brokers: BTreeMap<NodeId, Broker>,
+    /// The replicas whose files a fault has changed.
+    pub(crate) damaged: BTreeSet<(NodeId, TopicIdPartition)>,
+}
 
 #[derive(Clone, Debug, Default)]
 struct Broker {
@@ -24,19 +29,19 @@ struct Broker {
 
 impl Directories {
     pub(crate) fn node_down(&mut self, node: NodeId) {
-        self.0.remove(&node);
+        self.brokers.remove(&node);
     }
 
     pub(crate) fn observe(&mut self, source: Source<'_>, out: &mut Findings, fact: &Observation) {
         match fact {
             Observation::ReplicaPlaced(fact) => {
-                self.0.entry(source.node).or_default().placed.insert(fact.partition, fact.directory);
+                self.brokers.entry(source.node).or_default().placed.insert(fact.partition, fact.directory);
             }
             Observation::DirectoryOffline(fact) => {
-                self.0.entry(source.node).or_default().failed.insert(fact.directory);
+                self.brokers.entry(source.node).or_default().failed.insert(fact.directory);
             }
             Observation::ReplicaOffline(fact) => {
-                let broker = self.0.entry(source.node).or_default();
+                let broker = self.brokers.entry(source.node).or_default();
                 broker.offline.insert(fact.partition, source.at);
                 out.opportunity(LOG_DIRECTORIES, 1);
                 let wrong = match broker.placed.get(&fact.partition) {
@@ -53,6 +58,23 @@ impl Directories {
         }
     }
 
+    /// A crash or a power loss alone must never look like damage, because that can need an operator.
+    pub(crate) fn replica_damaged(&self, source: Source<'_>, out: &mut Findings, fact: &ReplicaDamaged) {
+        out.opportunity(RECOVERED_LOG, 1);
+        if !self.damaged.contains(&(source.node, fact.partition)) {
+            out.violation(RECOVERED_LOG, source, || {
+                let (partition, at) = (source.partition(fact.partition), source.time());
+                vec![
+                    format!(
+                        "{partition}: {} found its log damaged at {at}, but no fault had changed its files",
+                        source.name()
+                    ),
+                    fact.evidence.to_string(),
+                ]
+            });
+        }
+    }
+
     /// While all else works, the controller replaces an offline leader as fast as a silent broker.
     pub(crate) fn check_leaders(
         &mut self,
@@ -63,7 +85,7 @@ impl Directories {
     ) {
         let (ctx, now) = (source.ctx, around.conditions());
         let Some(limit) = ctx.patience.map(|patience| patience.fencing) else { return };
-        for (node, broker) in self.0.iter_mut().filter(|(_, broker)| !broker.offline.is_empty()) {
+        for (node, broker) in self.brokers.iter_mut().filter(|(_, broker)| !broker.offline.is_empty()) {
             let is_alone = now.without_disk.iter().all(|other| other == node) && !ctx.voters.contains(node);
             let all_else_works = now.down.is_empty() && now.cut.is_empty() && now.without_syncs.is_empty();
             if !(is_alone && all_else_works && around.gets_metadata(ctx, *node)) {

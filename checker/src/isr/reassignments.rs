@@ -47,6 +47,11 @@ impl Reassignments {
         });
     }
 
+    /// The replica has found its log damaged.
+    pub(crate) fn allow_removal(&mut self, partition: TopicIdPartition, node: NodeId) {
+        self.removed.insert((partition, node));
+    }
+
     pub(crate) fn replica_removed(
         &self,
         source: Source<'_>,

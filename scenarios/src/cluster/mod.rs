@@ -131,6 +131,7 @@ impl Shared {
     /// Records that the recovery of a log may end it at this batch.
     pub(crate) fn damaged(&self, node: NodeId, partition: TopicIdPartition, base: Offset) {
         self.with(|inner| inner.damaged.insert(node, partition, base));
+        self.judge(|judge| judge.files_damaged(node, partition));
     }
 
     /// Whether a partition exists, and the process of one of its replicas has not opened its log.

@@ -289,6 +289,7 @@ impl View {
             | Observation::ReplicaRemoved(_)
             | Observation::ReplicaOffline(_)
             | Observation::DirectoryOffline(_)
+            | Observation::ReplicaDamaged(_)
             | Observation::QuorumLeader(_)
             | Observation::QuorumResigned(_)
             | Observation::QuorumDiskReplaced(_)

@@ -2,7 +2,8 @@
 //!
 //! A broker with several directories reports where each replica is. When a directory fails, its replicas are assigned to
 //! [`LOST_DIRECTORY`] and leave the ISR. They can return once their broker reports a working directory. Kafka keeps the id of
-//! the failed directory instead; the effect is the same.
+//! the failed directory instead; the effect is the same. A broker also reports a damaged log as lost. A lost replica may come back
+//! empty, so it is not eligible.
 
 use super::partition_change::{Election, PartitionChange};
 use super::{Active, BrokerHeartbeat, ControllerConfig, ControllerResponse, Decision, Refusal, check_batch_size};
@@ -80,6 +81,7 @@ impl Active {
         }
         let mut change = PartitionChange::new(id, partition, Election::of_topic(config, self.image(), id.topic));
         change.placed = Some((broker, directory));
+        change.suspect = (directory == LOST_DIRECTORY).then_some(broker);
         change.target_isr.retain(|member| *member != broker || directory != LOST_DIRECTORY);
         change.build(self.image(), &|replica| self.image().is_active(replica)).map(MetadataRecord::PartitionChange)
     }

@@ -92,7 +92,8 @@ fn list_now(path: &Path) -> io::Result<Vec<DirEntry>> {
     let mut entries = Vec::new();
     for entry in fs::read_dir(path)? {
         let entry = entry?;
-        let metadata = match entry.metadata() {
+        // A symbolic link counts as its target, if that exists.
+        let metadata = match fs::metadata(entry.path()).or_else(|_| entry.metadata()) {
             Ok(metadata) => metadata,
             // The entry was removed after the directory was read.
             Err(error) if error.kind() == io::ErrorKind::NotFound => continue,

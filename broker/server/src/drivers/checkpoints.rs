@@ -62,6 +62,16 @@ impl Checkpoints {
         self.requests.try_send(Request { changes, written: None }).is_ok()
     }
 
+    /// Writes offsets, and waits only for a place in the queue.
+    pub(crate) async fn write_later(&self, changes: Vec<Change>) {
+        let _ = self.requests.send(Request { changes, written: None }).await;
+    }
+
+    /// Call this before a partition's folder is renamed. With its recovery point, the next start would miss it.
+    pub(crate) async fn unlist(&self, partition: &TopicPartition) -> Result<(), StorageError> {
+        self.write(vec![(OffsetFile::RecoveryPoints, partition.clone(), None)]).await
+    }
+
     /// Writes offsets and waits until they are durable.
     pub(crate) async fn write(&self, changes: Vec<Change>) -> Result<(), StorageError> {
         let (written, durable) = oneshot::channel();

@@ -58,7 +58,7 @@ const LATE_TRANSACTION: Duration = Duration::from_mins(5);
 pub(crate) struct Applied {
     /// The last offset of the metadata log, inclusive.
     pub(crate) offset: Option<Offset>,
-    /// The logs of the partitions in the first metadata are open.
+    /// The logs of the partitions in the first metadata are open, or the controller knows that they are damaged.
     pub(crate) logs_are_open: bool,
 }
 
@@ -511,7 +511,7 @@ impl Replicas {
             }
             Done::Damaged { partition, job } => {
                 self.partitions.set_damaged(partition, job);
-                self.partitions.make_way(&self.image);
+                self.replace_damaged();
                 self.report_applied();
             }
             Done::Cleaning(ticket, progress) => self.cleaning_progressed(ticket, progress),
@@ -544,7 +544,7 @@ impl Replicas {
         self.image = image;
         if !delta.is_empty() {
             self.apply(&delta, first);
-            self.partitions.make_way(&self.image);
+            self.replace_damaged();
             self.advance_moves();
         }
         self.report_applied();
@@ -609,7 +609,8 @@ impl Replicas {
     /// Reports to the heartbeats how far the metadata was applied.
     fn report_applied(&self) {
         let offset = self.image.last_offset();
-        let logs_are_open = self.applied.borrow().logs_are_open || self.partitions.are_all_here();
+        let logs_are_open =
+            self.applied.borrow().logs_are_open || self.partitions.are_all_here() && self.has_reported_damage();
         self.applied.send(Applied { offset, logs_are_open });
     }
 }

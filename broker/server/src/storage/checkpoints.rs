@@ -80,6 +80,9 @@ async fn checkpoint_lines(disk: &dyn Disk, path: &Path) -> Result<Vec<String>, S
     if text.is_empty() {
         return Ok(Vec::new());
     }
+    if !text.ends_with('\n') {
+        return Err(StorageError::corrupt(path, "its last line is cut off"));
+    }
     let mut lines = text.lines().map(str::trim_end);
     match lines.next() {
         Some("0") => {}

@@ -6,6 +6,7 @@ mod cleanup;
 mod recovery;
 
 use super::aborted::AbortedSearch;
+use super::checksums::{Checksums, Finished, Listing};
 use super::error::{Doing, StorageError};
 pub use super::log_config::LogConfig;
 use super::offset_index::relative;
@@ -33,12 +34,18 @@ pub struct OpenLog {
 }
 
 /// What else [`Log::open_with`] needs.
-#[derive(Clone, Copy, Debug, Default)]
+#[derive(Clone, Debug, Default)]
 pub(crate) struct Recovery {
     /// Whether to fill [`LoadedLog::batches`], which takes memory for each batch.
     pub(crate) lists_batches: bool,
     /// Kafka's log cleaner may have removed the last batches of the segments below this offset.
     pub(crate) cleaned: Offset,
+    /// `None` trusts all synced segments.
+    pub(crate) checksums: Option<Checksums>,
+    /// The log was durable below this offset. If it ends earlier, it is `Corrupt`, and keeps its batches.
+    pub(crate) durable_end: Offset,
+    /// The same if it has lost its first segment. The log start must be checkpointed before each deletion.
+    pub(crate) checks_start: bool,
 }
 
 /// The state of a log after it was opened.
@@ -122,7 +129,7 @@ impl Log {
         config: LogConfig,
         opening: OpenLog,
     ) -> Result<(Log, LoadedLog), StorageError> {
-        Log::open_with(env, dir, config, opening, Recovery { lists_batches: true, cleaned: Offset::ZERO }).await
+        Log::open_with(env, dir, config, opening, Recovery { lists_batches: true, ..Recovery::default() }).await
     }
 
     pub(crate) async fn open_with(
@@ -568,6 +575,25 @@ impl Log {
         self.segments.last_mut().expect("never empty").seal().await?;
         self.flush_now().await?;
         Ok(self.recovery_point)
+    }
+
+    /// The same, and writes the checksums of all segments.
+    pub(crate) async fn close_listed(self) -> Result<Offset, StorageError> {
+        let (env, mut listing) = (self.env.clone(), self.listing());
+        listing.segments.extend((self.active().size > 0).then(|| Finished::new(self.active(), None)));
+        let recovery_point = self.close().await?;
+        listing.write(env.disk(), &|_| false).await.map(|()| recovery_point)
+    }
+
+    /// Prepares the checksums of the segments before the active one.
+    pub(crate) fn listing(&self) -> Listing {
+        let segments = self.segments.windows(2).map(|pair| Finished::new(&pair[0], Some(pair[1].base))).collect();
+        Listing { dir: self.dir.clone(), segments, active: self.active_base() }
+    }
+
+    /// The lowest offset at which the log can end after a truncation to `offset`.
+    pub(crate) fn base_below(&self, offset: Offset) -> Offset {
+        if offset < self.first_base() { Offset::ZERO } else { self.segments[self.holding(offset)].base }
     }
 
     /// Reads the end of the active segment from its file.

@@ -73,7 +73,8 @@ impl LogCopy {
     pub(crate) async fn complete(&mut self) -> Result<CopiedFiles, StorageError> {
         let mut names = self.names().await?;
         let is_state = |name: &str| {
-            name.ends_with(".snapshot") || ["partition.metadata", "leader-epoch-checkpoint"].contains(&name)
+            name.ends_with(".snapshot")
+                || ["partition.metadata", "leader-epoch-checkpoint", super::checksums::CHECKSUMS].contains(&name)
         };
         names.retain(|name| is_of_segment(name) || is_state(name));
         for name in &names {

@@ -43,8 +43,8 @@ pub struct LogDir {
 pub struct PartitionDir {
     pub partition: TopicPartition,
     pub path: PathBuf,
-    /// `None` if `partition.metadata` is missing or invalid. Then the power failed before it was written, and the replica was
-    /// never used (KAFKA-16814).
+    /// `None` if `partition.metadata` is missing or invalid. If the partition has no recovery point either, the power
+    /// failed before it was written (KAFKA-16814).
     pub topic_id: Option<TopicId>,
 }
 
@@ -108,10 +108,10 @@ impl LogDir {
                 if entry.name.strip_suffix(TEMPORARY).is_some_and(|name| own.contains(&name)) {
                     remove_if_there(disk, &path).await?;
                 }
-            } else if entry.name.ends_with(DELETED) {
+            } else if unmarked(&entry.name, DELETED).is_some() {
                 contents.deleted.push(path);
-            } else if let Some(name) = entry.name.strip_suffix(FUTURE) {
-                contents.arriving.extend(name.rsplit_once('.').and_then(|(name, _)| parse_partition_dir(name)));
+            } else if let Some(name) = unmarked(&entry.name, FUTURE) {
+                contents.arriving.push(name);
                 contents.deleted.push(path);
             } else if entry.name.ends_with(STRAY) {
                 contents.strays.push(path);
@@ -153,7 +153,9 @@ impl LogDir {
     /// Removes the mark of a clean shutdown, and what an unclean one has left. Call this before the first write to any log.
     pub(crate) async fn prepare(&self, contents: &mut LogDirContents) -> Result<(), StorageError> {
         self.remove_clean_shutdown().await?;
-        self.remove_stale_offsets(contents).await?;
+        // A partition with a recovery point and without a folder is lost, not deleted.
+        let listed: Vec<_> = contents.recovery_points.keys().cloned().collect();
+        self.remove_offsets_except(contents, &listed).await?;
         for path in &contents.deleted {
             self.finish_delete(path).await?;
         }
@@ -175,6 +177,14 @@ impl LogDir {
     /// Removes the offsets of partitions that are not in the directory, because a crash interrupted their deletion. The next partition
     /// of the same name would inherit them.
     pub async fn remove_stale_offsets(&self, contents: &mut LogDirContents) -> Result<(), StorageError> {
+        self.remove_offsets_except(contents, &[]).await
+    }
+
+    async fn remove_offsets_except(
+        &self,
+        contents: &mut LogDirContents,
+        kept: &[TopicPartition],
+    ) -> Result<(), StorageError> {
         let partitions = &contents.partitions;
         let is_here = |name: &TopicPartition| partitions.binary_search_by(|dir| dir.partition.cmp(name)).is_ok();
         for (file, offsets) in [
@@ -184,7 +194,7 @@ impl LogDir {
             (CLEANED, &mut contents.cleaned),
         ] {
             let count = offsets.len();
-            offsets.retain(|name, _| is_here(name));
+            offsets.retain(|name, _| is_here(name) || kept.binary_search(name).is_ok());
             if offsets.len() < count {
                 write_offset_checkpoint(self.env.disk(), &self.file(file), offsets).await?;
             }
@@ -296,6 +306,12 @@ impl LogDir {
     fn file(&self, name: &str) -> PathBuf {
         self.root.join(name)
     }
+}
+
+/// Parses `topic-3.ID-delete`. A folder whose name only has that end is not the broker's.
+fn unmarked(name: &str, suffix: &str) -> Option<TopicPartition> {
+    let (partition, id) = name.strip_suffix(suffix)?.rsplit_once('.')?;
+    parse_partition_dir(partition).filter(|_| id.len() == 32 && id.bytes().all(|byte| byte.is_ascii_hexdigit()))
 }
 
 /// Parses `topic-3`. Topic names may contain hyphens.

@@ -4,7 +4,8 @@
 //! a few small files about them.
 //!
 //! As in Kafka, an appended batch counts once it is in the page cache, and a checkpoint once it is synced. After a clean shutdown
-//! the files are trusted. After any other end, each log is read from its recovery point on and truncated at the first invalid
+//! the files are trusted if they match their checksums.
+//! After any other end, each log is read from its recovery point on and truncated at the first invalid
 //! batch. The caller gets the headers of these batches, because it keeps leader epochs and producers.
 //!
 //! Appends and reads of recent batches use the page cache, and their futures are ready when first polled. Slow operations (reads of
@@ -14,6 +15,7 @@ mod aborted;
 mod aborted_index;
 mod batch_scan;
 mod checkpoints;
+mod checksums;
 mod cleaner;
 mod counter_file;
 mod error;
@@ -50,6 +52,7 @@ pub use checkpoints::{
     read_meta_properties, read_offset_checkpoint, read_partition_metadata, remove_clean_shutdown, write_clean_shutdown,
     write_epoch_checkpoint, write_meta_properties, write_offset_checkpoint, write_partition_metadata,
 };
+pub(crate) use checksums::{Checksums, Listing};
 pub(crate) use cleaner::{CleanedSegment, Cleaning, IoLimits};
 pub(crate) use counter_file::CounterFile;
 pub use error::StorageError;

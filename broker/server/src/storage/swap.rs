@@ -25,7 +25,7 @@ pub(super) const DELETED: &str = ".deleted";
 #[must_use]
 pub(crate) struct Swap {
     pub(super) dir: PathBuf,
-    pub(super) base: Offset,
+    pub(crate) base: Offset,
     /// The base offsets of the old segments after the first.
     pub(super) others: Vec<Offset>,
 }

@@ -43,3 +43,17 @@ impl fmt::Display for DirectoryOffline {
         write!(f, "log directory {} is offline", self.directory)
     }
 }
+
+/// A log has less than its broker left behind. The replica neither leads nor follows, until it is copied again or restored.
+#[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
+pub struct ReplicaDamaged {
+    pub partition: TopicIdPartition,
+    /// The file, and what is wrong with it.
+    pub evidence: Box<str>,
+}
+
+impl fmt::Display for ReplicaDamaged {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "a replica stays offline: {}", self.evidence)
+    }
+}

@@ -20,7 +20,7 @@ pub use coordinator::{
     CoordinatorKind, CoordinatorLoaded, CoordinatorUnloaded, GroupChanged, GroupDeleting, GroupState, MemberChanged,
     MemberGone, MemberLeaving, OffsetCommitted, TransactionChanged, TransactionMarker, TransactionState,
 };
-pub use directories::{DirectoryOffline, ReplicaOffline, ReplicaPlaced};
+pub use directories::{DirectoryOffline, ReplicaDamaged, ReplicaOffline, ReplicaPlaced};
 pub use log::{
     Appended, Cleaned, Decided, Expired, HighWatermark, LogDirFailed, LogLoaded, LogStart, SegmentsDeleted,
     SnapshotLoaded, SnapshotWritten, Truncated,
@@ -155,7 +155,7 @@ observations! {
         Info SnapshotWritten,
         /// The node loaded a snapshot of the metadata: its own when it starts, or the leader's.
         Info SnapshotLoaded,
-        /// A reassignment took the partition away from this broker, which stops its replica and removes the log.
+        /// The broker removes a log: a reassignment took it away, or it is copied again from the start.
         Info ReplicaRemoved,
         /// A broker with several log directories found, created or moved a log.
         Debug ReplicaPlaced,
@@ -234,6 +234,8 @@ observations! {
         Info BrokerUnregistered,
         /// One of several log directories failed. The node goes on.
         Error DirectoryOffline,
+        /// A broker found that a log has lost files or records.
+        Error ReplicaDamaged,
     }
 }
 

@@ -86,6 +86,12 @@ impl PartitionRegistration {
         }
     }
 
+    /// Whether a replica can be elected without an unclean election.
+    #[must_use]
+    pub fn may_lead(&self, replica: BrokerId) -> bool {
+        [&self.isr, &self.elr, &self.last_known_elr].iter().any(|candidates| candidates.contains(&replica))
+    }
+
     /// The registration after `change`.
     #[must_use]
     pub fn merge(&self, change: &PartitionChangeRecord) -> Self {

@@ -15,7 +15,7 @@ use super::deadline::Deadline;
 use crate::mailbox::quorum::{QuorumMessage, SnapshotPart};
 use crate::node::Node;
 use crate::storage::{
-    Log, LogBatch, QuorumStateFile, SnapshotFiles, StorageError, read_slices, voters_batch, voters_in,
+    CounterFile, Log, LogBatch, QuorumStateFile, SnapshotFiles, StorageError, read_slices, voters_batch, voters_in,
     write_quorum_state, write_voter_disks,
 };
 use broker_core::controller::{self, CommittedBatch, Controller, ControllerResponse, Refusal};
@@ -77,6 +77,8 @@ pub(crate) struct Quorum {
     raft: Raft,
     controller: Option<Controller>,
     log: Log,
+    /// See [`MetadataLog::flushed_end`].
+    flushed_end: CounterFile,
     snapshots: SnapshotWork,
     /// The path of `quorum-state`.
     state_file: PathBuf,
@@ -105,7 +107,7 @@ impl Quorum {
         node: Arc<Node>,
         raft: Raft,
         controller: Option<Controller>,
-        MetadataLog { log, image, snapshots, .. }: MetadataLog,
+        MetadataLog { log, flushed_end, image, snapshots, .. }: MetadataLog,
         state_file: PathBuf,
         inbox: mpsc::Receiver<QuorumMessage>,
         publish: Publish,
@@ -122,6 +124,7 @@ impl Quorum {
             raft,
             controller,
             log,
+            flushed_end,
             state_file,
             inbox,
             publish,
@@ -389,10 +392,12 @@ impl Quorum {
                 let from = self.log.log_end();
                 // Reported first, because the process can end while the log is being truncated.
                 self.observe(Observation::Truncated(Truncated { partition: TopicIdPartition::METADATA, from, to }));
+                self.flushed_end.set(self.flushed_end.get().min(to.0)).await?;
                 Box::pin(self.log.truncate_to(to)).await?;
             }
             raft::Output::Flush { to } => {
                 self.log.flush_now().await?;
+                self.flushed_end.set(self.log.recovery_point().0).await?;
                 self.next.push_back(Next::Raft(raft::Input::LogFlushed { to }));
             }
             raft::Output::Send { to, id, request } => self.send(to, id, request),

@@ -1,12 +1,13 @@
 //! Opens the metadata log with its newest snapshot.
 //!
-//! The log has no checkpoints. It is synced before each snapshot, so the newest one is its recovery point. Its start is that of its first
+//! The log is synced before each snapshot, so the newest one is its recovery point. Its start is that of its first
 //! segment if that is 0, and otherwise the end of the oldest snapshot from which it continues.
 
 use crate::config::Settings;
 use crate::node::Node;
 use crate::storage::{
-    Log, LogConfig, OpenLog, Recovery, SnapshotContent, SnapshotFiles, StorageError, read_slices, voters_in,
+    Checksums, CounterFile, Log, LogConfig, OpenLog, Recovery, SnapshotContent, SnapshotFiles, StorageError,
+    read_slices, voters_in,
 };
 use broker_core::metadata::MetadataImage;
 use broker_core::raft::{EpochStart, LogView, StoredSnapshot, VotersAt};
@@ -23,6 +24,8 @@ const BEGINNING: OffsetAndEpoch = OffsetAndEpoch { offset: Offset::ZERO, epoch: 
 pub(crate) struct MetadataLog {
     pub(crate) log: Log,
     pub(crate) view: LogView,
+    /// `flushed-end`: the log was durable up to here. A voter with less has forgotten records that it acknowledged.
+    pub(super) flushed_end: CounterFile,
     /// The metadata of the newest snapshot, or none.
     pub(crate) image: MetadataImage,
     /// Oldest first.
@@ -37,7 +40,13 @@ pub(crate) async fn open_log(node: &Node, dir: &Path) -> Result<MetadataLog, Sto
     let newest = image.end();
     let opening = OpenLog { recovery_point: newest.offset, ..OpenLog::default() };
     let config = log_config(&node.config.settings);
-    let (mut log, loaded) = Log::open_with(node.env.clone(), dir, config, opening, Recovery::default()).await?;
+    let mut flushed_end = CounterFile::open(disk, dir.join("flushed-end")).await?;
+    let recovery = Recovery {
+        checksums: Some(Checksums::default()),
+        durable_end: Offset(flushed_end.get()),
+        ..Recovery::default()
+    };
+    let (mut log, loaded) = Log::open_with(node.env.clone(), dir, config, opening, recovery).await?;
     if log.log_start() > newest.offset {
         let what = format!("the log starts at offset {}, and no snapshot has the records before", log.log_start());
         return Err(damage.unwrap_or(StorageError::Corrupt { path: dir.to_owned(), what }));
@@ -64,16 +73,18 @@ pub(crate) async fn open_log(node: &Node, dir: &Path) -> Result<MetadataLog, Sto
         node.observe(SnapshotLoaded { partition, end: newest.offset, epoch: newest.epoch, replaces_log }.into());
     }
     if replaces_log {
+        flushed_end.set(0).await?;
         log.truncate_fully_and_start_at(newest.offset).await?;
         view = LogView::recovered(newest, newest.offset, newest.offset, Vec::new());
     }
     log.advance_log_start(view.start());
+    flushed_end.set(log.log_end().0).await?;
     for useless in snapshots.extract_if(.., |one| one.id.offset < view.start()) {
         files.remove(disk, useless.id).await?;
     }
     let mut voters: Vec<VotersAt> = voters.map(|voters| (newest.offset + -1, voters)).into_iter().collect();
     voters.extend(voters_from(&log, newest.offset).await?);
-    Ok(MetadataLog { log, view, image, snapshots, voters })
+    Ok(MetadataLog { log, view, flushed_end, image, snapshots, voters })
 }
 
 /// Reads the control batches from an offset on.

@@ -148,6 +148,7 @@ impl Quorum {
         let (snapshot, image) = work.fetched.take().expect("raft loads what was fetched");
         let id = snapshot.id;
         self.log.flush_now().await?;
+        self.flushed_end.set(0).await?;
         work.files.finish(disk, id).await?;
         let fact = SnapshotLoaded { partition: METADATA, end: id.offset, epoch: id.epoch, replaces_log: true };
         self.node.observe(fact.into());

@@ -9,7 +9,7 @@ use crate::storage::{StorageError, read_quorum_state, read_voter_disks, write_vo
 use broker_core::controller::{Controller, ControllerConfig};
 use broker_core::raft::{ElectionState, KnownDisks, Raft, RaftConfig, ReplicaKey, Restored, VoterSet};
 use broker_env::SharedEnv;
-use broker_types::DirectoryId;
+use broker_types::{DirectoryId, Offset};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use tokio::sync::mpsc;
@@ -52,6 +52,16 @@ pub(crate) async fn open_quorum(
     let log = open_log(node, &path).await?;
     let state_file = path.join("quorum-state");
     let state = read_quorum_state(env.disk(), &state_file).await?;
+    // Without them, a voter could vote twice in an epoch, or would no longer count as that voter.
+    if config.is_controller && log.log.log_end() > Offset::ZERO {
+        let is_recorded = log.voters.last().is_some_and(|(_, record)| {
+            record.voters.iter().any(|voter| voter.id == config.node_id && record.voters.len() > 1)
+        });
+        let lacks_id = is_recorded && read_voter_disks(env.disk(), &path).await?.is_none();
+        if let Some(name) = state.is_none().then_some("quorum-state").or(lacks_id.then_some("voter-disks")) {
+            return Err(StorageError::corrupt(&path.join(name), "it is missing, but the metadata log has records"));
+        }
+    }
     let quorum_state = state.map_or_else(ElectionState::default, |file| ElectionState {
         epoch: file.epoch,
         leader: file.leader,

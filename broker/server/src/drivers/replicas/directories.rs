@@ -5,6 +5,7 @@ use super::files::{Copying, Moved};
 use crate::mailbox::replicas::Placement;
 use broker_core::metadata::LOST_DIRECTORY;
 use broker_core::partition::{Input, ProduceResult};
+use broker_types::observation::ReplicaRemoved;
 use broker_types::{ErrorCode, TopicIdPartition, TopicPartition};
 use std::collections::BTreeMap;
 use std::sync::atomic::Ordering;
@@ -35,7 +36,12 @@ impl Replicas {
         let wanted = self.moves.wanted.get(&partition).copied().filter(|to| dirs.is_online(*to));
         let new = || wanted.or_else(|| self.partitions.emptiest()).filter(|_| !may_be_hidden);
         match found.or_else(new).filter(|directory| dirs.is_online(*directory)) {
-            Some(directory) => self.partitions.open(partition, name, directory),
+            Some(directory) => {
+                if is_first && found.is_none() && registered.is_some_and(|id| dirs.dropped.contains(&id)) {
+                    self.partitions.miss(&name, directory);
+                }
+                self.partitions.open(partition, name, directory);
+            }
             None => self.partitions.set_offline(partition),
         }
     }
@@ -44,10 +50,12 @@ impl Replicas {
     pub(super) fn compare_directory(&self, partition: TopicIdPartition) {
         let (dirs, own) = (&self.node.log_dirs, self.node.config.node_id);
         let registration = self.image.partition(partition).filter(|one| one.replicas.contains(&own));
-        let actual = self.partitions.directory(partition).map_or(Some(LOST_DIRECTORY), |index| dirs.id(index));
+        let whole = self.partitions.directory(partition).filter(|_| !self.partitions.is_damaged(partition));
+        let actual = whole.map_or(Some(LOST_DIRECTORY), |index| dirs.id(index));
         // Controllers of earlier releases do not know the request, and a single directory needs none.
-        let is_news =
-            registration.is_some_and(|one| one.directory(own) != actual && (dirs.count() > 1 || one.is_lost(own)));
+        let is_news = registration.is_some_and(|one| {
+            one.directory(own) != actual && (dirs.count() > 1 || one.is_lost(own) || whole.is_none())
+        });
         match actual.filter(|_| is_news) {
             Some(actual) => {
                 dirs.unreported().insert(partition, actual);
@@ -55,6 +63,27 @@ impl Replicas {
             }
             None => drop(dirs.unreported().remove(&partition)),
         }
+    }
+
+    /// Reports damaged replicas as lost, so that they are not elected. Each begins again once that cannot cost another its records.
+    pub(super) fn replace_damaged(&mut self) {
+        for partition in self.partitions.damaged().collect::<Vec<_>>() {
+            if self
+                .image
+                .partition(partition)
+                .is_some_and(|one| one.leader.is_some() && !one.may_lead(self.node.config.node_id))
+            {
+                self.node.observe(ReplicaRemoved { partition }.into());
+                self.partitions.begin_again(partition);
+            }
+            self.compare_directory(partition);
+        }
+    }
+
+    pub(super) fn has_reported_damage(&self) -> bool {
+        self.partitions
+            .damaged()
+            .all(|id| self.image.partition(id).is_none_or(|one| one.is_lost(self.node.config.node_id)))
     }
 
     /// Stops the replicas in the directories that have failed.

@@ -5,10 +5,11 @@
 //! replica goes on.
 
 mod moving;
+mod opening;
 
 pub(super) use moving::{Copying, Moved};
 
-use super::hosted::{self, Hosted, Known};
+use super::hosted::{self, Hosted};
 use super::jobs::Jobs;
 use super::metadata;
 use crate::drivers::checkpoints::{Change, Checkpoints, OffsetFile};
@@ -20,7 +21,7 @@ use crate::storage::{
     remove_producer_snapshots_below, remove_retired,
 };
 use broker_core::metadata::MetadataImage;
-use broker_core::partition::{Input, Output, ReplicaConfig};
+use broker_core::partition::{Input, Output};
 use broker_types::lean::LeanCollect;
 use broker_types::observation::Decided;
 use broker_types::observation::ReplicaRemoved;
@@ -95,8 +96,12 @@ pub(super) struct Ready {
     pub(super) input: Option<Input>,
 }
 
-/// A partition in the log directory.
+/// A partition that a log directory has, or should have.
+#[derive(Default)]
 struct Found {
+    has_folder: bool,
+    /// It has a recovery point, which it gets once its folder is durable.
+    is_listed: bool,
     topic_id: Option<TopicId>,
     opening: OpenLog,
     high_watermark: Offset,
@@ -123,20 +128,9 @@ impl Files {
         for (index, (dir, contents)) in opened {
             let checkpoints = Checkpoints::start(&node, dir.clone(), &contents);
             let was_clean = contents.clean_shutdown.is_some();
-            for dir in &contents.partitions {
-                let offset = |offsets: &BTreeMap<TopicPartition, Offset>| {
-                    offsets.get(&dir.partition).copied().unwrap_or(Offset::ZERO)
-                };
-                let opening = OpenLog {
-                    recovery_point: offset(&contents.recovery_points),
-                    log_start: offset(&contents.log_starts),
-                    clean_shutdown: was_clean,
-                };
-                let (high_watermark, cleaned) = (offset(&contents.high_watermarks), offset(&contents.cleaned));
-                found.insert(
-                    (dir.partition.clone(), index),
-                    Found { topic_id: dir.topic_id, opening, high_watermark, cleaned },
-                );
+            let listed = contents.recovery_points.keys().map(|name| (name, None));
+            for (name, folder) in listed.chain(contents.partitions.iter().map(|dir| (&dir.partition, Some(dir)))) {
+                found.insert((name.clone(), index), Found::new(&contents, name, folder));
             }
             let (opening, syncing) = (Arc::new(Semaphore::new(MAX_OPENING)), Arc::new(Semaphore::new(MAX_SYNCING)));
             let (node, done) = (node.clone(), done.clone());
@@ -149,17 +143,11 @@ impl Files {
         self.tools[&directory].clone()
     }
 
-    /// The directories that had a log of this partition at the start.
-    pub(super) fn holding(&self, partition: TopicIdPartition, name: &TopicPartition) -> Vec<usize> {
-        let named = self.found.range((name.clone(), 0)..=(name.clone(), usize::MAX));
-        named.filter(|(_, found)| found.topic_id == Some(partition.topic)).map(|((_, index), _)| *index).collect()
-    }
-
     /// Opens the log of a partition, or creates it.
     pub(super) fn open(&mut self, partition: TopicIdPartition, job: u64, name: &TopicPartition, directory: usize) {
         let found = self.found.remove(&(name.clone(), directory));
         // A crash at the end of a move leaves two equal logs. Only one may remain before they begin to differ.
-        for other in self.holding(partition, name) {
+        for other in self.named(name).map(|(index, _)| index).collect::<Vec<_>>() {
             self.set_aside(name.clone(), other);
         }
         self.jobs.start(name, directory, self.tools(directory).open(partition, job, name.clone(), found));
@@ -201,10 +189,14 @@ impl Files {
     pub(super) fn move_log_start(&mut self, hosted: &Hosted, removed: RemovedSegments) {
         let (tools, name, to) = (self.tools(hosted.directory), hosted.name.clone(), hosted.log.log_start());
         let (dir, first) = (hosted.log.dir().to_owned(), hosted.log.first_base());
+        let listing = removed.start().map(|_| hosted.log.listing());
         self.jobs.start(&hosted.name, hosted.directory, async move {
             hosted::keep_producers(&tools.node.env, &dir, &removed, first).await?;
             tools.checkpoints.write(vec![(OffsetFile::LogStarts, name.clone(), Some(to))]).await?;
             tools.remove_later(&name, removed.retire().await?);
+            if let Some(listing) = listing {
+                listing.write(tools.node.env.disk(), &|_| false).await?;
+            }
             Ok(())
         });
     }
@@ -212,11 +204,13 @@ impl Files {
     /// Renames the files of a cleaned segment, which ends at `until`, and those that it replaces.
     pub(super) fn swap(&mut self, hosted: &Hosted, swap: Swap, until: Offset, swapped: oneshot::Sender<()>) {
         let (tools, name, dir) = (self.tools(hosted.directory), hosted.name.clone(), hosted.log.dir().to_owned());
+        let (listing, from) = (hosted.log.listing(), swap.base);
         self.jobs.start(&hosted.name, hosted.directory, async move {
             let disk = tools.node.env.disk();
             // A transaction that is open in one of them may lose its marker.
             remove_producer_snapshots_below(disk, &dir, until).await?;
             tools.remove_later(&name, swap.run(disk).await?);
+            listing.write(disk, &|base| base == from).await?;
             let _ = swapped.send(());
             Ok(())
         });
@@ -246,6 +240,7 @@ impl Files {
         self.jobs.start(&name.clone(), directory, async move {
             let _place = tools.syncing.acquire().await;
             drop(hosted);
+            tools.checkpoints.unlist(&name).await?;
             let renamed = match tools.dir.begin_delete(&name, tools.unique(partition.topic)).await {
                 // At the end of a move, the log is in one of two directories.
                 Err(error) if error.is_not_found() => return tools.checkpoints.forget(&name).await,
@@ -342,67 +337,6 @@ impl Tools {
         self.dir.write_clean_shutdown(CleanShutdown::new(epoch)).await
     }
 
-    async fn open(
-        self,
-        partition: TopicIdPartition,
-        job: u64,
-        name: TopicPartition,
-        found: Option<Found>,
-    ) -> Result<(), StorageError> {
-        let place = self.opening.acquire().await;
-        let cleaned = found.as_ref().filter(|found| found.topic_id == Some(partition.topic)).map(|found| found.cleaned);
-        let (opening, high_watermark, is_new) = match found {
-            Some(found) if found.topic_id == Some(partition.topic) => (found.opening, found.high_watermark, false),
-            Some(found) if found.topic_id.is_some() && planted(Bug::C11) => {
-                (found.opening, found.high_watermark, false)
-            }
-            found => {
-                if let Some(found) = found {
-                    // It belongs to a deleted topic of the same name, or its topic id was never synced (KAFKA-16814).
-                    self.set_aside(&name, found.topic_id).await?;
-                }
-                self.dir.create_partition(&name, partition.topic).await?;
-                (OpenLog::default(), Offset::ZERO, true)
-            }
-        };
-        let settings = &self.node.config.settings;
-        let config = ReplicaConfig {
-            replica_lag_time_max: settings.replica_lag_time_max,
-            fetch_backoff: settings.replica_fetch_backoff,
-            producer_id_expiration: settings.producer_id_expiration,
-            ..ReplicaConfig::new(self.node.config.node_id, partition)
-        };
-        let log_config = metadata::log_config(&self.node.image(), &self.node.config, &name.topic);
-        let path = self.dir.partition_path(&name);
-        let known = Known { high_watermark, uptime_ms: self.node.uptime.ms(self.node.env.mono()) };
-        let opened = hosted::open(&self.node.env, &path, name.clone(), config, log_config, opening, known);
-        let (mut hosted, fact) = match opened.await {
-            Err(error @ StorageError::Corrupt { .. }) => {
-                tracing::error!(partition = %name, %error, "this replica stays offline; restore or remove its directory, and restart");
-                let _ = self.done.send(Done::Damaged { partition, job }).await;
-                return Ok(());
-            }
-            opened => opened?,
-        };
-        (hosted.cleaned, hosted.directory) = (cleaned.unwrap_or_default(), self.index);
-        self.limit_cleaned(&mut hosted).await?;
-        if hosted.log.recovery_point() < opening.recovery_point {
-            // The process ended during a truncation. With the old checkpoint, the next start would trust indexes and epochs of
-            // batches that were never synced.
-            let change = (OffsetFile::RecoveryPoints, name.clone(), Some(hosted.log.recovery_point()));
-            self.checkpoints.write(vec![change]).await?;
-        }
-        let outputs = vec![Output::Observe(fact)];
-        self.ready(Ready { partition, job, hosted, outputs, input: None }).await;
-        drop(place);
-        if is_new {
-            // The replica goes on. Its records cannot become durable before the directory, because a flush is a later job.
-            let _place = self.syncing.acquire().await;
-            self.dir.sync_partition(&name).await?;
-        }
-        Ok(())
-    }
-
     async fn change(
         self,
         partition: TopicIdPartition,
@@ -415,13 +349,20 @@ impl Tools {
         let mut input = None;
         match change {
             Output::Truncate { to } => {
-                if hosted.truncate_to(env, to).await? {
-                    let change = (OffsetFile::RecoveryPoints, hosted.name.clone(), Some(hosted.log.recovery_point()));
-                    self.checkpoints.write(vec![change]).await?;
+                // First, because a log that ends below its checkpoint counts as damaged.
+                let least = hosted.log.base_below(to).min(hosted.log.recovery_point());
+                if least < hosted.log.recovery_point() {
+                    self.checkpoints
+                        .write(vec![(OffsetFile::RecoveryPoints, hosted.name.clone(), Some(least))])
+                        .await?;
                 }
+                hosted.truncate_to(env, to).await?;
                 input = (hosted.log.log_end() < to).then(|| Input::TruncatedFurther { to: hosted.log.log_end() });
             }
             Output::TruncateFullyAndStartAt { offset } => {
+                self.checkpoints
+                    .write(vec![(OffsetFile::RecoveryPoints, hosted.name.clone(), Some(Offset::ZERO))])
+                    .await?;
                 // First, so that recovery completes what a failure interrupts. Otherwise a part of the former log would remain.
                 if offset > hosted.log.log_end() {
                     self.checkpoints.write(vec![(OffsetFile::LogStarts, hosted.name.clone(), Some(offset))]).await?;
@@ -479,8 +420,14 @@ impl Tools {
         if topic_id.is_none() && planted(Bug::L14) {
             return Err(StorageError::corrupt(&self.dir.partition_path(name), "no topic id"));
         }
-        tracing::warn!(partition = %name, "renaming the directory of a partition that is not assigned here");
-        self.dir.set_aside_stray(name, self.unique(topic_id.unwrap_or_default())).await?;
+        self.checkpoints.unlist(name).await?;
+        match self.dir.set_aside_stray(name, self.unique(topic_id.unwrap_or_default())).await {
+            Ok(path) => {
+                tracing::warn!(path = %path.display(), "renamed a folder that this broker does not use; remove it if you do not need it")
+            }
+            Err(error) if error.is_not_found() => {}
+            Err(error) => return Err(error),
+        }
         self.checkpoints.forget(name).await
     }
 

@@ -2,9 +2,9 @@
 
 use crate::drivers::checks::Checks;
 use crate::storage::{
-    EpochEntry, Flush, Flushed, Log, LogBatch, LogConfig, OpenLog, ProducerSnapshotEntry, Recovery, StorageError,
-    list_producer_snapshots, read_epoch_checkpoint, remove_producer_snapshots_beyond, thin_producer_snapshots,
-    write_epoch_checkpoint, write_producer_snapshot,
+    Checksums, EpochEntry, Flush, Flushed, Listing, Log, LogBatch, LogConfig, OpenLog, ProducerSnapshotEntry, Recovery,
+    StorageError, list_producer_snapshots, read_epoch_checkpoint, remove_producer_snapshots_beyond,
+    thin_producer_snapshots, write_epoch_checkpoint, write_producer_snapshot,
 };
 use broker_core::log::{LeaderEpochCache, RecoveredLog};
 use broker_core::partition::{BatchId, Input, PartitionMetadata, Reach, Replica, ReplicaConfig};
@@ -106,6 +106,7 @@ pub(super) struct Save {
     producers: Option<(Offset, Vec<ProducerSnapshotEntry>)>,
     /// Of all segments, if there are `producers`.
     bases: Vec<Offset>,
+    listing: Option<Listing>,
 }
 
 /// What the broker knows of a log before it opens it.
@@ -113,6 +114,8 @@ pub(super) struct Save {
 pub(super) struct Known {
     pub(super) high_watermark: Offset,
     pub(super) uptime_ms: i64,
+    /// The log must have all that was durable. Otherwise it opens with what is left.
+    pub(super) must_be_whole: bool,
 }
 
 /// Opens a partition's log and creates its replica.
@@ -123,13 +126,19 @@ pub(super) async fn open(
     config: ReplicaConfig,
     log_config: LogConfig,
     opening: OpenLog,
-    Known { high_watermark, uptime_ms }: Known,
+    Known { high_watermark, uptime_ms, must_be_whole }: Known,
 ) -> Result<(Hosted, Observation), StorageError> {
     let disk = env.disk();
     // A snapshot is written after the segments below it were synced, so they cannot have lost their ends. A partition that Kafka has
     // cleaned then opens whole, even without the checkpoints of its log directory.
     let cleaned = list_producer_snapshots(disk, dir).await.ok().and_then(|ends| ends.last().copied());
-    let recovery = Recovery { lists_batches: false, cleaned: cleaned.unwrap_or_default() };
+    let (cleaned, checksums) = (cleaned.unwrap_or_default(), Checksums::read(disk, dir).await?);
+    let durable_end = match checksums {
+        _ if !must_be_whole => Offset::ZERO,
+        Some(_) => opening.recovery_point.max(cleaned),
+        None => opening.recovery_point,
+    };
+    let recovery = Recovery { lists_batches: false, cleaned, checksums, durable_end, checks_start: must_be_whole };
     let (mut log, loaded) = Log::open_with(env.clone(), dir, log_config, opening, recovery).await?;
     let now = env.mono();
     let checkpoint = read_epoch_checkpoint(disk, &dir.join(EPOCHS)).await.unwrap_or_default();
@@ -162,6 +171,7 @@ pub(super) async fn open(
     let (mut producers, aborted) =
         replay_producers(env, &log, loaded.log_end, high_watermark, loaded.recovered_from).await?;
     log.restore_aborted(aborted).await?;
+    log.listing().write(disk, &|base| loaded.recovered_from.is_some_and(|from| base >= from)).await?;
     restore_idle_times(disk, dir, &mut producers, uptime_ms).await?;
     let found = RecoveredLog {
         log_start: loaded.log_start,
@@ -261,7 +271,8 @@ impl Hosted {
             self.saved_epochs.clone_from(epochs);
         }
         let bases = producers.iter().flat_map(|_| self.log.segments()).map(|segment| segment.base).collect();
-        Some(Save { dir: self.log.dir().to_owned(), epochs, flush, producers, bases })
+        let listing = producers.is_some().then(|| self.log.listing());
+        Some(Save { dir: self.log.dir().to_owned(), epochs, flush, producers, bases, listing })
     }
 
     /// Records the result of a save. Returns up to where the log is durable.
@@ -283,6 +294,7 @@ impl Hosted {
         {
             remove_producer_snapshots_beyond(env.disk(), self.log.dir(), cut.to).await?;
         }
+        self.log.listing().write(env.disk(), &|_| false).await?;
         self.flush_to = self.flush_to.min(self.log.log_end());
         // The replica may have lost its producers with the records.
         self.rolled = false;
@@ -293,6 +305,7 @@ impl Hosted {
     pub(super) async fn truncate_fully(&mut self, env: &SharedEnv, offset: Offset) -> Result<(), StorageError> {
         // Snapshots go first. Otherwise a crash in between could leave one at exactly the new start.
         remove_producer_snapshots_beyond(env.disk(), self.log.dir(), Offset::ZERO).await?;
+        Checksums::remove(env.disk(), self.log.dir()).await?;
         self.flush_to = Offset::ZERO;
         self.rolled = false;
         self.log.truncate_fully_and_start_at(offset).await
@@ -308,7 +321,7 @@ impl Hosted {
             let flushed = save.run(env).await?;
             self.saved(flushed);
         }
-        self.log.close().await
+        self.log.close_listed().await
     }
 
     /// Writes the offset and the epoch that the replica chose into a batch.
@@ -344,6 +357,9 @@ impl Save {
             Some(flush) => Some(flush.run().await?),
             None => None,
         };
+        if let Some(listing) = self.listing {
+            listing.write(env.disk(), &|_| false).await?;
+        }
         if let Some((end, producers)) = self.producers {
             write_producer_snapshot(env.disk(), &self.dir, end, &producers).await?;
             thin_producer_snapshots(env.disk(), &self.dir, &self.bases).await?;

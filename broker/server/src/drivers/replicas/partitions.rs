@@ -481,16 +481,26 @@ impl Partitions {
         Some((outputs, input.into_iter().chain(away.inputs).collect()))
     }
 
-    /// Stops the node if it leads a damaged log that another replica could lead. The controller moves a leadership only then.
-    pub(super) fn make_way(&self, image: &MetadataImage) {
-        let own = self.node.config.node_id;
-        for (partition, (name, _)) in &self.damaged {
-            let Some(state) = image.partition(*partition).filter(|state| state.leader == Some(own)) else { continue };
-            if state.isr.iter().chain(&state.elr).any(|other| *other != own) {
-                tracing::error!(partition = %name, "the node stops, so that a replica with a whole log can lead");
-                self.node.fail();
-            }
+    pub(super) fn damaged(&self) -> impl Iterator<Item = TopicIdPartition> {
+        self.damaged.keys().copied()
+    }
+
+    pub(super) fn is_damaged(&self, partition: TopicIdPartition) -> bool {
+        self.damaged.contains_key(&partition)
+    }
+
+    /// Renames the folder of a damaged log, and opens an empty one.
+    pub(super) fn begin_again(&mut self, partition: TopicIdPartition) {
+        if let Some((name, directory)) = self.damaged.remove(&partition) {
+            self.counts.entry(directory).and_modify(|count| *count -= 1);
+            self.files.give_up(partition, &name, directory);
+            self.open(partition, name, directory);
         }
+    }
+
+    /// See [`Files::miss`].
+    pub(super) fn miss(&mut self, name: &TopicPartition, directory: usize) {
+        self.files.miss(name, directory);
     }
 
     /// Records that a log cannot be opened. Its replica neither leads nor follows, and the others go on.
@@ -552,7 +562,8 @@ impl Partitions {
 
     pub(super) fn checkpoint_recovery_points(&mut self) {
         let offsets = self.hosted.values().map(|hosted| (hosted, hosted.log.recovery_point()));
-        self.files.checkpoint(OffsetFile::RecoveryPoints, offsets);
+        // Before its first flush, the folder of a log may not be durable.
+        self.files.checkpoint(OffsetFile::RecoveryPoints, offsets.filter(|(_, offset)| *offset > Offset::ZERO));
     }
 
     /// Syncs and closes all logs, and marks the shutdown as clean.

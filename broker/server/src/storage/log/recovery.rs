@@ -1,6 +1,7 @@
 //! Opening a log.
 //!
-//! After a clean shutdown the files are trusted. After any other end, the segments beyond the recovery point are read again. Each
+//! After a clean shutdown the segments that match their checksums are trusted.
+//! All others are read again, and so are those beyond the recovery point after any other end. Each
 //! batch must be complete, have a valid CRC, and continue the offsets and leader epochs before it. The log is truncated at the
 //! first batch that does not. The indexes are rebuilt at the same time.
 //!
@@ -15,10 +16,11 @@
 
 use super::{LogConfig, OpenLog, Recovery};
 use crate::storage::batch_scan::ScanError;
+use crate::storage::checksums::{CHECKSUMS, Checksums, Finished};
 use crate::storage::error::{Doing, StorageError};
 use crate::storage::offset_index::relative;
 use crate::storage::segment::{
-    FILES, INDEX, Indexed, LOG, Segment, TIME_INDEX, TXN_INDEX, parse_file_name, remove_files,
+    FILES, INDEX, Indexed, LOG, Segment, TIME_INDEX, TXN_INDEX, file_name, parse_file_name, remove_files,
 };
 use crate::storage::swap::{self, CLEANED, DELETED, SWAP};
 use crate::storage::whole_file::{TEMPORARY, create_dir_durably, remove_if_there};
@@ -32,7 +34,7 @@ use std::path::Path;
 /// Suffixes of files that an interrupted operation left behind.
 const LEFTOVERS: [&str; 4] = [TEMPORARY, DELETED, CLEANED, SWAP];
 /// The files of a log that are not named after an offset.
-const SMALL_FILES: [&str; 2] = ["leader-epoch-checkpoint", "quorum-state"];
+const SMALL_FILES: [&str; 3] = ["leader-epoch-checkpoint", "quorum-state", CHECKSUMS];
 
 pub(super) struct Loaded {
     /// Never empty.
@@ -49,7 +51,8 @@ pub(super) async fn load(
     opening: OpenLog,
     recovery: Recovery,
 ) -> Result<Loaded, StorageError> {
-    let (mut bases, with_aborted) = sweep(env, dir).await?;
+    let (mut bases, with_aborted) = sweep(env, dir, opening.log_start, &recovery).await?;
+    let durable_end = if recovery.durable_end > opening.log_start { recovery.durable_end } else { Offset::ZERO };
     // A crash interrupted the deletion of segments below the log's start. The remaining ones need not be adjacent.
     let below = bases.iter().skip(1).take_while(|next| **next <= opening.log_start).count();
     for base in bases.drain(..below) {
@@ -61,6 +64,8 @@ pub(super) async fn load(
         recovery_point: opening.recovery_point,
         loaded: Loaded { segments: Vec::new(), truncated_bytes: 0, recovered_from: None, batches: Vec::new() },
         lists_batches: recovery.lists_batches,
+        checksums: recovery.checksums,
+        durable_end,
         end: None,
         epoch: None,
     };
@@ -84,6 +89,12 @@ pub(super) async fn load(
         }
     }
     if loader.loaded.segments.is_empty() {
+        if durable_end > Offset::ZERO {
+            return Err(StorageError::corrupt(
+                dir,
+                format!("no segment is left, but the log had reached offset {durable_end}"),
+            ));
+        }
         let segment = Segment::create(env.disk(), dir, opening.log_start, env.wall()).await?;
         loader.loaded.segments.push(segment);
     }
@@ -104,6 +115,8 @@ struct Loader {
     recovery_point: Offset,
     loaded: Loaded,
     lists_batches: bool,
+    checksums: Option<Checksums>,
+    durable_end: Offset,
     /// The end of the previous segment, if it was read again.
     end: Option<Offset>,
     /// The leader epoch of the last batch that was read again.
@@ -120,19 +133,39 @@ impl Loader {
     ) -> Result<bool, StorageError> {
         let sane = segment.indexes_are_sane(next.is_some());
         let mut whole = true;
+        let (same_log, same_files) = match &self.checksums {
+            Some(Checksums(lines)) => match lines.get(&segment.base) {
+                Some(left) => {
+                    let found = Finished::new(&segment, next).line().await?;
+                    ((found.next, found.log) == (left.next, left.log), found == *left)
+                }
+                None => (false, segment.size == 0 && next.is_none()),
+            },
+            None => (true, true),
+        };
         // The indexes do not contain the end of the last segment. Read it from the headers, if they are valid.
         let rebuild = !vouched.sealed
             || !sane
+            || !same_files
             || match next {
-                None => segment.resume(|_, _| {}).await.is_err_and(is_corrupt),
+                None => segment.resume(|_, _| {}).await.map_or_else(is_corrupt, |end| end < self.durable_end),
                 Some(_) => segment.read_first_timestamp().await.is_err_and(is_corrupt),
             };
         if rebuild {
-            segment.clear_indexes(vouched.sealed && next.is_some()).await?;
+            segment.clear_indexes(vouched.sealed && next.is_some() && same_files).await?;
             self.recover(&mut segment).await?;
             let broken = segment.file_len() - segment.size;
             if broken > 0 && vouched.synced && next.is_some() {
                 let what = format!("{broken} bytes are broken in a segment that was synced");
+                return Err(StorageError::corrupt(segment.path(), what));
+            }
+            // Only Kafka's cleaner leaves a gap between two segments, and then the checksums have it.
+            let ends_log = |end: &Offset| broken > 0 || next.is_none_or(|next| *end < next && !same_log);
+            if let Some(end) = self.end.filter(|end| *end < self.durable_end && ends_log(end)) {
+                let what = format!(
+                    "the records from offset {end} are missing or damaged, but the log had reached offset {}",
+                    self.durable_end
+                );
                 return Err(StorageError::corrupt(segment.path(), what));
             }
             let cut = segment.keep_indexed().await?;
@@ -185,7 +218,12 @@ fn is_corrupt(error: StorageError) -> bool {
 
 /// Creates the directory if it is missing, removes leftover files, and returns the base offsets of the segments, and of those with an
 /// index of aborted transactions.
-async fn sweep(env: &SharedEnv, dir: &Path) -> Result<(Vec<Offset>, BTreeSet<Offset>), StorageError> {
+async fn sweep(
+    env: &SharedEnv,
+    dir: &Path,
+    log_start: Offset,
+    recovery: &Recovery,
+) -> Result<(Vec<Offset>, BTreeSet<Offset>), StorageError> {
     let disk = env.disk();
     let mut entries = match disk.list(dir).await {
         Err(error) if error.kind() == io::ErrorKind::NotFound => {
@@ -208,6 +246,17 @@ async fn sweep(env: &SharedEnv, dir: &Path) -> Result<(Vec<Offset>, BTreeSet<Off
         }
     }
     bases.lean_sort();
+    if let Some(first) = bases.first().filter(|first| recovery.checks_start && **first > log_start) {
+        let indexed =
+            entries.iter().filter_map(|entry| parse_file_name(&entry.name)).filter(|(_, suffix)| *suffix == INDEX);
+        let listed = recovery.checksums.iter().flat_map(|all| all.0.keys().copied());
+        if let Some(lost) = indexed.map(|(base, _)| base).chain(listed).filter(|base| base < first).max() {
+            return Err(StorageError::corrupt(
+                &file_name(dir, lost, LOG),
+                format!("it is missing, but the log starts at offset {log_start}"),
+            ));
+        }
+    }
     for entry in entries.iter().filter(|entry| !entry.is_dir) {
         let leftover = LEFTOVERS.iter().filter_map(|suffix| entry.name.strip_suffix(suffix)).any(is_own);
         let orphan = matches!(parse_file_name(&entry.name),
