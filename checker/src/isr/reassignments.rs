@@ -59,7 +59,12 @@ impl Reassignments {
         &ReplicaRemoved { partition }: &ReplicaRemoved,
     ) {
         out.opportunity(REASSIGNMENT, 1);
-        if !self.removed.contains(&(partition, source.node)) {
+        // Nothing depends on a copy that is not complete.
+        let is_copying = |now: &PartitionChanged| {
+            now.adding.iter().chain(&now.removing).any(|node| *node == source.node)
+                && !now.isr.iter().chain(&now.elr).any(|node| *node == source.node)
+        };
+        if !self.removed.contains(&(partition, source.node)) && !self.current.get(&partition).is_some_and(is_copying) {
             out.violation(REASSIGNMENT, source, || {
                 let (name, node, at) = (source.partition(partition), source.name(), source.time());
                 about(

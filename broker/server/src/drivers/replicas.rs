@@ -563,7 +563,10 @@ impl Replicas {
         }
         let mut changed: BTreeMap<TopicIdPartition, Arc<PartitionRegistration>> = changes.lead;
         changed.extend(changes.follow);
-        for partition in changed.keys() {
+        for (partition, now) in &changed {
+            if now.may_have_returned(own, delta.partitions[partition].before.as_deref()) {
+                self.drop_if_compacted(*partition);
+            }
             if !self.partitions.contains(*partition)
                 && !self.partitions.is_away(*partition)
                 && !self.partitions.is_offline(*partition)
@@ -586,6 +589,21 @@ impl Replicas {
         let affected: Vec<_> = if all { self.partitions.ids().collect() } else { changed.into_keys().collect() };
         for partition in affected {
             self.update_metadata(partition);
+        }
+    }
+
+    /// Tombstones wait only for the replicas of the moment. In a log that was not among them, deleted keys would come back.
+    fn drop_if_compacted(&mut self, partition: TopicIdPartition) {
+        let Some(topic) = self.image.topic(partition.topic).map(|topic| topic.name.clone()) else { return };
+        let is_compacted = metadata::policy(&self.image, &self.node.config, &topic).compaction.is_some();
+        let name = TopicPartition { topic, partition: partition.partition };
+        if is_compacted
+            && self.partitions.directory(partition).or(self.partitions.find(partition, &name, None)).is_some()
+        {
+            self.stop_replica(partition, ErrorCode::NotLeaderOrFollower);
+            self.node.observe(ReplicaRemoved { partition }.into());
+            self.partitions.delete(partition);
+            self.partitions.delete_found(partition, &name);
         }
     }
 

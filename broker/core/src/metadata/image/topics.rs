@@ -92,6 +92,16 @@ impl PartitionRegistration {
         [&self.isr, &self.elr, &self.last_known_elr].iter().any(|candidates| candidates.contains(&replica))
     }
 
+    /// Whether a replica may have been removed and added again since its broker saw `before`, which is `None` after a start. A removal
+    /// raises the leader epoch, and a replica stays in `adding` at least until it is in the ISR.
+    #[must_use]
+    pub fn may_have_returned(&self, replica: BrokerId, before: Option<&PartitionRegistration>) -> bool {
+        let has_missed = |before: &Self| {
+            before.leader_epoch < self.leader_epoch && before.partition_epoch.0 + 1 < self.partition_epoch.0
+        };
+        self.adding.contains(&replica) && !self.may_lead(replica) && before.is_none_or(has_missed)
+    }
+
     /// The registration after `change`.
     #[must_use]
     pub fn merge(&self, change: &PartitionChangeRecord) -> Self {

@@ -251,6 +251,14 @@ impl Files {
         });
     }
 
+    /// The same for a log that was not opened.
+    pub(super) fn delete_found(&mut self, partition: TopicIdPartition, name: &TopicPartition) {
+        while let Some(directory) = self.holding(partition, name).pop() {
+            self.found.remove(&(name.clone(), directory));
+            self.delete(partition, name, directory, None);
+        }
+    }
+
     /// Deletes the directories of partitions that have moved away, and renames those of unknown ones.
     pub(super) fn set_strays_aside(&mut self, image: &MetadataImage, is_here: impl Fn(TopicIdPartition) -> bool) {
         let id = |name: &TopicPartition, found: &Found| {
@@ -423,7 +431,7 @@ impl Tools {
         self.checkpoints.unlist(name).await?;
         match self.dir.set_aside_stray(name, self.unique(topic_id.unwrap_or_default())).await {
             Ok(path) => {
-                tracing::warn!(path = %path.display(), "renamed a folder that this broker does not use; remove it if you do not need it")
+                tracing::warn!(path = %path.display(), "renamed a folder that this broker does not use; remove it if you do not need it");
             }
             Err(error) if error.is_not_found() => {}
             Err(error) => return Err(error),

@@ -498,6 +498,11 @@ impl Partitions {
         }
     }
 
+    /// See [`Files::delete_found`].
+    pub(super) fn delete_found(&mut self, partition: TopicIdPartition, name: &TopicPartition) {
+        self.files.delete_found(partition, name);
+    }
+
     /// See [`Files::miss`].
     pub(super) fn miss(&mut self, name: &TopicPartition, directory: usize) {
         self.files.miss(name, directory);
