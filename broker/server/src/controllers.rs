@@ -3,11 +3,11 @@
 //! They come from the configuration until the metadata log has the voters (KIP-853). A node whose log is behind does not have the
 //! address of a new leader, so the nodes that name a leader also tell its address.
 
-use crate::config::{Config, VoterEndpoint};
+use crate::config::{Config, VOTERS, VoterEndpoint, parse_voters};
 use broker_core::raft::VoterChange;
 use broker_types::NodeId;
 use broker_types::lean::LeanCollect;
-use broker_wire::records::control::{VoterListener, Voters};
+use broker_wire::records::control::{RecordedVoter, VoterListener, Voters};
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard};
 
@@ -36,11 +36,10 @@ struct Known {
 impl Controllers {
     pub(crate) fn new(config: &Config) -> Self {
         let names = config.given.get("controller.listener.names").map_or("", String::as_str);
-        let listed = config.voters.iter().find(|voter| voter.id == config.node_id);
         let servers = (2..).zip(config.bootstrap_servers.iter().cloned());
         Controllers {
             listener: names.split(',').next().unwrap_or_default().trim().into(),
-            own: listed.or(config.own_voter.as_ref()).filter(|_| config.is_controller).cloned(),
+            own: own_address(config),
             configured: config.voters.clone(),
             bootstrap: servers
                 .map(|(number, (host, port))| VoterEndpoint { id: NodeId(-number), host, port })
@@ -70,6 +69,11 @@ impl Controllers {
     pub(crate) fn choose(&self, id: NodeId, listeners: &[VoterListener]) -> Option<VoterEndpoint> {
         let listener = listeners.iter().find(|one| one.name.eq_ignore_ascii_case(&self.listener))?;
         Some(VoterEndpoint { id, host: listener.host.to_string(), port: listener.port })
+    }
+
+    /// Whether this is the node itself, at another address than it has now.
+    pub(crate) fn has_moved(&self, voter: &RecordedVoter) -> bool {
+        self.own().is_some_and(|own| own.id == voter.id && self.choose(own.id, &voter.listeners).as_ref() != Some(own))
     }
 
     pub(crate) fn addresses(&self, record: &Voters) -> Vec<VoterEndpoint> {
@@ -134,4 +138,18 @@ impl Controllers {
     pub(crate) fn upgraded(&self) {
         self.known().is_upgraded = true;
     }
+}
+
+/// Its entry in `controller.quorum.voters`, or else its advertised listener. A listener on all interfaces that is not advertised keeps
+/// the host by which the others know it.
+fn own_address(config: &Config) -> Option<VoterEndpoint> {
+    let own = config.own_voter.clone()?;
+    let among = |voters: &[VoterEndpoint]| voters.iter().find(|voter| voter.id == own.id).cloned();
+    let listed = config.given.get(VOTERS).and_then(|text| among(&parse_voters(text).ok()?));
+    let has_host = ["listeners", "advertised.listeners"].iter().filter_map(|key| config.given.get(*key)).any(|all| {
+        !["", "0.0.0.0", "::"].contains(&own.host.as_str())
+            && all.replace(']', "").contains(&format!("{}:{}", own.host, own.port))
+    });
+    let known = among(&config.voters).filter(|_| !has_host).map(|known| VoterEndpoint { port: own.port, ..known });
+    listed.or(known).or(Some(own))
 }

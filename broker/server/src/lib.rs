@@ -236,9 +236,7 @@ impl Broker {
         env.go("cleanup-warning", warn_without_cleanup(node.clone()));
         if node.config.is_controller {
             env.go("controller-registration", drivers::controller_registration::run(node.clone()));
-            if initial.is_founder || node.config.settings.quorum_auto_join {
-                env.go("auto-join", drivers::auto_join::run(node.clone(), voter_disk));
-            }
+            env.go("auto-join", drivers::auto_join::run(node.clone(), voter_disk, initial.is_founder));
         }
 
         let mut shutdown = None;

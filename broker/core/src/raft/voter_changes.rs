@@ -3,7 +3,7 @@
 //! A replica uses the last Voters record in its log, committed or not. Without one, it uses the configured voters (`kraft.version` 0).
 //! Any two majorities that can exist at the same time have a common voter, because:
 //!
-//! - each record adds or removes one voter;
+//! - each record adds or removes at most one voter;
 //! - a leader writes one only when the one before, and a record of its own epoch, are committed.
 //!
 //! A leader that removes itself leads until that is committed, without counting itself. Until then it also stands for election,
@@ -32,6 +32,8 @@ pub enum VoterChange {
     Remove(NodeId, DirectoryId),
     /// Another address of the leader.
     Move(VoterListener),
+    /// Other listeners of a voter, which asks in this epoch.
+    Update(LeaderEpoch, RecordedVoter),
 }
 
 #[derive(Clone, PartialEq, Debug)]
@@ -152,6 +154,16 @@ impl Raft {
                     return refuse(ErrorCode::VoterNotFound, format!("node {id} is the last voter"));
                 }
                 voters.remove(at);
+            }
+            VoterChange::Update(epoch, _) if *epoch < self.state.epoch() => {
+                return Err(ErrorCode::FencedLeaderEpoch.into());
+            }
+            VoterChange::Update(epoch, _) if *epoch > self.state.epoch() => {
+                return Err(ErrorCode::UnknownLeaderEpoch.into());
+            }
+            VoterChange::Update(_, new) => {
+                let old = voters.iter_mut().find(|voter| (voter.id, voter.directory) == (new.id, new.directory));
+                old.ok_or(ErrorCode::VoterNotFound)?.clone_from(new);
             }
             VoterChange::Move(listener) => {
                 for own in voters.iter_mut().filter(|voter| voter.id == self.config.node) {

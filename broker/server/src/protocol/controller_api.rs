@@ -20,9 +20,9 @@ use broker_wire::messages::{
     ControllerRegistrationResponse, CreatePartitionsResponse, CreateTopicsResponse, DeleteTopicsResponse,
     DescribeQuorumResponse, ElectLeadersRequest, ElectLeadersResponse, IncrementalAlterConfigsRequest,
     IncrementalAlterConfigsResponse, RemoveRaftVoterResponse, StrBytes, UnregisterBrokerResponse,
-    UpdateFeaturesRequest, UpdateFeaturesResponse, alter_configs_response, alter_partition_response,
-    broker_registration_request, create_partitions_response, create_topics_response, delete_topics_response,
-    elect_leaders_request, incremental_alter_configs_response, update_features_response,
+    UpdateFeaturesRequest, UpdateFeaturesResponse, UpdateRaftVoterResponse, alter_configs_response,
+    alter_partition_response, broker_registration_request, create_partitions_response, create_topics_response,
+    delete_topics_response, elect_leaders_request, incremental_alter_configs_response, update_features_response,
 };
 use broker_wire::records::metadata::{
     ConfigResource, ConfigResourceType, Endpoint, LeaderRecoveryState, SupportedFeature,
@@ -585,6 +585,9 @@ pub(crate) fn refused(request: &Request, refusal: &Refusal) -> Response {
         Request::AddRaftVoter(_) => Response::AddRaftVoter(
             AddRaftVoterResponse::default().with_error_code(code).with_error_message(message(refusal)),
         ),
+        Request::UpdateRaftVoter(_) => {
+            Response::UpdateRaftVoter(UpdateRaftVoterResponse::default().with_error_code(code))
+        }
         Request::RemoveRaftVoter(_) => Response::RemoveRaftVoter(
             RemoveRaftVoterResponse::default().with_error_code(code).with_error_message(message(refusal)),
         ),
@@ -619,6 +622,7 @@ pub(crate) fn is_not_controller(response: &Response) -> bool {
         Response::AlterUserScramCredentials(body) => body.results.first().map_or(0, |one| one.error_code),
         Response::AlterClientQuotas(body) => body.entries.first().map_or(0, |one| one.error_code),
         Response::AddRaftVoter(AddRaftVoterResponse { error_code, .. })
+        | Response::UpdateRaftVoter(UpdateRaftVoterResponse { error_code, .. })
         | Response::RemoveRaftVoter(RemoveRaftVoterResponse { error_code, .. }) => {
             return *error_code == ErrorCode::NotLeaderOrFollower.code();
         }

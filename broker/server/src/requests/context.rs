@@ -169,7 +169,7 @@ impl<'a> Context<'a> {
     pub(super) fn is_from_node(&self) -> bool {
         use ApiKey::*;
         let api = self.header.api_key;
-        let is_of_quorum = matches!(api, Fetch | FetchSnapshot | ControllerRegistration);
+        let is_of_quorum = matches!(api, Fetch | FetchSnapshot | UpdateRaftVoter | ControllerRegistration);
         let is_of_broker = matches!(
             api,
             AlterPartition | BrokerRegistration | BrokerHeartbeat | AllocateProducerIds | AssignReplicasToDirs

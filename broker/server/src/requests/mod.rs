@@ -167,7 +167,9 @@ async fn answer(cx: &Context<'_>, request: Request) -> Option<Response> {
         | Request::EndQuorumEpoch(_)
         | Request::Fetch(_)
         | Request::FetchSnapshot(_)) => quorum::peer(node, header.api_version, request).await,
-        request @ (Request::AddRaftVoter(_) | Request::RemoveRaftVoter(_)) => voters::change(cx, request).await,
+        request @ (Request::AddRaftVoter(_) | Request::RemoveRaftVoter(_) | Request::UpdateRaftVoter(_)) => {
+            voters::change(cx, request).await
+        }
         request => match controller_api::to_controller(&request) {
             Some(Ok(ControllerRequest::UpdateFeatures { updates, validate_only }))
                 if kind == ListenerKind::Controller && updates.iter().any(|one| *one.name == *KRAFT_VERSION.name) =>

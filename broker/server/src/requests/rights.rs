@@ -58,6 +58,7 @@ fn rule(cx: &Context<'_>, request: &mut Request) -> Result<Vec<Response>, ErrorC
         | R::Vote(_)
         | R::BeginQuorumEpoch(_)
         | R::EndQuorumEpoch(_)
+        | R::UpdateRaftVoter(_)
         | R::Envelope(_)
         | R::BrokerRegistration(_)
         | R::BrokerHeartbeat(_)

@@ -1,7 +1,8 @@
-//! AddRaftVoter, RemoveRaftVoter, and the upgrade of `kraft.version` (KIP-853).
+//! AddRaftVoter, RemoveRaftVoter, UpdateRaftVoter, and the upgrade of `kraft.version` (KIP-853).
 
 use super::Context;
 use super::admin::ask_own_controller;
+use crate::config::VoterEndpoint;
 use crate::drivers::channel::Channel;
 use crate::drivers::forward::forward;
 use crate::mailbox::quorum::{QuorumMessage, VoterRequest};
@@ -10,9 +11,11 @@ use crate::protocol::controller_api;
 use broker_core::controller::{ControllerRequest, ControllerResponse, FeatureUpdate, Refusal};
 use broker_core::metadata::KRAFT_VERSION;
 use broker_core::raft::VoterChange;
-use broker_types::{DirectoryId, ErrorCode, NodeId};
+use broker_types::{DirectoryId, ErrorCode, LeaderEpoch, NodeId};
 use broker_wire::messages::convert::{from_optional_uuid, text};
-use broker_wire::messages::{AddRaftVoterRequest, ApiVersionsRequest, RemoveRaftVoterRequest, StrBytes};
+use broker_wire::messages::{
+    AddRaftVoterRequest, ApiVersionsRequest, RemoveRaftVoterRequest, StrBytes, UpdateRaftVoterRequest,
+};
 use broker_wire::records::control::{RecordedVoter, VoterListener};
 use broker_wire::{Request, Response};
 use tokio::sync::oneshot;
@@ -21,7 +24,7 @@ use tokio::sync::oneshot;
 const MAX_LISTENERS: usize = 16;
 const MAX_NAME_BYTES: usize = 255;
 
-/// Answers AddRaftVoter and RemoveRaftVoter. A broker forwards them.
+/// Answers a change of the voters. A broker forwards those of operators.
 pub(super) async fn change(cx: &Context<'_>, request: Request) -> Response {
     let (node, kind, version) = (cx.node, cx.via.kind, cx.version());
     let answer = |refusal: Refusal| controller_api::refused(&request, &refusal);
@@ -31,6 +34,7 @@ pub(super) async fn change(cx: &Context<'_>, request: Request) -> Response {
         }
         Request::AddRaftVoter(body) => add(node, body).await,
         Request::RemoveRaftVoter(body) => remove(node, body).await,
+        Request::UpdateRaftVoter(body) => update(node, body).await,
         _ => Err(ErrorCode::InvalidRequest.into()),
     };
     // These responses have nothing but an error code.
@@ -39,26 +43,47 @@ pub(super) async fn change(cx: &Context<'_>, request: Request) -> Response {
 
 async fn add(node: &Node, body: &AddRaftVoterRequest) -> Result<(), Refusal> {
     let (id, directory) = voter(node, body.cluster_id.as_ref(), body.voter_id, body.voter_directory_id)?;
-    let is_long = |name: &StrBytes| name.len() > MAX_NAME_BYTES;
-    if body.listeners.len() > MAX_LISTENERS || body.listeners.iter().any(|one| is_long(&one.name) || is_long(&one.host))
-    {
-        let why =
-            format!("a voter has at most {MAX_LISTENERS} listeners, with names and hosts of {MAX_NAME_BYTES} bytes");
-        return Err(Refusal::new(ErrorCode::InvalidRequest, why));
-    }
-    let listeners: Vec<VoterListener> = (body.listeners.iter())
-        .map(|one| VoterListener { name: one.name.as_str().into(), host: one.host.as_str().into(), port: one.port })
-        .collect();
-    let Some(address) = node.controllers.choose(id, &listeners) else {
-        return Err(Refusal::new(
-            ErrorCode::InvalidRequest,
-            "the new voter lacks the listener of the other controllers",
-        ));
-    };
+    let (listeners, address) =
+        listeners(node, id, body.listeners.iter().map(|one| (&one.name, &one.host, one.port)).collect())?;
     let change = VoterChange::Add(RecordedVoter::new(id, directory, listeners));
     ask(node, change.clone(), true).await?;
     check_support(node, address.host, address.port).await?;
     ask(node, change, false).await
+}
+
+async fn update(node: &Node, body: &UpdateRaftVoterRequest) -> Result<(), Refusal> {
+    let (id, directory) = voter(node, body.cluster_id.as_ref(), body.voter_id, body.voter_directory_id)?;
+    let (listeners, _) =
+        listeners(node, id, body.listeners.iter().map(|one| (&one.name, &one.host, one.port)).collect())?;
+    let versions = &body.k_raft_version_feature;
+    if !(0..=1).contains(&versions.min_supported_version) || versions.max_supported_version < 1 {
+        return Err(ErrorCode::InvalidRequest.into());
+    }
+    ask(
+        node,
+        VoterChange::Update(LeaderEpoch(body.current_leader_epoch), RecordedVoter::new(id, directory, listeners)),
+        false,
+    )
+    .await
+}
+
+/// Checks names, hosts and ports. Also returns the listener that this node would use.
+fn listeners(
+    node: &Node,
+    id: NodeId,
+    given: Vec<(&StrBytes, &StrBytes, u16)>,
+) -> Result<(Vec<VoterListener>, VoterEndpoint), Refusal> {
+    if given.len() > MAX_LISTENERS || given.iter().any(|(name, host, _)| name.len().max(host.len()) > MAX_NAME_BYTES) {
+        let why =
+            format!("a voter has at most {MAX_LISTENERS} listeners, with names and hosts of {MAX_NAME_BYTES} bytes");
+        return Err(Refusal::new(ErrorCode::InvalidRequest, why));
+    }
+    let all: Vec<_> = given
+        .into_iter()
+        .map(|(name, host, port)| VoterListener { name: name.as_str().into(), host: host.as_str().into(), port })
+        .collect();
+    let lacking = || Refusal::new(ErrorCode::InvalidRequest, "the voter lacks the listener of the other controllers");
+    node.controllers.choose(id, &all).map(|address| (all, address)).ok_or_else(lacking)
 }
 
 async fn remove(node: &Node, body: &RemoveRaftVoterRequest) -> Result<(), Refusal> {

@@ -97,7 +97,7 @@ const BROKER: [ApiVersionRange; 57] = [
 ];
 
 /// The APIs of a controller's listener, by key.
-const CONTROLLER: [ApiVersionRange; 35] = [
+const CONTROLLER: [ApiVersionRange; 36] = [
     all_versions(ApiKey::Fetch),
     all_versions(ApiKey::SaslHandshake),
     all_versions(ApiKey::ApiVersions),
@@ -133,6 +133,7 @@ const CONTROLLER: [ApiVersionRange; 35] = [
     all_versions(ApiKey::AssignReplicasToDirs),
     all_versions(ApiKey::AddRaftVoter),
     all_versions(ApiKey::RemoveRaftVoter),
+    all_versions(ApiKey::UpdateRaftVoter),
 ];
 
 /// The APIs that `listener` advertises, in the order of the keys. All of these versions can be decoded, except Produce

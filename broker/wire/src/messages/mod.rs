@@ -293,6 +293,8 @@ apis! {
     AddRaftVoter = 80, add_raft_voter_request::AddRaftVoterRequest, add_raft_voter_response::AddRaftVoterResponse;
     RemoveRaftVoter = 81, remove_raft_voter_request::RemoveRaftVoterRequest,
         remove_raft_voter_response::RemoveRaftVoterResponse;
+    UpdateRaftVoter = 82, update_raft_voter_request::UpdateRaftVoterRequest,
+        update_raft_voter_response::UpdateRaftVoterResponse;
 }
 
 impl ApiKey {

@@ -24,5 +24,5 @@ throttled! {
     IncrementalAlterConfigs AlterPartitionReassignments ListPartitionReassignments OffsetDelete DescribeClientQuotas
     AlterClientQuotas DescribeUserScramCredentials AlterUserScramCredentials UpdateFeatures DescribeCluster
     DescribeProducers UnregisterBroker DescribeTransactions ListTransactions ConsumerGroupHeartbeat
-    ConsumerGroupDescribe ListConfigResources DescribeTopicPartitions AddRaftVoter RemoveRaftVoter
+    ConsumerGroupDescribe ListConfigResources DescribeTopicPartitions AddRaftVoter RemoveRaftVoter UpdateRaftVoter
 }

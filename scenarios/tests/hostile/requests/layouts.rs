@@ -111,6 +111,7 @@ pub fn layout(api: ApiKey) -> (i16, &'static str) {
         BrokerHeartbeat => (0, "i32=2 broker-epoch i64=100000 bool=0 bool=0"),
         UnregisterBroker => (0, "i32=2"),
         AddRaftVoter => (0, "?cluster wait node uuid [ text=CONTROLLER host i16=9093 ]"),
+        UpdateRaftVoter => (0, "?cluster i32=1 node uuid [ text=CONTROLLER host i16=9093 ] i16=0 i16=1 i8=0"),
         RemoveRaftVoter => (0, "?cluster node uuid"),
         DescribeTransactions => (0, "*transaction"),
         ListTransactions => (0, "-*text=Ongoing,Empty -*producer 1-:i64=-1 2-:!pattern"),

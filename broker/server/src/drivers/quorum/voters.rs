@@ -55,13 +55,13 @@ impl Quorum {
         Ok(true)
     }
 
-    /// What a leader records without a request: the upgrade, or the new address of the only voter.
+    /// What a leader records without a request: the upgrade, or its own new address.
     fn own_change(&self) -> Option<VoterChange> {
         let (book, own) = (&self.node.controllers, self.node.controllers.own()?);
         match self.raft.recorded_voters().map(|record| &record.voters[..]) {
             _ if self.raft.role() != RaftRole::Leader => None,
             None if self.voters.upgrades => Some(book.upgrade()),
-            Some([only]) if only.id == own.id && book.choose(own.id, &only.listeners).as_ref() != Some(own) => {
+            Some(voters) if voters.iter().any(|voter| book.has_moved(voter)) => {
                 Some(VoterChange::Move(book.listener(own)))
             }
             _ => None,
