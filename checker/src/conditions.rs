@@ -15,6 +15,8 @@ pub struct Conditions {
     pub without_disk: BTreeSet<NodeId>,
     /// Nodes with a disk that does not sync. Its page cache works.
     pub without_syncs: BTreeSet<NodeId>,
+    /// Nodes for which an operation hangs, or a read has failed; with the log directory, if the others work.
+    pub bad_disks: BTreeSet<(NodeId, Option<u32>)>,
     /// Pairs of nodes between which packets are late or lost, the lower id first.
     pub cut: BTreeSet<(NodeId, NodeId)>,
     /// Those of them between which some packets still arrive.

@@ -138,6 +138,7 @@ impl WhiteBox {
         let (out, partitions) = (&mut self.findings, &mut self.partitions);
         self.stability.observe(source, fact);
         self.directories.observe(source, out, fact);
+        self.directories.check_bad_disks(source, out, &self.surroundings, &self.registrations);
         self.directories.check_leaders(source, out, &self.surroundings, &self.registrations);
         self.deposed.observe(source, out, self.surroundings.conditions(), fact);
         self.timeouts.observe(source, partitions, &self.coordinator_losses, fact);
@@ -458,6 +459,16 @@ impl WhiteBox {
     /// A fault has changed or hidden files of a replica. Its broker may take it offline; that allows no loss.
     pub fn files_damaged(&mut self, node: NodeId, partition: TopicIdPartition) {
         self.directories.damaged.insert((node, partition));
+    }
+
+    /// A file that an operator has put into a log directory was looked for.
+    pub fn foreign_file_checked(&mut self, node: NodeId, path: &str, is_kept: bool) {
+        self.findings.opportunity(crate::registry::LOG_DIRECTORIES, 1);
+        if !is_kept {
+            let evidence =
+                || vec![format!("{} has removed {path}, which an operator had put there", self.ctx.node_name(node))];
+            self.findings.find(crate::registry::LOG_DIRECTORIES, &self.ctx, None, None, evidence);
+        }
     }
 
     /// The process of `node` was asked to shut down.

@@ -274,8 +274,8 @@ checks! {
         "Replicas are added only by a reassignment, and removed only at its end, in a new leader epoch. It ends when the new ones are in the ISR, or when it is cancelled.",
         "KIP-455";
     LOG_DIRECTORIES = WhiteBox "log-directories",
-        "The failure of a log directory had the wrong effect",
-        "A failed directory takes only its own replicas offline, and these soon lead no more.",
+        "A broker has mishandled a log directory",
+        "A failed directory takes only its own replicas offline, and these soon lead no more. Nor does a replica whose disk hangs or cannot read. Foreign files stay.",
         "KIP-858";
     ISR_OF_REPLICAS = WhiteBox "isr-of-replicas",
         "An ISR is invalid",

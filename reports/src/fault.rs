@@ -118,6 +118,8 @@ pub(crate) fn phrase(fault: &FaultLine, timeline: &Timeline) -> String {
         "delay-response" => format!("a response is late: {target}"),
         "set-transaction-version" => format!("the cluster changes to {target}"),
         "bit-rot" => format!("stored records of {who} are damaged"),
+        "damage-file" => format!("an operator changes a file of {target}"),
+        "reconfigure" | "limit-files" => format!("an operator reconfigures {target}"),
         "create-topic" => format!("an operator creates topic {target}"),
         "delete-topic" => format!("an operator deletes topic {target}"),
         "alter-config" => format!("an operator sets {target}"),

@@ -17,10 +17,14 @@ pub(crate) struct Directories {
     brokers: BTreeMap<NodeId, Broker>,
     /// The replicas whose files a fault has changed.
     pub(crate) damaged: BTreeSet<(NodeId, TopicIdPartition)>,
+    /// The start of the last calm time in which the leaders on bad disks were checked.
+    checked: Option<SimTime>,
 }
 
 #[derive(Clone, Debug, Default)]
 struct Broker {
+    /// What it has led. A broker with one directory reports no places.
+    led: BTreeSet<TopicIdPartition>,
     placed: BTreeMap<TopicIdPartition, u32>,
     failed: BTreeSet<u32>,
     /// Since when each replica has been offline.
@@ -36,6 +40,9 @@ impl Directories {
         match fact {
             Observation::ReplicaPlaced(fact) => {
                 self.brokers.entry(source.node).or_default().placed.insert(fact.partition, fact.directory);
+            }
+            Observation::BecameLeader(fact) => {
+                self.brokers.entry(source.node).or_default().led.insert(fact.partition);
             }
             Observation::DirectoryOffline(fact) => {
                 self.brokers.entry(source.node).or_default().failed.insert(fact.directory);
@@ -72,6 +79,49 @@ impl Directories {
                     fact.evidence.to_string(),
                 ]
             });
+        }
+    }
+
+    /// A broker has one session to notice a bad disk, and as long again to hand its leaderships to other members of the ISR.
+    pub(crate) fn check_bad_disks(
+        &mut self,
+        source: Source<'_>,
+        out: &mut Findings,
+        around: &Surroundings,
+        known: &Registrations,
+    ) {
+        let (ctx, now, since) = (source.ctx, around.conditions(), around.calm_since());
+        let Some(patience) = ctx.patience.filter(|_| !now.bad_disks.is_empty() && now.cut.is_empty()) else { return };
+        if Duration::from_nanos(source.at.0.saturating_sub(since.0)) <= patience.fencing * 2
+            || self.checked.replace(since) == Some(since)
+        {
+            return;
+        }
+        // An active controller with a slow disk can stay active, and delay every election.
+        let has_controller = |node: NodeId| {
+            ctx.voters.iter().all(|voter| now.can_write(*voter, true)) && around.gets_metadata(ctx, node)
+        };
+        for (node, bad) in now.bad_disks.iter().filter(|(node, _)| !now.down.contains(node) && has_controller(*node)) {
+            let Some(broker) = self.brokers.get(node) else { continue };
+            for partition in
+                broker.led.iter().filter(|id| bad.is_none_or(|bad| bad == *broker.placed.get(id).unwrap_or(&1)))
+            {
+                out.opportunity(LOG_DIRECTORIES, 1);
+                let led = known.current(*partition).filter(|registration| registration.leader == Some(*node));
+                if let Some(other) = led.and_then(|led| led.isr.iter().find(|member| now.can_write(**member, true))) {
+                    out.violation(LOG_DIRECTORIES, source, || {
+                        let (partition, node) = (source.partition(*partition), ctx.node_name(*node));
+                        vec![
+                            format!("{partition}: {node} is still the leader at {}", source.time()),
+                            format!(
+                                "its disk had hung or failed a read by {}, and {} is in the ISR and works",
+                                seconds(since),
+                                ctx.node_name(*other)
+                            ),
+                        ]
+                    });
+                }
+            }
         }
     }
 

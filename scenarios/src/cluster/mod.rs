@@ -7,10 +7,12 @@ pub(crate) mod capture;
 pub mod core;
 mod damage;
 pub(crate) mod desk;
+mod edited_files;
 mod encoding;
 pub(crate) mod events;
 pub(crate) mod members;
 mod metadata_disks;
+mod node_settings;
 mod removals;
 mod replica_files;
 pub(crate) mod requests;
@@ -35,6 +37,7 @@ use checker::{ClientFailure, Conditions, LossKind, WhiteBox};
 use futures_util::FutureExt;
 use members::Members;
 use metadata_disks::MetadataDisks;
+use node_settings::NodeSettings;
 use requests::RequestFaults;
 use sim::{HostId, Incarnation, World};
 use std::collections::{BTreeMap, BTreeSet};
@@ -76,6 +79,8 @@ struct Inner {
     settings: settings::Settings,
     desk: desk::Desk,
     damaged: damage::Damage,
+    edited: edited_files::EditedFiles,
+    node_settings: BTreeMap<NodeId, NodeSettings>,
     /// The logs that the current process of each node has opened.
     opened: BTreeSet<(NodeId, TopicIdPartition)>,
     /// Nodes whose next process cannot prove a clean shutdown of their last registration.
@@ -104,6 +109,8 @@ impl Shared {
                 settings: settings::Settings::default(),
                 desk: desk::Desk::default(),
                 damaged: damage::Damage::default(),
+                edited: edited_files::EditedFiles::default(),
+                node_settings: BTreeMap::new(),
                 opened: BTreeSet::new(),
                 unclean: BTreeSet::new(),
                 wiped: BTreeMap::new(),
@@ -122,6 +129,10 @@ impl Shared {
 
     pub(crate) fn settings<T>(&self, act: impl FnOnce(&mut settings::Settings) -> T) -> T {
         self.with(|inner| act(&mut inner.settings))
+    }
+
+    pub(crate) fn node_settings<T>(&self, node: NodeId, act: impl FnOnce(&mut NodeSettings) -> T) -> T {
+        self.with(|inner| act(inner.node_settings.entry(node).or_default()))
     }
 
     pub(crate) fn desk<T>(&self, act: impl FnOnce(&mut desk::Desk) -> T) -> T {
@@ -254,6 +265,8 @@ impl Shared {
         }
         if kind == LossKind::DiskWipe {
             self.with(|inner| inner.wiped.insert(node, None));
+            self.with(|inner| inner.edited.wiped(node, "/"));
+            self.node_settings(node, NodeSettings::reinstall);
         }
         self.judge(|judge| judge.node_lost(node, crate::recorder::moment(at), kind));
     }
@@ -328,7 +341,7 @@ impl Cluster {
                 add_outside_listener(&mut properties, *node, *port);
             }
             let (node, host, cluster_id) = (*node, *host, cluster_id.clone());
-            let again = world.clone();
+            let (again, bootstrap) = (world.clone(), node_settings::bootstrap_servers(scenario));
             again.set_boot(
                 host,
                 Arc::new(move |env, incarnation| {
@@ -341,18 +354,22 @@ impl Cluster {
                         voters: voters.clone(),
                     });
                     let (mut properties, cluster_id, shared) = (properties.clone(), cluster_id.clone(), shared.clone());
+                    let (bootstrap, own) = (bootstrap.clone(), shared.node_settings(node, |own| own.clone()));
+                    own.apply(node, &mut properties);
                     Box::pin(async move {
                         let running = Running::start(&observer.world, &shared, node);
                         if shared.joins(node) {
                             replace_voters_by_addresses(&mut properties);
                         }
-                        let config = match Config::from_properties(&properties) {
+                        let mut config = match Config::from_properties(&properties) {
                             Ok(parsed) => Config { check_invariants: true, ..security::add_credential(parsed.config) },
                             Err(error) => {
                                 tracing::error!(%error, "the node cannot start");
                                 return;
                             }
                         };
+                        config.open_files = own.open_files;
+                        config.bootstrap_servers.extend(bootstrap);
                         // A broker can start without some of its directories.
                         if let Err(error) = broker_server::format(&env, &config, &cluster_id).await
                             && config.more_log_dirs.is_empty()
@@ -370,6 +387,7 @@ impl Cluster {
                         let (stop, stopping) = oneshot::channel();
                         shared.with(|inner| {
                             inner.stoppers.insert(node, stop);
+                            inner.started_with_edit(node);
                             inner.metadata_views.insert(node, broker.metadata_view());
                         });
                         if until_stopped(&broker, stopping).await {
@@ -532,8 +550,12 @@ fn replace_voters_by_addresses(properties: &mut BTreeMap<String, String>) {
     properties.insert("controller.quorum.bootstrap.servers".to_owned(), addresses.join(","));
 }
 
-pub(crate) fn controller_listener(node: NodeId) -> VoterListener {
-    VoterListener { name: "CONTROLLER".into(), host: node_name(node).into(), port: CONTROLLER_PORT }
+pub(crate) fn controller_listener(shared: &Shared, node: NodeId) -> VoterListener {
+    VoterListener {
+        name: "CONTROLLER".into(),
+        host: node_name(node).into(),
+        port: shared.node_settings(node, |own| own.controller_port()),
+    }
 }
 
 /// Adds a listener whose advertised address is the broker's real port, so that no response has to be rewritten.
@@ -618,6 +640,7 @@ impl Observer for WorldObserver {
                 events.held.push(self.host);
             }
             inner.disks.observe(self.node, &fact);
+            inner.follow_edit(self.node, &fact);
             if let Observation::LogLoaded(log) = &fact {
                 inner.opened.insert((self.node, log.partition));
             }

@@ -10,7 +10,10 @@ use std::collections::BTreeMap;
 use std::sync::LazyLock;
 
 const USER: &str = "admin";
-/// Of all users.
+/// Nodes change to it one by one. With one user, a new password would lock out all others at once.
+pub(crate) const SECOND_USER: &str = "admin-2";
+pub(crate) const SECOND_PASSWORD: &str = "changed";
+/// Of all other users.
 pub(crate) const PASSWORD: &str = "simulated";
 pub(crate) const SCRAM: Mechanism = Mechanism::ScramSha256;
 pub(crate) const SALT: Bytes = Bytes::from_static(b"salt");
@@ -34,9 +37,16 @@ pub(super) fn add_properties(scenario: &Scenario, properties: &mut BTreeMap<Stri
         ("sasl.jaas.config", &format!("org.apache.kafka.common.security.plain.PlainLoginModule required {options};")),
         ("authorizer.class.name", "org.apache.kafka.metadata.authorizer.StandardAuthorizer"),
         // Outside clients have no login.
-        ("super.users", &format!("User:{USER};User:ANONYMOUS")),
+        ("super.users", &format!("User:{USER};User:{SECOND_USER};User:ANONYMOUS")),
     ];
     properties.extend(all.map(|(key, value)| (key.to_owned(), value.to_owned())));
+}
+
+pub(super) fn use_second_user(properties: &mut BTreeMap<String, String>) {
+    let login = format!(
+        "org.apache.kafka.common.security.scram.ScramLoginModule required username={SECOND_USER} password={SECOND_PASSWORD};"
+    );
+    properties.insert("listener.name.controller.scram-sha-256.sasl.jaas.config".to_owned(), login);
 }
 
 /// Does what `format --add-scram` does.

@@ -43,7 +43,9 @@ impl Sample {
 pub(super) fn flow(sent: &Sent<'_>, api_key: i16) -> Option<Flow> {
     let kind = match ApiKey::from_code(api_key)? {
         ApiKey::Produce => MessageKind::Produce,
-        ApiKey::Fetch if sent.port == CONTROLLER_PORT => MessageKind::MetadataFetch,
+        ApiKey::Fetch if [CONTROLLER_PORT, super::node_settings::MOVED_CONTROLLER_PORT].contains(&sent.port) => {
+            MessageKind::MetadataFetch
+        }
         ApiKey::Fetch => MessageKind::Fetch,
         ApiKey::BrokerHeartbeat => MessageKind::BrokerHeartbeat,
         ApiKey::Heartbeat | ApiKey::ConsumerGroupHeartbeat => MessageKind::MemberHeartbeat,

@@ -93,7 +93,7 @@ pub struct View {
     /// The highest log start that a replica of each partition has reported.
     pub(crate) log_starts: BTreeMap<TopicIdPartition, Offset>,
     /// The log directory of each replica, on brokers with several.
-    directories: BTreeMap<(NodeId, TopicIdPartition), u32>,
+    pub(super) directories: BTreeMap<(NodeId, TopicIdPartition), u32>,
     /// Brokers whose current process goes on without one of its log directories.
     pub(crate) degraded: BTreeSet<NodeId>,
     /// The highest high watermark of the metadata log.

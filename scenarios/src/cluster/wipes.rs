@@ -20,10 +20,12 @@ impl Cluster {
         });
         self.shared.with(|inner| {
             inner.unclean.insert(node);
+            inner.edited.wiped(node, &format!("{}/", log_dir(directory)));
             if directory == 1 {
                 hit.insert(TopicIdPartition::METADATA);
                 inner.disks.forget(node);
                 inner.wiped.insert(node, None);
+                inner.node_settings.entry(node).or_default().reinstall();
             }
         });
         self.shared.judge(|judge| judge.replicas_lost(node, moment(now), LossKind::DiskWipe, &|id| hit.contains(&id)));

@@ -87,6 +87,9 @@ fn without_effect(fault: &FaultLine) -> (String, String) {
         "slow-disk" | "stall-disk" | "stall-syncs" | "full-disk" | "read-error" | "write-error" | "sync-error" => {
             "These nodes did not use their disks in that way meanwhile. Choose nodes that are written to, or let it last longer."
         }
+        "damage-file" => {
+            "No file matched, or the node had not started since its last damage. Check `file`, or choose a later time."
+        }
         "bit-rot" => "These nodes stored no batch of the scenario's topics. Choose a broker that is written to.",
         "create-topic" | "delete-topic" | "add-partitions" | "alter-config" | "delete-records" | "elect-leader" => {
             "The cluster refused it, or had nothing to change. Choose another time or other values."

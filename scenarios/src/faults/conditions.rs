@@ -64,8 +64,20 @@ impl Faults<'_> {
         conditions.without_disk.extend(self.rotting.iter().map(|rot| rot.node));
         shared.view(|view| conditions.without_disk.extend(&view.degraded));
         let mut network = Vec::new();
-        for (_, fault) in world.faults() {
+        for (id, fault) in world.faults() {
             let node = |host: HostId| self.cluster.node_of(host);
+            if let Fault::Disk(host, fault) = &fault
+                && matches!(fault.inner(), DiskFault::Stall | DiskFault::StallSyncs | DiskFault::ReadError { .. })
+                && world.fault_effects(id).into_iter().any(|(_, count)| count > 0)
+                && let Some(node) = node(*host)
+            {
+                let number =
+                    |path: &std::path::Path| (1..=256).find(|number| *path == *crate::cluster::log_dir(*number));
+                conditions.bad_disks.insert((
+                    node,
+                    if let DiskFault::Within { directory, .. } = fault { number(directory) } else { None },
+                ));
+            }
             match fault {
                 Fault::Disk(host, fault) if *fault.inner() == DiskFault::StallSyncs => {
                     conditions.without_syncs.extend(node(host));

@@ -6,6 +6,7 @@ mod features;
 mod operations;
 mod outside;
 mod rot;
+mod slips;
 mod targets;
 mod triggers;
 
@@ -34,6 +35,9 @@ const POLL: Duration = Duration::from_millis(5);
 
 /// How often to look whether a process that is about to end has ended.
 const ENDING: Duration = Duration::from_millis(50);
+
+/// How often to look whether a fault of a disk has hit an operation.
+const NOTICING: Duration = Duration::from_millis(500);
 
 /// A disk fault that hits every operation.
 const ALWAYS: u32 = 1_000_000;
@@ -96,6 +100,8 @@ enum Due {
         record: usize,
         host: HostId,
     },
+    /// A node may be down, so that an operator can change it.
+    Slip(slips::Slip),
     /// Operations may have ended.
     Operations,
     /// The brokers have the requested `transaction.version`.
@@ -135,6 +141,8 @@ pub struct Faults<'a> {
     /// The run is in its last phases.
     have_ended: bool,
     rotting: Vec<rot::Rot>,
+    /// The repairs that wait for the ends of their faults.
+    slips: Vec<slips::Slip>,
     /// Since when each node has worked with the metadata that changed `min.insync.replicas` at this offset.
     informed: BTreeMap<NodeId, (broker_types::Offset, SimTime)>,
     fired: Vec<bool>,
@@ -171,6 +179,7 @@ impl<'a> Faults<'a> {
             departures: operations::Departures::default(),
             have_ended: false,
             rotting: Vec::new(),
+            slips: Vec::new(),
             cut: conditions::CutLinks::default(),
             informed: BTreeMap::new(),
             records: Vec::new(),
@@ -218,6 +227,8 @@ impl<'a> Faults<'a> {
             let next = self.due.keys().next().map_or(end, |(at, _)| *at).min(end);
             let is_polling = !self.waiting.is_empty() || self.cluster.requests.is_waiting();
             let next = if is_polling { next.min(now + POLL) } else { next };
+            let has_bad_disk = self.cluster.world.faults().iter().any(|(_, fault)| matches!(fault, Fault::Disk(..)));
+            let next = if has_bad_disk { next.min(now + NOTICING) } else { next };
             self.sleep_until(next.max(now + Duration::from_nanos(1))).await;
         }
     }
@@ -235,6 +246,7 @@ impl<'a> Faults<'a> {
                 self.cluster.world.start(host);
                 self.records[record].to = Some(self.cluster.world.now());
             }
+            Due::Slip(slip) => self.change_node(slip),
             Due::Operations => self.advance_operations(),
             Due::Finalized { record, level } => self.check_transaction_version(record, level),
             Due::Roll { record, nodes, pause } => self.roll(record, nodes, pause),
@@ -244,6 +256,7 @@ impl<'a> Faults<'a> {
     fn end(&mut self, record: usize) {
         let now = self.cluster.world.now();
         self.repair(record);
+        self.repair_slip(record);
         self.end_interference(record);
         for part in self.records[record].parts.clone() {
             self.cluster.world.remove(part);
@@ -265,7 +278,8 @@ impl<'a> Faults<'a> {
         if shared.view(|view| view.degraded.contains(&node)) && shared.ask_to_stop(node) {
             shared.stopped(node);
         }
-        if world.is_up(host) && !self.cluster.shared.is_running(node) {
+        let is_awaited = self.due.values().any(|due| matches!(due, Due::Slip(slip) if slip.node == node));
+        if is_awaited || world.is_up(host) && !self.cluster.shared.is_running(node) {
             self.plan(now + ENDING, Due::Start { record, node });
             return;
         }
@@ -288,7 +302,7 @@ impl<'a> Faults<'a> {
     /// Ends every fault and starts every node of the core. All other nodes stop for good. Returns when all nodes of the core
     /// have started and all operations have ended, but at the latest after `patience`.
     pub async fn heal(&mut self, core: &BTreeSet<NodeId>, patience: Duration) {
-        self.due.retain(|_, due| matches!(due, Due::Operations));
+        self.due.retain(|_, due| matches!(due, Due::Operations | Due::Slip(slips::Slip { is_repair: true, .. })));
         self.have_ended = true;
         self.waiting.clear();
         self.listening.clear();
@@ -322,6 +336,7 @@ impl<'a> Faults<'a> {
             self.start(None, node);
             self.run_planned(self.cluster.world.now() + patience).await;
         }
+        self.cluster.check_foreign_files();
         self.report_conditions();
     }
 
@@ -493,6 +508,7 @@ impl<'a> Faults<'a> {
                 }
                 self.start_clients();
             }
+            Action::DamageFile(_) | Action::Reconfigure(_) | Action::LimitFiles(_) => self.slip(&step, action),
             Action::BitRot(fault) => self.rot(&step, &fault.node),
             Action::SetTransactionVersion(change) => self.set_transaction_version(&step, change.level),
             Action::JoinGroup(GroupOnly { group }) => {

@@ -3,6 +3,7 @@
 //! An operation has an effect if the nodes report the change, whatever the answer was.
 
 mod brokers;
+mod nodes;
 mod voters;
 
 pub(super) use brokers::Departures;
@@ -11,7 +12,8 @@ use super::targets::describe;
 use super::{Due, Faults, Fired};
 use crate::cluster::{PartitionView, Shared, log_dir, node_name};
 use crate::file::{
-    Action, AddPartitions, AlterConfig, DeleteRecords, ElectLeader, FIRST_CONTROLLER_ID, MoveReplicas, Target, Topic,
+    Action, AddPartitions, AlterConfig, DeleteRecords, ElectLeader, FIRST_CONTROLLER_ID, MoveReplicas, NodeChange,
+    Target, Topic,
 };
 use crate::recorder::Recorder;
 use broker_client::{Admin, Client, ClientConfig, ClientError, NewTopic};
@@ -57,7 +59,7 @@ impl Operation {
     }
 
     fn is_of_voters(&self) -> bool {
-        matches!(self.action, Action::AddVoter(_) | Action::RemoveVoter(_))
+        matches!(self.action, Action::AddVoter(_) | Action::RemoveVoter(_) | Action::Reconfigure(_))
     }
 
     fn is_persistent(&self) -> bool {
@@ -118,6 +120,10 @@ impl Faults<'_> {
             other => unreachable!("`{}` is not an operation", other.word()),
         };
         let record = self.record(step, target);
+        self.enqueue(record, action, topic, brokers);
+    }
+
+    pub(super) fn enqueue(&mut self, record: usize, action: Action, topic: Option<String>, brokers: Vec<NodeId>) {
         self.operations.push(Operation { record, action, topic, brokers, effect: None });
         if self.operations.len() == 1 {
             self.advance_operations();
@@ -131,6 +137,12 @@ impl Faults<'_> {
             if let Some(Ok(effect)) = operation.effect.as_mut().map(oneshot::Receiver::try_recv) {
                 self.records[operation.record].to = Some(now);
                 match effect {
+                    Ok(_) if matches!(operation.action, Action::Reconfigure(_)) => {
+                        if !self.have_ended {
+                            self.records[operation.record].to = None;
+                            self.begin_slip(operation.record, operation.brokers[0], operation.action);
+                        }
+                    }
                     Ok(effect) => self.count(operation.record, effect),
                     Err(why) => self.records[operation.record].target += &format!(" ({why})"),
                 }
@@ -177,7 +189,7 @@ impl Faults<'_> {
         }
         let (env, shared) = (self.admin.clone(), self.cluster.shared.clone());
         let operator = Operator {
-            admin: Client::new(env.clone(), config).admin(),
+            admin: Client::new(env.clone(), config.clone()).admin(),
             env,
             shared,
             recorder: self.scene.recorder.clone(),
@@ -185,7 +197,7 @@ impl Faults<'_> {
             departures: self.departures.clone(),
         };
         let (action, brokers) = (operation.action.clone(), operation.brokers.clone());
-        let hosts = self.cluster.hosts.clone();
+        let (hosts, voters) = (self.cluster.hosts.clone(), self.cluster.voters.clone());
         self.admin.go("operation", async move {
             let _ = done.send(match &action {
                 Action::CreateTopic(topic) => operator.create(topic).await,
@@ -197,6 +209,8 @@ impl Faults<'_> {
                 Action::Reassign(one) => operator.reassign(&one.partition.0, Some(&brokers)).await,
                 Action::CancelReassignment(one) => operator.reassign(&one.partition.0, None).await,
                 Action::MoveReplicas(one) => operator.move_replicas(one).await,
+                Action::Reconfigure(one) if one.change == NodeChange::Address => operator.record_voters().await,
+                Action::Reconfigure(_) => operator.create_second_user(&config, &voters).await,
                 Action::AddVoter(_) => operator.add_voter(&brokers).await,
                 Action::RemoveVoter(_) => operator.remove_voter(brokers.first().copied()).await,
                 Action::AddBroker(_) => operator.await_broker(brokers[0]).await,

@@ -11,6 +11,7 @@ use super::nemesis_rule::*;
 use super::outside::{CommandDown, CommandPause, HoldRequests, RefuseRequests, SkipTime};
 use super::predicate::Predicate;
 use super::quantity::{DurationRange, SimDuration};
+use super::slips::{DamageFile, LimitFiles, Reconfigure};
 use super::target::{Target, Targets};
 use schemars::JsonSchema;
 use serde::Serialize;
@@ -164,6 +165,9 @@ actions! {
     "write-error" WriteError(NodeFault) [Draw<DrawnFault>] Nodes "writes fail";
     "sync-error" SyncError(NodeFault) [Draw<DrawnFault>] NodesAndPages "syncs fail and their data is lost, as on Linux";
     "bit-rot" BitRot(NodeFault) [Draw<DrawnFault>] NodesAndPages "bits flip in stored batches of the scenario's topics, until the fault ends";
+    "damage-file" DamageFile(DamageFile) [] NodesAndPages "one file or folder is changed while the node is stopped";
+    "reconfigure" Reconfigure(Reconfigure) [] Nodes "the node restarts with other directories, another address or another password";
+    "limit-files" LimitFiles(LimitFiles) [] Nodes "the node restarts with a limit of open files";
     "clock-skew" ClockSkew(ClockShift) [Draw<DrawnShift>] Nothing "the wall clock is wrong by a fixed amount";
     "clock-step" ClockStep(ClockShift) [Draw<DrawnShift>] Nothing "the wall clock jumps once";
     "clock-drift" ClockDrift(ClockDrift) [Draw<DrawnDrift>] Nothing "the clocks run fast or slow";

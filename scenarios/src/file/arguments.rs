@@ -8,6 +8,7 @@ use super::partition_name::PartitionName;
 use super::quantity::{ByteRate, DurationRange, Proportion, SignedDuration, SimDuration};
 use super::read_values::{read_config, read_topic};
 use super::references::Place;
+use super::slips::{DamageFile, LimitFiles, Reconfigure};
 use super::target::{Target, Targets};
 use schemars::JsonSchema;
 use serde::Serialize;
@@ -55,6 +56,9 @@ macro_rules! arguments {
 
 arguments!(NodeDown { node, directory, down } on node lasts down);
 arguments!(NodeFault { node, directory, lasts } on node lasts lasts);
+arguments!(DamageFile { node, how, file, lasts } on node lasts lasts);
+arguments!(Reconfigure { node, change, lasts } on node lasts lasts);
+arguments!(LimitFiles { node, limit } on node);
 arguments!(NodeOnly { node } on node);
 arguments!(RollingRestart { nodes, pause } on nodes);
 arguments!(SlowLink { between, latency, lasts } on between lasts lasts);

@@ -8,6 +8,7 @@ use super::kafka_configs::ConfigScope;
 use super::kafka_configs::check_value;
 use super::run::Heal;
 use super::scenario::Scenario;
+use super::slips::{FileDamage, NodeChange};
 use super::target::Target;
 use super::workload::{AdminChurn, Workload};
 use broker_core::metadata::{TopicKey, UNCLEAN_LEADER_ELECTION};
@@ -86,6 +87,18 @@ pub(super) fn check(scenario: &Scenario, action: &Action) -> Result<(), String> 
             Err(format!("its `directory` does not exist, because `[cluster]` has `log-dirs = {log_dirs}`"))
         }
         Action::MoveReplicas(_) if log_dirs == 1 => Err("it needs `log-dirs = 2` or more in `[cluster]`".to_owned()),
+        Action::DamageFile(one) if one.how == FileDamage::Add && one.file.is_some() => {
+            Err("the seed chooses the name of an added file; remove `file`".to_owned())
+        }
+        Action::Reconfigure(one) if one.change == NodeChange::DropDirectory && log_dirs == 1 => {
+            Err("it needs `log-dirs = 2` or more in `[cluster]`".to_owned())
+        }
+        Action::Reconfigure(one)
+            if one.change == NodeChange::Password
+                && !scenario.workloads.iter().any(|one| matches!(one, Workload::Access(_))) =>
+        {
+            Err("nodes have passwords only with the workload `access`".to_owned())
+        }
         Action::CreateTopic(topic) => check_creation(scenario, topic),
         Action::DeleteTopic(one) => unused(&one.topic, &|workload| {
             workload.transactional().is_some_and(|clients| clients.topics.contains(&one.topic))

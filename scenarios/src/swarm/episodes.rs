@@ -141,6 +141,9 @@ pub(super) fn add(scenario: &mut Scenario, dice: &mut Dice, safety: Safety) {
             episodes.disturb(protocol);
         }
     }
+    if episodes.dice.percent(CHANCE) {
+        episodes.do_and_undo();
+    }
     episodes.let_time_pass();
 }
 
@@ -200,6 +203,31 @@ impl Episodes<'_> {
         let by = self.dice.between(end / 8, end * 2 / 3);
         for nth in 1..=self.dice.of([1, 2, 4, 6]) {
             self.at(start, &[word], &Target::All, by, Some((api, nth)));
+        }
+    }
+
+    /// A broker misses an operation and its opposite, so the metadata looks as before.
+    fn do_and_undo(&mut self) {
+        let (end, brokers) = (self.end(), self.scenario.cluster.brokers.min(3));
+        let Some(partition) = targets::partition(self.scenario, self.dice).filter(|_| brokers == 3) else { return };
+        let start = self.dice.between(end / 8, end / 4);
+        self.at(start, &["shutdown"], &Target::Broker(1), end * 3 / 5, None);
+        if self.safety.allows_losses() && self.dice.percent(25) {
+            // The topic is created again.
+            return self.at(start + end / 20, &["delete-topic"], &Target::AnyBroker, 0, None);
+        }
+        let Some(word) = grammar::steps().into_iter().find(|word| word.name == "reassign") else { return };
+        for (at, first) in [(start + end / 20, 2), (start + end / 2, 1)] {
+            let replicas: Vec<_> = (first..=brokers).map(|number| Target::Broker(number).to_string()).collect();
+            let fixed = [("partition", partition.to_string().into()), ("replicas", replicas.into())];
+            faults::add_fault(
+                self.scenario,
+                word,
+                &format!("required = false\nat = '{at}ms'"),
+                &fixed,
+                self.dice,
+                self.safety,
+            );
         }
     }
 

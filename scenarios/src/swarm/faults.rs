@@ -5,7 +5,10 @@ use super::grammar::{self, Word};
 use super::safety::{Safety, VICTIM};
 use super::values::Values;
 use super::{settings, targets};
-use crate::file::{self, Action, AlterConfig, EventKind, NemesisRule, PartitionOnly, Scenario, Step, Target, Trigger};
+use crate::file::{
+    self, Action, AlterConfig, DamageFile, EventKind, NemesisRule, NodeChange, NodeDown, PartitionOnly, Scenario, Step,
+    Target, Trigger,
+};
 use crate::nemesis::Origin;
 use broker_types::Mark;
 
@@ -20,6 +23,8 @@ const CHANCES: &[(&str, u64)] = &[
     ("reassign", 25),
     ("add-voter", 4),
     ("add-broker", 2),
+    ("damage-file", 45),
+    ("reconfigure", 20),
     ("crash", 30),
     ("power-loss", 40),
     ("pause", 20),
@@ -60,6 +65,7 @@ pub(super) fn add(scenario: &mut Scenario, dice: &mut Dice, safety: Safety) {
         }
     }
     keep_a_majority(scenario);
+    keep_voters_reachable(scenario);
     // Otherwise the run would be inconclusive, whatever its steps do.
     let schedule = crate::run::schedule(scenario, scenario.run.seed.unwrap_or_default());
     if !schedule.steps.iter().any(|step| matches!(step.origin, Origin::Nemesis { .. })) {
@@ -73,13 +79,30 @@ fn keep_a_majority(scenario: &mut Scenario) {
         Target::Controller(_) => true,
         other => scenario.cluster.is_combined() && *other == VICTIM,
     };
-    let in_steps = scenario.steps.iter().any(|step| matches!(&step.action, Action::Wipe(wipe) if is_voter(&wipe.node)));
+    let in_steps = scenario.steps.iter().any(|step| matches!(&step.action, Action::Wipe(NodeDown { node, .. }) | Action::DamageFile(DamageFile { node, .. }) if is_voter(node)));
     let mut pools = scenario.nemesis.iter().map(|rule| rule.pool()).filter(|pool| pool.word == "wipe");
     if in_steps || pools.any(|pool| pool.nodes.0.iter().any(is_voter)) {
         let mut spares = 3..scenario.cluster.controller_ids().count();
         scenario.steps.retain(|step| !matches!(step.action, Action::RemoveVoter(_)) || spares.next().is_some());
         scenario.nemesis.retain(|rule| !matches!(rule, NemesisRule::RemoveVoter(_)));
     }
+}
+
+/// A voter reports its new address to a leader, so the others must be a majority that can reach each other.
+fn keep_voters_reachable(scenario: &mut Scenario) {
+    let may_lose_voter =
+        scenario.actions().any(|action| ["wipe", "damage-file", "remove-voter"].contains(&action.word()));
+    let mut has_spare =
+        scenario.cluster.controller_ids().count() >= 3 && !may_lose_voter && scenario.run.heal == file::Heal::All;
+    let is_combined = scenario.cluster.is_combined();
+    scenario.steps.retain(|step| match &step.action {
+        Action::Reconfigure(one) if one.change == NodeChange::Address => match one.node {
+            Target::All | Target::Rack(_) => false,
+            Target::Broker(_) | Target::AnyBroker | Target::Leader(_) if !is_combined => true,
+            _ => std::mem::take(&mut has_spare),
+        },
+        _ => true,
+    });
 }
 
 /// Adds nothing if the scenario has no use for this word, such as a fault of groups without a group.

@@ -81,6 +81,8 @@ impl<'a> Values<'a> {
                 toml::Table::from_iter([("min.insync.replicas".to_owned(), dice.of([1, 2, 3]).into())]).into()
             }
             ("config", _) => Value::try_from(settings::of_topic(dice, self.safety)).ok()?,
+            // Half of it is for connections, of which a draw can have a hundred.
+            ("limit", _) => dice.of([224, 256, 512]).into(),
             ("ppm", _) => (dice.spread(100, 20_000) as i64 * dice.of([1, 1, -1])).into(),
             ("groups", "array") => {
                 let mut side = vec![self.target(), targets::side(self.scenario, self.dice).to_string()];

@@ -13,6 +13,9 @@ use std::io::{self, ErrorKind};
 use std::path::Path;
 use std::sync::{Arc, MutexGuard};
 
+/// Linux's EMFILE.
+const TOO_MANY_OPEN_FILES: i32 = 24;
+
 /// The disk interface of one process.
 pub(crate) struct SimDisk {
     pub(crate) disk: Arc<HostDisk>,
@@ -49,6 +52,9 @@ impl SimDisk {
     }
 
     fn open_in(&self, state: &mut State, path: &Path, mode: OpenMode) -> io::Result<Arc<dyn File>> {
+        if state.open_files >= state.max_open_files {
+            return Err(io::Error::from_raw_os_error(TOO_MANY_OPEN_FILES));
+        }
         let found = state.tree.find(path);
         let inode = match (found, mode) {
             (Ok(_), OpenMode::CreateNew) => return Err(ErrorKind::AlreadyExists.into()),
@@ -65,6 +71,7 @@ impl SimDisk {
             }
         };
         state.tree.file(inode)?.handles += 1;
+        state.open_files += 1;
         let writable = mode != OpenMode::Read;
         let generation = state.generation;
         Ok(Arc::new(SimFile {
@@ -319,6 +326,7 @@ impl File for SimFile {
 impl Drop for SimFile {
     fn drop(&mut self) {
         let mut state = lock(&self.disk.state);
+        state.open_files -= 1;
         if state.generation == self.generation
             && let Ok(file) = state.tree.file(self.inode)
         {

@@ -86,6 +86,8 @@ pub(crate) struct State {
     generation: u64,
     /// When the last operation ends that a fault has slowed down.
     slow_until: SimTime,
+    open_files: u32,
+    max_open_files: u32,
 }
 
 impl HostDisk {
@@ -103,6 +105,8 @@ impl HostDisk {
             faults: DiskFaults::default(),
             generation: 0,
             slow_until: SimTime(0),
+            open_files: 0,
+            max_open_files: u32::MAX,
         };
         let name = name.to_owned();
         Arc::new(HostDisk { name, seed, config, alarm, events, effects, state: Mutex::new(state) })
@@ -268,6 +272,28 @@ impl HostDisk {
     /// Deletes one directory, if it exists.
     pub(crate) fn wipe_directory(&self, path: &Path) {
         let _ = lock(&self.state).tree.destroy(path, self.alarm.now());
+    }
+
+    /// See [`World::edit_file`](crate::World::edit_file).
+    pub(crate) fn edit(&self, path: &Path, content: Option<Bytes>) -> io::Result<()> {
+        let (tree, now) = (&mut lock(&self.state).tree, self.alarm.now());
+        let removed = tree.destroy(path, now);
+        let Some((content, parent)) = content.zip(path.parent()) else { return removed };
+        tree.create_dir_all(parent, now)?;
+        let inode = tree.parent_and_name(path).and_then(|entry| tree.create_file(entry, now))?;
+        tree.change_file(inode, |data| {
+            data.append(content, now);
+            data.synced(data.next_write());
+        })?;
+        for above in parent.ancestors() {
+            let dir = tree.find(above).and_then(|inode| tree.dir(inode))?;
+            dir.synced(dir.next_change());
+        }
+        Ok(())
+    }
+
+    pub(crate) fn limit_open_files(&self, limit: u32) {
+        lock(&self.state).max_open_files = limit;
     }
 
     /// See [`World::synced_from`](crate::World::synced_from).

@@ -342,6 +342,16 @@ impl World {
         self.0.host(host).disk.flip_bit(path, bit);
     }
 
+    /// Durably replaces or creates a file, as an operator would. `None` removes it, or a directory. The process should be down.
+    pub fn edit_file(&self, host: HostId, path: &str, content: Option<Bytes>) {
+        let _ = self.0.host(host).disk.edit(Path::new(path), content);
+    }
+
+    /// Lets opening a file fail while the host has this many open.
+    pub fn limit_open_files(&self, host: HostId, limit: u32) {
+        self.0.host(host).disk.limit_open_files(limit);
+    }
+
     /// The panics of processes so far.
     #[must_use]
     pub fn panics(&self) -> Vec<NodePanic> {

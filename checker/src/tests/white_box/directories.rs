@@ -3,7 +3,7 @@
 use super::progress::Cluster;
 use super::*;
 use crate::conditions::Conditions;
-use broker_types::observation::{DirectoryOffline, ReplicaOffline, ReplicaPlaced};
+use broker_types::observation::{DirectoryOffline, ReplicaDamaged, ReplicaOffline, ReplicaPlaced};
 
 fn placed(directory: u32) -> Event {
     Says(2, 0, ReplicaPlaced { partition: partition(2), directory, has_moved: false }.into())
@@ -44,4 +44,30 @@ fn an_offline_leader_must_be_replaced_while_all_else_works() {
     assert!(is_late(Conditions::default(), false));
     assert!(!is_late(Conditions::default(), true));
     assert!(!is_late(cut, false));
+}
+
+#[test]
+fn a_leader_on_a_bad_disk_must_be_replaced() {
+    let is_late = |directory: u32, is_replaced: bool| {
+        let (mut cluster, bad_disks) = (Cluster::new(ctx()), [(NodeId(1), Some(directory))].into());
+        cluster.conditions(1, &Conditions { without_disk: [NodeId(1)].into(), bad_disks, ..Conditions::default() });
+        if is_replaced {
+            cluster.says(10, 101, changed(Some(2), 1, 1, &[2, 3]));
+        }
+        cluster.says(90, 3, loaded(0));
+        cluster.fired().contains(&"log-directories".to_owned())
+    };
+    assert_eq!([is_late(1, false), is_late(1, true), is_late(2, false)], [true, false, false]);
+}
+
+#[test]
+fn damage_needs_a_fault_and_a_foreign_file_must_stay() {
+    let fired = |damaged: i32, is_kept: bool| {
+        let mut cluster = Cluster::new(ctx());
+        cluster.0.files_damaged(NodeId(damaged), data());
+        cluster.says(1, 2, ReplicaDamaged { partition: data(), evidence: "cut".into() }.into());
+        cluster.0.foreign_file_checked(NodeId(2), "/data/notes", is_kept);
+        cluster.fired().join(" ")
+    };
+    assert_eq!([fired(2, true), fired(3, true), fired(2, false)], ["", "recovered-log", "log-directories"]);
 }

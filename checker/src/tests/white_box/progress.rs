@@ -5,7 +5,7 @@ use crate::conditions::Conditions;
 use ReplicaRole::{Follower, Leader};
 
 /// A cluster of brokers 1 to 3 and controllers 101 to 103. Broker 1 leads a partition, and all brokers are in its ISR.
-pub(super) struct Cluster(WhiteBox);
+pub(super) struct Cluster(pub(super) WhiteBox);
 
 impl Cluster {
     pub(super) fn new(ctx: Context) -> Self {

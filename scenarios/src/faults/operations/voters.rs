@@ -13,7 +13,7 @@ fn name(error: &ClientError) -> String {
 
 impl Operator {
     /// The voters and observers, with their disks. Static voters are upgraded first.
-    async fn replicas(&self) -> Result<Vec<QuorumReplica>, ClientError> {
+    pub(super) async fn replicas(&self) -> Result<Vec<QuorumReplica>, ClientError> {
         let replicas = self.admin.quorum_replicas().await?;
         if replicas.iter().all(|replica| !replica.is_voter || replica.directory.is_some()) {
             return Ok(replicas);
@@ -58,7 +58,7 @@ impl Operator {
         let (voter, directory) = (replica.id, replica.directory.ok_or("its disk is unknown")?);
         let began = moment(self.world.now());
         let answer = match is_addition {
-            true => self.admin.add_voter(voter, directory, &controller_listener(voter)).await,
+            true => self.admin.add_voter(voter, directory, &controller_listener(&self.shared, voter)).await,
             false => self.admin.remove_voter(voter, directory).await,
         };
         let (ended, error) = (moment(self.world.now()), answer.as_ref().err().map(|error| error.code));

@@ -1,0 +1,98 @@
+//! The arguments of the steps in which an operator changes a stopped node.
+
+use super::body::Body;
+use super::quantity::SimDuration;
+use super::target::Target;
+use schemars::JsonSchema;
+use serde::Serialize;
+
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, JsonSchema)]
+#[schemars(deny_unknown_fields)]
+#[non_exhaustive]
+pub struct DamageFile {
+    /// The node.
+    pub node: Target,
+    /// What happens to the file.
+    pub how: FileDamage,
+    /// The end of its path, in which one `*` stands for any text: `orders-0/*.log`. The seed chooses among the matches.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub file: Option<String>,
+    /// When the operator follows the node's advice, if that is needed. Without it, at a `heal = {}` or the end of the run.
+    #[serde(rename = "for", skip_serializing_if = "Option::is_none")]
+    pub lasts: Option<SimDuration>,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, JsonSchema)]
+#[serde(rename_all = "kebab-case")]
+#[non_exhaustive]
+pub enum FileDamage {
+    Zero,
+    Cut,
+    Remove,
+    Add,
+}
+
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, JsonSchema)]
+#[schemars(deny_unknown_fields)]
+#[non_exhaustive]
+pub struct Reconfigure {
+    /// The node.
+    pub node: Target,
+    /// What changes in its `server.properties`.
+    pub change: NodeChange,
+    /// When the operator follows the node's advice, if that is needed. Without it, at a `heal = {}` or the end of the run.
+    #[serde(rename = "for", skip_serializing_if = "Option::is_none")]
+    pub lasts: Option<SimDuration>,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, JsonSchema)]
+#[serde(rename_all = "kebab-case")]
+#[non_exhaustive]
+pub enum NodeChange {
+    NewFirstDirectory,
+    DropDirectory,
+    Address,
+    Password,
+}
+
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, JsonSchema)]
+#[schemars(deny_unknown_fields)]
+#[non_exhaustive]
+pub struct LimitFiles {
+    /// The node.
+    pub node: Target,
+    /// How many files and connections it can have open.
+    #[schemars(range(min = 64, max = 1_048_576))]
+    pub limit: u32,
+}
+
+impl Body<'_, '_> {
+    pub(super) fn how(&mut self) -> Option<FileDamage> {
+        use FileDamage::*;
+        self.fields.need("how", "add `how = \"remove\"`")?.choice(&[
+            ("zero", Zero),
+            ("cut", Cut),
+            ("remove", Remove),
+            ("add", Add),
+        ])
+    }
+
+    pub(super) fn file(&mut self) -> Option<Option<String>> {
+        self.fields.get("file").map_or(Some(None), |value| value.text().map(|text| Some(text.to_owned())))
+    }
+
+    pub(super) fn change(&mut self) -> Option<NodeChange> {
+        use NodeChange::*;
+        let all = [
+            ("new-first-directory", NewFirstDirectory),
+            ("drop-directory", DropDirectory),
+            ("address", Address),
+            ("password", Password),
+        ];
+        self.fields.need("change", "add `change = \"address\"`")?.choice(&all)
+    }
+
+    pub(super) fn limit(&mut self) -> Option<u32> {
+        self.fields.need("limit", "add `limit = 256`")?.integer(64..=1_048_576)
+    }
+}
