@@ -11,7 +11,7 @@ const CLUSTER_ID_MAX_BYTES: usize = 32_767;
 
 pub(super) fn run(args: &FormatArgs) -> anyhow::Result<ExitCode> {
     check_cluster_id("--cluster-id", &args.cluster_id)?;
-    let mut config = properties::check(&properties::read(&args.config, &[])?)?;
+    let mut config = properties::check_with(&properties::read(&args.config, &[])?, false)?;
     for text in &args.add_scram {
         let (user, mechanism, keys) = scram::parse(&env(&runtime()?), text).context("--add-scram")?;
         config.security.add_credential(&user, mechanism, keys);

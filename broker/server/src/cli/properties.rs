@@ -45,9 +45,14 @@ pub(super) fn apply_overrides(properties: &mut BTreeMap<String, String>, overrid
 
 /// Replaces variables, checks properties, and warns about keys that are unknown or have no effect.
 pub(super) fn check(written: &Properties) -> anyhow::Result<Config> {
+    check_with(written, true)
+}
+
+/// `format` often runs where the secrets are not available, and needs none.
+pub(super) fn check_with(written: &Properties, needs_secrets: bool) -> anyhow::Result<Config> {
     // The nodes of `broker dev` share their overrides, and would all repeat the same lines.
     static WARNED: Once = Once::new();
-    let properties = providers::resolve(written)?;
+    let properties = providers::resolve(written, needs_secrets)?;
     let parsed = Config::from_properties(&properties).map_err(|error| providers::conceal(error, written))?;
     WARNED.call_once(|| {
         for key in &parsed.unknown {

@@ -212,6 +212,7 @@ fn providers_replace_variables_and_their_values_are_not_logged() {
         let error = refused(start(&format!("{key}=${{env:RACK}}")).env("RACK", "sesame`; sesame,b"), key);
         assert!(!error.contains("sesame"), "{error}");
     }
+    refused(&mut node.with_file("start"), "plugin.password: a variable has no value");
     refused(&mut start("broker.rack=${env:RACKS}"), "does not match allowlist.pattern");
     refused(&mut start("broker.rack=${file:slot:a}"), "outside allowed.paths");
 }

@@ -26,7 +26,7 @@ struct Provider<'a> {
 }
 
 /// Replaces the variables, and removes the keys that declare the providers.
-pub(super) fn resolve(written: &Properties) -> anyhow::Result<Properties> {
+pub(super) fn resolve(written: &Properties, needs_secrets: bool) -> anyhow::Result<Properties> {
     let mut rest = written.clone();
     rest.remove(PROVIDERS);
     let mut providers = Vec::new();
@@ -49,13 +49,24 @@ pub(super) fn resolve(written: &Properties) -> anyhow::Result<Properties> {
     }
     let mut bytes_left = super::MAX_BYTES;
     for (key, value) in &mut rest {
-        *value = replace(key, value, &providers, &mut bytes_left).with_context(|| key.clone())?;
+        let mut is_whole = true;
+        *value = replace(key, value, &providers, &mut bytes_left, &mut is_whole).with_context(|| key.clone())?;
+        ensure!(
+            is_whole || !needs_secrets || !broker_server::is_secret(key),
+            "{key}: a variable has no value, and its own text would become the secret; check config.providers"
+        );
     }
     Ok(rest)
 }
 
-/// As in Kafka, a variable without a value stays as written, except in a secret. Inserted text is not searched again.
-fn replace(key: &str, mut rest: &str, providers: &[Provider<'_>], bytes_left: &mut usize) -> anyhow::Result<String> {
+/// As in Kafka, a variable without a value stays as written, and clears `is_whole`. Inserted text is not searched again.
+fn replace(
+    key: &str,
+    mut rest: &str,
+    providers: &[Provider<'_>],
+    bytes_left: &mut usize,
+    is_whole: &mut bool,
+) -> anyhow::Result<String> {
     let mut value = String::new();
     while let Some((before, open)) = rest.split_once("${")
         && let Some((variable, after)) = open.split_once('}')
@@ -63,10 +74,7 @@ fn replace(key: &str, mut rest: &str, providers: &[Provider<'_>], bytes_left: &m
         let (name, reference) = variable.split_once(':').unwrap_or_default();
         let provider = providers.iter().find(|provider| provider.name == name);
         let found = provider.map(|provider| provider.get(reference)).transpose()?.flatten();
-        ensure!(
-            found.is_some() || reference.is_empty() || !broker_server::is_secret(key),
-            "a variable has no value, and its own text would become the secret; check config.providers"
-        );
+        *is_whole &= found.is_some() || reference.is_empty();
         let text = found.unwrap_or_else(|| {
             let reason = if provider.is_some() { "it is not set" } else { "its provider is not in config.providers" };
             tracing::warn!(key, "a variable stays as written, because {reason}");
