@@ -29,7 +29,8 @@ impl InitialVoters {
         let voters = voters.filter(|_| bytes.ends_with(b"\n") && !bytes.contains(&0));
         let voters = voters
             .and_then(|text| if text.is_empty() && are_hints { Some(Vec::new()) } else { parse_voters(text).ok() });
-        let voters = voters.ok_or_else(|| StorageError::corrupt(&path, "expected version 1 and a list of voters"))?;
+        let voters = voters
+            .ok_or_else(|| StorageError::corrupt(&path, "expected version 1 and a list of voters; restore the file"))?;
         Ok(Some(InitialVoters { voters, is_founder, are_hints }))
     }
 

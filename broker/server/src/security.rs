@@ -133,5 +133,5 @@ pub(crate) async fn load_credentials(
     let text = String::from_utf8_lossy(&bytes);
     let mut lines = text.lines();
     let all = (lines.next() == Some(CREDENTIALS_VERSION)).then(|| lines.map(credential).collect()).flatten();
-    all.ok_or_else(|| StorageError::corrupt(&path, "expected version 1 and SCRAM credentials"))
+    all.ok_or_else(|| StorageError::corrupt(&path, "expected version 1 and SCRAM credentials; restore the file"))
 }

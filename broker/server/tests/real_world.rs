@@ -3,6 +3,8 @@
 
 #[path = "real_world/certificates.rs"]
 mod certificates;
+#[path = "real_world/damaged.rs"]
+mod damaged;
 mod ports;
 #[path = "real_world/released.rs"]
 mod released;

@@ -151,21 +151,23 @@ pub async fn read_meta_properties(disk: &dyn Disk, path: &Path) -> Result<Option
             .find(|(name, _)| name.trim() == key)
             .map(|(_, value)| value.trim())
     };
+    let corrupt =
+        |what: &str| StorageError::corrupt(path, format!("{what}; restore the file, or replace its directory"));
     if property("version") != Some("1") {
-        return Err(StorageError::corrupt(path, "not of version 1"));
+        return Err(corrupt("not of version 1"));
     }
     let directory_id = match property("directory.id") {
         None => None,
         Some(id) => match Uuid::parse(id) {
             Some(id) => Some(id),
-            None => return Err(StorageError::corrupt(path, format!("directory.id '{id}' is invalid"))),
+            None => return Err(corrupt(&format!("directory.id '{id}' is invalid"))),
         },
     };
     match (property("cluster.id"), number(property("node.id"))) {
         (Some(cluster_id), Some(node_id)) => {
             Ok(Some(MetaProperties { cluster_id: cluster_id.to_owned(), node_id: NodeId(node_id), directory_id }))
         }
-        _ => Err(StorageError::corrupt(path, "no cluster.id or no node.id")),
+        _ => Err(corrupt("no cluster.id or no node.id")),
     }
 }
 
