@@ -18,7 +18,7 @@ pub use security::SecurityConfig;
 pub(crate) use security::of_listener;
 
 use broker_core::group::{Assignor, ConsumerGroupConfig, GroupConfig, GroupDefault, MigrationPolicy};
-use broker_core::metadata::TopicKey;
+use broker_core::metadata::{TopicKey, check_rules};
 use broker_core::transaction::TransactionConfig;
 use broker_types::NodeId;
 use broker_types::lean::LeanSort;
@@ -413,6 +413,8 @@ pub struct Config {
     pub check_invariants: bool,
     /// How many files and connections the node can have open; `None` for any number. This is not a key either.
     pub open_files: Option<u32>,
+    /// Whether a controller refuses new settings that break [Kafka's rules](Config::check_rules). This is not a key either.
+    pub checks_rules: bool,
 }
 
 #[derive(Clone, Debug)]
@@ -507,6 +509,15 @@ impl Config {
     /// Checks one key by itself. Only [`Config::from_properties`] checks ids, roles, listeners and directories.
     pub fn check_key(key: &str, value: &str) -> Result<(), ConfigError> {
         Settings::default().apply(key, value)
+    }
+
+    /// Refuses values with which a node would run, but do harm, such as `log.retention.ms=0`. The keys are those of one broker, or
+    /// of one topic.
+    pub fn check_rules(properties: &BTreeMap<String, String>) -> Result<(), ConfigError> {
+        // As in Kafka, a file can close a node to all clients.
+        properties.keys().filter(|key| *key != "max.connections").try_for_each(|key| {
+            check_rules(key, &|key| properties.get(key).cloned()).map_err(|problem| ConfigError::new(key, problem))
+        })
     }
 
     /// Builds a configuration from properties. Fails on the first missing or invalid key. `cluster.id` is not a key of Kafka's;
@@ -638,6 +649,7 @@ impl Config {
                 given,
                 check_invariants: false,
                 open_files: None,
+                checks_rules: true,
             },
             unknown,
             stored,

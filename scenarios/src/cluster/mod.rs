@@ -333,6 +333,7 @@ impl Cluster {
             let host = world.add_node(&node_name(node), Arc::new(|_, _| Box::pin(async {})));
             hosts.insert(node, host);
         }
+        let checks_rules = crate::file::broken_rule(scenario).is_none();
         let voters: Arc<[_]> = scenario.cluster.controller_ids().map(|node| (node, hosts[&node])).collect();
         for (node, host) in &hosts {
             let (world, shared, voters) = (world.clone(), shared.clone(), voters.clone());
@@ -368,7 +369,7 @@ impl Cluster {
                                 return;
                             }
                         };
-                        config.open_files = own.open_files;
+                        (config.open_files, config.checks_rules) = (own.open_files, checks_rules);
                         config.bootstrap_servers.extend(bootstrap);
                         // A broker can start without some of its directories.
                         if let Err(error) = broker_server::format(&env, &config, &cluster_id).await

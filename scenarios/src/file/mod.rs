@@ -85,7 +85,7 @@ pub use scenario::*;
 pub use schema::schema;
 pub use slips::{DamageFile, FileDamage, LimitFiles, NodeChange, Reconfigure};
 pub use supported::check_supported;
-pub(crate) use supported::{check_supported_for, config_warnings};
+pub(crate) use supported::{broken_rule, check_supported_for, config_warnings};
 pub use target::{FIRST_CONTROLLER_ID, TARGETS, Target, Targets, broker_id};
 pub use workload::*;
 

@@ -48,10 +48,34 @@ pub(crate) fn check_supported_for(
     Err(Diagnostics::new(file, text, errors.collect()))
 }
 
-/// Lines that name the scenario's settings without an effect.
+/// Lines that name the scenario's settings without an effect, and those that a real cluster refuses.
 pub(crate) fn config_warnings(scenario: &Scenario) -> Vec<String> {
     let properties = scenario.cluster.config.iter().map(|(key, value)| (key.clone(), value.to_string())).lean_collect();
-    broker_server::Config::warnings(&properties)
+    let mut lines = broker_server::Config::warnings(&properties);
+    let broken = broken_rule(scenario);
+    lines.extend(broken.map(|rule| format!("the simulation uses a setting that a real cluster refuses: {rule}")));
+    lines
+}
+
+/// The first of Kafka's rules that the settings break, in some order of the steps. Such a scenario runs all the same.
+pub(crate) fn broken_rule(scenario: &Scenario) -> Option<String> {
+    let changes = scenario.steps.iter().filter_map(|step| match &step.action {
+        super::Action::AlterConfig(change) => Some((change.topic.as_ref(), &change.config)),
+        _ => None,
+    });
+    let of_topics = scenario.all_topics().map(|topic| (Some(&topic.name), &topic.config));
+    let all: Vec<_> = of_topics.chain([(None, &scenario.cluster.config)]).chain(changes).collect();
+    for (topic, config) in &all {
+        for (_, earlier) in all.iter().filter(|(other, _)| other == topic) {
+            let values = |key: &str| config.get(key).or(earlier.get(key)).map(ToString::to_string);
+            for key in config.keys() {
+                if let Err(problem) = broker_core::metadata::check_rules(key, &values) {
+                    return Some(format!("{key}: {problem}"));
+                }
+            }
+        }
+    }
+    None
 }
 
 fn needs_outside_clients(scenario: &Scenario) -> impl Iterator<Item = (Vec<At<'_>>, Diagnostic)> {

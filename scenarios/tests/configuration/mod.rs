@@ -1,5 +1,6 @@
 //! Kafka's broker keys: each one works, is reported as having no effect, or is refused.
 
+mod boundaries;
 mod changing_listeners;
 mod cleanup;
 mod cluster;

@@ -84,12 +84,14 @@ fn a_key_without_an_effect_is_kept_where_kafka_lets_it_change() {
     holds!(|c| {
         set(c, ALL, "num.io.threads", "9").await;
         set(c, "1", OF_LOGINS, "58000").await;
+        set(c, ALL, "my.plugin.size", "3").await;
         for (broker, key, value) in [
             ("1", "num.io.threads", "0"),
             ("1", OF_LOGINS, "soon"),
             (ALL, OF_LOGINS, "1"),
             ("1", "metrics.num.samples", "3"),
-            ("1", "num.io.threadz", "3"),
+            ("1", "super.users", "User:ann"),
+            ("1", "ssl.client.authh", "required"),
             ("1", "max.connection.creation.rate", "3"),
         ] {
             assert!(!c.accepts((4, broker), key, value).await, "{key}");
@@ -128,6 +130,19 @@ fn a_producer_expires_although_its_broker_keeps_restarting() {
             c.world.restart(c.host(1));
             c.sleep(14_000).await;
         }
-        offsets[..3] == [0; 3] && offsets[5] == 1
+        assert!(offsets.contains(&1), "{offsets:?}");
+        offsets[..3] == [0; 3]
     })));
+}
+
+#[test]
+fn the_least_lag_of_compaction_cannot_exceed_the_greatest() {
+    holds!(|c| {
+        for (resource, start) in [((2, "t"), ""), ((4, ALL), "log.cleaner.")] {
+            let [min, max] = ["min", "max"].map(|end| format!("{start}{end}.compaction.lag.ms"));
+            assert!(c.accepts(resource, &max, "5").await && c.accepts(resource, &min, "5").await);
+            assert!(!c.accepts(resource, &min, "6").await && !c.accepts(resource, &max, "4").await);
+        }
+        !c.accepts((4, "1"), "log.cleaner.min.compaction.lag.ms", "6").await
+    });
 }

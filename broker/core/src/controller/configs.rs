@@ -8,7 +8,7 @@ use super::repeated::{refuse_repeated, repeated};
 use super::{
     Active, AlterConfigs, ConfigOp, ControllerConfig, ControllerResponse, Decision, Refusal, check_batch_size, elr,
 };
-use crate::metadata::{GROUP_KEYS, TopicKey, UNCLEAN_LEADER_ELECTION, check_group_limits};
+use crate::metadata::{GROUP_KEYS, TopicKey, UNCLEAN_LEADER_ELECTION, check_group_limits, check_rules};
 use broker_types::{ErrorCode, TopicName};
 use broker_wire::records::metadata::{ConfigRecord, ConfigResource, ConfigResourceType, MetadataRecord};
 use std::collections::BTreeSet;
@@ -46,6 +46,20 @@ fn check_with(
         Ok(key) => key.map_or(Ok(()), |key| key.check(value, 1)),
         Err(problem) => Err(problem.to_owned()),
     };
+    refusal(kind, key, checked)
+}
+
+/// Refuses a new value that breaks a rule. `values` has all values of the resource after the change.
+pub(super) fn check_among(
+    config: &ControllerConfig,
+    kind: ConfigResourceType,
+    key: &str,
+    values: &dyn Fn(&str) -> Option<String>,
+) -> Result<(), Refusal> {
+    if config.checks_rules { refusal(kind, key, check_rules(key, values)) } else { Ok(()) }
+}
+
+fn refusal(kind: ConfigResourceType, key: &str, checked: Result<(), String>) -> Result<(), Refusal> {
     // As in Kafka, the two kinds have different errors (KAFKA-13609).
     let error = if kind == ConfigResourceType::Broker { ErrorCode::InvalidRequest } else { ErrorCode::InvalidConfig };
     checked.map_err(|problem| Refusal::new(error, format!("{key}: {problem}")))
@@ -127,6 +141,7 @@ impl Active {
                 }
             };
             let is_of_node = resource.kind == ConfigResourceType::Broker
+                && TopicKey::of_broker_key(key).is_none()
                 && config.node_keys.iter().any(|start| key.starts_with(start));
             if let Some(value) = value.as_ref().filter(|_| is_of_node) {
                 check_with(resource.kind, key, value, Ok(None))?;
@@ -152,6 +167,22 @@ impl Active {
                 let (resource, key) = (resource.clone(), key.clone());
                 MetadataRecord::Config(ConfigRecord { resource, key, value: None })
             }));
+        }
+        let changed = records.iter().filter_map(|record| match record {
+            MetadataRecord::Config(change) => Some(change),
+            _ => None,
+        });
+        let inherited = |key: &str| {
+            let of_all = self.image().config(&ConfigResource::all_brokers()).filter(|_| !resource.name.is_empty());
+            of_all.and_then(|all| all.get(key)).map(ToString::to_string).or_else(|| config.properties.get(key).cloned())
+        };
+        let after = |key: &str| {
+            let change = changed.clone().find(|change| *change.key == *key);
+            let value = change.map_or_else(|| own?.get(key), |change| change.value.as_ref());
+            value.map(ToString::to_string).or_else(|| inherited(key))
+        };
+        for change in changed.clone().filter(|change| change.value.is_some()) {
+            check_among(config, resource.kind, &change.key, &after)?;
         }
         records.iter().try_for_each(|record| elr::check_config(self.image(), record))?;
         Ok(records)

@@ -84,6 +84,8 @@ pub struct ControllerConfig {
     pub initial_credentials: Vec<UserScramCredentialRecord>,
     /// The starts of further broker keys that can change at run time. The caller checks their names and values.
     pub node_keys: Vec<&'static str>,
+    /// Whether new settings must pass [`check_rules`](crate::metadata::check_rules).
+    pub checks_rules: bool,
 }
 
 impl ControllerConfig {
@@ -105,6 +107,7 @@ impl ControllerConfig {
             voters: vec![node],
             initial_credentials: Vec::new(),
             node_keys: Vec::new(),
+            checks_rules: true,
         }
     }
 }

@@ -1,6 +1,6 @@
 //! Creation and deletion of topics and partitions.
 
-use super::configs::check_value;
+use super::configs::{check_among, check_value};
 use super::placement::{Placer, default_directory};
 use super::repeated::{refuse_repeated, repeated};
 use super::{
@@ -78,7 +78,7 @@ impl Active {
             let message = format!("topic {name} differs from {other} only in '.' and '_'");
             return Err(Refusal::new(ErrorCode::InvalidTopicException, message));
         }
-        let configs = checked_configs(topic)?;
+        let configs = checked_configs(config, topic)?;
         let assignments = self.assignments(config, rng, topic)?;
         let id = draw_topic_id(rng, |id| taken.contains(&id) || self.image().topic(id).is_some());
         taken.insert(id);
@@ -310,7 +310,7 @@ fn without_dots(name: &TopicName) -> String {
     name.as_str().replace('.', "_")
 }
 
-fn checked_configs(topic: &NewTopic) -> Result<Vec<Setting>, Refusal> {
+fn checked_configs(config: &ControllerConfig, topic: &NewTopic) -> Result<Vec<Setting>, Refusal> {
     let mut configs: BTreeMap<Arc<str>, Arc<str>> = BTreeMap::new();
     for (key, value) in &topic.configs {
         let Some(value) = value else {
@@ -318,6 +318,9 @@ fn checked_configs(topic: &NewTopic) -> Result<Vec<Setting>, Refusal> {
         };
         check_value(ConfigResourceType::Topic, key, value)?;
         configs.insert(key.clone(), value.clone());
+    }
+    for key in configs.keys() {
+        check_among(config, ConfigResourceType::Topic, key, &|key| configs.get(key).map(ToString::to_string))?;
     }
     Ok(configs.into_iter().collect())
 }

@@ -4,12 +4,14 @@
 //! share their unchanged parts. [`MetadataDelta`] has the differences between two images, so that a broker touches only
 //! replicas that changed. [`TopicConfigs`] has the configuration of a topic.
 
+mod config_rules;
 mod delta;
 mod features;
 mod group_config;
 mod image;
 mod topic_config;
 
+pub use config_rules::check_rules;
 pub use delta::{BrokerDelta, LocalChanges, MetadataDelta, PartitionDelta};
 pub(crate) use features::ELIGIBLE_LEADERS;
 pub use features::{FEATURES, Feature, KRAFT_VERSION, LOG_CLEANUP};

@@ -53,7 +53,9 @@ pub(super) fn check_with(written: &Properties, needs_secrets: bool) -> anyhow::R
     // The nodes of `broker dev` share their overrides, and would all repeat the same lines.
     static WARNED: Once = Once::new();
     let properties = providers::resolve(written, needs_secrets)?;
-    let parsed = Config::from_properties(&properties).map_err(|error| providers::conceal(error, written))?;
+    let parsed = Config::from_properties(&properties)
+        .and_then(|parsed| Config::check_rules(&properties).map(|()| parsed))
+        .map_err(|error| providers::conceal(error, written))?;
     WARNED.call_once(|| {
         for key in &parsed.unknown {
             let key = broker_server::shown_key(key, &properties[key]);

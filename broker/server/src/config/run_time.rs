@@ -1,7 +1,7 @@
 //! The broker keys that change at run time beside those of [`TopicKey::all`]: the listeners, and keys without an effect.
 
 use super::kafka_keys::Update;
-use super::security::{PROTOCOL_MAP, prefix};
+use super::security::{AUTHORIZER_KEYS, PROTOCOL_MAP, prefix};
 use super::{Config, ConfigError, Endpoint, KafkaKey, KeyState, named, parse_endpoints};
 use broker_core::metadata::TopicKey;
 use std::collections::BTreeMap;
@@ -13,10 +13,14 @@ const STORES: [&str; 3] = ["ssl.keystore.", "ssl.truststore.", "ssl.key.password
 /// Keys with their values.
 pub(crate) type Values = BTreeMap<String, String>;
 
-/// The keys that the controller stores once [`check`] has accepted them.
-pub(crate) fn starts_of_keys() -> Vec<&'static str> {
-    let own = KafkaKey::all().iter().map(|key| key.name).filter(|name| can_change(name));
-    own.chain([OF_LISTENER]).collect()
+/// Whether Kafka has no such key, and it does not look as if it should protect something.
+pub(crate) fn is_custom(name: &str) -> bool {
+    let is_protective = AUTHORIZER_KEYS.contains(&name)
+        || super::is_secret(name)
+        || [OF_LISTENER, "ssl.", "sasl.", "security.", "authorizer.", "cluster.id"]
+            .iter()
+            .any(|start| name.starts_with(start));
+    !name.is_empty() && !is_protective && KafkaKey::find(name).is_none() && TopicKey::of_broker_key(name).is_none()
 }
 
 pub(crate) fn governs_listeners(name: &str) -> bool {
@@ -26,21 +30,25 @@ pub(crate) fn governs_listeners(name: &str) -> bool {
 
 /// Whether it is one of the keys of this module.
 pub(crate) fn can_change(name: &str) -> bool {
-    KafkaKey::find(name).is_some_and(|key| match key.state {
-        KeyState::NoEffect if name.starts_with(OF_LISTENER) => {
-            key.name == "num.network.threads" || key.name.starts_with("sasl.") || key.name.starts_with("ssl.")
-        }
-        KeyState::NoEffect => key.update != Update::ReadOnly,
-        // A change must not lift the limits of changes.
-        _ => governs_listeners(name) && !key.name.starts_with("ssl.allow."),
-    })
+    is_custom(name)
+        || KafkaKey::find(name).is_some_and(|key| match key.state {
+            KeyState::NoEffect if name.starts_with(OF_LISTENER) => {
+                key.name == "num.network.threads" || key.name.starts_with("sasl.") || key.name.starts_with("ssl.")
+            }
+            KeyState::NoEffect => key.update != Update::ReadOnly,
+            // A change must not lift the limits of changes.
+            _ => governs_listeners(name) && !key.name.starts_with("ssl.allow."),
+        })
 }
 
 /// Checks a new value as far as any node can. Keys of [`TopicKey::all`] are left to the controller.
 pub(crate) fn check(name: &str, value: &str, is_for_all: bool) -> Result<(), ConfigError> {
     let refuse = |problem: &str| Err(ConfigError::new(name, problem));
-    if TopicKey::of_broker_key(name).is_some() {
+    if TopicKey::of_broker_key(name).is_some() || is_custom(name) {
         return Ok(());
+    }
+    if AUTHORIZER_KEYS.contains(&name) {
+        return refuse("cannot change while a broker runs; set it in server.properties");
     }
     let Some(key) = KafkaKey::find(name) else { return refuse("Kafka has no such key") };
     key.check_supported(value).map_err(|problem| ConfigError::new(name, problem))?;
@@ -68,14 +76,22 @@ fn has_variable(value: &str) -> bool {
 /// Nothing reads a key without an effect, but Kafka would refuse these values.
 fn check_type(name: &str, key: &KafkaKey, value: &str) -> Result<(), ConfigError> {
     let text = value.trim();
-    let least = key.valid.strip_prefix('[').and_then(|range| range.split(',').next()?.parse().ok());
+    let range = key.valid.trim_matches(['[', ']']).split_once(",...");
+    let (least, most) = range.map_or((None, None), |(least, most)| {
+        (least.parse::<f64>().ok(), most.trim_start_matches(',').parse::<f64>().ok())
+    });
+    let is_within = text
+        .parse()
+        .is_ok_and(|number: f64| least.is_none_or(|least| number >= least) && most.is_none_or(|most| number <= most));
     let is_valid = match key.kind {
         "BOOLEAN" => text.to_ascii_lowercase().parse::<bool>().is_ok(),
-        "SHORT" | "INT" | "LONG" => text.parse().is_ok_and(|number: i64| number >= least.unwrap_or(i64::MIN)),
-        "DOUBLE" => text.parse::<f64>().is_ok(),
+        "SHORT" => is_within && text.parse::<i16>().is_ok(),
+        "INT" => is_within && text.parse::<i32>().is_ok(),
+        "LONG" => is_within && text.parse::<i64>().is_ok(),
+        "DOUBLE" => is_within,
         _ => true,
     };
-    let range = if least.is_some() { format!(" in {}", key.valid) } else { String::new() };
+    let range = if range.is_some() { format!(" in {}", key.valid) } else { String::new() };
     if is_valid { Ok(()) } else { Err(super::refuse(name, value, format_args!("a value of type {}{range}", key.kind))) }
 }
 

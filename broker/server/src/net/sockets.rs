@@ -110,6 +110,9 @@ impl Sockets {
         for warning in Config::warnings(&values) {
             tracing::warn!("{warning}");
         }
+        for (key, value) in values.iter().filter(|(key, _)| run_time::is_custom(key)) {
+            tracing::warn!(key = crate::shown_key(key, value), "ignoring an unknown configuration key");
+        }
         values.retain(|key, _| run_time::governs_listeners(key));
         let read = Listeners::read(&node.env, &node.config, &values).await;
         // After a start, the stores of the file may be many renewals behind.

@@ -2,17 +2,18 @@
 
 use super::round::{PARTITIONS, Round};
 use super::topics::MAX_BATCH_BYTES;
-use crate::workload::caller::ask;
+use crate::workload::caller::{Caller, ask};
 use broker_types::ErrorCode as E;
 use broker_types::lean::LeanSort;
+use broker_wire::messages::alter_replica_log_dirs_request::{AlterReplicaLogDir, AlterReplicaLogDirTopic};
 use broker_wire::messages::convert::{text, to_topic_name};
 use broker_wire::messages::describe_configs_request::DescribeConfigsResource;
 use broker_wire::messages::elect_leaders_request::TopicPartitions;
 use broker_wire::messages::incremental_alter_configs_request::{AlterConfigsResource, AlterableConfig};
 use broker_wire::messages::update_features_request::FeatureUpdateKey;
 use broker_wire::messages::{
-    AlterConfigsRequest, DescribeConfigsRequest, ElectLeadersRequest, IncrementalAlterConfigsRequest,
-    UpdateFeaturesRequest, alter_configs_request as whole,
+    AlterConfigsRequest, AlterReplicaLogDirsRequest, DescribeConfigsRequest, ElectLeadersRequest,
+    IncrementalAlterConfigsRequest, UpdateFeaturesRequest, alter_configs_request as whole,
 };
 
 // Kafka's numbers for resources and operations.
@@ -96,6 +97,13 @@ pub(super) async fn changes(round: &mut Round<'_>) -> Option<()> {
     ] {
         alter(round, topic, &[(SET, OTHER, "1"), change], false, E::InvalidConfig).await?;
     }
+    if crate::file::broken_rule(&round.caller.scenario).is_none() {
+        let lags = [(SET, "min.compaction.lag.ms", "2"), (SET, "max.compaction.lag.ms", "1")];
+        alter(round, topic, &lags, false, E::InvalidConfig).await?;
+        for key in ["log.retention.ms", "max.connections", "log.cleaner.threads"] {
+            alter(round, (BROKER, ""), &[(SET, key, "0")], true, E::InvalidRequest).await?;
+        }
+    }
     alter(round, topic, &[(SET, OTHER, "2"), (SET, OTHER, "3")], false, E::InvalidRequest).await?;
     alter(round, topic, &[(SET, OTHER, "4")], true, E::None).await?;
     alter(round, topic, &[(APPEND, POLICY, "compact,delete"), (SET, STAMP, "1")], false, E::None).await?;
@@ -159,7 +167,35 @@ pub(super) async fn of_cluster(round: &mut Round<'_>) -> Option<()> {
             E::InvalidUpdateVersion,
         )?;
     }
+    absent_replica(round).await?;
     elections(round).await
+}
+
+/// Kafka's tool for reassignments repeats this request until the replica exists, but only after this error.
+async fn absent_replica(round: &mut Round<'_>) -> Option<()> {
+    let name = round.topic.clone();
+    round.use_leader(name.as_str(), 0).await?;
+    let (caller, broker) = (&round.caller, round.caller.call.broker);
+    // A partition that has never changed cannot have left a replica behind. A failed directory has another error.
+    let is_absent = |caller: &Caller| {
+        caller.scene.shared.view(|view| {
+            view.partition(name.as_str(), 1)
+                .is_some_and(|one| one.leader_epoch.0 == 0 && !one.replicas.contains(&broker))
+        })
+    };
+    if caller.scenario.cluster.log_dirs > 1 || !is_absent(caller) {
+        return Some(());
+    }
+    let topic = AlterReplicaLogDirTopic::default().with_name(to_topic_name(&round.topic)).with_partitions(vec![1]);
+    let dir = AlterReplicaLogDir::default().with_path(text(&crate::cluster::log_dir(1))).with_topics(vec![topic]);
+    let body = AlterReplicaLogDirsRequest::default().with_dirs(vec![dir]);
+    let result = ask!(round, AlterReplicaLogDirs, body).results.pop()?.partitions.pop()?;
+    is_absent(round.caller).then_some(())?;
+    round.expect_code(
+        "AlterReplicaLogDirs of a replica that the broker lacks",
+        result.error_code,
+        E::ReplicaNotAvailable,
+    )
 }
 
 async fn elections(round: &mut Round<'_>) -> Option<()> {

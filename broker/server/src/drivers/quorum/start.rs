@@ -85,7 +85,9 @@ pub(crate) async fn open_quorum(
     let raft = Raft::with_voters(raft_config, restored, log.voters.clone(), rng, env.mono()).tracking_disks(disks);
     let controller = config.is_controller.then(|| {
         let wanted = ControllerConfig {
-            node_keys: crate::config::run_time::starts_of_keys(),
+            // Each request has passed `run_time::check`.
+            node_keys: vec![""],
+            checks_rules: config.checks_rules,
             session_timeout: settings.session_timeout,
             max_idle_interval: settings.metadata_max_idle_interval,
             default_partitions: i32::try_from(settings.num_partitions).unwrap_or(1),
