@@ -103,7 +103,7 @@ fn read_scenario(mut fields: Fields<'_>, clients: Clients) -> Scenario {
     let references = References::of(clients);
     let name = fields.need("name", "give it a name: `name = \"leader-crash\"`").and_then(|value| read_name(&value));
     let question = fields.or("question", String::new(), |value| value.text().map(str::to_string));
-    let answer = fields.or("answer", default_answer(&question), |value| value.text().map(str::to_string));
+    let answer = fields.or("answer", String::new(), |value| value.text().map(str::to_string));
     let tags = fields.or("tags", Vec::new(), |value| {
         let items = value.list("words")?;
         items.iter().map(read_name).collect()

@@ -22,7 +22,7 @@ pub struct Scenario {
     /// The question that a run answers.
     #[schemars(default)]
     pub question: String,
-    /// The answer that a pass gives: a word or a short sentence. Default: `Yes` for a question that can be answered so.
+    /// The answer that a pass gives: a word or a short sentence. Without it, the report has only the facts.
     #[schemars(default)]
     pub answer: String,
     /// Words for selecting scenarios. One that is expected to fail has `fails-on-purpose`. One that takes long has
@@ -59,12 +59,6 @@ pub struct Scenario {
     /// The expected result.
     #[schemars(default)]
     pub expect: Expect,
-}
-
-/// `Yes` if the question starts like one that can be answered so, and nothing otherwise.
-pub(super) fn default_answer(question: &str) -> String {
-    let is_closed = matches!(question.split(' ').next(), Some("Are" | "Can" | "Do" | "Does" | "Is"));
-    if is_closed { "Yes".to_owned() } else { String::new() }
 }
 
 impl Scenario {

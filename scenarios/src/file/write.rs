@@ -1,7 +1,7 @@
 //! Writes a scenario file.
 
 use super::action::{NemesisRule, Step};
-use super::scenario::{Scenario, default_answer};
+use super::scenario::Scenario;
 use serde::Serialize;
 use toml::ser::ValueSerializer;
 
@@ -13,7 +13,7 @@ impl Scenario {
         for (key, text) in [("name", &self.name), ("question", &self.question)] {
             push(&mut out, &format!("{key} = {}", inline(text)));
         }
-        if self.answer != default_answer(&self.question) {
+        if !self.answer.is_empty() {
             push(&mut out, &format!("answer = {}", inline(&self.answer)));
         }
         if !self.tags.is_empty() {
