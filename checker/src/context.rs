@@ -315,6 +315,9 @@ pub struct Context {
     /// Where groups start.
     #[serde(skip_serializing_if = "OffsetReset::is_earliest")]
     pub offset_reset: OffsetReset,
+    /// The polls after which a member exceeded `max.poll.interval.ms`, by the time of their return.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub slow_polls: Vec<(SessionId, SimTime)>,
     /// The sum of all accounts, which transfers do not change.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub conserved_total: Option<i64>,

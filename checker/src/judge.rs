@@ -1,6 +1,7 @@
 //! Checks of the history of client operations.
 
 use crate::context::Context;
+use crate::harms::{Harmed, Harms};
 use crate::history::{History, OpKind};
 use crate::index::Index;
 use crate::verdict::{CheckResult, KafkaCheckResult};
@@ -22,9 +23,15 @@ pub const NOT_ON_THE_WIRE: [&str; 7] = [
 /// Runs every check that needs only a history. Each returns a result, even without opportunities.
 #[must_use]
 pub fn judge(history: &History, ctx: &Context) -> Vec<CheckResult> {
-    let index = Index::new(history);
-    let mut results = replication::lost_write::check(&index, ctx);
-    results.extend(ordering::offsets::check(&index, ctx));
+    judge_and_count(history, ctx).0
+}
+
+/// The same, and what happened to the records.
+#[must_use]
+pub fn judge_and_count(history: &History, ctx: &Context) -> (Vec<CheckResult>, Vec<Harmed>) {
+    let (index, mut harms) = (Index::new(history), Harms::default());
+    let mut results = replication::lost_write::check(&index, ctx, &mut harms);
+    results.extend(ordering::offsets::check(&index, ctx, &mut harms));
     results.extend(ordering::polls::check(&index, ctx));
     results.extend(ordering::sends::check(&index, ctx));
     results.extend(ordering::records::check(&index, ctx));
@@ -36,7 +43,7 @@ pub fn judge(history: &History, ctx: &Context) -> Vec<CheckResult> {
     results.push(exactly_once::transform::check(&index, ctx));
     results.push(exactly_once::compacted::check(&index, ctx));
     results.push(exactly_once::conservation::check(&index, ctx));
-    results.push(groups::delivery::check(&index, ctx));
+    results.push(groups::delivery::check(&index, ctx, &mut harms));
     results.push(groups::ownership::check(&index, ctx));
     results.extend(groups::commits::check(&index, ctx));
     results.extend(linearizability::cluster::check(&index, ctx));
@@ -47,7 +54,10 @@ pub fn judge(history: &History, ctx: &Context) -> Vec<CheckResult> {
         *result = CheckResult::new(&result.id);
     }
     crate::registry::sort(&mut results);
-    results
+    groups::repeats::count(&index, ctx, &mut harms);
+    let mut harmed = harms.finish();
+    harmed.retain(|one| one.group.is_none() || !ctx.is_from_wire);
+    (results, harmed)
 }
 
 /// Runs only the checks of partitions as linearizable logs.

@@ -21,6 +21,7 @@ mod exchanges;
 mod fencing;
 mod findings;
 mod groups;
+mod harms;
 mod history;
 mod index;
 mod isr;
@@ -63,13 +64,14 @@ pub use end_state::{
 pub use examples::{Example, example};
 pub use exchanges::{Exchange, Fetched};
 pub use groups::gaps::{Gap, GroupGaps, PartitionGaps, group_gaps};
+pub use harms::{Harm, Harmed, Why};
 pub use history::{
     Acks, Assign, CommitOffsets, ConfigAsk, ConfigRequest, EndTransaction, FetchOffsets, GroupProtocol, History,
     InitProducer, Isolation, MetadataRead, Op, OpId, OpKind, Outcome, PartitionRead, Poll, ProducerIdRequest, Read,
     Revoke, Send, SessionId, SimTime, TailRead, TopicAsk, TopicRequest, ValueId,
 };
 pub use jsonl::{read_history, read_recording, write_history, write_recording, write_recording_to};
-pub use judge::{NOT_ON_THE_WIRE, judge, judge_log};
+pub use judge::{NOT_ON_THE_WIRE, judge, judge_and_count, judge_log};
 pub use ledger::{LedgerEntry, Lost, Reason};
 pub use observed::WhiteBox;
 pub use ordering::lag::{RealtimeLag, realtime_lag};

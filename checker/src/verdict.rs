@@ -24,6 +24,16 @@ pub(crate) trait KafkaCheckResult {
     );
 }
 
+const DOCUMENTED: &str = "Kafka documents this as possible here (";
+
+impl Reason {
+    /// The rule that would allow a violation, if its run allowed losses.
+    #[must_use]
+    pub fn of(violation: &Violation) -> Option<Reason> {
+        Reason::find(violation.evidence.last()?.strip_prefix(DOCUMENTED)?.split_once(')')?.0)
+    }
+}
+
 impl Allowed {
     fn counts(self, reason: Reason) -> bool {
         match self {
@@ -68,11 +78,15 @@ fn record(
         }
         Some(reason) => {
             let mut proof = proof();
-            let why = format!("Kafka documents this as possible here ({reason}); this run allows no loss");
+            let why = format!("{DOCUMENTED}{reason}); this run allows no loss");
             proof.evidence.push(why);
             result.violate(check.guarantee, proof, at_ns);
         }
         None if result.violations.len() < CheckResult::KEPT => result.violate(check.guarantee, proof(), at_ns),
+        // Documented findings must not hide one that has no reason.
+        None if result.violations.pop_if(|last| Reason::of(last).is_some()).is_some() => {
+            result.violate(check.guarantee, proof(), at_ns);
+        }
         None => result.violate(check.guarantee, Vec::new(), at_ns),
     }
 }

@@ -375,3 +375,4 @@ mod tests {
         assert_eq!([returns(true, false), returns(true, true), returns(false, false)], [true, false, false]);
     }
 }
+pub(crate) mod repeats;

@@ -1,6 +1,7 @@
 //! Each offset has one value, and each value one offset.
 
 use crate::context::Context;
+use crate::harms::{Harm, Harms};
 use crate::history::{Acks, SessionId};
 use crate::index::{Index, PartitionView, excuse};
 use crate::ledger::Reason;
@@ -9,12 +10,12 @@ use crate::verdict::{CheckResult, KafkaCheckResult, about};
 use broker_types::Offset;
 
 /// `inconsistent-offset` and `duplicate`.
-pub(crate) fn check(index: &Index<'_>, ctx: &Context) -> Vec<CheckResult> {
+pub(crate) fn check(index: &Index<'_>, ctx: &Context, harms: &mut Harms) -> Vec<CheckResult> {
     let mut inconsistent = CheckResult::of(INCONSISTENT_OFFSET);
     let mut duplicate = CheckResult::of(DUPLICATE);
     for view in index.partitions.values() {
         inconsistent_offsets(index, ctx, view, &mut inconsistent);
-        duplicates(index, ctx, view, &mut duplicate);
+        duplicates(index, ctx, view, &mut duplicate, harms);
     }
     vec![inconsistent, duplicate]
 }
@@ -40,7 +41,7 @@ fn inconsistent_offsets(index: &Index<'_>, ctx: &Context, view: &PartitionView, 
     }
 }
 
-fn duplicates(index: &Index<'_>, ctx: &Context, view: &PartitionView, result: &mut CheckResult) {
+fn duplicates(index: &Index<'_>, ctx: &Context, view: &PartitionView, result: &mut CheckResult, harms: &mut Harms) {
     let partition = view.id;
     let sends = view.sends.iter().map(|at| index.send(*at).1);
     let checked = sends.filter(|send| send.idempotent && view.sightings(send.value).next().is_some());
@@ -58,6 +59,9 @@ fn duplicates(index: &Index<'_>, ctx: &Context, view: &PartitionView, result: &m
             })
             .or(lost.first().copied().filter(|_| lost.len() + 1 >= sightings.len()))
             .or_else(|| excuse(ctx, partition, Acks::All, op.invoked));
+        if let Some(second) = sightings.iter().filter(|seen| seen.read.is_some()).nth(1) {
+            harms.add(Harm::WrittenTwice, None, partition, Some(second.offset), reason.into());
+        }
         result.find(DUPLICATE, ctx, reason, op.returned.map(|at| at.0), || {
             let lines = sightings.iter().flat_map(|seen| index.describe_seen(ctx, partition, seen)).collect();
             about(ctx, partition, sightings.last().map(|seen| seen.offset), lines)

@@ -1,6 +1,7 @@
 //! Records that were acknowledged or read, and are missing later.
 
 use crate::context::Context;
+use crate::harms::{Harm, Harms};
 use crate::history::Outcome;
 use crate::index::transactions::Fate;
 use crate::index::{Index, PartitionView};
@@ -13,7 +14,7 @@ use broker_types::{Offset, TopicIdPartition};
 ///
 /// An acknowledged record that readers skipped is a lost write. One past the end of the final reads is unseen. A record
 /// that was read before it disappeared is a dirty read, even if it was not acknowledged.
-pub(crate) fn check(index: &Index<'_>, ctx: &Context) -> Vec<CheckResult> {
+pub(crate) fn check(index: &Index<'_>, ctx: &Context, harms: &mut Harms) -> Vec<CheckResult> {
     let mut lost = CheckResult::of(LOST_WRITE);
     let mut unseen = CheckResult::of(UNSEEN);
     let mut dirty = CheckResult::of(DIRTY_READ);
@@ -23,7 +24,7 @@ pub(crate) fn check(index: &Index<'_>, ctx: &Context) -> Vec<CheckResult> {
         let furthest = polls.max_by_key(|at| index.poll(*at).1.next_position);
         for at in &view.sends {
             let at = Write { index, ctx, partition: *partition, view, at: *at, reached_end, furthest };
-            at.check(&mut lost, &mut unseen);
+            at.check(&mut lost, &mut unseen, harms);
         }
         dirty_reads(index, ctx, *partition, view, reached_end, &mut dirty);
     }
@@ -46,7 +47,7 @@ struct Write<'a> {
 }
 
 impl Write<'_> {
-    fn check(&self, lost: &mut CheckResult, unseen: &mut CheckResult) {
+    fn check(&self, lost: &mut CheckResult, unseen: &mut CheckResult, harms: &mut Harms) {
         let (op, send) = self.index.send(self.at);
         // A record in a transaction is durable only if the transaction committed.
         let transaction = self.index.transactions.of(self.at);
@@ -56,10 +57,16 @@ impl Write<'_> {
         let is_found = self.view.sightings(send.value).any(|seen| seen.read_finally.is_some());
         let is_compacted =
             || send.offset.is_some_and(|at| self.index.may_be_compacted(self.ctx, self.partition, send.value, at));
-        let reason = || {
-            send.offset
+        // Called once for each missing record.
+        let mut reason = || {
+            let reason = send
+                .offset
                 .and_then(|offset| self.index.trimmed(self.ctx, self.partition, offset))
-                .or_else(|| self.index.lost_send(self.ctx, self.at))
+                .or_else(|| self.index.lost_send(self.ctx, self.at));
+            if reason != Some(Reason::Trimmed) {
+                harms.add(Harm::Lost, None, self.partition, send.offset, reason.into());
+            }
+            reason
         };
         // Below the end of the final reads, a missing record is a lost write.
         unseen.opportunity(u64::from(self.reached_end));

@@ -84,7 +84,7 @@ pub(super) struct Member<'a> {
     name: &'a str,
     created: SimTime,
     max_poll_interval: Duration,
-    polled_at: MonoTime,
+    polled_at: (MonoTime, SimTime),
     /// It has exceeded `max_poll_interval` at least once.
     was_slow: bool,
     /// It got a fatal error, and has to be replaced.
@@ -112,7 +112,7 @@ impl<'a> Member<'a> {
             name,
             created: scene.now(),
             max_poll_interval: group.max_poll_interval.0,
-            polled_at: env.mono(),
+            polled_at: (env.mono(), scene.now()),
             was_slow: false,
             has_failed: false,
         }
@@ -170,9 +170,12 @@ impl<'a> Member<'a> {
     pub(super) async fn poll(&mut self, group: &GroupId) -> Vec<ConsumedRecord> {
         let now = self.scene.now();
         self.scene.recorder.revoked(self.session, now, now, group, &std::mem::take(&mut self.revoking));
-        self.was_slow |= self.env.mono().since(self.polled_at) >= self.max_poll_interval;
+        if self.env.mono().since(self.polled_at.0) >= self.max_poll_interval {
+            self.was_slow = true;
+            self.scene.shared.judge(|judge| judge.context_mut().slow_polls.push((self.session, self.polled_at.1)));
+        }
         let polled = self.consumer.poll(POLL).await;
-        self.polled_at = self.env.mono();
+        self.polled_at = (self.env.mono(), self.scene.now());
         for event in &polled.events {
             record(self.env, self.scene, self.session, event);
             match event {
