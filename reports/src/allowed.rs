@@ -1,6 +1,7 @@
 //! Findings that Kafka allows: what was found, the losses behind it, Kafka's rule, and the setting that prevents it.
 
 use crate::CheckLine;
+use crate::account::Account;
 use crate::text::{counted, moment, number};
 use broker_types::lean::LeanSort;
 use checker::{CHECKS, CheckInfo, Context, LedgerEntry, Lost, Reason};
@@ -87,7 +88,7 @@ impl Allowance<'_> {
                 let checks: Vec<&str> = self.findings.keys().copied().collect();
                 format!("stale reads, which lost nothing ({})", checks.join(", "))
             }
-            Harm::Deleted => "old records were deleted, as requested".to_owned(),
+            Harm::Deleted => "old records were deleted, by retention or on request".to_owned(),
         };
         format!("Allowed ({}): {what}.", self.reason)
     }
@@ -114,8 +115,8 @@ impl Allowance<'_> {
         context.ledger.iter().flatten().filter(|entry| entry.reason.name() == self.reason).collect()
     }
 
-    /// The sentences below the summary: the losses, and Kafka's rule.
-    pub(crate) fn explanation(&self, context: &Context, verbose: bool) -> Vec<String> {
+    /// The sentences below the summary: the losses, and Kafka's rule unless the account has it.
+    pub(crate) fn explanation(&self, context: &Context, account: &Account, verbose: bool) -> Vec<String> {
         let mut losses = if self.harm() == Harm::Damage || verbose { self.losses(context) } else { Vec::new() };
         let is_marker =
             |entry: &&LedgerEntry| entry.reason == Reason::UncleanElection && matches!(entry.lost, Lost::Marker { .. });
@@ -130,7 +131,7 @@ impl Allowance<'_> {
         let mut lines: Vec<String> = losses.into_iter().map(sentence).collect();
         lines.extend((more > 0).then(|| format!("… and {} more; -v lists all.", number(more as u64))));
         lines.extend(hangs.then(|| REMOVED_MARKER.to_owned()));
-        lines.extend(Some(rule(self.reason)).filter(|rule| !rule.is_empty()));
+        lines.extend(Some(rule(self.reason)).filter(|rule| !rule.is_empty() && !account.explains(self.reason)));
         lines
     }
 }

@@ -1,5 +1,6 @@
 //! What a passing run has shown: the answer to its scenario's question. Each claim is computed from the checks behind it.
 
+use crate::account::Kind;
 use crate::allowed::{Allowance, Harm, MISSING, allowances};
 use crate::text::{counted, number};
 use crate::{CheckLine, ClientResults, RunReport};
@@ -11,7 +12,14 @@ const ATOMICITY: [&str; 6] =
 
 /// `Yes: 4,555 records were acknowledged, and none was lost.` Returns `None` unless the run passed.
 pub(crate) fn answer(report: &RunReport) -> Option<String> {
-    (report.verdict == Verdict::Pass).then(|| sentence(&report.answer, &report.timeline.clients, &report.checks))
+    (report.verdict == Verdict::Pass).then(|| {
+        let account = report.account();
+        // The checks of the cluster do not see what a client has lost by its own mistake.
+        if account.of(Kind::Lost).flat_map(|entry| &entry.causes).any(|cause| cause.reason.is_none()) {
+            return "The cluster kept its guarantees, but not every acknowledged record was stored.".to_owned();
+        }
+        sentence(&report.answer, &report.timeline.clients, &report.checks)
+    })
 }
 
 fn sentence(intended: &str, clients: &ClientResults, checks: &[CheckLine]) -> String {
@@ -73,7 +81,7 @@ fn facts(clients: &ClientResults, checks: &[CheckLine], allowed: &[Allowance<'_>
     let fate = match (lost, deleted) {
         (0, 0) if had_cases(&MISSING) => "and none was lost".to_owned(),
         (0, 0) => "but none was checked for loss".to_owned(),
-        (0, _) => format!("and only {} below the log start {} missing", number(deleted), were(deleted)),
+        (0, _) => format!("and {} of them {} deleted later", number(deleted), were(deleted)),
         _ => format!("and {} of them {} lost", number(lost), were(lost)),
     };
     // The records of aborted transactions cannot be lost.

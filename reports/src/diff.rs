@@ -1,7 +1,9 @@
 //! Two runs side by side: what differs in their scenarios, their results and their events.
 
-use crate::text::{number, seconds};
-use crate::{RunReport, cause, outages, story};
+use crate::account::Kind;
+use crate::text::{number, wrapped};
+use crate::{RunReport, cause, story};
+use serde_json::{Value, json};
 use similar::{ChangeTag, TextDiff};
 use std::fmt::Write;
 
@@ -26,11 +28,20 @@ pub fn diff(first: &Side<'_>, second: &Side<'_>) -> String {
         changes(&mut text, first.scenario, second.scenario, false);
     }
     let _ = writeln!(text, "\nResults");
-    let (results, others) = (results(first.report), results(second.report));
+    let accounts = [first, second].map(|side| side.report.account());
+    let has =
+        |kind: &Kind| *kind <= Kind::WrittenTwice || accounts.iter().any(|account| account.worst(*kind).is_some());
+    let kinds: Vec<Kind> = Kind::ALL.iter().copied().filter(has).collect();
+    let (results, others) = (results(first.report, &kinds), results(second.report, &kinds));
     let width = results.iter().map(|(_, value)| value.chars().count()).max().unwrap_or_default();
     for ((name, value), (_, other)) in results.iter().zip(&others) {
         let differs = if value == other { ' ' } else { '≠' };
         let _ = writeln!(text, "  {name:<20} {value:<width$}  {differs}  {other}");
+    }
+    for (sign, account) in ['-', '+'].iter().zip(&accounts) {
+        for line in account.lines(false).iter().filter(|line| line.entry.kind <= Kind::FullDisks) {
+            let _ = writeln!(text, "{}", wrapped(&format!("{sign} {}", line.entry.text()), 0));
+        }
     }
     let _ = writeln!(text, "\nWhat happened");
     let events = |report: &RunReport| {
@@ -39,6 +50,19 @@ pub fn diff(first: &Side<'_>, second: &Side<'_>) -> String {
     };
     changes(&mut text, &events(first.report), &events(second.report), true);
     text
+}
+
+/// Both runs as `trial run` prints them, and the lines in which their scenarios differ.
+#[must_use]
+pub fn diff_json(first: &Side<'_>, second: &Side<'_>) -> Value {
+    let mut lines = String::new();
+    changes(&mut lines, first.scenario, second.scenario, false);
+    json!({
+        "schema": "kafka-trial/diff/v1",
+        "scenario": lines.lines().collect::<Vec<_>>(),
+        "first": crate::run_json(first.report),
+        "second": crate::run_json(second.report),
+    })
 }
 
 /// Lists the lines of both texts, or only those that differ.
@@ -54,18 +78,24 @@ fn changes(text: &mut String, first: &str, second: &str, with_equal: bool) {
     }
 }
 
-fn results(report: &RunReport) -> Vec<(&'static str, String)> {
+fn results(report: &RunReport, kinds: &[Kind]) -> Vec<(&'static str, String)> {
     let clients = &report.timeline.clients;
-    let outage = outages::outages(&report.timeline.history).values().map(|outage| outage.to - outage.from).max();
-    vec![
+    let account = report.account();
+    let of_account = kinds.iter().map(|kind| {
+        let reason = account.worst(*kind).and_then(|entry| entry.causes.first()?.reason.as_ref());
+        let amount =
+            if account.unmeasured.contains(kind) { "not measured".to_owned() } else { kind.show(account.total(*kind)) };
+        (kind.label(), reason.map_or(amount.clone(), |reason| format!("{amount} ({reason})")))
+    });
+    let others = [
         ("verdict", report.verdict.to_string()),
         ("first violation", cause::first_check(report).unwrap_or("none").to_owned()),
         ("acknowledged", number(clients.sends.ok)),
         ("not acknowledged", number(clients.sends.failed + clients.sends.unknown)),
         ("read", number(clients.read)),
         ("transactions", format!("{} committed, {} aborted", number(clients.committed), number(clients.aborted))),
-        ("longest outage", outage.map_or_else(|| "none".to_owned(), seconds)),
         ("events", number(report.events)),
         ("fingerprint", format!("{:032x}", report.fingerprint)),
-    ]
+    ];
+    of_account.chain(others).collect()
 }

@@ -33,11 +33,16 @@ fn longest(group: &GroupGaps, verbose: bool) -> Option<String> {
     if length(longest) <= NOTABLE {
         return None;
     }
-    let names: Vec<String> = all().filter(|(gap, _)| *gap == longest).map(|(_, partition)| partition.clone()).collect();
+    let mut names: Vec<String> = all()
+        .filter(|(gap, _)| gap.from < longest.to && longest.from < gap.to && length(gap) > NOTABLE)
+        .map(|(_, partition)| partition.clone())
+        .collect();
+    names.dedup();
+    let most = if names.len() > 1 { "up to " } else { "" };
     let names = if names.len() > NAMED { format!("{} partitions", names.len()) } else { list(&names) };
     let (from, to) = (tenths(at(longest.from)), tenths(at(longest.to)));
     let (lasted, from, to) = (seconds(to - from), seconds(from), seconds(to));
-    let mut line = format!("{names} had no consumer in group {} for {lasted} ({from} to {to}).", group.group);
+    let mut line = format!("{names} had no consumer in group {} for {most}{lasted} ({from} to {to}).", group.group);
     if verbose && all().count() > 1 {
         let total: Duration = all().map(|(gap, _)| length(gap)).sum();
         line.push_str(&format!(" The gaps of all its partitions add up to {}.", seconds(total)));
@@ -105,7 +110,7 @@ mod tests {
         let crash = gap(12_000, 22_010);
         assert_eq!(
             text([&[crash], &[gap(3_000, 3_500)], &[gap(3_000, 3_400), crash]]),
-            "orders-0 and orders-2 had no consumer in group billing for 10.0 s (12.0 s to 22.0 s)."
+            "orders-0 and orders-2 had no consumer in group billing for up to 10.0 s (12.0 s to 22.0 s)."
         );
     }
 

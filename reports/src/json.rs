@@ -33,6 +33,7 @@ pub fn run_json(report: &RunReport) -> Value {
         "realtime_lag_ms": lag.map(|lag| ms(lag.behind)),
         "realtime_lag_partition": lag.map(|lag| timeline.partition_name(lag.partition)),
         "answer": answer::answer(report),
+        "account": report.account().json(),
         "failure": cause::failure(report),
         "outages": outages::outages(&timeline.history).into_iter().map(|(partition, outage)| json!({
             "partition": timeline.partition_name(partition),

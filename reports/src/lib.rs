@@ -3,6 +3,7 @@
 //! [`RunReport`] holds everything about a run, [`Checked`] everything about a history. What happened in a run is data, its
 //! [`Timeline`]; every text is generated from there.
 
+pub mod account;
 mod allowed;
 mod answer;
 pub mod campaign;

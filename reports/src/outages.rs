@@ -1,7 +1,5 @@
 //! How long partitions took no writes although producers had records for them.
 
-use crate::Timeline;
-use crate::text::{counted, list, seconds};
 use broker_types::TopicIdPartition;
 use broker_types::lean::{LeanCollect, LeanSort};
 use checker::{History, OpKind, Outcome};
@@ -10,10 +8,6 @@ use std::time::Duration;
 
 /// Shorter outages are not worth a line.
 const NOTABLE: Duration = Duration::from_secs(1);
-/// At most this many lines; the last one summarizes the others.
-const LINES: usize = 3;
-/// A line names at most this many partitions.
-const NAMED: usize = 4;
 
 /// A time in which a producer waited and the partition acknowledged nothing.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
@@ -64,36 +58,6 @@ fn longest(mut sends: Vec<(u64, u64, bool)>) -> Option<Outage> {
         consider(waiting, until);
     }
     longest
-}
-
-/// `orders-0 took no writes for 26.3 s (4.0 s to 30.3 s).`
-#[must_use]
-pub fn lines(timeline: &Timeline) -> Vec<String> {
-    let mut by_time: BTreeMap<Outage, Vec<String>> = BTreeMap::new();
-    for (partition, outage) in outages(&timeline.history) {
-        let tenths =
-            |time: Duration| Duration::from_millis(u64::try_from(time.as_millis()).unwrap_or(u64::MAX) / 100 * 100);
-        let rounded = Outage { from: tenths(outage.from), to: tenths(outage.to) };
-        by_time.entry(rounded).or_default().push(timeline.partition_name(partition));
-    }
-    let mut all: Vec<(Outage, Vec<String>)> = by_time.into_iter().collect();
-    all.lean_sort_by_key(|(outage, _)| std::cmp::Reverse(outage.to - outage.from));
-    let kept = if all.len() > LINES { LINES - 1 } else { all.len() };
-    let others = all.split_off(kept);
-    let mut lines: Vec<String> = all
-        .into_iter()
-        .map(|(outage, names)| {
-            let names = if names.len() > NAMED { format!("{} partitions", names.len()) } else { list(&names) };
-            let (from, to) = (seconds(outage.from), seconds(outage.to));
-            format!("{names} took no writes for {} ({from} to {to}).", seconds(outage.to - outage.from))
-        })
-        .collect();
-    if let Some((longest, _)) = others.first() {
-        let count: usize = others.iter().map(|(_, names)| names.len()).sum();
-        let partitions = counted(count as u64, "more partition");
-        lines.push(format!("{partitions} took no writes for up to {}.", seconds(longest.to - longest.from)));
-    }
-    lines
 }
 
 #[cfg(test)]

@@ -73,7 +73,9 @@ pub fn read(file: &mut dyn Read, max_bytes: u64) -> Result<RunReport, ReadError>
     if rest.len() as u64 > max_bytes {
         return Err(ReadError::TooLarge);
     }
-    serde_json::from_str(std::str::from_utf8(&rest).map_err(invalid)?).map_err(invalid)
+    let mut report: RunReport = serde_json::from_str(std::str::from_utf8(&rest).map_err(invalid)?).map_err(invalid)?;
+    report.timeline.account = Some(report.account().into_owned());
+    Ok(report)
 }
 
 fn invalid(error: impl fmt::Display) -> ReadError {

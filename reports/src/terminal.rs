@@ -1,5 +1,6 @@
 //! The report for a terminal: the verdict, the evidence, what happened, and the command that runs it again.
 
+use crate::account::Account;
 use crate::allowed::allowances;
 use crate::cause::Cause;
 use crate::fault::merged;
@@ -7,7 +8,7 @@ use crate::printable::{printable, printable_line};
 use crate::run_report::{Standing, tally};
 use crate::story::SHORT_STORY;
 use crate::text::{counted, labeled, moment, number, seconds, wrapped};
-use crate::{CheckLine, Checked, FaultLine, RunReport, Timeline, answer, cause, groups, outages, story};
+use crate::{CheckLine, Checked, FaultLine, RunReport, Timeline, answer, cause, groups, story};
 use broker_types::OneLine;
 use checker::{Context, Verdict, Violation};
 use owo_colors::{OwoColorize, Style};
@@ -24,10 +25,15 @@ pub fn render(report: &RunReport, color: bool, verbose: bool) -> String {
     let timeline = &report.timeline;
     let mut text = String::new();
     headline(&mut text, report, &paint);
+    let account = report.account();
+    let results = |text: &mut String| {
+        text.push_str(&account.render(verbose, &|sentence| paint.warn(sentence)));
+        allowed_summary(text, &report.checks, (&timeline.context, &account), &paint, verbose);
+    };
     match cause::cause(report, verbose) {
         Some(cause) => {
             self::cause(&mut text, &cause, &paint);
-            allowed_summary(&mut text, &report.checks, &timeline.context, &paint, verbose);
+            results(&mut text);
         }
         None => {
             if !report.question.is_empty() {
@@ -39,14 +45,14 @@ pub fn render(report: &RunReport, color: bool, verbose: bool) -> String {
             for reason in &report.reasons {
                 let _ = writeln!(text, "{}", wrapped(reason, 2));
             }
-            allowed_summary(&mut text, &report.checks, &timeline.context, &paint, verbose);
+            results(&mut text);
             events(&mut text, timeline, if verbose { usize::MAX } else { SHORT_STORY });
         }
     }
     for line in &timeline.application {
         let _ = writeln!(text, "{}", wrapped(&printable_line(line), 2));
     }
-    for line in outages::lines(timeline).into_iter().chain(groups::lines(&timeline.clients.groups, verbose)) {
+    for line in if verbose { groups::lines(&timeline.clients.groups, true) } else { Vec::new() } {
         let _ = writeln!(text, "{}", wrapped(&line, 2));
     }
     summary(&mut text, &report.checks);
@@ -73,6 +79,12 @@ pub fn story(report: &RunReport, color: bool) -> String {
         None => events(&mut text, &report.timeline, SHORT_STORY),
     }
     text
+}
+
+/// The same, and what happened to the user's data.
+#[must_use]
+pub fn story_with_account(report: &RunReport) -> String {
+    story(report, false) + &report.account().render(false, &str::to_owned)
 }
 
 fn events(text: &mut String, timeline: &Timeline, max_lines: usize) {
@@ -102,10 +114,16 @@ fn cause(text: &mut String, cause: &Cause, paint: &Paint) {
 }
 
 /// What Kafka allows of the findings, and why.
-fn allowed_summary(text: &mut String, checks: &[CheckLine], context: &Context, paint: &Paint, verbose: bool) {
+fn allowed_summary(
+    text: &mut String,
+    checks: &[CheckLine],
+    (context, account): (&Context, &Account),
+    paint: &Paint,
+    verbose: bool,
+) {
     for allowance in allowances(checks) {
         let _ = writeln!(text, "{}", paint.warn(&wrapped(&allowance.summary(), 2)));
-        for line in allowance.explanation(context, verbose) {
+        for line in allowance.explanation(context, account, verbose) {
             let _ = writeln!(text, "{}", wrapped(&line, 4));
         }
     }
@@ -179,7 +197,7 @@ pub fn render_checked(checked: &Checked, color: bool, verbose: bool) -> String {
     let lines = crate::checked::lines(judged);
     let caveat = caveat(judged.verdict, &lines);
     let _ = writeln!(text, "{}  {name}{model} · {operations}{caveat}", word(judged.verdict, &paint));
-    allowed_summary(&mut text, &lines, &judged.context, &paint, verbose);
+    allowed_summary(&mut text, &lines, (&judged.context, &Account::default()), &paint, verbose);
     if let Some(lag) = judged.lag {
         let _ = writeln!(text, "  Consumers were up to {} behind.", seconds(Duration::from_nanos(lag.ns())));
     }

@@ -44,6 +44,26 @@ pub fn list(items: &[String]) -> String {
     }
 }
 
+/// Rows of cells as lines with aligned columns. A table that is too wide continues below, again with its first column.
+pub(crate) fn columns(rows: &[Vec<String>], indent: usize) -> String {
+    let width = |index: usize| {
+        rows.iter().filter_map(|row| row.get(index)).map(|cell| cell.chars().count() + 2).max().unwrap_or(0)
+    };
+    let (mut text, mut first, count) = (String::new(), 1, rows.first().map_or(0, Vec::len));
+    while first < count {
+        let fits = |last: &usize| indent + width(0) + (first..=*last).map(width).sum::<usize>() <= COLUMNS + 2;
+        let last = (first..count).take_while(fits).last().unwrap_or(first);
+        let widths: Vec<_> = [0].into_iter().chain(first..=last).map(|index| (index, width(index))).collect();
+        for row in rows {
+            let cells =
+                widths.iter().map(|(index, width)| format!("{:width$}", row.get(*index).map_or("", String::as_str)));
+            text += &format!("{:indent$}{}\n", "", cells.collect::<Vec<_>>().concat().trim_end());
+        }
+        first = last + 1;
+    }
+    text
+}
+
 /// The most columns of a line.
 const COLUMNS: usize = 118;
 

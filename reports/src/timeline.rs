@@ -52,6 +52,8 @@ pub struct Timeline {
     /// Further lines of the story: the subject of a lesson.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub remarks: Vec<Remark>,
+    /// See [`crate::RunReport::account`].
+    pub account: Option<crate::account::Account>,
 }
 
 /// A line that every story of its run has.
@@ -197,6 +199,12 @@ pub struct Lag {
 }
 
 impl Timeline {
+    pub(crate) fn is_user_topic(&self, partition: TopicIdPartition) -> bool {
+        self.topics
+            .get(&partition.topic)
+            .is_some_and(|name| !broker_types::TopicName::from(name.as_str()).is_internal())
+    }
+
     /// `broker-1`.
     #[must_use]
     pub fn node_name(&self, node: NodeId) -> String {

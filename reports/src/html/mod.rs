@@ -4,6 +4,7 @@
 //! scripts that draw them. The scripts only show what nodes and clients reported; they do not know Kafka's rules. The same
 //! run always gives the same bytes.
 
+mod account;
 mod data;
 mod escape;
 mod lost;
@@ -15,10 +16,11 @@ mod shown;
 mod tape;
 mod traffic;
 
-use crate::{RunReport, Timeline};
+use crate::RunReport;
+pub(crate) use account::table;
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
-use broker_types::{TopicIdPartition, TopicName};
+use broker_types::TopicIdPartition;
 pub(crate) use data::{faults, observers};
 pub(crate) use escape::Text;
 use escape::json_in_script;
@@ -56,7 +58,8 @@ pub fn page(report: &RunReport) -> std::io::Result<String> {
         ("nonce", format!("{:032x}", report.fingerprint)),
         ("title", Text(&format!("{} · {}", report.scenario, report.verdict)).to_string()),
         ("style", scripts::style()),
-        ("verdict", overview::verdict(report, &lost)),
+        ("verdict", overview::verdict(report)),
+        ("account", account::section(&report.account())),
         ("reproduce", overview::reproduce(report)),
         ("life", overview::life(report)),
         ("story", overview::story(report)),
@@ -109,7 +112,7 @@ fn focus(report: &RunReport, lost: &[LostRecord]) -> Option<TopicIdPartition> {
     for partition in timeline.events.iter().filter_map(|event| event.partition) {
         *changes.entry(partition).or_default() += 1;
     }
-    changes.retain(|partition, _| is_user_topic(timeline, *partition));
+    changes.retain(|partition, _| timeline.is_user_topic(*partition));
     let evidence = report.violations.iter().flat_map(|violation| &violation.evidence);
     for line in evidence {
         let named = changes.keys().find(|partition| line.contains(&timeline.partition_name(**partition)));
@@ -119,10 +122,6 @@ fn focus(report: &RunReport, lost: &[LostRecord]) -> Option<TopicIdPartition> {
     }
     // Of equal ones, the first.
     changes.into_iter().rev().max_by_key(|(_, count)| *count).map(|(partition, _)| partition)
-}
-
-fn is_user_topic(timeline: &Timeline, partition: TopicIdPartition) -> bool {
-    timeline.topics.get(&partition.topic).is_some_and(|name| !TopicName::from(name.as_str()).is_internal())
 }
 
 #[cfg(test)]

@@ -1,9 +1,8 @@
 //! The parts of the page that are readable without scripts.
 
 use super::escape::{Linked, Text};
-use super::lost::LostRecord;
 use super::shown::Shown;
-use crate::allowed::{MISSING, allowances};
+use crate::allowed::allowances;
 use crate::answer::answer;
 use crate::run_report::{Standing, tally};
 use crate::text::{counted, moment, number, seconds};
@@ -17,7 +16,7 @@ use std::time::Duration;
 const STORY: usize = 60;
 
 /// The verdict with its color, and the sentence that explains it.
-pub(super) fn verdict(report: &RunReport, lost: &[LostRecord]) -> String {
+pub(super) fn verdict(report: &RunReport) -> String {
     let is_expected = report.verdict == report.expected;
     let allowed = allowances(&report.checks);
     let (class, word) = match report.verdict {
@@ -34,10 +33,7 @@ pub(super) fn verdict(report: &RunReport, lost: &[LostRecord]) -> String {
         Text(&report.scenario),
         Text(&report.question)
     );
-    // If the losses are allowed, they are not why the run failed.
-    let is_loss = report.violations.iter().any(|violation| MISSING.contains(&violation.check.as_str()));
-    let loss = lost_records(report, lost).filter(|_| is_loss && allowed.iter().all(|one| one.missing() == 0));
-    let reason = loss.or_else(|| crate::failure(report)).or_else(|| answer(report));
+    let reason = crate::failure(report).or_else(|| answer(report));
     if let Some(reason) = reason.as_ref().or(report.reasons.first()) {
         let _ = write!(html, "<p class=\"reason\">{}</p>", Linked(reason));
     }
@@ -46,31 +42,12 @@ pub(super) fn verdict(report: &RunReport, lost: &[LostRecord]) -> String {
     }
     for allowance in allowed {
         let _ = write!(html, "<p class=\"notice allowed\"><strong>{}</strong>", Text(&allowance.summary()));
-        for line in allowance.explanation(&report.timeline.context, false) {
+        for line in allowance.explanation(&report.timeline.context, &report.account(), false) {
             let _ = write!(html, "<br>{}", Linked(&line));
         }
         html.push_str("</p>");
     }
     html
-}
-
-/// `19 acknowledged records are lost: offsets 281 to 299 of orders-0.`
-fn lost_records(report: &RunReport, lost: &[LostRecord]) -> Option<String> {
-    let partition = lost.first()?.partition;
-    let offsets = || lost.iter().filter(|record| record.partition == partition).map(|record| record.offset);
-    let (first, last) = (offsets().min()?, offsets().max()?);
-    let name = report.timeline.partition_name(partition);
-    let others = if offsets().count() < lost.len() { " and of other partitions" } else { "" };
-    Some(match lost.len() {
-        1 => format!("An acknowledged record is lost: offset {first} of {name}."),
-        count if last - first + 1 == count as i64 => {
-            format!("{} acknowledged records are lost: offsets {first} to {last} of {name}.", number(count as u64))
-        }
-        count => {
-            let count = number(count as u64);
-            format!("{count} acknowledged records are lost, between offsets {first} and {last} of {name}{others}.")
-        }
-    })
 }
 
 /// The command that runs this again, and what identifies the run.

@@ -1,7 +1,7 @@
 //! A page of a small run in which a new leader is without an acknowledged record.
 
 use super::*;
-use crate::{CheckLine, ClientResults, Event, FaultLine, Observed, Outcomes, ProcessChange, What};
+use crate::{CheckLine, ClientResults, Event, FaultLine, Observed, Outcomes, ProcessChange, Timeline, What};
 use broker_types::observation::{Appended, BecameLeader, PartitionChanged, ReplicaRole};
 use broker_types::{LeaderEpoch, NodeId, Observation, Offset, PartitionEpoch, TopicIdPartition, Uuid};
 use checker::{

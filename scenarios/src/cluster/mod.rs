@@ -203,6 +203,15 @@ impl Shared {
         });
     }
 
+    /// Counts the errors in a response to Produce, also those that the producer hides by a retry.
+    pub(crate) fn count_refusals(&self, at: checker::SimTime, response: Option<&broker_wire::Response>) {
+        let Some(broker_wire::Response::Produce(body)) = response else { return };
+        let codes = body.responses.iter().flat_map(|topic| &topic.partition_responses).map(|one| one.error_code);
+        for error in codes.filter(|code| *code != 0).filter_map(ErrorCode::from_code) {
+            self.with(|inner| inner.view.facts.refusals.add(error.name(), at));
+        }
+    }
+
     /// Errors that producers got, by name.
     #[must_use]
     pub fn refusals(&self) -> BTreeMap<&'static str, u64> {
@@ -642,6 +651,11 @@ impl Observer for WorldObserver {
             }
             inner.disks.observe(self.node, &fact);
             inner.follow_edit(self.node, &fact);
+            if matches!(fact, Observation::LogDirFailed(_) | Observation::DirectoryOffline(_))
+                && self.world.disk_has_filled_up(self.host)
+            {
+                inner.view.facts.full_disks.push((at.since(crate::recorder::START), self.node));
+            }
             if let Observation::LogLoaded(log) = &fact {
                 inner.opened.insert((self.node, log.partition));
             }

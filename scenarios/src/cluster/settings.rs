@@ -25,6 +25,8 @@ pub(crate) struct Settings {
     /// The first offset of the last batch of the metadata log that changed `min.insync.replicas`, or a number of replicas, which caps it.
     pub(crate) min_isr_changed: Option<Offset>,
     replica_counts: BTreeMap<TopicIdPartition, usize>,
+    /// When `min.insync.replicas` changed, and its value before.
+    pub(crate) former_min_isr: Vec<(std::time::Duration, TopicIdPartition, u32)>,
 }
 
 impl Settings {
@@ -117,6 +119,11 @@ impl Settings {
         judge.context_mut().defaults = partition_rules::partition(&self.scenario, None);
         for id in view.partitions.keys().filter(|id| topic.is_none_or(|topic| view.topic_id(topic) == Some(id.topic))) {
             if let Some(rules) = self.rules(view, *id).filter(|rules| *rules != judge.context().rules(*id)) {
+                self.former_min_isr.push((
+                    std::time::Duration::from_nanos(at.0),
+                    *id,
+                    judge.context().rules(*id).min_isr,
+                ));
                 judge.rules_changed(at, *id, rules);
             }
         }

@@ -117,6 +117,7 @@ pub struct View {
     pub(crate) groups_loaded: Option<Duration>,
     /// When the processes of nodes started and ended.
     pub processes: Vec<ProcessChange>,
+    pub(crate) facts: reports::account::Facts,
 }
 
 impl View {
@@ -275,6 +276,7 @@ impl View {
     }
 
     fn apply(&mut self, at: SimTime, node: NodeId, fact: &Observation) {
+        self.facts.observe(Duration::from_nanos(moment(at).0), node, fact);
         if !self.without_observations {
             let observed = Observed { at: Duration::from_nanos(moment(at).0), node, fact: fact.clone() };
             self.observed.push(observed, OBSERVATIONS_KEPT);

@@ -63,6 +63,7 @@ impl Call {
     }
 
     fn end(self, around: &Surroundings, witness: &mut Witness, response: Option<Response>) {
+        around.scene.shared.count_refusals(around.scene.now(), response.as_ref());
         if let Some(pending) = &self.pending {
             around.scene.answered_on_wire(pending, response.as_ref());
         }

@@ -11,6 +11,7 @@ use broker_types::lean::{LeanCollect, LeanSort};
 use checker::{
     CheckOutcome, CheckResult, Cleanup, Context, History, Isolation, OpKind, Outcome, Progress, Read, SimTime, Verdict,
 };
+use reports::account::Account;
 use reports::{CheckLine, ClientResults, Lag, RunReport, Timeline};
 use sim::NodePanic;
 use std::collections::{BTreeMap, BTreeSet};
@@ -32,7 +33,8 @@ pub(super) fn judge(
         }
     }
     let mut checks = evidence.checks;
-    checks.extend(checker::judge(&history, &evidence.context));
+    let (of_history, harmed) = checker::judge_and_count(&history, &evidence.context);
+    checks.extend(of_history);
     checks.push(no_panic(panics));
     let cluster_failed = checks.iter().any(|check| check.outcome == CheckOutcome::Violation);
     let judged = evidence.outside.as_ref().map(|outside| outside.judge(&history, &evidence.context, cluster_failed));
@@ -72,7 +74,12 @@ pub(super) fn judge(
     }
     let clients = client_results(&history, &evidence.context, evidence.shared.refusals());
     let traffic = evidence.shared.sample().map(|sample| std::mem::take(&mut sample.lock().traffic)).unwrap_or_default();
-    let view = evidence.shared.take_view();
+    let mut view = evidence.shared.take_view();
+    let mut facts = std::mem::take(&mut view.facts);
+    facts.former_min_isr = evidence.shared.settings(|settings| std::mem::take(&mut settings.former_min_isr));
+    facts.racks.extend(
+        scenario.cluster.broker_ids().filter_map(|node| Some((node, scenario.cluster.rack_of(node)?.to_owned()))),
+    );
     report.timeline = Timeline {
         coordinated: view.coordinated(),
         events: view.events,
@@ -93,7 +100,9 @@ pub(super) fn judge(
         voters: scenario.cluster.controller_ids().collect(),
         traffic,
         remarks: Vec::new(),
+        account: None,
     };
+    report.timeline.account = Some(Account::new(&report.timeline, &facts, &harmed, Vec::new()));
     if let Some(limit) = reports::known_limit(report).filter(|_| options.bug.is_none()) {
         report.known = format!("The hanging transaction is known. {limit}");
     }

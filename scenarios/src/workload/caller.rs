@@ -13,6 +13,8 @@ use std::fmt::Debug;
 use std::sync::Arc;
 use std::time::Duration;
 
+pub(super) const CLIENT_ID: &str = "caller";
+
 /// How long a client waits for a response.
 const TIMEOUT: Duration = Duration::from_secs(5);
 
@@ -61,7 +63,7 @@ impl Caller {
             retries: 0,
             request_timeout: TIMEOUT,
             default_api_timeout: TIMEOUT,
-            ..scene.client_config("caller")
+            ..scene.client_config(CLIENT_ID)
         }
     }
 

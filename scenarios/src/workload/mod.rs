@@ -93,6 +93,10 @@ impl Scene {
         client.on_exchange(move |exchange| {
             let now = scene.now();
             let began = consume::at_earliest(now, exchange.took);
+            // The callers send requests that must be refused.
+            if client_id != caller::CLIENT_ID {
+                scene.shared.count_refusals(now, exchange.response);
+            }
             let exchange = exchanges::convert(exchange, now);
             // A client that stands still gets the response late. This is not the broker's fault.
             if !scene.shared.members.has_paused(scene.recorder.client().unwrap_or(&client_id), began) {

@@ -216,6 +216,7 @@ impl SimFile {
         } else if grows > self.disk.free(state, &self.path) {
             takes = total - grows + self.disk.free(state, &self.path);
             outcome = Err(ErrorKind::StorageFull.into());
+            state.has_filled_up |= state.faults.full(&self.path).is_none();
             if let Some(id) = state.faults.full(&self.path) {
                 self.disk.count(id, "operations-failed", 1);
             }

@@ -86,6 +86,7 @@ pub(crate) struct State {
     generation: u64,
     /// When the last operation ends that a fault has slowed down.
     slow_until: SimTime,
+    has_filled_up: bool,
     open_files: u32,
     max_open_files: u32,
 }
@@ -105,6 +106,7 @@ impl HostDisk {
             faults: DiskFaults::default(),
             generation: 0,
             slow_until: SimTime(0),
+            has_filled_up: false,
             open_files: 0,
             max_open_files: u32::MAX,
         };
@@ -154,6 +156,10 @@ impl HostDisk {
             self.count(id, "operations-delayed", 1);
         }
         delay
+    }
+
+    pub(crate) fn has_filled_up(&self) -> bool {
+        lock(&self.state).has_filled_up
     }
 
     pub(crate) fn slow_until(&self) -> SimTime {

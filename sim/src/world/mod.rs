@@ -323,6 +323,12 @@ impl World {
         self.0.host(host).disk.snapshot()
     }
 
+    /// Whether a write has ever exceeded the capacity of a disk.
+    #[must_use]
+    pub fn disk_has_filled_up(&self, host: HostId) -> bool {
+        self.0.host(host).disk.has_filled_up()
+    }
+
     /// When the last operation of a disk ends that a fault has slowed down. That can be after the end of the fault.
     #[must_use]
     pub fn disk_slow_until(&self, host: HostId) -> SimTime {

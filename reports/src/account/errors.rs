@@ -1,0 +1,80 @@
+//! The entries about errors that clients kept getting, and about full disks.
+
+use super::{Entry, Facts, Kind};
+use crate::Timeline;
+use crate::text::{list, number, seconds};
+use broker_types::lean::LeanSort;
+use checker::{OpKind, SimTime};
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+/// An error counts if it came this often, and for this long. Less is part of any change of leaders.
+const OFTEN: u64 = 5;
+const LONG: Duration = Duration::from_secs(3);
+
+/// For each error: how often it came, and when first and last.
+#[derive(Clone, Debug, Default)]
+pub struct Refusals(BTreeMap<String, (u64, SimTime, SimTime)>);
+
+impl Refusals {
+    pub fn add(&mut self, error: &str, at: SimTime) {
+        let (count, first, last) = self.0.entry(error.to_owned()).or_insert((0, at, at));
+        (*count, *first, *last) = (*count + 1, at.min(*first), at.max(*last));
+    }
+}
+
+pub(super) fn entries(timeline: &Timeline, facts: &Facts) -> Vec<Entry> {
+    let [mut records, mut commits, mut transactions] = <[Refusals; 3]>::default();
+    for op in &timeline.history.ops {
+        let (errors, error) = match &op.kind {
+            OpKind::Send(send) => (&mut records, &send.error),
+            OpKind::CommitOffsets(commit) => (&mut commits, &commit.error),
+            OpKind::EndTransaction(end) => (&mut transactions, &end.error),
+            OpKind::InitProducer(init) => (&mut transactions, &init.error),
+            _ => continue,
+        };
+        error.iter().zip(op.returned).for_each(|(error, at)| errors.add(error, at));
+    }
+    let all = [
+        ("records failed", &records),
+        ("batches were refused", &facts.refusals),
+        ("commits failed", &commits),
+        ("requests of transactions failed", &transactions),
+    ];
+    let mut entries = Vec::from_iter(full_disks(timeline, facts));
+    let mut named = Vec::new();
+    for (what, errors) in all {
+        for (error, (count, first, last)) in &errors.0 {
+            let [first, last] = [first, last].map(|at| Duration::from_nanos(at.0));
+            if *count < OFTEN || last - first < LONG || named.contains(&error) {
+                continue;
+            }
+            named.push(error);
+            let sentence = format!("{} {what} with {error} ({} to {}).", number(*count), seconds(first), seconds(last));
+            let entry = Entry::new(Kind::Errors, None, *count, sentence);
+            entries.push(match error.as_str() {
+                "MESSAGE_TOO_LARGE" if facts.refusals.0.contains_key(error) => {
+                    entry.because("They were larger than the topic allows.", Some("a higher max.message.bytes"))
+                }
+                _ => entry,
+            });
+        }
+    }
+    entries
+}
+
+fn full_disks(timeline: &Timeline, facts: &Facts) -> Option<Entry> {
+    let (since, _) = facts.full_disks.first()?;
+    let mut nodes: Vec<String> = facts.full_disks.iter().map(|(_, node)| timeline.node_name(*node)).collect();
+    nodes.lean_sort();
+    nodes.dedup();
+    let sentence = match &nodes[..] {
+        [only] => format!("The disk of {only} was full at {}.", seconds(*since)),
+        all => format!("The disks of {} were full, the first at {}.", list(all), seconds(*since)),
+    };
+    let entry = Entry::new(Kind::FullDisks, None, nodes.len() as u64, sentence);
+    Some(entry.because(
+        "As in Kafka, a broker gives up a full log directory.",
+        Some("larger disks, or a lower retention.bytes, which limits each partition"),
+    ))
+}

@@ -1,0 +1,119 @@
+//! An account as sentences and as a table.
+
+use super::{Account, Entry, Kind};
+use crate::text::{columns, counted, wrapped};
+use std::fmt::Write;
+
+/// The most sentences about records or errors of one kind. Of each kind of time, only the longest gets one.
+const SENTENCES: usize = 3;
+const ROWS: usize = 12;
+
+/// An entry in words.
+pub(crate) struct Line<'a> {
+    pub(crate) entry: &'a Entry,
+    /// Its causes and their cures; can be empty.
+    pub(crate) why: String,
+}
+
+impl Entry {
+    /// Its causes and their cures. Leaves out the cures in `said`, and adds the others.
+    fn why<'a>(&'a self, said: &mut Vec<&'a str>) -> String {
+        let causes = self.causes.iter().map(|cause| match self.kind {
+            Kind::WithoutWrites => format!("{} {}", self.kind.show(cause.amount), cause.sentence),
+            _ if cause.amount < self.amount => {
+                format!("For {} of them: {}", self.kind.show(cause.amount), cause.sentence)
+            }
+            _ => cause.sentence.clone(),
+        });
+        let causes: Vec<String> = causes.collect();
+        let is_split = self.kind == Kind::WithoutWrites && !causes.is_empty();
+        let mut text = if is_split { format!("That is {}.", crate::text::list(&causes)) } else { causes.join(" ") };
+        let before = said.len();
+        for cure in self.causes.iter().filter_map(|cause| cause.cure.as_deref()) {
+            said.extend(Some(cure).filter(|cure| !said.contains(cure)));
+        }
+        if said.len() > before {
+            let _ = write!(
+                text,
+                " To {} it: {}.",
+                if self.kind.is_time() { "shorten" } else { "prevent" },
+                said[before..].join("; ")
+            );
+        }
+        text
+    }
+
+    /// The sentence with its causes and cures.
+    #[must_use]
+    pub fn text(&self) -> String {
+        format!("{} {}", self.sentence, self.why(&mut Vec::new())).trim_end().to_owned()
+    }
+}
+
+impl Account {
+    pub(crate) fn lines(&self, verbose: bool) -> Vec<Line<'_>> {
+        let (mut lines, mut said) = (Vec::new(), Vec::new());
+        for same in self.entries.chunk_by(|a, b| a.kind == b.kind) {
+            let most = if verbose {
+                same.len()
+            } else if same[0].kind.is_time() {
+                1
+            } else {
+                SENTENCES
+            };
+            lines.extend(same.iter().take(most).map(|entry| Line { entry, why: entry.why(&mut said) }));
+        }
+        lines
+    }
+
+    /// Whether its sentences have Kafka's rule of this name.
+    pub(crate) fn explains(&self, reason: &str) -> bool {
+        self.lines(false)
+            .iter()
+            .flat_map(|line| &line.entry.causes)
+            .any(|cause| cause.reason.as_deref() == Some(reason))
+    }
+
+    /// For a terminal. `paint` gets each sentence about records.
+    pub(crate) fn render(&self, verbose: bool, paint: &dyn Fn(&str) -> String) -> String {
+        let (mut text, lines) = (String::new(), self.lines(verbose));
+        for Line { entry, why } in &lines {
+            let sentence = wrapped(&entry.sentence, 2);
+            let _ = writeln!(text, "{}", if entry.kind <= Kind::FullDisks { paint(&sentence) } else { sentence });
+            text.extend((!why.is_empty()).then(|| wrapped(why, 4) + "\n"));
+        }
+        let rows = table(self, verbose);
+        if rows.is_empty() && lines.len() < self.entries.len() {
+            let _ = writeln!(text, "  … and {} more; -v lists all.", self.entries.len() - lines.len());
+        }
+        text + &columns(&rows, 2)
+    }
+}
+
+/// The heads, and one row for each topic that suffered, the worst first. Empty unless there are several.
+pub(crate) fn table(account: &Account, verbose: bool) -> Vec<Vec<String>> {
+    let (mut topics, mut kinds) = (Vec::new(), Vec::new());
+    for (topic, kind) in account.entries.iter().filter_map(|entry| Some((entry.topic.as_ref()?, entry.kind))) {
+        topics.extend(Some(topic).filter(|topic| !topics.contains(topic)));
+        kinds.push(kind);
+    }
+    if topics.len() < 2 {
+        return Vec::new();
+    }
+    kinds.splice(..0, Some(Kind::Lost).filter(|lost| !account.unmeasured.contains(lost)));
+    kinds.dedup();
+    let more = topics.split_off(if verbose { topics.len() } else { topics.len().min(ROWS) }).len();
+    let mut rows =
+        vec![["topic"].into_iter().chain(kinds.iter().map(|kind| kind.label())).map(str::to_owned).collect()];
+    for topic in topics {
+        let cells = kinds.iter().map(|kind| {
+            let mut own = account.of(*kind).filter(|entry| entry.topic.as_ref() == Some(topic)).peekable();
+            let partitions = own.peek().map(|worst| worst.partitions).filter(|count| kind.is_time() && *count > 1);
+            let amount = kind.show(own.fold(0, |total, entry| kind.join(total, entry.amount)));
+            partitions.map_or(amount.clone(), |count| format!("{count}, up to {amount}"))
+        });
+        rows.push([topic.clone()].into_iter().chain(cells).collect());
+    }
+    rows.extend((more > 0).then(|| vec![counted(more as u64, "more topic")]));
+    rows
+}
