@@ -1,5 +1,7 @@
 //! What broke in a run, and why: the first violation in time, the life of its record, and what followed from it.
 
+use crate::account::Kind;
+use crate::allowed::MISSING;
 use crate::fault::{merged, phrase};
 use crate::life::{Step, life};
 use crate::story::{Concern, Replicas};
@@ -35,12 +37,31 @@ pub(crate) struct Line {
     pub(crate) is_violation: bool,
 }
 
-/// The first violation in time.
+/// The violation that explains a failure: the first in time that Kafka does not document, or else the first. If that is only a symptom
+/// which clients saw, and records are lost, it is their loss.
 pub(crate) fn first(report: &RunReport) -> Option<&Violation> {
-    report.violations.iter().min_by_key(|violation| rank(violation))
+    let is_documented = |violation: &Violation| Reason::of(violation).is_some();
+    let earliest = report.violations.iter().min_by_key(|violation| (is_documented(violation), rank(violation)))?;
+    let is_symptom = is_documented(earliest)
+        || CheckInfo::find(&earliest.check).is_some_and(|check| check.evidence == Evidence::BlackBox);
+    let losses = report
+        .violations
+        .iter()
+        .filter(|one| is_symptom && is_loss(one) && is_documented(one) == is_documented(earliest));
+    losses.min_by_key(|violation| rank(violation)).or(Some(earliest))
 }
 
-/// The check that was violated first.
+fn is_loss(violation: &Violation) -> bool {
+    MISSING.contains(&violation.check.as_str()) && Reason::of(violation) != Some(Reason::Trimmed)
+}
+
+/// Kafka's rule behind a failure, if the run fails only because it allows no loss.
+#[must_use]
+pub fn documented_reason(report: &RunReport) -> Option<Reason> {
+    Reason::of(first(report)?)
+}
+
+/// The check that explains a failure. It is the first that was violated, unless that is a symptom of lost records.
 #[must_use]
 pub fn first_check(report: &RunReport) -> Option<&str> {
     first(report).map(|violation| violation.check.as_str())
@@ -165,7 +186,26 @@ fn sentence(report: &RunReport, first: &Violation) -> String {
         Some(Subject { log, offset: None }) => format!(": {log}"),
         None => String::new(),
     };
-    format!("{}{place}.", what.trim_end_matches('.'))
+    let (what, account) = (what.trim_end_matches('.'), report.account());
+    let violations = |ids: &[&str]| {
+        report.checks.iter().filter(|check| ids.contains(&check.id.as_str())).map(|check| check.violations).sum::<u64>()
+    };
+    let (lost, twice) = (violations(&MISSING).min(account.total(Kind::Lost)), violations(&["duplicate"]));
+    let first = place.replacen(": ", ", the first in ", 1);
+    match () {
+        () if lost > 1 && is_loss(shown) => format!("{} are gone{first}.", counted(lost, "acknowledged record")),
+        () if lost > 0 && !is_loss(shown) => {
+            format!(
+                "{} {} gone. {what}{place}.",
+                counted(lost, "acknowledged record"),
+                if lost == 1 { "is" } else { "are" }
+            )
+        }
+        () if twice > 1 && shown.check == "duplicate" => {
+            format!("{} were written twice{first}.", counted(twice, "record"))
+        }
+        () => format!("{what}{place}."),
+    }
 }
 
 fn record(timeline: &Timeline, subject: &Subject) -> Option<(TopicIdPartition, Offset)> {

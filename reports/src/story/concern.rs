@@ -76,9 +76,19 @@ impl<'a> Concern<'a> {
             }
             _ => false,
         });
-        entries
-            .map(|entry| (Duration::from_nanos(entry.at.0), format!("{} ({})", entry.describe(context), entry.reason)))
-            .collect()
+        // A new leader may always lack what was not committed. That is a matter of acks only if a producer did not wait for it.
+        let has_acks_1 = self
+            .timeline
+            .history
+            .ops
+            .iter()
+            .any(|op| matches!(&op.kind, checker::OpKind::Send(send) if send.acks == checker::Acks::Leader));
+        let lines = entries.map(|entry| {
+            let is_of_acks = matches!(entry.reason, checker::Reason::LeaderChange | checker::Reason::LeaderPowerLoss);
+            let reason = if is_of_acks && !has_acks_1 { "not committed" } else { entry.reason.name() };
+            (Duration::from_nanos(entry.at.0), format!("{} ({reason})", entry.describe(context)))
+        });
+        lines.collect()
     }
 
     /// The last states of the transactional ids up to `end`, in order of time.

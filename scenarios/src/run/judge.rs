@@ -11,7 +11,7 @@ use broker_types::lean::{LeanCollect, LeanSort};
 use checker::{
     CheckOutcome, CheckResult, Cleanup, Context, History, Isolation, OpKind, Outcome, Progress, Read, SimTime, Verdict,
 };
-use reports::account::Account;
+use reports::account::{Account, Kind};
 use reports::{CheckLine, ClientResults, Lag, RunReport, Timeline};
 use sim::NodePanic;
 use std::collections::{BTreeMap, BTreeSet};
@@ -103,9 +103,24 @@ pub(super) fn judge(
         account: None,
     };
     report.timeline.account = Some(Account::new(&report.timeline, &facts, &harmed, Vec::new()));
+    if let Some(known) = known_without_bug(report).filter(|_| cluster_failed && options.bug.is_none()) {
+        report.known = known;
+    }
     if let Some(limit) = reports::known_limit(report).filter(|_| options.bug.is_none()) {
         report.known = format!("The hanging transaction is known. {limit}");
     }
+}
+
+/// Why a failure needs no bug of the broker.
+fn known_without_bug(report: &RunReport) -> Option<String> {
+    if let Some(reason) = reports::documented_reason(report) {
+        let cure =
+            reason.prevention().map_or("No setting prevents it".to_owned(), |cure| format!("To prevent it: {cure}"));
+        return Some(format!("Yes, Kafka documents this ({reason}), but the scenario does not allow it. {cure}."));
+    }
+    let is_stuck = report.violations.iter().all(|one| reports::is_general(&one.check) && one.check != "no-panic");
+    (is_stuck && report.account().worst(Kind::FullDisks).is_some())
+        .then(|| "Yes, a cluster stops working when its disks are full.".to_owned())
 }
 
 /// Takes the history that is judged, and names its sessions. Also returns what that history lacks.
