@@ -3,6 +3,7 @@
 //! A line states what a node reported, and no cause of it: causes need proof, which the evidence of the checks has.
 
 mod concern;
+mod crowds;
 mod moments;
 mod owners;
 mod replicas;
@@ -19,11 +20,15 @@ use crate::{Event, FaultLine, Outcomes, Timeline, What};
 use broker_types::lean::{LeanCollect, LeanSort};
 use broker_types::observation::{GroupChanged, GroupState};
 use broker_types::{NodeId, Observation, Offset, TopicIdPartition};
+use std::cmp::Reverse;
 use std::collections::BTreeSet;
 use std::time::Duration;
 
 /// The number of events in a story that is not verbose.
 pub(crate) const SHORT_STORY: usize = 8;
+
+/// So many faults come before all that follows from them.
+const MAIN_FAULTS: usize = 3;
 
 /// Equal events of several partitions become one line if they are this close.
 const CLOSE: Duration = Duration::from_secs(1);
@@ -33,6 +38,8 @@ const NAMED: usize = 4;
 /// The order in which lines are kept when there are too many.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
 enum Importance {
+    /// One of the longest faults.
+    Cause,
     /// Partitions are unavailable or may lose records.
     Danger,
     /// A fault, or a new leader.
@@ -53,6 +60,8 @@ struct Line {
     /// When the last of its events happened.
     last: Duration,
     importance: Importance,
+    /// Decides between lines of the same importance: the milliseconds of a fault, and 1,000 for each partition.
+    weight: u64,
     /// The text before the partitions.
     before: String,
     partitions: Vec<TopicIdPartition>,
@@ -65,7 +74,7 @@ struct Line {
 /// The story in at most `max_lines` events, and a sentence about the recovery.
 #[must_use]
 pub fn story(timeline: &Timeline, max_lines: usize) -> Vec<String> {
-    let lines = lines(timeline);
+    let lines = lines(timeline, max_lines);
     let kept = kept(&lines, max_lines);
     let omitted = lines.len() - kept.len();
     let mut story: Vec<String> =
@@ -80,7 +89,7 @@ pub fn story(timeline: &Timeline, max_lines: usize) -> Vec<String> {
 /// The most important lines, in order of time.
 fn kept(lines: &[Line], max_lines: usize) -> Vec<&Line> {
     let mut kept: Vec<usize> = (0..lines.len()).collect();
-    kept.lean_sort_by_key(|index| lines[*index].importance);
+    kept.lean_sort_by_key(|index| (lines[*index].importance, Reverse(lines[*index].weight)));
     kept.truncate(max_lines);
     kept.lean_sort();
     kept.into_iter().map(|index| &lines[index]).collect()
@@ -119,29 +128,36 @@ fn text(line: &Line, timeline: &Timeline) -> String {
     format!("{}{partitions}{}{within}", line.before, line.after)
 }
 
-/// All lines in order of time.
-fn lines(timeline: &Timeline) -> Vec<Line> {
+/// All lines in order of time. In a story with a limit, changes of many partitions at once share a line.
+fn lines(timeline: &Timeline, max_lines: usize) -> Vec<Line> {
     let faults = merged(&timeline.faults);
-    let faults = faults.iter().map(|one| fault(one, timeline));
+    let mut faults: Vec<Line> = faults.iter().map(|one| fault(one, timeline)).collect();
+    let mut longest: Vec<&mut Line> = faults.iter_mut().filter(|line| line.importance == Importance::Turn).collect();
+    longest.lean_sort_by_key(|line| Reverse(line.weight));
+    longest.into_iter().take(MAIN_FAULTS).for_each(|line| line.importance = Importance::Cause);
     let replicas = Replicas::of(timeline);
-    let events = causes_first(timeline).into_iter().flat_map(|event| self::event(event, timeline, &replicas));
+    let mut events = causes_first(timeline);
+    let crowds = if max_lines == usize::MAX { Vec::new() } else { crowds::take(&mut events, timeline, &replicas) };
+    let events = crowds.into_iter().chain(events.into_iter().flat_map(|event| self::event(event, timeline, &replicas)));
     let remarks = timeline.remarks.iter().map(|remark| Line {
         at: remark.at,
         last: remark.at,
         importance: Importance::Danger,
+        weight: u64::MAX,
         before: remark.text.clone(),
         partitions: Vec::new(),
         after: String::new(),
         why: remark.why.clone(),
     });
-    let mut all: Vec<Line> = faults.chain(events).chain(Owners::of(timeline).lines()).chain(remarks).collect();
+    let mut all: Vec<Line> =
+        faults.into_iter().chain(events).chain(Owners::of(timeline).lines()).chain(remarks).collect();
     // The sort is stable: of a fault and an event at the same time, the fault comes first.
     all.lean_sort_by_key(|line| line.at);
     let mut lines: Vec<Line> = Vec::new();
     for line in all {
         match joinable(&mut lines, &line) {
             Some(earlier) => {
-                earlier.last = line.at;
+                (earlier.last, earlier.weight) = (line.at, earlier.weight.saturating_add(line.weight));
                 earlier.partitions.extend(line.partitions);
             }
             None => lines.push(line),
@@ -167,13 +183,24 @@ fn joinable<'a>(lines: &'a mut [Line], line: &Line) -> Option<&'a mut Line> {
 }
 
 fn fault(fault: &FaultLine, timeline: &Timeline) -> Line {
-    // Something that happens at once has no end.
-    let until = fault.to.filter(|to| *to > fault.from);
+    // Something that happens at once has no end. Nor has an operation: its effects last beyond its request.
+    let until = fault.to.filter(|to| *to > fault.from && !is_operation(fault));
+    let lasted = fault.to.map_or(Duration::MAX, |to| to.saturating_sub(fault.from));
+    // A process that has ended is missed for a session, however soon it starts again.
+    let ends_process = ["crash", "power-loss", "wipe"].iter().any(|word| fault.kind.starts_with(word));
+    let lasted = lasted.max(if ends_process {
+        CLOSE * 9
+    } else if until.is_none() || fault.kind.starts_with("drop") {
+        CLOSE
+    } else {
+        Duration::ZERO
+    });
     let until = until.map(|to| format!(", until {}", moment(to))).unwrap_or_default();
     Line {
         at: fault.from,
         last: fault.from,
-        importance: Importance::Turn,
+        importance: if lasted < CLOSE / 10 { Importance::Membership } else { Importance::Turn },
+        weight: u64::try_from(lasted.as_millis()).unwrap_or(u64::MAX),
         before: format!("{}{until}", phrase(fault, timeline)),
         partitions: Vec::new(),
         after: String::new(),
@@ -189,6 +216,7 @@ fn event(event: &Event, timeline: &Timeline, replicas: &Replicas<'_>) -> Vec<Lin
         last: event.at,
         importance,
         before,
+        weight: if event.partition.is_none_or(|id| timeline.is_user_topic(id)) { 1000 } else { 0 },
         partitions: event.partition.into_iter().collect(),
         after,
         why: rules::of_event(event).to_owned(),
@@ -231,6 +259,9 @@ fn event(event: &Event, timeline: &Timeline, replicas: &Replicas<'_>) -> Vec<Lin
                     if verb == "join" { Line { why: rules::JOINS_ISR.to_owned(), ..line } } else { line }
                 })
                 .collect()
+        }
+        What::MoveEnded { replicas } => {
+            vec![line(Importance::Turn, "the move of ".to_owned(), format!(" ends, on {}", names(replicas)))]
         }
         What::ClientFailed(failure) => one(Importance::Turn, failure.to_string()),
         What::Observed(fact) => match fact {
@@ -283,6 +314,10 @@ fn event(event: &Event, timeline: &Timeline, replicas: &Replicas<'_>) -> Vec<Lin
             Observation::QuorumLeader(fact) => {
                 one(Importance::Change, format!("{node} becomes active controller, epoch {}", fact.epoch))
             }
+            Observation::QuorumResigned(fact) if has_restarted_since_election(event, timeline) => {
+                let text = format!("{node} restarts, and can lead again only in a newer epoch than {}", fact.epoch);
+                vec![Line { why: rules::RESTARTED_LEADER.to_owned(), ..line(Importance::Routine, text, String::new()) }]
+            }
             Observation::QuorumResigned(fact) => {
                 one(Importance::Routine, format!("{node} resigns as active controller, epoch {}", fact.epoch))
             }
@@ -300,6 +335,14 @@ fn event(event: &Event, timeline: &Timeline, replicas: &Replicas<'_>) -> Vec<Lin
             _ => Vec::new(),
         },
     }
+}
+
+fn has_restarted_since_election(resigned: &Event, timeline: &Timeline) -> bool {
+    let is_earlier = |node, at| node == resigned.node && at <= resigned.at;
+    let is_election = |event: &&Event| matches!(event.what, What::Observed(Observation::QuorumLeader(_)));
+    let elected = timeline.events.iter().filter(is_election).rfind(|event| is_earlier(event.node, event.at));
+    let stopped = timeline.processes.iter().rfind(|change| !change.is_running && is_earlier(change.node, change.at));
+    stopped.map(|change| change.at) > elected.map(|event| event.at)
 }
 
 /// When the last fault ended, and since when all replicas were in sync.

@@ -120,6 +120,8 @@ pub enum What {
     Observed(Observation),
     /// A client got a fatal error. No node reported this event.
     ClientFailed(checker::ClientFailure),
+    /// A reassignment is complete or cancelled, and has left these replicas.
+    MoveEnded { replicas: Vec<NodeId> },
 }
 
 /// A fault and its effects.

@@ -41,7 +41,7 @@ pub(crate) fn moments(timeline: &Timeline, max_lines: usize) -> Vec<Moment> {
         let text = format!("{} asks for votes in epoch {}", timeline.node_name(one.node), fact.epoch);
         Some(Moment::new(one.at, text, rules::CANDIDATE))
     });
-    let lines = lines(timeline);
+    let lines = lines(timeline, max_lines);
     let story = kept(&lines, max_lines).into_iter().enumerate();
     let story = story.filter(|(_, line)| line.partitions.is_empty() || !line.partitions.iter().all(is_internal));
     let story = story

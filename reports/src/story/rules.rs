@@ -10,6 +10,8 @@ pub(super) const JOINS_ISR: &str =
     "A follower joins the in-sync replicas (ISR) when it has caught up; a new leader is always among them.";
 pub(super) const CANDIDATE: &str =
     "A controller that has lost its leader stands for election, and needs the votes of a majority.";
+pub(super) const RESTARTED_LEADER: &str =
+    "A controller that starts again never resumes its former epoch; it follows or wins a newer one.";
 pub(super) const GIVES_UP: &str =
     "A partition has at most one consumer in a group, so its owner stops before the group assigns it again.";
 pub(super) const MOVES: &str = "The new owner continues at the offset that the group committed last.";
@@ -81,6 +83,7 @@ pub(super) fn of_event(event: &Event) -> &'static str {
         What::IsrChanged { .. } => {
             "A replica that is fenced, lags or moves away leaves the in-sync replicas (ISR), so acks=all no longer waits for it."
         }
+        What::MoveEnded { .. } => "A move ends when its new replicas are in sync, or when it is cancelled.",
         What::ClientFailed(_) => {
             "A client cannot continue after a fatal error; its application has to create a new one."
         }

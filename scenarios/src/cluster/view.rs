@@ -544,6 +544,9 @@ impl View {
             let (from, to, leader_epoch, unclean) = (old_leader, *leader, *leader_epoch, *unclean);
             self.keep(at, node, Some(*partition), What::LeaderChanged { from, to, leader_epoch, unclean });
         }
+        if is_reassigned && changed.adding.is_empty() && changed.removing.is_empty() {
+            self.keep(at, node, Some(*partition), What::MoveEnded { replicas: replicas.to_vec() });
+        }
         if *unclean {
             self.mark(Mark::UncleanLeaderElected);
         } else if leader.is_some_and(|leader| !old_isr.contains(&leader)) && !is_reassigned {
