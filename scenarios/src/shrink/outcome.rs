@@ -17,8 +17,8 @@ pub(super) enum Ending {
     Pass,
     /// With the first reason.
     Inconclusive(String),
-    /// The check that failed first. A panic also has its location, because all panics share one check.
-    Violation { check: String, location: Option<String> },
+    /// The check that explains it, and what tells its causes apart: the location of a panic, or the rule of Kafka that allows a loss.
+    Violation { check: String, cause: Option<String> },
 }
 
 impl Ending {
@@ -57,8 +57,9 @@ fn of_report(report: &RunReport) -> Outcome {
     let first = violations.min_by_key(|violation| violation.at_ns.unwrap_or(u64::MAX));
     let ending = match first {
         Some(first) => {
-            let location = first.evidence.last().filter(|_| first.check == "no-panic").cloned();
-            Ending::Violation { check: first.check.clone(), location }
+            let cause = first.evidence.last().filter(|_| first.check == "no-panic").cloned();
+let cause = cause.or_else(|| reports::documented_reason(report).map(|reason| reason.to_string()));
+            Ending::Violation { check: first.check.clone(), cause }
         }
         None if report.verdict == Verdict::Pass => Ending::Pass,
         None => Ending::Inconclusive(report.reasons.first().cloned().unwrap_or_default()),
@@ -72,7 +73,7 @@ fn of_report(report: &RunReport) -> Outcome {
         ending,
         events: report.events,
         fingerprint: report.fingerprint,
-        at: first.and_then(|first| first.at_ns).map(Duration::from_nanos),
+        at: report.violations.iter().filter_map(|one| one.at_ns).min().map(Duration::from_nanos),
         what: reports::failure(report).unwrap_or_default(),
         log: first.and_then(|first| Some(first.subject.as_ref()?.log.clone())),
         effective: steps(true),

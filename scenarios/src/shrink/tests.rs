@@ -23,7 +23,7 @@ fn has(scenario: &Scenario, words: &[&str]) -> bool {
 
 fn outcome(scenario: &Scenario, check: Option<&str>) -> Outcome {
     Outcome {
-        ending: check.map_or(Ending::Pass, |check| Ending::Violation { check: check.to_owned(), location: None }),
+        ending: check.map_or(Ending::Pass, |check| Ending::Violation { check: check.to_owned(), cause: None }),
         events: 10 + scenario.run.duration.0.as_secs(),
         fingerprint: xxhash_rust::xxh3::xxh3_128(scenario.to_toml().as_bytes()),
         effective: (0..scenario.steps.len()).collect(),
