@@ -86,7 +86,7 @@ pub enum Command {
     Check(CheckArgs),
     /// Runs a recorded run again, and says where another build starts to differ.
     Replay(ReplayArgs),
-    /// Reduces a failing run to a small scenario in which the same check fails first.
+    /// Reduces a failing run to a small scenario that fails the same check for the same cause.
     ///
     /// Writes `smallest.toml`, also after Ctrl+C. Exit code 0: written, 4: the run passes, 11: it is inconclusive.
     Shrink(ShrinkArgs),
@@ -145,7 +145,8 @@ pub struct TimelineLimit {
 /// `trial replay`.
 #[derive(Args, Debug, Clone)]
 pub struct ReplayArgs {
-    /// The folder of a run: target/trial/<scenario>-<seed>/. With `@12.3s` at its end, clients and faults end at that time.
+    /// The folder of a run: target/trial/<scenario>-<seed>/. With `@12.3s` at its end, clients and faults end at that time, so
+    /// what follows differs from the recorded run.
     pub run: PathBuf,
     /// Ends clients and faults at this simulated time: `500ms`, `12.3s`.
     #[arg(long, value_name = "TIME", value_parser = parse_time)]
@@ -156,7 +157,7 @@ pub struct ReplayArgs {
 #[derive(Args, Debug, Clone)]
 #[non_exhaustive]
 pub struct ShrinkArgs {
-    /// The name of a scenario in the catalog, a scenario file, or `swarm`.
+    /// The name of a scenario in the catalog, a scenario file, `swarm`, or the folder of a run.
     pub scenario: String,
     /// The seed of the failing run. Default: the scenario's seed.
     #[arg(long, value_parser = parse_seed, env = "TRIAL_SEED")]

@@ -3,7 +3,7 @@
 mod input;
 
 use super::color;
-use super::recorded::RESULTS;
+use super::recorded::{PAGE, RESULTS, folder_of};
 use crate::cli::{CheckArgs, Common, Format};
 use crate::file::Bytes;
 use checker::{Conventions, Judged, Model, Options, Verdict, judge_text};
@@ -21,7 +21,9 @@ pub(super) fn check(args: &CheckArgs, common: &Common) -> ExitCode {
     let colored = color(common);
     let mut histories = Vec::with_capacity(args.histories.len());
     for path in &args.histories {
-        let judged = judge(path, &options, args.max_size);
+        // Any other file may be a history.
+        let folder = if path.ends_with(PAGE) { &folder_of(path) } else { path };
+        let judged = judge(folder, &options, args.max_size);
         let checked = Checked { history: path.display().to_string(), judged };
         if common.format == Format::Text {
             print(&checked, common, colored, histories.is_empty());

@@ -1,10 +1,10 @@
 //! `trial report`, `trial diff` and `trial export`: recorded runs, rendered again.
 
-use super::recorded::{PAGE, Recorded, SCENARIO, read_text, save_page};
+use super::recorded::{PAGE, Recorded, SCENARIO, folder_of, read_text, save_page};
 use super::{USAGE, color, stored};
-use crate::cli::{Common, DiffArgs, ExportArgs, ExportFormat, ReportArgs};
+use crate::cli::{Common, DiffArgs, ExportArgs, ExportFormat, Format, ReportArgs};
 use crate::shell::quote_path;
-use reports::diff::{Side, diff as compare};
+use reports::diff::{Side, diff as compare, diff_json};
 use reports::export;
 use std::io::Write;
 use std::process::ExitCode;
@@ -23,18 +23,23 @@ pub(super) fn report(args: &ReportArgs, common: &Common) -> Result<(), ExitCode>
     })
 }
 
-pub(super) fn diff(args: &DiffArgs) -> Result<(), ExitCode> {
+pub(super) fn diff(args: &DiffArgs, common: &Common) -> Result<(), ExitCode> {
     let [first, second] = [&args.first, &args.second].map(|folder| {
+        let folder = &folder_of(folder);
         let report = stored::load(folder, args.limit)?;
         Ok::<_, ExitCode>((read_text(folder, SCENARIO)?, report))
     });
     let ((first_scenario, first), (second_scenario, second)) = (first?, second?);
     let side = |scenario, report| Side { scenario, report };
-    out!("{}", compare(&side(&first_scenario, &first), &side(&second_scenario, &second)));
+    let (first, second) = (side(&first_scenario, &first), side(&second_scenario, &second));
+    match common.format {
+        Format::Json => outln!("{:#}", diff_json(&first, &second)),
+        _ => out!("{}", compare(&first, &second)),
+    }
     Ok(())
 }
 
-pub(super) fn export(args: &ExportArgs) -> Result<(), ExitCode> {
+pub(super) fn export(args: &ExportArgs, common: &Common) -> Result<(), ExitCode> {
     let extension = match args.to {
         ExportFormat::Perfetto => "pftrace",
         ExportFormat::Shiviz => "shiviz.log",
@@ -45,6 +50,10 @@ pub(super) fn export(args: &ExportArgs) -> Result<(), ExitCode> {
         eprintln!("trial: only the format shiviz has --from and --until; the other tools can zoom");
         return Err(ExitCode::from(USAGE));
     }
+    let print = |hint: &str| match common.format {
+        Format::Json => outln!("{:#}", serde_json::json!({ "file": out.to_string_lossy() })),
+        _ => outln!("{}\n  {hint}", out.display()),
+    };
     let bytes = match args.to {
         ExportFormat::Perfetto => export::perfetto(&stored::load(&args.run, args.limit)?),
         ExportFormat::Shiviz => {
@@ -55,11 +64,11 @@ pub(super) fn export(args: &ExportArgs) -> Result<(), ExitCode> {
             // Packets are not stored.
             Recorded::load(&args.run)?.run_unchanged(&args.run, Some(out.clone()))?;
             let (packets, hosts) = (quote_path(&out), quote_path(out.with_extension("hosts")));
-            outln!("{}\n  tshark -r {packets} -H {hosts} -d tcp.port==9093,kafka", out.display());
-            outln!(
-                "  Wireshark must support the request versions of Kafka 4. Wireshark 4.0 decodes Fetch only up to v11,"
-            );
-            outln!("  and reports later versions as malformed.");
+            print(&format!(
+                "tshark -r {packets} -H {hosts} -d tcp.port==9093,kafka\n  \
+                 Wireshark must support the request versions of Kafka 4. Wireshark 4.0 decodes Fetch only up to v11,\n  \
+                 and reports later versions as malformed."
+            ));
             return Ok(());
         }
     };
@@ -71,6 +80,6 @@ pub(super) fn export(args: &ExportArgs) -> Result<(), ExitCode> {
         ExportFormat::Perfetto => "open it in https://ui.perfetto.dev",
         _ => "open it in https://bestchai.bitbucket.io/shiviz; its first line is the parsing expression",
     };
-    outln!("{}\n  {hint}", out.display());
+    print(hint);
     Ok(())
 }

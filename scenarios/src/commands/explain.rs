@@ -1,6 +1,6 @@
 //! `trial explain`: what a check guarantees, or the life of one record in a run.
 
-use super::recorded::Recorded;
+use super::recorded::{Recorded, folder_of};
 use super::{NOTHING_SELECTED, USAGE, stored, unproven};
 use crate::cli::{Common, ExplainArgs, Format};
 use crate::planted_bugs::PLANTED_BUGS;
@@ -8,6 +8,7 @@ use crate::shell::{program, quote_path};
 use broker_types::Mark;
 use checker::{CHECKS, CheckInfo, Evidence, Subject};
 use reports::Step;
+use reports::account::Kind;
 use reports::text::{moment, wrapped};
 use serde_json::{Value, json};
 use std::io::Write;
@@ -15,12 +16,17 @@ use std::path::Path;
 use std::process::ExitCode;
 
 pub(super) fn explain(args: &ExplainArgs, common: &Common) -> ExitCode {
-    let folder = Path::new(&args.what);
+    let folder = &folder_of(Path::new(&args.what));
     if folder.is_dir() {
         return record(folder, args, common).map_or_else(|code| code, |()| ExitCode::SUCCESS);
     }
     if let Some(mark) = Mark::ALL.iter().find(|mark| mark.name() == args.what) {
-        unproven::explain_mark(*mark);
+        match common.format {
+            Format::Json => {
+                outln!("{:#}", json!({ "mark": mark.name(), "meaning": mark.meaning(), "advice": mark.advice() }));
+            }
+            _ => unproven::explain_mark(*mark),
+        }
         return ExitCode::SUCCESS;
     }
     let Some(info) = CheckInfo::find(&args.what) else {
@@ -99,8 +105,10 @@ fn record(folder: &Path, args: &ExplainArgs, common: &Common) -> Result<(), Exit
             return Ok(());
         }
     }
-    let first = reports::first_record(&report).map(ToString::to_string);
-    if record.is_none() && first.is_none() && !report.reasons.is_empty() {
+    let account = report.account();
+    let harmed = account.entries.iter().find_map(|entry| entry.record.as_ref()).filter(|_| report.reasons.is_empty());
+    let first = reports::first_record(&report).or(harmed).map(ToString::to_string);
+    if record.is_none() && first.is_none() && (!report.reasons.is_empty() || account.worst(Kind::Lost).is_some()) {
         // The result is not about a record, so the report has all that is known.
         super::run::print(&report, common, super::color(common));
         return Ok(());

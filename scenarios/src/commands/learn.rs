@@ -1,7 +1,7 @@
 //! `trial learn`.
 
 use super::{color, progress};
-use crate::cli::{Common, LearnArgs, Progress};
+use crate::cli::{Common, Format, LearnArgs, Progress};
 use crate::lessons::{self, Finished, Lesson, lesson};
 use reports::terminal;
 use reports::text::labeled;
@@ -16,6 +16,10 @@ const INDEX: &str = "index.html";
 const GENERATOR: &str = "<meta name=\"generator\" content=\"trial learn\">";
 
 pub(super) fn learn(args: &LearnArgs, common: &Common) -> ExitCode {
+    if common.format != Format::Text {
+        eprintln!("trial: lessons have only the format text");
+        return ExitCode::from(super::USAGE);
+    }
     if let Some(folder) = &args.out {
         return saved(folder, &folder.join(INDEX), write_site(folder, progress(common)));
     }

@@ -24,8 +24,9 @@ mod torture;
 mod unproven;
 mod verify;
 
-use crate::cli::{Cli, Command, Common, Format, Progress, When};
+use crate::cli::{Cli, Command, Common, ExportArgs, Format, Progress, ReportArgs, When};
 use clap::CommandFactory;
+use recorded::folder_of;
 use std::io::{IsTerminal, Write};
 use std::process::ExitCode;
 
@@ -71,9 +72,9 @@ pub fn main(cli: Cli) -> ExitCode {
         Command::Learn(args) => learn::learn(&args, &common),
         Command::Replay(args) => replay::replay(&args, &common),
         Command::Shrink(args) => code(shrink::shrink(&args, &common)),
-        Command::Report(args) => code(compare::report(&args, &common)),
-        Command::Diff(args) => code(compare::diff(&args)),
-        Command::Export(args) => code(compare::export(&args)),
+        Command::Report(args) => code(compare::report(&ReportArgs { run: folder_of(&args.run), ..args }, &common)),
+        Command::Diff(args) => code(compare::diff(&args, &common)),
+        Command::Export(args) => code(compare::export(&ExportArgs { run: folder_of(&args.run), ..args }, &common)),
         Command::Explore(args) => explore::explore(&args, &common).unwrap_or_else(|code| code),
         Command::Serve(args) => serve::serve(&args, &common).unwrap_or_else(|code| code),
         Command::Hunt(args) => hunt::hunt(&args, &common).unwrap_or_else(|code| code),

@@ -56,6 +56,14 @@ pub(super) struct Recorded {
     from_wire: bool,
 }
 
+/// The folder of a run, also if `path` is one of the reports in it.
+pub(super) fn folder_of(path: &Path) -> PathBuf {
+    match path.parent().filter(|_| [PAGE, TEXT, RESULTS, TIMELINE].iter().any(|name| path.ends_with(name))) {
+        Some(folder) if folder.as_os_str().is_empty() => ".".into(),
+        folder => folder.unwrap_or(path).to_owned(),
+    }
+}
+
 /// Writes the files of a run. `until` is when its clients and faults ended early.
 pub(super) fn save(
     report: &RunReport,
@@ -171,6 +179,11 @@ impl Recorded {
     /// The file of the scenario: in the catalog, or in the folder of the run.
     pub(super) fn file(&self) -> &str {
         &self.source.0
+    }
+
+    /// The seed and the planted bug. `None` if the run had outside clients, so that these do not decide it.
+    pub(super) fn seed_and_bug(&self) -> Option<(u64, Option<&str>)> {
+        self.outside.is_none().then_some((self.seed, self.bug.as_deref()))
     }
 
     pub(super) fn commit(&self) -> &str {

@@ -1,6 +1,6 @@
 //! `trial replay`.
 
-use super::recorded::Recorded;
+use super::recorded::{Recorded, folder_of};
 use super::{STALE, color};
 use crate::cli::{Common, ReplayArgs, parse_time};
 use std::path::{Path, PathBuf};
@@ -10,6 +10,7 @@ use std::time::Duration;
 /// Runs a recorded run again. With another build, says where the two start to differ.
 pub(super) fn replay(args: &ReplayArgs, common: &Common) -> ExitCode {
     let (folder, at) = moment_of(&args.run);
+    let folder = folder_of(&folder);
     let until = args.until.or(at);
     let recorded = match Recorded::load(&folder) {
         Ok(recorded) => recorded,
@@ -20,6 +21,12 @@ pub(super) fn replay(args: &ReplayArgs, common: &Common) -> ExitCode {
         Err(code) => return code,
     };
     super::run::print(&report, common, color(common));
+    if let Some(until) = until.filter(|_| !common.quiet) {
+        eprintln!(
+            "note: clients and faults ended at {}, so what follows is not the recorded run",
+            reports::text::moment(until)
+        );
+    }
     // A shorter run ends differently by definition.
     match recorded.difference(&report, &checkpoints).filter(|_| until.is_none()) {
         Some(how) => {

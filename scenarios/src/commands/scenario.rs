@@ -38,13 +38,15 @@ pub(super) fn scenario(command: &ScenarioCommand, common: &Common) -> ExitCode {
                 Ok(settings) => settings,
                 Err(code) => return code,
             };
-            let mut code = ExitCode::SUCCESS;
+            let (mut code, mut valid) = (ExitCode::SUCCESS, Vec::new());
             for path in files {
                 match file::check(path) {
                     Ok(mut loaded) => {
                         super::selection::warn(&loaded);
                         if let Err(refused) = settings.apply(&loaded.file, &mut loaded.scenario, None) {
                             code = refused;
+                        } else if common.format == Format::Json {
+                            valid.push(path.to_string_lossy());
                         } else if !common.quiet {
                             outln!("{}: ok, scenario {}", path.display(), loaded.scenario.name);
                         }
@@ -54,6 +56,9 @@ pub(super) fn scenario(command: &ScenarioCommand, common: &Common) -> ExitCode {
                         code = ExitCode::from(INVALID_FILE);
                     }
                 }
+            }
+            if common.format == Format::Json {
+                outln!("{:#}", serde_json::json!({ "valid": valid }));
             }
             code
         }

@@ -1,6 +1,7 @@
 //! `trial shrink`.
 
 use super::explore::{jobs, signals};
+use super::recorded::{Recorded, SCENARIO, folder_of};
 use super::run::load_or_draw;
 use super::selection::selected_bug;
 use super::settings::Settings;
@@ -17,6 +18,7 @@ use std::sync::atomic::Ordering;
 const PLAIN_EVERY: u32 = 25;
 
 pub(super) fn shrink(args: &ShrinkArgs, common: &Common) -> Result<(), ExitCode> {
+    let args = &with_stored_run(args)?;
     let bug = selected_bug(args.bug.as_deref())?;
     let (scenario, seed) = failing_run(args, common)?;
     if let Some(file) = args.out.as_ref().map(|dir| dir.join(FILE)).filter(|file| file.exists()) {
@@ -54,6 +56,25 @@ pub(super) fn shrink(args: &ShrinkArgs, common: &Common) -> Result<(), ExitCode>
         0 => Ok(()),
         number => Err(u8::try_from(128 + number).map_or(ExitCode::FAILURE, ExitCode::from)),
     }
+}
+
+/// Replaces the folder of a run by its scenario, its seed and its bug.
+fn with_stored_run(args: &ShrinkArgs) -> Result<ShrinkArgs, ExitCode> {
+    let folder = folder_of(args.scenario.as_ref());
+    if !folder.is_dir() || args.scenario == crate::swarm::NAME || crate::file::find(&args.scenario).is_some() {
+        return Ok(args.clone());
+    }
+    let recorded = Recorded::load(&folder)?;
+    let (seed, bug) = recorded
+        .seed_and_bug()
+        .ok_or_else(|| refuse("this run had an application; `trial hunt` shrinks its faults", USAGE))?;
+    let scenario = folder.join(SCENARIO).to_string_lossy().into_owned();
+    Ok(ShrinkArgs {
+        scenario,
+        seed: args.seed.or(Some(seed)),
+        bug: args.bug.as_deref().or(bug).map(str::to_owned),
+        ..args.clone()
+    })
 }
 
 /// The scenario with the settings of the command line, and its seed.
