@@ -1,5 +1,11 @@
 //! The results of many runs, for people and for CI.
 
+pub(crate) mod accounts;
+mod junit;
+
+pub use junit::junit;
+
+use crate::account::Accounts;
 use crate::allowed::{Allowance, rule};
 use crate::text::{counted, number, wrapped};
 use broker_types::lean::LeanCollect;
@@ -50,6 +56,13 @@ pub struct CampaignReport {
     pub faults: BTreeMap<String, FaultRuns>,
     /// The runs had an application, which is not deterministic, so none was repeated.
     pub has_outside_clients: bool,
+    /// What happened to the data in all runs, and in those of each scenario.
+    pub account: Accounts,
+    pub accounts: BTreeMap<String, Accounts>,
+    /// With `--compare`: each `KEY=VALUE`, and the name of its scenario.
+    pub compared: Vec<(String, String)>,
+    /// The number of runs that were asked for.
+    pub planned: Option<u64>,
 }
 
 impl CampaignReport {
@@ -121,6 +134,8 @@ pub struct FailureReport {
     pub folder: Option<String>,
     /// The file of the shrunk scenario, in that folder.
     pub smallest: Option<String>,
+    /// How it came to that in this run; can be empty.
+    pub story: String,
 }
 
 /// All runs of one scenario.
@@ -145,7 +160,7 @@ pub struct Guarantee {
     pub violated: u64,
 }
 
-/// A summary of at most 30 lines. The swarm adds its inconclusive runs and its faults.
+/// A summary of at most 30 lines. The accounts come in addition, and the inconclusive runs and the faults of the swarm.
 #[must_use]
 pub fn text(report: &CampaignReport) -> String {
     let mut text = String::new();
@@ -180,6 +195,7 @@ pub fn text(report: &CampaignReport) -> String {
         }
         let _ = writeln!(text, "{note}");
     }
+    text += &accounts::text(report);
     if report.drawn > 0 { swarm_text(report) + &text } else { text }
 }
 
@@ -213,101 +229,11 @@ pub(crate) fn result(report: &CampaignReport) -> String {
         0 => String::new(),
         some => format!("; {} passed with allowed findings", number(some)),
     };
-    format!("{}{verdicts}{allowed}{failures}", counted(report.runs, "run"))
-}
-
-/// One guarantee of a scenario, as a test case.
-struct Case<'a> {
-    check: &'a str,
-    guarantee: Guarantee,
-    /// The failure that starts with this check.
-    failure: Option<&'a FailureReport>,
-}
-
-/// JUnit's XML. A suite is a scenario, and a case is a guarantee in it, whatever the seeds were.
-#[must_use]
-pub fn junit(report: &CampaignReport) -> String {
-    let mut suites: BTreeMap<&str, Vec<Case<'_>>> = BTreeMap::new();
-    for ((scenario, check), guarantee) in &report.guarantees {
-        let failure = report.failures.iter().find(|failure| (&failure.scenario, &failure.check) == (scenario, check));
-        suites.entry(scenario).or_default().push(Case { check, guarantee: *guarantee, failure });
-    }
-    for (scenario, check) in report.turned_off.keys().filter(|key| !report.guarantees.contains_key(key)) {
-        suites.entry(scenario).or_default().push(Case { check, guarantee: Guarantee::default(), failure: None });
-    }
-    // Panics, inconclusive runs and the like have no check.
-    for failure in &report.failures {
-        let key = (failure.scenario.clone(), failure.check.clone());
-        if !report.guarantees.contains_key(&key) {
-            let guarantee = Guarantee { runs: failure.count, violated: failure.count };
-            let case = Case { check: &failure.check, guarantee, failure: Some(failure) };
-            suites.entry(&failure.scenario).or_default().push(case);
-        }
-    }
-    let mut xml = String::from("<?xml version=\"1.0\" encoding=\"UTF-8\"?>\n<testsuites name=\"trial explore\">\n");
-    for (scenario, cases) in suites {
-        let failed = cases.iter().filter(|case| case.failure.is_some() || case.guarantee.violated > 0).count();
-        let (name, count) = (escaped(scenario), cases.len());
-        let _ = writeln!(xml, "  <testsuite name=\"{name}\" tests=\"{count}\" failures=\"{failed}\">");
-        for Case { check, guarantee, failure } in cases {
-            let case = format!("<testcase classname=\"{name}\" name=\"{}\"", escaped(check));
-            let seen = format!("violated in {} of {}", number(guarantee.violated), counted(guarantee.runs, "run"));
-            let _ = match failure {
-                Some(failure) => {
-                    let details = format!("{seen}\n{}\n", failure.reproduce);
-                    let (what, details) = (escaped(&failure.what), escaped(&details));
-                    writeln!(xml, "    {case}><failure message=\"{what}\">{details}</failure></testcase>")
-                }
-                None if guarantee.violated > 0 => {
-                    let message = format!("{seen}, after another violation");
-                    writeln!(xml, "    {case}><failure message=\"{message}\"/></testcase>")
-                }
-                None => match caveat(report, &(scenario.to_owned(), check.to_owned())) {
-                    Some(element) => writeln!(xml, "    {case}>{element}</testcase>"),
-                    None => writeln!(xml, "    {case}/>"),
-                },
-            };
-        }
-        let _ = writeln!(xml, "  </testsuite>");
-    }
-    if !report.gaps.is_empty() {
-        let failure = format!("<failure message=\"{}\"/>", escaped(&report.gaps.join(" ")));
-        xml.push_str("  <testsuite name=\"campaign\" tests=\"1\" failures=\"1\">\n");
-        let _ = writeln!(xml, "    <testcase classname=\"campaign\" name=\"enough-evidence\">{failure}</testcase>");
-        xml.push_str("  </testsuite>\n");
-    }
-    xml.push_str("</testsuites>\n");
-    xml
-}
-
-/// The element for a case that did not fail, but was turned off or had allowed findings.
-fn caveat(report: &CampaignReport, case: &(String, String)) -> Option<String> {
-    if let Some(why) = report.turned_off.get(case) {
-        return Some(format!("<skipped message=\"turned off: {}\"/>", escaped(why)));
-    }
-    let lines = report.allowed.iter().filter_map(|(reason, runs)| {
-        let allowance = Allowance { reason, findings: [(case.1.as_str(), *runs.findings.get(case)?)].into() };
-        Some(format!("{} {}", allowance.summary(), rule(reason)))
-    });
-    let text = lines.collect::<Vec<_>>().join("\n");
-    (!text.is_empty()).then(|| format!("<system-out>{}</system-out>", escaped(&text)))
-}
-
-/// Replaces the characters that XML reserves, and those that it cannot contain.
-fn escaped(text: &str) -> String {
-    let mut escaped = String::with_capacity(text.len());
-    for c in text.chars() {
-        match c {
-            '&' => escaped.push_str("&amp;"),
-            '<' => escaped.push_str("&lt;"),
-            '>' => escaped.push_str("&gt;"),
-            '"' => escaped.push_str("&quot;"),
-            '\n' => escaped.push_str("&#10;"),
-            '\t' | ' '..='\u{d7ff}' | '\u{e000}'..='\u{fffd}' | '\u{10000}'.. => escaped.push(c),
-            _ => escaped.push('\u{fffd}'),
-        }
-    }
-    escaped
+    let runs = match report.planned.filter(|planned| *planned > report.runs) {
+        Some(planned) => format!("{} of {}", number(report.runs), counted(planned, "run")),
+        None => counted(report.runs, "run"),
+    };
+    format!("{runs}{verdicts}{allowed}{failures}")
 }
 
 /// The most annotations that one campaign adds to a pull request.
@@ -315,7 +241,7 @@ const ANNOTATIONS: usize = 3;
 /// GitHub refuses larger summaries.
 const SUMMARY_BYTES: usize = 64_000;
 
-/// Workflow commands of GitHub Actions: one annotation for each of the first failures.
+/// Workflow commands of GitHub Actions: one annotation for each of the first failures, and one for what the campaign lacks.
 #[must_use]
 pub fn github_annotations(report: &CampaignReport) -> String {
     // Newlines and percent signs end or change a command.
@@ -325,7 +251,9 @@ pub fn github_annotations(report: &CampaignReport) -> String {
         let heading = title(&format!("{} / {}", failure.scenario, failure.check));
         format!("::error title={heading}::{}%0A{}\n", escaped(&failure.what), escaped(&failure.reproduce))
     });
-    lines.collect()
+    let gaps =
+        (!report.gaps.is_empty()).then(|| format!("::error title=campaign::{}\n", escaped(&report.gaps.join(" "))));
+    lines.chain(gaps).collect()
 }
 
 /// The summary of a job in Markdown.
@@ -333,6 +261,10 @@ pub fn github_annotations(report: &CampaignReport) -> String {
 pub fn github_summary(report: &CampaignReport) -> String {
     let mut text = format!("### trial explore\n\n{}\n", result(report));
     let cell = |text: &str| text.replace('|', "\\|").replace(['\n', '\r'], " ").replace('<', "&lt;");
+    for (index, row) in accounts::table(report).iter().enumerate() {
+        let line = format!("| {} |\n", row.iter().map(|one| cell(one)).collect::<Vec<_>>().join(" | "));
+        text += &if index == 0 { format!("\n{line}{}|\n", "|---".repeat(row.len())) } else { line };
+    }
     for note in notes(report) {
         let _ = writeln!(text, "\n{}", cell(&note));
     }
@@ -367,6 +299,7 @@ mod tests {
             seed: "0cfbaea74a8cc0e5".to_owned(),
             events: 10_014,
             smallest: None,
+            story: "  3.000s  broker-3 loses power\n".to_owned(),
             reproduce: format!("cargo trial run scenario-{number} --seed 0cfbaea74a8cc0e5"),
             folder: Some(format!("target/trial/scenario-{number}-0cfbaea74a8cc0e5")),
         }

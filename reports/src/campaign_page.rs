@@ -10,31 +10,68 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 const TEMPLATE: &str = include_str!("campaign.html");
+/// A longer list of scenarios is folded away.
+const OPEN_SCENARIOS: usize = 12;
 
 /// Renders the page. Folders of runs are linked as neighbors of the page.
 #[must_use]
 pub fn campaign_page(title: &str, report: &CampaignReport) -> String {
-    page(title, String::new(), report)
+    let verdict = match report.failures.iter().any(|failure| !failure.check.starts_with("inconclusive")) {
+        true => "violation",
+        false if report.failures.is_empty() && report.gaps.is_empty() && report.runs > 0 => "pass",
+        false => "inconclusive",
+    };
+    page(title, verdict, String::new(), report)
 }
 
-/// The same with the HTML `verdict` below the title.
-pub(crate) fn page(title: &str, verdict: String, report: &CampaignReport) -> String {
+/// Text whose backticks mark code.
+fn with_code(text: &str) -> String {
+    let parts = text.split('`').enumerate().map(|(index, part)| match index % 2 {
+        0 => Text(part).to_string(),
+        _ => format!("<code>{}</code>", Text(part)),
+    });
+    parts.collect()
+}
+
+/// The same with the HTML `parts` below the title.
+pub(crate) fn page(title: &str, verdict: &str, parts: String, report: &CampaignReport) -> String {
     let paragraphs = |class: &str, lines: &[String]| {
-        lines.iter().map(|line| format!("<p class=\"{class}\">{}</p>\n", Text(line))).collect::<String>()
+        lines.iter().map(|line| format!("<p class=\"{class}\">{}</p>\n", with_code(line))).collect::<String>()
     };
     let notes = notes(report);
+    let (class, word) = match verdict {
+        "pass" if report.passed_with_findings > 0 => ("unsure", "Pass, with allowed findings"),
+        "pass" => ("good", "✓ Pass"),
+        "inconclusive" => ("unsure", "? Inconclusive"),
+        _ => ("bad", "✗ Fail"),
+    };
+    // Only the swarm, and with it a verification, can reach everything.
+    let is_complete = report.drawn > 0 || !parts.is_empty();
+    let mut guarantees = guarantees(report);
+    guarantees.retain(|line| is_complete || line.runs > 0);
     let parts: BTreeMap<&str, String> = [
-        ("verdict", verdict),
+        ("style", crate::html::scripts::style()),
+        ("verdict", format!("<p class=\"verdict {class}\"><strong>{word}</strong></p>")),
+        ("parts", parts),
+        ("account", crate::campaign::accounts::section(report)),
+        ("open", if report.scenarios.len() <= OPEN_SCENARIOS { " open" } else { "" }.to_owned()),
         ("title", Text(title).to_string()),
         ("result", Text(&crate::campaign::result(report)).to_string()),
         ("remarks", paragraphs("inconclusive", &report.gaps) + &paragraphs("note", &report.remarks)),
         ("failures", failures(report)),
         ("notes", if notes.is_empty() { "<p>None.</p>".to_owned() } else { paragraphs("note", &notes) }),
-        ("guarantees", guarantees(report).iter().map(GuaranteeLine::row).collect()),
-        ("faults", faults(report)),
+        ("guarantees", guarantees.iter().map(GuaranteeLine::row).collect()),
+        ("faults", faults(report, is_complete)),
         ("scenarios", scenarios(report)),
         ("reached", reached(report)),
-        ("never", never_reached(report)),
+        (
+            "never",
+            if is_complete {
+                format!("<h2>Marks that no run reached</h2>{}", never_reached(report))
+            } else {
+                String::new()
+            },
+        ),
     ]
     .into();
     fill(TEMPLATE, &parts)
@@ -50,7 +87,7 @@ fn failures(report: &CampaignReport) -> String {
         });
         format!(
             "<section class=\"{class}\"><h3>{}</h3>\n<p>{} · {}: {}.{}</p>\n<pre>{}</pre></section>\n",
-            Text(&failure.what),
+            with_code(&failure.what),
             Text(&failure.scenario),
             Text(&failure.check),
             rate(failure.count, runs),
@@ -58,7 +95,7 @@ fn failures(report: &CampaignReport) -> String {
             Text(&failure.reproduce),
         )
     };
-    let mut html = if report.failures.is_empty() { "<p>No run failed.</p>\n".to_owned() } else { String::new() };
+    let mut html = String::new();
     html.extend(report.failures.iter().map(|failure| card("failure", failure)));
     if !report.inconclusive.is_empty() {
         html.push_str("<h2>Inconclusive runs of the swarm</h2>\n");
@@ -105,7 +142,7 @@ impl GuaranteeLine {
             _ => "",
         };
         let counts = cells(&[self.cases, self.runs, self.violated_runs, self.allowed_findings]);
-        format!("<tr{class}><td>{}</td><td>{}</td>{counts}</tr>\n", self.check, Text(self.guarantee))
+        format!("<tr{class}><td>{}</td><td>{}</td>{counts}</tr>\n", self.check, with_code(self.guarantee))
     }
 }
 
@@ -113,19 +150,21 @@ pub(crate) fn cells(counts: &[u64]) -> String {
     counts.iter().map(|count| format!("<td class=\"n\">{}</td>", number(*count))).collect()
 }
 
-fn faults(report: &CampaignReport) -> String {
+fn faults(report: &CampaignReport, is_complete: bool) -> String {
     let row = |(kind, runs): (&String, &FaultRuns)| {
         format!("<tr><td>{}</td>{}</tr>\n", Text(kind), cells(&[runs.drawn, runs.took_effect]))
     };
-    let never = match &report.faults_without_effect()[..] {
-        [] => "Every kind of fault took effect".to_owned(),
+    let mut never = report.faults_without_effect();
+    never.retain(|kind| is_complete || report.faults[*kind].drawn > 0);
+    let never = match &never[..] {
+        [] => "None".to_owned(),
         kinds => kinds.join(", "),
     };
     format!(
         "<p>{}.</p>\n<details><summary>All kinds of fault</summary>\n\
          <table><tr><th>fault<th>runs that had it<th>runs in which it took effect</tr>\n{}</table></details>",
         Text(&never),
-        report.faults.iter().map(row).collect::<String>(),
+        report.faults.iter().filter(|(_, runs)| is_complete || runs.drawn > 0).map(row).collect::<String>(),
     )
 }
 
@@ -158,7 +197,11 @@ fn never_reached(report: &CampaignReport) -> String {
     let missing = Mark::ALL.iter().filter(|mark| !report.marks.contains_key(mark.name()));
     let rows: String = missing
         .map(|mark| {
-            format!("<tr><td>{mark}</td><td>{}</td><td>{}</td></tr>\n", Text(mark.meaning()), Text(mark.advice()))
+            format!(
+                "<tr><td>{mark}</td><td>{}</td><td>{}</td></tr>\n",
+                with_code(mark.meaning()),
+                with_code(mark.advice())
+            )
         })
         .collect();
     match rows.is_empty() {
@@ -202,6 +245,7 @@ mod tests {
             seed: "07".to_owned(),
             events: 1,
             smallest: None,
+            story: String::new(),
             reproduce: "cargo trial run \"<b>\"".to_owned(),
             folder: Some("target/trial/x-07".to_owned()),
         };

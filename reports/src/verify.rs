@@ -103,6 +103,6 @@ impl Verification {
             let _ =
                 writeln!(html, "<tr class=\"{}\"><td>{name}</td><td>{verdict}</td>{counts}</tr>", class(part.verdict));
         }
-        page("Can we release this build?", html + "</table>", &self.campaign)
+        page("Can we release this build?", self.verdict, html + "</table>", &self.campaign)
     }
 }

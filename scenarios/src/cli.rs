@@ -55,9 +55,9 @@ pub enum Format {
     Text,
     /// One JSON value.
     Json,
-    /// `explore`, `merge` and `hunt` only: XML for CI servers. A test case is a guarantee in a scenario.
+    /// `run`, `serve` and campaigns only: XML for CI servers. A test case is a guarantee in a scenario.
     Junit,
-    /// `explore`, `merge` and `hunt` only: annotations for GitHub Actions. The job also gets a summary.
+    /// `run`, `serve` and campaigns only: annotations for GitHub Actions. The job also gets a summary.
     Github,
 }
 
@@ -390,9 +390,18 @@ Examples:
 /// `trial explore`.
 #[derive(Args, Debug, Clone)]
 pub struct ExploreArgs {
-    /// Names of scenarios in the catalog, or files. Default: all scenarios of the catalog that should pass, except those
+    /// Names of scenarios or folders of the catalog, files, or folders of files. Default: all scenarios of the catalog that should pass, except those
     /// with the tag `slow`.
     pub scenarios: Vec<String>,
+    /// Takes only scenarios with one of these tags. Can be repeated.
+    #[arg(long = "tag", value_name = "TAG", value_delimiter = ',', conflicts_with = "swarm")]
+    pub tags: Vec<String>,
+    /// Runs the same seeds with each value of a key, and shows the results side by side. --seeds then counts for each value.
+    #[arg(long, value_name = "KEY=A,B", value_parser = parse_comparison, conflicts_with = "swarm")]
+    pub compare: Option<(String, Vec<String>)>,
+    /// Starts no more runs after the first failure.
+    #[arg(long)]
+    pub fail_fast: bool,
     /// Draws a new scenario for each seed: cluster, settings, topics, workloads and faults.
     #[arg(long, conflicts_with = "scenarios", env = "TRIAL_SWARM")]
     pub swarm: bool,
@@ -490,8 +499,18 @@ pub struct SettingArgs {
 /// `trial scenario`.
 #[derive(Subcommand, Debug, Clone)]
 pub enum ScenarioCommand {
-    /// Lists the scenarios of the catalog.
+    /// Lists all scenarios of the catalog.
+    #[command(skip)]
     List,
+    /// Lists the scenarios of the catalog.
+    #[command(name = "list")]
+    Select {
+        /// Only those of this folder: `groups`, `disk`, ...
+        folder: Option<String>,
+        /// Only those with one of these tags. Can be repeated.
+        #[arg(long = "tag", value_name = "TAG", value_delimiter = ',')]
+        tags: Vec<String>,
+    },
     /// Prints the file of a scenario in the catalog, or of a draw of the swarm.
     Show {
         /// A name in the catalog, or `swarm`.
@@ -608,6 +627,15 @@ pub fn parse_time(text: &str) -> Result<std::time::Duration, String> {
     let seconds = text[..digits].parse::<f64>().map_or(f64::NAN, |number| number * unit);
     let time = std::time::Duration::try_from_secs_f64((seconds * 1e9).round() / 1e9);
     time.map_err(|_| "expected a number with the unit ms, s, m or h: 500ms, 12.3s, 10m".to_owned())
+}
+
+fn parse_comparison(text: &str) -> Result<(String, Vec<String>), String> {
+    let (key, values) = text.split_once('=').unwrap_or_default();
+    let values: Vec<String> = values.split(',').map(|value| value.trim().to_owned()).collect();
+    match values.len() {
+        2..=8 => Ok((key.trim().to_owned(), values)),
+        _ => Err("expected a key with two to eight values: min.insync.replicas=1,2".to_owned()),
+    }
 }
 
 fn parse_server(text: &str) -> Result<(String, u16), String> {

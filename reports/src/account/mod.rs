@@ -4,9 +4,11 @@ mod availability;
 mod errors;
 mod records;
 mod spans;
+mod spread;
 mod text;
 
 pub use errors::Refusals;
+pub use spread::{Accounts, Sample, Totals};
 pub(crate) use text::{Line, table};
 
 use crate::text::{number, seconds};

@@ -1,17 +1,18 @@
 //! `trial explore`.
 
+mod choose;
 pub(super) mod execute;
 pub(super) mod keep;
 pub(super) mod publish;
 mod status;
 
-use super::selection::{load_scenario, selected_bug};
-use super::settings::Settings;
-use super::{NOTHING_SELECTED, TRY_AGAIN, USAGE, color};
+pub(super) use choose::select;
+
+use super::selection::selected_bug;
+use super::{NOTHING_SELECTED, TRY_AGAIN, USAGE};
 use crate::cli::{Common, ExploreArgs};
 use crate::explore::shard::Writer;
-use crate::explore::{Named, Plan, Record, Summary, interleaved};
-use crate::{file, swarm};
+use crate::explore::{Plan, Record, Summary};
 use execute::{Execution, signal_code};
 use keep::Keeper;
 use reports::text::counted;
@@ -37,8 +38,11 @@ pub(super) fn explore(args: &ExploreArgs, common: &Common) -> Result<ExitCode, E
         quiet: common.quiet,
         received: &received,
     });
-    let folders = keeper.map(|keeper| keeper.keep(&summary, |witness| plan.run(witness.k).0)).unwrap_or_default();
-    let report = summary.report(&folders, ended_early.is_some());
+    let folders =
+        keeper.as_ref().map(|keeper| keeper.keep(&summary, |witness| plan.run(witness.k).0)).unwrap_or_default();
+    let mut report = summary.report(&folders, ended_early.is_some());
+    (report.planned, report.compared) = (plan.own_runs(), plan.identity().compared);
+    keeper.iter().for_each(|keeper| keeper.keep_worst(&mut report));
     publish::print(&report, &summary.json_of(&plan.identity(), &folders, ended_early.is_some()), common.format);
     if let Some(dir) = dir {
         // Shards can share the folder of `--out`.
@@ -46,20 +50,26 @@ pub(super) fn explore(args: &ExploreArgs, common: &Common) -> Result<ExitCode, E
             (shard, of @ 2..) if args.out.is_some() => format!("shard {shard} of {of}"),
             _ => format!("campaign {:016x}", plan.campaign),
         };
-        publish::save_page(dir, &title, &reports::campaign_page(&title, &report), common);
+        publish::save_page(dir, &title, &reports::campaign_page(&publish::title(&plan.identity()), &report), common);
     }
     Ok(ExitCode::from(ended_early.unwrap_or_else(|| summary.exit_code())))
 }
 
 fn plan(args: &ExploreArgs, common: &Common) -> Result<Plan, ExitCode> {
     let bug = selected_bug(args.bug.as_deref())?;
-    let scenarios = select_with_settings(args, common)?;
+    let scenarios = choose::select_with_settings(args, common)?;
+    let settings: Vec<_> = args
+        .compare
+        .iter()
+        .flat_map(|(key, values)| values.iter().map(move |value| format!("{key}={value}")))
+        .collect();
     let runs = match (args.seeds, args.time) {
         (None, None) => Some(scenarios.iter().map(|one| if one.is_swarm() { SWARM_RUNS } else { RUNS_EACH }).sum()),
-        (seeds, _) => seeds,
+        (seeds, _) => seeds.map(|seeds| seeds.saturating_mul(settings.len().max(1) as u64)),
     };
     let shard = args.shard.unwrap_or((0, 1));
-    let plan = Plan { scenarios, campaign: args.campaign, runs, shard, jobs: jobs(args.jobs), bug, compare: true };
+    let plan =
+        Plan { scenarios, campaign: args.campaign, runs, shard, jobs: jobs(args.jobs), bug, compare: true, settings };
     if plan.own_runs() == Some(0) || args.time.is_some_and(|time| time.is_zero()) {
         eprintln!("trial: nothing to run: this shard has no runs");
         return Err(ExitCode::from(NOTHING_SELECTED));
@@ -75,6 +85,7 @@ fn run(
     common: &Common,
 ) -> Result<(Summary, Option<u8>), ExitCode> {
     let (mut summary, mut execution) = (Summary::default(), Execution::new(plan, args.failures.hang_after));
+    execution.fails_fast = args.fail_fast;
     let path = args.out.as_ref().map(|dir| Writer::path(dir, plan)).unwrap_or_default();
     let in_file = |error| std::io::Error::other(format!("{}: {error}", path.display()));
     let earlier = |record: Record| {
@@ -92,6 +103,9 @@ fn run(
     let store = |record: &Record| writer.as_mut().map_or(Ok(()), |writer| writer.add(record).map_err(in_file));
     let mut result = execution.run(args.time, received, common, &mut summary, store);
     let signal = signal_code(received);
+    // The same command can continue after a failure.
+    let writer =
+        writer.filter(|_| !args.fail_fast || summary.failures.is_empty() || plan.own_runs() == Some(summary.runs));
     if let (Ok(()), None, Some(writer)) = (&result, signal, writer) {
         result = writer.finish().map_err(in_file);
     }
@@ -120,41 +134,6 @@ pub(super) fn worker() -> Result<(), ExitCode> {
         eprintln!("trial: {error}");
         ExitCode::from(USAGE)
     })
-}
-
-/// Loads the named scenarios, or all scenarios of the catalog that should pass and are not slow.
-pub(super) fn select(names: &[String], common: &Common) -> Result<Vec<Named>, ExitCode> {
-    let catalog: Vec<String>;
-    let names = if names.is_empty() {
-        let entries = file::list_catalog().into_iter();
-        let passing = entries.filter(|entry| entry.is_default() && !entry.fails_on_purpose());
-        catalog = interleaved(passing);
-        &catalog
-    } else {
-        names
-    };
-    let named = |name: &String| {
-        if name == swarm::NAME {
-            return Ok(Named::swarm());
-        }
-        let loaded = load_scenario(name, color(common))?;
-        Ok(Named { scenario: loaded.scenario, named: name.clone(), flags: Vec::new() })
-    };
-    names.iter().map(named).collect()
-}
-
-fn select_with_settings(args: &ExploreArgs, common: &Common) -> Result<Vec<Named>, ExitCode> {
-    let settings = Settings::read(&args.settings)?;
-    let mut scenarios = if args.swarm { vec![Named::swarm()] } else { select(&args.scenarios, common)? };
-    if !settings.flags.is_empty() && scenarios.iter().any(Named::is_swarm) {
-        eprintln!("trial: the swarm draws its own settings and sizes; remove --set, --config and --max-memory");
-        return Err(ExitCode::from(USAGE));
-    }
-    for one in scenarios.iter_mut().filter(|one| !one.is_swarm()) {
-        settings.apply(&one.named, &mut one.scenario, None)?;
-        one.flags.clone_from(&settings.flags);
-    }
-    Ok(scenarios)
 }
 
 /// The requested number of jobs, or the number of cores that this process may use.

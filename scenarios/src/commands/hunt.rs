@@ -95,6 +95,7 @@ pub(super) fn hunt(args: &HuntArgs, common: &Common) -> Result<ExitCode, ExitCod
         let why =
             reports::failure(report).or_else(|| Some(format!("{}.", report.reasons.first()?))).unwrap_or_default();
         let witness = &mut failure.witness;
+        witness.story = reports::terminal::story_with_account(report);
         (witness.seed, witness.fingerprint, witness.events) = (report.seed, Some(report.fingerprint), report.events);
         (witness.why, witness.reproduce) =
             (format!("{why} {sentence}").trim_end().to_owned(), serve_command(args, &attempt, &folder));
@@ -193,10 +194,12 @@ fn finish(
     let (summary, signal) = (&tally.summary, hunter.service.signal.load(Ordering::Relaxed));
     let mut report = summary.report(&folders, signal != 0);
     (report.faults, report.has_outside_clients) = (summary.faults.clone(), true);
+    report.planned = Some(args.runs + 1);
     let is_unproven = tally.hit == 0 && summary.failures.is_empty();
     let lines = if is_unproven { &mut report.gaps } else { &mut report.remarks };
     lines.push(format!("Faults had an effect in {}.", counted(tally.hit, "run")));
     let identity = Identity {
+        compared: Vec::new(),
         campaign: args.campaign,
         runs: Some(args.runs + 1),
         shard: (0, 1),

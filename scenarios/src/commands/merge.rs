@@ -53,13 +53,22 @@ pub(super) fn merge(args: &MergeArgs, common: &Common) -> Result<ExitCode, ExitC
     let mut report = summary.report(&folders, false);
     report.gaps.extend(sentence(&missing, plan.shard.1, "missing"));
     report.gaps.extend(sentence(&unfinished, plan.shard.1, "unfinished; the same `explore` command continues a shard"));
+    (report.planned, report.compared) = (plan.runs, plan.compared.clone());
+    let of_sides = report.accounts.values_mut().filter(|_| !plan.compared.is_empty());
+    for side in of_sides.chain([&mut report.account]) {
+        side.folder = side
+            .worst_run()
+            .zip(dir)
+            .and_then(|(run, dir)| fetch(&format!("{}-{}", run.scenario, run.seed), &files, dir));
+    }
+    let heading = publish::title(&plan);
     let title = format!("campaign {:016x}", plan.campaign);
     let mut value = summary.json_of(&Identity { shard: (0, 1), ..plan }, &folders, !unfinished.is_empty());
     value["missing_shards"] = json!(missing);
     value["unfinished_shards"] = json!(unfinished);
     publish::print(&report, &value, common.format);
     if let Some(dir) = dir {
-        publish::save_page(dir, &title, &reports::campaign_page(&title, &report), common);
+        publish::save_page(dir, &title, &reports::campaign_page(&heading, &report), common);
     }
     Ok(ExitCode::from(match summary.exit_code() {
         0 | NOTHING_SELECTED if !report.gaps.is_empty() => INCONCLUSIVE,
@@ -72,7 +81,7 @@ fn invalid(path: &Path, why: impl std::fmt::Display) -> ExitCode {
     ExitCode::from(INVALID_FILE)
 }
 
-/// The named files, and the files of shards in the named folders.
+/// The named files, and the files of shards in the named folders and their subfolders.
 fn files(paths: &[PathBuf]) -> Result<BTreeSet<PathBuf>, ExitCode> {
     let mut files = BTreeSet::new();
     for path in paths {
@@ -80,8 +89,7 @@ fn files(paths: &[PathBuf]) -> Result<BTreeSet<PathBuf>, ExitCode> {
             files.insert(path.clone());
             continue;
         }
-        let mut found = entries(path).map_err(|error| invalid(path, error))?;
-        found.retain(|file| is_shard(file));
+        let found = super::folders::files_below(path, &is_shard).map_err(|error| invalid(path, error))?;
         if found.is_empty() {
             return Err(invalid(path, "it has no shard-*.jsonl; expected a folder that `trial explore --out` wrote"));
         }
@@ -162,18 +170,16 @@ fn sentence(shards: &[u64], of: u64, state: &str) -> Option<String> {
 fn gather(summary: &Summary, files: &BTreeSet<PathBuf>, dir: &Path) -> BTreeMap<String, String> {
     let mut folders = BTreeMap::new();
     for (signature, failure) in &summary.failures {
-        let name = failure.witness.folder();
-        let mut places = files.iter().map(|file| file.with_file_name(&name));
-        let Some(from) = places.find(|place| place.is_dir() && !place.is_symlink()) else { continue };
-        let to = dir.join(&name);
-        match copy_files(&from, &to) {
-            Ok(()) => {
-                folders.insert(signature.clone(), to.display().to_string());
-            }
-            Err(error) => eprintln!("trial: cannot copy {}: {error}", from.display()),
-        }
+        folders.extend(fetch(&failure.witness.folder(), files, dir).map(|folder| (signature.clone(), folder)));
     }
     folders
+}
+
+fn fetch(name: &str, files: &BTreeSet<PathBuf>, dir: &Path) -> Option<String> {
+    let mut places = files.iter().map(|file| file.with_file_name(name));
+    let (from, to) = (places.find(|place| place.is_dir() && !place.is_symlink())?, dir.join(name));
+    copy_files(&from, &to).map_err(|error| eprintln!("trial: cannot copy {}: {error}", from.display())).ok()?;
+    Some(to.display().to_string())
 }
 
 fn copy_files(from: &Path, to: &Path) -> io::Result<()> {

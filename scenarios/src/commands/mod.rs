@@ -8,6 +8,7 @@ mod compare;
 mod doctor;
 mod explain;
 mod explore;
+mod folders;
 mod hunt;
 mod learn;
 mod merge;
@@ -45,9 +46,19 @@ pub fn main(cli: Cli) -> ExitCode {
     let common = cli.common;
     crate::output::allow_color(color(&common));
     if matches!(common.format, Format::Junit | Format::Github)
-        && !matches!(cli.command, Command::Explore(_) | Command::Merge(_) | Command::Hunt(_))
+        && !matches!(
+            cli.command,
+            Command::Explore(_)
+                | Command::Merge(_)
+                | Command::Hunt(_)
+                | Command::Run(_)
+                | Command::Serve(_)
+                | Command::Verify(_)
+        )
     {
-        eprintln!("trial: only `explore`, `merge` and `hunt` have the formats junit and github; use --format json");
+        eprintln!(
+            "trial: only `run`, `serve`, `explore`, `merge`, `verify` and `hunt` have the formats junit and github; use --format json"
+        );
         return ExitCode::from(USAGE);
     }
     match cli.command {

@@ -5,7 +5,9 @@ use super::selection::{load_scenario, selected_bug};
 use super::settings::Settings;
 use super::{color, progress};
 use crate::cli::{Common, Format, Progress, RunArgs};
+use crate::explore::{Done, Ending, Summary};
 use crate::run::{Options, Phase, Status};
+use broker_types::lean::LeanCollect;
 use checker::Verdict;
 use reports::RunReport;
 use reports::text::{number, seconds};
@@ -69,10 +71,11 @@ pub(super) fn run(args: &RunArgs, common: &Common) -> ExitCode {
         bug,
         ..Options::default()
     };
+    let begun = crate::bench::real_time();
     let (report, checkpoints) = with_status(progress(common), &options.status, scenario.run.duration.0, || {
         crate::run::run_traced(scenario, seed, &options)
     });
-    print(&report, common, colored);
+    publish(&report, common, (!args.no_files).then_some(&out), crate::bench::real_time() - begun);
     if let Some(file) = &args.checkpoints
         && let Err(error) = std::fs::write(file, crate::rerun::checkpoints_text(&checkpoints))
     {
@@ -96,6 +99,20 @@ pub(super) fn run(args: &RunArgs, common: &Common) -> ExitCode {
         }
     }
     ExitCode::from(report.exit_code())
+}
+
+/// Prints a new run. For CI servers, it is a campaign of one run.
+pub(super) fn publish(report: &RunReport, common: &Common, folder: Option<&PathBuf>, took: Duration) {
+    if !matches!(common.format, Format::Junit | Format::Github) {
+        return print(report, common, color(common));
+    }
+    let (scenario, command, ending) =
+        (report.scenario.clone(), report.reproduce.clone(), Ending::Judged(Box::new(report.clone())));
+    let (done, mut summary) =
+        (Done { k: 0, scenario, seed: report.seed, ending, compared: None, command, took }, Summary::default());
+    summary.take(&done);
+    let folders = folder.map(|folder| (done.signature(), folder.display().to_string())).into_iter().lean_collect();
+    super::explore::publish::print(&summary.report(&folders, false), &serde_json::Value::Null, common.format);
 }
 
 pub(super) fn print(report: &RunReport, common: &Common, colored: bool) {

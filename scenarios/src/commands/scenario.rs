@@ -4,12 +4,14 @@ use super::settings::Settings;
 use super::{INVALID_FILE, NOTHING_SELECTED, color};
 use crate::cli::{Common, Format, ScenarioCommand};
 use crate::{file, swarm};
+use broker_types::lean::LeanSort;
 use std::io::Write;
 use std::process::ExitCode;
 
 pub(super) fn scenario(command: &ScenarioCommand, common: &Common) -> ExitCode {
     match command {
-        ScenarioCommand::List => list(common),
+        ScenarioCommand::List => list(None, &[], common),
+        ScenarioCommand::Select { folder, tags } => list(folder.as_deref(), tags, common),
         ScenarioCommand::Show { name, seed } if name == swarm::NAME => {
             out!("{}", swarm::load(seed.unwrap_or_else(super::run::random_seed)).text);
             ExitCode::SUCCESS
@@ -69,8 +71,20 @@ pub(super) fn scenario(command: &ScenarioCommand, common: &Common) -> ExitCode {
     }
 }
 
-fn list(common: &Common) -> ExitCode {
-    let entries = file::list_catalog();
+fn list(folder: Option<&str>, tags: &[String], common: &Common) -> ExitCode {
+    let mut entries = file::list_catalog();
+    let mut folders: Vec<String> =
+        entries.iter().filter_map(|entry| Some(entry.path.rsplit('/').nth(1)?.to_owned())).collect();
+    entries.retain(|entry| {
+        folder.is_none_or(|folder| entry.is_in(folder))
+            && (tags.is_empty() || entry.tags.iter().any(|tag| tags.contains(tag)))
+    });
+    if entries.is_empty() {
+        folders.lean_sort();
+        folders.dedup();
+        eprintln!("trial: no scenario has this folder and tag; the folders are {}", folders.join(", "));
+        return ExitCode::from(NOTHING_SELECTED);
+    }
     if common.format == Format::Json {
         outln!("{:#}", serde_json::to_value(&entries).unwrap_or_default());
         return ExitCode::SUCCESS;

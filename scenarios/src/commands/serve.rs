@@ -1,8 +1,8 @@
 //! `trial serve`.
 
 use super::application::{Application, prepare};
-use super::run::{new_folder, open_in_browser, print, random_seed};
-use super::{TRY_AGAIN, USAGE, color, recorded};
+use super::run::{new_folder, open_in_browser, publish, random_seed};
+use super::{TRY_AGAIN, USAGE, recorded};
 use crate::cli::{Common, Format, ServeArgs};
 use crate::outside::LONGEST_VISIT;
 use crate::serve::{Addresses, Command, Destination};
@@ -30,7 +30,7 @@ pub(super) fn serve(args: &ServeArgs, common: &Common) -> Result<ExitCode, ExitC
     let out = new_folder(args.out.as_deref(), &scenario.name, seed)?;
     options.history = Some(out.join(super::check::HISTORY));
     options.log = args.log.clone().map(|filter| (filter, out.join("all.log")));
-    let prints_to = if common.format == Format::Json { Destination::Stderr } else { Destination::Own };
+    let prints_to = if common.format != Format::Text { Destination::Stderr } else { Destination::Own };
     (service.port, service.command) =
         (args.port, has_command.then(|| Command { words: args.command.clone(), prints_to }));
     (service.tls, service.users) = (args.tls, args.users.clone());
@@ -55,12 +55,13 @@ pub(super) fn serve(args: &ServeArgs, common: &Common) -> Result<ExitCode, ExitC
             service.signal.store(1, Ordering::Relaxed);
         }
     };
+    let begun = crate::bench::real_time();
     let mut served = crate::serve::serve(&scenario, seed, &options, &service, &ready).map_err(|why| {
         eprintln!("trial: {why}");
         ExitCode::from(TRY_AGAIN)
     })?;
     let saved = recorded::save_served(&mut served, &scenario, &out);
-    print(&served.report, common, color(common));
+    publish(&served.report, common, Some(&out), crate::bench::real_time() - begun);
     if !served.given_up.is_zero() && !common.quiet {
         eprintln!("note: the machine was busy, so the cluster's clock fell {} behind", seconds(served.given_up));
     }

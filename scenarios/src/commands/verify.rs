@@ -18,6 +18,7 @@ use std::io::Write;
 use std::process::ExitCode;
 use std::sync::Arc;
 use std::sync::atomic::AtomicUsize;
+use std::time::Duration;
 
 const DETERMINISM: &str = "determinism";
 const REGRESSIONS: &str = "regressions";
@@ -29,8 +30,8 @@ const SWARM_RUNS: u64 = 300;
 struct Part {
     name: &'static str,
     scenarios: Vec<Named>,
-    /// It starts no more runs after this many percent of the whole time.
-    until_percent: u32,
+    /// Its share of the time. If an earlier part takes too long, the others share the rest in the same proportions.
+    percent: u32,
     /// Fewer runs are too little evidence.
     needed: u64,
 }
@@ -44,10 +45,10 @@ fn parts(scenarios: &[Named]) -> [Part; 4] {
     let (regressions, catalog): (Vec<_>, Vec<_>) = written().partition(is_regression);
     let mixed = written().flat_map(|one| [one, Named::swarm()]).collect();
     [
-        Part { name: DETERMINISM, until_percent: 5, needed: COMPARED_RUNS, scenarios: mixed },
-        Part { name: REGRESSIONS, until_percent: 15, needed: regressions.len() as u64, scenarios: regressions },
-        Part { name: "catalog", until_percent: 45, needed: catalog.len() as u64, scenarios: catalog },
-        Part { name: "swarm", until_percent: 100, needed: SWARM_RUNS, scenarios: vec![Named::swarm()] },
+        Part { name: DETERMINISM, percent: 5, needed: COMPARED_RUNS, scenarios: mixed },
+        Part { name: REGRESSIONS, percent: 10, needed: regressions.len() as u64, scenarios: regressions },
+        Part { name: "catalog", percent: 30, needed: catalog.len() as u64, scenarios: catalog },
+        Part { name: "swarm", percent: 55, needed: SWARM_RUNS, scenarios: vec![Named::swarm()] },
     ]
 }
 
@@ -63,6 +64,7 @@ pub(super) fn verify(args: &VerifyArgs, common: &Common) -> Result<ExitCode, Exi
         jobs: jobs(args.jobs),
         bug,
         compare: true,
+        settings: Vec::new(),
     };
     let dir = publish::folder(args.out.as_deref(), common);
     if let Some(dir) = dir
@@ -79,7 +81,7 @@ pub(super) fn verify(args: &VerifyArgs, common: &Common) -> Result<ExitCode, Exi
     let leaks = sim::determinism::canaries().into_iter().filter(|canary| !canary.ok);
     let leaks: Vec<String> =
         leaks.map(|canary| format!("Not deterministic: {}: {}", canary.name, canary.detail)).collect();
-    let (summary, mut parts) = run(&plan, args, &received, common).map_err(try_again)?;
+    let (summary, mut parts, needed_time) = run(&plan, args, &received, common).map_err(try_again)?;
     let signal = signal_code(&received);
     if !leaks.is_empty() {
         parts[0].verdict = verdict(NOT_DETERMINISTIC);
@@ -97,6 +99,12 @@ pub(super) fn verify(args: &VerifyArgs, common: &Common) -> Result<ExitCode, Exi
     let folders = keeper.map(|keeper| keeper.keep(&summary, |witness| by_name[&witness.scenario])).unwrap_or_default();
     let mut campaign = summary.report(&folders, signal.is_some());
     campaign.gaps.extend(gaps(&summary, &parts));
+    if parts.iter().any(|part| part.runs < part.needed) && !needed_time.is_zero() {
+        campaign.gaps.push(format!(
+            "At the pace of these runs, a verdict needs --time {}m, or more --jobs.",
+            needed_time.as_secs().div_ceil(60)
+        ));
+    }
     let enough = campaign.gaps.is_empty() && signal.is_none();
     let code = if leaks.is_empty() { exit_code(&summary, enough) } else { NOT_DETERMINISTIC };
     campaign.gaps.extend(leaks);
@@ -104,6 +112,9 @@ pub(super) fn verify(args: &VerifyArgs, common: &Common) -> Result<ExitCode, Exi
     match common.format {
         Format::Json => {
             outln!("{:#}", verification.json(&summary.json_of(&plan.identity(), &folders, signal.is_some())));
+        }
+        Format::Junit | Format::Github => {
+            publish::print(&verification.campaign, &serde_json::Value::Null, common.format);
         }
         _ if common.quiet => outln!("{}", verification.headline()),
         _ => out!("{}", verification.text()),
@@ -114,18 +125,22 @@ pub(super) fn verify(args: &VerifyArgs, common: &Common) -> Result<ExitCode, Exi
     Ok(ExitCode::from(signal.unwrap_or(code)))
 }
 
-/// Runs the parts one after the other. Returns the sum of all their runs, too.
+/// Runs the parts one after the other. Returns the sum of all their runs, too, and the `--time` that a verdict needs at their pace.
 fn run(
     whole: &Plan,
     args: &VerifyArgs,
     received: &AtomicUsize,
     common: &Common,
-) -> std::io::Result<(Summary, Vec<PartReport>)> {
+) -> std::io::Result<(Summary, Vec<PartReport>, Duration)> {
     let (mut total, mut reports, begun) = (Summary::default(), Vec::new(), real_time());
-    for (index, Part { name, scenarios, until_percent, needed }) in (0..).zip(parts(&whole.scenarios)) {
+    let (mut percent_left, mut pace, mut enough) = (100, Duration::ZERO, Duration::ZERO);
+    for (index, Part { name, scenarios, percent, needed }) in (0..).zip(parts(&whole.scenarios)) {
         // With seeds of its own for each part, no run counts twice.
-        let plan = Arc::new(Plan { scenarios, campaign: seed_of(whole.campaign, index), ..*whole });
-        let time = (args.time / 100 * until_percent).saturating_sub(real_time() - begun);
+        let plan =
+            Arc::new(Plan { scenarios, campaign: seed_of(whole.campaign, index), settings: Vec::new(), ..*whole });
+        let started = real_time();
+        let time = args.time.saturating_sub(started - begun) / percent_left * percent;
+        percent_left -= percent;
         if !common.quiet {
             eprintln!("{name} · {} s, {} at a time", time.as_secs(), plan.jobs);
         }
@@ -140,11 +155,13 @@ fn run(
             // This part has too few draws for a share. They count in the total.
             summary.inconclusive.clear();
         }
+        pace = (real_time() - started).checked_div(summary.runs as u32).unwrap_or(pace);
+        enough = enough.max(pace * needed as u32 * 100 / percent);
         let failed = summary.failures.values().map(|failure| failure.count).sum();
         let verdict = verdict(exit_code(&summary, summary.runs >= needed));
         reports.push(PartReport { name, verdict, runs: summary.runs, needed, failed });
     }
-    Ok((total, reports))
+    Ok((total, reports, enough))
 }
 
 /// The evidence that a pass needs and that the runs did not give.
@@ -152,7 +169,7 @@ fn gaps(summary: &Summary, parts: &[PartReport]) -> Vec<String> {
     let mut gaps = Vec::new();
     for PartReport { name, runs, needed, verdict: own, .. } in parts {
         if runs < needed {
-            gaps.push(format!("Too few runs in the {name} part: {runs} of {needed}. Raise --time or --jobs."));
+            gaps.push(format!("Too few runs in the {name} part: {runs} of {needed}."));
         } else if *own == verdict(INCONCLUSIVE) {
             gaps.push(format!("Too many runs in the {name} part were inconclusive."));
         }

@@ -66,6 +66,8 @@ pub struct Plan {
     pub bug: Option<Bug>,
     /// Whether failing runs, and some passing ones, are repeated in another process.
     pub compare: bool,
+    /// Empty, or the `KEY=VALUE` by which each scenario differs from the others. They then get the same seeds.
+    pub settings: Vec<String>,
 }
 
 /// What the results of a campaign state about its plan.
@@ -76,6 +78,9 @@ pub(crate) struct Identity {
     pub(crate) shard: (u64, u64),
     pub(crate) bug: Option<String>,
     pub(crate) scenarios: Vec<String>,
+    /// [`Plan::settings`], each with the name of its scenario.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub(crate) compared: Vec<(String, String)>,
 }
 
 impl Plan {
@@ -86,6 +91,12 @@ impl Plan {
             shard: self.shard,
             bug: self.bug.map(|bug| bug.id().to_owned()),
             scenarios: self.scenarios.iter().map(|one| one.named.clone()).collect(),
+            compared: self
+                .settings
+                .iter()
+                .cloned()
+                .zip(self.scenarios.iter().map(|one| one.scenario.name.clone()))
+                .collect(),
         }
     }
 
@@ -100,7 +111,7 @@ impl Plan {
     #[must_use]
     pub fn run(&self, k: u64) -> (&Named, u64) {
         let at = usize::try_from(k % self.scenarios.len() as u64).unwrap_or(0);
-        (&self.scenarios[at], seed_of(self.campaign, k))
+        (&self.scenarios[at], seed_of(self.campaign, k / self.settings.len().max(1) as u64))
     }
 }
 

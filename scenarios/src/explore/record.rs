@@ -5,6 +5,7 @@ use crate::file::Scenario;
 use crate::rerun::{Compared, OtherRun};
 use checker::Verdict;
 use reports::RunReport;
+use reports::account::Totals;
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -37,6 +38,8 @@ pub(crate) struct Record {
     pub(crate) allowed: BTreeMap<String, BTreeMap<String, u64>>,
     /// Why checks could not fail.
     pub(crate) turned_off: BTreeMap<String, String>,
+    #[serde(default)]
+    pub(crate) account: Totals,
 }
 
 #[derive(Clone, Debug, Serialize, Deserialize)]
@@ -44,6 +47,9 @@ pub(crate) struct Problem {
     /// See [`Done::check`].
     pub(crate) check: String,
     pub(crate) why: String,
+    /// Empty unless the run kept its observations.
+    #[serde(default)]
+    pub(crate) story: String,
 }
 
 impl From<&Done> for Record {
@@ -59,7 +65,7 @@ impl From<&Done> for Record {
             scenario: done.scenario.clone(),
             seed: format!("{:016x}", done.seed),
             verdict: done.verdict(),
-            problem: (!done.is_good()).then(|| Problem { check: done.check(), why: why() }),
+            problem: (!done.is_good()).then(|| Problem { check: done.check(), why: why(), story: String::new() }),
             reproduce: done.reproduce(),
             took_us: u64::try_from(done.took.as_micros()).unwrap_or(u64::MAX),
             compared: done.compared.clone(),
@@ -76,6 +82,10 @@ impl Record {
     fn add_report(&mut self, report: &RunReport) {
         (self.fingerprint, self.events) = (Some(format!("{:032x}", report.fingerprint)), report.events);
         self.marks.clone_from(&report.marks);
+        self.account = Totals::from(&*report.account());
+        if let Some(problem) = self.problem.as_mut().filter(|_| !report.timeline.observed.is_empty()) {
+            problem.story = reports::terminal::story_with_account(report);
+        }
         for fault in &report.timeline.faults {
             *self.faults.entry(fault.kind.clone()).or_default() |= fault.effects.values().any(|count| *count > 0);
         }
@@ -102,7 +112,7 @@ impl Record {
     /// Gives it a verdict that does not come from the judge.
     pub(super) fn fail(&mut self, verdict: &str, why: String) {
         verdict.clone_into(&mut self.verdict);
-        self.problem = Some(Problem { check: verdict.to_owned(), why });
+        self.problem = Some(Problem { check: verdict.to_owned(), why, story: String::new() });
     }
 
     pub(super) fn fingerprint(&self) -> Option<u128> {

@@ -6,6 +6,7 @@ use crate::file::{ACTIONS, OUTSIDE_ACTIONS};
 use crate::rerun::Compared;
 use broker_types::lean::LeanSort;
 use checker::Verdict;
+use reports::account::{Accounts, Sample};
 use reports::campaign::FaultRuns;
 use reports::text::counted;
 use reports::{AllowedRuns, CampaignReport, FailureReport, Guarantee, ScenarioRuns};
@@ -50,6 +51,8 @@ pub struct Witness {
     pub why: String,
     /// The command that runs this again.
     pub reproduce: String,
+    /// How it came to the failure; can be empty.
+    pub story: String,
 }
 
 impl Witness {
@@ -99,6 +102,9 @@ pub struct Summary {
     pub inconclusive: BTreeMap<String, Failure>,
     /// The lowest seeds of those, in hex.
     pub inconclusive_seeds: BTreeSet<String>,
+    /// What happened to the data in all runs, and in those of each scenario.
+    pub account: Accounts,
+    pub accounts: BTreeMap<String, Accounts>,
 }
 
 impl Summary {
@@ -129,6 +135,10 @@ impl Summary {
             None => {}
         }
         self.add_evidence(record);
+        let Record { k, scenario, seed, reproduce, account, .. } = record;
+        let run = Sample { k: *k, scenario: scenario.clone(), seed: seed.clone(), reproduce: reproduce.clone() };
+        self.account.add(account, &run);
+        self.accounts.entry(scenario.clone()).or_default().add(account, &run);
         if let Some(problem) = &record.problem {
             self.add_problem(record, problem);
         }
@@ -175,6 +185,7 @@ impl Summary {
             fingerprint: record.fingerprint(),
             events: record.events,
             why: problem.why.clone(),
+            story: problem.story.clone(),
             reproduce: record.reproduce.clone(),
         };
         let groups = if record.is_failure() {
@@ -237,12 +248,13 @@ impl Summary {
     #[must_use]
     pub fn report(&self, folders: &BTreeMap<String, String>, interrupted: bool) -> CampaignReport {
         let failure = |failure: &Failure| {
-            let Witness { scenario, seed, events, why, reproduce, .. } = failure.witness.clone();
+            let Witness { scenario, seed, events, why, reproduce, story, .. } = failure.witness.clone();
             FailureReport {
                 scenario,
                 check: failure.check.clone(),
                 count: failure.count,
                 what: why,
+                story,
                 seed: format!("{seed:016x}"),
                 events,
                 reproduce,
@@ -266,10 +278,10 @@ impl Summary {
             ));
         }
         if interrupted {
-            remarks.push("The campaign was interrupted.".to_owned());
+            gaps.push("The campaign was interrupted, so it is incomplete.".to_owned());
         }
         if let (count, Some(why)) = &self.not_compared {
-            remarks.push(format!("{} could not be repeated in another process: {why}", counted(*count, "run")));
+            gaps.push(format!("{} could not be repeated in another process: {why}", counted(*count, "run")));
         }
         CampaignReport {
             runs: self.runs,
@@ -289,6 +301,10 @@ impl Summary {
             allowed: self.allowed.clone(),
             turned_off: self.turned_off.clone(),
             has_outside_clients: false,
+            account: self.account.clone(),
+            accounts: self.accounts.clone(),
+            compared: Vec::new(),
+            planned: None,
         }
     }
 
@@ -335,6 +351,12 @@ impl Summary {
             })),
             "faults": self.all_faults(),
             "cases": self.cases,
+            "account": self.account.json(),
+            "accounts": self.accounts.iter().map(|(scenario, accounts)| json!({
+                "scenario": scenario,
+                "setting": plan.compared.iter().find(|(_, name)| name == scenario).map(|(setting, _)| setting),
+                "account": accounts.json(),
+            })).collect::<Vec<_>>(),
             "passed_with_findings": self.passed_with_findings,
             "allowed": self.allowed.iter().map(|(reason, allowed)| json!({
                 "reason": reason,

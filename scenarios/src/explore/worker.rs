@@ -52,6 +52,8 @@ pub(crate) struct Job {
     pub(crate) k: u64,
     pub(crate) seed: u64,
     pub(crate) bug: Option<String>,
+    /// Whether the run keeps what a story needs.
+    pub(crate) observes: bool,
     /// `None`: run the seed once.
     pub(crate) shrink: Option<Shrinking>,
 }
@@ -243,7 +245,7 @@ fn reply<T: Serialize>(message: &Message<T>) -> io::Result<()> {
 }
 
 fn run_seed(named: &Named, job: &Job) -> Record {
-    let options = Options { without_observations: true, ..job.options(named) };
+    let options = Options { without_observations: !job.observes, ..job.options(named) };
     let status = &options.status;
     std::thread::scope(|scope| {
         let (_running, ended) = mpsc::sync_channel::<()>(0);

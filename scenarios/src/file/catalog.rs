@@ -293,6 +293,10 @@ impl CatalogEntry {
         self.has_tag("fails-on-purpose")
     }
 
+    pub(crate) fn is_in(&self, folder: &str) -> bool {
+        self.path.rsplit('/').nth(1) == Some(folder.trim_end_matches('/'))
+    }
+
     fn has_tag(&self, tag: &str) -> bool {
         self.tags.iter().any(|one| one == tag)
     }

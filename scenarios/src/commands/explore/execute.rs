@@ -26,6 +26,8 @@ pub(crate) struct Execution {
     pub(crate) compare_all: bool,
     /// Whether the first run of a scenario takes the seed in its file.
     pub(crate) own_seeds: bool,
+    /// Whether no run starts after a failure.
+    pub(crate) fails_fast: bool,
 }
 
 /// The exit code for the signal that has arrived.
@@ -43,6 +45,7 @@ impl Execution {
             finished: BTreeSet::new(),
             compare_all: false,
             own_seeds: false,
+            fails_fast: false,
         }
     }
 
@@ -82,7 +85,10 @@ impl Execution {
                 Err(RecvTimeoutError::Disconnected) => break,
             }
             let interrupted = signal_code(received).is_some();
-            stop.store(interrupted || status.is_over(), Ordering::Relaxed);
+            stop.store(
+                interrupted || status.is_over() || execution.fails_fast && !summary.failures.is_empty(),
+                Ordering::Relaxed,
+            );
             if interrupted && status.since_signal() > GRACE {
                 break;
             }
@@ -101,14 +107,20 @@ impl Execution {
         let ((named, seed), count) = (self.plan.run(k), self.sources.len() as u64);
         let seed = named.scenario.run.seed.filter(|_| self.own_seeds && k < count).unwrap_or(seed);
         let source = self.sources[usize::try_from(k % count).unwrap_or(0)].clone();
-        let job = Job { source, k, seed, bug: self.plan.bug.map(|bug| bug.id().to_owned()), shrink: None };
+        let job =
+            Job { source, k, seed, bug: self.plan.bug.map(|bug| bug.id().to_owned()), observes: false, shrink: None };
         let mut worker = self.idle().pop().unwrap_or_default();
         let mut record = worker.run(named, &job, self.hang_after)?;
         self.idle().push(worker);
         let is_chosen = self.compare_all || record.is_failure() || seed.is_multiple_of(COMPARED_ONE_IN);
         if self.plan.compare && is_chosen && record.fingerprint.is_some() {
             // A new process also shows state that one run leaves for the next.
-            record.compare(Worker::default().run(named, &job, self.hang_after)?.into_other());
+            let mut again =
+                Worker::default().run(named, &Job { observes: record.is_failure(), ..job }, self.hang_after)?;
+            if let (Some(problem), Some(told)) = (&mut record.problem, &mut again.problem) {
+                problem.story = std::mem::take(&mut told.story);
+            }
+            record.compare(again.into_other());
         }
         Ok(record)
     }

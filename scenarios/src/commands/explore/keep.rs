@@ -8,6 +8,7 @@ use crate::explore::{Failure, Named, Plan, Summary, Witness};
 use crate::run::Options;
 use broker_types::lean::LeanSort;
 use checker::Verdict;
+use reports::CampaignReport;
 use std::collections::BTreeMap;
 use std::path::Path;
 use std::sync::atomic::AtomicUsize;
@@ -64,6 +65,23 @@ impl Keeper<'_> {
         folders
     }
 
+    /// Adds the files of the runs that did the most harm.
+    pub(crate) fn keep_worst(&self, report: &mut CampaignReport) {
+        let CampaignReport { account, accounts, compared, failures, .. } = report;
+        let sides: Vec<_> = if compared.is_empty() { vec![account] } else { accounts.values_mut().collect() };
+        for side in sides.into_iter().take_while(|_| signal_code(self.received).is_none()) {
+            let Some((named, seed)) = side.worst_run().map(|run| self.plan.run(run.k)) else { continue };
+            let folder = self.dir.join(format!("{}-{seed:016x}", named.scenario.name));
+            side.folder = Some(folder.display().to_string());
+            if failures.iter().all(|failure| failure.folder != side.folder)
+                && let Err(error) = self.write_files(named, seed, &folder)
+            {
+                eprintln!("trial: cannot keep the files of the worst run: {error}");
+                side.folder = None;
+            }
+        }
+    }
+
     /// Each failure gets an equal share of the remaining time.
     fn shrink_all(&self, violations: &[(&Failure, &Named)]) {
         let end = real_time() + self.time.map_or(SHRINK_TIME, |time| LEAST_SHRINK_TIME.max(time / 5));
@@ -84,6 +102,7 @@ impl Keeper<'_> {
                 k: witness.k,
                 seed: witness.seed,
                 bug: self.plan.bug.map(|bug| bug.id().to_owned()),
+                observes: false,
                 shrink: Some(Shrinking { dir: self.dir.join(witness.folder()).into(), jobs: self.plan.jobs, time }),
             };
             let limit = real_time() + time + OVERTIME;

@@ -24,6 +24,16 @@ pub(crate) fn folder<'a>(out: Option<&'a Path>, common: &Common) -> Option<&'a P
     out.or_else(|| (!common.quiet).then(|| Path::new("target/trial")))
 }
 
+/// What a campaign was about, for its page.
+pub(crate) fn title(plan: &crate::explore::Identity) -> String {
+    let settings: Vec<String> = plan.compared.iter().map(|(setting, _)| setting.clone()).collect();
+    match &plan.scenarios[..] {
+        [first, ..] if !settings.is_empty() => format!("{first} with {}", reports::text::list(&settings)),
+        few @ ([_] | [_, _] | [_, _, _]) => reports::text::list(few),
+        many => reports::text::counted(many.len() as u64, "scenario"),
+    }
+}
+
 /// Writes a page beside the folders of its runs.
 pub(crate) fn save_page(dir: &Path, title: &str, page: &str, common: &Common) {
     let path = dir.join(format!("{}.html", title.replace(' ', "-")));

@@ -1,0 +1,113 @@
+//! What the runs of a campaign did to the user's data: alone, or side by side for the values of `--compare`.
+
+use super::CampaignReport;
+use crate::account::{Accounts, Kind};
+use crate::html::{self, Text};
+use crate::text::{columns, counted, wrapped};
+use std::fmt::Write;
+
+/// The width of a plot's axis, and the height of each of its rows.
+const AXIS: u64 = 280;
+const ROW: usize = 40;
+
+/// The compared values with their accounts, or else all runs without a label.
+fn sides(report: &CampaignReport) -> Vec<(&str, &Accounts)> {
+    let compared =
+        report.compared.iter().filter_map(|(label, scenario)| Some((label.as_str(), report.accounts.get(scenario)?)));
+    compared.chain(report.compared.is_empty().then_some(("", &report.account))).collect()
+}
+
+pub(super) fn table(report: &CampaignReport) -> Vec<Vec<String>> {
+    if report.compared.is_empty() {
+        return report.account.table(report.accounts.len() > 1);
+    }
+    let sides = sides(report);
+    let heads =
+        ["median / worst"].into_iter().chain(sides.iter().map(|(label, _)| *label)).map(str::to_owned).collect();
+    let kinds = report.account.kinds.iter().filter(|(kind, all)| **kind == Kind::Lost || all.worst() > 0);
+    let rows = kinds.map(|(kind, _)| {
+        let cells = sides.iter().map(|(_, accounts)| match accounts.kinds.get(kind) {
+            Some(one) if one.worst() > 0 => {
+                let [median, worst] = [one.median(), one.worst()].map(|amount| kind.show(amount));
+                format!("{median} / {worst}, in {} of {}", one.runs_from(1), counted(one.runs_from(0), "run"))
+            }
+            Some(_) => "none".to_owned(),
+            None => "not measured".to_owned(),
+        });
+        [kind.label().to_owned()].into_iter().chain(cells).collect()
+    });
+    [heads].into_iter().chain(rows).collect()
+}
+
+/// What the worst run of each side says, its command, and its folder.
+fn worst_runs(report: &CampaignReport) -> Vec<(String, &String, Option<&String>)> {
+    let all = sides(report).into_iter().filter_map(|(label, accounts)| {
+        let (_, spread) = accounts.suffered().next()?;
+        let with = if label.is_empty() { "" } else { " with " };
+        Some((
+            format!("The worst run{with}{label}: {}", spread.text),
+            &spread.sample.reproduce,
+            accounts.folder.as_ref(),
+        ))
+    });
+    all.collect()
+}
+
+pub(super) fn text(report: &CampaignReport) -> String {
+    let mut text = columns(&table(report), 2);
+    for (sentence, command, folder) in worst_runs(report) {
+        let _ = writeln!(text, "{}", wrapped(&sentence, 0));
+        text.extend(
+            [command].into_iter().chain(folder).filter(|line| !line.is_empty()).map(|line| format!("  {line}\n")),
+        );
+    }
+    text
+}
+
+pub(crate) fn section(report: &CampaignReport) -> String {
+    if report.account.kinds.is_empty() {
+        return String::new();
+    }
+    let mut page = format!("<section><h2>What happened to the data</h2>{}", html::table(&table(report)));
+    let plots: Vec<_> = report.account.suffered().map(|(kind, all)| plot(kind, all.worst(), &sides(report))).collect();
+    if !plots.is_empty() {
+        let _ = write!(
+            page,
+            "<div class=\"spreads\">{}</div><p class=\"soft\">A larger dot stands for more runs. The bar marks the median.</p>",
+            plots.concat()
+        );
+    }
+    for (sentence, command, folder) in worst_runs(report) {
+        let name = folder.and_then(|folder| folder.rsplit('/').next());
+        let link = name.map(|name| format!(" <a href=\"{}/report.html\">See it</a>", Text(name))).unwrap_or_default();
+        let _ = write!(page, "<p>{}{link}</p><pre>{}</pre>", Text(&sentence), Text(command));
+    }
+    page + "</section>"
+}
+
+/// One row of dots for each side, on a common axis from 0 to `most`.
+fn plot(kind: Kind, most: u64, sides: &[(&str, &Accounts)]) -> String {
+    let place = |amount: u64| (u128::from(amount) * u128::from(AXIS) / u128::from(most)) as usize;
+    let (label, bottom) = (kind.label(), ROW * sides.len() + 18);
+    let mut svg = format!(
+        "<figure><figcaption>{label}</figcaption><svg role=\"img\" aria-label=\"{label}\" viewBox=\"-10 0 {} {}\">",
+        AXIS + 20,
+        bottom + 4
+    );
+    for (row, (name, accounts)) in sides.iter().enumerate() {
+        let (y, Some(spread)) = (ROW * row + 30, accounts.kinds.get(&kind)) else { continue };
+        let _ = write!(svg, "<text y=\"{}\">{}</text><path class=\"axis\" d=\"M0 {y}h{AXIS}\"/>", y - 14, Text(name));
+        let mut dots = [0; AXIS as usize + 1];
+        spread.runs.iter().for_each(|(amount, runs)| dots[place(*amount)] += runs);
+        for (x, runs) in dots.iter().enumerate().filter(|(_, runs)| **runs > 0) {
+            let radius = 2.5 + 6.0 * (*runs as f64 / spread.runs_from(0) as f64).sqrt();
+            let _ =
+                write!(svg, "<circle cx=\"{x}\" cy=\"{y}\" r=\"{radius:.1}\" style=\"fill:var(--epoch{})\"/>", row % 6);
+        }
+        let _ = write!(svg, "<path d=\"M{} {}v20\"/>", place(spread.median()), y - 10);
+    }
+    svg + &format!(
+        "<text y=\"{bottom}\">0</text><text x=\"{AXIS}\" y=\"{bottom}\" text-anchor=\"end\">{}</text></svg></figure>",
+        kind.show(most)
+    )
+}
