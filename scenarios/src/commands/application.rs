@@ -112,8 +112,14 @@ fn add_topics(scenario: &mut Scenario, args: &ApplicationArgs) -> Result<(), Exi
     let copied = args.copies.iter().flat_map(|(input, output)| [(input, None), (output, None)]);
     for (name, partitions) in args.topic.iter().map(|(name, partitions)| (name, Some(*partitions))).chain(copied) {
         match scenario.topics.iter_mut().find(|topic| topic.name == *name) {
-            Some(topic) => topic.partitions = partitions.unwrap_or(topic.partitions),
-            None => scenario.topics.push(Topic::new(name, partitions.unwrap_or(COPIED_PARTITIONS), replicas)),
+            Some(topic) => {
+                topic.partitions = partitions.unwrap_or(topic.partitions);
+                topic.omitted.partitions &= partitions.is_none();
+            }
+            None => scenario.topics.push(Topic {
+                omitted: file::Omitted { partitions: partitions.is_none(), replication_factor: true },
+                ..Topic::new(name, partitions.unwrap_or(COPIED_PARTITIONS), replicas)
+            }),
         }
     }
     // The grammar knows which names and sizes are valid.

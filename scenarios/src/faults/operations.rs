@@ -20,7 +20,6 @@ use broker_client::{Admin, Client, ClientConfig, ClientError, NewTopic};
 use broker_env::SharedEnv;
 use broker_types::lean::LeanCollect;
 use broker_types::{NodeId, Offset, TopicId, TopicIdPartition, TopicName, TopicPartition};
-use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::oneshot;
@@ -243,9 +242,11 @@ fn effect(name: &'static str, has_happened: bool, answer: Result<(), ClientError
 pub(crate) fn new_topic(topic: &Topic) -> NewTopic {
     NewTopic {
         name: TopicName::from(topic.name.as_str()),
-        partitions: i32::try_from(topic.partitions).ok(),
-        replication_factor: i16::try_from(topic.replication_factor).ok(),
-        assignment: BTreeMap::new(),
+        partitions: i32::try_from(topic.partitions).ok().filter(|_| topic.replicas.is_empty()),
+        replication_factor: i16::try_from(topic.replication_factor).ok().filter(|_| topic.replicas.is_empty()),
+        assignment: (0..)
+            .zip(topic.replicas.iter().map(|ids| ids.iter().map(|id| NodeId(id.cast_signed())).collect()))
+            .lean_collect(),
         config: topic.config.iter().map(|(key, value)| (key.clone(), value.to_string())).lean_collect(),
     }
 }

@@ -120,16 +120,34 @@ impl Cluster {
 pub struct Topic {
     /// The name of the topic.
     pub name: String,
-    /// The number of partitions.
+    /// The number of partitions. By default `num.partitions`, if that is set.
     #[schemars(default = "one", range(min = 1, max = 1000))]
     pub partitions: u32,
-    /// The number of replicas of each partition, at most the number of brokers.
+    /// The number of replicas of each partition, at most the number of brokers. By default `default.replication.factor`, if that is set.
     #[schemars(default = "three", range(min = 1, max = 50))]
     pub replication_factor: u32,
+    /// The ids of the brokers of each partition, its preferred leader first: `[[1, 2], [2, 3]]`. By default, the controller chooses.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub replicas: Vec<Vec<u32>>,
+    #[serde(skip)]
+    pub omitted: Omitted,
     /// The configuration of the topic, by Kafka's keys.
     #[serde(skip_serializing_if = "Config::is_empty")]
     #[schemars(default)]
     pub config: Config,
+}
+
+/// The sizes that the file of a topic leaves to the cluster. This does not make two topics different.
+#[derive(Clone, Copy, Eq, Debug, Default)]
+pub struct Omitted {
+    pub(crate) partitions: bool,
+    pub(crate) replication_factor: bool,
+}
+
+impl PartialEq for Omitted {
+    fn eq(&self, _: &Self) -> bool {
+        true
+    }
 }
 
 fn one() -> u32 {
@@ -147,6 +165,39 @@ fn three() -> u32 {
 impl Topic {
     #[must_use]
     pub fn new(name: &str, partitions: u32, replication_factor: u32) -> Self {
-        Topic { name: name.to_string(), partitions, replication_factor, config: Config::new() }
+        Topic {
+            name: name.to_string(),
+            partitions,
+            replication_factor,
+            replicas: Vec::new(),
+            omitted: Omitted::default(),
+            config: Config::new(),
+        }
+    }
+
+    /// Takes omitted sizes from the cluster's settings, as in Kafka. Returns each key that does not apply, with a line that says why.
+    pub(super) fn take_defaults(&mut self, cluster: &Cluster) -> Vec<(&'static str, String)> {
+        let mut lines = Vec::new();
+        for (key, size, is_omitted, most) in [
+            ("num.partitions", &mut self.partitions, self.omitted.partitions, 1000),
+            (
+                "default.replication.factor",
+                &mut self.replication_factor,
+                self.omitted.replication_factor,
+                cluster.brokers,
+            ),
+        ] {
+            let why = match cluster.integer(key).filter(|wanted| wanted != size) {
+                Some(wanted) if is_omitted && (1..=most).contains(&wanted) => {
+                    *size = wanted;
+                    continue;
+                }
+                Some(_) if is_omitted => format!("at most {most} are possible"),
+                Some(_) => "its file says so".to_owned(),
+                None => continue,
+            };
+            lines.push((key, format!("topic {} has {size} in place of {key}, because {why}", self.name)));
+        }
+        lines
     }
 }

@@ -60,7 +60,7 @@ pub use arguments::*;
 pub(crate) use catalog::check_for;
 pub use catalog::{CatalogEntry, Loaded, check, find, list_catalog, nearest_name, new_template};
 pub(crate) use clients::Clients;
-pub use cluster::{Cluster, Config, Topic};
+pub use cluster::{Cluster, Config, Omitted, Topic};
 pub use config_value::ConfigValue;
 pub use diagnostics::{Diagnostic, DiagnosticKind, Diagnostics};
 pub(crate) use document::{Field, Node};

@@ -94,6 +94,12 @@ impl Overrides {
             lines.push(format!("the scenario also sets {}; use --set for other values", own.join(", ")));
         }
         scenario.cluster.config.extend(self.nodes.clone());
+        let created = scenario.steps.iter_mut().filter_map(|step| match &mut step.action {
+            super::Action::CreateTopic(topic) => Some(topic),
+            _ => None,
+        });
+        let unused = scenario.topics.iter_mut().chain(created).flat_map(|topic| topic.take_defaults(&scenario.cluster));
+        lines.extend(unused.filter(|(key, _)| self.nodes.contains_key(*key)).map(|(_, line)| line));
         for topic in &mut scenario.topics {
             topic.config.extend(self.topics.clone());
             for key in config_keys(ConfigScope::Topic).filter(|key| !self.topics.contains_key(key.name)) {

@@ -115,7 +115,8 @@ fn read_scenario(mut fields: Fields<'_>, clients: Clients) -> Scenario {
         let Some(mut topic_fields) = value.table("`[[topic]]`".to_string()) else {
             continue;
         };
-        if let Some(topic) = read_topic(&mut topic_fields) {
+        if let Some(mut topic) = read_topic(&mut topic_fields) {
+            topic.take_defaults(&cluster);
             check_topic(&topic, &mut topic_fields, &topics, &cluster);
             references.topics.borrow_mut().push(topic.clone());
             topics.push(topic);
@@ -128,11 +129,14 @@ fn read_scenario(mut fields: Fields<'_>, clients: Clients) -> Scenario {
     let workload_values = fields.get("workload").map(|value| value.tables()).unwrap_or_default();
     let workloads: Vec<_> = workload_values.iter().filter_map(|value| read_workload(value, &references)).collect();
     let step_values = fields.get("step").map(|value| value.tables()).unwrap_or_default();
-    let steps = step_values.iter().filter_map(|value| read_step(value, &run, &references)).collect::<Vec<_>>();
+    let mut steps = step_values.iter().filter_map(|value| read_step(value, &run, &references)).collect::<Vec<_>>();
     let nemesis_values = fields.get("nemesis").map(|value| value.tables()).unwrap_or_default();
     let nemesis = nemesis_values.iter().filter_map(|value| read_nemesis(value, &run, &references)).collect();
     let expect = fields.get("expect").and_then(|value| read_expect(&value, &run, &references)).unwrap_or_default();
-    for step in &steps {
+    for step in &mut steps {
+        if let super::Action::CreateTopic(topic) = &mut step.action {
+            topic.take_defaults(&cluster);
+        }
         if let super::Action::AddPartitions(more) = &step.action {
             let mut topics = references.topics.borrow_mut();
             if let Some(topic) = topics.iter_mut().find(|topic| topic.name == more.topic) {
@@ -213,6 +217,11 @@ fn check_topic(topic: &Topic, fields: &mut Fields<'_>, before: &[Topic], cluster
         && let Some(value) = fields.get("name")
     {
         value.contradicts(format!("duplicate topic `{}`", topic.name), "rename one of them");
+    }
+    if let Some((id, value)) =
+        topic.replicas.iter().flatten().find(|id| **id > cluster.brokers).zip(fields.get("replicas"))
+    {
+        return value.contradicts(format!("there is no broker {id}"), format!("choose 1 to {}", cluster.brokers));
     }
     let replication = fields.get("replication-factor");
     if topic.replication_factor > cluster.brokers {

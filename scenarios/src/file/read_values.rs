@@ -1,6 +1,6 @@
 //! Reads values that several tables have.
 
-use super::cluster::{Cluster, Config, Topic};
+use super::cluster::{Cluster, Config, Omitted, Topic};
 use super::config_value::ConfigValue;
 use super::diagnostics::{Diagnostic, DiagnosticKind};
 use super::kafka_configs::{self, ConfigScope};
@@ -83,11 +83,44 @@ pub(super) fn read_topic(fields: &mut Fields<'_>) -> Option<Topic> {
         }
         Some(text.to_string())
     });
-    let partitions = fields.or("partitions", 1, |value| value.integer(1..=1000));
+    let replicas = fields.or("replicas", Vec::new(), read_replicas);
+    let listed = replicas.first().map(|first| (replicas.len() as u32, first.len() as u32));
+    let is_omitted = |key| listed.is_none() && !fields.has(key);
+    let omitted =
+        Omitted { partitions: is_omitted("partitions"), replication_factor: is_omitted("replication-factor") };
+    let defaults = listed.unwrap_or((1, 3));
+    let partitions = fields.or("partitions", defaults.0, |value| value.integer(1..=1000));
     let replication_factor =
-        fields.or("replication-factor", 3, |value| value.integer(1..=i128::from(Cluster::MAX_BROKERS)));
+        fields.or("replication-factor", defaults.1, |value| value.integer(1..=i128::from(Cluster::MAX_BROKERS)));
     let config = fields.or("config", Config::new(), |value| Some(read_config(value, ConfigScope::Topic)));
-    Some(Topic { name: name?, partitions, replication_factor, config })
+    if listed.is_some_and(|listed| listed != (partitions, replication_factor)) {
+        fields
+            .get("replicas")?
+            .contradicts("`replicas` has other sizes than the topic", "remove `partitions` and `replication-factor`");
+    }
+    Some(Topic { name: name?, partitions, replication_factor, replicas, omitted, config })
+}
+
+fn read_replicas(value: &Value<'_>) -> Option<Vec<Vec<u32>>> {
+    let broker = |id: &Value<'_>| id.integer(1..=i128::from(Cluster::MAX_BROKERS));
+    let lists = value.list("lists of the ids of brokers")?;
+    let all = lists
+        .iter()
+        .map(|list| list.list("ids of brokers")?.iter().map(broker).collect())
+        .collect::<Option<Vec<Vec<u32>>>>()?;
+    let is_valid = |list: &Vec<u32>| {
+        !list.is_empty()
+            && list.len() == all[0].len()
+            && list.iter().enumerate().all(|(index, id)| !list[..index].contains(id))
+    };
+    if !(1..=1000).contains(&all.len()) || !all.iter().all(is_valid) {
+        value.wrong(
+            "invalid `replicas`",
+            "expected 1 to 1000 lists of the same length, each with different brokers: `[[1, 2], [2, 3]]`",
+        );
+        return None;
+    }
+    Some(all)
 }
 
 /// `"5%"`, or a fraction: `0.05`.
