@@ -315,6 +315,9 @@ pub struct Context {
     /// Where groups start.
     #[serde(skip_serializing_if = "OffsetReset::is_earliest")]
     pub offset_reset: OffsetReset,
+    /// The offsets that a member skipped with `auto.offset.reset=latest`, with its group and the name of the partition.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub skipped: Vec<(String, String, std::ops::Range<Offset>)>,
     /// The polls after which a member exceeded `max.poll.interval.ms`, by the time of their return.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub slow_polls: Vec<(SessionId, SimTime)>,

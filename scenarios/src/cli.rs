@@ -485,7 +485,7 @@ pub struct VerifyArgs {
 #[derive(Args, Debug, Clone, Default)]
 #[non_exhaustive]
 pub struct SettingArgs {
-    /// Sets one of Kafka's keys on all nodes or all topics: `min.insync.replicas=1`. Can be repeated, and wins over --config.
+    /// Sets one of Kafka's keys on all nodes, topics or clients: `min.insync.replicas=1`. Can be repeated, and wins over --config.
     #[arg(long, value_name = "KEY=VALUE")]
     pub set: Vec<String>,
     /// Applies a server.properties to all nodes, and lists the keys that are replaced or left out.

@@ -7,6 +7,7 @@ use crate::context::{Context, OffsetReset};
 use crate::harms::{Harm, Harms, Why};
 use crate::index::groups::GroupView;
 use crate::index::{Index, PartitionView};
+use crate::ledger::Reason;
 use crate::registry::GROUP_DELIVERY;
 use crate::verdict::{CheckResult, KafkaCheckResult, about};
 use broker_types::Offset;
@@ -46,6 +47,8 @@ fn check_delivery(
     let Some((from, position)) = from.zip(group.position(index, partition)) else { return };
     let delivered: BTreeSet<_> =
         polls.iter().flat_map(|poll| &poll.records).filter_map(|read| Some((read.value?, read.offset))).lean_collect();
+    let name = ctx.partition_name(partition);
+    let skipped = ctx.skipped.iter().filter(|(by, of, _)| *by == group.name && *of == name);
     // For each key, the last offset that the group got and whether it had a value, and the last tombstone that it missed.
     let (mut got, mut missed) = (BTreeMap::new(), BTreeMap::new());
     for at in &view.sends {
@@ -69,7 +72,8 @@ fn check_delivery(
             .trimmed(ctx, partition, offset)
             .or_else(|| index.lost_send(ctx, *at))
             .or_else(|| index.misdecided_record(ctx, *at, offset))
-            .or_else(|| index.passed_early(ctx, group, partition, offset));
+            .or_else(|| index.passed_early(ctx, group, partition, offset))
+            .or_else(|| skipped.clone().any(|(.., offsets)| offsets.contains(&offset)).then_some(Reason::StartedAtEnd));
         harms.add(Harm::NeverDelivered, Some(&group.name), partition, Some(offset), reason.into());
         let passed = index.op(position.by);
         let time = passed.returned.unwrap_or(passed.invoked);

@@ -76,6 +76,9 @@ reasons! {
     ProducerTrimmed "producer-trimmed",
         "A new replica knows only the producers of the records that it copied, and accepts the retry of a deleted one as new.",
         Some("retention.ms above delivery.timeout.ms");
+    StartedAtEnd "started-at-end",
+        "With auto.offset.reset=latest, a group without a valid offset starts at the end of the log.",
+        Some("auto.offset.reset=earliest");
 }
 
 impl Reason {

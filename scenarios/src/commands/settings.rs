@@ -45,6 +45,7 @@ impl Settings {
     pub(super) fn apply(&self, named: &str, scenario: &mut Scenario, until: Option<Duration>) -> Result<(), ExitCode> {
         let earlier = file::config_warnings(scenario);
         let mut warnings = self.overrides.apply(scenario);
+        warnings.extend(self.overrides.apply_to_clients(scenario).map_err(|why| refuse(named, &[why], USAGE))?);
         warnings.extend(file::config_warnings(scenario).into_iter().filter(|line| !earlier.contains(line)));
         print("warning", named, &warnings);
         let mut shortened = scenario.clone();

@@ -22,6 +22,7 @@ mod api;
 mod arguments;
 mod body;
 mod catalog;
+mod client_keys;
 mod clients;
 mod cluster;
 mod config_value;

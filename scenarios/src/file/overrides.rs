@@ -2,6 +2,7 @@
 //!
 //! They change the [`Scenario`] itself, so the nodes, the judge and the stored run all have the same values.
 
+use super::client_keys;
 use super::cluster::Config;
 use super::config_value::ConfigValue;
 use super::kafka_configs::check_value;
@@ -15,15 +16,28 @@ use std::collections::BTreeMap;
 pub(crate) struct Overrides {
     nodes: Config,
     topics: Config,
+    clients: BTreeMap<String, String>,
     has_file: bool,
 }
 
 impl Overrides {
-    /// Adds one `KEY=VALUE`. A key of brokers applies to all nodes, and a key of topics to all topics.
+    /// Adds one `KEY=VALUE`. A key of brokers applies to all nodes, one of topics to all topics, and one of clients to the workloads.
     pub(crate) fn set(&mut self, assignment: &str) -> Result<(), String> {
         let (name, value) = assignment.split_once('=').ok_or("expected KEY=VALUE: min.insync.replicas=2")?;
         let (name, value) = (name.trim(), typed(value));
         let is_in = |scope| config_keys(scope).any(|key| key.name == name);
+        if client_keys::KEYS.iter().any(|(key, ..)| *key == name) {
+            self.clients.insert(name.to_owned(), value.to_string());
+            if !is_in(ConfigScope::Broker) {
+                return Ok(());
+            }
+        } else if !is_in(ConfigScope::Broker) && !is_in(ConfigScope::Topic) {
+            let of_nodes = config_keys(ConfigScope::Broker).map(|key| key.name);
+            let near = words::closest(name, client_keys::KEYS.iter().map(|(key, ..)| *key).chain(of_nodes));
+            if let Some(near) = near.filter(|near| client_keys::KEYS.iter().any(|(key, ..)| key == near)) {
+                return Err(format!("unknown key `{}`; did you mean `{near}`?", words::shortened(name)));
+            }
+        }
         let checked = |scope| {
             kafka_configs::find(scope, name).and_then(|key| key.accepts(&value)).map_err(sentence)?;
             check_value(scope, name, &value.to_string()).map_err(|why| format!("{name}: {why}"))?;
@@ -83,6 +97,15 @@ impl Overrides {
             by_outcome.entry(outcome).or_default().push(words::shortened(name));
         }
         Ok(by_outcome.iter().map(|(outcome, keys)| format!("{outcome}: {}", keys.join(", "))).collect())
+    }
+
+    /// Changes the workloads, and returns warnings.
+    pub(crate) fn apply_to_clients(&self, scenario: &mut Scenario) -> Result<Vec<String>, String> {
+        client_keys::apply(&self.clients, scenario).or_else(|why| {
+            // Brokers have `request.timeout.ms` too, and take any value.
+            let are_of_nodes = self.clients.keys().all(|key| self.nodes.contains_key(key));
+            if are_of_nodes { Ok(vec![format!("{why}; only the nodes get this value")]) } else { Err(why) }
+        })
     }
 
     /// Changes the scenario. Returns lines about its own values that still count, because they can change the answer.

@@ -7,7 +7,7 @@ use super::kafka_configs::ConfigScope;
 use super::predicate::Predicate;
 use super::quantity::SimDuration;
 use super::read_action::{read_nemesis, read_predicate, read_step};
-use super::read_values::{read_bytes, read_config, read_proportion, read_topic};
+use super::read_values::{read_bytes, read_config, read_proportion, read_time, read_topic};
 use super::read_workload::read_workload;
 use super::references::References;
 use super::run::{Budget, Heal, Run};
@@ -249,6 +249,7 @@ fn read_network(value: &Value<'_>) -> Option<Network> {
         loss: fields.or("loss", defaults.loss, read_proportion),
         bandwidth: fields.get("bandwidth").and_then(|value| value.parse()),
         send_buffer: fields.or("send-buffer", defaults.send_buffer, |value| read_bytes(value, 1024)),
+        tcp_timeout: fields.get("tcp-timeout").and_then(|value| read_time(&value, 1000..=1_200_000)),
     };
     fields.finish();
     Some(network)

@@ -4,7 +4,7 @@ use super::cluster::{Cluster, Config, Omitted, Topic};
 use super::config_value::ConfigValue;
 use super::diagnostics::{Diagnostic, DiagnosticKind};
 use super::kafka_configs::{self, ConfigScope};
-use super::quantity::{Bytes, Proportion};
+use super::quantity::{Bytes, Proportion, SimDuration};
 use super::table::{Fields, Value};
 use super::words;
 use toml::de::DeValue;
@@ -137,6 +137,16 @@ pub(super) fn read_proportion(value: &Value<'_>) -> Option<Proportion> {
             None
         }
     }
+}
+
+/// A time within these milliseconds.
+pub(super) fn read_time(value: &Value<'_>, millis: std::ops::RangeInclusive<u64>) -> Option<SimDuration> {
+    let (time, [least, most]): (SimDuration, _) =
+        (value.parse()?, [*millis.start(), *millis.end()].map(SimDuration::from_millis));
+    if time < least || time > most {
+        value.wrong(format!("`{}` is out of range", value.name), format!("choose {least} to {most}"));
+    }
+    Some(time)
 }
 
 /// `"64KiB"`, or a number of bytes.

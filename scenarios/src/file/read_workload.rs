@@ -4,8 +4,8 @@ mod fetching;
 mod transactional;
 
 use super::diagnostics::{Diagnostic, DiagnosticKind};
-use super::quantity::ByteRange;
-use super::read_values::read_bytes;
+use super::quantity::{ByteRange, SimDuration};
+use super::read_values::{read_bytes, read_time};
 use super::references::{Reference, References};
 use super::table::{Fields, Value};
 use super::words;
@@ -172,7 +172,17 @@ fn read_produce<'a>(value: &Value<'a>, references: &References<'a>) -> Option<Pr
             }
             Some(most)
         }),
+        request_timeout: fields.get("request-timeout").and_then(|value| read_time(&value, 100..=30_000)),
+        delivery_timeout: fields.get("delivery-timeout").and_then(|value| read_time(&value, 100..=120_000)),
+        retries: fields.get("retries").and_then(|value| value.integer(i128::from(idempotence)..=i128::from(i32::MAX))),
     };
+    let least = SimDuration(produce.linger.0 + produce.request_timeout.unwrap_or(SimDuration::from_millis(100)).0);
+    if produce.delivery_timeout.is_some_and(|timeout| timeout < least) {
+        fields.get("delivery-timeout")?.contradicts(
+            "`delivery-timeout` must cover `linger` and `request-timeout`",
+            format!("choose at least {least}"),
+        );
+    }
     fields.finish();
     Some(Produce { topic: topic?, ..produce })
 }

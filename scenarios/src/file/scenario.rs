@@ -90,6 +90,9 @@ pub struct Network {
     pub bandwidth: Option<ByteRate>,
     /// The most bytes that can be in flight before the sender has to wait.
     pub send_buffer: Bytes,
+    /// TCP ends a connection whose data is not acknowledged for this long, from 1s to 20m. 20s by default; Linux takes about 15m.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub tcp_timeout: Option<SimDuration>,
 }
 
 impl Default for Network {
@@ -99,6 +102,7 @@ impl Default for Network {
             loss: Proportion::default(),
             bandwidth: None,
             send_buffer: Bytes(256 << 10),
+            tcp_timeout: None,
         }
     }
 }

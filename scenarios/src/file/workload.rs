@@ -3,7 +3,7 @@
 mod fetching;
 mod transactional;
 
-pub use fetching::Fetching;
+pub use fetching::{AutoOffsetReset, Fetching};
 pub use transactional::{ListAppend, Transactional, Transfer, Transform};
 
 use super::quantity::{ByteRange, Bytes, DurationRange, Proportion, Rate, SimDuration};
@@ -94,6 +94,15 @@ pub struct Produce {
     /// Unanswered requests per connection: `max.in.flight.requests.per.connection`. At most 5 with idempotence.
     #[schemars(default = "default_max_in_flight", range(min = 1, max = 100))]
     pub max_in_flight: u32,
+    /// `request.timeout.ms`, from 100ms to 30s. By default 30s, or what `delivery-timeout` leaves after `linger`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub request_timeout: Option<SimDuration>,
+    /// `delivery.timeout.ms`, at most 2m, which is the default.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub delivery_timeout: Option<SimDuration>,
+    /// `retries`. By default, only `delivery-timeout` limits them. At least 1 with idempotence.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub retries: Option<u32>,
 }
 
 fn one() -> u32 {
@@ -142,6 +151,9 @@ impl Produce {
             linger: SimDuration::ZERO,
             compression: Compression::None,
             max_in_flight: default_max_in_flight(),
+            request_timeout: None,
+            delivery_timeout: None,
+            retries: None,
         }
     }
 }

@@ -77,6 +77,7 @@ pub(super) fn world_config(scenario: &Scenario) -> sim::Config {
         config.network.link.bytes_per_second = Some(bandwidth.bytes_per_second);
     }
     config.network.send_buffer = usize::try_from(scenario.network.send_buffer.0).unwrap_or(256 << 10);
+    config.network.give_up = scenario.network.tcp_timeout.map_or(config.network.give_up, |timeout| timeout.0);
     config.disk.sync_latency = range(scenario.disk.sync_latency);
     config.disk.write_back = range(scenario.disk.write_back);
     if let Some(bandwidth) = scenario.disk.bandwidth {

@@ -40,6 +40,7 @@ impl Safety {
     pub(super) fn permits_workload(self, workload: &Workload) -> bool {
         let is_safe = match workload {
             Workload::Produce(produce) => produce.acks == Acks::All && produce.idempotence,
+            Workload::Consume(consume) => consume.fetching.auto_offset_reset == crate::file::AutoOffsetReset::Earliest,
             other => other.transactional().is_none_or(|clients| clients.version == 2),
         };
         is_safe || self.allows_losses()

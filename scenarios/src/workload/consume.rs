@@ -36,6 +36,10 @@ pub(super) fn config_of(workload: &Consume) -> ConsumerConfig {
     let size = |own: Option<Bytes>, default| own.map_or(default, |size| i32::try_from(size.0).unwrap_or(i32::MAX));
     ConsumerConfig {
         client_rack: own.rack.clone().unwrap_or_default(),
+        auto_offset_reset: match own.auto_offset_reset {
+            crate::file::AutoOffsetReset::Earliest => AutoOffsetReset::Earliest,
+            crate::file::AutoOffsetReset::Latest => AutoOffsetReset::Latest,
+        },
         fetch_sessions: own.fetch_sessions,
         fetch_min_bytes: size(own.fetch_min_bytes, defaults.fetch_min_bytes),
         fetch_max_bytes: size(own.fetch_max_bytes, defaults.fetch_max_bytes),

@@ -38,7 +38,8 @@ pub(super) fn run(env: SharedEnv, scene: Scene, workload: Consume, group: GroupM
             }
             let mut consumer = GroupConsumer::new(&client, config_of(&workload, &group, &name));
             let subscriber = Subscriber::new(&client, &mut consumer, &workload, &group);
-            let member = Member::new(&env, &scene, session, consumer, &name, &group);
+            let mut member = Member::new(&env, &scene, session, consumer, &name, &group);
+            member.starts_at_end = workload.fetching.auto_offset_reset == crate::file::AutoOffsetReset::Latest;
             member.work(subscriber, &group, &mut rng, || *orders.borrow() == order).await;
         }
         members.finished(number);
@@ -87,6 +88,7 @@ pub(super) struct Member<'a> {
     polled_at: (MonoTime, SimTime),
     /// It has exceeded `max_poll_interval` at least once.
     was_slow: bool,
+    starts_at_end: bool,
     /// It got a fatal error, and has to be replaced.
     pub(super) has_failed: bool,
 }
@@ -114,6 +116,7 @@ impl<'a> Member<'a> {
             max_poll_interval: group.max_poll_interval.0,
             polled_at: (env.mono(), scene.now()),
             was_slow: false,
+            starts_at_end: false,
             has_failed: false,
         }
     }
@@ -190,6 +193,12 @@ impl<'a> Member<'a> {
         }
         let fetched = &polled.fetched;
         report_resets(self.scene, &fetched.events);
+        for event in fetched.events.iter().filter(|_| self.starts_at_end) {
+            if let broker_client::ConsumerEvent::Positioned { partition, from, to } = event {
+                let skipped = (group.to_string(), partition.to_string(), from.unwrap_or_default()..*to);
+                self.scene.shared.judge(|judge| judge.context_mut().skipped.push(skipped));
+            }
+        }
         let mut sought = self.seeks.of(fetched);
         sought.extend(self.unread.iter().map(|(partition, _)| partition.clone()));
         let (returned, asked) = (self.scene.now(), asked_at(self.env, self.scene));

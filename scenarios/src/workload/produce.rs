@@ -3,7 +3,7 @@
 use super::{ProducerIds, Scene};
 use crate::file::{Acks as FileAcks, Compression as FileCompression, Produce};
 use crate::recorder::{Sending, digest, outcome, tombstone_header, value_bytes};
-use broker_client::{Acks, Producer, ProducerConfig, Record};
+use broker_client::{Acks, ClientConfig, Producer, ProducerConfig, Record};
 use broker_env::{SharedEnv, Task};
 use broker_types::{TopicIdPartition, TopicName};
 use broker_wire::record_batch::Compression;
@@ -25,7 +25,8 @@ const MAX_IN_FLIGHT: usize = 1000;
 pub fn produce(env: SharedEnv, scene: Scene, workload: Produce, number: u32) -> Task {
     Box::pin(async move {
         let name = format!("producer-{number}");
-        let client = scene.client(env.clone(), &name);
+        let request_timeout = config(&workload).request_timeout;
+        let client = scene.client_of(env.clone(), ClientConfig { request_timeout, ..scene.client_config(&name) });
         let producer = Producer::new(&client, config(&workload));
         let topic = TopicName::from(workload.topic.as_str());
         let Ok(described) = super::find_topic(&client, &topic).await else { return };
@@ -148,7 +149,14 @@ fn record(scene: &Scene, (op, partition, result): Delivered) {
 }
 
 fn config(workload: &Produce) -> ProducerConfig {
+    let defaults = ProducerConfig::default();
+    let longest =
+        workload.delivery_timeout.map_or(Duration::MAX, |timeout| timeout.0.saturating_sub(workload.linger.0));
+    let request_timeout = workload.request_timeout.map_or(defaults.request_timeout.min(longest), |timeout| timeout.0);
     ProducerConfig {
+        request_timeout,
+        delivery_timeout: workload.delivery_timeout.map_or(defaults.delivery_timeout, |timeout| timeout.0),
+        retries: workload.retries.unwrap_or(defaults.retries),
         acks: match workload.acks {
             FileAcks::All => Acks::All,
             FileAcks::Leader => Acks::Leader,
@@ -157,7 +165,7 @@ fn config(workload: &Produce) -> ProducerConfig {
         idempotence: workload.idempotence,
         linger: workload.linger.0,
         // Shorter than `request_timeout`, so that the answer arrives.
-        acks_timeout: Duration::from_secs(25),
+        acks_timeout: request_timeout * 5 / 6,
         max_in_flight: usize::try_from(workload.max_in_flight).unwrap_or(5),
         compression: match workload.compression {
             FileCompression::None => Compression::None,
@@ -166,6 +174,6 @@ fn config(workload: &Produce) -> ProducerConfig {
             FileCompression::Lz4 => Compression::Lz4,
             FileCompression::Zstd => Compression::Zstd,
         },
-        ..ProducerConfig::default()
+        ..defaults
     }
 }

@@ -1,11 +1,11 @@
 //! Reading how consumers fetch.
 
-use crate::file::quantity::{Bytes, SimDuration};
-use crate::file::read_values::read_bytes;
+use crate::file::quantity::Bytes;
+use crate::file::read_values::{read_bytes, read_time};
 use crate::file::references::{Place, Reference, References};
 use crate::file::table::{Fields, Value};
 use crate::file::target::Target;
-use crate::file::workload::Fetching;
+use crate::file::workload::{AutoOffsetReset, Fetching};
 
 pub(super) fn read_fetching<'a>(fields: &mut Fields<'a>, references: &References<'a>) -> Fetching {
     let fetch_max_bytes = fields.get("fetch-max-bytes").and_then(|value| read_size(&value));
@@ -28,12 +28,9 @@ pub(super) fn read_fetching<'a>(fields: &mut Fields<'a>, references: &References
         }),
         fetch_max_bytes,
         max_partition_fetch_bytes,
-        fetch_max_wait: fields.get("fetch-max-wait").and_then(|value| {
-            let wait: SimDuration = value.parse()?;
-            if !(10..=5000).contains(&wait.0.as_millis()) {
-                value.wrong("`fetch-max-wait` is out of range", "choose 10ms to 5s");
-            }
-            Some(wait)
+        fetch_max_wait: fields.get("fetch-max-wait").and_then(|value| read_time(&value, 10..=5000)),
+        auto_offset_reset: fields.or("auto-offset-reset", AutoOffsetReset::Earliest, |value| {
+            value.choice(&[("earliest", AutoOffsetReset::Earliest), ("latest", AutoOffsetReset::Latest)])
         }),
         max_poll_records: fields.get("max-poll-records").and_then(|value| value.integer(1..=10_000)),
     }

@@ -31,4 +31,19 @@ pub struct Fetching {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(range(min = 1, max = 10_000))]
     pub max_poll_records: Option<u32>,
+    /// `auto.offset.reset`. `earliest` by default; Kafka's default is `latest`.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub auto_offset_reset: AutoOffsetReset,
+}
+
+/// Where a consumer starts if it has no valid offset.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Default, Serialize, JsonSchema)]
+#[serde(rename_all = "kebab-case")]
+#[non_exhaustive]
+pub enum AutoOffsetReset {
+    /// At the start of the log.
+    #[default]
+    Earliest,
+    /// At its end.
+    Latest,
 }
