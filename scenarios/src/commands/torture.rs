@@ -82,7 +82,8 @@ fn client_settings(file: &Path) -> Result<ClientSettings, String> {
     if read.map_err(|error| error.to_string())? as u64 > MAX_BYTES {
         return Err("larger than 1 MiB, the limit for a configuration file".to_owned());
     }
-    let properties = broker_server::decode_properties(&bytes).map_err(|error| error.to_string())?;
+    let properties = crate::file::read_properties(&bytes)?;
+    crate::file::check_client_security(&properties)?;
     ClientSettings::from_properties(&properties).map_err(|error| error.to_string())
 }
 

@@ -38,6 +38,7 @@ mod outside;
 mod overrides;
 mod partition_name;
 mod predicate;
+mod properties;
 mod quantity;
 mod read;
 mod read_action;
@@ -76,6 +77,7 @@ pub(crate) use outside::{LONGEST_SKIP, OUTSIDE_ACTIONS};
 pub(crate) use overrides::Overrides;
 pub use partition_name::PartitionName;
 pub use predicate::{Comparison, PartitionGauge, Predicate, Subject};
+pub(crate) use properties::{check_client_security, read_properties};
 pub use quantity::{
     ByteRange, ByteRate, Bytes, DurationRange, Proportion, Rate, SignedDuration, SignedRange, SimDuration,
 };

@@ -55,7 +55,7 @@ impl Overrides {
     /// Adds the keys of a server.properties that have an effect and no value yet. Returns lines that name all keys by
     /// what happened to them. Values that are left out may be passwords, so they are neither printed nor stored.
     pub(crate) fn add_properties(&mut self, bytes: &[u8]) -> Result<Vec<String>, String> {
-        let properties = broker_server::decode_properties(bytes).map_err(|error| error.to_string())?;
+        let properties = super::read_properties(bytes)?;
         let known = |name: &str| KafkaKey::all().iter().find(|key| key.name == name);
         if !properties.keys().any(|name| known(name).is_some()) {
             return Err("the file has none of Kafka's broker keys; expected a server.properties".to_owned());
@@ -69,6 +69,14 @@ impl Overrides {
                 _ if self.nodes.contains_key(name) => "replaced by --set",
                 _ if is_structural || name.starts_with("listener.name.") => "replaced by the simulated cluster",
                 _ if name.starts_with("config.providers") => UNSUPPORTED,
+                None if ["super.users", "allow.everyone.if.no.acl.found"].contains(&name.as_str()) => {
+                    "left out, keys of security"
+                }
+                None if client_keys::KEYS.iter().any(|(key, ..)| key == name)
+                    || config_keys(ConfigScope::Topic).any(|key| key.name == name) =>
+                {
+                    "left out, keys of clients or topics, which --set takes"
+                }
                 None => "left out, unknown to Kafka 4",
                 _ if known(name).is_some_and(KafkaKey::is_for_security) => {
                     if is_supported {
@@ -179,7 +187,7 @@ mod tests {
             ("min.insync.replica=2", "did you mean"),
             ("min.insync.replicas=0", "at least 1"),
             ("node.id=3", "automatically"),
-            ("acks=1", "[[workload]]"),
+            ("acks", "KEY=VALUE"),
             ("authorizer.class.name=x", "not supported"),
         ] {
             let error = Overrides::default().set(assignment).unwrap_err();
