@@ -25,6 +25,7 @@ public class Billing {
             new StringSerializer(), new StringSerializer());
         var consumer = new KafkaConsumer<String, String>(
             Map.of("bootstrap.servers", servers, "client.id", "billing-in", "group.id", "billing",
+                "isolation.level", "read_committed",
                 "auto.offset.reset", "earliest", "enable.auto.commit", false, "max.poll.records", 10),
             new StringDeserializer(), new StringDeserializer());
         consumer.subscribe(List.of("orders"));

@@ -112,6 +112,12 @@ pub struct ApplicationArgs {
     /// The records of IN, one in each line: a key, a tab and a value, or values alone. Default: key-1 with {"id":1}, and so on.
     #[arg(long, value_name = "FILE", requires = "copies")]
     pub input: Option<PathBuf>,
+    /// A value of --input that stands for a tombstone.
+    #[arg(long, value_name = "TEXT", requires = "input")]
+    pub null_marker: Option<String>,
+    /// Stops the command only after it has been quiet for at least this long. Default: 1s to 10s, by what it still lacks.
+    #[arg(long, value_name = "TIME", requires = "copies", value_parser = parse_time_limit)]
+    pub quiet_time: Option<Duration>,
     /// The number of records in IN, without --input. Default: 300.
     #[arg(long, value_name = "N", requires = "copies", conflicts_with = "input")]
     #[arg(value_parser = clap::value_parser!(u32).range(1..=crate::outside::MAX_RECORDS as i64))]

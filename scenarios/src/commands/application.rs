@@ -6,7 +6,7 @@ use super::settings::Settings;
 use super::{INVALID_FILE, USAGE, color};
 use crate::cli::{ApplicationArgs, Common, Expectation};
 use crate::file::{self, Bytes, Clients, Expect, Scenario, Topic};
-use crate::outside::{Copies, Guarantee, generated_records, read_records};
+use crate::outside::{Copies, Extras, Guarantee, generated_records, read_records};
 use crate::run::Options;
 use crate::serve::Service;
 use std::io::Read;
@@ -145,7 +145,10 @@ fn copies(args: &ApplicationArgs) -> Result<Option<Copies>, ExitCode> {
         Expectation::AtLeastOnce => Guarantee::AtLeastOnce,
         Expectation::ExactlyOnce => Guarantee::ExactlyOnce,
     };
-    Ok(Some(Copies { input, output, guarantee, records }))
+    let has_aborted = guarantee == Guarantee::ExactlyOnce && records.iter().all(|(key, _)| key != Copies::ABORTED);
+    let extras =
+        Extras { null_marker: args.null_marker.clone().map(Into::into), has_aborted, quiet_time: args.quiet_time };
+    Ok(Some(Copies { input, output, guarantee, records, extras }))
 }
 
 fn read_input(path: &Path) -> Result<Vec<(bytes::Bytes, bytes::Bytes)>, String> {

@@ -94,6 +94,13 @@ pub(super) fn hunt(args: &HuntArgs, common: &Common) -> Result<ExitCode, ExitCod
         };
         let why =
             reports::failure(report).or_else(|| Some(format!("{}.", report.reasons.first()?))).unwrap_or_default();
+        let errors = report.account().worst(reports::account::Kind::Errors).map(|entry| entry.sentence.clone());
+        for line in errors
+            .iter()
+            .chain(report.timeline.application.iter().filter(|line| line.starts_with(crate::outside::STOPPED)))
+        {
+            sentence = format!("{sentence} {line}");
+        }
         let witness = &mut failure.witness;
         witness.story = reports::terminal::story_with_account(report);
         (witness.seed, witness.fingerprint, witness.events) = (report.seed, Some(report.fingerprint), report.events);
@@ -168,6 +175,8 @@ fn serve_command(args: &HuntArgs, attempt: &Attempt, folder: &Path) -> String {
         ("copies", given.copies.as_ref().map(|(input, output)| quote(&format!("{input}:{output}")))),
         ("expect", expectation.map(|value| value.get_name().to_owned())),
         ("input", given.input.as_ref().map(quote_path)),
+        ("null-marker", given.null_marker.as_deref().map(quote)),
+        ("quiet-time", given.quiet_time.map(|time| format!("{}ms", time.as_millis()))),
         ("records", given.records.map(|count| count.to_string())),
         ("restarts", (attempt.restarts > 0).then(|| attempt.restarts.to_string())),
         ("time-limit", given.time_limit.map(|limit| format!("{}ms", limit.as_millis()))),

@@ -11,6 +11,7 @@ use super::{Exchange, Exit, Grant, Input, LONGEST_VISIT, Output, Outside, Source
 use crate::cluster::desk::Interference;
 use crate::workload::Scene;
 use broker_env::SharedEnv;
+use broker_wire::ApiKey;
 use sim::{HostId, SimTime, World};
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -38,6 +39,8 @@ struct Bridge {
     /// The gate is not asked at all before this time.
     skips_until: SimTime,
     has_skipped: bool,
+    /// The number of fetches before the command's process started.
+    former_fetches: u64,
 }
 
 /// The process of the outside clients' host. It returns when they are done.
@@ -57,6 +60,7 @@ pub(crate) async fn run(world: World, (host, env): (HostId, SharedEnv), scene: S
         granted: 0,
         skips_until: start,
         has_skipped: false,
+        former_fetches: 0,
     };
     let (mut tick, mut over_since) = (0, None);
     loop {
@@ -74,6 +78,7 @@ pub(crate) async fn run(world: World, (host, env): (HostId, SharedEnv), scene: S
         world.sleep_until(start + Duration::from_millis(tick)).await;
     }
     std::mem::take(&mut bridge.links).into_values().for_each(|link| link.close(&bridge.around));
+    outside.visit().committed = bridge.progress.as_ref().map(Progress::committed).unwrap_or_default();
     bridge.command.finish(&mut outside.visit());
 }
 
@@ -194,11 +199,19 @@ impl Bridge {
         if Duration::from_millis(tick) > LONGEST_VISIT {
             return Some(Stop::TimeLimit);
         }
+        let (progress, fetches) =
+            (self.progress.as_mut()?, outside.visit().requests.get(&ApiKey::Fetch).copied().unwrap_or(0));
+        if !self.command.has_process() {
+            self.former_fetches = fetches;
+        }
+        let was_starting = std::mem::replace(&mut progress.is_starting, fetches == self.former_fetches);
         let is_busy = !self.command.works()
+            || was_starting != progress.is_starting
+            || scene.shared.view(|view| view.has_open_transactions())
             || self.around.world.now() < self.skips_until
             || self.links.values().any(Link::is_busy);
         let is_calm = scene.shared.desk(|desk| desk.is_calm);
-        let has_caught_up = self.progress.as_mut()?.has_caught_up(tick, &news, is_busy, is_calm);
+        let has_caught_up = progress.has_caught_up(tick, &news, is_busy, is_calm);
         (has_caught_up && outside.plan.has_command).then_some(Stop::CaughtUp)
     }
 }

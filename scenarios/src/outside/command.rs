@@ -46,6 +46,10 @@ impl Command {
         }
     }
 
+    pub(super) fn has_process(&self) -> bool {
+        matches!(self.state, State::Running | State::Paused)
+    }
+
     pub(super) fn works(&self) -> bool {
         self.state == State::Running
     }

@@ -1,7 +1,6 @@
 //! The records that `--copies` puts into its first topic.
 
 use bytes::Bytes;
-use std::collections::BTreeMap;
 
 /// The most records of an input.
 pub(crate) const MAX_RECORDS: usize = 1_000_000;
@@ -28,7 +27,7 @@ pub(crate) fn read_records(file: &Bytes) -> Result<Vec<(Bytes, Bytes)>, String> 
     let mut lines = (1_usize..).zip(lines).filter(|(_, line)| !line.trim_ascii().is_empty()).peekable();
     let (_, first) = lines.peek().ok_or("it has no records")?;
     let has_keys = first.contains(&b'\t') && !first.trim_ascii_start().starts_with(b"{");
-    let (mut records, mut seen) = (Vec::new(), BTreeMap::new());
+    let mut records = Vec::new();
     for (number, line) in lines {
         if line.len() > MAX_LINE_BYTES {
             return Err(format!("line {number} has more than {MAX_LINE_BYTES} bytes"));
@@ -38,12 +37,13 @@ pub(crate) fn read_records(file: &Bytes) -> Result<Vec<(Bytes, Bytes)>, String> 
         }
         let (key, value) = match line.iter().position(|byte| *byte == b'\t') {
             _ if !has_keys => (format!("key-{number}").into(), line),
-            Some(0) | None => return Err(format!("line {number} has no key; expected a key, a tab and a value")),
+            Some(0) | None => {
+                return Err(format!(
+                    "line {number} has no key; expected a key, a tab and a value. For a tombstone, see --null-marker"
+                ));
+            }
             Some(tab) => (file.slice_ref(&line[..tab]), &line[tab + 1..]),
         };
-        if let Some(earlier) = seen.insert(key.clone(), number) {
-            return Err(format!("line {number} has the key of line {earlier}; copies are counted by their keys"));
-        }
         records.push((key, file.slice_ref(value)));
     }
     Ok(records)
@@ -67,12 +67,7 @@ mod tests {
 
     #[test]
     fn an_input_that_cannot_be_counted_is_refused() {
-        for (text, why) in [
-            ("a\t1\na\t2", "line 2 has the key of line 1"),
-            ("a\t1\nb", "line 2 has no key"),
-            (" \n", "no records"),
-            ("a\0\t\0", "UTF-16"),
-        ] {
+        for (text, why) in [("a\t1\nb", "line 2 has no key"), (" \n", "no records"), ("a\0\t\0", "UTF-16")] {
             assert!(read(text).unwrap_err().contains(why), "{text:?}");
         }
     }

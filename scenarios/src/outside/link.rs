@@ -112,6 +112,13 @@ impl Link {
         let decoded = decode_request(Listener::Broker, frame.clone()).ok();
         let pending = decoded.as_ref().and_then(|(header, request)| {
             let client = around.outside.visit().count(header.client_id.as_deref(), header.api_key);
+            if let Request::Metadata(body) = request {
+                body.topics
+                    .iter()
+                    .flatten()
+                    .filter_map(|topic| topic.name.as_ref())
+                    .for_each(|name| around.outside.visit().asked_for(name));
+            }
             let origin = Origin { peer: FIRST_PEER + self.id, broker: self.broker, client, is_final: false };
             let now = around.scene.now();
             around.scene.recorder.wire(|wire| wire.request(&origin, now, request))?

@@ -19,11 +19,11 @@ mod state;
 mod summary;
 
 pub(crate) use bridge::run;
-pub(crate) use copies::{Copies, Guarantee};
+pub(crate) use copies::{Copies, Extras, Guarantee};
 pub(crate) use input::{MAX_RECORDS, generated_records, read_records};
 pub(crate) use messages::{Exchange, Exit, Grant, Input, Order, Output, Query, Stop};
 pub(crate) use recording::{LONGEST_VISIT, MAX_SIZE, Plan, RECORDING, Recording};
-pub(crate) use summary::{Ending, Visit};
+pub(crate) use summary::{Ending, STOPPED, Seen, Visit};
 
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, mpsc};
 

@@ -3,9 +3,8 @@
 use super::Copies;
 use crate::recorder::wire::{News, key_id};
 use crate::workload::Scene;
-use broker_types::lean::LeanCollect;
 use broker_types::{Offset, TopicId, TopicIdPartition};
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
 /// How long the command must be quiet, in ticks, when it has written and committed everything: it may still repeat something.
 const WHEN_DONE: u64 = 1000;
@@ -14,11 +13,21 @@ const WHEN_COMMITTED: u64 = 5000;
 /// When it has written everything, but has not committed it: automatic commits come every five seconds.
 const WHEN_WRITTEN: u64 = 10_000;
 
+/// When it has written and committed everything, after a start, as long as it has not fetched. With less than everything, it is never stopped then.
+const WHEN_STARTING: u64 = 30_000;
+
+#[derive(Default)]
 pub(super) struct Progress {
     output: Option<TopicId>,
-    unwritten: BTreeSet<u64>,
-    /// The end of each partition of the input that is not committed yet.
-    uncommitted: BTreeMap<TopicIdPartition, Offset>,
+    /// The number of copies that each key still needs.
+    unwritten: BTreeMap<u64, u64>,
+    /// The committed offset and the end of each partition of the input that is not committed yet.
+    uncommitted: BTreeMap<TopicIdPartition, (Offset, Offset)>,
+    places: Vec<(TopicIdPartition, Offset)>,
+    /// `--quiet-time` in ticks.
+    least: u64,
+    /// The command's process has not fetched yet.
+    pub(super) is_starting: bool,
     last_work: u64,
     /// The last tick with a fault.
     last_trouble: u64,
@@ -27,16 +36,25 @@ pub(super) struct Progress {
 impl Progress {
     /// The input must be complete.
     pub(super) fn new(copies: &Copies, scene: &Scene) -> Self {
-        let mut uncommitted = BTreeMap::new();
         let (input, output, partitions) = scene.shared.view(|view| {
             (view.topic_id(&copies.input), view.topic_id(&copies.output), view.partition_count(&copies.input))
         });
-        for (topic, index) in input.into_iter().cycle().zip(0..copies.records.len()) {
-            let partition = TopicIdPartition { topic, partition: Copies::partition_of(index, partitions) };
-            uncommitted.entry(partition).or_insert(Offset::ZERO).0 += 1;
+        let least = copies.extras.quiet_time.map_or(0, |time| time.as_millis() as u64);
+        let mut progress = Progress { output, least, ..Progress::default() };
+        for (topic, (partition, offset)) in input.into_iter().cycle().zip(copies.places(partitions)) {
+            progress.places.push((TopicIdPartition { topic, partition }, offset));
+            progress.uncommitted.insert(TopicIdPartition { topic, partition }, (Offset::ZERO, offset + 1));
         }
-        let unwritten = copies.records.iter().map(|(key, _)| key_id(key)).lean_collect();
-        Progress { output, unwritten, uncommitted, last_work: 0, last_trouble: 0 }
+        copies.records.iter().for_each(|(key, _)| *progress.unwritten.entry(key_id(key)).or_default() += 1);
+        progress
+    }
+
+    /// For each record of the input, whether a group has committed it.
+    pub(super) fn committed(&self) -> Vec<bool> {
+        self.places
+            .iter()
+            .map(|(partition, offset)| self.uncommitted.get(partition).is_none_or(|(committed, _)| offset < committed))
+            .collect()
     }
 
     pub(super) fn has_caught_up(&mut self, tick: u64, news: &[News], is_busy: bool, is_calm: bool) -> bool {
@@ -46,13 +64,16 @@ impl Progress {
                 News::Acked(partition, keys) => {
                     has_worked = true;
                     for key in keys.iter().flatten().filter(|_| Some(partition.topic) == self.output) {
-                        self.unwritten.remove(key);
+                        if let Some(needed @ 2..) = self.unwritten.remove(key) {
+                            self.unwritten.insert(*key, needed - 1);
+                        }
                     }
                 }
                 News::Committed(offsets) => {
                     for (partition, offset) in offsets {
-                        if self.uncommitted.get(partition).is_some_and(|end| offset >= end) {
-                            has_worked |= self.uncommitted.remove(partition).is_some();
+                        if let Some((committed, end)) = self.uncommitted.remove(partition) {
+                            has_worked |= *offset > committed;
+                            self.uncommitted.extend((*offset < end).then_some((*partition, (*offset, end))));
                         }
                     }
                 }
@@ -63,9 +84,11 @@ impl Progress {
         self.last_trouble = if is_calm { self.last_trouble } else { tick };
         let calm_since = self.last_work.max(self.last_trouble);
         match (self.unwritten.is_empty(), self.uncommitted.is_empty()) {
-            (true, true) => tick >= self.last_work + WHEN_DONE,
-            (false, true) => tick >= calm_since + WHEN_COMMITTED,
-            (true, false) => tick >= calm_since + WHEN_WRITTEN,
+            (true, true) if self.is_starting => tick >= self.last_work + WHEN_STARTING.max(self.least),
+            _ if self.is_starting => false,
+            (true, true) => tick >= self.last_work + WHEN_DONE.max(self.least),
+            (false, true) => tick >= calm_since + WHEN_COMMITTED.max(self.least),
+            (true, false) => tick >= calm_since + WHEN_WRITTEN.max(self.least),
             (false, false) => false,
         }
     }
@@ -78,9 +101,8 @@ mod tests {
     /// The first tick at which the command is stopped. Its last news come at tick 0, and faults end at tick 2,000.
     fn stopped_at(keys: &[u64], committed: i64) -> Option<u64> {
         let [input, output] = [1, 2].map(|id| TopicIdPartition { topic: broker_types::Uuid(id), partition: 0 });
-        let (unwritten, uncommitted) = ([7, 8].into(), [(input, Offset(2))].into());
-        let mut progress =
-            Progress { output: Some(output.topic), unwritten, uncommitted, last_work: 0, last_trouble: 0 };
+        let (unwritten, uncommitted) = ([(7, 1), (8, 1)].into(), [(input, (Offset(0), Offset(2)))].into());
+        let mut progress = Progress { output: Some(output.topic), unwritten, uncommitted, ..Progress::default() };
         let news = [
             News::Acked(output, keys.iter().copied().map(Some).collect()),
             News::Committed(vec![(input, Offset(committed))]),

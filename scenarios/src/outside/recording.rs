@@ -1,8 +1,9 @@
 //! The file with which `trial replay` repeats a run with outside clients.
 //!
-//! It has [`MAGIC`], a version byte, a [`Recording`] in the format of postcard, and an XXH3 of all that in eight bytes.
+//! It has [`MAGIC`], a version byte, a [`Recording`] and from version 2 on its [`Extras`] in the format of postcard, and an XXH3 of
+//! all that in eight bytes.
 
-use super::{Copies, Input};
+use super::{Copies, Extras, Input};
 use serde::{Deserialize, Serialize};
 use std::time::Duration;
 use xxhash_rust::xxh3::xxh3_64;
@@ -17,7 +18,7 @@ pub(crate) const LONGEST_VISIT: Duration = Duration::from_secs(12 * 3600);
 pub(crate) const MAX_SIZE: u64 = 16 << 30;
 
 const MAGIC: &[u8] = b"kafka-trial outside\n";
-const VERSION: u8 = 1;
+const VERSION: u8 = 2;
 
 /// What decides a run with outside clients, besides its scenario, its seed and its inputs.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
@@ -44,7 +45,8 @@ pub(crate) struct Recording {
 
 impl Recording {
     pub(crate) fn encode(&self) -> Vec<u8> {
-        let mut bytes = postcard::to_extend(self, [MAGIC, &[VERSION]].concat()).expect("a vector grows");
+        let extras = self.plan.copies.as_ref().map(|copies| &copies.extras);
+        let mut bytes = postcard::to_extend(&(self, extras), [MAGIC, &[VERSION]].concat()).expect("a vector grows");
         bytes.extend(xxh3_64(&bytes).to_le_bytes());
         bytes
     }
@@ -54,13 +56,18 @@ impl Recording {
     pub(crate) fn decode(bytes: &[u8]) -> Result<Self, String> {
         let damaged = || "it is damaged or cut off".to_owned();
         match bytes.strip_prefix(MAGIC).ok_or("it is not a recording of `trial serve`")?.first() {
-            Some(&VERSION) => {}
-            Some(other) => return Err(format!("it has version {other}, but this build reads version {VERSION}")),
+            Some(1..=VERSION) => {}
+            Some(other) => return Err(format!("it has version {other}, but this build reads versions 1 to {VERSION}")),
             None => return Err(damaged()),
         }
         let (content, sum) = bytes.split_last_chunk().ok_or_else(damaged)?;
         let content = content.get(MAGIC.len() + 1..).filter(|_| xxh3_64(content) == u64::from_le_bytes(*sum));
-        postcard::from_bytes(content.ok_or_else(damaged)?).map_err(|_| damaged())
+        let (mut recording, rest) =
+            postcard::take_from_bytes::<Recording>(content.ok_or_else(damaged)?).map_err(|_| damaged())?;
+        if let Some(copies) = recording.plan.copies.as_mut().filter(|_| bytes[MAGIC.len()] > 1) {
+            copies.extras = postcard::from_bytes::<Option<Extras>>(rest).ok().flatten().ok_or_else(damaged)?;
+        }
+        Ok(recording)
     }
 }
 
@@ -70,7 +77,10 @@ mod tests {
 
     #[test]
     fn a_recording_reads_back_and_any_damage_is_found() {
-        let plan = Plan { ports: vec![9092], wall_ms: 7, has_command: true, restarts: 0, max_bytes: 99, copies: None };
+        let (extras, guarantee) =
+            (Extras { has_aborted: true, ..Extras::default() }, crate::outside::Guarantee::ExactlyOnce);
+        let copies = Some(Copies { input: "a".into(), output: "b".into(), guarantee, records: Vec::new(), extras });
+        let plan = Plan { ports: vec![9092], wall_ms: 7, has_command: true, restarts: 0, max_bytes: 99, copies };
         let recording = Recording { plan, inputs: vec![(3, Input::Frame(1, "abc".into()))], last_tick: 5 };
         let bytes = recording.encode();
         assert_eq!(Recording::decode(&bytes), Ok(recording));

@@ -4,8 +4,10 @@ use super::evidence::Evidence;
 use super::options::Options;
 use super::rules;
 use crate::file::{Scenario, Workload};
+use crate::outside::Seen;
 use crate::planted_bugs;
 use crate::recorder::moment;
+use crate::recorder::wire::Details;
 use broker_types::CoordinatorKind;
 use broker_types::lean::{LeanCollect, LeanSort};
 use checker::{
@@ -24,7 +26,8 @@ pub(super) fn judge(
     mut evidence: Evidence,
     panics: &[NodePanic],
 ) {
-    let (history, remarks) = history(&mut evidence, moment(sim::SimTime::from_millis(report.simulated_ms + 1)));
+    let (history, details, remarks) =
+        history(&mut evidence, moment(sim::SimTime::from_millis(report.simulated_ms + 1)));
     if let Some(file) = &options.history {
         let folder = file.parent().map_or(Ok(()), std::fs::create_dir_all);
         let write = |()| checker::write_recording_to(&evidence.context, &history, &mut std::fs::File::create(file)?);
@@ -37,9 +40,11 @@ pub(super) fn judge(
     checks.extend(of_history);
     checks.push(no_panic(panics));
     let cluster_failed = checks.iter().any(|check| check.outcome == CheckOutcome::Violation);
-    let judged = evidence.outside.as_ref().map(|outside| outside.judge(&history, &evidence.context, cluster_failed));
-    let (of_application, gaps, lines) =
-        judged.map(|judged| (judged.checks, judged.gaps, judged.lines)).unwrap_or_default();
+    let judged = evidence.outside.as_ref().map(|outside| {
+        outside.judge(&Seen { history: &history, details: &details, ctx: &evidence.context }, cluster_failed)
+    });
+    let (of_application, gaps, lines, entries) =
+        judged.map(|judged| (judged.checks, judged.gaps, judged.lines, judged.entries)).unwrap_or_default();
     checks.extend(of_application);
     checks.lean_sort_by(|a, b| a.id.cmp(&b.id));
     let (acked, read) = evidence.recorder.counts();
@@ -102,7 +107,7 @@ pub(super) fn judge(
         remarks: Vec::new(),
         account: None,
     };
-    report.timeline.account = Some(Account::new(&report.timeline, &facts, &harmed, Vec::new()));
+    report.timeline.account = Some(Account::new(&report.timeline, &facts, &harmed, entries));
     if let Some(known) = known_without_bug(report).filter(|_| cluster_failed && options.bug.is_none()) {
         report.known = known;
     }
@@ -124,17 +129,17 @@ fn known_without_bug(report: &RunReport) -> Option<String> {
 }
 
 /// Takes the history that is judged, and names its sessions. Also returns what that history lacks.
-fn history(evidence: &mut Evidence, end: SimTime) -> (History, Vec<String>) {
+fn history(evidence: &mut Evidence, end: SimTime) -> (History, Details, Vec<String>) {
     let Some(wire) = evidence.recorder.wire(std::mem::take) else {
         let history = evidence.recorder.take();
         evidence.context.sessions = evidence.recorder.names(&history);
-        return (history, Vec::new());
+        return (history, Details::default(), Vec::new());
     };
     let finished =
         evidence.shared.view(|view| wire.finish(&view.names, |id| view.topic_id(&view.names[&id]) == Some(id), end));
     (evidence.context.sessions, evidence.context.is_from_wire) = (finished.sessions, true);
     let remark = |name| format!("What clients saw of {name} is not judged, because several topics had that name.");
-    (finished.history, finished.ambiguous.into_iter().map(remark).collect())
+    (finished.history, finished.details, finished.ambiguous.into_iter().map(remark).collect())
 }
 
 /// Why a check could not fail in this run; `None` if it was on.

@@ -6,8 +6,9 @@ use crate::file::{self, Action, Clients, Diagnostics, NoArguments, Scenario, Sim
 use crate::nemesis::{Origin, Schedule, ScheduledStep};
 use crate::outside::{Copies, LONGEST_VISIT, Outside, Plan};
 use crate::recorder::START;
-use broker_client::{Producer, ProducerConfig, Record};
-use broker_types::WallTime;
+use broker_client::{Client, Producer, ProducerConfig, Record, TransactionalConfig, TransactionalProducer};
+use broker_types::{ErrorCode, WallTime};
+use bytes::Bytes;
 use serde_json::{Value, json};
 use std::time::Duration;
 
@@ -38,27 +39,53 @@ pub(super) async fn fill(setup: &Setup, outside: &Outside) -> Result<(), String>
     let client = setup.scene.client(setup.admin.clone(), "input");
     let producer = Producer::new(&client, ProducerConfig::default());
     let partitions = setup.scene.shared.view(|view| view.partition_count(&copies.input));
+    let record = |partition, key: Bytes, value: Option<&Bytes>| Record {
+        topic: copies.input.as_str().into(),
+        partition: Some(partition),
+        timestamp: setup.admin.wall().0,
+        key: Some(key),
+        value: value.cloned(),
+        headers: Vec::new(),
+    };
+    let failed = |error: ErrorCode| format!("{} could not be filled: {}", copies.input, error.name());
+    if copies.extras.has_aborted {
+        let aborted =
+            (0..).take(partitions).map(|partition| record(partition, Copies::ABORTED.into(), copies.value(0)));
+        write_and_abort(setup, &client, aborted.collect()).await.map_err(failed)?;
+    }
     let (mut deliveries, mut bytes) = (Vec::new(), 0);
-    for (index, (key, value)) in copies.records.iter().cloned().enumerate() {
+    for (index, ((key, value), (partition, _))) in copies.records.iter().zip(copies.places(partitions)).enumerate() {
         bytes += key.len() + value.len() + 100;
-        deliveries.push(producer.send(Record {
-            topic: copies.input.as_str().into(),
-            partition: Some(Copies::partition_of(index, partitions)),
-            timestamp: setup.admin.wall().0,
-            key: Some(key),
-            value: Some(value),
-            headers: Vec::new(),
-        }));
+        deliveries.push(producer.send(record(partition, key.clone(), copies.value(index))));
         if bytes >= IN_FLIGHT_BYTES || index + 1 == copies.records.len() {
             bytes = 0;
             for delivery in deliveries.drain(..) {
-                delivery
-                    .await
-                    .map_err(|error| format!("{} could not be filled: {}", copies.input, error.code.name()))?;
+                delivery.await.map_err(|error| failed(error.code))?;
             }
         }
     }
     Ok(())
+}
+
+/// Returns when the partitions have the markers.
+async fn write_and_abort(setup: &Setup, client: &Client, records: Vec<Record>) -> Result<(), ErrorCode> {
+    let timeout = Duration::from_millis(
+        super::time_limits::millis(&setup.scenario, "transaction.max.timeout.ms", u64::MAX).min(30_000),
+    );
+    let config = TransactionalConfig {
+        transactional_id: "input-of-trial".into(),
+        timeout,
+        max_transaction_version: 2,
+        producer: ProducerConfig::default(),
+    };
+    let mut producer = TransactionalProducer::new(client, config).await.map_err(|error| error.code)?;
+    let mut transaction = producer.begin().await.map_err(|error| error.code)?;
+    for delivery in records.into_iter().map(|record| transaction.send(record)).collect::<Vec<_>>() {
+        delivery.await.map_err(|error| error.code)?;
+    }
+    transaction.abort().await.map_err(|error| error.code)?;
+    let (world, has_ended) = (&setup.cluster.world, || !setup.scene.shared.view(|view| view.has_open_transactions()));
+    if world.wait_for(world.now() + timeout, POLL, has_ended).await { Ok(()) } else { Err(ErrorCode::RequestTimedOut) }
 }
 
 /// Starts the bridge, and executes the schedule until the clients are done. Its times count from their first connection,

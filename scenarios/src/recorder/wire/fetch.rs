@@ -128,7 +128,7 @@ impl Wire {
                 let (first, position) = (poll.records.len(), poll.position);
                 let has_append_time = header.timestamp_type() == TimestampType::LogAppendTime;
                 poll.records.extend(records.filter(|record| record.offset >= position).map(|record| {
-                    let Digests { whole, content } = Digests::of(&record);
+                    let Digests { whole, content, .. } = Digests::of(&record);
                     let digest = if has_append_time { content } else { whole };
                     Read {
                         offset: record.offset,

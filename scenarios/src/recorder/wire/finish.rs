@@ -2,7 +2,7 @@
 
 use super::fetch::Fetched;
 use super::produce::{Batch, Sends};
-use super::{Wire, id_of_name};
+use super::{Details, Wire, id_of_name};
 use broker_types::lean::{LeanCollect, LeanSort};
 use broker_types::{LeaderEpoch, Offset, TopicId, TopicIdPartition};
 use checker::{History, Op, OpId, OpKind, Outcome, Read, SessionId, SimTime, ValueId};
@@ -10,6 +10,7 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 pub(crate) struct Finished {
     pub(crate) history: History,
+    pub(crate) details: Details,
     /// The client id of each session.
     pub(crate) sessions: BTreeMap<SessionId, String>,
     /// Topics that producers named, and that were deleted and created again. A name does not show which one a request reached.
@@ -74,7 +75,14 @@ impl Wire {
             ids: judged.map(|(id, _)| (*id, *id)).chain(named.map(|(id, name)| (id_of_name(name), *id))).lean_collect(),
             deleted: names.keys().copied().filter(|id| !exists(*id)).lean_collect(),
         };
+        let mut details = Details::default();
         for batch in &self.sends.batches {
+            details
+                .payloads
+                .extend((batch.first as u64 + 1..).map(ValueId).zip(batch.records.iter().map(|record| record.payload)));
+            if let Some(partition) = topics.find(batch.partition).filter(|_| batch.replaced_records() > 0) {
+                *details.replaced.entry(names[&partition.topic].clone()).or_default() += batch.replaced_records();
+            }
             for (delta, op) in (0..).zip(&mut self.ops[batch.first..][..batch.records.len()]) {
                 (op.outcome, op.returned) = (batch.attempts.outcome(), batch.attempts.returned);
                 if let OpKind::Send(send) = &mut op.kind {
@@ -91,7 +99,7 @@ impl Wire {
             (op.id, op.returned) = (OpId(id), op.returned.or(Some(end.max(op.invoked))));
         }
         let sessions = (1..).map(SessionId).zip(self.clients.iter().map(ToString::to_string)).lean_collect();
-        Finished { history: History { ops: self.ops }, sessions, ambiguous }
+        Finished { history: History { ops: self.ops }, details, sessions, ambiguous }
     }
 }
 

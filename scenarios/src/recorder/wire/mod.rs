@@ -60,6 +60,23 @@ pub(crate) enum News {
     Refused(ErrorCode),
 }
 
+/// What a history does not have of a record.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(crate) struct Payload {
+    /// The [`key_id`] of its value.
+    pub(crate) value: Option<u64>,
+    pub(crate) timestamp: i64,
+}
+
+/// What a history does not have of its sends.
+#[derive(Default)]
+pub(crate) struct Details {
+    /// In order of the values.
+    pub(crate) payloads: Vec<(checker::ValueId, Payload)>,
+    /// For each topic, the records that their producers sent with the sequence numbers of other records.
+    pub(crate) replaced: BTreeMap<String, u64>,
+}
+
 /// Who a session belongs to.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Debug)]
 enum Owner {

@@ -1,6 +1,6 @@
 //! Produce: each batch becomes one send for each of its records.
 
-use super::{Attempts, MAX_BATCH_BYTES, News, Origin, Owner, Pending, Wire, key_id};
+use super::{Attempts, MAX_BATCH_BYTES, News, Origin, Owner, Payload, Pending, Wire, key_id};
 use crate::recorder::digest;
 use broker_types::{ErrorCode, Offset, ProducerStamp, TopicIdPartition};
 use broker_wire::Response;
@@ -20,6 +20,8 @@ pub(super) struct Batch {
     /// Those of retries that differ, for example in their timestamps. The broker compares only sequence numbers.
     pub(super) variants: Vec<Vec<Digests>>,
     pub(super) attempts: Attempts,
+    /// How often it was acknowledged after the first time.
+    acknowledged_again: usize,
     pub(super) offset: Option<Offset>,
     /// The last one that it was sent with.
     producer: Option<ProducerStamp>,
@@ -44,17 +46,27 @@ pub(super) struct Digests {
     pub(super) whole: u64,
     /// Without the timestamp, which a topic can replace.
     pub(super) content: u64,
+    pub(super) payload: Payload,
 }
 
 impl Digests {
     pub(super) fn of(record: &Record) -> Self {
         let headers = record.headers.iter().map(|header| (&header.key[..], header.value.as_deref()));
         let content = digest(record.key.as_deref(), record.value.as_deref(), 0, headers);
-        Digests { whole: content ^ xxh3_64(&record.timestamp.to_le_bytes()), content }
+        let payload = Payload { value: record.value.as_deref().map(key_id), timestamp: record.timestamp };
+        Digests { whole: content ^ xxh3_64(&record.timestamp.to_le_bytes()), content, payload }
     }
 }
 
 impl Batch {
+    /// The acknowledged records that were taken for retries, although they had another content.
+    pub(super) fn replaced_records(&self) -> u64 {
+        let others = |variant: &Vec<Digests>| {
+            variant.iter().zip(&self.records).filter(|(a, b)| a.content != b.content).count() as u64
+        };
+        self.variants.iter().map(others).filter(|count| *count > 0).take(self.acknowledged_again).sum()
+    }
+
     /// Whether an attempt had a record with this digest at this position.
     pub(super) fn has(&self, delta: usize, digest: u64, has_append_time: bool) -> bool {
         let mut records = [&self.records].into_iter().chain(&self.variants).filter_map(|records| records.get(delta));
@@ -200,6 +212,7 @@ impl Wire {
             records: digests,
             variants: Vec::new(),
             attempts,
+            acknowledged_again: 0,
             offset: None,
             producer,
             transaction,
@@ -231,7 +244,7 @@ impl Wire {
         let was_ok = batch.attempts.is_ok;
         batch.attempts.ended(at, result.map(|(error, _)| error), is_definite);
         match result {
-            Some((ErrorCode::None, _)) if was_ok => {}
+            Some((ErrorCode::None, _)) if was_ok => batch.acknowledged_again += 1,
             Some((ErrorCode::None, offset)) => {
                 batch.offset = offset;
                 self.announce(|wire| {

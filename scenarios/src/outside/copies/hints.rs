@@ -1,0 +1,63 @@
+//! The usual mistakes of a first try, where the requests show them.
+
+use super::Copies;
+use crate::outside::{Seen, Visit};
+use broker_types::{TopicIdPartition, TopicName};
+use checker::{Isolation, OpKind, Poll};
+use reports::text::list;
+use std::collections::BTreeMap;
+
+impl Copies {
+    /// The application's fetches of the input.
+    fn polls<'a>(&'a self, seen: &'a Seen<'_>) -> impl Iterator<Item = &'a Poll> {
+        seen.history.ops.iter().filter_map(|op| match &op.kind {
+            OpKind::Poll(poll) if !poll.is_final && seen.ctx.topics.get(&poll.partition.topic) == Some(&self.input) => {
+                Some(poll)
+            }
+            _ => None,
+        })
+    }
+
+    pub(super) fn reads_uncommitted(&self, seen: &Seen<'_>) -> bool {
+        self.polls(seen).any(|poll| poll.isolation == Isolation::ReadUncommitted)
+    }
+
+    /// Why no copy may have arrived.
+    pub(super) fn hint(&self, seen: &Seen<'_>, visit: &Visit) -> Option<String> {
+        let Copies { input, output, .. } = self;
+        let mut firsts = BTreeMap::<TopicIdPartition, &Poll>::new();
+        self.polls(seen).for_each(|poll| _ = firsts.entry(poll.partition).or_insert(poll));
+        let is_at_end =
+            |poll: &&Poll| poll.position > self.first_offset() && Some(poll.position) == poll.high_watermark;
+        if firsts.values().any(is_at_end) && self.polls(seen).all(|poll| poll.records.is_empty()) {
+            return Some(format!("Its consumer started at the end of {input}; set auto.offset.reset=earliest"));
+        }
+        let mut written = Vec::new();
+        for op in seen.history.ops.iter().filter(|op| op.outcome == checker::Outcome::Ok) {
+            if let OpKind::Send(send) = &op.kind
+                && seen.ctx.session_name(op.session) != "runner"
+            {
+                written.extend(
+                    seen.ctx
+                        .topics
+                        .get(&send.partition.topic)
+                        .filter(|name| *name != input && !written.contains(*name))
+                        .cloned(),
+                );
+            }
+        }
+        let is_other =
+            |name: &&String| *name != input && *name != output && !TopicName::from(name.as_str()).is_internal();
+        let asked: Vec<String> = visit.topics.iter().filter(is_other).cloned().collect();
+        match () {
+            () if written.contains(output) => None,
+            () if !written.is_empty() => {
+                Some(format!("Its clients wrote to {}, but --copies expects {output}", list(&written)))
+            }
+            () if !asked.is_empty() => {
+                Some(format!("Its clients asked for {}, but --copies has {input} and {output}", list(&asked)))
+            }
+            () => (firsts.is_empty() && !visit.requests.is_empty()).then(|| format!("No client fetched from {input}")),
+        }
+    }
+}

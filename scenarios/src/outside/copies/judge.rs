@@ -1,0 +1,196 @@
+//! The checks of an application that copies records.
+
+use super::fates::{Fate, SHOWN};
+use super::{Copies, Guarantee};
+use crate::outside::summary::Judged;
+use crate::outside::{Seen, Visit};
+use checker::{Acks, CheckResult, Context};
+use reports::account::{Entry, Kind};
+use reports::text::{counted, number};
+
+/// The records of the input that must have a copy.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(in crate::outside) enum Due {
+    /// The application has ended by itself.
+    All,
+    /// It was stopped when it was quiet.
+    Committed,
+    /// It had no chance to finish.
+    None,
+}
+
+/// What the rest of the verdict needs.
+pub(in crate::outside) struct Shortfall {
+    /// `3 of 30 keys`
+    pub(in crate::outside) missing: String,
+    pub(in crate::outside) hint: Option<String>,
+}
+
+struct Case<'a> {
+    copies: &'a Copies,
+    ctx: &'a Context,
+    fates: Vec<Fate<'a>>,
+    /// Why the application may not be at fault.
+    doubt: Option<&'static str>,
+}
+
+impl Copies {
+    /// Adds the checks, and returns what is missing. `cluster_failed`: a check of the cluster has. The run began at `wall_ms`.
+    pub(in crate::outside) fn judge(
+        &self,
+        (seen, visit): (&Seen<'_>, &Visit),
+        (due, cluster_failed, wall_ms): (Due, bool, i64),
+        out: &mut Judged,
+    ) -> Option<Shortfall> {
+        let (Copies { input, output, .. }, ctx, (fates, aborted)) = (self, seen.ctx, self.fates(seen, wall_ms));
+        // A record that was lost or rewritten can also make a correct application skip or repeat its input.
+        let has_lost =
+            ctx.ledger.iter().flatten().any(|entry| {
+                matches!(entry.reason, checker::Reason::UncleanElection | checker::Reason::LossBeyondBudget)
+            });
+        let doubt = match (cluster_failed, has_lost) {
+            (true, _) => Some("the cluster failed a check of its own, and that may be why"),
+            (_, true) => Some("the cluster lost committed records to these faults, and that may be why"),
+            _ => None,
+        };
+        let case = Case { copies: self, ctx, fates, doubt };
+        let missing = case.sum(&|fate| fate.missing.len());
+        let hint = if missing == self.records.len() { self.hint(seen, visit) } else { None };
+        case.complete(
+            &|index| due == Due::All || due == Due::Committed && visit.committed.get(index) == Some(&true),
+            hint.as_deref(),
+            out,
+        );
+        case.once(out);
+        if self.extras.has_aborted {
+            case.committed(&aborted, self.reads_uncommitted(seen), out);
+        }
+        let disordered = case.sum(&|fate| fate.is_out_of_order.into()) as u64;
+        let sentence = format!("The copies of {} are out of order in {output}.", counted(disordered, "key"));
+        out.entries.extend((disordered > 0).then(|| Entry::new(Kind::OutOfOrder, Some(output), disordered, sentence)));
+        let repeated = match case.doubled() {
+            0 if missing == self.records.len() => String::new(),
+            0 => ", each once".to_owned(),
+            some => format!(", {some} more than once"),
+        };
+        out.lines.push(format!(
+            "In the end, {output} has {} of {input}{repeated}.",
+            case.share(self.records.len() - missing)
+        ));
+        (missing > 0).then(|| Shortfall { missing: case.share(missing), hint })
+    }
+}
+
+impl Case<'_> {
+    fn sum(&self, count: &dyn Fn(&Fate<'_>) -> usize) -> usize {
+        self.fates.iter().map(count).sum()
+    }
+
+    fn doubled(&self) -> usize {
+        self.sum(&|fate| fate.doubled.min(fate.records.len()))
+    }
+
+    /// `3 of 30 keys`, or of records if keys are repeated.
+    fn share(&self, count: usize) -> String {
+        let all = self.copies.records.len();
+        format!(
+            "{} of {}",
+            number(count as u64),
+            counted(all as u64, if all == self.fates.len() { "key" } else { "record" })
+        )
+    }
+
+    fn evidence(&self, first: String, is_case: &dyn Fn(&Fate<'_>) -> bool) -> Vec<String> {
+        let cases = self.fates.iter().filter(|fate| is_case(fate)).take(SHOWN).map(|fate| {
+            let line = fate.describe(&self.copies.records[fate.records[0]].0, self.ctx);
+            match fate.records.len() {
+                1 => line,
+                many => format!("{line}; the input has it {many} times, and the output {}", fate.found.len()),
+            }
+        });
+        [first].into_iter().chain(cases).collect()
+    }
+
+    fn complete(&self, is_due: &dyn Fn(usize) -> bool, hint: Option<&str>, out: &mut Judged) {
+        let (Copies { input, output, records, .. }, mut check) = (self.copies, CheckResult::new("copies-complete"));
+        let overdue = |fate: &Fate<'_>| fate.missing.iter().filter(|index| is_due(**index)).count();
+        let (count, mut cases) = (self.sum(&overdue), self.fates.iter().filter(|fate| overdue(fate) > 0));
+        check.opportunity((records.len() - self.sum(&|fate| fate.missing.len()) + count) as u64);
+        if count > 0 {
+            let what = format!("{output} lacks {} of {input}", self.share(count));
+            let (lost, expired) = (cases.clone().find_map(|fate| fate.lost), cases.find_map(|fate| fate.expired));
+            let first = match (lost, expired, hint, self.doubt) {
+                (Some(send), ..) => {
+                    let why = if send.acks == Acks::Leader { ", as Kafka allows with acks=1" } else { "" };
+                    format!("the cluster lost acknowledged records{why}: {what}")
+                }
+                (_, Some(timestamp), ..) => format!(
+                    "retention deleted copies whose timestamps were older than retention.ms when they were sent: {what}. \
+                     One is {timestamp}; Kafka expects milliseconds"
+                ),
+                (.., Some(hint), _) => format!("topic {what}. {hint}"),
+                (.., Some(doubt)) => format!("topic {what}; {doubt}"),
+                _ => format!("the application lost records: {what}"),
+            };
+            let mut lines = self.evidence(first, &|fate| overdue(fate) > 0 && fate.lost.is_some() == lost.is_some());
+            if count == records.len() && hint.is_none() && expired.is_none() {
+                lines.push(format!("a copy counts only if it has the key of its record in {input}"));
+            }
+            check.violate("Each key of the input is in the output.", lines, None);
+            // The account of the cluster has the others.
+            let own = self.sum(&|fate| if fate.lost.is_none() { overdue(fate) } else { 0 }) as u64;
+            let sentence = format!("There is no copy in {output} of {} of {input}.", counted(own, "record"));
+            out.entries.extend((own > 0).then(|| Entry::new(Kind::Lost, Some(output), own, sentence)));
+        }
+        out.checks.push(check);
+    }
+
+    fn once(&self, out: &mut Judged) {
+        let (Copies { input, output, records, guarantee, .. }, count) = (self.copies, self.doubled());
+        let what = format!("{output} has {} of {input} more than once", self.share(count));
+        let is_of_cluster = self.fates.iter().any(Fate::was_stored_twice);
+        if count > 0 && !is_of_cluster {
+            let entry = Entry::new(Kind::WrittenTwice, Some(output), count as u64, format!("Topic {what}."));
+            out.entries.push(entry.because("The application sent them again.", None));
+        }
+        if *guarantee == Guarantee::ExactlyOnce {
+            let mut check = CheckResult::new("copies-once");
+            check.opportunity((records.len() - self.sum(&|fate| fate.missing.len())) as u64);
+            let first = match (is_of_cluster, self.doubt) {
+                (true, _) => format!("the cluster doubled records: {what}"),
+                (false, Some(doubt)) => format!("topic {what}; {doubt}"),
+                (false, None) => format!("the application doubled records: {what}"),
+            };
+            if count > 0 {
+                check.violate(
+                    "No key of the input is in the output twice.",
+                    self.evidence(first, &|fate| fate.doubled > 0),
+                    None,
+                );
+            }
+            out.checks.push(check);
+        }
+    }
+
+    fn committed(&self, aborted: &Fate<'_>, reads_uncommitted: bool, out: &mut Judged) {
+        let (Copies { input, output, .. }, mut check) = (self.copies, CheckResult::new("copies-committed"));
+        let how = "It fetched with read_uncommitted; set isolation.level=read_committed";
+        check.opportunity(1);
+        if !aborted.found.is_empty() {
+            let what = format!("{} of {input}", counted(aborted.found.len() as u64, "aborted record"));
+            let first = if reads_uncommitted {
+                format!("the application copied {what}. {how}")
+            } else {
+                format!("topic {output} has {what}")
+            };
+            check.violate(
+                "No aborted record of the input is in the output.",
+                vec![first, aborted.describe(Copies::ABORTED, self.ctx)],
+                None,
+            );
+        } else if reads_uncommitted {
+            out.lines.push(format!("The application can get the aborted records of {input}. {how}."));
+        }
+        out.checks.push(check);
+    }
+}
