@@ -28,6 +28,8 @@ pub(crate) enum Interference {
     },
     Pause,
     Skip(Duration),
+    /// A member joins and leaves.
+    Rebalance,
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -48,6 +50,7 @@ impl OutsideFault {
             Interference::Refuse { .. } => "requests refused",
             Interference::Stop { .. } => "commands stopped",
             Interference::Pause => "commands paused",
+            Interference::Rebalance => "members joined",
             Interference::Skip(_) => "times skipped",
         }
     }
@@ -59,6 +62,8 @@ pub(crate) struct Desk {
     pub(crate) ports: BTreeMap<NodeId, u16>,
     /// In the order of their start.
     pub(crate) faults: Vec<OutsideFault>,
+    /// The first request with which an outside client joined a group.
+    pub(crate) join: Option<broker_wire::Request>,
     /// When the first client connected.
     pub(crate) first_contact: Option<SimTime>,
     /// The runner has seen that, and has started the schedule. Requests wait until then.

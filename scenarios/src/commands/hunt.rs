@@ -179,7 +179,12 @@ fn serve_command(args: &HuntArgs, attempt: &Attempt, folder: &Path) -> String {
         ("quiet-time", given.quiet_time.map(|time| format!("{}ms", time.as_millis()))),
         ("records", given.records.map(|count| count.to_string())),
         ("restarts", (attempt.restarts > 0).then(|| attempt.restarts.to_string())),
-        ("time-limit", given.time_limit.map(|limit| format!("{}ms", limit.as_millis()))),
+        (
+            "time-limit",
+            given
+                .time_limit
+                .map(|_| format!("{}ms", attempt.time_limit.min(crate::outside::LONGEST_VISIT).as_millis())),
+        ),
         ("bug", given.bug.as_deref().map(quote)),
     ];
     let flags: String = flags.into_iter().filter_map(|(name, value)| Some(format!(" --{name} {}", value?))).collect();

@@ -31,6 +31,7 @@ impl Faults<'_> {
             Action::PauseCommand(_) | Action::PauseClient(_) | Action::PauseProducer(_) => {
                 (Interference::Pause, "the command".to_owned(), step.lasts)
             }
+            Action::Rebalance(_) => (Interference::Rebalance, "a member that reads nothing".to_owned(), None),
             Action::SkipTime(skip) => (Interference::Skip(skip.by.0), skip.by.to_string(), Some(skip.by.0)),
             _ => return false,
         };
@@ -55,7 +56,10 @@ impl Faults<'_> {
         let waits = |word| {
             ["refuse-requests", "drop-request", "drop-response", "delay-request", "delay-response"].contains(word)
         };
-        self.records.iter().all(|record| record.to.is_some() || waits(&record.word))
+        let has_ended = |index: usize| self.cluster.shared.desk(|desk| desk.faults[index].ended.is_some());
+        self.records
+            .iter()
+            .all(|record| record.to.is_some() || waits(&record.word) || record.outside.is_some_and(has_ended))
             && self.conditions().down.is_empty()
     }
 

@@ -199,6 +199,7 @@ actions! {
     "kill-command" KillCommand(CommandDown) [] Nothing "only in `trial serve`: the command and its children get SIGKILL";
     "restart-command" RestartCommand(CommandDown) [] Nothing "only in `trial serve`: the command gets SIGTERM, and starts again";
     "pause-command" PauseCommand(CommandPause) [] Nothing "only in `trial serve`: the command stands still, as in a long garbage collection";
+    "rebalance" Rebalance(NoArguments) [] Nothing "only in `trial serve`: one more member joins the group of the outside clients, reads nothing, and leaves";
     "skip-time" SkipTime(SkipTime) [] Nothing "only in `trial serve`: time passes at full speed in the cluster, which receives nothing from outside clients";
     "heal" Heal(NoArguments) [] Nothing "every fault ends now";
     "check" Check(NoArguments) [] Nothing "every check of the cluster's state runs now";

@@ -10,8 +10,8 @@ use schemars::JsonSchema;
 use serde::Serialize;
 
 /// The actions that hit outside clients or their command.
-pub(crate) const OUTSIDE_ACTIONS: [&str; 6] =
-    ["hold-requests", "refuse-requests", "kill-command", "restart-command", "pause-command", "skip-time"];
+pub(crate) const OUTSIDE_ACTIONS: [&str; 7] =
+    ["hold-requests", "refuse-requests", "kill-command", "restart-command", "pause-command", "rebalance", "skip-time"];
 
 /// The APIs whose requests can be refused.
 const REFUSABLE: [&str; 16] = [

@@ -8,6 +8,9 @@ use std::collections::BTreeMap;
 /// How long a stopped command stays down: until its sessions have ended. That time passes at full speed.
 const DOWN: &str = "50s";
 
+/// Longer than the default `request.timeout.ms` of clients, on their own clocks.
+pub(super) const LONG_OUTAGE: std::time::Duration = std::time::Duration::from_secs(35);
+
 const WRITES: [ApiKey; 1] = [Produce];
 const COMMITS: [ApiKey; 3] = [OffsetCommit, TxnOffsetCommit, EndTxn];
 const WORK: [ApiKey; 4] = [Produce, OffsetCommit, TxnOffsetCommit, EndTxn];
@@ -34,9 +37,9 @@ struct Draw<'a> {
 type Episode = fn(&mut Draw<'_>) -> Option<String>;
 
 /// Each with whether the command must be able to start again.
-const EPISODES: [(Episode, bool); 12] = [
+const EPISODES: [(Episode, bool); 14] = [
     (|draw| draw.lose("response", &WRITES), false),
-    (|draw| draw.kill_with_unsent_records(), true),
+    (|draw| draw.kill_with_unsent_records(false), true),
     (|draw| draw.at("request", &WRITES, "refuse-requests = { api = 'Produce', error = 'INVALID_RECORD' }"), true),
     (|draw| draw.at("response", &COMMITS, &format!("kill-command = {{ down = '{DOWN}' }}")), true),
     (|draw| draw.stop_broker(), false),
@@ -47,6 +50,8 @@ const EPISODES: [(Episode, bool); 12] = [
     (|draw| draw.lose("request", &WORK), false),
     (|draw| draw.at("request", &WORK, &format!("restart-command = {{ down = '{DOWN}' }}")), true),
     (|draw| draw.at("response", &WORK, "pause-command = { for = '2s' }"), false),
+    (|draw| draw.rebalance(), true),
+    (|draw| draw.kill_with_unsent_records(true), true),
 ];
 
 /// The faults of run `k`. The runs take the episodes in turn, so that a short hunt has all; some add a second one.
@@ -103,15 +108,28 @@ impl Draw<'_> {
         self.at("request", apis, &format!("{word} = {{ node = 'event-node', {length} = '2s' }}"))
     }
 
+    /// Early, because the application notices it only with its next heartbeat.
+    fn rebalance(&mut self) -> Option<String> {
+        self.request(&[JoinGroup, ConsumerGroupHeartbeat])?;
+        let (api, nth) = self.request(&WRITES)?;
+        Some(step("request", api, nth.div_ceil(3), "rebalance = {}"))
+    }
+
     /// Records wait, and the command dies at the response to a commit.
-    fn kill_with_unsent_records(&mut self) -> Option<String> {
+    fn kill_with_unsent_records(&mut self, is_long: bool) -> Option<String> {
         let (api, nth) = self.request(&COMMITS).filter(|_| self.requests.contains_key(&Produce))?;
         // With so few commits, they are automatic ones, which come every five seconds.
-        let hold =
-            format!("hold-requests = {{ api = 'Produce', for = '{}s' }}", if self.requests[&api] <= 3 { 6 } else { 2 });
+        let seconds = if is_long {
+            LONG_OUTAGE.as_secs()
+        } else if self.requests[&api] <= 3 {
+            6
+        } else {
+            2
+        };
+        let hold = format!("hold-requests = {{ api = 'Produce', for = '{seconds}s' }}");
         let hold = match nth {
             // A producer that lingers sends its records after the commit has left.
-            _ if self.dice.percent(50) => step("request", api, nth, &hold),
+            _ if !is_long && self.dice.percent(50) => step("request", api, nth, &hold),
             1 => step("request", Produce, 1, &hold),
             _ => step("response", api, nth - 1, &hold),
         };

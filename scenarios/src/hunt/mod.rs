@@ -41,6 +41,7 @@ pub(crate) struct Attempt {
     pub(crate) scenario: Scenario,
     pub(crate) served: Served,
     pub(crate) restarts: u32,
+    pub(crate) time_limit: Duration,
     /// What the command printed.
     pub(crate) log: NamedTempFile,
     pub(crate) took: Duration,
@@ -69,9 +70,12 @@ impl Hunter {
     /// # Errors
     /// The machine has failed.
     pub(crate) fn attempt(&self, seed: u64, steps: Vec<Step>) -> Result<Attempt, String> {
+        let is_long_outage = |step: &Step| matches!(&step.action, Action::HoldRequests(hold) if hold.lasts.is_some_and(|time| time.0 == draw::LONG_OUTAGE));
+        // The application cannot use that time.
+        let time_limit = self.service.time_limit + draw::LONG_OUTAGE * u32::from(steps.iter().any(is_long_outage));
         let is_fatal = |step: &Step| match &step.action {
             Action::RefuseRequests(fault) => !fault.error.is_retriable(),
-            action => matches!(action, Action::SkipTime(_)),
+            action => matches!(action, Action::SkipTime(_) | Action::Rebalance(_)) || is_long_outage(step),
         };
         let restarts = self.service.restarts.max(if steps.iter().any(is_fatal) { RESTARTS } else { 0 });
         let mut scenario = Scenario { steps, nemesis: Vec::new(), ..self.scenario.clone() };
@@ -79,11 +83,11 @@ impl Hunter {
         scenario.expect.marks.clear();
         let log = NamedTempFile::new().map_err(|error| format!("no file for the command's output: {error}"))?;
         let command = Command { words: self.words.clone(), prints_to: Destination::File(log.path().to_owned()) };
-        let service = Service { command: Some(command), restarts, ..self.service.clone() };
+        let service = Service { command: Some(command), restarts, time_limit, ..self.service.clone() };
         let options = Options { bug: self.options.bug, ..Options::default() };
         let began = crate::bench::real_time();
         let served = crate::serve::serve(&scenario, seed, &options, &service, &|_| {})?;
-        Ok(Attempt { scenario, served, restarts, log, took: crate::bench::real_time() - began })
+        Ok(Attempt { scenario, served, restarts, time_limit, log, took: crate::bench::real_time() - began })
     }
 
     /// Runs the scenario's own faults together with drawn ones. `requests` are those of a run without faults.

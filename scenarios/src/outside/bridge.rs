@@ -117,9 +117,10 @@ impl Bridge {
     }
 
     fn follow_faults(&mut self) {
-        let now = self.around.world.now();
+        let (now, mut rebalances) = (self.around.world.now(), Vec::new());
         self.around.scene.shared.desk(|desk| {
-            for fault in desk.faults.iter_mut().filter(|fault| fault.is_new) {
+            for (index, fault) in desk.faults.iter_mut().enumerate().filter(|(_, fault)| fault.is_new) {
+                rebalances.extend((fault.what == Interference::Rebalance).then_some(index));
                 fault.is_new = false;
                 if let Interference::Skip(time) = fault.what {
                     (self.skips_until, fault.hits) = (self.skips_until.max(now + time), 1);
@@ -132,6 +133,16 @@ impl Bridge {
             }
             self.outputs.extend(desk.answers.drain(..).map(|(id, answer)| Output::Answer(id, answer)));
         });
+        for index in rebalances {
+            let Surroundings { world, host, env, scene, .. } = &self.around;
+            let (member, clock, shared) =
+                (super::idle_member::run(env.clone(), scene.clone(), index), world.clone(), scene.shared.clone());
+            let task = async move {
+                member.await;
+                shared.desk(|desk| _ = desk.faults[index].ended.get_or_insert(clock.now()));
+            };
+            world.spawn_on(*host, "idle member", Box::pin(task));
+        }
     }
 
     fn advance_links(&mut self) {

@@ -119,6 +119,9 @@ impl Link {
                     .filter_map(|topic| topic.name.as_ref())
                     .for_each(|name| around.outside.visit().asked_for(name));
             }
+            if super::idle_member::is_join(request) {
+                around.scene.shared.desk(|desk| _ = desk.join.get_or_insert_with(|| request.clone()));
+            }
             let origin = Origin { peer: FIRST_PEER + self.id, broker: self.broker, client, is_final: false };
             let now = around.scene.now();
             around.scene.recorder.wire(|wire| wire.request(&origin, now, request))?

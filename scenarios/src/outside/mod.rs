@@ -7,6 +7,7 @@
 mod bridge;
 mod command;
 mod copies;
+mod idle_member;
 mod input;
 mod link;
 mod messages;
