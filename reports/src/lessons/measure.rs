@@ -1,7 +1,8 @@
 //! The outcomes that lessons ask for, computed from runs.
 
+use crate::account::Kind;
 use crate::text::{counted, seconds};
-use crate::{RunReport, Timeline, outages};
+use crate::{RunReport, Timeline};
 use broker_types::lean::{LeanCollect, LeanSort};
 use broker_types::{Observation, Offset, TopicIdPartition};
 use checker::{Gap, Op, OpKind, Outcome, SimTime, ValueId};
@@ -43,10 +44,7 @@ impl Measure {
             Measure::ReadableRecords => finally_read(timeline).len() as f64,
             Measure::Duplicates => duplicates(timeline) as f64,
             Measure::TruncatedRecords => truncated(timeline) as f64,
-            Measure::NoWrites => {
-                let outages = outages::outages(&timeline.history);
-                outages.values().map(|outage| (outage.to - outage.from).as_secs_f64()).fold(0.0, f64::max)
-            }
+            Measure::NoWrites => report.account().total(Kind::WithoutWrites) as f64 / 1000.0,
             Measure::Delivery => median_delivery(timeline).map_or(0.0, |one| one.delay().as_secs_f64()),
             Measure::NoReads => no_reads(timeline).map_or(0.0, |(from, to)| (to - from).as_secs_f64()),
             Measure::PausedPartitions => pauses(timeline).len() as f64,
@@ -69,7 +67,7 @@ impl Measure {
             Measure::Delivery => format!("{value:.3} s"),
             Measure::Move if value.is_nan() => "never".to_owned(),
             Measure::NoWrites if value == 0.0 => "less than 1 s".to_owned(),
-            _ => seconds(Duration::from_secs_f64(value)),
+            _ => seconds(Duration::from_millis((value * 1000.0).round() as u64)),
         }
     }
 }
@@ -120,12 +118,17 @@ fn duplicates(timeline: &Timeline) -> usize {
     finally_read(timeline).values().map(|offsets| offsets.len() - 1).sum()
 }
 
-fn truncated(timeline: &Timeline) -> i64 {
-    let records = timeline.observed.iter().map(|one| match &one.fact {
-        Observation::Truncated(fact) if fact.partition != TopicIdPartition::METADATA => fact.from.0 - fact.to.0,
-        _ => 0,
-    });
-    records.sum()
+fn truncated(timeline: &Timeline) -> usize {
+    // Several replicas remove the same records.
+    let mut records = BTreeSet::new();
+    for one in &timeline.observed {
+        if let Observation::Truncated(fact) = &one.fact
+            && fact.partition != TopicIdPartition::METADATA
+        {
+            records.extend((fact.to.0..fact.from.0).map(|offset| (fact.partition, Offset(offset))));
+        }
+    }
+    records.len()
 }
 
 /// The way of one record from its producer to the first consumer.

@@ -45,6 +45,7 @@ pub(super) fn learn(args: &LearnArgs, common: &Common) -> ExitCode {
             eprintln!("Running the cluster with {} = {value} ...", lesson.setting.name);
         }
     });
+    let lesson = lesson.with_figures(&runs);
     answer(&lesson, &runs, chosen);
     if let Some(run) = runs.iter().find(|run| run.is_asked) {
         outln!("What happened\n{}", terminal::story(&run.report, color(common)));

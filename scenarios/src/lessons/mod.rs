@@ -3,8 +3,11 @@
 use crate::file::{self, Scenario};
 use crate::run::{self, Options};
 use reports::RunReport;
+use reports::account::Kind;
 use reports::lessons::{ChoiceShown, LessonPage, Measure, RunShown, lesson_page, site_page};
+use reports::text::seconds;
 use serde::Deserialize;
+use std::time::Duration;
 
 const FILES: [&str; 12] = [
     include_str!("../../lessons/1-leader-stops.toml"),
@@ -25,7 +28,7 @@ const FILES: [&str; 12] = [
 pub const COUNT: usize = FILES.len();
 
 /// A file in `scenarios/lessons/`.
-#[derive(Deserialize, Debug)]
+#[derive(Clone, Deserialize, Debug)]
 #[serde(deny_unknown_fields)]
 pub struct Lesson {
     /// From 1.
@@ -43,7 +46,7 @@ pub struct Lesson {
 }
 
 /// A possible answer. It is right if the outcome of the run is in its range.
-#[derive(Deserialize, Debug)]
+#[derive(Clone, Deserialize, Debug)]
 #[serde(deny_unknown_fields)]
 pub struct Choice {
     pub text: String,
@@ -56,7 +59,7 @@ pub struct Choice {
 }
 
 /// What differs between the runs of a lesson.
-#[derive(Deserialize, Debug)]
+#[derive(Clone, Deserialize, Debug)]
 #[serde(deny_unknown_fields)]
 pub struct Setting {
     pub name: String,
@@ -67,7 +70,7 @@ pub struct Setting {
     pub conclusion: String,
 }
 
-#[derive(Deserialize, Debug)]
+#[derive(Clone, Deserialize, Debug)]
 #[serde(untagged)]
 enum Value {
     Plain(String),
@@ -78,7 +81,7 @@ enum Value {
     },
 }
 
-#[derive(Deserialize, Debug)]
+#[derive(Clone, Deserialize, Debug)]
 #[serde(deny_unknown_fields)]
 struct Template {
     /// The scenario, with `{setting}` where the value belongs.
@@ -159,6 +162,25 @@ impl Lesson {
         }
     }
 
+    /// The same with the measured figures in its explanations. `{outcome}` and `{no leader}` stand for those of the run in question, and
+    /// `{outcome: VALUE}` and `{no leader: VALUE}` for those of any run.
+    #[must_use]
+    pub fn with_figures(&self, runs: &[Finished]) -> Lesson {
+        let mut lesson = self.clone();
+        for text in lesson.choices.iter_mut().map(|choice| &mut choice.why).chain([&mut lesson.setting.conclusion]) {
+            for run in runs {
+                let no_leader = seconds(Duration::from_millis(run.report.account().total(Kind::WithoutLeader)));
+                for (name, figure) in [("outcome", &run.outcome), ("no leader", &no_leader)] {
+                    *text = text.replace(&format!("{{{name}: {}}}", run.value), figure);
+                    if run.is_asked {
+                        *text = text.replace(&format!("{{{name}}}"), figure);
+                    }
+                }
+            }
+        }
+        lesson
+    }
+
     /// The index of the choice that the run in question proves right.
     #[must_use]
     pub fn right(&self, runs: &[Finished]) -> Option<usize> {
@@ -171,12 +193,12 @@ impl Lesson {
     /// # Errors
     /// If the events of a run cannot be compressed.
     pub fn page(&self, runs: &[Finished]) -> std::io::Result<String> {
-        lesson_page(&self.shown(runs))
+        lesson_page(&self.with_figures(runs).shown(runs))
     }
 
     /// The same with links to the other pages of a site.
     pub(crate) fn site_page(&self, runs: &[Finished]) -> std::io::Result<String> {
-        site_page(&self.shown(runs), self.number, COUNT)
+        site_page(&self.with_figures(runs).shown(runs), self.number, COUNT)
     }
 
     fn shown<'a>(&'a self, runs: &'a [Finished]) -> LessonPage<'a> {
@@ -221,7 +243,15 @@ mod tests {
             let runs = lesson.run(|_| {});
             let right = lesson.right(&runs).expect("one of the choices is right");
             let _ = writeln!(text, "{number} {}", lesson.question);
-            let _ = writeln!(text, "  {}", lesson.choices[right].text);
+            let _ = writeln!(text, "  {}) {}", char::from(b'a' + right as u8), lesson.choices[right].text);
+            let told = lesson.with_figures(&runs);
+            assert!(
+                told.choices
+                    .iter()
+                    .map(|choice| &choice.why)
+                    .chain([&told.setting.conclusion])
+                    .all(|text| !text.contains('{'))
+            );
             for run in &runs {
                 let _ = writeln!(text, "  {} = {}: {}", lesson.setting.name, run.value, run.outcome);
                 for remark in run.report.timeline.remarks.iter().filter(|_| run.is_asked) {
