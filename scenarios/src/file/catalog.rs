@@ -227,6 +227,7 @@ const CATALOG: &[(&str, &str)] = embedded![
     "regressions/open-transaction-of-empty-group",
     "regressions/operator-damages-files",
     "regressions/other-log-directories",
+    "regressions/dropped-directory-returns",
     "regressions/password-changes-then-all-crash",
     "regressions/pattern-without-topics",
     "regressions/paused-member-of-mixed-group",

@@ -54,7 +54,8 @@ impl Replicas {
         let actual = whole.map_or(Some(LOST_DIRECTORY), |index| dirs.id(index));
         // Controllers of earlier releases do not know the request, and a single directory needs none.
         let is_news = registration.is_some_and(|one| {
-            one.directory(own) != actual && (dirs.count() > 1 || one.is_lost(own) || whole.is_none())
+            one.directory(own) != actual
+                && (dirs.count() + dirs.dropped.len() > 1 || one.is_lost(own) || whole.is_none())
         });
         match actual.filter(|_| is_news) {
             Some(actual) => {
@@ -68,11 +69,11 @@ impl Replicas {
     /// Reports damaged replicas as lost, so that they are not elected. Each begins again once that cannot cost another its records.
     pub(super) fn replace_damaged(&mut self) {
         for partition in self.partitions.damaged().collect::<Vec<_>>() {
-            if self
-                .image
-                .partition(partition)
-                .is_some_and(|one| one.leader.is_some() && !one.may_lead(self.node.config.node_id))
-            {
+            let (own, dropped) = (self.node.config.node_id, &self.node.log_dirs.dropped);
+            // A dropped directory can return. While the metadata names it, its older log would win over the new one.
+            if self.image.partition(partition).is_some_and(|one| {
+                one.leader.is_some() && !one.may_lead(own) && one.directory(own).is_none_or(|id| !dropped.contains(&id))
+            }) {
                 self.node.observe(ReplicaRemoved { partition }.into());
                 self.partitions.begin_again(partition);
             }
