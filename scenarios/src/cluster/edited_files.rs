@@ -40,6 +40,8 @@ pub(super) struct EditedFiles {
     /// At most one for each node, until it has read the file.
     open: BTreeMap<NodeId, Edit>,
     foreign: BTreeSet<(NodeId, String)>,
+    /// What the operator has left in each file.
+    written: BTreeMap<(NodeId, String), Bytes>,
 }
 
 struct Edit {
@@ -125,7 +127,9 @@ impl Cluster {
             }
             _ => "is removed".to_owned(),
         };
-        self.world.edit_file(host, &path, (step.how != FileDamage::Remove).then(|| bytes.into()));
+        let left = (step.how != FileDamage::Remove).then(|| Bytes::from(bytes));
+        self.shared.with(|inner| inner.edited.written.extend(left.clone().map(|left| ((node, path.clone()), left))));
+        self.world.edit_file(host, &path, left);
         Some(format!("{path} {what}"))
     }
 
@@ -165,7 +169,7 @@ impl Cluster {
             self.shared.with(|inner| inner.edited.wiped(node, path));
             let is_hit = |log| log == TopicIdPartition::METADATA;
             self.shared.judge(|judge| {
-                judge.replicas_lost(node, moment(self.world.now()), checker::LossKind::DiskWipe, &is_hit)
+                judge.replicas_lost(node, moment(self.world.now()), checker::LossKind::DiskWipe, &is_hit);
             });
             return;
         }
@@ -195,11 +199,19 @@ impl Cluster {
         });
     }
 
+    /// Whether a file is still as the operator has left it. A broker need not read, and so not notice, each of its files.
+    pub(super) fn is_of_operator(&self, node: NodeId, disk: &sim::DiskSnapshot, path: String) -> bool {
+        let now = disk.read(&path);
+        self.shared.with(|inner| inner.edited.written.get(&(node, path)).is_some_and(|left| Some(left) == now.as_ref()))
+    }
+
     /// Whether the node has not gone on without a file that it needs.
     pub(crate) fn needs_restoring(&self, node: NodeId) -> bool {
         self.shared.with(|inner| {
-            let is_hosted =
-                |log| log == TopicIdPartition::METADATA || inner.view.partitions[&log].replicas.contains(&node);
+            let is_hosted = |log| {
+                log == TopicIdPartition::METADATA
+                    || inner.view.partitions.get(&log).is_some_and(|one| one.replicas.contains(&node))
+            };
             inner
                 .edited
                 .open

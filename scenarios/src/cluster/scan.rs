@@ -26,7 +26,12 @@ pub fn end_state(cluster: &Cluster, canaries: Vec<Canary>, convergence: Converge
         for (id, state) in partitions.iter().filter(|(.., state)| state.replicas.contains(node)) {
             let log = state.logs.get(node).copied().unwrap_or_default();
             let folder = cluster.shared.view(|view| view.folder(*node, *id));
-            replicas.insert((*id, *node), read_replica(&disk, &folder, *node, log.high_watermark));
+            let mut replica = read_replica(&disk, &folder, *node, log.high_watermark);
+            if let Some(snapshots) = &mut replica.producer_snapshots {
+                snapshots
+                    .retain(|one| !cluster.is_of_operator(*node, &disk, format!("{folder}{:020}.snapshot", one.end.0)));
+            }
+            replicas.insert((*id, *node), replica);
         }
         let log = metadata.logs.get(node).copied().unwrap_or_default();
         metadata_logs.push(read_replica(&disk, &format!("{DATA}/__cluster_metadata-0/"), *node, log.high_watermark));
