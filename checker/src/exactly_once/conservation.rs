@@ -96,18 +96,22 @@ fn never_opened(
     total: i128,
     sum: i128,
 ) -> Option<Reason> {
-    let mut unopened = BTreeMap::new();
+    let mut unopened = BTreeSet::new();
     for at in &index.balances {
         let (_, send) = index.send(*at);
         let account = (send.partition, send.key?);
         if !accounts.contains_key(&account) {
             index.transactions.of(*at).filter(|transaction| transaction.fate != Fate::Committed)?;
-            unopened.insert(account, i128::from(send.balance?));
+            unopened.insert(account);
         }
     }
-    let reason = unopened.keys().find_map(|(partition, _)| index.behind_hanging(ctx, *partition, Offset(i64::MAX)));
+    // A client reads all partitions before it opens its accounts.
+    let reason = unopened
+        .iter()
+        .chain(accounts.keys())
+        .find_map(|(partition, _)| index.behind_hanging(ctx, *partition, Offset(i64::MAX)));
     // All accounts open with the same balance, also those whose client never got as far as sending it.
-    let opening = *unopened.values().next().filter(|opening| **opening > 0)?;
+    let opening = i128::from(index.send(*index.balances.first()?).1.balance.filter(|opening| *opening > 0)?);
     let known = (accounts.len() + unopened.len()) as i128;
     reason.filter(|_| sum == accounts.len() as i128 * opening && total % opening == 0 && known * opening <= total)
 }

@@ -375,19 +375,23 @@ fn a_generation_repeats_only_after_its_own_group_was_deleted() {
 
 #[test]
 fn an_account_may_stay_unopened_only_behind_a_lost_marker() {
-    let fails = |total, marker_in, stable| {
+    let fails_after = |has_sent, total, marker_in, stable| {
         let opening = OpKind::Send(Send { key: Some(3), balance: Some(100), ..send(2, 5, 6) });
         let OpKind::Poll(last) = read(2, 6, stable, &[], true) else { unreachable!() };
         let last = OpKind::Poll(Poll { last_stable: Some(Offset(stable)), ..last });
-        let story = transferred(110).op(2, OK, OpKind::Begin).op(2, OK, opening).op(9, OK, last);
+        let story = transferred(110);
+        let story = if has_sent { story.op(2, OK, OpKind::Begin).op(2, OK, opening) } else { story }.op(9, OK, last);
         let (producer, offsets) = (broker_types::ProducerId(1), Offset(6)..Offset(7));
         let lost = crate::Lost::Marker { partition: partition(marker_in), producer, offsets };
         let ledger = Some(vec![crate::LedgerEntry::instant(crate::SimTime(7), crate::Reason::LossBeyondBudget, lost)]);
         fired(&judge(&story.history, &Context { conserved_total: Some(total), ledger, ..ctx() }))
             .contains(&"conservation")
     };
-    assert_eq!([fails(300, 2, 6), fails(301, 2, 6), fails(300, 1, 6), fails(300, 2, 8)], [false, true, true, true]);
-    assert!(!fails(500, 2, 6), "other clients wait there too, before their first send");
+    for has_sent in [true, false] {
+        let fails = |total, marker_in, stable| fails_after(has_sent, total, marker_in, stable);
+        assert_eq!([fails(300, 2, 6), fails(301, 2, 6), fails(300, 1, 6), fails(300, 2, 8)], [false, true, true, true]);
+        assert!(!fails(500, 2, 6), "other clients wait there too, before their first send");
+    }
 }
 
 #[test]
