@@ -1,18 +1,22 @@
-# Runs thousands of seeds, in four jobs. Copy this file to .buildkite/pipeline.yml.
+# Runs the scenario files in your folder chaos/ with new seeds in each build. Copy this file to .buildkite/pipeline.yml.
+#
+# Set the variables TRIAL_REPOSITORY and TRIAL_COMMIT of your pipeline to the git URL and the commit of Kafka Trial.
+env:
+  SEEDS: "2000"
 steps:
   # All shards must run the same program.
-  - key: build
-    command: cargo build --profile dist -p scenarios --bin trial
-    artifact_paths: target/dist/trial
+  - key: install
+    commands:
+      - RUSTFLAGS="--cfg madsim" cargo install --locked --git "$TRIAL_REPOSITORY" --rev "$TRIAL_COMMIT" --root kafka-trial scenarios
+    artifact_paths: kafka-trial/bin/*
 
   - key: explore
-    depends_on: build
+    depends_on: install
     parallelism: 4
     timeout_in_minutes: 90
     commands:
-      - buildkite-agent artifact download target/dist/trial . && chmod +x target/dist/trial
-      # The build's number selects new seeds. Without `--swarm`, the jobs run the catalog.
-      - target/dist/trial explore --swarm --time 45m --shard auto --campaign $BUILDKITE_BUILD_NUMBER --out results
+      - buildkite-agent artifact download 'kafka-trial/bin/*' . && chmod +x kafka-trial/bin/trial
+      - kafka-trial/bin/trial explore ./chaos --seeds "$SEEDS" --shard auto --campaign "$BUILDKITE_BUILD_NUMBER" --out results
     # The merge gives the verdict, also on a shard that is missing.
     soft_fail: true
     artifact_paths: results/**/*
@@ -21,7 +25,7 @@ steps:
     depends_on: explore
     allow_dependency_failure: true
     commands:
-      - buildkite-agent artifact download target/dist/trial . && chmod +x target/dist/trial
-      - buildkite-agent artifact download 'results/*' .
-      - target/dist/trial merge results
-    artifact_paths: target/trial/**/*
+      - buildkite-agent artifact download 'kafka-trial/bin/*' . && chmod +x kafka-trial/bin/trial
+      - buildkite-agent artifact download 'results/*' . && mkdir report
+      - kafka-trial/bin/trial merge results --out report --format junit > report/junit.xml
+    artifact_paths: report/**/*

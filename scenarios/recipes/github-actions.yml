@@ -1,13 +1,30 @@
-# Runs thousands of seeds each night, in four jobs. Copy this file to .github/workflows/.
+# Runs the scenario files in your folder chaos/ with new seeds each night. Copy this file to .github/workflows/.
 #
-# A failure becomes an annotation, and the page of the run has a table of all failures with the commands that run them again.
+# Set the variables TRIAL_REPOSITORY and TRIAL_COMMIT of your repository to the git URL and the commit of Kafka Trial.
 name: chaos
 on:
   schedule:
     - cron: "0 3 * * *"
   workflow_dispatch:
+env:
+  TRIAL_REPOSITORY: ${{ vars.TRIAL_REPOSITORY }}
+  TRIAL_COMMIT: ${{ vars.TRIAL_COMMIT }}
+  SEEDS: "2000"
 jobs:
+  # All shards must run the same program.
+  install:
+    runs-on: ubuntu-latest
+    steps:
+      - uses: actions/cache@v4
+        id: cache
+        with: { path: kafka-trial, key: "trial-${{ vars.TRIAL_COMMIT }}" }
+      - if: steps.cache.outputs.cache-hit != 'true'
+        run: RUSTFLAGS="--cfg madsim" cargo install --locked --git "$TRIAL_REPOSITORY" --rev "$TRIAL_COMMIT" --root kafka-trial scenarios
+      - uses: actions/upload-artifact@v4
+        with: { name: trial, path: kafka-trial/bin }
+
   explore:
+    needs: install
     runs-on: ubuntu-latest
     timeout-minutes: 90
     strategy:
@@ -16,18 +33,30 @@ jobs:
         shard: [0, 1, 2, 3]
     steps:
       - uses: actions/checkout@v4
-      - uses: actions/cache@v4
-        with:
-          path: |
-            ~/.cargo/registry
-            target
-          key: trial-${{ hashFiles('Cargo.lock') }}
-      - run: cargo build --profile dist -p scenarios --bin trial
-      # The number of the workflow run selects new seeds each night.
-      - run: target/dist/trial explore --time 45m --shard ${{ matrix.shard }}/4 --campaign ${{ github.run_number }} --format github
-      # The folder of each different failure has its report, its scenario and what the clients saw.
+      - uses: actions/download-artifact@v4
+        with: { name: trial, path: kafka-trial/bin }
+      - run: chmod +x kafka-trial/bin/trial
+      - run: kafka-trial/bin/trial explore ./chaos --seeds "$SEEDS" --shard ${{ matrix.shard }}/4 --campaign "$GITHUB_RUN_NUMBER" --out results
+        # The merge gives the verdict, also on a shard that is missing.
+        continue-on-error: true
       - uses: actions/upload-artifact@v4
-        if: failure()
-        with:
-          name: failures-${{ matrix.shard }}
-          path: target/trial/
+        if: always()
+        with: { name: "results-${{ matrix.shard }}", path: results }
+
+  merge:
+    needs: explore
+    if: always()
+    runs-on: ubuntu-latest
+    steps:
+      - uses: actions/download-artifact@v4
+        with: { name: trial, path: kafka-trial/bin }
+      - uses: actions/download-artifact@v4
+        with: { pattern: results-*, path: results }
+      - run: chmod +x kafka-trial/bin/trial && mkdir report
+      - run: kafka-trial/bin/trial merge results --out report --format github
+      - run: kafka-trial/bin/trial merge results --out report --format junit > report/junit.xml
+        if: always()
+      # JUnit, the page, and a folder for each failure.
+      - uses: actions/upload-artifact@v4
+        if: always()
+        with: { name: report, path: report }

@@ -1,32 +1,38 @@
-# Runs thousands of seeds, in four jobs. Include this file in .gitlab-ci.yml.
+# Runs the scenario files in your folder chaos/ with new seeds in each pipeline. Include this file in .gitlab-ci.yml.
 #
-# The results appear in the merge request: a test case is a guarantee in a scenario.
-build-trial:
+# Set the variables TRIAL_REPOSITORY and TRIAL_COMMIT of your project to the git URL and the commit of Kafka Trial.
+
+# All shards must run the same program.
+install-trial:
   image: rust:1
-  # All shards must run the same program.
-  script: cargo build --profile dist -p scenarios --bin trial
+  cache: { key: trial-$TRIAL_COMMIT, paths: [kafka-trial] }
+  script:
+    - RUSTFLAGS="--cfg madsim" cargo install --locked --git "$TRIAL_REPOSITORY" --rev "$TRIAL_COMMIT" --root kafka-trial scenarios
   artifacts:
-    paths: [target/dist/trial]
+    paths: [kafka-trial/bin]
 
 explore:
   image: rust:1
-  needs: [build-trial]
+  needs: [install-trial]
   parallel: 4
   timeout: 90m
-  # The pipeline's number selects new seeds. Without `--swarm`, the jobs run the catalog.
-  script: target/dist/trial explore --swarm --time 45m --shard auto --campaign $CI_PIPELINE_IID --out results
+  variables: { SEEDS: "2000" }
+  script:
+    - kafka-trial/bin/trial explore ./chaos --seeds "$SEEDS" --shard auto --campaign "$CI_PIPELINE_IID" --out results
   # The merge gives the verdict, also on a shard that is missing.
   allow_failure: true
   artifacts:
     when: always
-    paths: [results/]
+    paths: [results]
 
 merge:
   image: rust:1
-  needs: [build-trial, explore]
-  script: target/dist/trial merge results --format junit > junit.xml
+  needs: [install-trial, explore]
+  script:
+    - mkdir report
+    - kafka-trial/bin/trial merge results --out report --format junit > report/junit.xml
   artifacts:
     when: always
     reports:
-      junit: junit.xml
-    paths: [target/trial/]
+      junit: report/junit.xml
+    paths: [report]
