@@ -625,7 +625,7 @@ only the current epoch counts.",
 results arrived together, each left this to the other, and the producer waited forever. Correct: the \
 last one completes it.",
         scenario: "money-transfers",
-        check: "unresolved-op",
+        check: "transaction-timeout",
     },
     PlantedBug {
         bug: Bug::T15,

@@ -24,13 +24,14 @@ pub(super) struct CutLinks {
 }
 
 impl Faults<'_> {
-    /// Reports what works now.
-    pub(super) fn report_conditions(&mut self) {
+    /// Reports what works now. Returns whether everything does.
+    pub(crate) fn report_conditions(&mut self) -> bool {
         let at = crate::recorder::moment(self.cluster.world.now());
         let conditions = self.conditions();
         self.report_settings(&conditions);
         self.reported = self.cluster.world.now();
         self.cluster.shared.judge(|judge| judge.conditions_changed(at, &conditions));
+        conditions == Conditions::default()
     }
 
     /// Reports the nodes that have had enough time to use a new `min.insync.replicas`.

@@ -69,8 +69,10 @@ pub(super) async fn heal<'a>(setup: &'a Setup, mut faults: Faults<'a>) -> Recove
     // Members of groups go on until their groups have recovered and read everything.
     let clients = setup.clients.len() - scene.shared.members.len();
     let clients = u32::try_from(clients).unwrap_or(u32::MAX);
-    let (mut in_sync, mut unrecovered) = (None, None);
+    let (mut in_sync, mut unrecovered, mut all_works) = (None, None, false);
     let deadline = loop {
+        // A node that is still starting excuses waits, but only until it has started.
+        all_works = all_works || faults.report_conditions();
         let (now, missing) = (world.now(), replicas.missing());
         // The replicas can be in sync long before the last client gives up on a request, and then get more to copy. The first
         // moment counts, as long as leaders and ISRs stay as they are.
