@@ -53,6 +53,7 @@ const CATALOG: &[(&str, &str)] = embedded![
     "leadership/requested-elections",
     "leadership/rolling-restart",
     "replication/acks-1-power-loss",
+    "replication/leader-alone",
     "replication/power-loss-one-broker",
     "replication/power-loss-whole-cluster-flushed",
     "replication/power-loss-whole-cluster",
