@@ -111,7 +111,7 @@ def application_checks(folder, is_sample):
     TALLY.check("the pytest fixture crashes a leader, and names the report of a failed test", fixture, folder)
     TALLY.check("a JUnit test crashes a leader", served, folder, *junit(folder))
     TALLY.check("a Node test crashes a leader", served, folder, "node", "--test", EXAMPLES / "tests" / "failover.test.mjs")
-    runs = 12 if is_sample else 50
+    runs = 14 if is_sample else 50
     for language in ["Python"] if is_sample else ["Python", "Java"]:
         for mistake in ["no-idempotence", "offsets-outside"] if is_sample else MISTAKES:
             TALLY.check(f"{language}: hunt finds {mistake}", finds, folder, language, mistake)

@@ -26,6 +26,7 @@ from confluent_kafka.admin import NewTopic as ConfluentTopic
 from kafka.admin import NewTopic as PythonTopic
 
 from applications import application_checks, serve_cost
+from blame import blame_checks
 from cleanup import cleanup_checks
 from cleanup_cost import cleanup_cost
 from move_cost import move_cost
@@ -730,6 +731,7 @@ def main():
                 cleanup_cost(folder)
             elif part in ("applications", "some-applications"):
                 application_checks(folder, part == "some-applications")
+                blame_checks(folder, part == "some-applications")
             elif part == "serve-cost":
                 serve_cost(folder)
             elif part == "bad-input":
