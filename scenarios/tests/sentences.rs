@@ -48,6 +48,8 @@ fn partitions(timeline: &Timeline, list: &str) -> Vec<TopicIdPartition> {
 fn check_outage(report: &RunReport, line: &str) -> bool {
     let Some((names, rest)) = line.split_once(" took no writes for ") else { return false };
     let Some((from, to)) = between(rest, "(", ")").and_then(|times| times.split_once(" to ")) else { return false };
+    // Of several partitions, the times are those of one.
+    let (names, from) = from.split_once(": ").unwrap_or((names, from));
     // Both times are rounded down.
     let (from, to) = (time(from) + Duration::from_millis(100), time(to));
     for partition in partitions(&report.timeline, names.trim()) {

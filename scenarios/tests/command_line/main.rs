@@ -1,6 +1,10 @@
 //! The commands of `trial`, as a user calls them.
 
+mod account;
+mod cures;
 mod explain;
 mod pipes;
 mod schemas;
 mod serve;
+mod user;
+mod what_if;

@@ -233,7 +233,8 @@ fn a_command_must_succeed_in_time_and_use_the_cluster() {
     let serve =
         |limit, script| run(dir.path(), &["serve", "--port", "0", "--time-limit", limit, "--", "sh", "-c", script]);
     let (code, report) = serve("10m", "test -n \"$KAFKA_BOOTSTRAP_SERVERS\" && echo not JSON && exit 3");
-    assert_eq!((code, &report["failure"]), (10, &json!("The command failed with exit code 3.")));
+    let failure = "The command failed with exit code 3. No client connected; the command gets the addresses in KAFKA_BOOTSTRAP_SERVERS.";
+    assert_eq!((code, &report["failure"]), (10, &json!(failure)));
     // The child has our pipes, so this returns only when it has ended, too.
     let (code, report) = serve("200ms", "sleep 100000 & wait");
     assert!(code == 10 && evidence(&report, "command").contains("had not ended at the time limit"));

@@ -173,9 +173,13 @@ fn the_folder_of_a_run_without_a_timeline_is_reported_as_it_was_written() {
     }
 }
 
-/// Accepts new fields, and nothing else.
+/// Accepts new fields, a headline that counts the lost records, and another choice of the events after the first.
 fn assert_values_kept(path: &str, released: &Value, current: &Value) {
     match (released, current) {
+        _ if path == "acks-1-forbidden.failure" => {
+            assert_eq!(current, "9 acknowledged records are gone, the first in t-0, offset 6.");
+        }
+        _ if path == "transactions-power-loss.story" => assert_eq!(current[0], released[0]),
         (Value::Object(fields), Value::Object(_)) => {
             fields.iter().for_each(|(key, value)| assert_values_kept(&format!("{path}.{key}"), value, &current[key]));
         }
