@@ -4,6 +4,7 @@
 //! [`Timeline`]; every text is generated from there.
 
 pub mod account;
+pub mod accounting;
 mod allowed;
 mod answer;
 pub mod campaign;

@@ -1,12 +1,16 @@
 //! Keys and certificates that Java takes, and rustls with ring does not. Each text names the reason and the remedy.
 
-use crate::trust::parse;
 use pkcs8::PrivateKeyInfoRef;
 use pkcs8::der::asn1::{AnyRef, BitStringRef};
 use pkcs8::der::{Decode, Encode, Tag, TagNumber};
 use rustls::pki_types::PrivateKeyDer;
 use x509_parser::oid_registry::{OID_NIST_EC_P521, OID_PKCS1_SHA1WITHRSA, OID_SIG_ECDSA_WITH_SHA512};
-use x509_parser::prelude::{X509Certificate, X509Version};
+use x509_parser::prelude::{FromDer, X509Certificate, X509Version};
+
+pub(crate) fn parse(der: &[u8]) -> Option<X509Certificate<'_>> {
+    X509Certificate::from_der(der).ok().map(|(_, certificate)| certificate)
+}
+
 use x509_parser::public_key::PublicKey;
 
 const MIN_RSA_BYTES: usize = 2048 / 8;

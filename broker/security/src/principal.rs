@@ -22,7 +22,7 @@ const KEYWORDS: [(&str, &str); 9] = [
 /// The subject of a certificate in the form of RFC 2253, as Java prints it.
 pub(crate) fn subject(certificate: &[u8]) -> Option<String> {
     let mut parts = Vec::new();
-    for part in crate::trust::parse(certificate)?.subject().iter() {
+    for part in crate::limits::parse(certificate)?.subject().iter() {
         parts.push(part.iter().map(attribute).collect::<Option<Vec<_>>>()?.join("+"));
     }
     parts.reverse();

@@ -2,7 +2,7 @@
 
 use crate::settings::{SettingError, wrong};
 use crate::tls::{KEYS, Loaded, TRUSTED};
-use crate::{principal, trust};
+use crate::{limits, principal};
 use rustls::ClientConfig;
 use rustls::pki_types::UnixTime;
 use x509_parser::prelude::GeneralName;
@@ -24,7 +24,7 @@ impl<C> Loaded<C> {
 
     fn names(&self) -> Option<(String, Vec<String>)> {
         let own = self.chain.first()?;
-        let certificate = trust::parse(own)?;
+        let certificate = limits::parse(own)?;
         let alternatives = certificate.subject_alternative_name().ok().flatten();
         Some((
             principal::subject(own)?,

@@ -1,7 +1,7 @@
 //! Kafka's settings as those of rustls.
 
 use crate::settings::{ClientAuth, SettingError, Store, Tls, wrong};
-use crate::trust::{self, Trust};
+use crate::trust::Trust;
 use crate::{limits, stores};
 use broker_env::Disk;
 use rustls::crypto::CryptoProvider;
@@ -95,7 +95,7 @@ async fn identity(
         ));
     };
     let own = &contents.certificates[0];
-    if let Some(limit) = trust::parse(own).and_then(|own| limits::of_key_holder(&own)) {
+    if let Some(limit) = limits::parse(own).and_then(|own| limits::of_key_holder(&own)) {
         return Err(wrong(KEYS, limit));
     }
     let (loader, completed) = (provider(tls)?.key_provider, limits::with_public_key(&key, own));
@@ -111,7 +111,7 @@ async fn trust(disk: &dyn Disk, tls: &Tls) -> Result<Trust, SettingError> {
     let mut listed = contents.map_err(|problem| wrong(TRUSTED, problem))?.trusted;
     if tls.trusted.is_none() {
         // The user has not chosen these, and cannot repair them.
-        listed.retain(|one| trust::parse(one).is_some() && RootCertStore::empty().add(one.clone()).is_ok());
+        listed.retain(|one| limits::parse(one).is_some() && RootCertStore::empty().add(one.clone()).is_ok());
     }
     let mut trust = Trust::new(listed, provider(tls)?).map_err(|problem| wrong(TRUSTED, problem))?;
     trust.checks_host = tls.checks_host;

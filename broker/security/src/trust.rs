@@ -3,7 +3,7 @@
 //! rustls builds and verifies chains. It leaves two things to its caller: it takes every anchor for an authority, and it ignores
 //! the key usage. So it gets only the certificates that may sign others.
 
-use crate::limits;
+use crate::limits::{self, parse};
 use rustls::client::danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier};
 use rustls::client::{verify_server_cert_signed_by_trust_anchor, verify_server_name};
 use rustls::crypto::{CryptoProvider, WebPkiSupportedAlgorithms, verify_tls12_signature, verify_tls13_signature};
@@ -14,11 +14,7 @@ use rustls::{
     CertificateError, DigitallySignedStruct, DistinguishedName, Error, OtherError, RootCertStore, SignatureScheme,
 };
 use std::sync::Arc;
-use x509_parser::prelude::{FromDer, KeyUsage, X509Certificate, X509Version};
-
-pub(crate) fn parse(der: &[u8]) -> Option<X509Certificate<'_>> {
-    X509Certificate::from_der(der).ok().map(|(_, certificate)| certificate)
-}
+use x509_parser::prelude::{KeyUsage, X509Certificate, X509Version};
 
 /// The verifier for either end.
 #[derive(Debug)]

@@ -256,7 +256,7 @@ impl Broker {
             let (applied_tx, applied) = watch::channel(Applied::default());
             let driver =
                 Replicas::new(node.clone(), replicas_rx, replicas_tx.clone(), proposals_tx, opened, applied_tx);
-            env.go("uptime", uptime::run(node.clone(), uptime_file));
+            env.go("uptime", drivers::uptime::run(node.clone(), uptime_file));
             env.go("replicas", driver.run());
             env.go("alter-partition", isr::run(node.clone(), replicas_tx.clone(), proposals_rx));
             env.go("directories", drivers::directories::run(node.clone()));

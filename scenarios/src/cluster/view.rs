@@ -117,7 +117,7 @@ pub struct View {
     pub(crate) groups_loaded: Option<Duration>,
     /// When the processes of nodes started and ended.
     pub processes: Vec<ProcessChange>,
-    pub(crate) facts: reports::account::Facts,
+    pub(crate) facts: reports::accounting::Facts,
 }
 
 impl View {

@@ -18,13 +18,15 @@ mod refusal;
 mod script;
 mod state;
 mod summary;
+mod visit;
 
 pub(crate) use bridge::run;
 pub(crate) use copies::{Copies, Extras, Guarantee};
 pub(crate) use input::{MAX_RECORDS, generated_records, read_records};
 pub(crate) use messages::{Exchange, Exit, Grant, Input, Order, Output, Query, Stop};
 pub(crate) use recording::{LONGEST_VISIT, MAX_SIZE, Plan, RECORDING, Recording};
-pub(crate) use summary::{Ending, STOPPED, Seen, Visit};
+pub(crate) use summary::STOPPED;
+pub(crate) use visit::{Ending, Seen, Visit};
 
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, mpsc};
 

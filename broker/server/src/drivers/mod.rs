@@ -20,3 +20,4 @@ pub(crate) mod quorum;
 mod rebalances;
 pub(crate) mod replicas;
 pub(crate) mod transactions;
+pub(crate) mod uptime;

@@ -13,6 +13,9 @@ use std::sync::atomic::{AtomicBool, AtomicI32, Ordering};
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
+/// The first version of AddPartitionsToTxn that only brokers send.
+pub(super) const FROM_BROKERS: i16 = 4;
+
 pub(crate) struct Context<'a> {
     pub(super) node: &'a Arc<Node>,
     pub(super) via: &'a Via,
@@ -174,7 +177,7 @@ impl<'a> Context<'a> {
             api,
             AlterPartition | BrokerRegistration | BrokerHeartbeat | AllocateProducerIds | AssignReplicasToDirs
         );
-        (is_of_quorum || is_of_broker || api == AddPartitionsToTxn && self.version() >= super::rights::FROM_BROKERS)
+        (is_of_quorum || is_of_broker || api == AddPartitionsToTxn && self.version() >= FROM_BROKERS)
             && self.allows(Operation::ClusterAction, Resource::Cluster)
     }
 

@@ -3,6 +3,7 @@
 //! The handlers of Produce, Fetch, Metadata, DescribeTopicPartitions and FindCoordinator check their topics and keys themselves.
 
 use super::Context;
+use super::context::FROM_BROKERS;
 use super::refusals::{refused, split};
 use crate::node::ListenerKind;
 use broker_core::authorizer::Operation::{self, *};
@@ -16,9 +17,6 @@ use broker_wire::messages::groups::{OffsetFetchResult, TopicRef};
 use broker_wire::messages::transactions::AddPartitionsToTxnRequest;
 use broker_wire::{Request, Response};
 use std::collections::BTreeSet;
-
-/// The first version of AddPartitionsToTxn that only brokers send.
-pub(super) const FROM_BROKERS: i16 = 4;
 
 /// Takes the parts out of a request that its caller has no right to, and returns their responses. Fails if that is the whole request.
 pub(super) fn check(cx: &Context<'_>, request: &mut Request) -> Result<Vec<Response>, Box<Response>> {

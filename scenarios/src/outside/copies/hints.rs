@@ -35,7 +35,7 @@ impl Copies {
         let mut written = Vec::new();
         for op in seen.history.ops.iter().filter(|op| op.outcome == checker::Outcome::Ok) {
             if let OpKind::Send(send) = &op.kind
-                && seen.ctx.session_name(op.session) != "runner"
+                && visit.has_client(&seen.ctx.session_name(op.session))
             {
                 written.extend(
                     seen.ctx

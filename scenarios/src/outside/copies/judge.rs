@@ -2,7 +2,7 @@
 
 use super::fates::{Fate, SHOWN};
 use super::{Copies, Guarantee};
-use crate::outside::summary::Judged;
+use crate::outside::visit::Judged;
 use crate::outside::{Seen, Visit};
 use checker::{Acks, CheckResult, Context};
 use reports::account::{Entry, Kind};

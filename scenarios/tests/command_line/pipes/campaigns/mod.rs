@@ -117,7 +117,8 @@ fn a_cut_or_foreign_shard_is_refused_in_one_sentence() {
         folder.write("other", &changed);
         folder.refuses("merge a other", code, part);
     }
-    folder.refuses("merge a target", 14, "no shard-*.jsonl");
+    let empty = tempfile::tempdir().expect("a folder");
+    folder.refuses(&format!("merge a {}", empty.path().display()), 14, "no shard-*.jsonl");
     folder.refuses("merge a gone", 14, "gone");
     folder.refuses("explore good.toml --seeds 2 --out a --set min.insync.replicas=1", 2, "settings differs");
     folder.refuses("explore good.toml --out good.toml", 2, "good.toml");

@@ -25,9 +25,9 @@ pub(super) fn joined(mut spans: Vec<Span>) -> Vec<Span> {
     spans
 }
 
-/// How much of `window` these disjoint spans cover.
+/// How much of `window` these disjoint spans cover, with their ends rounded as reports show them.
 pub(super) fn covered(spans: &[Span], window: Span) -> Duration {
-    spans.iter().filter_map(|span| overlap(*span, window)).map(length).sum()
+    spans.iter().filter_map(|span| overlap(*span, window)).map(|(from, to)| tenths(to) - tenths(from)).sum()
 }
 
 /// Rounds down to what reports show, so that a length fits its start and its end.

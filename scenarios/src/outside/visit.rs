@@ -1,0 +1,113 @@
+//! What outside clients did.
+
+use super::{Exit, Input, Stop};
+use crate::recorder::wire::{Details, Payload};
+use broker_wire::ApiKey;
+use checker::{CheckResult, Context, History, SimTime};
+use reports::account::{Entry, Kind};
+use reports::text::{counted, list};
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+/// The most client ids that a report names.
+const NAMED: usize = 6;
+/// The most characters of a client id.
+const NAME_LENGTH: usize = 100;
+
+/// Why the clients' part of a run ended.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub(crate) enum Ending {
+    /// The command ended by itself.
+    Exited(Exit),
+    Stopped(Stop),
+}
+
+#[derive(Default)]
+pub(crate) struct Visit {
+    pub(super) inputs: Vec<(u64, Input)>,
+    pub(super) last_tick: u64,
+    /// `None` while the clients work.
+    pub(crate) ending: Option<Ending>,
+    /// When the command last exited.
+    pub(super) exited: SimTime,
+    /// The failures after which it was started again.
+    pub(super) survived: Vec<(SimTime, Exit)>,
+    /// The number of requests by client id.
+    pub(super) clients: BTreeMap<Arc<str>, u64>,
+    pub(crate) requests: BTreeMap<ApiKey, u64>,
+    /// Sentences for the report.
+    pub(crate) remarks: Vec<String>,
+    /// Why the run cannot pass.
+    pub(crate) gaps: Vec<String>,
+    /// The scenario has clients of its own, so the run needs none from outside.
+    pub(super) has_workloads: bool,
+    /// The first topics that clients asked for.
+    pub(super) topics: Vec<String>,
+    /// For each record of the input of `--copies`, whether a group has committed it.
+    pub(super) committed: Vec<bool>,
+}
+
+impl Visit {
+    /// Counts a request, and returns the name of its client.
+    pub(super) fn count(&mut self, client_id: Option<&str>, api: ApiKey) -> Arc<str> {
+        *self.requests.entry(api).or_default() += 1;
+        let name = client_id.filter(|id| !id.is_empty()).unwrap_or("a client without an id");
+        let name = &name[..name.floor_char_boundary(NAME_LENGTH)];
+        let name = self.clients.get_key_value(name).map_or_else(|| name.into(), |(known, _)| known.clone());
+        *self.clients.entry(name.clone()).or_default() += 1;
+        name
+    }
+
+    /// Whether a session of this name is one of an outside client. Later instances have a number after `#`.
+    pub(super) fn has_client(&self, session: &str) -> bool {
+        self.clients.contains_key(session)
+            || session.rsplit_once('#').is_some_and(|(id, _)| self.clients.contains_key(id))
+    }
+
+    pub(super) fn asked_for(&mut self, topic: &str) {
+        if self.topics.len() < NAMED && topic.len() <= 249 && self.topics.iter().all(|known| known != topic) {
+            self.topics.push(topic.to_owned());
+        }
+    }
+
+    pub(super) fn clients(&self) -> Option<String> {
+        let named =
+            self.clients.iter().take(NAMED).map(|(name, count)| format!("{name} ({})", counted(*count, "request")));
+        let more = (self.clients.len() > NAMED).then(|| format!("{} more", self.clients.len() - NAMED));
+        let names: Vec<String> = named.chain(more).collect();
+        (!names.is_empty()).then(|| format!("Outside clients: {}.", list(&names)))
+    }
+}
+
+/// What the requests and responses of a run have shown.
+pub(crate) struct Seen<'a> {
+    pub(crate) history: &'a History,
+    pub(crate) details: &'a Details,
+    pub(crate) ctx: &'a Context,
+}
+
+impl Seen<'_> {
+    pub(super) fn payload(&self, value: checker::ValueId) -> Option<Payload> {
+        let all = &self.details.payloads;
+        all.binary_search_by_key(&value, |(value, _)| *value).ok().map(|index| all[index].1)
+    }
+
+    pub(super) fn replaced_records(&self) -> Vec<Entry> {
+        let entries = self.details.replaced.iter().map(|(topic, count)| {
+            let sentence = format!("The log of {topic} lacks {}.", counted(*count, "acknowledged record"));
+            let why = "The client used a sequence number again for other records, so the broker took them for retries.";
+            Entry::new(Kind::Lost, Some(topic), *count, sentence).because(why, None)
+        });
+        entries.collect()
+    }
+}
+
+/// The part of a verdict that is about the application.
+pub(crate) struct Judged {
+    pub(crate) checks: Vec<CheckResult>,
+    /// Why the run cannot pass.
+    pub(crate) gaps: Vec<String>,
+    /// Sentences for the report.
+    pub(crate) lines: Vec<String>,
+    pub(crate) entries: Vec<Entry>,
+}
