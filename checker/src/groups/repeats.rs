@@ -4,7 +4,8 @@ use crate::context::Context;
 use crate::harms::{Harm, Harms, Why};
 use crate::history::{Op, OpKind, Outcome, SessionId, SimTime};
 use crate::index::Index;
-use broker_types::Offset;
+use crate::ledger::{Lost, Reason};
+use broker_types::{Offset, TopicId};
 
 /// What can keep a member from committing the records that it has got.
 fn setbacks(index: &Index<'_>, ctx: &Context) -> Vec<(SessionId, SimTime, Why)> {
@@ -18,6 +19,16 @@ fn setbacks(index: &Index<'_>, ctx: &Context) -> Vec<(SessionId, SimTime, Why)> 
         Some((op.session, op.invoked, why))
     });
     of_ops.chain(ctx.slow_polls.iter().map(|(session, at)| (*session, *at, Why::SlowMember))).collect()
+}
+
+/// Why the coordinator lost a group's offsets of a topic between two times.
+fn lost_offsets(ctx: &Context, name: &str, read: TopicId, [from, to]: [SimTime; 2]) -> Option<Reason> {
+    let mut between = ctx.ledger.iter().flatten().filter(|entry| (from..=to).contains(&entry.until));
+    between.find_map(|entry| match &entry.lost {
+        Lost::GroupOffsets { group } if group == name => Some(entry.reason),
+        Lost::TopicOffsets { group, topic } if group == name && *topic == read => Some(entry.reason),
+        _ => None,
+    })
 }
 
 pub(crate) fn count(index: &Index<'_>, ctx: &Context, harms: &mut Harms) {
@@ -45,7 +56,10 @@ pub(crate) fn count(index: &Index<'_>, ctx: &Context, harms: &mut Harms) {
                 if had.next_position <= span.0 || had.position > span.1 {
                     continue;
                 }
-                let why = why(former, op);
+                let why = match why(former, op) {
+                    Why::Unknown => lost_offsets(ctx, &group.name, view.id.topic, [former.invoked, op.invoked]).into(),
+                    known => known,
+                };
                 for read in old.extract_if(.., |read| {
                     let at = had.records.binary_search_by_key(&read.offset, |one| one.offset);
                     at.is_ok_and(|at| had.records[at].value == read.value)

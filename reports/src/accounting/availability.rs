@@ -14,6 +14,8 @@ use std::time::Duration;
 
 /// Shorter times are part of normal work.
 const NOTABLE: Duration = Duration::from_secs(1);
+/// How long after a short fault its effect can begin.
+const EFFECT: Duration = Duration::from_millis(200);
 /// A sentence names at most this many partitions, or faults.
 const NAMED: usize = 4;
 const FASTER_FENCING: &str = "a lower broker.session.timeout.ms";
@@ -212,7 +214,7 @@ impl<'a> Cluster<'a> {
         };
         for (spans, what, cure) in parts.into_iter().take(if needs_isr { 3 } else { 1 }) {
             explained = joined([explained, spans].concat());
-            add(tenths(covered(&explained, window)), what, cure);
+            add(covered(&explained, window), what, cure);
         }
         let mut leaders = self.states_during(id, window).filter_map(|(_, state)| state.leader);
         let has_moved = leaders.next().is_some_and(|first| leaders.any(|leader| leader != first));
@@ -267,7 +269,7 @@ impl<'a> Cluster<'a> {
     /// The faults of that time, after `start`. Empty without any.
     fn meanwhile(&self, window: Span, concerns: &dyn Fn(&FaultLine) -> bool, start: &str) -> String {
         let mut all: Vec<_> = self
-            .faults_during(window)
+            .faults_during((window.0.saturating_sub(EFFECT), window.1))
             .filter(|fault| concerns(fault))
             .map(|fault| phrase(fault, self.timeline))
             .collect();

@@ -74,7 +74,7 @@ fn full_disks(timeline: &Timeline, facts: &Facts) -> Option<Entry> {
     };
     let entry = Entry::new(Kind::FullDisks, None, nodes.len() as u64, sentence);
     Some(entry.because(
-        "As in Kafka, a broker gives up a full log directory.",
-        Some("larger disks, or a lower retention.bytes, which limits each partition"),
+        "As in Kafka, a broker gives up a full log directory. retention.bytes limits each partition, not the disk.",
+        Some("larger disks"),
     ))
 }

@@ -6,7 +6,7 @@ use checker::Reason;
 /// The arguments of a run, the cure in its report, and each way to follow it: a setting, or `old -> new` in the file.
 const CURES: [(&str, &str, &[&str]); 19] = [
     ("acks-1-power-loss", "acks=all", &["acks=all"]),
-    ("leader-down.toml --set acks=0", "acks=all", &["acks=all"]),
+    ("unplugged.toml --set acks=0", "acks=all", &["acks=all"]),
     (
         "leader-alone --set min.insync.replicas=1 --set flush.messages=1 --set unclean.leader.election.enable=true",
         "unclean.leader.election.enable=false",
@@ -33,11 +33,7 @@ const CURES: [(&str, &str, &[&str]); 19] = [
         "a higher max.poll.interval.ms or a lower max.poll.records",
         &["max.poll.interval.ms=120000", "max.poll.records=10"],
     ),
-    (
-        "disks-fill.toml",
-        "larger disks, or a lower retention.bytes, which limits each partition",
-        &["8MiB -> 32MiB", "retention.bytes=100000"],
-    ),
+    ("disks-fill.toml", "larger disks", &["8MiB -> 32MiB"]),
     ("leader-down.toml --set max.message.bytes=300", "a higher max.message.bytes", &["max.message.bytes=100000"]),
     ("leader-down.toml", "a lower broker.session.timeout.ms", &["broker.session.timeout.ms=5000"]),
     ("rack-down.toml", "a lower request.timeout.ms of the producer", &["request.timeout.ms=3000"]),
