@@ -229,6 +229,7 @@ const CATALOG: &[(&str, &str)] = embedded![
     "regressions/operator-damages-files",
     "regressions/other-log-directories",
     "regressions/dropped-directory-returns",
+    "regressions/failed-directory-dropped",
     "regressions/password-changes-then-all-crash",
     "regressions/pattern-without-topics",
     "regressions/paused-member-of-mixed-group",

@@ -37,7 +37,10 @@ impl Replicas {
         let new = || wanted.or_else(|| self.partitions.emptiest()).filter(|_| !may_be_hidden);
         match found.or_else(new).filter(|directory| dirs.is_online(*directory)) {
             Some(directory) => {
-                if is_first && found.is_none() && registered.is_some_and(|id| dirs.dropped.contains(&id)) {
+                // The metadata no longer names a directory that has failed before its removal.
+                let may_be_dropped =
+                    |id| dirs.dropped.contains(&id) || id == LOST_DIRECTORY && !dirs.dropped.is_empty();
+                if is_first && found.is_none() && registered.is_some_and(may_be_dropped) {
                     self.partitions.miss(&name, directory);
                 }
                 self.partitions.open(partition, name, directory);
