@@ -1,6 +1,7 @@
 //! Replaces the disk of one log directory by an empty one.
 
 use super::{Cluster, log_dir};
+use crate::file::NodeChange;
 use crate::recorder::moment;
 use broker_types::lean::LeanCollect;
 use broker_types::{NodeId, TopicIdPartition};
@@ -11,12 +12,16 @@ impl Cluster {
     /// Ends the process. The judge allows only the loss of the logs that the node has nowhere else.
     pub(crate) fn wipe_directory(&self, node: NodeId, directory: u32) {
         let (host, now) = (self.hosts[&node], self.world.now());
-        let before = self.folders(node);
+        let (before, in_first) = (self.folders(node, ""), self.folders(node, &format!("{}/", log_dir(1))));
         self.world.wipe_directory(host, &log_dir(directory));
-        let gone = &before - &self.folders(node);
+        let gone = &before - &self.folders(node, "");
+        // An older copy in a directory that has left `log.dirs` saves nothing.
+        let has_dropped = self.shared.node_settings(node, |own| own.changes.contains(&NodeChange::DropDirectory));
         let mut hit: BTreeSet<TopicIdPartition> = self.shared.view(|view| {
             let known = view.partitions.keys().chain(view.placed_on(node));
-            known.copied().filter(|id| gone.contains(&view.partition_name(*id))).lean_collect()
+            let is_hit =
+                |name: String| gone.contains(&name) || has_dropped && directory == 1 && in_first.contains(&name);
+            known.copied().filter(|id| is_hit(view.partition_name(*id))).lean_collect()
         });
         self.shared.with(|inner| {
             inner.unclean.insert(node);
@@ -31,9 +36,12 @@ impl Cluster {
         self.shared.judge(|judge| judge.replicas_lost(node, moment(now), LossKind::DiskWipe, &|id| hit.contains(&id)));
     }
 
-    /// The folders in all log directories. While a log moves, it is briefly in two of them.
-    fn folders(&self, node: NodeId) -> BTreeSet<String> {
+    /// The folders whose paths have this start. While a log moves, it is briefly in two directories.
+    fn folders(&self, node: NodeId, start: &str) -> BTreeSet<String> {
         let disk = self.world.disk_snapshot(self.hosts[&node]);
-        disk.files().filter_map(|(path, _)| Some(path.rsplit('/').nth(1)?.to_owned())).lean_collect()
+        disk.files()
+            .filter(|(path, _)| path.starts_with(start))
+            .filter_map(|(path, _)| Some(path.rsplit('/').nth(1)?.to_owned()))
+            .lean_collect()
     }
 }
