@@ -24,7 +24,7 @@ const CURES: [(&str, &str, &[&str]); 19] = [
         &["producer.id.expiration.ms=121000"],
     ),
     ("retry-at-new-replica.toml", "retention.ms above delivery.timeout.ms", &["retention.ms=121000"]),
-    ("expired-offsets", "a higher offsets.retention.minutes", &["offsets.retention.minutes=10"]),
+    ("empty-group.toml", "a higher offsets.retention.minutes", &["offsets.retention.minutes=10"]),
     ("group-behind-retention.toml", "a higher retention.ms or retention.bytes", &["retention.ms=86400000"]),
     ("new-partitions.toml", "auto.offset.reset=earliest", &["auto.offset.reset=earliest"]),
     ("late-tombstone.toml", "a higher delete.retention.ms", &["delete.retention.ms=86400000"]),
