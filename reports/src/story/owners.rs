@@ -70,7 +70,16 @@ impl<'a> Owners<'a> {
         let name = |session| timeline.context.session_name(session);
         let mut add = |at, importance, before: String, after: String, why: &str| {
             let line = self.lines.entry((at, before.clone(), after.clone()));
-            let new = || Line { weight: 1000, at, last: at, importance, before, partitions: Vec::new(), after, why: why.to_owned() };
+            let new = || Line {
+                weight: 1000,
+                at,
+                last: at,
+                importance,
+                before,
+                partitions: Vec::new(),
+                after,
+                why: why.to_owned(),
+            };
             line.or_insert_with(new).partitions.push(key.1);
         };
         if let Some(until) = former.until {

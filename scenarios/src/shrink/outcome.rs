@@ -58,7 +58,7 @@ fn of_report(report: &RunReport) -> Outcome {
     let ending = match first {
         Some(first) => {
             let cause = first.evidence.last().filter(|_| first.check == "no-panic").cloned();
-let cause = cause.or_else(|| reports::documented_reason(report).map(|reason| reason.to_string()));
+            let cause = cause.or_else(|| reports::documented_reason(report).map(|reason| reason.to_string()));
             Ending::Violation { check: first.check.clone(), cause }
         }
         None if report.verdict == Verdict::Pass => Ending::Pass,
