@@ -107,7 +107,7 @@ pub async fn format(env: &SharedEnv, config: &Config, cluster_id: &str) -> Resul
                 return Err(StartError::WrongDirectory { dir: root, what });
             }
             None => {
-                let directory_id = Uuid(u128::from(ids.next_u64()) << 64 | u128::from(ids.next_u64()));
+                let directory_id = Uuid::draw(|| ids.next_u64());
                 // First, so that a crash cannot leave a formatted directory without voters.
                 let gets_metadata =
                     root == config.metadata_log_dir && own_directories::misplaced_metadata(env, config).await.is_none();

@@ -120,7 +120,7 @@ async fn open_one(env: &SharedEnv, config: &Config, root: &Path) -> Result<(LogD
         && !config.more_log_dirs.is_empty()
     {
         let mut ids = env.entropy(&format!("directory/{}", root.display()));
-        meta.directory_id = Some(Uuid(u128::from(ids.next_u64()) << 64 | u128::from(ids.next_u64())));
+        meta.directory_id = Some(Uuid::draw(|| ids.next_u64()));
         dir.write_meta(meta).await?;
     }
     Ok((dir, found))

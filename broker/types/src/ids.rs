@@ -37,6 +37,19 @@ impl Uuid {
     /// The topic id of `__cluster_metadata` (KIP-595).
     pub const METADATA_TOPIC: Uuid = Uuid(1);
 
+    /// Draws an id from random numbers. Like Kafka's, it is none of the reserved low numbers, and does not start with a
+    /// hyphen: tools would take that for an option.
+    pub fn draw(mut random: impl FnMut() -> u64) -> Uuid {
+        const RESERVED: u128 = 100;
+        const HYPHEN: u128 = 62;
+        loop {
+            let bits = u128::from(random()) << 64 | u128::from(random());
+            if bits > RESERVED && bits >> 122 != HYPHEN {
+                return Uuid(bits);
+            }
+        }
+    }
+
     /// Parses Kafka's form of 22 characters.
     #[must_use]
     pub fn parse(text: &str) -> Option<Uuid> {
@@ -237,6 +250,14 @@ impl fmt::Display for ProducerId {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_drawn_uuid_is_not_reserved_and_does_not_look_like_an_option() {
+        let hyphen = 62 << 58;
+        assert!(Uuid(u128::from(hyphen) << 64).to_string().starts_with('-'));
+        let mut numbers = [hyphen, 7, 0, 100, 0, 101].into_iter();
+        assert_eq!(Uuid::draw(|| numbers.next().unwrap()), Uuid(101));
+    }
 
     #[test]
     fn a_displayed_uuid_can_be_parsed() {

@@ -336,7 +336,7 @@ impl Cluster {
         shared.settings(|settings| settings.begin(scenario, !ports.is_empty()));
         let mut cluster_id = world.entropy("cluster-id");
         use rand_core::Rng;
-        let cluster_id = Uuid(u128::from(cluster_id.next_u64()) << 64 | u128::from(cluster_id.next_u64())).to_string();
+        let cluster_id = Uuid::draw(|| cluster_id.next_u64()).to_string();
         let mut hosts = BTreeMap::new();
         for node in scenario.cluster.node_ids() {
             let host = world.add_node(&node_name(node), Arc::new(|_, _| Box::pin(async {})));

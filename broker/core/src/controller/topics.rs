@@ -334,14 +334,10 @@ fn described(configs: TopicConfigs<'_>) -> Vec<CreatedConfig> {
     described.collect()
 }
 
-/// A random topic id. Kafka reserves low numbers, and an id that starts with a hyphen would look like a command-line
-/// option.
 fn draw_topic_id(rng: &mut ChaCha8Rng, is_taken: impl Fn(TopicId) -> bool) -> TopicId {
-    const RESERVED: u128 = 100;
-    const HYPHEN: u128 = 62;
     loop {
-        let id = Uuid(u128::from(rng.next_u64()) << 64 | u128::from(rng.next_u64()));
-        if id.0 > RESERVED && id.0 >> 122 != HYPHEN && !is_taken(id) {
+        let id = Uuid::draw(|| rng.next_u64());
+        if !is_taken(id) {
             return id;
         }
     }
