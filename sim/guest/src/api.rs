@@ -1,0 +1,143 @@
+//! What a caller gives to a guest, and what it gets back.
+
+use crate::protocol;
+use broker_env::{Completion, Connection};
+use std::ffi::OsString;
+use std::fmt;
+use std::net::{Ipv4Addr, SocketAddrV4};
+use std::path::PathBuf;
+use std::task::{Context, Poll};
+
+/// A command, and the machine that it sees.
+#[derive(Clone, Debug)]
+pub struct Program {
+    /// The program and its arguments. A program without a slash is searched in the `PATH` of `environment`.
+    pub command: Vec<OsString>,
+    /// All of its variables. See [`environment`](crate::environment()).
+    pub environment: Vec<(OsString, OsString)>,
+    /// The working folder, as an absolute path.
+    pub folder: PathBuf,
+    /// The name and the address of its own host.
+    pub host: (String, Ipv4Addr),
+    /// The other names that it can resolve.
+    pub names: Vec<(String, Ipv4Addr)>,
+    /// Files that only the guest sees, by absolute path. Their folders are created.
+    pub files: Vec<(PathBuf, Vec<u8>)>,
+    /// Folders that are empty at the first start of the host, by absolute path. They hide real folders of the same name.
+    pub empty_folders: Vec<PathBuf>,
+}
+
+/// The part of the world that differs between callers.
+pub trait Host: Send {
+    /// Opens a connection. `None` if the address is outside the world. Also called for a loopback address on which the guest
+    /// does not listen itself.
+    fn connect(&mut self, to: SocketAddrV4) -> Option<Completion<Connection>>;
+    /// Takes bytes of standard output or standard error. They may end inside a line.
+    fn output(&mut self, bytes: &[u8]);
+    /// Takes a hash of all calls, bytes and output since the start, for the trace. Called when the guest has sent or written
+    /// something, and at its end.
+    fn digest(&mut self, hash: u64);
+    /// Takes something that the user may need to read. Each notice comes at most once for each start.
+    fn notice(&mut self, notice: Notice);
+    /// The next signal for all processes of the guest, such as 15 for SIGTERM.
+    fn poll_signal(&mut self, _: &mut Context<'_>) -> Poll<u8> {
+        Poll::Pending
+    }
+}
+
+/// Something that happened while the guest went on.
+#[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Debug)]
+#[non_exhaustive]
+pub enum Notice {
+    /// The guest read this file or listed this folder of the real machine, so the run depends on it.
+    Read(PathBuf),
+    /// A system call failed because it is not simulated. Many programs do without it.
+    Unsupported(String),
+    /// The guest tried to reach this name or address, which is not in the world.
+    Outside(String),
+    /// A call failed because the guest has reached a limit.
+    Limit(Limit),
+    /// A thread computed for seconds without a system call and was switched out. The run is not repeatable.
+    ForcedSwitch,
+}
+
+impl fmt::Display for Notice {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Notice::Read(path) => write!(f, "it read {}", path.display()),
+            Notice::Unsupported(call) => write!(f, "it made the system call {call}, which is not simulated"),
+            Notice::Outside(place) => write!(f, "it tried to reach {place}, which is outside the simulated world"),
+            Notice::Limit(limit) => write!(f, "it reached the limit of {limit}"),
+            Notice::ForcedSwitch => {
+                write!(f, "a thread computed for seconds without a system call and was switched out")
+            }
+        }
+    }
+}
+
+/// What a guest can have too much of.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
+#[non_exhaustive]
+pub enum Limit {
+    /// Threads of all its processes.
+    Threads,
+    /// Processes at one time.
+    Processes,
+    /// Descriptors of one process.
+    OpenFiles,
+    /// Files and folders that it has created or changed.
+    Files,
+    /// The size of those files together.
+    FileBytes,
+    /// Bytes of output since its start.
+    Output,
+    /// Resident memory of one process.
+    Memory,
+}
+
+impl fmt::Display for Limit {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Limit::Threads => write!(f, "{} threads", protocol::MAX_THREADS),
+            Limit::Processes => write!(f, "{} processes", protocol::MAX_PROCESSES),
+            Limit::OpenFiles => write!(f, "{} open files", protocol::MAX_OPEN_FILES),
+            Limit::Files => write!(f, "{} written files and folders", protocol::MAX_FILES),
+            Limit::FileBytes => write!(f, "{} GiB of written files", protocol::MAX_FILE_BYTES >> 30),
+            Limit::Output => write!(f, "{} MiB of output", protocol::MAX_OUTPUT_BYTES >> 20),
+            Limit::Memory => write!(f, "{} GiB of memory", protocol::MAX_MEMORY_BYTES >> 30),
+        }
+    }
+}
+
+/// How a guest ended. It ends with its first process, and all others are killed then.
+#[derive(Clone, PartialEq, Eq, Debug)]
+#[non_exhaustive]
+pub enum End {
+    /// The exit code.
+    Exited(u8),
+    /// The number of the signal that killed it.
+    Signaled(u8),
+    /// It could not be simulated to its end.
+    Failed(Failure),
+}
+
+/// Why a guest could not be simulated. Such a run shows nothing about the program's handling of data.
+#[derive(Clone, PartialEq, Eq, Debug, thiserror::Error)]
+#[non_exhaustive]
+pub enum Failure {
+    /// This machine cannot run guests.
+    #[error("programs cannot run in the simulated world on this machine: {0}")]
+    Machine(String),
+    /// The command, and the cause.
+    #[error("cannot start {0:?}: {1}")]
+    CannotStart(String, String),
+    /// It computed for too long, while simulated time hardly passed.
+    #[error("the program seems to be in an endless loop: {0}")]
+    EndlessLoop(String),
+    /// It was ended at a limit.
+    #[error("the program reached the limit of {0}")]
+    Limit(Limit),
+    /// Its real process disappeared, or the host's disk failed at its start.
+    #[error("the simulation of the program stopped: {0}")]
+    Lost(String),
+}

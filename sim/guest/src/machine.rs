@@ -1,0 +1,160 @@
+//! What a guest sees of its machine besides the real files: variables, names and the CPU.
+
+use crate::api::Program;
+use crate::protocol::Setup;
+use std::collections::BTreeMap;
+use std::ffi::{OsStr, OsString};
+use std::fmt::Write;
+use std::path::PathBuf;
+
+/// These differ between terminals and logins, so a run could not be repeated from another one. A name with `*` is a prefix.
+const PER_TERMINAL: &[&str] = &[
+    "_",
+    "OLDPWD",
+    "PWD",
+    "SHLVL",
+    "COLUMNS",
+    "LINES",
+    "COLORTERM",
+    "LS_COLORS",
+    "PS1",
+    "TERM",
+    "TERM_*",
+    "TERMINFO",
+    "TMUX*",
+    "STY",
+    "WINDOW*",
+    "SSH_*",
+    "GPG_TTY",
+    "DISPLAY",
+    "WAYLAND_DISPLAY",
+    "XAUTHORITY",
+    "XDG_SESSION_*",
+    "DBUS_*",
+    "SESSION_MANAGER",
+    "GNOME_TERMINAL_*",
+    "KONSOLE_*",
+    "KITTY_*",
+    "VSCODE_*",
+    "WSL_INTEROP",
+    "WT_SESSION",
+    "INVOCATION_ID",
+    "JOURNAL_STREAM",
+    "SYSTEMD_EXEC_PID",
+];
+
+/// Runtimes choose code by the CPU. These settings keep them at or below AVX2, and away from its random numbers. The user's own
+/// settings follow them, after the separator, and so win. Without a separator, they replace them.
+const PINS: &[(&str, &str, Option<&str>)] = &[
+    (
+        "GLIBC_TUNABLES",
+        "glibc.cpu.hwcaps=-AVX512F,-AVX512CD,-AVX512BW,-AVX512DQ,-AVX512VL,-RTM,-AVX_Fast_Unaligned_Load",
+        Some(":"),
+    ),
+    ("GODEBUG", "cpu.avx512f=off,cpu.avx512bw=off,cpu.avx512vl=off", Some(",")),
+    ("JAVA_TOOL_OPTIONS", "-XX:UseAVX=2 -XX:-UsePerfData", Some(" ")),
+    // RDRAND; then RDSEED and AVX-512.
+    ("OPENSSL_ia32cap", "~0x4000000000000000:~0xc0270000", None),
+];
+
+/// The variables for a guest: the given ones, sorted, without those that differ between terminals, and with those that pin the
+/// CPU features of common runtimes.
+pub fn environment(variables: impl IntoIterator<Item = (OsString, OsString)>) -> Vec<(OsString, OsString)> {
+    let is_per_terminal = |name: &OsStr| {
+        let name = name.to_string_lossy();
+        PER_TERMINAL
+            .iter()
+            .any(|known| known.strip_suffix('*').map_or(name == *known, |prefix| name.starts_with(prefix)))
+    };
+    let mut all: BTreeMap<_, _> = variables.into_iter().filter(|(name, _)| !is_per_terminal(name)).collect();
+    for (name, pin, separator) in PINS {
+        let value = match (all.remove(OsStr::new(name)).filter(|own| !own.is_empty()), separator) {
+            (None, _) => pin.into(),
+            (Some(own), None) => own,
+            (Some(own), Some(separator)) => [OsStr::new(pin), &own].join(OsStr::new(separator)),
+        };
+        all.insert(name.into(), value);
+    }
+    all.into_iter().collect()
+}
+
+/// The features of this CPU that runtimes choose their code by, sorted.
+#[must_use]
+pub fn cpu_features() -> Vec<&'static str> {
+    #[cfg(target_arch = "x86_64")]
+    {
+        macro_rules! present {
+            ($($name:tt)*) => { [$(std::arch::is_x86_feature_detected!($name).then_some($name)),*] };
+        }
+        let all = present!("adx" "aes" "avx" "avx2" "avx512bw" "avx512f" "avx512vl" "bmi1" "bmi2" "ermsb" "fma" "gfni" "lzcnt"
+            "pclmulqdq" "popcnt" "rdrand" "rdseed" "sha" "sse4.2" "vaes" "vpclmulqdq" "xsavec");
+        all.into_iter().flatten().collect()
+    }
+    #[cfg(not(target_arch = "x86_64"))]
+    Vec::new()
+}
+
+fn bytes(text: impl AsRef<OsStr>) -> Vec<u8> {
+    text.as_ref().as_encoded_bytes().to_vec()
+}
+
+pub(crate) fn path_from(bytes: Vec<u8>) -> PathBuf {
+    #[cfg(unix)]
+    return <OsString as std::os::unix::ffi::OsStringExt>::from_vec(bytes).into();
+    #[cfg(not(unix))]
+    String::from_utf8_lossy(&bytes).into_owned().into()
+}
+
+/// The messages that describe a program, with the files by which it finds hosts and its user.
+pub(crate) fn describe(program: &Program) -> Vec<Setup> {
+    let mut hosts = String::from("127.0.0.1 localhost\n");
+    for (name, address) in std::iter::once(&program.host).chain(&program.names) {
+        let _ = writeln!(hosts, "{address} {name}");
+    }
+    let home = program.environment.iter().find(|(name, _)| name == "HOME").map(|(_, home)| home.to_string_lossy());
+    let home = home.filter(|home| !home.contains([':', '\n'])).unwrap_or("/".into());
+    let system_files = [
+        ("/etc/hosts", hosts),
+        ("/etc/hostname", format!("{}\n", program.host.0)),
+        ("/etc/resolv.conf", "nameserver 127.0.0.53\n".to_owned()),
+        ("/etc/nsswitch.conf", "passwd: files\ngroup: files\nhosts: files dns\n".to_owned()),
+        ("/etc/passwd", format!("root:x:0:0::/root:/bin/sh\nguest:x:1000:1000::{home}:/bin/sh\n")),
+        ("/etc/group", "root:x:0:\nguest:x:1000:\n".to_owned()),
+    ];
+    let mut setup = vec![Setup::WorkingFolder { path: bytes(&program.folder) }];
+    setup.extend(program.command.iter().map(|text| Setup::Argument { text: bytes(text) }));
+    let folder = program
+        .environment
+        .iter()
+        .all(|(name, _)| name != "PWD")
+        .then(|| ("PWD".into(), program.folder.clone().into()));
+    for (name, value) in program.environment.iter().chain(&folder) {
+        setup.push(Setup::Variable { text: [bytes(name), bytes(value)].join(&b'=') });
+    }
+    setup.extend(system_files.map(|(path, content)| Setup::File { path: path.into(), content: content.into() }));
+    setup.extend(program.empty_folders.iter().map(|path| Setup::EmptyFolder { path: bytes(path) }));
+    setup.extend(
+        program.files.iter().map(|(path, content)| Setup::File { path: bytes(path), content: content.clone() }),
+    );
+    setup
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_users_own_options_follow_the_pins_and_those_of_the_terminal_are_dropped() {
+        let given = [
+            ("JAVA_TOOL_OPTIONS", "-Xmx1g"),
+            ("OPENSSL_ia32cap", "1"),
+            ("SSH_TTY", "2"),
+            ("TERMS", "3"),
+            ("TERM", "4"),
+        ];
+        let all = environment(given.map(|(name, value)| (name.into(), value.into())));
+        let value = |name: &str| all.iter().find(|(known, _)| known == name).map(|(_, value)| value.to_str().unwrap());
+        assert_eq!(value("JAVA_TOOL_OPTIONS"), Some("-XX:UseAVX=2 -XX:-UsePerfData -Xmx1g"));
+        assert_eq!(["OPENSSL_ia32cap", "SSH_TTY", "TERMS", "TERM"].map(value), [Some("1"), None, Some("3"), None]);
+    }
+}

@@ -1,0 +1,113 @@
+//! The real process of a guest, and the link to it.
+
+use crate::api::Failure;
+use crate::protocol::Wire;
+use std::io::{self, Read, Write};
+use std::process::Child;
+
+/// No turn is longer, because a call moves at most 16 MiB and a turn is short. Copies of whole files are the exception.
+const MAX_TURN_BYTES: usize = 2 << 30;
+
+#[cfg(has_guests)]
+mod real {
+    use rustix::fs::{MemfdFlags, memfd_create};
+    use std::io::{self, Write};
+    use std::os::fd::{AsRawFd, OwnedFd};
+    use std::process::{Child, Command, Stdio};
+    use std::sync::OnceLock;
+
+    pub(super) use std::os::unix::net::UnixStream as Socket;
+
+    static LOADER: &[u8] = include_bytes!(concat!(env!("OUT_DIR"), "/loader"));
+
+    /// The loader as a file in memory, open for reading only: Linux does not start a file that is open for writing.
+    fn loader() -> io::Result<&'static std::fs::File> {
+        static FILE: OnceLock<Result<std::fs::File, String>> = OnceLock::new();
+        let create = || {
+            let mut file = std::fs::File::from(memfd_create("guest", MemfdFlags::CLOEXEC)?);
+            file.write_all(LOADER)?;
+            std::fs::File::open(format!("/proc/self/fd/{}", file.as_raw_fd()))
+        };
+        FILE.get_or_init(|| create().map_err(|error| error.to_string()))
+            .as_ref()
+            .map_err(|error| io::Error::other(error.clone()))
+    }
+
+    pub(super) fn start() -> io::Result<(Child, Socket)> {
+        let (ours, theirs) = Socket::pair()?;
+        let mut command = Command::new(format!("/proc/self/fd/{}", loader()?.as_raw_fd()));
+        std::os::unix::process::CommandExt::arg0(&mut command, "simulated-guest");
+        command.env_clear().stdin(OwnedFd::from(theirs)).stdout(Stdio::null()).stderr(Stdio::piped());
+        Ok((command.spawn()?, ours))
+    }
+}
+
+#[cfg(not(has_guests))]
+mod real {
+    pub(super) use std::net::TcpStream as Socket;
+
+    pub(super) fn start() -> std::io::Result<(std::process::Child, Socket)> {
+        let cause = match cfg!(all(target_os = "linux", target_arch = "x86_64")) {
+            true => "this build has no loader; see the warnings of the build",
+            false => "they need Linux on x86-64",
+        };
+        Err(std::io::Error::other(cause))
+    }
+}
+
+/// Dropping it ends all processes of the guest.
+pub(crate) struct Process {
+    supervisor: Child,
+    link: io::BufReader<real::Socket>,
+    buffer: Vec<u8>,
+}
+
+impl Process {
+    pub(crate) fn start() -> Result<Self, Failure> {
+        let (supervisor, socket) = real::start().map_err(|error| Failure::Machine(error.to_string()))?;
+        Ok(Process { supervisor, link: io::BufReader::with_capacity(1 << 16, socket), buffer: Vec::new() })
+    }
+
+    /// Gives the turn to the guest, and blocks the whole world until it is back. The error is why the guest has disappeared.
+    pub(crate) fn exchange<T: Wire>(&mut self, messages: &[impl Wire]) -> Result<Vec<T>, String> {
+        self.try_exchange(messages).map_err(|error| self.cause_of_end().unwrap_or_else(|| error.to_string()))
+    }
+
+    fn try_exchange<T: Wire>(&mut self, messages: &[impl Wire]) -> io::Result<Vec<T>> {
+        self.buffer.clear();
+        0_u32.put(&mut self.buffer);
+        messages.iter().for_each(|message| message.put(&mut self.buffer));
+        let mut length = u32::try_from(self.buffer.len() - 4).map_err(io::Error::other)?.to_le_bytes();
+        self.buffer[..4].copy_from_slice(&length);
+        self.link.get_mut().write_all(&self.buffer)?;
+
+        self.link.read_exact(&mut length)?;
+        self.buffer.resize((u32::from_le_bytes(length) as usize).min(MAX_TURN_BYTES), 0);
+        self.link.read_exact(&mut self.buffer)?;
+        let mut rest = &self.buffer[..];
+        let invalid = || io::Error::other("it has overwritten the loader's memory");
+        std::iter::from_fn(|| (!rest.is_empty()).then(|| T::take(&mut rest).ok_or_else(invalid))).collect()
+    }
+
+    /// The guest waits on the link whenever the world runs, so it ends when the link does.
+    fn stop(&mut self) -> Option<i32> {
+        let _ = self.link.get_ref().shutdown(std::net::Shutdown::Both);
+        self.supervisor.wait().ok().map(|status| status.code().unwrap_or(128 + 9))
+    }
+
+    fn cause_of_end(&mut self) -> Option<String> {
+        let (code, mut text) = (self.stop()?, String::new());
+        let _ = self.supervisor.stderr.take()?.take(4096).read_to_string(&mut text);
+        match code {
+            _ if !text.is_empty() => Some(text),
+            129.. => Some(format!("its real process got signal {}", code - 128)),
+            _ => None,
+        }
+    }
+}
+
+impl Drop for Process {
+    fn drop(&mut self) {
+        self.stop();
+    }
+}

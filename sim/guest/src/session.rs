@@ -1,0 +1,222 @@
+//! One start of a guest: the turns between it and its world.
+
+use crate::api::{End, Failure, Host, Limit, Notice, Program};
+use crate::disk::Files;
+use crate::machine;
+use crate::network::Sockets;
+use crate::process::Process;
+use crate::protocol::{self, Bound, DiskWork, Ending, Setup, ToGuest, ToWorld};
+use broker_env::{Completion, SharedEnv};
+use broker_types::MonoTime;
+use rand_core::Rng;
+use std::collections::BTreeSet;
+use std::future::poll_fn;
+use std::io::ErrorKind;
+use std::net::SocketAddrV4;
+use std::task::{Context, Poll};
+use std::time::Duration;
+use xxhash_rust::xxh3::xxh3_64_with_seed;
+
+/// The host's wall clock has milliseconds, so a smaller change of its distance from the monotonic clock is only rounding.
+const WALL_STEP: u64 = 2_000_000;
+/// How long the last bytes of a guest that has ended may wait for room in the network.
+const LINGER: Duration = Duration::from_secs(1);
+
+fn text(bytes: &[u8]) -> String {
+    String::from_utf8_lossy(bytes).into_owned()
+}
+
+fn limit_of(bound: &Bound) -> Limit {
+    match bound {
+        Bound::Threads => Limit::Threads,
+        Bound::Processes => Limit::Processes,
+        Bound::OpenFiles => Limit::OpenFiles,
+        Bound::Files => Limit::Files,
+        Bound::FileBytes => Limit::FileBytes,
+        Bound::Output => Limit::Output,
+        Bound::Memory => Limit::Memory,
+    }
+}
+
+fn end_of(ending: Ending, program: &Program) -> End {
+    End::Failed(match ending {
+        Ending::Exited { code } => return End::Exited(code),
+        Ending::Signaled { signal } => return End::Signaled(signal),
+        Ending::CannotStart { cause } => Failure::CannotStart(
+            program.command.first().map(|name| name.to_string_lossy().into()).unwrap_or_default(),
+            text(&cause),
+        ),
+        Ending::EndlessLoop { thread } => Failure::EndlessLoop(format!(
+            "its thread {:?} computed for {} s without a system call",
+            text(&thread),
+            protocol::MAX_COMPUTING_SECONDS
+        )),
+        Ending::TooSlow => {
+            Failure::EndlessLoop(format!("it computed for {} s within one simulated second", protocol::MAX_SLOWDOWN))
+        }
+        Ending::Reached { limit } => Failure::Limit(limit_of(&limit)),
+    })
+}
+
+fn wall_offset(env: &SharedEnv) -> u64 {
+    (env.wall().0 as u64).wrapping_mul(1_000_000).wrapping_sub(env.mono().0)
+}
+
+struct Session<'a> {
+    env: SharedEnv,
+    host: &'a mut dyn Host,
+    sockets: Sockets,
+    files: Files,
+    /// The messages of the world's next turn.
+    news: Vec<ToGuest>,
+    /// Of all bytes that the guest has sent or written, and whether the host has it.
+    hash: u64,
+    is_digested: bool,
+    refused: BTreeSet<SocketAddrV4>,
+}
+
+impl Session<'_> {
+    fn absorb(&mut self, channel: u64, data: &[u8]) {
+        (self.hash, self.is_digested) = (xxh3_64_with_seed(data, self.hash ^ channel), false);
+    }
+
+    fn connect(&mut self, id: u32, to: SocketAddrV4) {
+        let connection = self.host.connect(to).unwrap_or_else(|| {
+            if self.refused.insert(to) {
+                self.host.notice(Notice::Outside(to.to_string()));
+            }
+            let kind = if to.ip().is_loopback() { ErrorKind::ConnectionRefused } else { ErrorKind::NetworkUnreachable };
+            Completion::ready(Err(kind.into()))
+        });
+        self.sockets.dial(id, connection);
+    }
+
+    async fn apply(&mut self, message: ToWorld) {
+        match message {
+            ToWorld::Connect { id, address, port } => self.connect(id, SocketAddrV4::new(address.into(), port)),
+            // If the host has that port in use, only the guest's own connections reach it.
+            ToWorld::Listen { port } => self.sockets.listen(port, self.env.network().listen("", port).await.ok()),
+            ToWorld::Unlisten { port } => self.sockets.listen(port, None),
+            ToWorld::Data { id, data } => {
+                self.absorb(id.into(), &data);
+                self.sockets.send(id, data);
+            }
+            ToWorld::Finish { id } => self.sockets.finish(id),
+            ToWorld::Close { id } => self.sockets.close(id),
+            ToWorld::Credit { id, bytes } => self.sockets.credit(id, bytes),
+            ToWorld::Output { data } => {
+                self.absorb(0, &data);
+                self.host.output(&data);
+            }
+            ToWorld::Disk { work } => {
+                if let DiskWork::Write { inode, data, .. } = &work {
+                    self.absorb(u64::from(*inode) << 32, data);
+                }
+                self.files.push(work);
+            }
+            ToWorld::Read { path } => self.host.notice(Notice::Read(machine::path_from(path))),
+            ToWorld::Unsupported { call } => self.host.notice(Notice::Unsupported(text(&call))),
+            ToWorld::Outside { place } => self.host.notice(Notice::Outside(text(&place))),
+            ToWorld::Reached { limit } => self.host.notice(Notice::Limit(limit_of(&limit))),
+            ToWorld::ForcedSwitch => self.host.notice(Notice::ForcedSwitch),
+            ToWorld::End { .. } => self.is_digested = false,
+            ToWorld::Report { hash, .. } if !std::mem::replace(&mut self.is_digested, true) => {
+                self.host.digest(self.hash ^ hash);
+            }
+            ToWorld::Report { .. } => {}
+        }
+    }
+
+    fn poll_news(&mut self, cx: &mut Context<'_>) -> Poll<()> {
+        self.sockets.poll(cx, &mut self.news);
+        self.files.poll(cx, &mut self.news);
+        while let Poll::Ready(signal) = self.host.poll_signal(cx) {
+            self.news.push(ToGuest::Signal { signal });
+        }
+        if self.news.is_empty() { Poll::Pending } else { Poll::Ready(()) }
+    }
+
+    /// Completes what the guest has written, as Linux does after a process has ended.
+    async fn drain(&mut self) {
+        self.sockets.close_all();
+        let (env, ready_if) = (self.env.clone(), |is_done| if is_done { Poll::Ready(()) } else { Poll::Pending });
+        poll_fn(|cx| {
+            self.sockets.poll(cx, &mut self.news);
+            self.files.poll(cx, &mut self.news);
+            ready_if(self.files.is_idle())
+        })
+        .await;
+        let sent = poll_fn(|cx| {
+            self.sockets.poll(cx, &mut self.news);
+            ready_if(self.sockets.is_empty())
+        });
+        env.until(env.mono() + LINGER, sent).await;
+    }
+}
+
+async fn simulate(env: SharedEnv, program: &Program, host: &mut dyn Host) -> Result<End, Failure> {
+    let (mut process, mut setup) = (Process::start()?, machine::describe(program));
+    let files = Files::open(&env, &mut setup).await;
+    let files = files.map_err(|error| Failure::Lost(format!("the disk of its host failed at its start: {error}")))?;
+    let (seed, (name, address), mut offset) = (env.entropy("guest").next_u64(), &program.host, wall_offset(&env));
+    setup.insert(
+        0,
+        Setup::Machine {
+            seed,
+            name: name.clone().into(),
+            address: address.to_bits(),
+            now: env.mono().0,
+            wall_offset: offset,
+        },
+    );
+    let mut turn: Vec<ToWorld> = process.exchange(&setup).map_err(Failure::Machine)?;
+    drop(setup);
+    let (sockets, refused) = (Sockets::default(), BTreeSet::new());
+    let mut session =
+        Session { env: env.clone(), host, sockets, files, news: Vec::new(), hash: 0, is_digested: true, refused };
+    loop {
+        let Some(&ToWorld::Report { now, wake_at, .. }) = turn.last() else {
+            return Err(Failure::Lost("its turn has no end".into()));
+        };
+        let end = turn
+            .iter()
+            .find_map(|message| if let ToWorld::End { ending } = message { Some(ending.clone()) } else { None });
+        // What the guest did takes effect when the world has caught up with its clock.
+        if now > env.mono().0 && turn.len() > 1 {
+            env.timer(MonoTime(now)).await;
+        }
+        for message in turn {
+            session.apply(message).await;
+        }
+        if let Some(ending) = end {
+            session.drain().await;
+            return Ok(end_of(ending, program));
+        }
+        env.until(MonoTime(wake_at.clamp(now, u64::MAX / 4)), poll_fn(|cx| session.poll_news(cx))).await;
+        if wall_offset(&env).abs_diff(offset) > WALL_STEP {
+            offset = wall_offset(&env);
+        }
+        session.news.push(ToGuest::Step { now: env.mono().0, wall_offset: offset });
+        turn = process.exchange(&session.news).map_err(Failure::Lost)?;
+        session.news.clear();
+    }
+}
+
+/// Runs a program on the host of `env` until it ends. Dropping the future kills it, so a crash of the host does.
+///
+/// What it writes to files is kept on the disk of `env`, and is there again at its next start.
+pub async fn run(env: SharedEnv, program: &Program, host: &mut dyn Host) -> End {
+    simulate(env, program, host).await.unwrap_or_else(End::Failed)
+}
+
+/// Checks that this machine can run guests.
+///
+/// # Errors
+/// [`Failure::Machine`] with the cause.
+pub fn probe() -> Result<(), Failure> {
+    // The loader sets all its traps before it finds that there is no command.
+    Process::start()?
+        .exchange::<ToWorld>(&[Setup::WorkingFolder { path: "/".into() }])
+        .map(drop)
+        .map_err(Failure::Machine)
+}

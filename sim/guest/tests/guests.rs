@@ -1,0 +1,10 @@
+//! Programs as guests. The tests compile those in `programs` with `cc`.
+#![cfg(all(target_os = "linux", target_arch = "x86_64"))]
+
+mod guests {
+    mod bad_input;
+    mod faults;
+    mod harness;
+    mod like_linux;
+    mod repeating;
+}

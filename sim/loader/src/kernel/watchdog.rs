@@ -1,0 +1,42 @@
+//! Watches real CPU time and memory. Nothing here is repeatable, so the world learns of each effect.
+
+use super::Kernel;
+use crate::abi::SECOND;
+use crate::protocol::{Bound, Ending, MAX_COMPUTING_SECONDS, MAX_MEMORY_BYTES, MAX_SLOWDOWN, ToWorld};
+use crate::real::{calls, clock};
+
+pub(super) const TICKS_PER_SECOND: u64 = 4;
+/// A thread that makes no call for this long may spin until another one has run.
+const SWITCH_AFTER_SECONDS: u64 = 3;
+/// The simulated time that passes at a forced switch, so that sleeping threads get their turn.
+const FORCED_PAUSE: u64 = SECOND / 100;
+
+#[derive(Default)]
+pub(super) struct Watchdog {
+    /// The start of the simulated second that is being watched, and the ticks since then.
+    second: (u64, u64),
+}
+
+impl Kernel {
+    pub(super) fn tick(&mut self) {
+        if calls::resident_bytes() > MAX_MEMORY_BYTES {
+            self.end(Ending::Reached { limit: Bound::Memory });
+        }
+        let (now, (since, ticks)) = (clock::now(), self.watchdog.second);
+        self.watchdog.second = if now - since < SECOND { (since, ticks + 1) } else { (now, 0) };
+        let thread = self.thread();
+        thread.silent_ticks += 1;
+        let (silent, name) = (thread.silent_ticks, thread.name.clone());
+        if silent > MAX_COMPUTING_SECONDS * TICKS_PER_SECOND {
+            self.end(Ending::EndlessLoop { thread: name });
+        }
+        if self.watchdog.second.1 > MAX_SLOWDOWN * TICKS_PER_SECOND {
+            self.end(Ending::TooSlow);
+        }
+        if silent >= SWITCH_AFTER_SECONDS * TICKS_PER_SECOND && self.has_other_work() {
+            self.notify(ToWorld::ForcedSwitch);
+            clock::advance(FORCED_PAUSE);
+            self.yield_thread();
+        }
+    }
+}

@@ -1,0 +1,193 @@
+//! The messages between a guest and its world. `sim/guest` includes this file too.
+//!
+//! The two take turns. Each turn is a frame: its length in 4 bytes, then messages.
+
+use alloc::vec::Vec;
+
+pub(crate) const MAX_THREADS: usize = 1024;
+pub(crate) const MAX_PROCESSES: usize = 64;
+pub(crate) const MAX_OPEN_FILES: usize = 4096;
+pub(crate) const MAX_FILES: usize = 50_000;
+pub(crate) const MAX_FILE_BYTES: u64 = 1 << 30;
+pub(crate) const MAX_OUTPUT_BYTES: u64 = 256 << 20;
+pub(crate) const MAX_MEMORY_BYTES: u64 = 4 << 30;
+/// The CPU time that a thread may use without a system call.
+pub(crate) const MAX_COMPUTING_SECONDS: u64 = 10;
+/// The seconds of CPU time that a guest may use for one simulated second.
+pub(crate) const MAX_SLOWDOWN: u64 = 120;
+
+/// The size of each buffer of a socket.
+pub(crate) const WINDOW: u64 = 208 << 10;
+/// A time that is never reached.
+pub(crate) const NEVER: u64 = u64::MAX;
+
+/// A value with an encoding.
+pub(crate) trait Wire: Sized {
+    fn put(&self, out: &mut Vec<u8>);
+    fn take(from: &mut &[u8]) -> Option<Self>;
+}
+
+macro_rules! numbers {
+    ($($type:ty),*) => {$(
+        impl Wire for $type {
+            fn put(&self, out: &mut Vec<u8>) {
+                out.extend_from_slice(&self.to_le_bytes());
+            }
+
+            fn take(from: &mut &[u8]) -> Option<Self> {
+                let (bytes, rest) = from.split_first_chunk()?;
+                *from = rest;
+                Some(Self::from_le_bytes(*bytes))
+            }
+        }
+    )*};
+}
+numbers!(u8, u16, u32, u64);
+
+impl Wire for Vec<u8> {
+    fn put(&self, out: &mut Vec<u8>) {
+        (self.len() as u32).put(out);
+        out.extend_from_slice(self);
+    }
+
+    fn take(from: &mut &[u8]) -> Option<Self> {
+        let length = u32::take(from)?;
+        from.split_off(..length as usize).map(<[u8]>::to_vec)
+    }
+}
+
+/// Declares an enum and its encoding.
+macro_rules! messages {
+    ($(#[$doc:meta])* enum $name:ident {
+        $($(#[$meta:meta])* $tag:literal $variant:ident $({ $($field:ident: $type:ty),* })?,)*
+    }) => {
+        $(#[$doc])*
+        #[derive(Clone, PartialEq, Eq, Debug)]
+        pub(crate) enum $name {
+            $($(#[$meta])* $variant $({ $($field: $type),* })?,)*
+        }
+
+        impl $crate::protocol::Wire for $name {
+            fn put(&self, out: &mut alloc::vec::Vec<u8>) {
+                match self {
+                    $(Self::$variant $({ $($field),* })? => {
+                        out.push($tag);
+                        $($($field.put(out);)*)?
+                    })*
+                }
+            }
+
+            fn take(from: &mut &[u8]) -> Option<Self> {
+                Some(match u8::take(from)? {
+                    $($tag => Self::$variant $({ $($field: <$type>::take(from)?),* })?,)*
+                    _ => return None,
+                })
+            }
+        }
+    };
+}
+
+messages! {
+    /// The first turn: what the guest starts with. Times are nanoseconds of the host's monotonic clock.
+    enum Setup {
+        0 Machine { seed: u64, name: Vec<u8>, address: u32, now: u64, wall_offset: u64 },
+        1 Argument { text: Vec<u8> },
+        2 Variable { text: Vec<u8> },
+        3 WorkingFolder { path: Vec<u8> },
+        4 File { path: Vec<u8>, content: Vec<u8> },
+        5 EmptyFolder { path: Vec<u8> },
+        /// The records of [`DiskWork::Journal`] that have survived.
+        6 Journal { records: Vec<u8> },
+        7 Content { inode: u32, content: Vec<u8> },
+    }
+}
+
+messages! {
+    enum ToGuest {
+        /// Ends each turn. The wall clock is `now` plus `wall_offset`, wrapping.
+        0 Step { now: u64, wall_offset: u64 },
+        1 Connected { id: u32 },
+        2 Incoming { id: u32, port: u16, address: u32, peer_port: u16 },
+        3 Data { id: u32, data: Vec<u8> },
+        4 Finished { id: u32 },
+        5 Broken { id: u32, errno: u8 },
+        /// These bytes have left the guest's send buffer.
+        6 Credit { id: u32, bytes: u64 },
+        7 Signal { signal: u8 },
+        /// The answer to [`DiskWork::Confirm`], with the first error.
+        8 Stored { thread: u32, errno: u8 },
+    }
+}
+
+messages! {
+    enum ToWorld {
+        /// Ends each turn. `wake_at` is when the guest has work again.
+        0 Report { now: u64, wake_at: u64, hash: u64 },
+        1 Connect { id: u32, address: u32, port: u16 },
+        2 Listen { port: u16 },
+        3 Unlisten { port: u16 },
+        4 Data { id: u32, data: Vec<u8> },
+        5 Finish { id: u32 },
+        6 Close { id: u32 },
+        /// These bytes have left the guest's receive buffer.
+        7 Credit { id: u32, bytes: u64 },
+        8 Output { data: Vec<u8> },
+        9 Disk { work: DiskWork },
+        10 Read { path: Vec<u8> },
+        11 Unsupported { call: Vec<u8> },
+        12 Outside { place: Vec<u8> },
+        13 Reached { limit: Bound },
+        14 ForcedSwitch,
+        15 End { ending: Ending },
+    }
+}
+
+messages! {
+    /// A change of the guest's own files, for the host's disk.
+    enum DiskWork {
+        /// Appends changes of names. They survive together or not at all.
+        0 Journal { records: Vec<u8> },
+        1 Write { inode: u32, position: u64, data: Vec<u8> },
+        2 Resize { inode: u32, size: u64 },
+        3 Discard { inode: u32 },
+        /// Syncs a file, if it has content, and the journal.
+        4 Sync { inode: u32 },
+        /// Ends the work of one system call.
+        5 Confirm { thread: u32 },
+    }
+}
+
+messages! {
+    enum Bound {
+        0 Threads,
+        1 Processes,
+        2 OpenFiles,
+        3 Files,
+        4 FileBytes,
+        5 Output,
+        6 Memory,
+    }
+}
+
+messages! {
+    enum Ending {
+        0 Exited { code: u8 },
+        1 Signaled { signal: u8 },
+        2 CannotStart { cause: Vec<u8> },
+        3 EndlessLoop { thread: Vec<u8> },
+        4 Reached { limit: Bound },
+        5 TooSlow,
+    }
+}
+
+messages! {
+    /// A record of the journal. The world does not read it.
+    enum Change {
+        /// Creates an inode, or changes its mode. `target` is that of a symbolic link.
+        0 Inode { inode: u32, mode: u32, target: Vec<u8> },
+        1 Link { path: Vec<u8>, inode: u32 },
+        2 Unlink { path: Vec<u8> },
+        /// Moves a name of the guest's own, and all names below it.
+        3 Move { from: Vec<u8>, to: Vec<u8> },
+    }
+}

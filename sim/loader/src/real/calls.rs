@@ -1,0 +1,153 @@
+//! Real system calls on files and processes.
+
+use crate::abi::{Answer, EINTR, EPIPE, Errno, O_NONBLOCK};
+use crate::numbers::Sys;
+use alloc::vec;
+use alloc::vec::Vec;
+
+/// # Safety
+/// Each pointer among the arguments must be valid for the call, and the call must not change memory that Rust refers to otherwise.
+pub(super) unsafe fn raw<const N: usize>(call: Sys, arguments: [u64; N]) -> Answer {
+    let mut a = [0; 6];
+    a[..N].copy_from_slice(&arguments);
+    let mut result = call as u64;
+    // SAFETY: the caller's promise. `syscall` changes only these registers.
+    unsafe {
+        core::arch::asm!("syscall", inout("rax") result, in("rdi") a[0], in("rsi") a[1], in("rdx") a[2], in("r10") a[3],
+            in("r8") a[4], in("r9") a[5], out("rcx") _, out("r11") _, options(nostack));
+    }
+    if result > -4096_i64 as u64 { Err(Errno(result.wrapping_neg() as u16)) } else { Ok(result) }
+}
+
+/// A call whose arguments are all numbers.
+pub(super) fn plain<const N: usize>(call: Sys, arguments: [u64; N]) -> Answer {
+    // SAFETY: the callers, which are all in `real`, pass no pointers and no calls that change the loader's memory.
+    unsafe { raw(call, arguments) }
+}
+
+/// A call of the form (first, buffer, length, last) that fills the buffer.
+fn fill(call: Sys, first: u64, buffer: &mut [u8], last: u64) -> Answer<usize> {
+    // SAFETY: Linux writes at most `buffer.len()` bytes.
+    unsafe { raw(call, [first, buffer.as_mut_ptr() as u64, buffer.len() as u64, last]) }.map(|done| done as usize)
+}
+
+/// A call of the form (descriptor, data, length, last) that reads the data.
+fn drain(call: Sys, file: u64, data: &[u8], last: u64) -> Answer<usize> {
+    // SAFETY: Linux reads at most `data.len()` bytes.
+    unsafe { raw(call, [file, data.as_ptr() as u64, data.len() as u64, last]) }.map(|done| done as usize)
+}
+
+fn terminated(path: &[u8]) -> Vec<u8> {
+    [path, &[0]].concat()
+}
+
+pub(crate) fn exit(code: u64) -> ! {
+    loop {
+        let _ = plain(Sys::exit_group, [code]);
+    }
+}
+
+pub(crate) fn write_all(file: u64, mut data: &[u8]) -> Answer<()> {
+    while !data.is_empty() {
+        match drain(Sys::write, file, data, 0) {
+            Err(EINTR) => {}
+            done => data = &data[done?..],
+        }
+    }
+    Ok(())
+}
+
+/// Reads at least one byte.
+pub(crate) fn read_some(file: u64, buffer: &mut [u8]) -> Answer<usize> {
+    loop {
+        match fill(Sys::read, file, buffer, 0) {
+            Err(EINTR) => {}
+            Ok(0) => return Err(EPIPE),
+            done => return done,
+        }
+    }
+}
+
+/// Reads fewer bytes only at the end of the file.
+pub(crate) fn read_at(file: u64, position: u64, length: u64) -> Answer<Vec<u8>> {
+    let (mut data, mut done) = (vec![0; length as usize], 0);
+    while done < data.len() {
+        match fill(Sys::pread64, file, &mut data[done..], position + done as u64)? {
+            0 => break,
+            more => done += more,
+        }
+    }
+    data.truncate(done);
+    Ok(data)
+}
+
+pub(crate) fn write_at(file: u64, mut position: u64, mut data: &[u8]) -> Answer<()> {
+    while !data.is_empty() {
+        let done = drain(Sys::pwrite64, file, data, position)?;
+        (data, position) = (&data[done..], position + done as u64);
+    }
+    Ok(())
+}
+
+/// Opens a real file. It is never opened for writing.
+pub(crate) fn open(path: &[u8]) -> Answer {
+    // SAFETY: the path ends with a zero.
+    unsafe { raw(Sys::open, [terminated(path).as_ptr() as u64, O_NONBLOCK]) }
+}
+
+pub(crate) fn close(file: u64) {
+    let _ = plain(Sys::close, [file]);
+}
+
+/// Returns `struct stat` as words.
+pub(crate) fn lstat(path: &[u8]) -> Answer<[u64; 18]> {
+    let mut words = [0; 18];
+    // SAFETY: the path ends with a zero, and `struct stat` has 144 bytes.
+    unsafe { raw(Sys::lstat, [terminated(path).as_ptr() as u64, words.as_mut_ptr() as u64]) }?;
+    Ok(words)
+}
+
+pub(crate) fn read_link(path: &[u8]) -> Answer<Vec<u8>> {
+    let (path, mut target) = (terminated(path), [0; 4096]);
+    let length = fill(Sys::readlink, path.as_ptr() as u64, &mut target, 0)?;
+    Ok(target[..length].to_vec())
+}
+
+/// The names in a folder, each with its `d_type`, in any order.
+pub(crate) fn list(path: &[u8]) -> Answer<Vec<(Vec<u8>, u8)>> {
+    let (file, mut buffer, mut names) = (open(path)?, vec![0; 32 << 10], Vec::new());
+    let result = loop {
+        let mut rest = match fill(Sys::getdents64, file, &mut buffer, 0) {
+            Ok(length @ 1..) => &buffer[..length],
+            end => break end,
+        };
+        while !rest.is_empty() {
+            let entry;
+            (entry, rest) = rest.split_at(usize::from(u16::from_le_bytes([rest[16], rest[17]])));
+            names.push((entry[19..].iter().copied().take_while(|byte| *byte != 0).collect(), entry[18]));
+        }
+    };
+    close(file);
+    result.map(|_| names)
+}
+
+/// Creates a sparse file in memory.
+pub(crate) fn memory_file(size: u64) -> Answer {
+    // SAFETY: the name ends with a zero.
+    let file = unsafe { raw(Sys::memfd_create, [c"guest-files".as_ptr() as u64, 0]) }?;
+    plain(Sys::ftruncate, [file, size]).map(|_| file)
+}
+
+/// Frees a range of a sparse file, which then reads as zeros.
+pub(crate) fn punch(file: u64, position: u64, length: u64) {
+    const KEEP_SIZE_AND_PUNCH_HOLE: u64 = 3;
+    let _ = plain(Sys::fallocate, [file, KEEP_SIZE_AND_PUNCH_HOLE, position, length]);
+}
+
+/// The most memory that this process has had resident, in bytes.
+pub(crate) fn resident_bytes() -> u64 {
+    let mut usage = [0_u64; 18];
+    // SAFETY: `struct rusage` has 144 bytes.
+    let _ = unsafe { raw(Sys::getrusage, [0, usage.as_mut_ptr() as u64]) };
+    usage[4] << 10
+}

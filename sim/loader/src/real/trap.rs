@@ -1,0 +1,305 @@
+//! Turns system calls and faults into signals, and passes the turn between real processes.
+//!
+//! Each process of a guest is a real process with one real thread. A trap saves the registers from the signal frame, lets the
+//! [`System`] choose a thread, and returns with that thread's registers. All of them are children of a supervisor, which ends them
+//! when one fails or the world disappears.
+
+use super::calls::{exit, plain, raw};
+use super::{CODE, SHARED, SHARED_SIZE, clock, memory};
+use crate::abi::{
+    EINTR, MAP_ANONYMOUS, MAP_FIXED, MAP_NORESERVE, MAP_SHARED, PAGE, PROT_READ, PROT_WRITE, RIP, SA_NODEFER,
+    SA_ONSTACK, SA_RESTORER, SA_SIGINFO, SIGBUS, SIGCHLD, SIGFPE, SIGILL, SIGKILL, SIGPIPE, SIGPROF, SIGSEGV, SIGSYS,
+    SIGTRAP,
+};
+use crate::numbers::Sys;
+use alloc::boxed::Box;
+use alloc::vec::Vec;
+use core::sync::atomic::Ordering::{Acquire, Relaxed, Release};
+use core::sync::atomic::{AtomicBool, AtomicU32, AtomicU64};
+
+/// The registers of a thread that is not running.
+#[derive(Clone, Default)]
+pub(crate) struct Context {
+    pub(crate) registers: [u64; 18],
+    /// In the format of `xsave`.
+    pub(crate) vectors: Vec<u8>,
+    pub(crate) thread_pointer: u64,
+}
+
+pub(crate) enum Trap {
+    Call,
+    /// With `siginfo_t`, and the registers that describe the fault.
+    Fault {
+        info: [u64; 16],
+        details: [u64; 5],
+    },
+    /// The process has used [`System::TICK`] more of CPU time.
+    Tick,
+}
+
+pub(crate) enum Next<'a> {
+    Resume(&'a Context),
+    /// Another process goes on. This one waits for its turn, or ends.
+    Pass {
+        to: u32,
+        has_ended: bool,
+    },
+    /// Copy this process for the child with this id, and ask again.
+    Fork(u32),
+}
+
+/// What answers the traps.
+pub(crate) trait System {
+    const FIRST_PROCESS: u32;
+    /// In microseconds.
+    const TICK: u64;
+    /// `context` is any valid one. `hardware` is `AT_HWCAP`.
+    fn boot(context: Context, hardware: u64) -> Self;
+    /// The context of the thread that was resumed last.
+    fn context(&mut self) -> &mut Context;
+    fn trapped(&mut self, trap: Trap);
+    fn next(&mut self, process: u32) -> Next<'_>;
+}
+
+/// Linux's `ucontext_t`.
+#[repr(C)]
+struct Frame {
+    head: [u64; 5],
+    registers: [u64; 18],
+    details: [u64; 5],
+    vectors: *mut u8,
+}
+
+impl Frame {
+    fn vectors(&mut self) -> &mut [u8] {
+        const MAGIC: u32 = 0x4650_5853;
+        // SAFETY: Linux has stored at least 512 bytes there. After the magic number follows the whole size.
+        unsafe {
+            let [magic, size] = *self.vectors.add(464).cast::<[u32; 2]>();
+            core::slice::from_raw_parts_mut(self.vectors, if magic == MAGIC { size as usize } else { 512 })
+        }
+    }
+
+    fn save(&mut self, context: &mut Context) {
+        context.registers = self.registers;
+        context.vectors.clear();
+        context.vectors.extend_from_slice(self.vectors());
+    }
+}
+
+// Statics are private to each process.
+static PROCESS: AtomicU32 = AtomicU32::new(0);
+static SYSTEM: AtomicU64 = AtomicU64::new(0);
+static SUPERVISOR: AtomicU64 = AtomicU64::new(0);
+static HARDWARE: AtomicU64 = AtomicU64::new(0);
+static THREAD_POINTER: AtomicU64 = AtomicU64::new(0);
+static HAS_WRFSBASE: AtomicBool = AtomicBool::new(false);
+static IS_IN_LOADER: AtomicBool = AtomicBool::new(false);
+
+const STACK_SIZE: usize = 1 << 20;
+static mut STACK: [u8; STACK_SIZE] = [0; STACK_SIZE];
+
+core::arch::global_asm!(".globl leave_handler", "leave_handler: mov eax, 15; syscall; ud2");
+
+unsafe extern "C" {
+    fn leave_handler();
+}
+
+/// The process that may run.
+fn turn() -> &'static AtomicU32 {
+    // SAFETY: `start` has mapped this page, and the allocator uses only its second half.
+    unsafe { &*((SHARED + PAGE) as *const AtomicU32) }
+}
+
+fn await_turn() {
+    loop {
+        let has_turn = turn().load(Acquire);
+        if has_turn == PROCESS.load(Relaxed) {
+            return;
+        }
+        // SAFETY: FUTEX_WAIT only reads the word.
+        let _ = unsafe { raw(Sys::futex, [turn().as_ptr() as u64, 0, has_turn.into(), 0]) };
+    }
+}
+
+fn pass_turn(to: u32) {
+    turn().store(to, Release);
+    // SAFETY: FUTEX_WAKE only uses the address.
+    let _ = unsafe { raw(Sys::futex, [turn().as_ptr() as u64, 1, i32::MAX as u64]) };
+}
+
+/// The child shares the real descriptors. Returns 0 in the child.
+fn fork(flags: u64) -> u64 {
+    const CLONE_FILES: u64 = 0x400;
+    plain(Sys::clone, [flags | CLONE_FILES | u64::from(SIGCHLD)]).expect("the machine cannot start another process")
+}
+
+fn end_with_parent() {
+    const PR_SET_PDEATHSIG: u64 = 1;
+    let _ = plain(Sys::prctl, [PR_SET_PDEATHSIG, SIGKILL.into()]);
+}
+
+/// Sets what a child does not inherit.
+fn enter_process<S: System>(process: u32) {
+    const ITIMER_PROF: u64 = 2;
+    PROCESS.store(process, Relaxed);
+    end_with_parent();
+    if plain(Sys::getppid, []) != Ok(SUPERVISOR.load(Relaxed)) {
+        exit(1);
+    }
+    let every = [0, S::TICK, 0, S::TICK];
+    // SAFETY: the argument is a `struct itimerval`.
+    unsafe { raw(Sys::setitimer, [ITIMER_PROF, every.as_ptr() as u64, 0]) }.expect("cannot start the watchdog");
+}
+
+fn set_thread_pointer(to: u64) {
+    const ARCH_SET_FS: u64 = 0x1002;
+    if THREAD_POINTER.swap(to, Relaxed) == to {
+    } else if HAS_WRFSBASE.load(Relaxed) {
+        // SAFETY: Linux has enabled the instruction, and the loader has no thread-local data.
+        unsafe { core::arch::asm!("wrfsbase {}", in(reg) to, options(nostack)) }
+    } else {
+        let _ = plain(Sys::arch_prctl, [ARCH_SET_FS, to]);
+    }
+}
+
+extern "C" fn on_signal<S: System>(signal: u8, info: &[u64; 16], frame: &mut Frame) {
+    const CLONE_PARENT: u64 = 0x8000;
+    if IS_IN_LOADER.swap(true, Relaxed) {
+        let at = frame.registers[RIP];
+        assert!(at == memory::copy_may_fault as *const () as u64, "signal {signal} at {at:x}, for {:x}", info[2]);
+        frame.registers[RIP] = memory::copy_failed as *const () as u64;
+        return;
+    }
+    // SAFETY: the pointer is from a box in shared memory. Each reference is dropped before the turn passes or the process forks.
+    let system = || unsafe { &mut *(SYSTEM.load(Relaxed) as *mut S) };
+    if SYSTEM.load(Relaxed) == 0 {
+        let mut context = Context::default();
+        frame.save(&mut context);
+        SYSTEM.store(Box::into_raw(Box::new(S::boot(context, HARDWARE.load(Relaxed)))) as u64, Relaxed);
+    } else {
+        frame.save(system().context());
+        system().trapped(match signal {
+            SIGSYS => Trap::Call,
+            SIGPROF => Trap::Tick,
+            _ => Trap::Fault { info: *info, details: frame.details },
+        });
+    }
+    loop {
+        match system().next(PROCESS.load(Relaxed)) {
+            Next::Resume(context) => {
+                frame.registers = context.registers;
+                frame.vectors().copy_from_slice(&context.vectors);
+                set_thread_pointer(context.thread_pointer);
+                return IS_IN_LOADER.store(false, Relaxed);
+            }
+            Next::Pass { to, has_ended } => {
+                pass_turn(to);
+                if has_ended {
+                    exit(0);
+                }
+            }
+            Next::Fork(child) => {
+                if fork(CLONE_PARENT) == 0 {
+                    enter_process::<S>(child);
+                }
+            }
+        }
+        await_turn();
+    }
+}
+
+/// From here on, a system call from outside the loader's code raises SIGSYS, and `rdtsc` raises SIGSEGV. Neither needs a privilege.
+fn install_traps<S: System>() {
+    const PR_SET_TSC: u64 = 26;
+    const PR_SET_NO_NEW_PRIVS: u64 = 38;
+    const SPECULATION_ALLOWED: u64 = 4;
+    let instruction = |code: u64, skip_if_false: u64, operand: u64| code | skip_if_false << 24 | operand << 32;
+    // Load the upper half of the instruction pointer; compare it; allow; trap.
+    let filter = [
+        instruction(0x20, 0, 12),
+        instruction(0x15, 1, CODE >> 32),
+        instruction(6, 0, 0x7fff_0000),
+        instruction(6, 0, 0x0003_0000),
+    ];
+    let program = [filter.len() as u64, filter.as_ptr() as u64];
+    let stack = [&raw mut STACK as u64, 0, STACK_SIZE as u64];
+    let flags = SA_SIGINFO | SA_ONSTACK | SA_NODEFER | SA_RESTORER;
+    let action = [on_signal::<S> as *const () as u64, flags, leave_handler as *const () as u64, 1 << (SIGPROF - 1)];
+    // SAFETY: the arrays have the layouts of Linux's structs, and only the handlers use `STACK`.
+    unsafe {
+        raw(Sys::sigaltstack, [stack.as_ptr() as u64, 0]).expect("cannot set a stack for signals");
+        for signal in [SIGSYS, SIGPROF, SIGSEGV, SIGBUS, SIGFPE, SIGILL, SIGTRAP] {
+            raw(Sys::rt_sigaction, [signal.into(), action.as_ptr() as u64, 0, 8]).expect("cannot handle signals");
+        }
+        plain(Sys::prctl, [PR_SET_NO_NEW_PRIVS, 1])
+            .and_then(|_| raw(Sys::seccomp, [1, SPECULATION_ALLOWED, program.as_ptr() as u64]))
+            .expect("seccomp filters are not available");
+    }
+    plain(Sys::prctl, [PR_SET_TSC, 2]).expect("the time stamp counter cannot be trapped");
+}
+
+/// Waits for all processes. After the first that fails or has lost its world, it kills the others.
+fn supervise(group: u64) -> ! {
+    let mut code = None;
+    loop {
+        let mut status = 0_u32;
+        // SAFETY: Linux writes one `int`.
+        match unsafe { raw(Sys::wait4, [u64::MAX, &raw mut status as u64, 0, 0]) } {
+            Ok(_) if status != 0 && code.is_none() => {
+                code = Some(if status & 0x7f == 0 { status >> 8 } else { 128 + (status & 0x7f) });
+                let _ = plain(Sys::kill, [group.wrapping_neg(), SIGKILL.into()]);
+            }
+            Ok(_) | Err(EINTR) => {}
+            Err(_) => exit(code.unwrap_or(0).into()),
+        }
+    }
+}
+
+/// Becomes the supervisor, and boots the system in a child. `stack` is the stack pointer at the loader's entry.
+pub(crate) fn start<S: System>(stack: u64) -> ! {
+    const AT_HWCAP: u64 = 16;
+    const AT_HWCAP2: u64 = 26;
+    const RLIMIT_CORE: u64 = 4;
+    const RLIMIT_NOFILE: u64 = 7;
+    let (mut limit, zeros, ignore) = ([0_u64; 2], [0_u64; 2], [1_u64, 0, 0, 0]);
+    // SAFETY: the stack has the count of arguments, two lists that end with null, and pairs that end with zero. The arrays have the
+    // layouts of Linux's structs. Nothing of the loader is at `SHARED` yet.
+    unsafe {
+        let mut word = (stack as *const u64).add(*(stack as *const usize) + 2);
+        while *word != 0 {
+            word = word.add(1);
+        }
+        let mut pair = word.add(1).cast::<[u64; 2]>();
+        while let [key @ (1..), value] = *pair {
+            match key {
+                AT_HWCAP => HARDWARE.store(value, Relaxed),
+                AT_HWCAP2 => HAS_WRFSBASE.store(value & 2 != 0, Relaxed),
+                _ => {}
+            }
+            pair = pair.add(1);
+        }
+        let _ = raw(Sys::getrlimit, [RLIMIT_NOFILE, limit.as_mut_ptr() as u64]);
+        let _ = raw(Sys::setrlimit, [RLIMIT_NOFILE, [limit[1], limit[1]].as_ptr() as u64]);
+        let _ = raw(Sys::setrlimit, [RLIMIT_CORE, zeros.as_ptr() as u64]);
+        let _ = raw(Sys::rt_sigprocmask, [2, zeros.as_ptr() as u64, 0, 8]);
+        let _ = raw(Sys::rt_sigaction, [SIGCHLD.into(), [0_u64; 4].as_ptr() as u64, 0, 8]);
+        let _ = raw(Sys::rt_sigaction, [SIGPIPE.into(), ignore.as_ptr() as u64, 0, 8]);
+        let flags = MAP_SHARED | MAP_ANONYMOUS | MAP_NORESERVE | MAP_FIXED;
+        raw(Sys::mmap, [SHARED, SHARED_SIZE, PROT_READ | PROT_WRITE, flags, u64::MAX]).expect("cannot map the heap");
+    }
+    end_with_parent();
+    // In a session of their own, the processes get no signals from the terminal.
+    let _ = plain(Sys::setsid, []);
+    SUPERVISOR.store(plain(Sys::getpid, []).unwrap_or(0), Relaxed);
+    if let first @ 1.. = fork(0) {
+        supervise(first);
+    }
+    let _ = plain(Sys::setpgid, [0, 0]);
+    turn().store(S::FIRST_PROCESS, Relaxed);
+    clock::map_vdso();
+    install_traps::<S>();
+    enter_process::<S>(S::FIRST_PROCESS);
+    // SAFETY: the handler boots the system, and returns into the guest.
+    unsafe { core::arch::asm!("ud2", options(noreturn)) }
+}
