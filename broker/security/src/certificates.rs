@@ -22,19 +22,32 @@ impl TestCertificates {
     /// # Errors
     /// The operating system gives no random numbers.
     pub fn new() -> Result<Self, String> {
-        Self::generate().map_err(|error| format!("cannot make certificates: {error}"))
+        Self::sign([(); 3].map(|()| KeyPair::generate()))
     }
 
-    fn generate() -> Result<Self, rcgen::Error> {
+    /// Uses these keys, in PKCS #8. If the authority's is Ed25519, the same keys give the same certificates.
+    ///
+    /// # Errors
+    /// A key is invalid.
+    pub fn of_keys(authority: &[u8], server: &[u8], client: &[u8]) -> Result<Self, String> {
+        Self::sign([authority, server, client].map(KeyPair::try_from))
+    }
+
+    fn sign(keys: [Result<KeyPair, rcgen::Error>; 3]) -> Result<Self, String> {
+        Self::generate(keys).map_err(|error| format!("cannot make certificates: {error}"))
+    }
+
+    fn generate([authority, server, client]: [Result<KeyPair, rcgen::Error>; 3]) -> Result<Self, rcgen::Error> {
         let mut own = named("Kafka Trial test authority", &[])?;
         (own.is_ca, own.key_usages) = (IsCa::Ca(BasicConstraints::Unconstrained), vec![KeyUsagePurpose::KeyCertSign]);
-        let authority = CertifiedIssuer::self_signed(own, KeyPair::generate()?)?;
-        let signed = |name: &str, hosts: &[&str]| {
-            let (key, mut params) = (KeyPair::generate()?, named(name, hosts)?);
+        let authority = CertifiedIssuer::self_signed(own, authority?)?;
+        let signed = |key: KeyPair, name: &str, hosts: &[&str]| {
+            let mut params = named(name, hosts)?;
             params.use_authority_key_identifier_extension = true;
             Ok::<_, rcgen::Error>(key.serialize_pem() + &params.signed_by(&key, &authority)?.pem())
         };
-        let (server, client) = (signed("broker", &["localhost", "127.0.0.1", "::1"])?, signed("client", &[])?);
+        let (server, client) =
+            (signed(server?, "broker", &["localhost", "127.0.0.1", "::1"])?, signed(client?, "client", &[])?);
         Ok(TestCertificates { authority: authority.pem(), server, client })
     }
 }

@@ -17,6 +17,7 @@ use broker_wire::messages::{
 };
 use broker_wire::{Listener, Request, RequestHeader, Response, decode_request, encode_response};
 use bytes::Bytes;
+use rustls::crypto::CryptoProvider;
 use std::io;
 use std::sync::Arc;
 use std::time::Duration;
@@ -106,8 +107,30 @@ impl Gate {
     /// # Errors
     /// A store cannot be read, or lacks what is needed.
     pub async fn new(disk: &dyn Disk, kind: Listener, settings: &ListenerSettings) -> Result<Self, SettingError> {
+        Self::open(disk, kind, settings, None).await
+    }
+
+    /// Like [`Self::new`], but the handshakes of TLS use this cryptography and all of its cipher suites.
+    ///
+    /// # Errors
+    /// As [`Self::new`].
+    pub async fn with_provider(
+        disk: &dyn Disk,
+        kind: Listener,
+        settings: &ListenerSettings,
+        provider: CryptoProvider,
+    ) -> Result<Self, SettingError> {
+        Self::open(disk, kind, settings, Some(Arc::new(provider))).await
+    }
+
+    async fn open(
+        disk: &dyn Disk,
+        kind: Listener,
+        settings: &ListenerSettings,
+        provider: Option<Arc<CryptoProvider>>,
+    ) -> Result<Self, SettingError> {
         let tls = match &settings.tls {
-            Some(wanted) => Some(tls::server(disk, wanted, settings.client_auth).await?),
+            Some(wanted) => Some(tls::server(disk, wanted, settings.client_auth, provider).await?),
             None => None,
         };
         let rules =

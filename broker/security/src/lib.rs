@@ -1,7 +1,7 @@
 //! TLS and SASL, for both ends of a connection. A [`Gate`] admits connections to a listener, and a [`Connector`] opens them.
 //!
-//! Both work above the streams of `broker-env`. SASL therefore runs in a simulated world, too. TLS does not, because its keys come
-//! from the operating system. All cryptography is that of rustls and ring.
+//! Both work above the streams of `broker-env`. SASL therefore runs in a simulated world, too. TLS takes its keys from the
+//! operating system, so it repeats there only with [`Gate::with_provider`]. All cryptography is that of rustls and ring.
 
 #![warn(missing_docs)]
 

@@ -60,12 +60,23 @@ impl TestListener {
     /// # Errors
     /// A user comes twice, or the operating system gives no random numbers.
     pub fn new(tls: bool, users: &[TestUser], dir: &Path) -> Result<Self, String> {
-        let protocol = Protocol::with(tls, !users.is_empty());
+        Self::with_certificates(tls.then(TestCertificates::new).transpose()?, users, dir)
+    }
+
+    /// Like [`Self::new`]. The listener has TLS if there are certificates.
+    ///
+    /// # Errors
+    /// A user comes twice.
+    pub fn with_certificates(
+        certificates: Option<TestCertificates>,
+        users: &[TestUser],
+        dir: &Path,
+    ) -> Result<Self, String> {
+        let protocol = Protocol::with(certificates.is_some(), !users.is_empty());
         let (mut own, mut files) = (Vec::new(), BTreeMap::new());
         let mut java = vec![("security.protocol", protocol.name().to_owned())];
         let mut librdkafka = java.clone();
-        if tls {
-            let TestCertificates { authority, server, client } = TestCertificates::new()?;
+        if let Some(TestCertificates { authority, server, client }) = certificates {
             let [authority_path, client_path] =
                 ["ca.pem", "client.pem"].map(|name| dir.join(name).display().to_string());
             let (key, chain) = server.split_at(server.find("-----BEGIN CERTIFICATE").unwrap_or(0));

@@ -30,8 +30,10 @@ pub(crate) async fn server(
     disk: &dyn Disk,
     tls: &Tls,
     client_auth: ClientAuth,
+    given: Option<Arc<CryptoProvider>>,
 ) -> Result<Loaded<ServerConfig>, SettingError> {
-    let builder = ServerConfig::builder_with_provider(provider(tls)?).with_protocol_versions(&versions(tls));
+    let provider = given.map_or_else(|| provider(tls), Ok)?;
+    let builder = ServerConfig::builder_with_provider(provider).with_protocol_versions(&versions(tls));
     let builder = builder.map_err(|error| wrong(SUITES, error))?;
     let builder = if client_auth == ClientAuth::None {
         builder.with_no_client_auth()
