@@ -1,11 +1,13 @@
 //! The results of all checks of one kind, collected while a run goes on.
 
-use crate::context::{Context, seconds};
-use crate::history::SimTime;
-use crate::ledger::Reason;
+use crate::evidence::context::{Context, seconds};
+use crate::evidence::history::SimTime;
+use crate::evidence::ledger::Reason;
+use crate::evidence::summary::Scope;
+use crate::lineage::reach::Reach;
 use crate::registry::{CHECKS, CheckInfo, Evidence};
-use crate::verdict::{CheckOutcome, CheckResult, KafkaCheckResult};
-use broker_types::{NodeId, TopicIdPartition};
+use crate::verdict::{CheckOutcome, CheckResult, KafkaCheckResult, NO_EVIDENCE};
+use broker_types::{NodeId, TopicIdPartition, TransactionalId};
 use checker_histories::Proof;
 
 /// The node that reported an observation, and when. Carries the context of the run, which has the names for the evidence.
@@ -24,7 +26,7 @@ impl Source<'_> {
         self.ctx.node_name(self.node)
     }
 
-    fn attribute(&self, proof: Proof) -> Proof {
+    pub(crate) fn attribute(&self, proof: Proof) -> Proof {
         Proof { by: Some(self.name()), ..proof }
     }
 
@@ -38,17 +40,35 @@ impl Source<'_> {
     }
 }
 
+/// `None` if the answer cannot be checked. An error has what was returned, and why it is wrong.
+pub(crate) type Checked = Option<Result<(), [String; 2]>>;
+
+pub(crate) fn ensure(is_right: bool, wrong: impl FnOnce() -> [String; 2]) -> Checked {
+    Some(if is_right { Ok(()) } else { Err(wrong()) })
+}
+
 /// One result for each check of one kind of evidence.
 #[derive(Clone, Debug)]
 pub(crate) struct Findings {
     /// In the order of [`CHECKS`].
     results: Vec<Option<CheckResult>>,
+    pending: Vec<Pending>,
+}
+
+/// A case of a promise, or a finding in it. A deposed leader can still commit records that are lost, so only the end of the run shows
+/// whether a loss reaches it.
+#[derive(Clone, Debug)]
+struct Pending {
+    check: &'static CheckInfo,
+    id: TransactionalId,
+    at: SimTime,
+    finding: Option<(Option<Reason>, Box<Proof>)>,
 }
 
 impl Findings {
     pub(crate) fn of(evidence: Evidence) -> Self {
         let results = CHECKS.iter().map(|check| (check.evidence == evidence).then(|| CheckResult::of(check)));
-        Findings { results: results.collect() }
+        Findings { results: results.collect(), pending: Vec::new() }
     }
 
     fn get(&mut self, check: &'static CheckInfo) -> &mut CheckResult {
@@ -59,6 +79,58 @@ impl Findings {
     pub(crate) fn opportunity(&mut self, check: &'static CheckInfo, times: u64) {
         if times > 0 {
             self.get(check).opportunity(times);
+        }
+    }
+
+    /// A case of `check` is not judged, because the judge lacks the evidence for it.
+    pub(crate) fn lacks_evidence(&mut self, check: &'static CheckInfo) {
+        self.get(check).not_judge(NO_EVIDENCE, 1);
+    }
+
+    /// A case of `check` is not judged, because committed records were given up.
+    pub(crate) fn not_judged(&mut self, check: &'static CheckInfo, reason: Reason) {
+        self.get(check).not_judge(reason.name(), 1);
+    }
+
+    /// See [`KafkaCheckResult::case`].
+    pub(crate) fn case(&mut self, check: &'static CheckInfo, ctx: &Context, reach: Option<Reason>) -> Option<Reason> {
+        self.get(check).case(ctx, reach, 1)
+    }
+
+    /// Counts a case of a promise. It waits for [`Self::settle`] if a loss may reach the transactional id `at_risk`.
+    pub(crate) fn promise(&mut self, check: &'static CheckInfo, at: SimTime, at_risk: Option<&TransactionalId>) {
+        match at_risk {
+            Some(id) => self.pending.push(Pending { check, id: id.clone(), at, finding: None }),
+            None => self.opportunity(check, 1),
+        }
+    }
+
+    /// Records a finding in such a case.
+    pub(crate) fn broken_promise(
+        &mut self,
+        check: &'static CheckInfo,
+        source: Source<'_>,
+        at_risk: Option<&TransactionalId>,
+        excuse: Option<Reason>,
+        proof: Proof,
+    ) {
+        let Some(id) = at_risk.cloned() else { return self.unless_excused(check, source, excuse, || proof) };
+        self.pending.push(Pending {
+            check,
+            id,
+            at: source.at,
+            finding: Some((excuse, source.attribute(proof).into())),
+        });
+    }
+
+    /// Decides the cases that have waited.
+    pub(crate) fn settle(&mut self, ctx: &Context, reach: &Reach) {
+        for Pending { check, id, at, finding } in std::mem::take(&mut self.pending) {
+            let reason = reach.of(&[Scope::TransactionalId(id.as_str())], at);
+            match finding {
+                Some((excuse, proof)) => self.find(check, ctx, excuse.or(reason), Some(at), || *proof),
+                None => _ = self.case(check, ctx, reason),
+            }
         }
     }
 

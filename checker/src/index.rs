@@ -1,22 +1,23 @@
 //! An index of a history: its operations by partition, group, topic and so on, and the offsets at which values were seen.
 
-use crate::context::Context;
-use crate::history::{History, Op, OpKind, Outcome, Poll, Send, SimTime, TailRead, ValueId};
+use crate::evidence::context::Context;
+use crate::evidence::history::{History, Op, OpKind, Outcome, Poll, Send, SessionId, SimTime, TailRead, ValueId};
+use crate::evidence::ledger::LedgerEntry;
+use crate::lineage::reach::Reach;
 use broker_types::{Offset, TopicIdPartition};
 use groups::GroupView;
 use sent::{EMPTY, SendTable};
+use std::borrow::Cow;
 use std::collections::BTreeMap;
 use transactions::{Fate, Transactions};
 
 mod allowances;
 mod describe;
-mod excuses;
 pub(crate) mod groups;
+mod older;
 mod sent;
 mod ties;
 pub(crate) mod transactions;
-
-pub(crate) use excuses::{excuse, lost_by, lost_commits, stale_high_watermark, stale_leader};
 
 /// One value that was seen at one offset.
 #[derive(Clone, Copy, Debug)]
@@ -31,8 +32,8 @@ pub(crate) struct Seen {
     pub(crate) read_last: Option<u32>,
     /// A final read that returned it here.
     pub(crate) read_finally: Option<u32>,
-    /// A read_committed poll returned it here.
-    pub(crate) read_committed: bool,
+    /// The first and the last read_committed poll that returned it here.
+    pub(crate) read_committed: Option<[u32; 2]>,
 }
 
 /// The operations on one partition. Operations are indexes into the history, in its order.
@@ -49,7 +50,8 @@ pub(crate) struct PartitionView {
     pub(crate) read_finally: Vec<(Offset, Offset)>,
     /// The highest log start in any poll.
     pub(crate) log_start: Offset,
-    /// The highest offset of each key. `i64::MAX` if a record of the key may be at any offset.
+    pub(crate) has_transactions: bool,
+    /// Without a lineage: the highest offset of each key. `i64::MAX` if a record of the key may be at any offset.
     last_of_key: BTreeMap<u64, Offset>,
 }
 
@@ -64,6 +66,7 @@ impl PartitionView {
             by_value: Vec::new(),
             read_finally: Vec::new(),
             log_start: Offset::ZERO,
+            has_transactions: false,
             last_of_key: BTreeMap::new(),
         }
     }
@@ -119,12 +122,17 @@ pub(crate) struct Index<'a> {
     pub(crate) metadata: Vec<u32>,
     /// By resource and key.
     pub(crate) configs: BTreeMap<(&'a str, &'a str), Vec<u32>>,
+    /// The transactional id of each session that has one.
+    ids: BTreeMap<SessionId, &'a str>,
+    /// That of the run, or the one that stands for the excuses of an older history.
+    ledger: Cow<'a, [LedgerEntry]>,
+    pub(crate) reach: Reach,
     sent: SendTable,
     returned_first: Vec<bool>,
 }
 
 impl<'a> Index<'a> {
-    pub(crate) fn new(history: &'a History) -> Self {
+    pub(crate) fn new(history: &'a History, ctx: &'a Context) -> Self {
         let ops = history.ops.as_slice();
         assert!(u32::try_from(ops.len()).is_ok_and(|count| count < EMPTY), "a history of 4 billion operations");
         let transactions = Transactions::new(ops);
@@ -139,6 +147,9 @@ impl<'a> Index<'a> {
             producers: Vec::new(),
             metadata: Vec::new(),
             configs: BTreeMap::new(),
+            ids: BTreeMap::new(),
+            ledger: Cow::Borrowed(ctx.ledger.as_deref().unwrap_or_default()),
+            reach: Reach::default(),
             sent: SendTable::new(ops.len()),
             returned_first: ties::returned_first(ops),
         };
@@ -159,7 +170,11 @@ impl<'a> Index<'a> {
                 OpKind::FetchOffsets(fetch) => index.group(&fetch.group).fetches.push(at),
                 OpKind::Assign(assign) => index.group(&assign.group).assigned(at, op.session),
                 OpKind::Topic(request) => index.topics.entry(&request.name).or_default().push(at),
-                OpKind::InitProducer(_) | OpKind::ProducerId(_) => index.producers.push(at),
+                OpKind::InitProducer(init) => {
+                    index.ids.entry(op.session).or_insert(&init.transactional_id);
+                    index.producers.push(at);
+                }
+                OpKind::ProducerId(_) => index.producers.push(at),
                 OpKind::Metadata(_) => index.metadata.push(at),
                 OpKind::Config(request) => {
                     index.configs.entry((&request.resource, &request.key)).or_default().push(at);
@@ -170,7 +185,18 @@ impl<'a> Index<'a> {
         }
         for view in index.partitions.values_mut() {
             index_sightings(ops, view);
-            index_keys(ops, &index.transactions, view);
+            view.has_transactions = view.sends.iter().any(|at| index.transactions.of(*at).is_some());
+            if ctx.lineage.is_none() {
+                index_keys(ops, &index.transactions, view);
+            }
+        }
+        if ctx.ledger.is_none() {
+            index.ledger = older::ledger(&index, ctx).into();
+        }
+        if index.ledger.iter().any(|entry| entry.reason.loses_committed()) {
+            let mut links = older::links(&index, ctx);
+            links.extend(ctx.lineage.iter().flat_map(|lineage| &lineage.links).cloned());
+            index.reach = Reach::new(&index.ledger, &links);
         }
         index
     }
@@ -188,38 +214,6 @@ impl<'a> Index<'a> {
         let (op, send) = self.send(at);
         let counts = self.transactions.of(at).is_none_or(|transaction| transaction.fate == Fate::Committed);
         send.offset.filter(|_| op.outcome == Outcome::Ok && counts)
-    }
-
-    /// Whether compaction may have removed `value` from `offset`: a later record may have its key, its transaction may
-    /// not have committed or have lost its marker, or it is a tombstone. If its key is unknown, it may.
-    pub(crate) fn may_be_compacted(
-        &self,
-        ctx: &Context,
-        partition: TopicIdPartition,
-        value: ValueId,
-        offset: Offset,
-    ) -> bool {
-        if !ctx.may_clean(partition, offset) {
-            return false;
-        }
-        let Some((at, _, send)) = self.sender(partition, value) else { return false };
-        let counts = self.transactions.of(at).is_none_or(|transaction| transaction.fate == Fate::Committed);
-        let last = |key: u64| self.partitions.get(&partition).and_then(|view| view.last_of_key.get(&key));
-        !counts
-            || send.is_tombstone
-            || send.key.is_none_or(|key| last(key).is_some_and(|last| *last > offset))
-            || self.misdecided_record(ctx, at, offset).is_some()
-            || self.has_misdecided_successor(ctx, send, offset)
-    }
-
-    /// Whether the cleaner has seen a later record of the key, which an allowed loss may have committed against its client's will.
-    fn has_misdecided_successor(&self, ctx: &Context, send: &Send, offset: Offset) -> bool {
-        let cleaned = ctx.cleaned_until(send.partition);
-        self.partitions.get(&send.partition).into_iter().flat_map(|view| &view.sends).any(|at| {
-            let (_, later) = self.send(*at);
-            let place = later.offset.filter(|place| later.key == send.key && offset < *place && *place < cleaned);
-            place.is_some_and(|place| self.misdecided_record(ctx, *at, place).is_some())
-        })
     }
 
     pub(crate) fn op(&self, at: u32) -> &'a Op {
@@ -276,7 +270,7 @@ fn index_sightings(ops: &[Op], view: &mut PartitionView) {
         read: None,
         read_last: None,
         read_finally: None,
-        read_committed: false,
+        read_committed: None,
     };
     let mut entries: Vec<(Offset, ValueId, u32)> = Vec::new();
     for at in &view.sends {
@@ -309,7 +303,9 @@ fn index_sightings(ops: &[Op], view: &mut PartitionView) {
                 if poll.is_final {
                     seen.read_finally = Some(at);
                 }
-                seen.read_committed |= poll.isolation == crate::history::Isolation::ReadCommitted;
+                if poll.isolation == crate::evidence::history::Isolation::ReadCommitted {
+                    seen.read_committed.get_or_insert([at; 2])[1] = at;
+                }
             }
             _ => {}
         }

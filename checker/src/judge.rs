@@ -1,11 +1,13 @@
 //! Checks of the history of client operations.
 
-use crate::context::Context;
-use crate::harms::{Harmed, Harms};
-use crate::history::{History, OpKind};
+use crate::evidence::context::Context;
+use crate::evidence::history::{History, OpKind};
+use crate::evidence::summary::Scope;
 use crate::index::Index;
+use crate::measures::harms::{Harmed, Harms};
+use crate::measures::repeats;
+use crate::promises::{exactly_once, groups, linearizability, lost_write, ordering};
 use crate::verdict::{CheckResult, KafkaCheckResult};
-use crate::{exactly_once, groups, linearizability, ordering, replication};
 
 /// The checks that a history from requests and responses has no evidence for.
 pub const NOT_ON_THE_WIRE: [&str; 7] = [
@@ -29,8 +31,8 @@ pub fn judge(history: &History, ctx: &Context) -> Vec<CheckResult> {
 /// The same, and what happened to the records.
 #[must_use]
 pub fn judge_and_count(history: &History, ctx: &Context) -> (Vec<CheckResult>, Vec<Harmed>) {
-    let (index, mut harms) = (Index::new(history), Harms::default());
-    let mut results = replication::lost_write::check(&index, ctx, &mut harms);
+    let (index, mut harms) = (Index::new(history, ctx), Harms::default());
+    let mut results = lost_write::check(&index, ctx, &mut harms);
     results.extend(ordering::offsets::check(&index, ctx, &mut harms));
     results.extend(ordering::polls::check(&index, ctx));
     results.extend(ordering::sends::check(&index, ctx));
@@ -54,7 +56,7 @@ pub fn judge_and_count(history: &History, ctx: &Context) -> (Vec<CheckResult>, V
         *result = CheckResult::new(&result.id);
     }
     crate::registry::sort(&mut results);
-    groups::repeats::count(&index, ctx, &mut harms);
+    repeats::count(&index, ctx, &mut harms);
     let mut harmed = harms.finish();
     harmed.retain(|one| one.group.is_none() || !ctx.is_from_wire);
     (results, harmed)
@@ -63,7 +65,7 @@ pub fn judge_and_count(history: &History, ctx: &Context) -> (Vec<CheckResult>, V
 /// Runs only the checks of partitions as linearizable logs.
 #[must_use]
 pub fn judge_log(history: &History, ctx: &Context) -> Vec<CheckResult> {
-    log(&Index::new(history), ctx)
+    log(&Index::new(history, ctx), ctx)
 }
 
 fn log(index: &Index<'_>, ctx: &Context) -> Vec<CheckResult> {
@@ -76,12 +78,17 @@ fn log(index: &Index<'_>, ctx: &Context) -> Vec<CheckResult> {
 fn unresolved(index: &Index<'_>, ctx: &Context) -> CheckResult {
     let check = crate::registry::UNRESOLVED_OP;
     let mut result = CheckResult::of(check);
-    result.opportunity(index.ops.len() as u64);
-    for (at, op) in index.ops.iter().enumerate().filter(|(_, op)| op.returned.is_none()) {
+    for (at, op) in (0..).zip(index.ops) {
         // With an old state, a coordinator can wait for markers that partitions refuse forever.
-        let is_init = matches!(op.kind, OpKind::InitProducer(_));
-        let reason = index.lost_epoch(ctx, at as u32).or_else(|| ctx.old_transactions()).filter(|_| is_init);
-        result.find(check, ctx, reason, Some(op.invoked.0), || vec![index.describe(ctx, at as u32)]);
+        let reach = match &op.kind {
+            OpKind::InitProducer(init) => index.reached(&[Scope::TransactionalId(&init.transactional_id)], at),
+            _ => None,
+        };
+        let reason = result.case(ctx, reach, 1);
+        if op.returned.is_some() {
+            continue;
+        }
+        result.find(check, ctx, reason, Some(op.invoked.0), || vec![index.describe(ctx, at)]);
     }
     result
 }

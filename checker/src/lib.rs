@@ -7,79 +7,59 @@
 //!
 //! Each returns one [`CheckResult`] per check of [`CHECKS`]. [`verdict`] combines them.
 
-mod answer;
-mod calls;
-mod conditions;
-mod context;
-mod convergence;
-mod coordinator_answers;
-mod coordinator_losses;
-mod end_state;
-mod exactly_once;
+mod evidence;
 mod examples;
-mod exchanges;
-mod fencing;
 mod findings;
-mod groups;
-mod harms;
-mod history;
+mod formats;
 mod index;
-mod isr;
-mod jepsen_kafka;
-mod jsonl;
 mod judge;
-mod ledger;
-mod linearizability;
-mod observed;
-mod ordering;
-mod queries;
-mod recorded;
-mod registration;
+mod lineage;
+mod measures;
+mod promises;
 mod registry;
-mod removal;
-mod replication;
-mod stability;
-mod storage;
-mod timeouts;
-mod transactions;
+mod steps;
 mod verdict;
+mod white_box;
 
-pub use answer::{
-    Answer, DescribedGroup, DescribedMember, DescribedPartition, DescribedProducer, Found, LogAnswer, LogQuery,
-};
-pub use calls::{Call, CoordinatorAnswer, FetchedPartition, Received, Sent, VoterCall};
 pub use checker_histories::readers::decode as decode_history;
 pub use checker_histories::{Conventions, Level};
-pub use conditions::Conditions;
-pub use context::{
+pub use evidence::answer::{
+    Answer, DescribedGroup, DescribedMember, DescribedPartition, DescribedProducer, Found, LogAnswer, LogQuery,
+};
+pub use evidence::calls::{Call, CoordinatorAnswer, FetchedPartition, Received, Sent, VoterCall};
+pub use evidence::conditions::Conditions;
+pub use evidence::context::{
     Allowed, Cleanup, Compaction, Context, CoordinatorTimers, Excuse, ExcuseKind, Loss, LossKind, OffsetReset,
     PartitionRules, Patience, SourceNames, TransactionVersion,
 };
-pub use convergence::converged;
-pub use end_state::{
+pub use evidence::end_state::{
     Awaited, BatchEnd, BrokerEnd, Canary, ClientFailure, ClientRole, ControllerEnd, Convergence, EndState, GroupEnd,
     Idle, ImageEnd, LastBatch, OffsetEntry, PartitionEnd, ProducerRow, Readable, ReplicaEnd, SegmentEnd, SnapshotEnd,
     TimeEntry, Unrecovered,
 };
-pub use examples::{Example, example};
-pub use exchanges::{Exchange, Fetched};
-pub use groups::gaps::{Gap, GroupGaps, PartitionGaps, group_gaps};
-pub use harms::{Harm, Harmed, Why};
-pub use history::{
+pub use evidence::history::{
     Acks, Assign, CommitOffsets, ConfigAsk, ConfigRequest, EndTransaction, FetchOffsets, GroupProtocol, History,
     InitProducer, Isolation, MetadataRead, Op, OpId, OpKind, Outcome, PartitionRead, Poll, ProducerIdRequest, Read,
     Revoke, Send, SessionId, SimTime, TailRead, TopicAsk, TopicRequest, ValueId,
 };
-pub use jsonl::{read_history, read_recording, write_history, write_recording, write_recording_to};
+pub use evidence::ledger::{LedgerEntry, Lost, Reason};
+pub use evidence::registration::Registration;
+pub use evidence::summary::Lineage;
+pub use examples::{Example, example};
+pub use formats::jsonl::{read_history, read_recording, write_history, write_recording, write_recording_to};
+pub use formats::recorded::{Judged, Model, Options, judge_text};
 pub use judge::{NOT_ON_THE_WIRE, judge, judge_and_count, judge_log};
-pub use ledger::{LedgerEntry, Lost, Reason};
-pub use observed::WhiteBox;
-pub use ordering::lag::{RealtimeLag, realtime_lag};
-pub use recorded::{Judged, Model, Options, judge_text};
-pub use registration::Registration;
+pub use measures::gaps::{Gap, GroupGaps, PartitionGaps, group_gaps};
+pub use measures::harms::{Harm, Harmed, Why};
+pub use measures::lag::{RealtimeLag, realtime_lag};
+pub use promises::convergence::converged;
 pub use registry::{CHECKS, CheckInfo, Evidence};
-pub use removal::{RemovalRules, StoredBatch, StoredRecord, StoredSegment};
-pub use verdict::{AllowedFinding, CheckOutcome, CheckResult, Progress, Subject, Verdict, Violation, verdict};
+pub use steps::exchanges::{Exchange, Fetched};
+pub use steps::removal::{RemovalRules, StoredBatch, StoredRecord, StoredSegment};
+pub use verdict::{
+    AllowedFinding, CheckOutcome, CheckResult, NO_EVIDENCE, Progress, Subject, Verdict, Violation, verdict,
+};
+pub use white_box::WhiteBox;
 
 #[cfg(test)]
 mod tests;

@@ -37,7 +37,41 @@ impl CheckInfo {
     pub fn find(id: &str) -> Option<&'static CheckInfo> {
         CHECKS.iter().find(|check| check.id == id)
     }
+
+    /// Whether it depends on several logs, so that it is not judged within the reach of a legal loss.
+    #[must_use]
+    pub fn is_promise(&self) -> bool {
+        PROMISES.iter().any(|promise| promise.position == self.position)
+    }
 }
+
+const PROMISES: &[&CheckInfo] = &[
+    CONTIGUITY,
+    POLL_SKIP,
+    ABORTED_READ,
+    PRECOMMITTED_READ,
+    TORN_TRANSACTION,
+    HANGING_TRANSACTION,
+    TRANSACTION_CYCLE,
+    ZOMBIE_WRITE,
+    INITIALISED_EPOCHS,
+    ABORTED_OFFSET,
+    TRANSFORM_ONCE,
+    COMPACTED_LAST_VALUE,
+    CONSERVATION,
+    GROUP_DELIVERY,
+    DOUBLE_OWNERSHIP,
+    STALE_COMMIT,
+    LOST_OFFSET,
+    LINEARIZABLE_OFFSET,
+    UNRESOLVED_OP,
+    TRANSACTION_MARKERS,
+    TRANSACTION_DATA,
+    TRANSACTION_TIMEOUT,
+    TRANSACTIONS_DECIDED,
+    FATAL_ERROR,
+    CANARIES,
+];
 
 macro_rules! checks {
     (@is_loss) => { false };
@@ -419,7 +453,7 @@ checks! {
         "KIP-98, KIP-360";
     TRANSACTION_MARKERS = WhiteBox "transaction-markers",
         "A transaction ended without the right markers",
-        "When a transaction completes, every partition in it has a marker with the decision after all of its data, and coordinator epochs of markers never decrease.",
+        "A marker follows a committed decision in the log of its coordinator. When a transaction completes, every partition in it has a marker with the decision after all of its data, and coordinator epochs of markers never decrease.",
         "KIP-98, KIP-890";
     TRANSACTION_DATA = WhiteBox "transaction-data",
         "A record was written outside its transaction",
@@ -449,9 +483,17 @@ checks! {
         "A fetch of stable offsets was answered or refused wrongly",
         "With require_stable, an offset fetch is refused while an open transaction has an offset for the partition, and not while no transaction is open.",
         "OffsetFetch; KIP-447 (UNSTABLE_OFFSET_COMMIT)";
+    OFFSET_ANSWERS = WhiteBox "offset-answers",
+        "A fetched offset does not follow from its coordinator's log",
+        "A fetch of offsets returns what the log of the coordinator that answered had committed at some moment of the request, also after a loss.",
+        "OffsetFetch; KIP-98, KIP-447";
+    LOADED_STATE = WhiteBox "loaded-state",
+        "A coordinator loaded another state than its log has",
+        "A new coordinator has exactly the groups, members, offsets and transactions that follow from the records in its own log.",
+        "KIP-98, KIP-848";
     LOG_ANSWERS = WhiteBox "log-answers",
         "A broker's answer does not follow from its log",
-        "The offsets, epochs and producers that a broker returns follow from its log at some moment of the request, and it refuses exactly the requests for another leader or epoch.",
+        "The batches, offsets, epochs and producers that a broker returns follow from its log at some moment of the request, and it refuses exactly the requests for another leader or epoch.",
         "ListOffsets, OffsetForLeaderEpoch, DescribeProducers, Fetch; KIP-207, KIP-320, KIP-734";
     DESCRIBED_STATE = WhiteBox "described-state",
         "A description differs from the committed state",
@@ -556,7 +598,7 @@ pub(crate) fn sort(results: &mut [CheckResult]) {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::ledger::Reason;
+    use crate::evidence::ledger::Reason;
     use std::collections::BTreeSet;
 
     const PAGE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../docs/INVARIANTS.md");
@@ -571,7 +613,15 @@ mod tests {
 
     fn table(evidence: Evidence) -> String {
         let checks = CHECKS.iter().filter(|check| check.evidence == evidence);
-        let rows = checks.map(|check| format!("| `{}` | {} | {} |\n", check.id, check.guarantee, check.source));
+        let rows = checks.map(|check| {
+            format!(
+                "| `{}`{} | {} | {} |\n",
+                check.id,
+                if check.is_promise() { "°" } else { "" },
+                check.guarantee,
+                check.source
+            )
+        });
         ["| check | guarantee | source |\n| --- | --- | --- |\n".to_owned()].into_iter().chain(rows).collect()
     }
 

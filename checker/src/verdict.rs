@@ -1,7 +1,7 @@
 //! The verdict on a whole run, and how checks of the registry fill their results.
 
-use crate::context::{Allowed, Context};
-use crate::ledger::Reason;
+use crate::evidence::context::{Allowed, Context};
+use crate::evidence::ledger::Reason;
 use crate::registry::CheckInfo;
 use broker_types::{Offset, TopicIdPartition};
 use checker_histories::Proof;
@@ -11,6 +11,10 @@ pub use checker_histories::{AllowedFinding, CheckOutcome, CheckResult, Subject, 
 pub(crate) trait KafkaCheckResult {
     /// A result of `check` without findings yet.
     fn of(check: &CheckInfo) -> Self;
+
+    /// Counts cases of a promise. Inside the `reach` of a loss that the run allows, they are not judged. Returns `reach`, which is the
+    /// reason for a finding in these cases.
+    fn case(&mut self, ctx: &Context, reach: Option<Reason>, times: u64) -> Option<Reason>;
 
     /// A finding that is documented as possible if there is an `excuse`, and a violation otherwise, or when the run allows
     /// no loss.
@@ -23,6 +27,9 @@ pub(crate) trait KafkaCheckResult {
         proof: impl FnOnce() -> P,
     );
 }
+
+/// The key of [`CheckResult::not_judged`] for cases whose evidence the judge lacks. The other keys are names of reasons.
+pub const NO_EVIDENCE: &str = "no-evidence";
 
 const DOCUMENTED: &str = "Kafka documents this as possible here (";
 
@@ -47,6 +54,15 @@ impl Allowed {
 impl KafkaCheckResult for CheckResult {
     fn of(check: &CheckInfo) -> Self {
         CheckResult::new(check.id)
+    }
+
+    fn case(&mut self, ctx: &Context, reach: Option<Reason>, times: u64) -> Option<Reason> {
+        debug_assert!(reach.is_none() || CheckInfo::find(&self.id).is_some_and(CheckInfo::is_promise), "{}", self.id);
+        match reach.filter(|reason| ctx.allowed.counts(*reason)) {
+            Some(reason) => self.not_judge(reason.name(), times),
+            None => self.opportunity(times),
+        }
+        reach
     }
 
     fn find<P: Into<Proof>>(

@@ -40,6 +40,8 @@ pub struct CampaignReport {
     pub remarks: Vec<String>,
     /// The number of runs that passed with allowed findings.
     pub passed_with_findings: u64,
+    /// The number of runs with cases that were not judged, and of those cases by reason.
+    pub not_judged: NotJudged,
     /// The allowed findings by reason.
     pub allowed: BTreeMap<String, AllowedRuns>,
     /// Why checks were turned off, by scenario and check.
@@ -68,6 +70,36 @@ pub struct CampaignReport {
 impl CampaignReport {
     pub(crate) fn faults_without_effect(&self) -> Vec<&str> {
         self.faults.iter().filter(|(_, runs)| runs.took_effect == 0).map(|(kind, _)| kind.as_str()).collect()
+    }
+}
+
+/// The cases that were not judged in all runs.
+#[derive(Clone, PartialEq, Eq, Debug, Default, serde::Serialize)]
+#[non_exhaustive]
+pub struct NotJudged {
+    /// The number of runs with any.
+    pub runs: u64,
+    /// The number of those runs in which a loss was a reason.
+    pub runs_with_loss: u64,
+    /// By reason.
+    pub cases: BTreeMap<String, u64>,
+}
+
+impl NotJudged {
+    /// Adds the cases of one run.
+    pub fn add(&mut self, cases: &BTreeMap<String, u64>) {
+        self.runs += u64::from(!cases.is_empty());
+        self.runs_with_loss += u64::from(cases.keys().any(|reason| reason != checker::NO_EVIDENCE));
+        for (reason, count) in cases {
+            let sum = self.cases.entry(reason.clone()).or_default();
+            *sum = sum.saturating_add(*count);
+        }
+    }
+
+    fn summary(&self) -> Option<String> {
+        let cases = self.cases.iter().map(|(reason, count)| format!("{} ({reason})", counted(*count, "case")));
+        (self.runs > 0)
+            .then(|| format!("Not judged in {}: {}.", counted(self.runs, "run"), Vec::from_iter(cases).join(", ")))
     }
 }
 
@@ -107,13 +139,16 @@ fn scenarios<'a>(keys: impl Iterator<Item = &'a (String, String)>) -> String {
     if names.len() > NAMED { counted(names.len() as u64, "scenario") } else { Vec::from_iter(names).join(", ") }
 }
 
-/// What the verdicts do not show: checks that were turned off, and allowed findings.
+/// What the verdicts do not show: checks that were turned off, cases that were not judged, and allowed findings.
 pub(crate) fn notes(report: &CampaignReport) -> Vec<String> {
     let checks: BTreeSet<&str> = report.turned_off.keys().map(|(_, check)| check.as_str()).lean_collect();
     let off = (!checks.is_empty()).then(|| {
         format!("Turned off in {}: {}.", scenarios(report.turned_off.keys()), Vec::from_iter(checks).join(", "))
     });
-    off.into_iter().chain(report.allowed.iter().map(|(reason, runs)| runs.summary(reason))).collect()
+    off.into_iter()
+        .chain(report.not_judged.summary())
+        .chain(report.allowed.iter().map(|(reason, runs)| runs.summary(reason)))
+        .collect()
 }
 
 /// All runs that failed in the same way.

@@ -56,6 +56,7 @@ pub(crate) fn is_cut(fault: &FaultLine) -> bool {
 pub(crate) fn hosts(fault: &FaultLine, timeline: &Timeline) -> Vec<String> {
     match fault.target.split_once(" of ") {
         _ if fault.target == "the command" => vec!["application".to_owned()],
+        _ if fault.target.starts_with("instance-") && fault.kind != "partition" => vec![fault.target.clone()],
         Some((client, _)) if fault.nodes.is_empty() => vec![client.to_owned()],
         _ => fault.nodes.iter().map(|node| timeline.node_name(*node)).collect(),
     }
@@ -91,7 +92,7 @@ pub(crate) fn phrase(fault: &FaultLine, timeline: &Timeline) -> String {
         "rebalance" => format!("{target} joins the group"),
         "skip-time" => format!("the cluster skips {target}"),
         "crash" | "crash-client" | "crash-producer" => verb("crashes", "crash"),
-        "power-loss" => verb("loses power", "lose power"),
+        "power-loss" | "power-off-command" => verb("loses power", "lose power"),
         "wipe" if target.contains("(directory ") => verb("loses one of its disks", "lose one of their disks"),
         "wipe" => verb("loses its disk", "lose their disks"),
         "shutdown" => verb("shuts down", "shut down"),
@@ -100,7 +101,7 @@ pub(crate) fn phrase(fault: &FaultLine, timeline: &Timeline) -> String {
         "pause" | "pause-command" | "pause-client" | "pause-producer" => verb("stands still", "stand still"),
         "join-group" => verb("joins", "join"),
         "leave-group" => verb("leaves", "leave"),
-        "isolate" => verb("is cut off from all others", "are cut off from all others"),
+        "isolate" | "isolate-command" => verb("is cut off from all others", "are cut off from all others"),
         "partition" => format!("the network splits: {target}"),
         "slow-link" => format!("slow network between {target}"),
         "lossy-link" => format!("packet loss between {target}"),

@@ -16,7 +16,7 @@ pub fn run_json(report: &RunReport) -> Value {
     let ms = |time: Duration| u64::try_from(time.as_millis()).unwrap_or(u64::MAX);
     let timeline = &report.timeline;
     let lag = timeline.clients.lag.as_ref();
-    json!({
+    let mut json = json!({
         "schema": SCHEMA,
         "scenario": report.scenario,
         "seed": report.seed_text(),
@@ -35,7 +35,7 @@ pub fn run_json(report: &RunReport) -> Value {
         "answer": answer::answer(report),
         "account": report.account().json(),
         "failure": cause::failure(report),
-        "outages": outages::outages(&timeline.history).into_iter().map(|(partition, outage)| json!({
+        "outages": outages::of_run(timeline).into_iter().map(|(partition, outage)| json!({
             "partition": timeline.partition_name(partition),
             "from_ms": ms(outage.from),
             "to_ms": ms(outage.to),
@@ -56,7 +56,11 @@ pub fn run_json(report: &RunReport) -> Value {
         "checks": report.checks.iter().map(check).collect::<Vec<_>>(),
         "violations": report.violations.iter().map(finding).collect::<Vec<_>>(),
         "allowed": allowed(&report.checks, &timeline.context),
-    })
+    });
+    if let Some(guests) = &timeline.guests {
+        json["guests"] = guests.json();
+    }
+    json
 }
 
 pub(crate) fn check(check: &CheckLine) -> Value {
@@ -68,6 +72,7 @@ pub(crate) fn check(check: &CheckLine) -> Value {
         "allowed_reasons": check.allowed,
         "violations": check.violations,
         "turned_off": check.turned_off,
+        "not_judged": check.not_judged,
     })
 }
 

@@ -1,5 +1,6 @@
 //! How long partitions took no writes although producers had records for them.
 
+use crate::Timeline;
 use broker_types::TopicIdPartition;
 use broker_types::lean::{LeanCollect, LeanSort};
 use checker::{History, OpKind, Outcome};
@@ -19,11 +20,26 @@ pub struct Outage {
 /// The longest outage of each partition that had a notable one.
 #[must_use]
 pub fn outages(history: &History) -> BTreeMap<TopicIdPartition, Outage> {
+    without_abandoned(history, &[])
+}
+
+/// The same for a run in which faults may have ended the application.
+pub(crate) fn of_run(timeline: &Timeline) -> BTreeMap<TopicIdPartition, Outage> {
+    let ends = timeline.faults.iter().filter(|one| matches!(one.kind.as_str(), "kill-command" | "power-off-command"));
+    without_abandoned(&timeline.history, &ends.map(|fault| fault.from).collect::<Vec<_>>())
+}
+
+/// Nobody waits for a request that had no answer at one of the times in `ends`.
+fn without_abandoned(history: &History, ends: &[Duration]) -> BTreeMap<TopicIdPartition, Outage> {
     // By partition: when each request was sent and answered, and whether it was acknowledged.
     let mut sends: BTreeMap<TopicIdPartition, Vec<(u64, u64, bool)>> = BTreeMap::new();
     for op in &history.ops {
         if let OpKind::Send(send) = &op.kind {
             let returned = op.returned.map_or(u64::MAX, |at| at.0);
+            let open = Duration::from_nanos(op.invoked.0)..=Duration::from_nanos(returned);
+            if op.outcome == Outcome::Unknown && ends.iter().any(|end| open.contains(end)) {
+                continue;
+            }
             sends.entry(send.partition).or_default().push((returned, op.invoked.0, op.outcome == Outcome::Ok));
         }
     }

@@ -25,6 +25,8 @@ struct Check {
     #[serde(default)]
     violations: u64,
     turned_off: Option<String>,
+    #[serde(default)]
+    not_judged: BTreeMap<String, u64>,
 }
 
 #[derive(Deserialize)]
@@ -89,6 +91,7 @@ pub fn add_recorded_run(judged: &mut Judged, json: &str) -> Result<(), String> {
             allowed: check.allowed_reasons,
             allowed_findings: allowed.collect(),
             violations: findings(&run.violations, &check.id),
+            not_judged: check.not_judged,
             violations_in_all: check.violations,
             ..CheckResult::new(&check.id)
         });

@@ -57,6 +57,9 @@ pub struct CheckLine {
     pub allowed_findings: Vec<AllowedFinding>,
     /// Why the check could not fail in this run; `None` if it was on.
     pub turned_off: Option<String>,
+    /// The cases that it did not judge, by reason. They are not among the opportunities.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub not_judged: BTreeMap<String, u64>,
 }
 
 /// How a check counts in a summary.
@@ -65,6 +68,7 @@ pub(crate) enum Standing {
     Failed,
     Passed,
     Allowed,
+    NotJudged,
     Undecided,
     Off,
     Idle,
@@ -78,6 +82,7 @@ impl CheckLine {
             _ if !self.allowed.is_empty() => Standing::Allowed,
             _ if self.turned_off.is_some() => Standing::Off,
             CheckOutcome::Pass => Standing::Passed,
+            CheckOutcome::Vacuous if !self.not_judged.is_empty() => Standing::NotJudged,
             CheckOutcome::Vacuous => Standing::Idle,
         }
     }
@@ -94,6 +99,7 @@ pub(crate) fn tally(checks: &[CheckLine]) -> String {
             Standing::Failed => "failed",
             Standing::Passed => "passed",
             Standing::Allowed => "had allowed findings",
+            Standing::NotJudged => "not judged",
             Standing::Undecided => "not decided",
             Standing::Off => "turned off",
             Standing::Idle => "had nothing to check",
@@ -113,6 +119,7 @@ impl From<&CheckResult> for CheckLine {
             violations: result.violations_in_all,
             allowed_findings: result.allowed_findings.clone(),
             turned_off: None,
+            not_judged: result.not_judged.clone(),
         }
     }
 }

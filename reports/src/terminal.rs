@@ -127,6 +127,9 @@ fn allowed_summary(
             let _ = writeln!(text, "{}", wrapped(&line, 4));
         }
     }
+    for line in crate::not_judged::sentences(checks) {
+        let _ = writeln!(text, "{}", paint.warn(&wrapped(&line, 2)));
+    }
 }
 
 fn allowed_evidence(text: &mut String, checks: &[CheckLine], paint: &Paint) {
@@ -141,7 +144,11 @@ fn allowed_evidence(text: &mut String, checks: &[CheckLine], paint: &Paint) {
 /// The end of the headline of a pass, which is all that `--quiet` prints.
 fn caveat(verdict: Verdict, checks: &[CheckLine]) -> &'static str {
     let has_findings = checks.iter().any(|check| !check.allowed.is_empty());
-    if verdict == Verdict::Pass && has_findings { " · with allowed findings" } else { "" }
+    match verdict {
+        Verdict::Pass if has_findings => " · with allowed findings",
+        Verdict::Pass if checks.iter().any(|check| !check.not_judged.is_empty()) => " · not all was judged",
+        _ => "",
+    }
 }
 
 /// One line about all checks.
@@ -312,10 +319,11 @@ fn checks(text: &mut String, lines: &[CheckLine], paint: &Paint) {
                 let violations = counted(check.violations, "violation");
                 (paint.bad("FAIL"), format!("{violations} in {cases}{}", allowed(check)))
             }
+            Standing::NotJudged => (paint.warn("?   "), cases),
             Standing::Undecided => (paint.warn("??  "), "not decided: the search exceeded its budget".to_owned()),
             Standing::Idle => (paint.dim("--  "), "nothing to check".to_owned()),
         };
-        let _ = writeln!(text, "  {sign} {:<24} {result}", check.id);
+        let _ = writeln!(text, "  {sign} {:<24} {result}{}", check.id, check.not_judged_suffix());
     }
 }
 

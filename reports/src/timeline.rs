@@ -45,6 +45,9 @@ pub struct Timeline {
     /// Sentences about outside clients and their command.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub application: Vec<String>,
+    /// The command, if it ran inside the simulated world.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub guests: Option<crate::guests::Guests>,
     /// The voters of the metadata quorum.
     pub voters: Vec<NodeId>,
     /// A sample of the messages between hosts.

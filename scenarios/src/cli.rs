@@ -1,7 +1,10 @@
 //! The command line of `trial`.
 
+mod guests;
 mod outside;
 
+pub(crate) use guests::GuestArgs;
+pub(crate) use outside::HostArgs;
 pub use outside::{ApplicationArgs, Expectation, HuntArgs, ServeArgs};
 
 use clap::{Args, Parser, Subcommand, ValueEnum};
@@ -80,7 +83,7 @@ pub enum Progress {
 
 #[derive(Subcommand, Debug)]
 pub enum Command {
-    /// Runs one scenario with one seed.
+    /// Runs one scenario with one seed, with its workloads or with your application.
     Run(RunArgs),
     /// Checks recorded histories, from `trial run` or from any other test.
     Check(CheckArgs),
@@ -151,6 +154,12 @@ pub struct ReplayArgs {
     /// Ends clients and faults at this simulated time: `500ms`, `12.3s`.
     #[arg(long, value_name = "TIME", value_parser = parse_time)]
     pub until: Option<std::time::Duration>,
+    /// The users of a run with a command. Its folder has no passwords.
+    #[arg(long = "user", value_name = "NAME:PASSWORD", value_parser = outside::UserParser, requires = "command")]
+    pub(crate) users: Vec<broker_security::TestUser>,
+    /// The command of a run that had one inside the simulated world. A folder never starts a command by itself.
+    #[arg(last = true, value_name = "COMMAND")]
+    pub(crate) command: Vec<std::ffi::OsString>,
 }
 
 /// `trial shrink`.
@@ -177,6 +186,8 @@ pub struct ShrinkArgs {
     pub bug: Option<String>,
     #[command(flatten)]
     pub settings: SettingArgs,
+    #[command(flatten)]
+    pub(crate) guests: GuestArgs,
 }
 
 /// `trial report`.
@@ -289,6 +300,8 @@ pub struct RunArgs {
     /// Writes the events of the trace to this file, one per line, to see where two runs start to differ.
     #[arg(long, value_name = "FILE", hide = true)]
     pub events: Option<PathBuf>,
+    #[command(flatten)]
+    pub(crate) guests: GuestArgs,
 }
 
 /// `trial check`.
@@ -432,6 +445,8 @@ pub struct ExploreArgs {
     pub bug: Option<String>,
     #[command(flatten)]
     pub settings: SettingArgs,
+    #[command(flatten)]
+    pub(crate) guests: GuestArgs,
 }
 
 /// What a campaign does with runs that fail.

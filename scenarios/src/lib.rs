@@ -23,6 +23,7 @@ pub mod run;
 mod serve;
 mod shell;
 mod shrink;
+mod simulated;
 pub mod swarm;
 mod time_limits;
 pub mod torture;

@@ -5,7 +5,7 @@
 use crate::config::Config;
 use crate::storage::{LogDir, LogDirContents, MetaProperties, StorageError};
 use broker_env::{SharedEnv, watch};
-use broker_types::{BrokerEpoch, DirectoryId, TopicIdPartition, TopicName, Uuid};
+use broker_types::{BrokerEpoch, DirectoryId, Offset, TopicIdPartition, TopicName, Uuid};
 use rand_core::Rng;
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
@@ -70,6 +70,12 @@ impl LogDirs {
 
     pub(crate) fn id(&self, index: usize) -> Option<DirectoryId> {
         self.all[index].id
+    }
+
+    /// A checksum of the ids of the readable and the dropped directories, in the form that a checkpoint can hold.
+    pub(crate) fn checksum(&self) -> Offset {
+        let ids = self.all.iter().filter_map(|known| known.id).chain(self.dropped.iter().copied());
+        Offset(i64::try_from(ids.fold(0, |sum, id| sum ^ id.0) >> 65).expect("63 bits are left"))
     }
 
     /// The directory that contains a path.

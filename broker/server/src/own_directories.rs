@@ -67,7 +67,11 @@ impl Known {
     /// Call this once the metadata log exists.
     pub(crate) async fn update(&self, env: &SharedEnv, config: &Config, dirs: &LogDirs) -> Result<(), StorageError> {
         let current = (0..dirs.count()).filter_map(|index| Some((dirs.id(index)?, dirs.root(index).to_owned())));
-        let all: Vec<_> = current.chain(self.dropped(dirs).cloned()).collect();
+        // A directory that cannot be read keeps its line, because it may leave `log.dirs` next.
+        let is_unread =
+            |path: &Path| (0..dirs.count()).any(|index| dirs.id(index).is_none() && dirs.root(index) == path);
+        let unread = self.0.iter().flatten().filter(|(_, path)| is_unread(path));
+        let all: Vec<_> = current.chain(unread.chain(self.dropped(dirs)).cloned()).collect();
         if self.0.as_ref() == Some(&all) {
             return Ok(());
         }

@@ -59,6 +59,9 @@ pub struct CheckResult {
     /// The first legal findings of each reason, at most [`CheckResult::KEPT`] of it.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub allowed_findings: Vec<AllowedFinding>,
+    /// The number of cases that were not judged, by reason. They are no opportunities.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub not_judged: BTreeMap<String, u64>,
 }
 
 /// A finding that is legal, with its evidence.
@@ -130,6 +133,7 @@ impl CheckResult {
             violations: Vec::new(),
             violations_in_all: 0,
             allowed_findings: Vec::new(),
+            not_judged: BTreeMap::new(),
         }
     }
 
@@ -141,6 +145,14 @@ impl CheckResult {
         self.opportunities += times;
         if times > 0 && self.outcome == CheckOutcome::Vacuous {
             self.outcome = CheckOutcome::Pass;
+        }
+    }
+
+    /// Counts cases that are not judged for `reason`.
+    pub fn not_judge(&mut self, reason: &str, times: u64) {
+        match self.not_judged.get_mut(reason) {
+            Some(count) => *count += times,
+            None => self.not_judged.extend((times > 0).then(|| (reason.to_owned(), times))),
         }
     }
 

@@ -1,104 +1,247 @@
-//! Which operations of a history the entries of the ledger concern. A check asks here before it allows a finding.
+//! Kafka's rules for single records and requests: which batches were lost or removed, retries, expiry, deposed leaders, and a late
+//! EndTxn. What else a loss of committed records can cause is not explained here; see `lineage/reach.rs`.
 
-use super::groups::{Effect, GroupView};
-use super::transactions::Transaction;
-use super::{Index, Seen, excuse};
-use crate::context::Context;
-use crate::history::{Acks, Isolation, OpKind, Outcome, SessionId, SimTime};
-use crate::ledger::{LedgerEntry, Lost, NEVER, Reason};
-use broker_types::{NodeId, Offset, ProducerId, TopicIdPartition};
+use super::groups::Effect;
+use super::older::ANY_NODE;
+use super::transactions::{Fate, Transaction};
+use super::{Index, Seen};
+use crate::evidence::context::Context;
+use crate::evidence::history::{Acks, OpKind, Outcome, SessionId, SimTime, ValueId};
+use crate::evidence::ledger::{LedgerEntry, Lost, NEVER, Reason};
+use crate::evidence::summary::{LostBatch, PartitionSummary, Scope};
+use broker_types::{LeaderEpoch, NodeId, Offset, ProducerId, TopicIdPartition};
 use std::ops::Range;
 
-/// The offsets of `of` that an entry lists as lost, if they were committed.
-fn committed_offsets(entry: &LedgerEntry, of: TopicIdPartition) -> Option<&Range<Offset>> {
-    match &entry.lost {
-        Lost::Records { partition, offsets, .. } if *partition == of && entry.reason.loses_committed() => Some(offsets),
-        _ => None,
+impl<'a> Index<'a> {
+    /// The reason of the first entry of the ledger that `applies`.
+    fn listed(&self, applies: impl Fn(&LedgerEntry) -> bool) -> Option<Reason> {
+        self.ledger.iter().find(|entry| applies(entry)).map(|entry| entry.reason)
     }
-}
 
-impl Index<'_> {
     /// The time in which an operation can take effect.
     fn span(&self, at: u32) -> (SimTime, SimTime) {
         let op = self.op(at);
         (op.invoked, op.returned.filter(|_| op.outcome != Outcome::Unknown).unwrap_or(NEVER))
     }
 
+    /// Why a promise about these scopes is not judged, if the result of the operation `at` shows it.
+    pub(crate) fn reached(&self, scopes: &[Scope<&str>], at: u32) -> Option<Reason> {
+        self.reach.of(scopes, self.op(at).returned.unwrap_or(NEVER))
+    }
+
+    /// The same for a promise about these partitions, which the end of the run shows.
+    pub(crate) fn reached_at_end(&self, partitions: impl IntoIterator<Item = TopicIdPartition>) -> Option<Reason> {
+        partitions.into_iter().find_map(|partition| self.reach.of(&[Scope::Partition(partition)], NEVER))
+    }
+
     // ---- records
 
-    /// Why the record of a send is not at `offset` any more. A record that was read was committed, as with acks=all.
+    /// Why the batch in which a send had `offset` is lost. With `acks=all`, it was committed.
     fn lost_at(&self, ctx: &Context, send: u32, offset: Offset, acks: Acks) -> Option<Reason> {
         let (op, sent) = self.send(send);
-        ctx.listed(|entry| match &entry.lost {
-            Lost::Records { partition, offsets, .. } => {
-                let is_it = *partition == sent.partition && offsets.contains(&offset) && op.invoked <= entry.until;
-                is_it && (acks != Acks::All || entry.reason.loses_committed())
-            }
-            // The coordinator gave out an epoch again, so the partition took a new batch for a repeated one.
-            Lost::TransactionState { id } => {
-                (entry.at..=entry.until).contains(&op.invoked)
-                    && self.transactional_id(op.session) == Some(id)
-                    && self.has_earlier_record(send, offset)
-            }
-            _ => false,
-        })
+        let is_its_batch =
+            |batch: &LostBatch| match self.epoch_as_read(sent.partition, sent.value, offset).zip(batch.epoch) {
+                Some((read, lost)) => read == lost,
+                None => batch.written.is_none_or(|written| op.invoked <= written && written <= self.span(send).1),
+            };
+        let lost = self.listed(|entry| {
+            let Lost::Records { partition, offsets, .. } = &entry.lost else { return false };
+            let is_in = |lost: &[LostBatch]| {
+                lost.iter()
+                    .any(|batch| batch.lost == entry.at && batch.offsets.contains(&offset) && is_its_batch(batch))
+            };
+            *partition == sent.partition
+                && offsets.contains(&offset)
+                && op.invoked <= entry.until
+                && (acks != Acks::All || entry.reason.loses_committed())
+                && summary(ctx, *partition).is_none_or(|summary| is_in(&summary.lost))
+        });
+        // It had no batch: a coordinator gave out an epoch again, so the partition took the send for a repeated one.
+        let id = || [Scope::TransactionalId(self.transactional_id(op.session))];
+        lost.or_else(|| self.reached(&id(), send).filter(|_| self.has_earlier_record(send, offset)))
+    }
+
+    /// The leader epoch of the batch in which a value was last read at `offset`.
+    fn epoch_as_read(&self, partition: TopicIdPartition, value: ValueId, offset: Offset) -> Option<LeaderEpoch> {
+        let seen = self.partitions[&partition].sightings(value).find(|seen| seen.offset == offset)?;
+        self.poll(seen.read_last?).1.records.iter().find(|read| read.offset == offset)?.leader_epoch
     }
 
     fn has_earlier_record(&self, send: u32, offset: Offset) -> bool {
         let partition = self.send(send).1.partition;
         let mut there = self.partitions[&partition].from(offset).iter().take_while(|seen| seen.offset == offset);
-        there.any(|seen| self.sender(partition, seen.value).is_some_and(|(other, ..)| other < send))
+        self.transactions.of(send).is_some()
+            && there.any(|seen| self.sender(partition, seen.value).is_some_and(|(other, ..)| other < send))
     }
 
     /// Why the record of an acknowledged send is not in the log.
     pub(crate) fn lost_send(&self, ctx: &Context, at: u32) -> Option<Reason> {
-        let (op, send) = self.send(at);
+        let send = self.send(at).1;
         if send.acks == Acks::None {
             return Some(Reason::AcksZero);
         }
-        let listed = send.offset.and_then(|offset| self.lost_at(ctx, at, offset, send.acks));
-        listed.or_else(|| excuse(ctx, send.partition, send.acks, op.invoked))
+        self.lost_at(ctx, at, send.offset.or(ctx.ledger.is_none().then_some(Offset::ZERO))?, send.acks)
     }
 
-    /// Why a record that was acknowledged or read at an offset is not there any more.
+    /// Why a record that was acknowledged or read at an offset is not there any more. A record that was read was committed.
     pub(crate) fn lost_sighting(&self, ctx: &Context, partition: TopicIdPartition, seen: &Seen) -> Option<Reason> {
-        let Some(read) = seen.read_last else { return self.lost_send(ctx, seen.acked?) };
-        let listed =
-            self.sender(partition, seen.value).and_then(|(send, ..)| self.lost_at(ctx, send, seen.offset, Acks::All));
-        listed.or_else(|| excuse(ctx, partition, Acks::All, self.op(read).invoked))
+        match seen.read_last {
+            None => self.lost_send(ctx, seen.acked?),
+            Some(read) if ctx.ledger.is_none() => self.replaced_after(partition, seen.offset, read, NEVER),
+            Some(_) => self.lost_at(ctx, self.sender(partition, seen.value)?.0, seen.offset, Acks::All),
+        }
     }
 
-    /// Why `offset` was taken out of the committed log after the operation `at` had begun.
-    pub(crate) fn replaced_after(
+    /// Why `offset` was taken out of the committed log after the operation `at` had begun, and no later than `by`.
+    pub(crate) fn replaced_after(&self, of: TopicIdPartition, offset: Offset, at: u32, by: SimTime) -> Option<Reason> {
+        let op = self.op(at);
+        // A follower still serves the records of a leader that is gone, until the next one begins.
+        let is_from_follower = matches!(&op.kind, OpKind::Poll(poll) if poll.is_from_follower);
+        self.listed(|entry| {
+            matches!(&entry.lost, Lost::Records { partition, offsets, .. } if *partition == of && offsets.contains(&offset))
+                && entry.reason.loses_committed()
+                && entry.at.min(NEVER) <= by
+                && (op.invoked <= entry.until || is_from_follower && op.invoked <= entry.at)
+        })
+    }
+
+    /// When `partition` lost records, and which offsets.
+    fn forks(&self, of: TopicIdPartition) -> impl Iterator<Item = (&LedgerEntry, &Range<Offset>)> {
+        self.ledger.iter().filter_map(move |entry| match &entry.lost {
+            Lost::Records { partition, offsets, .. } if *partition == of => Some((entry, offsets)),
+            _ => None,
+        })
+    }
+
+    /// Why the poll `at` may have read another branch of the log than the one with this record.
+    pub(crate) fn other_branch(
+        &self,
+        ctx: &Context,
+        partition: TopicIdPartition,
+        seen: &Seen,
+        at: u32,
+    ) -> Option<Reason> {
+        let Some(lost) = self.lost_sighting(ctx, partition, seen) else {
+            return self.replaced_after(partition, seen.offset, at, NEVER);
+        };
+        // Until the first loss at an offset, the committed log has only one record there.
+        let shown = seen.acked.into_iter().chain(seen.read).map(|by| self.span(by).1).min().unwrap_or(NEVER);
+        let both = shown.max(self.span(at).1);
+        let mut forks = self.forks(partition).filter(|(_, offsets)| offsets.contains(&seen.offset));
+        let is_before = forks.next().is_some_and(|(first, _)| both < first.at) && forks.next().is_none();
+        (ctx.lineage.is_none() || !lost.loses_committed() || !is_before).then_some(lost)
+    }
+
+    /// Whether two operations saw the same branch of the log: no loss of committed records lies between them.
+    fn is_one_branch(&self, partition: TopicIdPartition, one: u32, other: u32) -> bool {
+        let (one, other) = (self.span(one), self.span(other));
+        self.forks(partition)
+            .filter(|(entry, _)| entry.reason.loses_committed())
+            .all(|(entry, _)| one.1.max(other.1) < entry.at || entry.at.max(entry.until) < one.0.min(other.0))
+    }
+
+    /// Why the poll `at` may take a transaction for aborted, although its client or another reader took it for committed.
+    pub(crate) fn other_outcome(
+        &self,
+        ctx: &Context,
+        partition: TopicIdPartition,
+        transaction: &Transaction,
+        seen: &Seen,
+        at: u32,
+    ) -> Option<Reason> {
+        let readers = || seen.read_committed.into_iter().flatten();
+        // A branch has one marker for the record.
+        if ctx.lineage.is_some() && readers().any(|reader| self.is_one_branch(partition, reader, at)) {
+            return None;
+        }
+        let commit = transaction.end.filter(|_| transaction.fate == Fate::Committed);
+        let shown = readers().chain(commit).min_by_key(|by| self.span(*by).1);
+        let reached = |by| self.reached(&[Scope::Partition(partition)], by);
+        reached(at).or_else(|| reached(shown?)).or_else(|| self.ended_late(transaction))
+    }
+
+    /// Why the copies of the record of a send may be on different branches of the log. A branch has only one.
+    pub(crate) fn copies_apart(&self, ctx: &Context, send: u32, copies: &[&Seen]) -> Option<Reason> {
+        let ((invoked, returned), partition) = (self.span(send), self.send(send).1.partition);
+        let gone = copies.iter().filter(|seen| seen.read_finally.is_none());
+        let lost: Vec<Reason> = gone.filter_map(|seen| self.lost_sighting(ctx, partition, seen)).collect();
+        let forks: Vec<_> = self.forks(partition).filter(|(entry, _)| invoked <= entry.until).collect();
+        // All branches share what lies below every fork.
+        let is_shared = copies.iter().any(|seen| forks.iter().all(|(_, offsets)| seen.offset < offsets.start));
+        // One loss took them all, and their producer was done by then.
+        let is_one_loss = lost.len() == copies.len()
+            && forks.iter().all(|(entry, _)| returned < entry.at && entry.at == forks[0].0.at);
+        let is_apart = ctx.lineage.is_none() || !is_shared && !is_one_loss;
+        lost.first().copied().filter(|_| is_apart && lost.len() + 1 >= copies.len())
+    }
+
+    /// Whether `offset` could be deleted, and a replica had done so `by` that time.
+    pub(crate) fn trimmed(
         &self,
         ctx: &Context,
         partition: TopicIdPartition,
         offset: Offset,
-        at: u32,
+        by: SimTime,
     ) -> Option<Reason> {
-        // A follower still serves the records of a leader that is gone, until the next one begins.
-        let is_from_follower = matches!(&self.op(at).kind, OpKind::Poll(poll) if poll.is_from_follower);
-        ctx.listed(|entry| {
-            committed_offsets(entry, partition).is_some_and(|lost| lost.contains(&offset))
-                && (self.op(at).invoked <= entry.until || is_from_follower && self.op(at).invoked <= entry.at)
-        })
-    }
-
-    pub(crate) fn trimmed(&self, ctx: &Context, partition: TopicIdPartition, offset: Offset) -> Option<Reason> {
         let is_below = self.partitions.get(&partition).is_some_and(|view| offset < view.log_start);
-        (ctx.may_trim(partition, offset) && is_below || offset < ctx.trimmed_below(partition))
+        let is_deleted = ctx.may_trim(partition, offset) && is_below || offset < ctx.trimmed_below(partition);
+        (is_deleted && summary(ctx, partition).is_none_or(|summary| summary.had_deleted(offset, by)))
             .then_some(Reason::Trimmed)
     }
 
-    /// Why `node` answered the read `at` without the newest records.
-    pub(crate) fn deposed(&self, ctx: &Context, partition: TopicIdPartition, node: NodeId, at: u32) -> Option<Reason> {
-        ctx.listed(|entry| entry.lost == Lost::Leadership { partition, node } && entry.overlaps(self.span(at)))
+    /// Whether compaction had removed `value` from `offset` by the end of the run.
+    pub(crate) fn is_compacted(
+        &self,
+        ctx: &Context,
+        partition: TopicIdPartition,
+        value: ValueId,
+        offset: Offset,
+    ) -> bool {
+        self.was_compacted(ctx, partition, (value, offset), None, NEVER)
     }
 
-    /// Whether `node` was a new leader without the high watermark of its predecessor when it answered `at`.
-    pub(crate) fn was_recovering(&self, ctx: &Context, partition: TopicIdPartition, node: NodeId, at: u32) -> bool {
-        ctx.listed(|entry| entry.lost == Lost::HighWatermark { partition, node } && entry.overlaps(self.span(at)))
-            .is_some()
+    /// The same by some time: at `node`, or else at any replica. The step `cleaned-records` checks that this was right.
+    ///
+    /// Without a lineage, it counts as removed if it may have been: a later record may have its key, its transaction may not have
+    /// committed, or it is a tombstone.
+    pub(crate) fn was_compacted(
+        &self,
+        ctx: &Context,
+        partition: TopicIdPartition,
+        (value, offset): (ValueId, Offset),
+        node: Option<NodeId>,
+        by: SimTime,
+    ) -> bool {
+        if !ctx.may_clean(partition, offset) {
+            return false;
+        }
+        if let Some(summary) = summary(ctx, partition) {
+            return summary.had_compacted(offset, node, by);
+        }
+        let Some((at, _, send)) = self.sender(partition, value) else { return false };
+        let counts = self.transactions.of(at).is_none_or(|transaction| transaction.fate == Fate::Committed);
+        let view = &self.partitions[&partition];
+        // Then any transaction may have another outcome than its client's.
+        let is_undecided = || {
+            self.reached_at_end([partition]).is_some()
+                || self.listed(|entry| entry.reason == Reason::LateEndTxn).is_some()
+        };
+        !counts
+            || send.is_tombstone
+            || send.key.is_none_or(|key| view.last_of_key.get(&key).is_some_and(|last| *last > offset))
+            || ctx.ledger.is_some() && view.has_transactions && is_undecided()
+    }
+
+    /// Why `node` answered the read `at` without the newest records.
+    pub(crate) fn deposed(&self, partition: TopicIdPartition, node: NodeId, at: u32) -> Option<Reason> {
+        let own = [node, ANY_NODE].map(|node| Lost::Leadership { partition, node });
+        self.listed(|entry| own.contains(&entry.lost) && entry.overlaps(self.span(at)))
+    }
+
+    /// Why `node` was without the high watermark of its predecessor when it answered `at`.
+    pub(crate) fn recovering(&self, partition: TopicIdPartition, node: NodeId, at: u32) -> Option<Reason> {
+        let own = [node, ANY_NODE].map(|node| Lost::HighWatermark { partition, node });
+        self.listed(|entry| own.contains(&entry.lost) && entry.overlaps(self.span(at)))
     }
 
     // ---- producers
@@ -125,7 +268,7 @@ impl Index<'_> {
                 Some(Reason::Retry)
             };
         }
-        ctx.listed(|entry| match &entry.lost {
+        self.listed(|entry| match &entry.lost {
             Lost::Attempt { values } => entry.overlaps(self.span(at)) && values.contains(&send.value),
             Lost::ProducerState { partition, producer, offset } => {
                 *partition == send.partition
@@ -151,31 +294,24 @@ impl Index<'_> {
 
     // ---- transactions
 
-    fn transactional_id(&self, session: SessionId) -> Option<&String> {
-        self.producers.iter().map(|at| self.op(*at)).find_map(|op| match &op.kind {
-            OpKind::InitProducer(init) if op.session == session => Some(&init.transactional_id),
-            _ => None,
-        })
+    /// Empty if the session has recorded none.
+    pub(crate) fn transactional_id(&self, session: SessionId) -> &'a str {
+        self.ids.get(&session).copied().unwrap_or_default()
     }
 
-    /// Why the coordinator had an old epoch of the operation's transactional id.
-    pub(crate) fn lost_epoch(&self, ctx: &Context, at: u32) -> Option<Reason> {
-        ctx.listed(|entry| match &entry.lost {
-            Lost::TransactionState { id } => {
-                entry.overlaps(self.span(at)) && self.transactional_id(self.op(at).session) == Some(id)
-            }
-            _ => false,
-        })
-    }
-
-    /// Why a transaction did not end as its client asked.
-    pub(crate) fn misdecided(&self, ctx: &Context, transaction: &Transaction) -> Option<Reason> {
+    /// Whether a late EndTxn has ended a transaction, and not its client.
+    pub(crate) fn ended_late(&self, transaction: &Transaction) -> Option<Reason> {
         let begin = self.op(transaction.begin);
-        ctx.listed(|entry| {
-            let (Lost::TransactionState { id } | Lost::TransactionEnd { id }) = &entry.lost else { return false };
-            let is_open = || self.surely_over(transaction, id) >= entry.since;
-            begin.invoked <= entry.until && self.transactional_id(begin.session) == Some(id) && is_open()
+        self.listed(|entry| {
+            let Lost::TransactionEnd { id } = &entry.lost else { return false };
+            let is_open = || entry.since == SimTime(0) || self.surely_over(transaction, id) >= entry.since;
+            begin.invoked <= entry.until && self.transactional_id(begin.session) == id && is_open()
         })
+    }
+
+    /// The same for the transaction of a send or a commit of offsets.
+    pub(crate) fn part_ended_late(&self, at: u32) -> Option<Reason> {
+        self.ended_late(self.transactions.of(at)?)
     }
 
     /// The markers of a transaction follow its client's commit. They are written once its id succeeds with anything else.
@@ -192,36 +328,14 @@ impl Index<'_> {
         next.and_then(|op| op.returned).unwrap_or(NEVER)
     }
 
-    /// Why the record of a send, at `offset`, has another outcome than its transaction.
-    pub(crate) fn misdecided_record(&self, ctx: &Context, at: u32, offset: Offset) -> Option<Reason> {
-        let (transaction, (op, send)) = (self.transactions.of(at)?, self.send(at));
-        let has_lost_marker = |entry: &LedgerEntry| match &entry.lost {
-            Lost::Marker { partition, producer, offsets } => {
-                *partition == send.partition && offsets.contains(&offset) && self.has_producer(op.session, *producer)
-            }
-            _ => false,
-        };
-        ctx.listed(has_lost_marker).or_else(|| self.misdecided(ctx, transaction))
-    }
-
     /// Why the final reads with read_committed lack the record of a send, or have it although it was aborted.
     pub(crate) fn wrong_at_the_end(&self, ctx: &Context, at: u32) -> Option<Reason> {
         let send = self.send(at).1;
-        let view = &self.partitions[&send.partition];
-        let Some(offset) = send.offset.or_else(|| Some(view.sightings(send.value).next()?.offset)) else {
-            return self.misdecided(ctx, self.transactions.of(at)?);
-        };
-        self.trimmed(ctx, send.partition, offset)
-            .or_else(|| self.lost_send(ctx, at))
-            .or_else(|| self.misdecided_record(ctx, at, offset))
-            .or_else(|| self.behind_hanging(ctx, send.partition, offset))
-    }
-
-    /// Why the final reads with read_committed stopped at or before `offset`.
-    pub(crate) fn behind_hanging(&self, ctx: &Context, partition: TopicIdPartition, offset: Offset) -> Option<Reason> {
-        let mut finals = self.partitions[&partition].polls.iter().rev().map(|at| self.poll(*at).1);
-        let last = finals.find(|poll| poll.is_final && poll.isolation == Isolation::ReadCommitted)?;
-        ctx.hanging(partition, last.last_stable.filter(|stable| *stable <= offset)?)
+        let offset =
+            send.offset.or_else(|| Some(self.partitions[&send.partition].sightings(send.value).next()?.offset));
+        let gone = offset
+            .and_then(|offset| self.trimmed(ctx, send.partition, offset, NEVER).or_else(|| self.lost_send(ctx, at)));
+        gone.or_else(|| self.part_ended_late(at))
     }
 
     // ---- groups
@@ -236,30 +350,8 @@ impl Index<'_> {
             .map_or(op.invoked, |(at, _)| *at)
     }
 
-    /// Why the coordinator of a group has lost an assignment or a commit, or answered from records that it lost later.
-    pub(crate) fn lost_by_group(&self, ctx: &Context, name: &str, at: u32) -> Option<Reason> {
-        ctx.listed(|entry| {
-            matches!(&entry.lost, Lost::GroupState { group } if group == name)
-                && entry.overlaps((self.began(ctx, at), self.span(at).1))
-        })
-    }
-
-    /// Why a commit of offsets may or may not count, whatever its client was answered.
-    pub(crate) fn doubtful_commit(&self, ctx: &Context, at: u32) -> Option<Reason> {
-        self.lost_by_group(ctx, &self.commit(at).group, at).or_else(|| self.misdecided(ctx, self.transactions.of(at)?))
-    }
-
-    /// Why a deposed coordinator may have answered a fetch of offsets.
-    fn deposed_coordinator(&self, ctx: &Context, at: u32) -> Option<Reason> {
-        let name = &self.fetch(at).group;
-        ctx.listed(|entry| {
-            matches!(&entry.lost, Lost::Coordinator { group, .. } if group == name) && entry.overlaps(self.span(at))
-        })
-    }
-
-    /// Why an offset that was committed with or after the operation `first` was gone when `second` returned: it had expired,
-    /// or the log cleaner had removed it because of a commit that is lost.
-    fn removed(
+    /// Whether an offset that was committed with or after the operation `first` had expired when `second` returned.
+    pub(crate) fn expired(
         &self,
         ctx: &Context,
         name: &str,
@@ -267,23 +359,21 @@ impl Index<'_> {
         first: u32,
         second: u32,
     ) -> Option<Reason> {
-        let commits = || self.groups.get(name).into_iter().flat_map(|group| group.commits_of(self, partition));
-        ctx.listed(|entry| {
-            let is_old =
-                || self.op(first).invoked <= entry.at && ctx.may_forget_offset(self.op(first).invoked, entry.at);
-            let is_gone = match &entry.lost {
-                Lost::GroupOffsets { group } => group == name && is_old(),
-                Lost::TopicOffsets { group, topic } => group == name && *topic == partition.topic && is_old(),
-                Lost::ReplacedOffsets { group } if group == name && self.op(first).invoked <= entry.until => {
-                    commits().any(|(lost, ..)| entry.overlaps(self.span(lost)))
-                }
+        let committed = self.op(first).invoked;
+        self.listed(|entry| {
+            let is_its = match &entry.lost {
+                Lost::GroupOffsets { group } => group == name,
+                Lost::TopicOffsets { group, topic } => group == name && *topic == partition.topic,
                 _ => false,
             };
-            is_gone && entry.at <= self.span(second).1
+            is_its
+                && (committed..=self.span(second).1).contains(&entry.at)
+                && ctx.may_forget_offset(committed, entry.at)
         })
     }
 
-    /// Why the fetch `at` returned `offset` and not the last one of `commits`: every commit after it is doubtful or has expired.
+    /// Why the fetch `at` returned `offset` and not the last one of `commits`: every commit after it has expired or was ended late,
+    /// or came after the coordinator that answered was deposed.
     pub(crate) fn old_offset(
         &self,
         ctx: &Context,
@@ -292,78 +382,34 @@ impl Index<'_> {
         at: u32,
         offset: Option<Offset>,
     ) -> Option<Reason> {
-        let (fetch, (invoked, returned)) = (self.fetch(at), self.span(at));
+        let (name, (invoked, returned)) = (&self.fetch(at).group, self.span(at));
         let returned = self.ended(at).filter(|_| returned != NEVER).unwrap_or(NEVER);
         let same =
             commits.iter().filter(|(_, committed, effect)| Some(*committed) == offset && effect.from <= returned);
         let written = same.map(|(.., effect)| effect.done.unwrap_or(NEVER)).max();
-        let newer = commits
-            .iter()
-            .filter(|(.., effect)| Some(effect.from) > written && effect.done.is_some_and(|done| done < invoked));
-        let gone = |commit: u32| {
-            self.doubtful_commit(ctx, commit)
-                .or_else(|| self.removed(ctx, &fetch.group, partition, commit, at).filter(|_| offset.is_none()))
+        let expired = |commit: u32| self.expired(ctx, name, partition, commit, at).filter(|_| offset.is_none());
+        // The reason of each newer commit that was done before `time`, if all have one.
+        let reasons = |time: SimTime| -> Option<Vec<Reason>> {
+            let newer = commits
+                .iter()
+                .filter(|(.., effect)| Some(effect.from) > written && effect.done.is_some_and(|done| done < time));
+            newer.map(|(commit, ..)| self.part_ended_late(*commit).or_else(|| expired(*commit))).collect()
         };
-        let reasons: Option<Vec<Reason>> = newer.map(|(commit, ..)| gone(*commit)).collect();
         // A commit can take effect and expire before its client sees the result.
-        let unconfirmed = || {
-            let mut earlier = commits.iter().filter(|_| offset.is_none());
-            earlier.find_map(|(commit, ..)| self.removed(ctx, &fetch.group, partition, *commit, at))
-        };
-        let reason = reasons.and_then(|reasons| reasons.last().copied().or_else(unconfirmed));
-        reason.or_else(|| self.deposed_coordinator(ctx, at))
-    }
-
-    /// The losses of records that a group had read: each with the offsets that it read.
-    fn lost_under<'b>(
-        &'b self,
-        ctx: &'b Context,
-        group: &'b GroupView,
-        partition: TopicIdPartition,
-    ) -> impl Iterator<Item = (&'b LedgerEntry, Range<Offset>)> {
-        ctx.ledger.iter().flatten().filter_map(move |entry| {
-            let lost = committed_offsets(entry, partition)?;
-            let polls = self.partitions.get(&partition)?.polls.iter().map(|at| self.poll(*at));
-            let before = polls.filter(|(op, _)| op.invoked <= entry.until && group.sessions.contains(&op.session));
-            let read = lost.start..before.map(|(_, poll)| poll.next_position).max()?.min(lost.end);
-            (!read.is_empty()).then_some((entry, read))
+        let unconfirmed = || commits.iter().find_map(|(commit, ..)| expired(*commit));
+        reasons(invoked).and_then(|reasons| reasons.last().copied().or_else(unconfirmed)).or_else(|| {
+            self.listed(|entry| {
+                matches!(&entry.lost, Lost::Coordinator { group, .. } if group == name)
+                    && entry.overlaps(self.span(at))
+                    && reasons(invoked.min(entry.since)).is_some()
+            })
         })
     }
+}
 
-    /// Why a group had passed `offset` before the record that is there now was written.
-    pub(crate) fn passed_early(
-        &self,
-        ctx: &Context,
-        group: &GroupView,
-        partition: TopicIdPartition,
-        offset: Offset,
-    ) -> Option<Reason> {
-        self.lost_under(ctx, group, partition).find(|(_, read)| read.contains(&offset)).map(|(entry, _)| entry.reason)
-    }
-
-    /// Why a group had to reset its position between two operations: it had expired, or was beyond the log.
-    pub(crate) fn reset_between(
-        &self,
-        ctx: &Context,
-        group: &GroupView,
-        partition: TopicIdPartition,
-        one: u32,
-        other: u32,
-    ) -> Option<Reason> {
-        let (first, second) = (one.min(other), one.max(other));
-        let has_sought = |entry: &LedgerEntry| {
-            let mut polls = self.partitions[&partition]
-                .polls
-                .iter()
-                .filter(|at| (first..second).contains(*at))
-                .map(|at| self.poll(*at));
-            polls.any(|(op, poll)| {
-                poll.after_seek && op.returned >= Some(entry.at) && group.sessions.contains(&op.session)
-            })
-        };
-        let loss = self
-            .lost_under(ctx, group, partition)
-            .find(|(entry, _)| self.op(first).invoked <= entry.until.max(entry.at) && has_sought(entry));
-        loss.map(|(entry, _)| entry.reason).or_else(|| self.removed(ctx, &group.name, partition, first, second))
-    }
+/// What the lineage has about a partition; `None` without a lineage.
+fn summary(ctx: &Context, partition: TopicIdPartition) -> Option<&PartitionSummary> {
+    static UNCHANGED: PartitionSummary =
+        PartitionSummary { lost: Vec::new(), removed: Vec::new(), replicas: Vec::new() };
+    Some(ctx.lineage.as_ref()?.partitions.get(&partition).unwrap_or(&UNCHANGED))
 }

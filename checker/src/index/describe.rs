@@ -1,8 +1,8 @@
 //! Operations as evidence shows them: one line each.
 
 use super::{Index, Seen};
-use crate::context::Context;
-use crate::history::{Acks, Assign, ConfigAsk, Op, OpKind, Outcome, Revoke, TopicAsk};
+use crate::evidence::context::Context;
+use crate::evidence::history::{Acks, Assign, ConfigAsk, Op, OpKind, Outcome, Revoke, TopicAsk};
 use broker_types::{Offset, TopicIdPartition};
 
 /// `3.100s..3.200s`

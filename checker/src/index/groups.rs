@@ -1,6 +1,6 @@
 //! The operations of a group in a history, and its position at the end.
 
-use crate::history::{Assign, CommitOffsets, FetchOffsets, OpKind, Outcome, SessionId, SimTime};
+use crate::evidence::history::{Assign, CommitOffsets, FetchOffsets, OpKind, Outcome, SessionId, SimTime};
 use crate::index::Index;
 use crate::index::transactions::{Fate, Transaction};
 use broker_types::lean::LeanCollect;

@@ -1,6 +1,6 @@
 //! A hash table of sends by value.
 
-use crate::history::{Op, OpKind, ValueId};
+use crate::evidence::history::{Op, OpKind, ValueId};
 
 /// Finds the operation that sent a value. The table uses open addressing and stores indexes into the history.
 ///
@@ -55,7 +55,7 @@ impl SendTable {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::history::{OpId, Outcome, SessionId, SimTime};
+    use crate::evidence::history::{OpId, Outcome, SessionId, SimTime};
     use crate::tests::reference::sent;
 
     fn send(value: u64) -> Op {

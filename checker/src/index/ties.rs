@@ -3,7 +3,7 @@
 //! A client that waits for a response often invokes its next operation without any time passing. By their times alone, the
 //! two would be concurrent, and a commit could explain the result of the lookup before it.
 
-use crate::history::{Op, SimTime};
+use crate::evidence::history::{Op, SimTime};
 use broker_types::lean::LeanSort;
 
 /// For each operation, whether it returned before all that were invoked in the instant of its return.

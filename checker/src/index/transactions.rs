@@ -1,6 +1,6 @@
 //! The transactions in a history: their operations and outcomes.
 
-use crate::history::{Op, OpKind, Outcome, SessionId};
+use crate::evidence::history::{Op, OpKind, Outcome, SessionId};
 use std::collections::BTreeMap;
 
 /// The outcome of a transaction.

@@ -7,8 +7,8 @@ mod truncation;
 
 use super::reference::{Step, digest, partition, run, steps};
 use super::{add_example, assert_examples, fired};
-use crate::context::Context;
-use crate::history::*;
+use crate::evidence::context::Context;
+use crate::evidence::history::*;
 use crate::judge;
 use crate::registry::{CHECKS, Evidence};
 use broker_types::Offset;

@@ -2,6 +2,7 @@
 
 mod answers;
 mod boundaries;
+mod branches;
 mod cluster;
 mod compacted;
 mod groups;
@@ -9,8 +10,8 @@ mod transactions;
 
 use super::reference::{digest, partition, sent};
 use super::{evidence, fired};
-use crate::context::{Allowed, Context, Excuse, ExcuseKind, PartitionRules};
-use crate::history::*;
+use crate::evidence::context::{Allowed, Context, Excuse, ExcuseKind, PartitionRules};
+use crate::evidence::history::*;
 use crate::{CheckOutcome, Progress, Verdict, judge, verdict};
 use broker_types::{LeaderEpoch, NodeId, Offset};
 

@@ -1,7 +1,7 @@
 //! Recorded histories.
 
 use super::reference::{run, steps};
-use crate::history::*;
+use crate::evidence::history::*;
 use crate::{judge, read_history, read_recording, write_history, write_recording};
 use proptest::prelude::*;
 

@@ -14,8 +14,8 @@ mod groups;
 
 pub(super) use groups::Does;
 
-use crate::context::{Context, Excuse, ExcuseKind, PartitionRules};
-use crate::history::*;
+use crate::evidence::context::{Context, Excuse, ExcuseKind, PartitionRules};
+use crate::evidence::history::*;
 use broker_types::{LeaderEpoch, NodeId, Offset, ProducerEpoch, ProducerId, TopicId, TopicIdPartition};
 use proptest::prelude::*;
 use std::collections::{BTreeMap, BTreeSet};

@@ -6,8 +6,8 @@ mod files;
 
 use super::reference::partition;
 use super::{add_example, assert_examples, fired};
-use crate::convergence::converged;
-use crate::end_state::*;
+use crate::evidence::end_state::*;
+use crate::promises::convergence::converged;
 use crate::registry::{CHECKS, Evidence};
 use crate::{CheckOutcome, Registration};
 use broker_types::{GroupState, LeaderEpoch, NodeId, Offset, PartitionEpoch};
@@ -83,6 +83,7 @@ fn well() -> EndState {
         }],
         unrecovered: None,
         clients: 1,
+        active_when_idle: Default::default(),
         client_failures: Vec::new(),
         idle: Some(cleanup::IDLE),
     }
@@ -217,42 +218,22 @@ fn replicas_may_have_different_log_starts() {
 }
 
 #[test]
-fn a_transaction_whose_marker_is_lost_can_begin_below_the_start_of_a_log() {
-    use broker_types::{ProducerEpoch, ProducerId, ProducerStamp};
-    let may_hang = |producer, log_start| {
+fn a_transaction_may_hang_only_in_a_partition_that_a_loss_reaches() {
+    let results = |index| {
         let mut end = well();
-        let replica = &mut end.partitions[0].replicas[1];
-        (replica.log_start, replica.last_stable) = (Offset(log_start), Some(Offset(5)));
-        replica.batches[1].producer =
-            Some(ProducerStamp { id: ProducerId(7), epoch: ProducerEpoch(0), base_sequence: None });
-        let lost = crate::Lost::Marker {
-            partition: partition(0),
-            producer: ProducerId(producer),
-            offsets: Offset(2)..Offset(3),
-        };
-        let ledger = Some(vec![crate::LedgerEntry::instant(crate::SimTime(7), crate::Reason::LossBeyondBudget, lost)]);
-        !fired(&converged(&end, &crate::Context { ledger, ..crate::Context::default() }))
-            .contains(&"transactions-decided")
-    };
-    assert_eq!([may_hang(7, 3), may_hang(8, 3), may_hang(7, 2)], [true, false, false]);
-}
-
-#[test]
-fn a_hanging_transaction_stops_readers_at_the_log_start_once_it_is_deleted() {
-    let may_hang = |deleted: i64| {
-        let mut end = well();
+        end.partitions[0].replicas[1].last_stable = Some(Offset(5));
         end.readable = vec![crate::Readable { partition: partition(0), last_stable: Offset(4), end: Offset(9) }];
         let lost = crate::Lost::Marker {
-            partition: partition(0),
+            partition: partition(index),
             producer: broker_types::ProducerId(7),
             offsets: Offset(2)..Offset(3),
         };
         let ledger = Some(vec![crate::LedgerEntry::instant(crate::SimTime(7), crate::Reason::LossBeyondBudget, lost)]);
-        let below = || [(partition(0), Offset(deleted))].into();
-        let ctx = crate::Context { ledger, deleted_below: below(), log_starts: below(), ..Default::default() };
-        !fired(&converged(&end, &ctx)).contains(&"transactions-decided")
+        let results = converged(&end, &crate::Context { ledger, ..crate::Context::default() });
+        let result = results.into_iter().find(|result| result.id == "transactions-decided").unwrap();
+        (result.violations_in_all, result.allowed_in_all(), result.not_judged.is_empty())
     };
-    assert_eq!([may_hang(4), may_hang(3)], [true, false]);
+    assert_eq!([0, 1].map(results), [(0, 2, false), (2, 0, true)]);
 }
 
 #[test]

@@ -5,6 +5,7 @@ mod boundaries;
 mod changes;
 mod cleaned;
 mod coordinator_answers;
+mod coordinator_logs;
 mod deleted_and_lost;
 mod deposed;
 mod directories;
@@ -23,12 +24,12 @@ mod voters;
 
 use super::reference::partition;
 use super::{add_example, assert_examples, evidence, fired};
-use crate::context::Patience;
-use crate::context::{Context, ExcuseKind, LossKind, PartitionRules};
-use crate::end_state::{BatchEnd, EndState, PartitionEnd, ReplicaEnd};
-use crate::exchanges::Exchange;
-use crate::history::SimTime;
+use crate::evidence::context::Patience;
+use crate::evidence::context::{Context, ExcuseKind, LossKind, PartitionRules};
+use crate::evidence::end_state::{BatchEnd, EndState, PartitionEnd, ReplicaEnd};
+use crate::evidence::history::SimTime;
 use crate::registry::{CHECKS, Evidence};
+use crate::steps::exchanges::Exchange;
 use crate::{CheckOutcome, CheckResult, WhiteBox};
 use broker_types::observation::TopicDeleted;
 use broker_types::observation::{MemberChanged, TransactionChanged};
@@ -187,6 +188,7 @@ fn ctx() -> Context {
 
 fn observe(ctx: Context, story: &[Event]) -> WhiteBox {
     let mut judge = WhiteBox::new(ctx);
+    let mut batches = coordinator_logs::Batches::default();
     let mut at = SimTime(0);
     for event in story {
         at.0 += 50_000_000;
@@ -204,7 +206,7 @@ fn observe(ctx: Context, story: &[Event]) -> WhiteBox {
                 let call = crate::Call { broker: NodeId(2), sent: SimTime(at.0 - ms * 1_000_000), ended: at };
                 judge.received(call, received);
             }
-            Says(node, incarnation, fact) => judge.observe(at, NodeId(*node), *incarnation, fact),
+            Says(node, incarnation, fact) => batches.report(&mut judge, at, NodeId(*node), *incarnation, fact),
             Event::Keeps(offset) => changes::rewrite(&mut judge, at, *offset),
             Down(node) => judge.node_down(NodeId(*node), at),
             Safe(node, end) => judge.metadata_is_safe(NodeId(*node), Offset(*end)),

@@ -63,6 +63,7 @@ pub fn page(report: &RunReport) -> std::io::Result<String> {
         ("reproduce", overview::reproduce(report)),
         ("life", overview::life(report)),
         ("story", overview::story(report)),
+        ("output", overview::output(report)),
         ("violations", overview::violations(report)),
         ("checks", overview::checks(report)),
         ("partition", Text(focus.as_deref().unwrap_or("no partition")).to_string()),

@@ -47,6 +47,9 @@ pub(super) fn verdict(report: &RunReport) -> String {
         }
         html.push_str("</p>");
     }
+    for sentence in crate::not_judged::sentences(&report.checks) {
+        let _ = write!(html, "<p class=\"notice allowed\">{}</p>", Text(&sentence));
+    }
     html
 }
 
@@ -79,6 +82,9 @@ pub(super) fn left_out(report: &RunReport, shown: &Shown<'_>) -> String {
     }
     if dropped > 0 {
         let _ = write!(text, " The last {} of nodes are missing.", counted(dropped, "observation"));
+    }
+    if report.timeline.guests.is_some() {
+        return format!("<p class=\"notice\">{text}</p>");
     }
     format!(
         "<p class=\"notice\">{text} Add <code>--until 30s</code> to the command above for a shorter run with every record.</p>"
@@ -113,6 +119,35 @@ pub(super) fn story(report: &RunReport) -> String {
     }
     let _ = write!(html, "</ol><p>{}</p>", Text(&story::clients(&report.timeline)));
     html
+}
+
+/// What a command in the simulated world printed, between the starts of the faults.
+pub(super) fn output(report: &RunReport) -> String {
+    let timeline = &report.timeline;
+    let Some(guests) = timeline.guests.as_ref().filter(|guests| !guests.output.is_empty()) else {
+        return String::new();
+    };
+    let printed = guests.output.iter().map(|line| {
+        let who = if guests.instances > 1 { format!("instance-{}: ", line.instance) } else { String::new() };
+        (line.at, format!("{who}<code>{}</code>", Text(&line.text)))
+    });
+    let faults = crate::fault::merged(&timeline.faults).into_iter();
+    let faults =
+        faults.map(|fault| (fault.from, format!("<strong>{}</strong>", Text(&crate::fault::phrase(&fault, timeline)))));
+    let mut lines: Vec<(Duration, String)> = faults.chain(printed).collect();
+    lines.lean_sort_by_key(|(at, _)| *at);
+    let mut html = String::from(
+        "<section aria-labelledby=\"printed\"><h2 id=\"printed\">What the command printed</h2><ol class=\"story\">",
+    );
+    for (at, line) in lines {
+        let _ = write!(html, "<li><span>{}</span> {line}</li>", Linked(&moment(at)));
+    }
+    html.push_str("</ol>");
+    if guests.output_dropped > 0 {
+        let dropped = counted(guests.output_dropped, "line");
+        let _ = write!(html, "<p class=\"soft\">Left out in the middle: {dropped}. See command.log.</p>");
+    }
+    html + "</section>\n"
 }
 
 /// Where the page stops when it plays: the story, and the first violation of the first checks that failed.
@@ -175,15 +210,17 @@ pub(super) fn checks(report: &RunReport) -> String {
             Standing::Passed => "passed".to_owned(),
             Standing::Failed => counted(check.violations, "violation"),
             Standing::Allowed => counted(check.allowed.values().sum(), "allowed finding"),
+            Standing::NotJudged => "not judged".to_owned(),
             Standing::Undecided => "not decided".to_owned(),
             Standing::Off => format!("turned off: {}", Text(check.turned_off.as_deref().unwrap_or_default())),
             Standing::Idle => "nothing to check".to_owned(),
         };
         let _ = write!(
             html,
-            "<tr><td><code>{}</code></td><td>{result}</td><td>{}</td></tr>",
+            "<tr><td><code>{}</code></td><td>{result}</td><td>{}{}</td></tr>",
             Text(&check.id),
-            number(check.opportunities)
+            number(check.opportunities),
+            check.not_judged_suffix()
         );
     }
     html.push_str("</table></details>");

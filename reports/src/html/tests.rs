@@ -178,6 +178,7 @@ fn report(topic: &str) -> RunReport {
             allowed: [].into(),
             violations: 1,
             allowed_findings: Vec::new(),
+            not_judged: [].into(),
             turned_off: None,
         }],
         violations: vec![Violation {

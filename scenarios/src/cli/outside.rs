@@ -1,6 +1,7 @@
 //! The arguments of `trial serve` and `trial hunt`.
 
 use super::{SettingArgs, parse_limit, parse_seed};
+use crate::file::MAX_INSTANCES;
 use clap::{Args, ValueEnum};
 use std::ffi::OsString;
 use std::num::NonZeroUsize;
@@ -85,12 +86,19 @@ pub struct HuntArgs {
     /// The application.
     #[arg(last = true, required = true, value_name = "COMMAND")]
     pub command: Vec<OsString>,
+    /// Runs the application inside the simulated world: faster than real time, and a failure repeats from its seed. Needs Linux
+    /// on x86-64.
+    #[arg(long)]
+    pub(crate) simulated: bool,
+    #[command(flatten, next_help_heading = "With --simulated")]
+    pub(crate) hosts: HostArgs,
 }
 
-const HUNT_HELP: &str = "Each run has a cluster of its own, on free ports. With --copies, the command is also killed and started again, and it may
+const HUNT_HELP: &str = "Each run has a cluster of its own. With --copies, the command is also killed and started again, and it may
 fail and be started again after an error that Kafka calls fatal. Without --copies, only its exit code judges the application.
 
-Example:
+Examples:
+  trial hunt --simulated --copies orders:invoices --expect at-least-once -- python billing.py
   trial hunt --runs 50 --copies orders:invoices --expect exactly-once -- python billing.py";
 
 /// The cluster that an application gets, and what is expected of the application.
@@ -126,7 +134,7 @@ pub struct ApplicationArgs {
     #[arg(long, value_name = "N", default_value_t = 0, value_parser = clap::value_parser!(u32).range(..=100))]
     pub restarts: u32,
     /// Ends a run after this much real time, at most 12h. A command that is ended so has failed. Default: 10m for `serve` with a
-    /// command, 12h without, and 2m for `hunt`.
+    /// command, 12h without, and 2m for `hunt`. With `hunt --simulated` it is simulated time, by default 10m.
     #[arg(long, value_name = "TIME", value_parser = parse_time_limit)]
     pub time_limit: Option<Duration>,
     /// Ends a run when its recording and its history take this much memory, at most 16GiB. It is also the size of each disk.
@@ -139,6 +147,35 @@ pub struct ApplicationArgs {
     pub settings: SettingArgs,
 }
 
+/// The hosts of a command inside the simulated world.
+#[derive(Args, Debug, Clone)]
+pub(crate) struct HostArgs {
+    /// Runs this many copies of the command, each on a host of its own, with its number in KAFKA_TRIAL_INSTANCE. Default: 1.
+    #[arg(long, value_name = "N", value_parser = clap::value_parser!(u32).range(1..=i64::from(MAX_INSTANCES)))]
+    pub(crate) instances: Option<u32>,
+    /// Serves the command with TLS. KAFKA_CLIENT_PROPERTIES and KAFKA_LIBRDKAFKA_CONF name the files with its settings.
+    #[arg(long)]
+    pub(crate) tls: bool,
+    /// Lets clients log in with PLAIN or SCRAM, and no others. May be repeated.
+    #[arg(long = "user", value_name = "NAME:PASSWORD", value_parser = UserParser)]
+    pub(crate) users: Vec<broker_security::TestUser>,
+}
+
+pub(super) fn first_given<const N: usize>(flags: [(&'static str, bool); N]) -> Option<&'static str> {
+    flags.into_iter().find_map(|(flag, is_given)| is_given.then_some(flag))
+}
+
+impl HostArgs {
+    /// The name of a flag that is on the command line.
+    pub(crate) fn given(&self) -> Option<&'static str> {
+        first_given([
+            ("--instances", self.instances.is_some()),
+            ("--tls", self.tls),
+            ("--user", !self.users.is_empty()),
+        ])
+    }
+}
+
 /// The value of `--expect`.
 #[derive(ValueEnum, Clone, Copy, PartialEq, Eq, Debug)]
 #[non_exhaustive]
@@ -147,26 +184,26 @@ pub enum Expectation {
     ExactlyOnce,
 }
 
-fn parse_topic(text: &str) -> Result<(String, u32), String> {
+pub(super) fn parse_topic(text: &str) -> Result<(String, u32), String> {
     let (name, partitions) = text.split_once(':').unwrap_or((text, "1"));
     let partitions = partitions.parse().ok().filter(|count| *count > 0);
     Ok((name.to_owned(), partitions.ok_or("expected a name and a number of partitions: orders:3")?))
 }
 
-fn parse_copies(text: &str) -> Result<(String, String), String> {
+pub(super) fn parse_copies(text: &str) -> Result<(String, String), String> {
     match text.split_once(':') {
         Some((input, output)) if input != output => Ok((input.to_owned(), output.to_owned())),
         _ => Err("expected two different topics: orders:invoices".to_owned()),
     }
 }
 
-fn parse_time_limit(text: &str) -> Result<Duration, String> {
+pub(super) fn parse_time_limit(text: &str) -> Result<Duration, String> {
     Some(parse_limit(text)?)
         .filter(|time| *time <= crate::outside::LONGEST_VISIT)
         .ok_or_else(|| "the maximum is 12h".to_owned())
 }
 
-fn parse_size(text: &str) -> Result<crate::file::Bytes, String> {
+pub(super) fn parse_size(text: &str) -> Result<crate::file::Bytes, String> {
     let size: crate::file::Bytes = text.parse()?;
     Some(size)
         .filter(|size| (1 << 20..=crate::outside::MAX_SIZE).contains(&size.0))
@@ -175,7 +212,7 @@ fn parse_size(text: &str) -> Result<crate::file::Bytes, String> {
 
 /// Reads `--user`. Unlike clap's own parsers, it does not repeat an invalid value, which has a password.
 #[derive(Clone)]
-struct UserParser;
+pub(super) struct UserParser;
 
 impl clap::builder::TypedValueParser for UserParser {
     type Value = broker_security::TestUser;

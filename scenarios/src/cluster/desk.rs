@@ -3,12 +3,31 @@
 use crate::file::{Scenario, Step};
 use broker_types::{ErrorCode, NodeId};
 use reports::FaultLine;
-use sim::SimTime;
+use sim::{HostId, SimTime};
 use std::collections::BTreeMap;
+use std::task::Waker;
 use std::time::Duration;
 
 /// The port of each broker's listener for outside clients, in the simulated network.
 pub(crate) const OUTSIDE_PORT: u16 = 9094;
+
+/// The name of an instance of the command, and of its host. `index` counts from 0.
+pub(crate) fn instance_name(index: usize) -> String {
+    format!("instance-{}", index + 1)
+}
+
+/// What has to happen to the command and its children.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(crate) enum Order {
+    Start,
+    Kill,
+    /// SIGTERM, and SIGKILL a while later.
+    Terminate,
+    Pause,
+    Resume,
+    /// Only for guests: the host loses its power.
+    PowerOff,
+}
 
 /// What a fault does to outside clients.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -21,12 +40,14 @@ pub(crate) enum Interference {
         error: ErrorCode,
         times: u32,
     },
-    /// The command ends, by SIGKILL or by SIGTERM, and stays down while the fault lasts.
+    /// The command ends, by a signal or a power loss, and stays down while the fault lasts.
     Stop {
-        is_kill: bool,
+        order: Order,
         until: Option<SimTime>,
     },
     Pause,
+    /// The host of a guest is cut off.
+    Isolate,
     Skip(Duration),
     /// A member joins and leaves.
     Rebalance,
@@ -35,6 +56,8 @@ pub(crate) enum Interference {
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct OutsideFault {
     pub(crate) what: Interference,
+    /// The index of the instance, for a fault of the command.
+    pub(crate) instance: usize,
     /// The bridge has not seen it yet.
     pub(crate) is_new: bool,
     pub(crate) ended: Option<SimTime>,
@@ -50,6 +73,7 @@ impl OutsideFault {
             Interference::Refuse { .. } => "requests refused",
             Interference::Stop { .. } => "commands stopped",
             Interference::Pause => "commands paused",
+            Interference::Isolate => "commands cut off",
             Interference::Rebalance => "members joined",
             Interference::Skip(_) => "times skipped",
         }
@@ -60,6 +84,12 @@ impl OutsideFault {
 pub(crate) struct Desk {
     /// The real port that each broker advertises. Empty in a run without outside clients.
     pub(crate) ports: BTreeMap<NodeId, u16>,
+    /// The hosts of the guests. Empty unless the command runs inside the world.
+    pub(crate) instances: Vec<HostId>,
+    /// Whether each of them has a process.
+    pub(crate) has_process: Vec<bool>,
+    /// The bridge of guests, which has no ticks.
+    pub(crate) bridge: Option<Waker>,
     /// In the order of their start.
     pub(crate) faults: Vec<OutsideFault>,
     /// The first request with which an outside client joined a group.
@@ -83,6 +113,11 @@ pub(crate) struct Desk {
 }
 
 impl Desk {
+    /// Call it after a change that the bridge has to follow.
+    pub(crate) fn wake_bridge(&mut self) {
+        self.bridge.take().into_iter().for_each(Waker::wake);
+    }
+
     /// The faults that have not ended.
     pub(crate) fn active(&mut self) -> impl Iterator<Item = &mut OutsideFault> {
         self.faults.iter_mut().filter(|fault| fault.ended.is_none())

@@ -173,6 +173,9 @@ impl Cluster {
             });
             return;
         }
+        if path.ends_with("/quorum-state") {
+            self.shared.judge(|judge| judge.quorum_state_damaged(node));
+        }
         if DERIVED.iter().any(|end| path.ends_with(end)) {
             originals.clear();
         }
@@ -181,7 +184,11 @@ impl Cluster {
             let named: Vec<_> =
                 inner.view.partitions.keys().copied().filter(|id| inner.view.partition_name(*id) == folder).collect();
             let log = (folder == METADATA_FOLDER).then_some(TopicIdPartition::METADATA);
-            let log = log.or(named.iter().copied().find(|id| inner.view.partitions[id].replicas.contains(&node)));
+            let states = || named.iter().map(|id| (*id, &inner.view.partitions[id]));
+            let assigned = states().find(|(_, state)| state.replicas.contains(&node));
+            // A replica that has moved away keeps its log until the node removes it, and can move back before that.
+            let former = states().find(|(_, state)| !state.replicas.is_empty() && state.logs.contains_key(&node));
+            let log = log.or(assigned.or(former).map(|(id, _)| id));
             let proven_end = match log {
                 Some(TopicIdPartition::METADATA) if self.voters.contains(&node) => {
                     Some(inner.disks.safe_end(&self.world, node, self.hosts[&node]))
@@ -194,6 +201,9 @@ impl Cluster {
             }
             if let Some(judge) = inner.judge.as_mut().filter(|_| is_needed) {
                 named.into_iter().for_each(|log| judge.files_damaged(node, log));
+                if originals.iter().any(|(file, _)| file.ends_with("/partition.metadata")) {
+                    judge.folder_lost(node, folder);
+                }
             }
             inner.edited.open.insert(node, Edit { log, originals, proven_end: proven_end.filter(|_| is_needed) });
         });

@@ -17,6 +17,8 @@ pub(crate) struct Happened {
     pub(crate) partition: Option<TopicIdPartition>,
     /// The API key of a request or a response.
     pub(crate) api: Option<i16>,
+    /// The index of the command's instance that it belongs to.
+    pub(crate) instance: Option<usize>,
 }
 
 #[derive(Clone, Debug, Default)]
@@ -33,7 +35,7 @@ pub(crate) struct Events {
 impl Events {
     pub(super) fn add(&mut self, kind: EventKind) {
         let (node, partition) = self.source;
-        self.announce(Happened { kind, node, partition, api: None });
+        self.announce(Happened { kind, node, partition, api: None, instance: None });
     }
 
     /// Returns whether a step waits for events of this kind.

@@ -24,6 +24,7 @@ pub mod view;
 mod wipes;
 
 pub use encoding::{OBSERVATION, decode, encode};
+pub(crate) use replica_files::batch_end;
 pub use scan::{controllers_agree, end_state, metadata_ends};
 pub use view::{PartitionView, View};
 
@@ -624,9 +625,20 @@ impl WorldObserver {
             }
             Observation::Cleaned(ref fact) => {
                 let (disk, name) = (disk(), inner.view.folder(node, fact.partition));
-                let (old, new) =
-                    (removals::segments(&disk, &name)?, removals::batches(&disk, &name, fact.from, "log.cleaned")?);
-                judge.rewritten(at, node, fact, rules(fact.partition, fact.decided)?, (&old, &new));
+                let new = removals::batches(&disk, &name, fact.from, "log.cleaned");
+                match (removals::segments(&disk, &name), new, rules(fact.partition, fact.decided)) {
+                    (Some(old), Some(new), Some(rules)) => judge.rewritten(at, node, fact, rules, (&old, &new)),
+                    _ => judge.rewritten_unseen(at, fact),
+                }
+            }
+            Observation::LogLoaded(ref log) if judge.has_unknown_batches(node, log.partition) => {
+                inner.view.names.get(&log.partition.topic)?;
+                let folder = inner.view.folder(node, log.partition);
+                let batches = replica_files::read_replica(&disk(), &folder, node, log.high_watermark).batches;
+                // The folder may be that of an earlier copy in another directory.
+                if batches.last().map(|last| last.leader_epoch) == log.last_epoch {
+                    judge.log_read(node, log.partition, &batches);
+                }
             }
             Observation::SnapshotWritten(SnapshotWritten { end, epoch, .. })
             | Observation::SnapshotLoaded(SnapshotLoaded { end, epoch, .. }) => {
@@ -641,6 +653,16 @@ impl WorldObserver {
 impl Observer for WorldObserver {
     fn observe(&self, fact: Observation) {
         let at = self.world.now();
+        // Only the judge needs the places of these facts. The trace and the reports get them when they are committed.
+        if matches!(fact, Observation::CoordinatorWrote(_) | Observation::CoordinatorRestored(_)) {
+            let (at, incarnation) =
+                (crate::recorder::moment(at), u32::try_from(self.incarnation.0).unwrap_or(u32::MAX));
+            return self.shared.with(|inner| {
+                if let Some(judge) = &mut inner.judge {
+                    self.world.metered("judge", || judge.observe(at, self.node, incarnation, &fact));
+                }
+            });
+        }
         self.world.metered("trace", || encode(&fact, |payload| self.world.record(self.host, OBSERVATION, payload)));
         self.shared.with(|inner| {
             inner.view.observe(at, self.node, &fact);

@@ -116,22 +116,21 @@ pub(super) fn named(disk: &DiskSnapshot, folder: &str, suffix: &str) -> Vec<i64>
 }
 
 fn read_batches(bytes: Bytes) -> Result<Vec<BatchEnd>, BatchError> {
-    let batches = split_batches(bytes)?;
-    let read = batches.iter().map(|batch| {
-        let summary = batch.summary();
-        BatchEnd {
-            base: summary.base_offset,
-            last: summary.last_from(summary.base_offset),
-            leader_epoch: summary.leader_epoch.unwrap_or_default(),
-            crc: summary.crc,
-            size: summary.size,
-            max_timestamp: summary.max_timestamp,
-            producer: summary.producer,
-            is_transactional: summary.is_transactional,
-            is_control: summary.is_control,
-        }
-    });
-    Ok(read.collect())
+    Ok(split_batches(bytes)?.iter().map(|batch| batch_end(batch.summary())).collect())
+}
+
+pub(crate) fn batch_end(summary: broker_types::BatchSummary) -> BatchEnd {
+    BatchEnd {
+        base: summary.base_offset,
+        last: summary.last_from(summary.base_offset),
+        leader_epoch: summary.leader_epoch.unwrap_or_default(),
+        crc: summary.crc,
+        size: summary.size,
+        max_timestamp: summary.max_timestamp,
+        producer: summary.producer,
+        is_transactional: summary.is_transactional,
+        is_control: summary.is_control,
+    }
 }
 
 fn segment(base: Offset, batches: usize, index: &[u8], time_index: &[u8]) -> SegmentEnd {

@@ -1,6 +1,6 @@
 //! The state of the cluster at the end of a run: what its nodes report, and what is on their disks.
 
-use super::replica_files::read_replica;
+use super::replica_files::{named, read_replica};
 use super::{Cluster, DATA};
 use broker_types::lean::LeanCollect;
 use broker_types::{NodeId, Offset, TopicIdPartition};
@@ -60,6 +60,23 @@ pub fn end_state(cluster: &Cluster, canaries: Vec<Canary>, convergence: Converge
         convergence: Some(convergence),
         canaries,
         ..EndState::default()
+    }
+}
+
+impl Cluster {
+    /// The base offset of the newest segment of each replica on a running node.
+    pub(crate) fn active_segments(&self) -> BTreeMap<(TopicIdPartition, NodeId), Offset> {
+        let mut active = BTreeMap::new();
+        for (node, host) in self.hosts.iter().filter(|(node, _)| is_up(self, **node)) {
+            let disk = self.world.disk_snapshot(*host);
+            self.shared.view(|view| {
+                for (id, _) in view.partitions.iter().filter(|(_, state)| state.replicas.contains(node)) {
+                    let base = named(&disk, &view.folder(*node, *id), ".log").pop();
+                    active.extend(base.map(|base| ((*id, *node), Offset(base))));
+                }
+            });
+        }
+        active
     }
 }
 

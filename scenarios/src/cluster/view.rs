@@ -85,6 +85,8 @@ pub struct View {
     /// The newest epoch of each broker, and the newest one that its former process can have. After the leader of the quorum has
     /// failed, the next one may report that process late.
     epochs: BTreeMap<NodeId, (BrokerEpoch, BrokerEpoch)>,
+    /// The newest epoch in which each broker began a controlled shutdown.
+    shutdowns: BTreeMap<NodeId, BrokerEpoch>,
     /// The last coordinator of each partition of an internal topic.
     coordinators: BTreeMap<(CoordinatorKind, i32), NodeId>,
     groups: BTreeMap<GroupId, GroupView>,
@@ -228,6 +230,12 @@ impl View {
         self.partitions.entry(partition).or_default().acked += 1;
     }
 
+    /// Whether a broker may lead and join ISRs: it is neither fenced nor in a controlled shutdown (KIP-841).
+    pub(crate) fn is_active(&self, broker: NodeId) -> bool {
+        let shutdown = self.shutdowns.get(&broker).zip(self.epochs.get(&broker));
+        self.unfenced.get(&broker) == Some(&true) && shutdown.is_none_or(|(began, (newest, _))| began < newest)
+    }
+
     /// The process of a node ends.
     pub fn stopped(&mut self, node: NodeId) {
         self.settled.remove(&node);
@@ -364,6 +372,10 @@ impl View {
                 if self.unfenced.insert(*broker, true) != Some(true) {
                     self.mark(Mark::BrokerUnfenced);
                 }
+            }
+            Observation::BrokerShuttingDown(fact) => {
+                let newest = self.shutdowns.entry(fact.broker).or_insert(fact.broker_epoch);
+                *newest = (*newest).max(fact.broker_epoch);
             }
             Observation::BrokerUnregistered(fact) => {
                 self.unfenced.remove(&fact.broker);
@@ -581,6 +593,22 @@ mod tests {
             last_known_elr: Box::default(),
             unclean: false,
         })
+    }
+
+    #[test]
+    fn a_broker_is_not_active_from_its_shutdown_until_its_next_process_is_unfenced() {
+        let (broker, mut view) = (NodeId(1), View::default());
+        let mut is_active_after = |fact: Observation| {
+            view.observe(SimTime::from_secs(11), NodeId(101), &fact);
+            view.is_active(broker)
+        };
+        let shutdown = |broker_epoch| broker_types::observation::BrokerShuttingDown { broker, broker_epoch }.into();
+        for broker_epoch in [5, 9].map(BrokerEpoch) {
+            assert!(!is_active_after(BrokerRegistered { broker, broker_epoch }.into()));
+            assert!(is_active_after(BrokerUnfenced { broker, broker_epoch }.into()));
+            assert!(is_active_after(shutdown(BrokerEpoch(1))), "a late report about a former process");
+            assert!(!is_active_after(shutdown(broker_epoch)));
+        }
     }
 
     #[test]

@@ -1,12 +1,12 @@
 //! The scenario and the service that `trial serve` and `trial hunt` make of their common arguments.
 
-use super::explore::signals;
 use super::selection::{load_scenario_for, selected_bug};
 use super::settings::Settings;
+use super::signals::signals;
 use super::{INVALID_FILE, USAGE, color};
 use crate::cli::{ApplicationArgs, Common, Expectation};
-use crate::file::{self, Bytes, Clients, Expect, Scenario, Topic};
-use crate::outside::{Copies, Extras, Guarantee, generated_records, read_records};
+use crate::file::{self, Clients, Expect, Scenario};
+use crate::outside::{Copies, Extras, Guarantee, furnish, generated_records, read_records};
 use crate::run::Options;
 use crate::serve::Service;
 use std::io::Read;
@@ -36,8 +36,6 @@ consume = { topic = "demo", group = "readers", members = 1 }
 "#;
 
 const DEFAULT_RECORDS: u32 = 300;
-/// Of each topic of `--copies` that nothing else defines.
-const COPIED_PARTITIONS: u32 = 3;
 const MAX_INPUT_MIB: u64 = 128;
 
 pub(super) struct Application {
@@ -58,36 +56,13 @@ pub(super) fn prepare(
     let mut scenario = match &args.scenario {
         Some(named) => load_scenario_for(Clients::Outside, named, color(common))?.scenario,
         None if keeps_workloads => [HEALTHY, DEMO].concat().parse().expect("it is valid"),
-        None => HEALTHY.parse().expect("it is valid"),
+        None => healthy(),
     };
     let named = args.scenario.as_deref().unwrap_or("serve");
-    if !scenario.workloads.is_empty() {
-        if !common.quiet && args.scenario.is_some() {
-            let why = if keeps_workloads {
-                "the workloads run until Ctrl+C"
-            } else {
-                "the application replaces the workloads"
-            };
-            eprintln!("note: {named}: {why}, so their `[expect]` does not apply");
-        }
-        // How the cluster is judged stays.
-        let Expect { allowed, converges_within, .. } = scenario.expect;
-        scenario.expect = Expect { allowed, converges_within, ..Expect::default() };
-        (scenario.tags, scenario.question) = Default::default();
-        scenario.workloads.retain(|_| keeps_workloads);
-    }
+    replace_workloads(&mut scenario, args.scenario.as_deref().filter(|_| !common.quiet), keeps_workloads);
     let copies = copies(args)?;
-    add_topics(&mut scenario, args)?;
-    if scenario.question.is_empty() {
-        scenario.answer = "Yes".to_owned();
-        scenario.question =
-            copies.as_ref().map_or("Does the cluster keep Kafka's guarantees to these clients?".to_owned(), |copies| {
-                format!("Does each key of {} get into {} {}?", copies.input, copies.output, copies.guarantee.words())
-            });
-    }
-    // The consumers of a test should not wait for others.
-    scenario.cluster.config.entry("group.initial.rebalance.delay.ms".to_owned()).or_insert_with(|| "0".into());
-    scenario.disk.capacity.get_or_insert(Bytes(args.max_size.0.max(64 << 20)));
+    furnish(&mut scenario, &args.topic, copies.as_ref(), args.max_size.0);
+    check_topics(&scenario)?;
     Settings::read(&args.settings)?.apply(named, &mut scenario, None)?;
     let service = Service {
         port: 0,
@@ -107,21 +82,29 @@ pub(super) fn prepare(
     })
 }
 
-fn add_topics(scenario: &mut Scenario, args: &ApplicationArgs) -> Result<(), ExitCode> {
-    let replicas = scenario.cluster.brokers.min(3);
-    let copied = args.copies.iter().flat_map(|(input, output)| [(input, None), (output, None)]);
-    for (name, partitions) in args.topic.iter().map(|(name, partitions)| (name, Some(*partitions))).chain(copied) {
-        match scenario.topics.iter_mut().find(|topic| topic.name == *name) {
-            Some(topic) => {
-                topic.partitions = partitions.unwrap_or(topic.partitions);
-                topic.omitted.partitions &= partitions.is_none();
-            }
-            None => scenario.topics.push(Topic {
-                omitted: file::Omitted { partitions: partitions.is_none(), replication_factor: true },
-                ..Topic::new(name, partitions.unwrap_or(COPIED_PARTITIONS), replicas)
-            }),
-        }
+/// The cluster of a command without a scenario.
+pub(super) fn healthy() -> Scenario {
+    HEALTHY.parse().expect("it is valid")
+}
+
+/// Removes what a scenario expects of its workloads, and those too unless it `keeps_workloads`. Prints a note if it is `named`.
+pub(super) fn replace_workloads(scenario: &mut Scenario, named: Option<&str>, keeps_workloads: bool) {
+    if scenario.workloads.is_empty() {
+        return;
     }
+    if let Some(named) = named {
+        let why =
+            if keeps_workloads { "the workloads run until Ctrl+C" } else { "the application replaces the workloads" };
+        eprintln!("note: {named}: {why}, so their `[expect]` does not apply");
+    }
+    // How the cluster is judged stays.
+    let Expect { allowed, converges_within, .. } = scenario.expect;
+    scenario.expect = Expect { allowed, converges_within, ..Expect::default() };
+    (scenario.tags, scenario.question) = Default::default();
+    scenario.workloads.retain(|_| keeps_workloads);
+}
+
+pub(super) fn check_topics(scenario: &Scenario) -> Result<(), ExitCode> {
     // The grammar knows which names and sizes are valid.
     let errors = file::parse_for(Clients::Outside, "", &scenario.to_toml()).err().map(|errors| errors.errors);
     let Some(error) = errors.iter().flatten().next() else { return Ok(()) };
@@ -132,7 +115,26 @@ fn add_topics(scenario: &mut Scenario, args: &ApplicationArgs) -> Result<(), Exi
     Err(ExitCode::from(USAGE))
 }
 
-fn copies(args: &ApplicationArgs) -> Result<Option<Copies>, ExitCode> {
+/// The arguments that give another run the same copies, without quotes.
+pub(super) fn copy_flags(args: &ApplicationArgs) -> Vec<String> {
+    let expectation = args.expect.and_then(|expectation| clap::ValueEnum::to_possible_value(&expectation));
+    let flags = [
+        ("--copies", args.copies.as_ref().map(|(input, output)| format!("{input}:{output}"))),
+        ("--expect", expectation.map(|value| value.get_name().to_owned())),
+        ("--input", args.input.as_ref().map(|path| path.display().to_string())),
+        ("--null-marker", args.null_marker.clone()),
+        ("--quiet-time", args.quiet_time.map(|time| format!("{}ms", time.as_millis()))),
+        ("--records", args.records.map(|count| count.to_string())),
+    ];
+    let words = |(flag, value): (&str, Option<String>)| match value {
+        Some(value) if value.starts_with('-') => vec![format!("{flag}={value}")],
+        Some(value) => vec![flag.to_owned(), value],
+        None => Vec::new(),
+    };
+    flags.into_iter().flat_map(words).collect()
+}
+
+pub(super) fn copies(args: &ApplicationArgs) -> Result<Option<Copies>, ExitCode> {
     let (Some((input, output)), Some(expectation)) = (args.copies.clone(), args.expect) else { return Ok(None) };
     let records = match &args.input {
         None => generated_records(args.records.unwrap_or(DEFAULT_RECORDS) as usize),

@@ -60,7 +60,7 @@ fn print(checked: &Checked, common: &Common, colored: bool, is_first: bool) {
         judged.verdict == Verdict::Pass
             && judged.reasons.is_empty()
             && judged.turned_off.is_empty()
-            && judged.checks.iter().all(|check| check.allowed.is_empty())
+            && judged.checks.iter().all(|check| check.allowed.is_empty() && check.not_judged.is_empty())
     });
     if common.quiet || (is_plain && !common.verbose) {
         outln!("{}", text.lines().next().unwrap_or_default());

@@ -39,11 +39,17 @@ pub(super) fn doctor(args: &DoctorArgs, common: &Common) -> ExitCode {
         Err(code) => return code,
     };
     let canaries = sim::determinism::canaries();
+    let no_guests = sim_guest::probe().err();
     let text = common.format == Format::Text;
     if text {
         for canary in &canaries {
             let sign = if canary.ok { "ok" } else { "NOT" };
             outln!("{sign:<4} {}: {}", canary.name, canary.detail);
+        }
+        // All other commands work without them.
+        match &no_guests {
+            None => outln!("ok   programs can run in the simulated world"),
+            Some(why) => outln!("no   {why}\n     {}", super::guests::in_real_time()),
         }
     }
     let mut pairs = compare_all(scenarios, args, |pair| {
@@ -66,6 +72,7 @@ pub(super) fn doctor(args: &DoctorArgs, common: &Common) -> ExitCode {
             "canaries": canaries.iter().map(|canary| json!({
                 "name": canary.name, "ok": canary.ok, "detail": canary.detail,
             })).collect::<Vec<_>>(),
+            "guests": { "ok": no_guests.is_none(), "detail": no_guests.map(|why| why.to_string()) },
             "pairs": pairs.len(),
             "equal": equal,
             "runs": pairs.iter().map(|pair| json!({

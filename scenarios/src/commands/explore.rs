@@ -9,10 +9,12 @@ mod status;
 pub(super) use choose::select;
 
 use super::selection::selected_bug;
+use super::signals::signals;
 use super::{NOTHING_SELECTED, TRY_AGAIN, USAGE};
 use crate::cli::{Common, ExploreArgs};
 use crate::explore::shard::Writer;
 use crate::explore::{Plan, Record, Summary};
+use crate::outside::guests::Application;
 use execute::{Execution, signal_code};
 use keep::Keeper;
 use reports::text::counted;
@@ -26,13 +28,15 @@ const RUNS_EACH: u64 = 10;
 const SWARM_RUNS: u64 = 300;
 
 pub(super) fn explore(args: &ExploreArgs, common: &Common) -> Result<ExitCode, ExitCode> {
-    let plan = Arc::new(plan(args, common)?);
+    let application = super::guests::optional(&args.guests)?.map(Arc::new);
+    let plan = Arc::new(plan(args, application.as_deref(), common)?);
     let received = signals();
-    let (summary, ended_early) = run(&plan, args, &received, common)?;
+    let (summary, ended_early) = run(&plan, application.as_ref(), args, &received, common)?;
     let dir = publish::folder(args.out.as_deref(), common);
     let keeper = dir.map(|dir| Keeper {
         dir,
         plan: &plan,
+        application: application.as_ref(),
         shrink: !args.failures.no_shrink,
         time: args.time,
         quiet: common.quiet,
@@ -55,9 +59,9 @@ pub(super) fn explore(args: &ExploreArgs, common: &Common) -> Result<ExitCode, E
     Ok(ExitCode::from(ended_early.unwrap_or_else(|| summary.exit_code())))
 }
 
-fn plan(args: &ExploreArgs, common: &Common) -> Result<Plan, ExitCode> {
+fn plan(args: &ExploreArgs, application: Option<&Application>, common: &Common) -> Result<Plan, ExitCode> {
     let bug = selected_bug(args.bug.as_deref())?;
-    let scenarios = choose::select_with_settings(args, common)?;
+    let scenarios = choose::select_with_settings(args, application, common)?;
     let settings: Vec<_> = args
         .compare
         .iter()
@@ -80,12 +84,14 @@ fn plan(args: &ExploreArgs, common: &Common) -> Result<Plan, ExitCode> {
 /// Runs the campaign and writes the file of its shard. Also returns an exit code if it ended early.
 fn run(
     plan: &Arc<Plan>,
+    application: Option<&Arc<Application>>,
     args: &ExploreArgs,
     received: &AtomicUsize,
     common: &Common,
 ) -> Result<(Summary, Option<u8>), ExitCode> {
     let (mut summary, mut execution) = (Summary::default(), Execution::new(plan, args.failures.hang_after));
-    execution.fails_fast = args.fail_fast;
+    (execution.fails_fast, execution.application) = (args.fail_fast, application.cloned());
+    let arguments = application.map(|application| application.arguments()).unwrap_or_default();
     let path = args.out.as_ref().map(|dir| Writer::path(dir, plan)).unwrap_or_default();
     let in_file = |error| std::io::Error::other(format!("{}: {error}", path.display()));
     let earlier = |record: Record| {
@@ -93,10 +99,11 @@ fn run(
             summary.add(&record);
         }
     };
-    let mut writer = args.out.as_ref().map(|dir| Writer::open(dir, plan, earlier)).transpose().map_err(|error| {
-        eprintln!("trial: {}", in_file(error));
-        ExitCode::from(USAGE)
-    })?;
+    let mut writer =
+        args.out.as_ref().map(|dir| Writer::open(dir, plan, &arguments, earlier)).transpose().map_err(|error| {
+            eprintln!("trial: {}", in_file(error));
+            ExitCode::from(USAGE)
+        })?;
     if !common.quiet {
         announce(plan, summary.runs);
     }
@@ -139,20 +146,6 @@ pub(super) fn worker() -> Result<(), ExitCode> {
 /// The requested number of jobs, or the number of cores that this process may use.
 pub(super) fn jobs(requested: Option<std::num::NonZeroUsize>) -> usize {
     requested.or_else(|| std::thread::available_parallelism().ok()).map_or(1, std::num::NonZeroUsize::get)
-}
-
-/// Contains the number of the first SIGINT or SIGTERM, or 0. A second signal ends the process at once.
-pub(super) fn signals() -> Arc<AtomicUsize> {
-    let received = Arc::new(AtomicUsize::new(0));
-    let again = Arc::new(std::sync::atomic::AtomicBool::new(false));
-    for signal in [signal_hook::consts::SIGINT, signal_hook::consts::SIGTERM] {
-        // The order matters: the first signal must not see its own flag.
-        let _ = signal_hook::flag::register_conditional_shutdown(signal, 128 + signal, again.clone());
-        let _ = signal_hook::flag::register(signal, again.clone());
-        let number = usize::try_from(signal).unwrap_or(0);
-        let _ = signal_hook::flag::register_usize(signal, received.clone(), number);
-    }
-    received
 }
 
 #[cfg(test)]

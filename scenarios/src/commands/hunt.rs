@@ -1,13 +1,19 @@
 //! `trial hunt`.
 
-use super::application::{Application, prepare};
+use super::application::{Application, copy_flags, healthy, prepare};
 use super::explore::{jobs, publish};
-use super::{INCONCLUSIVE, TRY_AGAIN, progress, recorded};
+use super::selection::selected_bug;
+use super::settings::Settings;
+use super::signals::signals;
+use super::{INCONCLUSIVE, TRY_AGAIN, guests, progress, recorded};
 use crate::cli::{Common, HuntArgs, Progress};
 use crate::explore::{Done, Ending, Identity, Summary, seed_of};
-use crate::file::{Step, Trigger};
-use crate::hunt::{Attempt, Hunter, Rate};
+use crate::file::{Scenario, Step, Trigger};
+use crate::hunt::{Attempt, Hunter, Rate, Remains, Subject};
+use crate::outside::{LONGEST_VISIT, NOT_REPEATABLE, STOPPED};
+use crate::run::Options;
 use crate::shell::{program, quote, quote_path};
+use broker_types::planted::Bug;
 use checker::Verdict;
 use reports::text::{counted, list};
 use serde_json::{Value, json};
@@ -21,9 +27,6 @@ use std::time::Duration;
 /// The default time limit of one run.
 const RUN_TIME: Duration = Duration::from_secs(120);
 
-/// What the command printed, in the folder of a run.
-const LOG: &str = "command.log";
-
 /// The runs so far.
 #[derive(Default)]
 struct Tally {
@@ -36,7 +39,7 @@ struct Tally {
 
 impl Tally {
     fn add(&mut self, attempt: Attempt) {
-        let report = &attempt.served.report;
+        let report = &attempt.report;
         let done = Done {
             k: self.summary.runs,
             scenario: report.scenario.clone(),
@@ -50,16 +53,41 @@ impl Tally {
         self.hit +=
             u64::from(report.timeline.faults.iter().any(|fault| fault.effects.values().any(|count| *count > 0)));
         let known = self.witnesses.get(&done.signature());
-        if !done.is_good() && known.is_none_or(|(_, known)| attempt.scenario.steps.len() < known.scenario.steps.len()) {
+        // The seed decides between equals, so that the order in which runs end does not.
+        let rank = |attempt: &Attempt| (attempt.scenario.steps.len(), attempt.report.seed);
+        if !done.is_good() && known.is_none_or(|(_, known)| rank(&attempt) < rank(known)) {
             self.witnesses.insert(done.signature(), (done.check(), attempt));
         }
     }
 }
 
+fn hunter(args: &HuntArgs, common: &Common) -> Result<Hunter, ExitCode> {
+    let (given, jobs) = (&args.application, jobs(args.jobs));
+    let may_restart = given.copies.is_some() && !args.no_kills;
+    if !args.simulated {
+        if let Some(flag) = args.hosts.given() {
+            return Err(guests::refuse(&format!("{flag} needs --simulated")));
+        }
+        let Application { scenario, options, service } = prepare(given, common, RUN_TIME, false)?;
+        let subject = Subject::Served(service, args.command.clone());
+        return Ok(Hunter { scenario, options, subject, jobs, may_restart });
+    }
+    let mut application = guests::application(given, &args.hosts, &args.command)?;
+    let mut scenario = match &given.scenario {
+        Some(named) => guests::load(named, &application, common)?.scenario,
+        None => Scenario { name: "hunt".to_owned(), ..healthy() },
+    };
+    let named = given.scenario.as_deref().unwrap_or("hunt");
+    guests::adapt(&mut scenario, named, &application, common)?;
+    Settings::read(&given.settings)?.apply(named, &mut scenario, None)?;
+    let options = Options { bug: selected_bug(given.bug.as_deref())?, ..Options::default() };
+    args.out.as_deref().map_or(Ok(()), guests::create_out)?;
+    application.signal = signals();
+    Ok(Hunter { scenario, options, subject: Subject::Simulated(application), jobs, may_restart })
+}
+
 pub(super) fn hunt(args: &HuntArgs, common: &Common) -> Result<ExitCode, ExitCode> {
-    let Application { scenario, options, service } = prepare(&args.application, common, RUN_TIME, false)?;
-    let (words, may_restart) = (args.command.clone(), service.copies.is_some() && !args.no_kills);
-    let hunter = Arc::new(Hunter { scenario, options, service, words, jobs: jobs(args.jobs), may_restart });
+    let hunter = Arc::new(hunter(args, common)?);
     let say = |line: String| {
         if progress(common) != Progress::None {
             eprintln!("{line}");
@@ -73,39 +101,41 @@ pub(super) fn hunt(args: &HuntArgs, common: &Common) -> Result<ExitCode, ExitCod
     let (mut folders, mut rates) = (BTreeMap::new(), BTreeMap::new());
     for (signature, (check, mut attempt)) in std::mem::take(&mut tally.witnesses) {
         let mut sentence = String::new();
-        if attempt.served.report.verdict == Verdict::Violation && !attempt.scenario.steps.is_empty() {
+        if attempt.report.verdict == Verdict::Violation && !attempt.scenario.steps.is_empty() {
             say(format!("{check} fails: removing the faults that it does not need"));
             attempt = hunter.shrink(attempt, &check);
             say(format!("{check}: {} with what is left, and as many without", counted(args.tries, "run")));
-            let (seed, steps) = (attempt.served.report.seed, &attempt.scenario.steps);
+            let (seed, steps) = (attempt.report.seed, &attempt.scenario.steps);
             let [with, without] = [&steps[..], &[]].map(|steps| hunter.rate(seed, steps, &check, args.tries, false).0);
-            sentence = rate_sentence(steps, with, without);
+            sentence = rate_sentence(steps, with, without, args.simulated);
             rates.insert(signature.clone(), json!({ "with": with, "without": without, "faults": steps }));
         } else if attempt.scenario.steps.is_empty() {
             sentence = "That happened without any fault, so none was drawn.".to_owned();
         }
-        let folder = dir.join(format!("{}-{:016x}", attempt.scenario.name, attempt.served.report.seed));
-        match keep(&mut attempt, &folder) {
+        let folder = dir.join(format!("{}-{:016x}", attempt.scenario.name, attempt.report.seed));
+        let reproduce = command(args, &attempt, &folder);
+        if args.simulated && !hunter.is_interrupted() && !repeats(&hunter, &attempt) {
+            sentence += " A second run of this seed was different, so the line below may not repeat it.";
+        }
+        match keep(&mut attempt, &folder, &reproduce) {
             Ok(()) => drop(folders.insert(signature.clone(), folder.display().to_string())),
             Err(error) => eprintln!("trial: {}: {error}", folder.display()),
         }
-        let (report, Some(failure)) = (&attempt.served.report, tally.summary.failures.get_mut(&signature)) else {
+        let (report, Some(failure)) = (&attempt.report, tally.summary.failures.get_mut(&signature)) else {
             continue;
         };
         let why =
             reports::failure(report).or_else(|| Some(format!("{}.", report.reasons.first()?))).unwrap_or_default();
         let errors = report.account().worst(reports::account::Kind::Errors).map(|entry| entry.sentence.clone());
-        for line in errors
-            .iter()
-            .chain(report.timeline.application.iter().filter(|line| line.starts_with(crate::outside::STOPPED)))
-        {
+        for line in errors.iter().chain(
+            report.timeline.application.iter().filter(|line| line.starts_with(STOPPED) || *line == NOT_REPEATABLE),
+        ) {
             sentence = format!("{sentence} {line}");
         }
         let witness = &mut failure.witness;
         witness.story = reports::terminal::story_with_account(report);
         (witness.seed, witness.fingerprint, witness.events) = (report.seed, Some(report.fingerprint), report.events);
-        (witness.why, witness.reproduce) =
-            (format!("{why} {sentence}").trim_end().to_owned(), serve_command(args, &attempt, &folder));
+        (witness.why, witness.reproduce) = (format!("{why} {sentence}").trim_end().to_owned(), reproduce);
     }
     Ok(finish(&hunter, args, common, &tally, (folders, rates), dir))
 }
@@ -115,7 +145,7 @@ fn search(hunter: &Arc<Hunter>, args: &HuntArgs, say: &dyn Fn(String)) -> Result
     let mut tally = Tally::default();
     say(format!("one run without faults, then {} with drawn ones, {} at a time", args.runs, hunter.jobs));
     let plain = hunter.attempt(seed_of(args.campaign, 0), Vec::new())?;
-    let requests = plain.served.requests.clone();
+    let requests = plain.requests.clone();
     if hunter.is_interrupted() {
         return Ok(tally);
     }
@@ -127,7 +157,7 @@ fn search(hunter: &Arc<Hunter>, args: &HuntArgs, say: &dyn Fn(String)) -> Result
             Ok(_) if hunter.is_interrupted() => {}
             Ok(attempt) => {
                 let words: Vec<&str> = attempt.scenario.steps.iter().map(|step| step.action.word()).take(6).collect();
-                let verdict = attempt.served.report.verdict;
+                let verdict = attempt.report.verdict;
                 say(format!("run {} of {}: {verdict} · {}", tally.summary.runs, args.runs, words.join(", ")));
                 tally.add(attempt);
             }
@@ -139,15 +169,21 @@ fn search(hunter: &Arc<Hunter>, args: &HuntArgs, say: &dyn Fn(String)) -> Result
     error.map_or(Ok(tally), Err)
 }
 
-fn rate_sentence(steps: &[Step], with: Rate, without: Rate) -> String {
+fn repeats(hunter: &Hunter, Attempt { report, scenario, .. }: &Attempt) -> bool {
+    let again = hunter.attempt(report.seed, scenario.steps.clone());
+    hunter.is_interrupted() || again.is_ok_and(|again| again.report.fingerprint == report.fingerprint)
+}
+
+fn rate_sentence(steps: &[Step], with: Rate, without: Rate, are_seeds: bool) -> String {
     let faults = steps.iter().map(|step| match &step.trigger {
         Trigger::On(on) if !on.api.is_any() => format!("{} at {} {} {}", step.action.word(), on.api, on.event, on.nth),
         Trigger::At(at) => format!("{} at {at}", step.action.word()),
         _ => step.action.word().to_owned(),
     });
+    let unit = if are_seeds { "seeds" } else { "times" };
     let (this, it) = if steps.len() == 1 { ("this fault", "it") } else { ("these faults", "them") };
     format!(
-        "It fails {} of {} times with {this}, {} of {} without {it}: {}.",
+        "It fails {} of {} {unit} with {this}, {} of {} without {it}: {}.",
         with.failed,
         with.runs,
         without.failed,
@@ -156,45 +192,42 @@ fn rate_sentence(steps: &[Step], with: Rate, without: Rate) -> String {
     )
 }
 
-fn keep(attempt: &mut Attempt, folder: &Path) -> std::io::Result<()> {
-    recorded::save_served(&mut attempt.served, &attempt.scenario, folder)?;
-    let timeline = &attempt.served.report.timeline;
-    checker::write_recording_to(
-        &timeline.context,
-        &timeline.history,
-        &mut std::fs::File::create(folder.join(super::check::HISTORY))?,
-    )?;
-    std::fs::copy(attempt.log.path(), folder.join(LOG)).map(drop)
+fn keep(attempt: &mut Attempt, folder: &Path, reproduce: &str) -> std::io::Result<()> {
+    let Attempt { scenario, report, checkpoints, remains, .. } = attempt;
+    match remains {
+        Remains::Served { recording, log, .. } => {
+            recorded::save_served((report, checkpoints), recording, scenario, folder)?;
+            std::fs::copy(log.path(), folder.join(recorded::LOG))?;
+        }
+        Remains::Simulated { application, log } => {
+            reproduce.clone_into(&mut report.reproduce);
+            recorded::save(report, checkpoints, scenario, None, folder)?;
+            recorded::save_guests(application, log, folder)?;
+        }
+    }
+    let mut file = std::fs::File::create(folder.join(super::check::HISTORY))?;
+    checker::write_recording_to(&report.timeline.context, &report.timeline.history, &mut file)
 }
 
 /// The command that runs the application again under the faults of a run. Its scenario has the topics, the settings and the seed.
-fn serve_command(args: &HuntArgs, attempt: &Attempt, folder: &Path) -> String {
-    let given = &args.application;
-    let expectation = given.expect.and_then(|expectation| clap::ValueEnum::to_possible_value(&expectation));
+fn command(args: &HuntArgs, attempt: &Attempt, folder: &Path) -> String {
+    let (given, file) = (&args.application, folder.join(recorded::SCENARIO));
+    let (restarts, time_limit) = match &attempt.remains {
+        Remains::Served { restarts, time_limit, .. } => (*restarts, *time_limit),
+        Remains::Simulated { application, .. } => {
+            let options = Options { bug: given.bug.as_deref().and_then(Bug::named), ..Options::default() };
+            return options.command(&file.to_string_lossy(), attempt.report.seed) + &application.arguments();
+        }
+    };
     let flags = [
-        ("copies", given.copies.as_ref().map(|(input, output)| quote(&format!("{input}:{output}")))),
-        ("expect", expectation.map(|value| value.get_name().to_owned())),
-        ("input", given.input.as_ref().map(quote_path)),
-        ("null-marker", given.null_marker.as_deref().map(quote)),
-        ("quiet-time", given.quiet_time.map(|time| format!("{}ms", time.as_millis()))),
-        ("records", given.records.map(|count| count.to_string())),
-        ("restarts", (attempt.restarts > 0).then(|| attempt.restarts.to_string())),
-        (
-            "time-limit",
-            given
-                .time_limit
-                .map(|_| format!("{}ms", attempt.time_limit.min(crate::outside::LONGEST_VISIT).as_millis())),
-        ),
+        ("restarts", (restarts > 0).then(|| restarts.to_string())),
+        ("time-limit", given.time_limit.map(|_| format!("{}ms", time_limit.min(LONGEST_VISIT).as_millis()))),
         ("bug", given.bug.as_deref().map(quote)),
     ];
-    let flags: String = flags.into_iter().filter_map(|(name, value)| Some(format!(" --{name} {}", value?))).collect();
+    let flags = flags.into_iter().filter_map(|(name, value)| Some(format!(" --{name} {}", value?)));
+    let flags: String = copy_flags(given).iter().map(|flag| format!(" {}", quote(flag))).chain(flags).collect();
     let words: Vec<String> = args.command.iter().map(|word| quote(&word.to_string_lossy())).collect();
-    format!(
-        "{} serve {} --port 0{flags} -- {}",
-        program(),
-        quote_path(folder.join(recorded::SCENARIO)),
-        words.join(" ")
-    )
+    format!("{} serve {} --port 0{flags} -- {}", program(), quote_path(file), words.join(" "))
 }
 
 fn finish(
@@ -205,7 +238,7 @@ fn finish(
     (folders, mut rates): (BTreeMap<String, String>, BTreeMap<String, Value>),
     dir: &Path,
 ) -> ExitCode {
-    let (summary, signal) = (&tally.summary, hunter.service.signal.load(Ordering::Relaxed));
+    let (summary, signal) = (&tally.summary, hunter.signal());
     let mut report = summary.report(&folders, signal != 0);
     (report.faults, report.has_outside_clients) = (summary.faults.clone(), true);
     report.planned = Some(args.runs + 1);

@@ -9,6 +9,7 @@ mod doctor;
 mod explain;
 mod explore;
 mod folders;
+mod guests;
 mod hunt;
 mod learn;
 mod merge;
@@ -20,6 +21,7 @@ mod selection;
 mod serve;
 mod settings;
 mod shrink;
+mod signals;
 mod stored;
 mod torture;
 mod unproven;
@@ -62,7 +64,7 @@ pub fn main(cli: Cli) -> ExitCode {
         return ExitCode::from(USAGE);
     }
     match cli.command {
-        Command::Run(args) => run::run(&args, &common),
+        Command::Run(args) => run::run(&args, &common).unwrap_or_else(|code| code),
         Command::Check(args) => check::check(&args, &common),
         Command::Torture(args) => torture::torture(&args, &common),
         Command::Bench(args) => bench::bench(&args, &common),
@@ -81,7 +83,7 @@ pub fn main(cli: Cli) -> ExitCode {
         }
         Command::Explain(args) => explain::explain(&args, &common),
         Command::Learn(args) => learn::learn(&args, &common),
-        Command::Replay(args) => replay::replay(&args, &common),
+        Command::Replay(args) => replay::replay(&args, &common).unwrap_or_else(|code| code),
         Command::Shrink(args) => code(shrink::shrink(&args, &common)),
         Command::Report(args) => code(compare::report(&ReportArgs { run: folder_of(&args.run), ..args }, &common)),
         Command::Diff(args) => code(compare::diff(&args, &common)),

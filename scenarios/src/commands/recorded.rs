@@ -3,19 +3,24 @@
 //! It has the timeline, which any later build can show, and the scenario and seed, with which the same build runs it again.
 
 use super::selection::{load_scenario_for, selected_bug};
-use super::{INVALID_FILE, STALE};
+use super::{INVALID_FILE, STALE, guests};
 use crate::file::{Clients, Loaded, Scenario};
+use crate::outside::guests::{Application, TERMS, Terms, after_dashes};
 use crate::outside::{MAX_SIZE, Outside, RECORDING, Recording};
 use crate::rerun::{checkpoints_text, first_difference, read_checkpoints};
 use crate::run::Options;
-use crate::serve::Served;
+use crate::simulated::{self, Simulated};
+use broker_security::TestUser;
 use reports::RunReport;
+use reports::guests::Inputs;
 use serde_json::Value;
 use sim::trace::Checkpoint;
+use std::ffi::OsString;
 use std::fs::File;
 use std::io::Read;
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
+use std::sync::Arc;
 use std::time::Duration;
 
 /// The scenario as it ran.
@@ -32,6 +37,9 @@ pub(super) const PAGE: &str = "report.html";
 pub(super) const TEXT: &str = "report.txt";
 /// The whole run in the format of [`reports::stored`]. Folders of versions 1 and 2 do not have it.
 pub(super) const TIMELINE: &str = "timeline.jsonl.gz";
+
+/// What the command printed.
+pub(super) const LOG: &str = "command.log";
 
 /// The largest text file of a folder that is read.
 const MAX_TEXT_MIB: u64 = 256;
@@ -54,6 +62,9 @@ pub(super) struct Recorded {
     /// The inputs of outside clients, and the command that repeats them.
     outside: Option<(Recording, String)>,
     from_wire: bool,
+    /// The options of a command that ran inside the world, and what its run depended on.
+    guests: Option<(Terms, Inputs)>,
+    has_forced_switch: bool,
 }
 
 /// The folder of a run, also if `path` is one of the reports in it.
@@ -83,10 +94,31 @@ pub(super) fn save(
 }
 
 /// Writes the files of a run with outside clients. From then on, its report names the command that repeats it.
-pub(super) fn save_served(served: &mut Served, scenario: &Scenario, out: &Path) -> std::io::Result<()> {
-    served.report.reproduce = replay_command(out);
-    save(&served.report, &served.checkpoints, scenario, None, out)?;
-    std::fs::write(out.join(RECORDING), served.recording.encode())
+pub(super) fn save_served(
+    (report, checkpoints): (&mut RunReport, &[Checkpoint]),
+    recording: &Recording,
+    scenario: &Scenario,
+    out: &Path,
+) -> std::io::Result<()> {
+    report.reproduce = replay_command(out);
+    save(report, checkpoints, scenario, None, out)?;
+    std::fs::write(out.join(RECORDING), recording.encode())
+}
+
+/// Adds the files of a command that ran inside the world.
+pub(super) fn save_guests(application: &Application, log: &[u8], out: &Path) -> std::io::Result<()> {
+    std::fs::write(out.join(TERMS), application.terms.encode())?;
+    std::fs::write(out.join(LOG), log)
+}
+
+/// Returns `None` if no command ran inside the world.
+fn read_guests(folder: &Path, results: &Value) -> Result<Option<(Terms, Inputs)>, ExitCode> {
+    let Some(guests) = results.get("guests") else { return Ok(None) };
+    let inputs = serde_json::from_value(guests["inputs"].clone()).map_err(|error| invalid(folder, RESULTS, error))?;
+    let mut bytes = Vec::new();
+    let read = open(folder, TERMS)?.take(MAX_TEXT_MIB << 20).read_to_end(&mut bytes).map_err(|error| error.to_string());
+    let terms = read.and_then(|_| Terms::decode(&bytes)).map_err(|why| invalid(folder, TERMS, why))?;
+    Ok(Some((terms, inputs)))
 }
 
 fn replay_command(folder: &Path) -> String {
@@ -155,7 +187,12 @@ impl Recorded {
         };
         let file = folder.join(SCENARIO).to_string_lossy().into_owned();
         let outside = read_recording(folder, &results)?.map(|recording| (recording, replay_command(folder)));
-        let clients = if outside.is_some() { Clients::Outside } else { Clients::Own };
+        let guests = read_guests(folder, &results)?;
+        let clients = match &guests {
+            Some((terms, _)) => Clients::Guests(terms.instances),
+            None if outside.is_some() => Clients::Outside,
+            None => Clients::Own,
+        };
         let Loaded { scenario, text: source, .. } = load_scenario_for(clients, &file, false)?;
         let in_catalog = crate::file::find(&scenario.name).filter(|found| found.scenario == scenario);
         Ok(Recorded {
@@ -168,7 +205,10 @@ impl Recorded {
             fingerprint: fingerprint.to_owned(),
             checkpoints: read_checkpoints(&read_text(folder, CHECKPOINTS)?),
             outside,
-            from_wire: text("reproduce").is_some_and(|line| line.split(' ').any(|word| word == "--from-wire")),
+            from_wire: guests.is_none()
+                && text("reproduce").is_some_and(|line| line.split(' ').any(|word| word == "--from-wire")),
+            guests,
+            has_forced_switch: results["guests"]["repeatable"] == false,
         })
     }
 
@@ -186,6 +226,52 @@ impl Recorded {
         self.outside.is_none().then_some((self.seed, self.bug.as_deref()))
     }
 
+    pub(super) fn has_guests(&self) -> bool {
+        self.guests.is_some()
+    }
+
+    /// Why a later run of a command inside the world can differ from the recorded one, in phrases.
+    pub(super) fn causes(&self, later: &RunReport) -> Vec<String> {
+        let Some(((terms, inputs), later)) = self.guests.as_ref().zip(later.timeline.guests.as_ref()) else {
+            return Vec::new();
+        };
+        let mut causes = inputs.changes(&later.inputs);
+        if self.has_forced_switch || later.has_forced_switch {
+            causes.push("one of the runs is not repeatable, because a thread was switched out by force".to_owned());
+        }
+        if causes.is_empty() {
+            let unknown = if terms.users.is_empty() { "" } else { "; a password may have" };
+            causes.push(format!(
+                "the command, its files, its variables and the CPU's features have not changed{unknown}"
+            ));
+        }
+        causes
+    }
+
+    /// The run's application with the command that the user has typed; `None` if it had none. `verb` is the command of `trial`.
+    ///
+    /// # Errors
+    /// The exit code, after the error was printed. Without a command, that has the line to type.
+    pub(super) fn application(
+        &self,
+        (verb, folder): (&str, &Path),
+        users: &[TestUser],
+        command: &[OsString],
+    ) -> Result<Option<Application>, ExitCode> {
+        let Some((terms, inputs)) = &self.guests else {
+            let why = format!("{} had no command inside the simulated world; remove `-- COMMAND`", folder.display());
+            return if command.is_empty() { Ok(None) } else { Err(guests::refuse(&why)) };
+        };
+        let why = match () {
+            () if command.is_empty() => "this run had a command, which only runs if you type it",
+            () if !users.iter().map(|user| &user.name).eq(&terms.users) => "--user must name the users of this run",
+            () => return guests::with_terms(terms.clone(), users, command).map(Some),
+        };
+        let (program, folder) = (crate::shell::program(), crate::shell::quote_path(folder));
+        let line = format!("{program} {verb} {folder}{}{}", terms.user_flags(), after_dashes(&inputs.command));
+        Err(guests::refuse(&format!("{why}. Read this line before you run it:\n       {line}")))
+    }
+
     pub(super) fn commit(&self) -> &str {
         &self.commit
     }
@@ -200,6 +286,10 @@ impl Recorded {
     /// # Errors
     /// The exit code, after the error was printed.
     pub(super) fn run_unchanged(&self, folder: &Path, capture: Option<PathBuf>) -> Result<RunReport, ExitCode> {
+        if self.guests.is_some() {
+            let why = "this needs the run's command again, which only `trial replay FOLDER -- COMMAND` starts";
+            return Err(guests::refuse(&format!("{}: {why}", folder.display())));
+        }
         let options = Options { capture, ..self.options()? };
         let (report, checkpoints) = self.run_with(&options);
         let Some(how) = self.difference(&report, &checkpoints) else { return Ok(report) };
@@ -218,6 +308,13 @@ impl Recorded {
     pub(super) fn run(&self, until: Option<Duration>) -> Result<(RunReport, Vec<Checkpoint>), ExitCode> {
         let options = Options { until, ..self.options()? };
         Ok(self.run_with(&options))
+    }
+
+    /// Runs it again with its application.
+    pub(super) fn run_guests(&self, application: Application) -> Result<(RunReport, Vec<Checkpoint>), ExitCode> {
+        let Simulated { report, checkpoints, .. } =
+            simulated::run(&Arc::new(application), &self.scenario, self.seed, &self.options()?);
+        Ok((report, checkpoints))
     }
 
     fn run_with(&self, options: &Options) -> (RunReport, Vec<Checkpoint>) {

@@ -1,24 +1,24 @@
 //! `trial replay`.
 
 use super::recorded::{Recorded, folder_of};
-use super::{STALE, color};
+use super::{STALE, color, guests};
 use crate::cli::{Common, ReplayArgs, parse_time};
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 use std::time::Duration;
 
 /// Runs a recorded run again. With another build, says where the two start to differ.
-pub(super) fn replay(args: &ReplayArgs, common: &Common) -> ExitCode {
+pub(super) fn replay(args: &ReplayArgs, common: &Common) -> Result<ExitCode, ExitCode> {
     let (folder, at) = moment_of(&args.run);
     let folder = folder_of(&folder);
     let until = args.until.or(at);
-    let recorded = match Recorded::load(&folder) {
-        Ok(recorded) => recorded,
-        Err(code) => return code,
-    };
-    let (report, checkpoints) = match recorded.run(until) {
-        Ok(run) => run,
-        Err(code) => return code,
+    let recorded = Recorded::load(&folder)?;
+    if until.is_some() && recorded.has_guests() {
+        return Err(guests::refuse("--until and @TIME do not apply to a run with a command"));
+    }
+    let (report, checkpoints) = match recorded.application(("replay", &folder), &args.users, &args.command)? {
+        Some(application) => recorded.run_guests(application)?,
+        None => recorded.run(until)?,
     };
     super::run::print(&report, common, color(common));
     if let Some(until) = until.filter(|_| !common.quiet) {
@@ -28,18 +28,22 @@ pub(super) fn replay(args: &ReplayArgs, common: &Common) -> ExitCode {
         );
     }
     // A shorter run ends differently by definition.
-    match recorded.difference(&report, &checkpoints).filter(|_| until.is_none()) {
-        Some(how) => {
-            eprintln!("trial: this is not the recorded run: {how}");
-            eprintln!(
-                "       the seed is only valid for the build that wrote {} (commit {})",
-                folder.display(),
-                recorded.commit()
-            );
-            ExitCode::from(STALE)
-        }
-        None => ExitCode::from(report.exit_code()),
+    let Some(how) = recorded.difference(&report, &checkpoints).filter(|_| until.is_none()) else {
+        return Ok(ExitCode::from(report.exit_code()));
+    };
+    eprintln!("trial: this is not the recorded run: {how}");
+    let causes = recorded.causes(&report);
+    for cause in &causes {
+        eprintln!("       {}", broker_types::OneLine(cause));
     }
+    if causes.is_empty() || crate::version::commit() != Some(recorded.commit()) {
+        eprintln!(
+            "       the seed is only valid for the build that wrote {} (commit {})",
+            folder.display(),
+            recorded.commit()
+        );
+    }
+    Ok(ExitCode::from(STALE))
 }
 
 /// Splits `FOLDER@12.3s`.

@@ -1,12 +1,12 @@
 //! `trial run`.
 
-use super::recorded;
 use super::selection::{load_scenario, selected_bug};
 use super::settings::Settings;
-use super::{color, progress};
+use super::{color, guests, progress, recorded};
 use crate::cli::{Common, Format, Progress, RunArgs};
 use crate::explore::{Done, Ending, Summary};
 use crate::run::{Options, Phase, Status};
+use crate::simulated::{Simulated, simulate};
 use broker_types::lean::LeanCollect;
 use checker::Verdict;
 use reports::RunReport;
@@ -33,30 +33,25 @@ pub(super) fn load_or_draw(named: &str, seed: Option<u64>, colored: bool) -> Res
     load_scenario(named, colored)
 }
 
-pub(super) fn run(args: &RunArgs, common: &Common) -> ExitCode {
-    let colored = color(common);
-    let mut loaded = match load_or_draw(&args.scenario, args.seed, colored) {
-        Ok(loaded) => loaded,
-        Err(code) => return code,
+pub(super) fn run(args: &RunArgs, common: &Common) -> Result<ExitCode, ExitCode> {
+    let application = guests::optional(&args.guests)?.map(Arc::new);
+    let mut loaded = match &application {
+        Some(_) if args.until.is_some() => return Err(guests::refuse("--until does not apply to a command")),
+        Some(_) if args.from_wire => return Err(guests::refuse("--from-wire does not apply to a command")),
+        Some(application) => guests::scenario(&args.scenario, application, common)?,
+        None => load_or_draw(&args.scenario, args.seed, color(common))?,
     };
-    let settings = match Settings::read(&args.settings) {
-        Ok(settings) => settings,
-        Err(code) => return code,
-    };
-    if let Err(code) = settings.apply(&args.scenario, &mut loaded.scenario, args.until) {
-        return code;
-    }
+    let settings = Settings::read(&args.settings)?;
+    settings.apply(&args.scenario, &mut loaded.scenario, args.until)?;
     let scenario = &loaded.scenario;
     let seed = args.seed.or(scenario.run.seed).unwrap_or_else(random_seed);
-    let bug = match selected_bug(args.bug.as_deref()) {
-        Ok(bug) => bug,
-        Err(code) => return code,
-    };
-    let out =
-        match if args.no_files { Ok(PathBuf::new()) } else { new_folder(args.out.as_deref(), &scenario.name, seed) } {
-            Ok(out) => out,
-            Err(code) => return code,
-        };
+    let bug = selected_bug(args.bug.as_deref())?;
+    let out = if args.no_files { PathBuf::new() } else { new_folder(args.out.as_deref(), &scenario.name, seed)? };
+    if application.is_some() && !args.no_files {
+        guests::create_out(&out)?;
+        // The line that a hunt prints reads the scenario from the folder that was just replaced. It must still work after Ctrl+C.
+        let _ = std::fs::write(out.join(recorded::SCENARIO), scenario.to_toml());
+    }
     if !common.quiet {
         eprintln!("{} · seed {seed:016x}", scenario.name);
     }
@@ -72,8 +67,9 @@ pub(super) fn run(args: &RunArgs, common: &Common) -> ExitCode {
         ..Options::default()
     };
     let begun = crate::bench::real_time();
-    let (report, checkpoints) = with_status(progress(common), &options.status, scenario.run.duration.0, || {
-        crate::run::run_traced(scenario, seed, &options)
+    let longest = application.as_ref().map_or(scenario.run.duration.0, |application| application.terms.time_limit);
+    let Simulated { report, checkpoints, log, .. } = with_status(progress(common), &options.status, longest, || {
+        simulate(application.as_ref(), scenario, seed, &options)
     });
     publish(&report, common, (!args.no_files).then_some(&out), crate::bench::real_time() - begun);
     if let Some(file) = &args.checkpoints
@@ -82,12 +78,17 @@ pub(super) fn run(args: &RunArgs, common: &Common) -> ExitCode {
         eprintln!("trial: {}: {error}", file.display());
     }
     if args.no_files {
-    } else if let Err(error) = recorded::save(&report, &checkpoints, scenario, args.until, &out) {
+    } else if let Err(error) = recorded::save(&report, &checkpoints, scenario, args.until, &out)
+        .and_then(|()| application.iter().try_for_each(|application| recorded::save_guests(application, &log, &out)))
+    {
         eprintln!("trial: {}: {error}", out.display());
     } else {
         let page = out.join(recorded::PAGE);
         if !common.quiet && common.format == Format::Text {
             outln!("Look closer  {}", page.display());
+            if !log.is_empty() {
+                outln!("Its output   {}", out.join(recorded::LOG).display());
+            }
             if report.verdict == Verdict::Inconclusive
                 && !super::unproven::unproven(scenario, &loaded.text, &report).is_empty()
             {
@@ -98,7 +99,7 @@ pub(super) fn run(args: &RunArgs, common: &Common) -> ExitCode {
             eprintln!("trial: found no browser; open {} yourself", page.display());
         }
     }
-    ExitCode::from(report.exit_code())
+    Ok(ExitCode::from(report.exit_code()))
 }
 
 /// Prints a new run. For CI servers, it is a campaign of one run.

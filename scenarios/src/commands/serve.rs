@@ -60,7 +60,7 @@ pub(super) fn serve(args: &ServeArgs, common: &Common) -> Result<ExitCode, ExitC
         eprintln!("trial: {why}");
         ExitCode::from(TRY_AGAIN)
     })?;
-    let saved = recorded::save_served(&mut served, &scenario, &out);
+    let saved = recorded::save_served((&mut served.report, &served.checkpoints), &served.recording, &scenario, &out);
     publish(&served.report, common, Some(&out), crate::bench::real_time() - begun);
     if !served.given_up.is_zero() && !common.quiet {
         eprintln!("note: the machine was busy, so the cluster's clock fell {} behind", seconds(served.given_up));

@@ -1,35 +1,49 @@
 //! `trial shrink`.
 
-use super::explore::{jobs, signals};
+use super::explore::jobs;
 use super::recorded::{Recorded, SCENARIO, folder_of};
 use super::run::load_or_draw;
 use super::selection::selected_bug;
 use super::settings::Settings;
-use super::{INCONCLUSIVE, NOTHING_SELECTED, USAGE, color, progress};
-use crate::cli::{Common, Format, Progress, ShrinkArgs};
+use super::signals::signals;
+use super::{INCONCLUSIVE, NOTHING_SELECTED, USAGE, color, guests, progress};
+use crate::cli::{Common, Format, GuestArgs, Progress, ShrinkArgs};
 use crate::file::Scenario;
+use crate::outside::guests::Application;
 use crate::shrink::{FILE, Job, NotShrunk, Shrunk, Size};
 use std::io::Write;
 use std::path::PathBuf;
 use std::process::ExitCode;
+use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
 /// Without a terminal, the status is printed when the size changes, and otherwise after this many runs.
 const PLAIN_EVERY: u32 = 25;
 
 pub(super) fn shrink(args: &ShrinkArgs, common: &Common) -> Result<(), ExitCode> {
-    let args = &with_stored_run(args)?;
+    let (args, application) = with_stored_run(args)?;
+    let (args, application) = (&args, application.map(Arc::new));
     let bug = selected_bug(args.bug.as_deref())?;
-    let (scenario, seed) = failing_run(args, common)?;
+    let (scenario, seed) = failing_run(args, application.as_deref(), common)?;
     if let Some(file) = args.out.as_ref().map(|dir| dir.join(FILE)).filter(|file| file.exists()) {
         return Err(refuse(&format!("{} already exists; choose another folder or omit --out", file.display()), USAGE));
     }
     let default_dir = || PathBuf::from(format!("target/trial/{}-{seed:016x}-shrunk", scenario.name));
     let dir = args.out.clone().unwrap_or_else(default_dir);
+    if application.is_some() {
+        args.out.as_deref().map_or(Ok(()), guests::create_out)?;
+    }
     let signal = signals();
     let mut status = Status { progress: progress(common), printed: None, runs_since: 0 };
     let mut saved = None;
-    let job = Job { scenario: &scenario, seed, bug, jobs: jobs(args.jobs), runs: args.runs };
+    let job = Job {
+        scenario: &scenario,
+        application: application.as_ref(),
+        seed,
+        bug,
+        jobs: jobs(args.jobs),
+        runs: args.runs,
+    };
     let result = crate::shrink::shrink(&job, &mut |best| {
         // Each improvement is saved, because a second signal ends the process at once.
         if saved.replace(best.scenario.clone()).as_ref() != Some(&best.scenario) && best.save(&dir).is_err() {
@@ -58,29 +72,42 @@ pub(super) fn shrink(args: &ShrinkArgs, common: &Common) -> Result<(), ExitCode>
     }
 }
 
-/// Replaces the folder of a run by its scenario, its seed and its bug.
-fn with_stored_run(args: &ShrinkArgs) -> Result<ShrinkArgs, ExitCode> {
+/// Replaces the folder of a run by its scenario, its seed and its bug. Also returns the application.
+fn with_stored_run(args: &ShrinkArgs) -> Result<(ShrinkArgs, Option<Application>), ExitCode> {
     let folder = folder_of(args.scenario.as_ref());
     if !folder.is_dir() || args.scenario == crate::swarm::NAME || crate::file::find(&args.scenario).is_some() {
-        return Ok(args.clone());
+        return Ok((args.clone(), guests::optional(&args.guests)?));
     }
     let recorded = Recorded::load(&folder)?;
     let (seed, bug) = recorded
         .seed_and_bug()
         .ok_or_else(|| refuse("this run had an application; `trial hunt` shrinks its faults", USAGE))?;
     let scenario = folder.join(SCENARIO).to_string_lossy().into_owned();
-    Ok(ShrinkArgs {
+    let GuestArgs { hosts, command, .. } = &args.guests;
+    if let Some(flag) = args.guests.given().filter(|flag| *flag != "--user" || !recorded.has_guests()) {
+        return Err(refuse(&format!("the folder of a run has its options; remove {flag}"), USAGE));
+    }
+    let application = recorded.application(("shrink", &folder), &hosts.users, command)?;
+    let args = ShrinkArgs {
         scenario,
         seed: args.seed.or(Some(seed)),
         bug: args.bug.as_deref().or(bug).map(str::to_owned),
         ..args.clone()
-    })
+    };
+    Ok((args, application))
 }
 
 /// The scenario with the settings of the command line, and its seed.
-fn failing_run(args: &ShrinkArgs, common: &Common) -> Result<(Scenario, u64), ExitCode> {
+fn failing_run(
+    args: &ShrinkArgs,
+    application: Option<&Application>,
+    common: &Common,
+) -> Result<(Scenario, u64), ExitCode> {
     let no_seed = || refuse("shrinking needs the seed of a failing run; add --seed", USAGE);
-    let mut scenario = load_or_draw(&args.scenario, args.seed, color(common))?.scenario;
+    let mut scenario = match application {
+        Some(application) => guests::scenario(&args.scenario, application, common)?.scenario,
+        None => load_or_draw(&args.scenario, args.seed, color(common))?.scenario,
+    };
     // Without a seed, the swarm has drawn a random one.
     let own_seed = scenario.run.seed.filter(|_| args.scenario != crate::swarm::NAME);
     let seed = args.seed.or(own_seed).ok_or_else(no_seed)?;

@@ -1,8 +1,8 @@
 //! `trial torture`.
 
 use super::check::{self, HISTORY};
-use super::explore::signals;
 use super::progress;
+use super::signals::signals;
 use crate::cli::{CheckArgs, Common, Progress as Show, TortureArgs};
 use crate::torture::{self, Kind, Plan, Progress, Recording};
 use broker_security::ClientSettings;

@@ -2,8 +2,9 @@
 
 use super::explore::execute::{Execution, signal_code};
 use super::explore::keep::Keeper;
-use super::explore::{jobs, publish, select, signals};
+use super::explore::{jobs, publish, select};
 use super::selection::selected_bug;
+use super::signals::signals;
 use super::{INCONCLUSIVE, NOT_DETERMINISTIC, NOTHING_SELECTED, TRY_AGAIN, USAGE, VIOLATED};
 use crate::bench::real_time;
 use crate::cli::{Common, Format, VerifyArgs};
@@ -91,6 +92,7 @@ pub(super) fn verify(args: &VerifyArgs, common: &Common) -> Result<ExitCode, Exi
     let keeper = dir.map(|dir| Keeper {
         dir,
         plan: &plan,
+        application: None,
         shrink: !args.failures.no_shrink,
         time: Some(args.time),
         quiet: common.quiet,

@@ -2,6 +2,7 @@
 
 use super::{Done, Ending};
 use crate::file::Scenario;
+use crate::outside::NOT_REPEATABLE;
 use crate::rerun::{Compared, OtherRun};
 use checker::Verdict;
 use reports::RunReport;
@@ -38,8 +39,14 @@ pub(crate) struct Record {
     pub(crate) allowed: BTreeMap<String, BTreeMap<String, u64>>,
     /// Why checks could not fail.
     pub(crate) turned_off: BTreeMap<String, String>,
+    /// The number of cases that were not judged, by reason.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub(crate) not_judged: BTreeMap<String, u64>,
     #[serde(default)]
     pub(crate) account: Totals,
+    /// A thread of a guest was switched out by force.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) has_forced_switch: bool,
 }
 
 #[derive(Clone, Debug, Serialize, Deserialize)]
@@ -81,6 +88,8 @@ impl From<&Done> for Record {
 impl Record {
     fn add_report(&mut self, report: &RunReport) {
         (self.fingerprint, self.events) = (Some(format!("{:032x}", report.fingerprint)), report.events);
+        self.has_forced_switch = report.timeline.guests.as_ref().is_some_and(|guests| guests.has_forced_switch);
+        self.note_forced_switch();
         self.marks.clone_from(&report.marks);
         self.account = Totals::from(&*report.account());
         if let Some(problem) = self.problem.as_mut().filter(|_| !report.timeline.observed.is_empty()) {
@@ -95,6 +104,9 @@ impl Record {
             }
             self.violated.extend((check.violations > 0).then(|| check.id.clone()));
             self.turned_off.extend(check.turned_off.clone().map(|why| (check.id.clone(), why)));
+            for (reason, count) in &check.not_judged {
+                *self.not_judged.entry(reason.clone()).or_default() += count;
+            }
             for (reason, count) in &check.allowed {
                 self.allowed.entry(reason.clone()).or_default().insert(check.id.clone(), *count);
             }
@@ -132,6 +144,13 @@ impl Record {
         self.compared = self.fingerprint().map(|fingerprint| other.compare(fingerprint, self.events));
         if let Some(Compared::Different { how }) = &self.compared {
             self.fail(&Verdict::NonDeterministic.to_string(), how.clone());
+            self.note_forced_switch();
+        }
+    }
+
+    fn note_forced_switch(&mut self) {
+        if let Some(problem) = self.problem.as_mut().filter(|_| self.has_forced_switch) {
+            problem.why = format!("{}. {NOT_REPEATABLE}", problem.why.trim_end_matches('.'));
         }
     }
 

@@ -3,8 +3,10 @@
 use super::{Done, Ending, Named, Plan};
 use crate::bench::real_time;
 use crate::file::Scenario;
+use crate::outside::guests::Application;
 use crate::rerun::rerun;
 use crate::run::Options;
+use crate::simulated::simulate;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, mpsc};
@@ -76,8 +78,14 @@ pub(crate) fn in_parallel<T: Send + 'static>(
 }
 
 /// Runs `scenario`, which is that of `named` for this seed, and catches a panic.
-pub(super) fn caught(named: &Named, scenario: &Scenario, k: u64, seed: u64, options: &Options) -> Done {
-    let run = || crate::run::run(scenario, seed, options);
+pub(super) fn caught(
+    named: &Named,
+    scenario: &Scenario,
+    (k, seed): (u64, u64),
+    options: &Options,
+    application: Option<&Arc<Application>>,
+) -> Done {
+    let run = || simulate(application, scenario, seed, options).report;
     let begun = real_time();
     let ending = match catch_unwind(AssertUnwindSafe(run)) {
         Ok(report) => Ending::Judged(Box::new(report)),
@@ -89,14 +97,15 @@ pub(super) fn caught(named: &Named, scenario: &Scenario, k: u64, seed: u64, opti
         seed,
         ending,
         compared: None,
-        command: options.command(&named.scenario.name, seed),
+        command: options.command(&named.scenario.name, seed)
+            + &application.map(|one| one.arguments()).unwrap_or_default(),
         took: real_time() - begun,
     }
 }
 
 fn one_run(plan: &Plan, k: u64) -> Done {
     let (named, seed) = plan.run(k);
-    let mut done = caught(named, &named.for_seed(seed), k, seed, &named.options(plan.bug));
+    let mut done = caught(named, &named.for_seed(seed), (k, seed), &named.options(plan.bug), None);
     if plan.compare
         && let Ending::Judged(report) = &done.ending
         && (!done.is_good() || seed.is_multiple_of(COMPARED_ONE_IN))

@@ -19,13 +19,13 @@ pub(crate) struct Header {
     /// The commit and the hash of the program. The commit alone would miss uncommitted changes and other compilers.
     pub(crate) build: String,
     pub(crate) plan: Identity,
-    /// The hash of the scenarios with their settings.
+    /// The hash of the scenarios with their settings, and of the command with its options.
     digest: String,
 }
 
 impl Header {
-    fn of(plan: &Plan) -> io::Result<Self> {
-        let scenarios: String = plan.scenarios.iter().map(|one| one.scenario.to_toml()).collect();
+    fn of(plan: &Plan, arguments: &str) -> io::Result<Self> {
+        let scenarios = plan.scenarios.iter().map(|one| one.scenario.to_toml()).collect::<String>() + arguments;
         let digest = format!("{:016x}", xxh3_64(scenarios.as_bytes()));
         Ok(Header { schema: SCHEMA.to_owned(), build: build()?, plan: plan.identity(), digest })
     }
@@ -162,12 +162,12 @@ impl Writer {
         dir.join(format!("shard-{}-of-{}.jsonl", plan.shard.0, plan.shard.1))
     }
 
-    /// Starts the shard's file, or continues it and passes its runs to `earlier`.
-    pub(crate) fn open(dir: &Path, plan: &Plan, mut earlier: impl FnMut(Record)) -> io::Result<Self> {
+    /// Starts the shard's file, or continues it and passes its runs to `earlier`. `arguments` are those of an application.
+    pub(crate) fn open(dir: &Path, plan: &Plan, arguments: &str, mut earlier: impl FnMut(Record)) -> io::Result<Self> {
         if plan.shard.1 > MAX_SHARDS {
             return Err(Error::other(format!("--out supports at most {MAX_SHARDS} shards")));
         }
-        let (header, path) = (Header::of(plan)?, Writer::path(dir, plan));
+        let (header, path) = (Header::of(plan, arguments)?, Writer::path(dir, plan));
         std::fs::create_dir_all(dir)?;
         if path.exists() && !path.is_file() {
             return Err(Error::other("it is not a regular file"));

@@ -88,6 +88,8 @@ pub struct Summary {
     pub panics: u64,
     /// The number of runs that passed with allowed findings.
     pub passed_with_findings: u64,
+    /// The cases that were not judged, by reason.
+    pub not_judged: reports::campaign::NotJudged,
     /// The allowed findings by reason.
     pub allowed: BTreeMap<String, AllowedRuns>,
     /// Why checks were turned off, by scenario and check.
@@ -172,6 +174,7 @@ impl Summary {
                 add(allowed.findings.entry(case(check)).or_default(), count);
             }
         }
+        self.not_judged.add(&record.not_judged);
         self.passed_with_findings += u64::from(record.is(Verdict::Pass) && !record.allowed.is_empty());
     }
 
@@ -298,6 +301,7 @@ impl Summary {
             repeated: (self.compared_equal + self.different, self.different),
             remarks,
             passed_with_findings: self.passed_with_findings,
+            not_judged: self.not_judged.clone(),
             allowed: self.allowed.clone(),
             turned_off: self.turned_off.clone(),
             has_outside_clients: false,
@@ -357,6 +361,7 @@ impl Summary {
                 "setting": plan.compared.iter().find(|(_, name)| name == scenario).map(|(setting, _)| setting),
                 "account": accounts.json(),
             })).collect::<Vec<_>>(),
+            "not_judged": self.not_judged,
             "passed_with_findings": self.passed_with_findings,
             "allowed": self.allowed.iter().map(|(reason, allowed)| json!({
                 "reason": reason,

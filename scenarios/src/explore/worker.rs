@@ -5,6 +5,8 @@
 
 use super::{Named, Record};
 use crate::bench::real_time;
+use crate::file::Clients;
+use crate::outside::guests::Application;
 use crate::run::Options;
 use broker_types::planted::Bug;
 use serde::de::DeserializeOwned;
@@ -39,15 +41,18 @@ impl Source {
         Source { toml, named: named.named.clone(), flags: named.flags.clone() }
     }
 
-    fn read(&self) -> io::Result<Named> {
+    fn read(&self, clients: Clients) -> io::Result<Named> {
         let Some(toml) = &self.toml else { return Ok(Named::swarm()) };
-        let scenario = crate::file::parse(&self.named, toml).map_err(|errors| io::Error::other(errors.to_string()))?;
+        let scenario = crate::file::parse_for(clients, &self.named, toml)
+            .map_err(|errors| io::Error::other(errors.to_string()))?;
         Ok(Named { scenario, named: self.named.clone(), flags: self.flags.clone() })
     }
 }
 
-#[derive(Serialize, Deserialize)]
+#[derive(Clone, Serialize, Deserialize)]
 pub(crate) struct Job {
+    /// The same for all jobs of a worker. It is sent only once, because its input can be large.
+    pub(crate) application: Option<Arc<Application>>,
     pub(crate) source: Arc<Source>,
     pub(crate) k: u64,
     pub(crate) seed: u64,
@@ -58,7 +63,7 @@ pub(crate) struct Job {
     pub(crate) shrink: Option<Shrinking>,
 }
 
-#[derive(Serialize, Deserialize)]
+#[derive(Clone, Serialize, Deserialize)]
 pub(crate) struct Shrinking {
     /// The folder for the result.
     pub(crate) dir: std::ffi::OsString,
@@ -119,7 +124,8 @@ impl Worker {
             scenario: named.scenario.name.clone(),
             seed: format!("{:016x}", job.seed),
             drawn: named.is_swarm(),
-            reproduce: job.options(named).command(&named.scenario.name, job.seed),
+            reproduce: job.options(named).command(&named.scenario.name, job.seed)
+                + &job.application.as_ref().map(|one| one.arguments()).unwrap_or_default(),
             took_us: u64::try_from((real_time() - begun).as_micros()).unwrap_or(u64::MAX),
             ..Record::default()
         };
@@ -146,6 +152,7 @@ struct Process {
     child: Child,
     /// Its stdout and stderr.
     lines: Receiver<Vec<u8>>,
+    has_had_job: bool,
 }
 
 impl Process {
@@ -159,11 +166,13 @@ impl Process {
         // A backtrace would take the place of the cause in the last lines.
         command.arg0("trial").arg("worker").env("RUST_BACKTRACE", "0");
         let child = command.stdin(Stdio::piped()).stdout(writer.try_clone()?).stderr(writer).spawn()?;
-        Ok(Process { child, lines })
+        Ok(Process { child, lines, has_had_job: false })
     }
 
     fn send(&mut self, job: &Job) -> io::Result<()> {
-        let line = serde_json::to_string(job)? + "\n";
+        let is_first = !std::mem::replace(&mut self.has_had_job, true);
+        let job = Job { application: job.application.clone().filter(|_| is_first), ..job.clone() };
+        let line = serde_json::to_string(&job)? + "\n";
         if let Some(input) = &mut self.child.stdin {
             // If the process has ended, `receive` reports how.
             let _ = input.write_all(line.as_bytes());
@@ -227,10 +236,13 @@ pub(crate) fn serve() -> io::Result<()> {
         let _ = io::stdin().lines().map_while(Result::ok).try_for_each(|line| sender.send(line));
         std::process::exit(0);
     })?;
-    let mut scenarios = BTreeMap::new();
+    let (mut scenarios, mut application) = (BTreeMap::new(), None);
     for line in jobs {
-        let job: Job = serde_json::from_str(&line)?;
-        let named = scenarios.remove(&job.source).map_or_else(|| job.source.read(), Ok)?;
+        let mut job: Job = serde_json::from_str(&line)?;
+        application = application.or(job.application.take());
+        job.application.clone_from(&application);
+        let clients = if application.is_some() { Clients::Outside } else { Clients::Own };
+        let named = scenarios.remove(&job.source).map_or_else(|| job.source.read(clients), Ok)?;
         match &job.shrink {
             None => reply(&Message::Finished(run_seed(&named, &job)))?,
             Some(shrinking) => reply(&Message::Finished(shrink_seed(&named, &job, shrinking)))?,
@@ -259,7 +271,13 @@ fn run_seed(named: &Named, job: &Job) -> Record {
             }
         });
         let scenario = named.for_seed(job.seed);
-        let mut record = Record::from(&super::running::caught(named, &scenario, job.k, job.seed, &options));
+        let mut record = Record::from(&super::running::caught(
+            named,
+            &scenario,
+            (job.k, job.seed),
+            &options,
+            job.application.as_ref(),
+        ));
         record.drawn = named.is_swarm();
         record.add_schedule(&scenario, job.seed);
         record
@@ -269,7 +287,14 @@ fn run_seed(named: &Named, job: &Job) -> Record {
 fn shrink_seed(named: &Named, job: &Job, shrinking: &Shrinking) -> Result<String, String> {
     let (scenario, dir, begun) = (named.for_seed(job.seed), std::path::Path::new(&shrinking.dir), real_time());
     let (bug, runs) = (job.options(named).bug, crate::shrink::RUNS);
-    let search = crate::shrink::Job { scenario: &scenario, seed: job.seed, bug, jobs: shrinking.jobs, runs };
+    let search = crate::shrink::Job {
+        scenario: &scenario,
+        application: job.application.as_ref(),
+        seed: job.seed,
+        bug,
+        jobs: shrinking.jobs,
+        runs,
+    };
     let shrunk =
         crate::shrink::shrink(&search, &mut |best| best.save(dir).is_ok() && real_time() - begun < shrinking.time);
     let shrunk = shrunk.map_err(|why| why.to_string())?;

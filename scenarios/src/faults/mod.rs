@@ -133,6 +133,8 @@ pub struct Faults<'a> {
     listening: Vec<(usize, Event)>,
     /// The node of the latest event.
     event_node: Option<NodeId>,
+    /// The instance of the command whose message fires a step now.
+    event_instance: Option<usize>,
     /// When the judge last got the conditions.
     reported: SimTime,
     cut: conditions::CutLinks,
@@ -174,6 +176,7 @@ impl<'a> Faults<'a> {
             waiting: Vec::new(),
             listening: Vec::new(),
             event_node: None,
+            event_instance: None,
             reported: zero,
             operations: Vec::new(),
             departures: operations::Departures::default(),

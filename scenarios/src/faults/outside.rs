@@ -1,10 +1,12 @@
 //! Faults of outside clients and of their command. The bridge carries them out.
 
 use super::{Faults, Fired};
-use crate::cluster::desk::{Desk, Interference, OutsideFault};
+use crate::cluster::desk::{Desk, Interference, Order, OutsideFault, instance_name};
 use crate::file::{Action, OUTSIDE_ACTIONS};
 use crate::nemesis::ScheduledStep;
+use rand_core::Rng;
 use reports::FaultLine;
+use sim::NetworkFault;
 use std::time::Duration;
 
 impl Faults<'_> {
@@ -16,8 +18,9 @@ impl Faults<'_> {
             return false;
         }
         let now = self.cluster.world.now();
-        let stop = |is_kill, down: Option<Duration>| {
-            (Interference::Stop { is_kill, until: down.map(|down| now + down) }, "the command".to_owned(), down)
+        let (instance, command) = self.instance(action);
+        let stop = |order, down: Option<Duration>| {
+            (Interference::Stop { order, until: down.map(|down| now + down) }, command.clone(), down)
         };
         let (what, target, lasts) = match action {
             Action::HoldRequests(hold) => (Interference::Hold(hold.api.key), hold.api.to_string(), step.lasts),
@@ -25,29 +28,55 @@ impl Faults<'_> {
                 let what = Interference::Refuse { api: fault.api.key, error: fault.error, times: fault.times };
                 (what, format!("{} with {}", fault.api, fault.error.name()), None)
             }
-            Action::KillCommand(_) | Action::CrashClient(_) | Action::CrashProducer(_) => stop(true, step.lasts),
-            Action::RestartProducer(_) => stop(true, Some(Duration::ZERO)),
-            Action::RestartCommand(_) | Action::RestartConsumer(_) => stop(false, Some(step.lasts.unwrap_or_default())),
-            Action::PauseCommand(_) | Action::PauseClient(_) | Action::PauseProducer(_) => {
-                (Interference::Pause, "the command".to_owned(), step.lasts)
+            Action::KillCommand(_) | Action::CrashClient(_) | Action::CrashProducer(_) => stop(Order::Kill, step.lasts),
+            Action::PowerOffCommand(_) => stop(Order::PowerOff, step.lasts),
+            Action::RestartProducer(_) => stop(Order::Kill, Some(Duration::ZERO)),
+            Action::RestartCommand(_) | Action::RestartConsumer(_) => {
+                stop(Order::Terminate, Some(step.lasts.unwrap_or_default()))
             }
+            Action::PauseCommand(_) | Action::PauseClient(_) | Action::PauseProducer(_) => {
+                (Interference::Pause, command, step.lasts)
+            }
+            Action::IsolateCommand(_) => (Interference::Isolate, command, step.lasts),
             Action::Rebalance(_) => (Interference::Rebalance, "a member that reads nothing".to_owned(), None),
             Action::SkipTime(skip) => (Interference::Skip(skip.by.0), skip.by.to_string(), Some(skip.by.0)),
             _ => return false,
         };
         let record = self.record(step, target);
         self.records[record].outside = Some(self.cluster.shared.desk(|desk| {
-            desk.faults.push(OutsideFault { what, is_new: true, ended: None, hits: 0 });
+            desk.faults.push(OutsideFault { what, instance, is_new: true, ended: None, hits: 0 });
+            desk.wake_bridge();
             desk.faults.len() - 1
         }));
+        let host = self.cluster.shared.desk(|desk| desk.instances.get(instance).copied());
+        if let Some(host) = host.filter(|_| what == Interference::Isolate) {
+            self.install(record, NetworkFault::Isolate { hosts: vec![host] });
+        }
         self.end_after(record, lasts);
         true
+    }
+
+    /// The index and the name of the instance that a fault of the command hits: the one that the step names, the one whose message
+    /// has fired the step, or one that runs.
+    fn instance(&mut self, action: &Action) -> (usize, String) {
+        let has_process = self.cluster.shared.desk(|desk| desk.has_process.clone());
+        if has_process.len() < 2 {
+            return (0, "the command".to_owned());
+        }
+        let index = action.instance().map(|number| number as usize - 1).or(self.event_instance).unwrap_or_else(|| {
+            let running: Vec<usize> = (0..has_process.len()).filter(|index| has_process[*index]).collect();
+            (self.chance.next_u32() as usize).checked_rem(running.len()).map_or(0, |at| running[at])
+        });
+        (index, instance_name(index))
     }
 
     pub(super) fn end_interference(&self, record: usize) {
         if let Some(index) = self.records[record].outside {
             let now = self.cluster.world.now();
-            self.cluster.shared.desk(|desk| *desk.faults[index].ended.get_or_insert(now));
+            self.cluster.shared.desk(|desk| {
+                desk.faults[index].ended.get_or_insert(now);
+                desk.wake_bridge();
+            });
         }
     }
 

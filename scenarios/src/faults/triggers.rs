@@ -54,12 +54,13 @@ impl Faults<'_> {
             if let Happened { kind: APPENDED, node: Some(node), partition: Some(partition), .. } = event {
                 self.rot_appended(node, partition);
             }
-            self.event_node = event.node;
+            (self.event_node, self.event_instance) = (event.node, event.instance);
             for (index, mut on) in std::mem::take(&mut self.listening) {
                 on.nth -= u32::from(on.nth > 0 && self.is_match(&on, event));
                 if on.nth == 0 { self.fire(index) } else { self.listening.push((index, on)) }
             }
         }
+        self.event_instance = None;
     }
 
     fn is_match(&mut self, on: &Event, event: Happened) -> bool {

@@ -194,18 +194,31 @@ actions! {
     "restart-producer" RestartProducer(ProducerOnly) [Repeat<DrawnProducer>] Nothing "the process of one producer of the topic ends and starts again at once";
     "pause-producer" PauseProducer(ProducerPause) [Repeat<DrawnProducerPause>] Nothing "one producer of the topic stands still";
     "crash-producer" CrashProducer(ProducerCrash) [Repeat<DrawnProducerCrash>] Nothing "the process of one producer of the topic ends at once, without ending its transaction";
-    "hold-requests" HoldRequests(HoldRequests) [] Nothing "only in `trial serve`: requests of outside clients wait, and are lost if their connection closes";
-    "refuse-requests" RefuseRequests(RefuseRequests) [] Nothing "only in `trial serve`: the next requests of outside clients get an error, and reach no broker";
-    "kill-command" KillCommand(CommandDown) [] Nothing "only in `trial serve`: the command and its children get SIGKILL";
-    "restart-command" RestartCommand(CommandDown) [] Nothing "only in `trial serve`: the command gets SIGTERM, and starts again";
-    "pause-command" PauseCommand(CommandPause) [] Nothing "only in `trial serve`: the command stands still, as in a long garbage collection";
-    "rebalance" Rebalance(NoArguments) [] Nothing "only in `trial serve`: one more member joins the group of the outside clients, reads nothing, and leaves";
-    "skip-time" SkipTime(SkipTime) [] Nothing "only in `trial serve`: time passes at full speed in the cluster, which receives nothing from outside clients";
+    "hold-requests" HoldRequests(HoldRequests) [] Nothing "only with an application: requests of outside clients wait, and are lost if their connection closes";
+    "refuse-requests" RefuseRequests(RefuseRequests) [] Nothing "only with an application: the next requests of outside clients get an error, and reach no broker";
+    "kill-command" KillCommand(CommandDown) [] Nothing "only with an application: the command and its children get SIGKILL";
+    "restart-command" RestartCommand(CommandDown) [] Nothing "only with an application: the command gets SIGTERM, and starts again";
+    "pause-command" PauseCommand(CommandPause) [] Nothing "only with an application: the command stands still, as in a long garbage collection";
+    "isolate-command" IsolateCommand(CommandPause) [] Nothing "only with a simulated command: its host is cut off from all others";
+    "power-off-command" PowerOffCommand(CommandDown) [] Nothing "only with a simulated command: its host loses power, and what it had not synced";
+    "rebalance" Rebalance(NoArguments) [] Nothing "only with an application: one more member joins the group of the outside clients, reads nothing, and leaves";
+    "skip-time" SkipTime(SkipTime) [] Nothing "only with an application: time passes at full speed in the cluster, which receives nothing from outside clients; a simulated command stands still";
     "heal" Heal(NoArguments) [] Nothing "every fault ends now";
     "check" Check(NoArguments) [] Nothing "every check of the cluster's state runs now";
 }
 
 impl Action {
+    /// The number of the command's instance that it names.
+    pub(crate) fn instance(&self) -> Option<u32> {
+        match self {
+            Action::KillCommand(fault) | Action::RestartCommand(fault) | Action::PowerOffCommand(fault) => {
+                fault.instance
+            }
+            Action::PauseCommand(fault) | Action::IsolateCommand(fault) => fault.instance,
+            _ => None,
+        }
+    }
+
     /// The step that brings back the node which this one removes.
     pub(crate) fn comeback(&self) -> Option<Action> {
         match self {

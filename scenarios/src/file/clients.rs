@@ -8,6 +8,8 @@ pub(crate) enum Clients {
     Own,
     /// An application, which may create any topic and any group.
     Outside,
+    /// The same inside the simulated world, with this many instances.
+    Guests(u32),
     /// The same while it runs: the scenario has all topics that exist.
     Running,
 }

@@ -75,7 +75,9 @@ impl EventKind {
     pub fn all() -> impl Iterator<Item = EventKind> {
         let observations = Observation::NAMES.iter().copied().map(EventKind::Observation).filter(|kind| {
             let word = kind.to_string();
-            word != "mark" && Mark::ALL.iter().all(|mark| mark.name() != word)
+            // Only the judge gets the last two.
+            !matches!(word.as_str(), "mark" | "coordinator-wrote" | "coordinator-restored")
+                && Mark::ALL.iter().all(|mark| mark.name() != word)
         });
         Mark::ALL
             .iter()

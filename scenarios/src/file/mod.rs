@@ -73,7 +73,7 @@ pub use marks::NamedMark;
 pub use nemesis_rule::*;
 pub use not_built::{NOT_BUILT, WordKind};
 pub use outside::{CommandDown, CommandPause, HoldRequests, RefuseRequests, SkipTime};
-pub(crate) use outside::{LONGEST_SKIP, OUTSIDE_ACTIONS};
+pub(crate) use outside::{LONGEST_SKIP, MAX_INSTANCES, OUTSIDE_ACTIONS};
 pub(crate) use overrides::Overrides;
 pub use partition_name::PartitionName;
 pub use predicate::{Comparison, PartitionGauge, Predicate, Subject};

@@ -1,4 +1,4 @@
-//! The part of the grammar that needs outside clients, which only `trial serve` has.
+//! The part of the grammar that needs outside clients, which only `trial serve` and runs with a command have.
 
 use super::api::Api;
 use super::arguments::Arguments;
@@ -10,8 +10,23 @@ use schemars::JsonSchema;
 use serde::Serialize;
 
 /// The actions that hit outside clients or their command.
-pub(crate) const OUTSIDE_ACTIONS: [&str; 7] =
-    ["hold-requests", "refuse-requests", "kill-command", "restart-command", "pause-command", "rebalance", "skip-time"];
+pub(crate) const OUTSIDE_ACTIONS: [&str; 9] = [
+    "hold-requests",
+    "refuse-requests",
+    "kill-command",
+    "restart-command",
+    "pause-command",
+    "isolate-command",
+    "power-off-command",
+    "rebalance",
+    "skip-time",
+];
+
+/// Those of them that need the command inside the simulated world.
+pub(crate) const GUEST_ACTIONS: [&str; 2] = ["isolate-command", "power-off-command"];
+
+/// The most copies of a command.
+pub(crate) const MAX_INSTANCES: u32 = 16;
 
 /// The APIs whose requests can be refused.
 const REFUSABLE: [&str; 16] = [
@@ -108,14 +123,19 @@ impl Arguments for RefuseRequests {
 #[schemars(deny_unknown_fields)]
 #[non_exhaustive]
 pub struct CommandDown {
-    /// When it starts again. Without it, at once after a restart; after a kill, at a `heal = {}`.
+    /// When it starts again. Without it, at once after a restart; after a kill or a power loss, at a `heal = {}`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub down: Option<SimDuration>,
+    /// With `--instances`: its number, from 1. Without it, the instance whose message fires the step, or else a drawn one.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schemars(range(min = 1, max = MAX_INSTANCES))]
+    pub instance: Option<u32>,
 }
 
 impl Arguments for CommandDown {
     fn read(body: &mut Body<'_, '_>) -> Option<Self> {
-        Some(CommandDown { down: body.down()? })
+        let (down, instance) = (body.down(), instance(body));
+        Some(CommandDown { down: down?, instance })
     }
 
     fn lasts(&self) -> Option<SimDuration> {
@@ -130,11 +150,20 @@ pub struct CommandPause {
     /// How long it lasts. Without it, until a `heal = {}` or the end of the run.
     #[serde(rename = "for", skip_serializing_if = "Option::is_none")]
     pub lasts: Option<SimDuration>,
+    /// With `--instances`: its number, from 1. Without it, the instance whose message fires the step, or else a drawn one.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schemars(range(min = 1, max = MAX_INSTANCES))]
+    pub instance: Option<u32>,
+}
+
+fn instance(body: &mut Body<'_, '_>) -> Option<u32> {
+    body.fields.get("instance")?.integer(1..=MAX_INSTANCES.into())
 }
 
 impl Arguments for CommandPause {
     fn read(body: &mut Body<'_, '_>) -> Option<Self> {
-        Some(CommandPause { lasts: body.lasts()? })
+        let (lasts, instance) = (body.lasts(), instance(body));
+        Some(CommandPause { lasts: lasts?, instance })
     }
 
     fn lasts(&self) -> Option<SimDuration> {

@@ -99,7 +99,7 @@ impl<'a> References<'a> {
         if let Some((_, partitions)) = internal_topics(cluster).into_iter().find(|(internal, _)| *internal == name) {
             return Some((u32::MAX, partitions));
         }
-        if self.clients == Clients::Outside {
+        if matches!(self.clients, Clients::Outside | Clients::Guests(_)) {
             return None;
         }
         let mut names: Vec<&str> = topics.iter().map(|topic| topic.name.as_str()).collect();

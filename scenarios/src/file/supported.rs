@@ -6,7 +6,7 @@ use super::cluster::Config;
 use super::diagnostics::{Diagnostic, DiagnosticKind, Diagnostics};
 use super::event::EventKind;
 use super::kafka_configs::{ConfigScope, check_value};
-use super::outside::OUTSIDE_ACTIONS;
+use super::outside::{GUEST_ACTIONS, OUTSIDE_ACTIONS};
 use super::scenario::Scenario;
 use broker_types::lean::LeanCollect;
 use std::ops::Range;
@@ -34,8 +34,10 @@ pub(crate) fn check_supported_for(
     scenario: &Scenario,
 ) -> Result<(), Diagnostics> {
     let mut found = find_unsupported(scenario);
-    if clients == Clients::Own {
-        found.extend(needs_outside_clients(scenario));
+    match clients {
+        Clients::Own => found.extend(needs_outside_clients(scenario)),
+        Clients::Outside | Clients::Running => found.extend(needs_guests(scenario, 0)),
+        Clients::Guests(instances) => found.extend(needs_guests(scenario, instances)),
     }
     if found.is_empty() {
         return Ok(());
@@ -88,7 +90,31 @@ fn needs_outside_clients(scenario: &Scenario) -> impl Iterator<Item = (Vec<At<'_
             _ => return None,
         };
         let error = Diagnostic::new(DiagnosticKind::Unsupported, None, format!("`{word}` needs outside clients"));
-        Some((vec![At::Key("step"), At::Item(index), At::Key(key)], error.help("run this file with `trial serve`")))
+        Some((
+            vec![At::Key("step"), At::Item(index), At::Key(key)],
+            error.help("run this file with `trial serve`, or add `-- COMMAND`"),
+        ))
+    })
+}
+
+/// The steps that need more than these instances of a command in the simulated world.
+fn needs_guests(scenario: &Scenario, instances: u32) -> impl Iterator<Item = (Vec<At<'_>>, Diagnostic)> {
+    scenario.steps.iter().enumerate().filter_map(move |(index, step)| {
+        let (word, simulate) = (step.action.word(), "run this file with `trial run FILE -- COMMAND`");
+        let (message, help) = match step.action.instance() {
+            _ if instances == 0 && GUEST_ACTIONS.contains(&word) => {
+                (format!("`{word}` needs a command in the simulated world"), simulate.to_owned())
+            }
+            Some(_) if instances == 0 => {
+                ("`instance` needs a command in the simulated world".to_owned(), simulate.to_owned())
+            }
+            Some(number) if number > instances => {
+                (format!("the command has no instance {number}"), format!("add `--instances {number}`"))
+            }
+            _ => return None,
+        };
+        let error = Diagnostic::new(DiagnosticKind::Unsupported, None, message);
+        Some((vec![At::Key("step"), At::Item(index), At::Key(word)], error.help(help)))
     })
 }
 

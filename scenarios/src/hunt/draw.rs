@@ -1,6 +1,6 @@
 //! The faults of one run. They fire at requests that the application sent in a run without faults.
 
-use crate::file::{self, Clients, Step};
+use crate::file::{self, Clients, SimDuration, Step};
 use crate::swarm::Dice;
 use broker_wire::ApiKey::{self, *};
 use std::collections::BTreeMap;
@@ -10,6 +10,9 @@ const DOWN: &str = "50s";
 
 /// Longer than the default `request.timeout.ms` of clients, on their own clocks.
 pub(super) const LONG_OUTAGE: std::time::Duration = std::time::Duration::from_secs(35);
+
+/// How long one of several instances stands still or is cut off: the others take its partitions, and it returns as a zombie.
+pub(super) const BEYOND_SESSION: SimDuration = SimDuration::from_secs(70);
 
 const WRITES: [ApiKey; 1] = [Produce];
 const COMMITS: [ApiKey; 3] = [OffsetCommit, TxnOffsetCommit, EndTxn];
@@ -54,10 +57,24 @@ const EPISODES: [(Episode, bool); 14] = [
     (|draw| draw.kill_with_unsent_records(true), true),
 ];
 
+/// Further episodes for several instances. Each hits the one that has sent the request.
+const OF_INSTANCES: [(Episode, bool); 3] = [
+    (|draw| draw.at("response", &WORK, &format!("pause-command = {{ for = '{BEYOND_SESSION}' }}")), true),
+    (|draw| draw.at("request", &WORK, &format!("isolate-command = {{ for = '{BEYOND_SESSION}' }}")), true),
+    (|draw| draw.at("response", &WORK, &format!("power-off-command = {{ down = '{DOWN}' }}")), true),
+];
+
 /// The faults of run `k`. The runs take the episodes in turn, so that a short hunt has all; some add a second one.
-pub(super) fn steps(seed: u64, k: u64, requests: &BTreeMap<ApiKey, u64>, may_restart: bool) -> Vec<Step> {
+pub(super) fn steps(
+    seed: u64,
+    k: u64,
+    requests: &BTreeMap<ApiKey, u64>,
+    may_restart: bool,
+    instances: u32,
+) -> Vec<Step> {
     let mut draw = Draw { dice: Dice::new(seed, "hunt"), requests };
-    let usable = EPISODES.iter().filter(|(_, restarts)| may_restart || !restarts);
+    let episodes = EPISODES.iter().chain(OF_INSTANCES.iter().filter(|_| instances > 1));
+    let usable = episodes.filter(|(_, restarts)| may_restart || !restarts);
     let drawn: Vec<String> = usable.filter_map(|(episode, _)| episode(&mut draw)).collect();
     let first = k.checked_rem(drawn.len() as u64).map(|turn| &drawn[turn as usize]);
     let second = draw
@@ -144,7 +161,7 @@ mod tests {
 
     fn words(apis: &[ApiKey], may_restart: bool) -> BTreeSet<&'static str> {
         let requests = apis.iter().map(|api| (*api, 20)).collect();
-        (0..200).flat_map(|k| steps(k, k, &requests, may_restart)).map(|step| step.action.word()).collect()
+        (0..200).flat_map(|k| steps(k, k, &requests, may_restart, 2)).map(|step| step.action.word()).collect()
     }
 
     #[test]

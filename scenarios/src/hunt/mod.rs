@@ -1,14 +1,20 @@
 //! Runs an application under drawn faults, and reduces a failure to the faults that it needs.
 //!
-//! The application is not deterministic, so each question about a set of faults is answered by several runs.
+//! In real time, the application is not deterministic, so each question about a set of faults is answered by several runs. Inside
+//! the simulated world, those runs have different seeds.
 
 mod draw;
 
 use crate::explore::{in_parallel, seed_of};
 use crate::file::{Action, NoArguments, Scenario, SimDuration, Step, Trigger};
+use crate::outside::guests::Application;
+use crate::outside::{LONGEST_VISIT, Recording};
 use crate::run::Options;
 use crate::serve::{Command, Destination, Served, Service};
+use crate::simulated::{self, Simulated};
 use broker_wire::ApiKey;
+use reports::RunReport;
+use sim::trace::Checkpoint;
 use std::collections::BTreeMap;
 use std::ffi::OsString;
 use std::sync::Arc;
@@ -26,11 +32,17 @@ const NEEDED_TRIES: u64 = 3;
 /// Drawn faults end by themselves. Kills skip so much time that the end of a shorter scenario would heal later faults.
 const DURATION: SimDuration = SimDuration::from_secs(600);
 
+/// Where the application runs.
+pub(crate) enum Subject {
+    /// In real time. The service has no command yet.
+    Served(Service, Vec<OsString>),
+    Simulated(Application),
+}
+
 pub(crate) struct Hunter {
     pub(crate) scenario: Scenario,
     pub(crate) options: Options,
-    pub(crate) service: Service,
-    pub(crate) words: Vec<OsString>,
+    pub(crate) subject: Subject,
     pub(crate) jobs: usize,
     /// Faults may end the command, which then starts again.
     pub(crate) may_restart: bool,
@@ -39,17 +51,23 @@ pub(crate) struct Hunter {
 /// One run of the application.
 pub(crate) struct Attempt {
     pub(crate) scenario: Scenario,
-    pub(crate) served: Served,
-    pub(crate) restarts: u32,
-    pub(crate) time_limit: Duration,
-    /// What the command printed.
-    pub(crate) log: NamedTempFile,
+    pub(crate) report: RunReport,
+    pub(crate) checkpoints: Vec<Checkpoint>,
+    /// The number of requests that the application sent.
+    pub(crate) requests: BTreeMap<ApiKey, u64>,
+    pub(crate) remains: Remains,
     pub(crate) took: Duration,
+}
+
+/// What repeats a run, and what the command printed.
+pub(crate) enum Remains {
+    Served { recording: Box<Recording>, restarts: u32, time_limit: Duration, log: NamedTempFile },
+    Simulated { application: Arc<Application>, log: Vec<u8> },
 }
 
 impl Attempt {
     fn fails(&self, check: &str) -> bool {
-        self.served.report.violations.iter().any(|violation| violation.check == check)
+        self.report.violations.iter().any(|violation| violation.check == check)
     }
 }
 
@@ -61,8 +79,22 @@ pub(crate) struct Rate {
 }
 
 impl Hunter {
+    /// The number of the signal that has arrived, or 0.
+    pub(crate) fn signal(&self) -> usize {
+        match &self.subject {
+            Subject::Served(Service { signal, .. }, _) | Subject::Simulated(Application { signal, .. }) => {
+                signal.load(Ordering::Relaxed)
+            }
+        }
+    }
+
     pub(crate) fn is_interrupted(&self) -> bool {
-        self.service.signal.load(Ordering::Relaxed) != 0
+        self.signal() != 0
+    }
+
+    /// The number of instances inside the simulated world; 0 in real time.
+    pub(crate) fn guests(&self) -> u32 {
+        if let Subject::Simulated(application) = &self.subject { application.terms.instances } else { 0 }
     }
 
     /// Runs the application once, with these faults only.
@@ -72,22 +104,47 @@ impl Hunter {
     pub(crate) fn attempt(&self, seed: u64, steps: Vec<Step>) -> Result<Attempt, String> {
         let is_long_outage = |step: &Step| matches!(&step.action, Action::HoldRequests(hold) if hold.lasts.is_some_and(|time| time.0 == draw::LONG_OUTAGE));
         // The application cannot use that time.
-        let time_limit = self.service.time_limit + draw::LONG_OUTAGE * u32::from(steps.iter().any(is_long_outage));
+        let outage = draw::LONG_OUTAGE * u32::from(steps.iter().any(is_long_outage));
         let is_fatal = |step: &Step| match &step.action {
             Action::RefuseRequests(fault) => !fault.error.is_retriable(),
+            Action::PauseCommand(fault) | Action::IsolateCommand(fault) => {
+                self.guests() > 1 && fault.lasts == Some(draw::BEYOND_SESSION)
+            }
             action => matches!(action, Action::SkipTime(_) | Action::Rebalance(_)) || is_long_outage(step),
         };
-        let restarts = self.service.restarts.max(if steps.iter().any(is_fatal) { RESTARTS } else { 0 });
+        let restarts = if steps.iter().any(is_fatal) { RESTARTS } else { 0 };
         let mut scenario = Scenario { steps, nemesis: Vec::new(), ..self.scenario.clone() };
         (scenario.run.duration, scenario.run.seed) = (scenario.run.duration.max(DURATION), Some(seed));
         scenario.expect.marks.clear();
-        let log = NamedTempFile::new().map_err(|error| format!("no file for the command's output: {error}"))?;
-        let command = Command { words: self.words.clone(), prints_to: Destination::File(log.path().to_owned()) };
-        let service = Service { command: Some(command), restarts, time_limit, ..self.service.clone() };
         let options = Options { bug: self.options.bug, ..Options::default() };
         let began = crate::bench::real_time();
-        let served = crate::serve::serve(&scenario, seed, &options, &service, &|_| {})?;
-        Ok(Attempt { scenario, served, restarts, time_limit, log, took: crate::bench::real_time() - began })
+        let (report, checkpoints, requests, remains) = match &self.subject {
+            Subject::Served(service, words) => {
+                let log = NamedTempFile::new().map_err(|error| format!("no file for the command's output: {error}"))?;
+                let command = Command { words: words.clone(), prints_to: Destination::File(log.path().to_owned()) };
+                let (restarts, time_limit) = (service.restarts.max(restarts), service.time_limit + outage);
+                let service = Service { command: Some(command), restarts, time_limit, ..service.clone() };
+                let Served { report, checkpoints, recording, requests, .. } =
+                    crate::serve::serve(&scenario, seed, &options, &service, &|_| {})?;
+                (
+                    report,
+                    checkpoints,
+                    requests,
+                    Remains::Served { recording: recording.into(), restarts, time_limit, log },
+                )
+            }
+            Subject::Simulated(application) => {
+                let mut application = application.clone();
+                let terms = &mut application.terms;
+                terms.restarts = terms.restarts.max(restarts);
+                terms.time_limit = LONGEST_VISIT.min(terms.time_limit + outage);
+                let application = Arc::new(application);
+                let Simulated { report, checkpoints, requests, log } =
+                    simulated::run(&application, &scenario, seed, &options);
+                (report, checkpoints, requests, Remains::Simulated { application, log })
+            }
+        };
+        Ok(Attempt { scenario, report, checkpoints, requests, remains, took: crate::bench::real_time() - began })
     }
 
     /// Runs the scenario's own faults together with drawn ones. `requests` are those of a run without faults.
@@ -108,7 +165,7 @@ impl Hunter {
                     required: false,
                 });
             }
-            steps.extend(draw::steps(seed, k, &requests, hunter.may_restart));
+            steps.extend(draw::steps(seed, k, &requests, hunter.may_restart, hunter.guests()));
             steps.iter_mut().for_each(|step| step.required = false);
             hunter.attempt(seed, steps)
         })
@@ -125,10 +182,12 @@ impl Hunter {
     ) -> (Rate, Option<Attempt>) {
         let (hunter, steps, stop) = (self.clone(), steps.to_vec(), Arc::new(AtomicBool::new(self.is_interrupted())));
         let (mut rate, mut witness) = (Rate::default(), None);
-        for attempt in in_parallel(self.jobs, Some(runs), &stop, move |_| hunter.attempt(seed, steps.clone()))
-            .into_iter()
-            .flatten()
-        {
+        // In parallel, the machine's speed would choose the witness.
+        let jobs = if once && self.guests() > 0 { 1 } else { self.jobs };
+        // The first run has the given seed. A second one of guests with that seed would be the same run.
+        let attempt =
+            move |k| hunter.attempt(if k > 0 && hunter.guests() > 0 { seed_of(seed, k) } else { seed }, steps.clone());
+        for attempt in in_parallel(jobs, Some(runs), &stop, attempt).into_iter().flatten() {
             if self.is_interrupted() {
                 stop.store(true, Ordering::Relaxed);
                 continue;
@@ -151,7 +210,7 @@ impl Hunter {
             while from < best.scenario.steps.len() && best.scenario.steps.len() > size {
                 let mut steps = best.scenario.steps.clone();
                 steps.drain(from..steps.len().min(from + size));
-                match self.rate(best.served.report.seed, &steps, check, NEEDED_TRIES, true).1 {
+                match self.rate(best.report.seed, &steps, check, NEEDED_TRIES, true).1 {
                     Some(smaller) => best = smaller,
                     None => from += size,
                 }

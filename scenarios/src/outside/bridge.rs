@@ -3,32 +3,35 @@
 //! It does the same in every tick, live and in a replay: each poll of a task draws from the executor's random numbers. Only the calls
 //! of the gate differ, and they block the whole world.
 
-use super::command::Command;
+mod simulated;
+
+use super::commands::Commands;
 use super::link::{Link, Surroundings};
 use super::picture::Picture;
 use super::progress::Progress;
 use super::{Exchange, Exit, Grant, Input, LONGEST_VISIT, Output, Outside, Source, Stop, state};
 use crate::cluster::desk::Interference;
+use crate::recorder::wire::News;
 use crate::workload::Scene;
 use broker_env::SharedEnv;
 use broker_wire::ApiKey;
 use sim::{HostId, SimTime, World};
 use std::collections::BTreeMap;
 use std::sync::Arc;
+use std::task::{Context, Waker};
 use std::time::Duration;
 
 const TICK: Duration = Duration::from_millis(1);
 
-/// How long connections may stay open after the command has ended, in ticks. Its last requests can still be on their way.
-const LINGER: u64 = 1000;
+/// How long connections may stay open after the command has ended. Its last requests can still be on their way.
+const LINGER: Duration = Duration::from_secs(1);
 
 /// What a recorded input takes besides its bytes.
 const INPUT_BYTES: u64 = size_of::<(u64, Input)>() as u64;
 
 struct Bridge {
     around: Surroundings,
-    source: Source,
-    command: Command,
+    commands: Commands,
     progress: Option<Progress>,
     picture: Picture,
     links: BTreeMap<u64, Link>,
@@ -39,55 +42,64 @@ struct Bridge {
     /// The gate is not asked at all before this time.
     skips_until: SimTime,
     has_skipped: bool,
-    /// The number of fetches before the command's process started.
-    former_fetches: u64,
 }
 
 /// The process of the outside clients' host. It returns when they are done.
 pub(crate) async fn run(world: World, (host, env): (HostId, SharedEnv), scene: Scene, outside: Arc<Outside>) {
-    let Some(source) = outside.take_source() else { return };
+    let mut source = outside.take_source();
+    if source.is_none() && outside.application.is_none() {
+        return;
+    }
     let start = world.now();
     outside.visit().has_workloads = scene.shared.desk(|desk| !desk.scenario.workloads.is_empty());
     let mut bridge = Bridge {
         picture: Picture::default(),
-        source,
-        command: Command::new(outside.plan.has_command, outside.plan.restarts),
+        commands: Commands::new(outside.instances().max(1), outside.plan.has_command, outside.plan.restarts),
         progress: outside.plan.copies.as_ref().map(|copies| Progress::new(copies, &scene)),
-        around: Surroundings { world: world.clone(), host, env, scene, outside: outside.clone() },
+        around: Surroundings { world, host, env, scene, outside: outside.clone() },
         links: BTreeMap::new(),
         outputs: vec![Output::Ready],
         recorded_bytes: 0,
         granted: 0,
         skips_until: start,
         has_skipped: false,
-        former_fetches: 0,
     };
-    let (mut tick, mut over_since) = (0, None);
-    loop {
-        bridge.tick(tick);
-        let is_cut_off = matches!(bridge.source, Source::Replay(_, last) if tick >= last);
-        if bridge.command.ending().is_some() && over_since.is_none() {
-            over_since = Some(tick);
-        }
-        // Only the connections of a command close by themselves.
-        let is_drained = bridge.links.is_empty() || !outside.plan.has_command;
-        if is_cut_off || over_since.is_some_and(|since| is_drained || tick >= since + LINGER) {
-            break;
-        }
-        tick += 1;
-        world.sleep_until(start + Duration::from_millis(tick)).await;
+    if let Some(application) = &outside.application {
+        simulated::run(&mut bridge, application).await;
+    } else if let Some(source) = &mut source {
+        bridge.run_ticks(source, start).await;
     }
     std::mem::take(&mut bridge.links).into_values().for_each(|link| link.close(&bridge.around));
     outside.visit().committed = bridge.progress.as_ref().map(Progress::committed).unwrap_or_default();
-    bridge.command.finish(&mut outside.visit());
+    bridge.commands.finish(&mut outside.visit());
 }
 
 impl Bridge {
-    fn tick(&mut self, tick: u64) {
+    async fn run_ticks(&mut self, source: &mut Source, start: SimTime) {
+        let (mut tick, mut over_since) = (0, None);
+        loop {
+            self.tick(source, tick);
+            let is_cut_off = matches!(source, Source::Replay(_, last) if tick >= *last);
+            if self.commands.ending().is_some() && over_since.is_none() {
+                over_since = Some(tick);
+            }
+            // Only the connections of a command close by themselves.
+            let is_drained = self.links.is_empty() || !self.around.outside.plan.has_command;
+            let has_lingered = |since: u64| Duration::from_millis(tick - since) >= LINGER;
+            if is_cut_off || over_since.is_some_and(|since| is_drained || has_lingered(since)) {
+                break;
+            }
+            tick += 1;
+            self.around.world.sleep_until(start + Duration::from_millis(tick)).await;
+        }
+    }
+
+    fn tick(&mut self, source: &mut Source, tick: u64) {
+        let cx = &mut Context::from_waker(Waker::noop());
         self.follow_faults();
-        self.advance_links();
+        self.advance_links(cx);
         let inputs = loop {
-            let Grant { inputs, queries, until, holds } = self.exchange(tick);
+            let Grant { inputs, queries, until, holds } = self.exchange(source, tick);
             self.granted = until;
             for (id, query) in queries {
                 self.outputs.push(Output::Answer(id, state::answer(&self.around.scene, &query, &mut self.picture)));
@@ -108,11 +120,11 @@ impl Bridge {
             self.apply(input);
         }
         if has_inputs {
-            self.advance_links();
+            self.advance_links(cx);
         }
         self.around.outside.visit().last_tick = tick;
-        if let Some(why) = self.reason_to_stop(tick) {
-            self.command.stop(why, &mut self.outputs);
+        if let Some(why) = self.reason_to_stop(tick, !self.commands.work()) {
+            self.commands.stop(why, &mut self.outputs);
         }
     }
 
@@ -125,10 +137,10 @@ impl Bridge {
                 if let Interference::Skip(time) = fault.what {
                     (self.skips_until, fault.hits) = (self.skips_until.max(now + time), 1);
                 }
-                self.command.fault_started(fault, &mut self.outputs);
+                self.commands.fault_started(fault, &mut self.outputs);
             }
             // No client can tell how fast the time passes while the command is down.
-            if let Some(until) = self.command.advance(now, desk, &mut self.outputs).filter(|_| self.links.is_empty()) {
+            if let Some(until) = self.commands.advance(now, desk, &mut self.outputs).filter(|_| self.links.is_empty()) {
                 self.skips_until = self.skips_until.max(until);
             }
             self.outputs.extend(desk.answers.drain(..).map(|(id, answer)| Output::Answer(id, answer)));
@@ -145,17 +157,17 @@ impl Bridge {
         }
     }
 
-    fn advance_links(&mut self) {
-        let ended = self.links.extract_if(.., |_, link| !link.advance(&self.around, &mut self.outputs));
+    fn advance_links(&mut self, cx: &mut Context<'_>) {
+        let ended = self.links.extract_if(.., |_, link| !link.advance(&self.around, cx, &mut self.outputs));
         for (id, link) in ended.collect::<Vec<_>>() {
             link.close(&self.around);
             self.outputs.push(Output::Close(id));
         }
     }
 
-    fn exchange(&mut self, tick: u64) -> Grant {
+    fn exchange(&mut self, source: &mut Source, tick: u64) -> Grant {
         let unasked = Grant { until: self.granted, ..Grant::default() };
-        match &mut self.source {
+        match source {
             Source::Replay(inputs, _) => {
                 self.outputs.clear();
                 let due = std::iter::from_fn(|| inputs.pop_front_if(|(at, _)| *at <= tick));
@@ -184,24 +196,33 @@ impl Bridge {
         match input {
             Input::Open(id, broker) => {
                 shared.desk(|desk| *desk.first_contact.get_or_insert(now));
+                self.around.outside.visit().has_connected = true;
                 self.links.insert(id, Link::open(&self.around, id, broker));
             }
-            Input::Frame(id, frame) => {
-                if let Some(link) = self.links.get_mut(&id) {
-                    link.receive(&self.around, frame);
-                }
-            }
+            Input::Frame(id, frame) => self.receive(id, frame),
             Input::Close(id) => self.links.get_mut(&id).into_iter().for_each(Link::hang_up),
             Input::Step(id, step) => shared.desk(|desk| desk.steps.push((id, step))),
-            Input::Exited(exit) => self.command.exited(now, exit),
-            Input::Stop(why) => self.command.stop(why, &mut self.outputs),
+            Input::Exited(exit) => self.commands.exited(0, now, exit, &mut self.outputs),
+            Input::Stop(why) => self.commands.stop(why, &mut self.outputs),
         }
     }
 
-    fn reason_to_stop(&mut self, tick: u64) -> Option<Stop> {
+    fn receive(&mut self, id: u64, frame: bytes::Bytes) {
+        if let Some(link) = self.links.get_mut(&id)
+            && link.receive(&self.around, frame) == Some(ApiKey::Fetch)
+        {
+            self.commands.fetched(link.instance);
+        }
+    }
+
+    /// `is_hindered`: a fault keeps the command from working.
+    fn reason_to_stop(&mut self, tick: u64, is_hindered: bool) -> Option<Stop> {
         let Surroundings { scene, outside, .. } = &self.around;
         let (news, history_bytes) = scene.recorder.wire(|wire| (wire.take_news(), wire.bytes()))?;
         let news = state::publish(scene, news);
+        if news.iter().any(|news| matches!(news, News::Acked(..))) {
+            outside.visit().notices.progressed();
+        }
         if self.recorded_bytes + history_bytes > outside.plan.max_bytes {
             // What comes from now on would only take more.
             self.links.values_mut().for_each(Link::hang_up);
@@ -210,13 +231,10 @@ impl Bridge {
         if Duration::from_millis(tick) > LONGEST_VISIT {
             return Some(Stop::TimeLimit);
         }
-        let (progress, fetches) =
-            (self.progress.as_mut()?, outside.visit().requests.get(&ApiKey::Fetch).copied().unwrap_or(0));
-        if !self.command.has_process() {
-            self.former_fetches = fetches;
-        }
-        let was_starting = std::mem::replace(&mut progress.is_starting, fetches == self.former_fetches);
-        let is_busy = !self.command.works()
+        let progress = self.progress.as_mut()?;
+        let was_starting =
+            std::mem::replace(&mut progress.is_starting, self.commands.are_starting(self.around.world.now()));
+        let is_busy = is_hindered
             || was_starting != progress.is_starting
             || scene.shared.view(|view| view.has_open_transactions())
             || self.around.world.now() < self.skips_until

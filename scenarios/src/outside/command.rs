@@ -1,4 +1,4 @@
-//! Decides when the command starts, stands still and ends. The gate has its process.
+//! Decides when one instance of the command starts, stands still and ends. The gate or a guest has its process.
 
 use super::{Ending, Exit, Order, Output, Stop, Visit};
 use crate::cluster::desk::{Desk, Interference, OutsideFault};
@@ -9,6 +9,9 @@ use std::time::Duration;
 
 /// How long a failed command stays down: longer than the default session of a group's member.
 const AFTER_FAILURE: Duration = Duration::from_secs(50);
+
+/// The time from SIGTERM to SIGKILL.
+pub(crate) const GRACE: Duration = Duration::from_secs(5);
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 enum State {
@@ -22,22 +25,30 @@ enum State {
 }
 
 pub(super) struct Command {
+    instance: usize,
     state: State,
+    /// When its latest process started.
+    pub(super) started: SimTime,
+    /// Whether that process has fetched.
+    pub(super) has_fetched: bool,
     restarts: u32,
     not_before: SimTime,
     /// Why the run ends, once the process has.
     ending: Option<Ending>,
     /// The failures after which it was started again.
-    survived: Vec<(checker::SimTime, Exit)>,
+    pub(super) survived: Vec<(checker::SimTime, usize, Exit)>,
     /// When it last exited.
     exited: checker::SimTime,
 }
 
 impl Command {
-    pub(super) fn new(exists: bool, restarts: u32) -> Self {
+    pub(super) fn new(instance: usize, exists: bool, restarts: u32) -> Self {
         let state = if exists { State::Down } else { State::Absent };
         Command {
+            instance,
             state,
+            started: SimTime(0),
+            has_fetched: false,
             restarts,
             not_before: SimTime(0),
             ending: None,
@@ -61,7 +72,7 @@ impl Command {
 
     pub(super) fn finish(&mut self, visit: &mut Visit) {
         visit.ending = Some(self.ending.take().unwrap_or(Ending::Stopped(Stop::Asked)));
-        (visit.survived, visit.exited) = (std::mem::take(&mut self.survived), self.exited);
+        visit.exited = self.exited;
     }
 
     pub(super) fn fault_started(&mut self, fault: &mut OutsideFault, out: &mut Vec<Output>) {
@@ -69,10 +80,8 @@ impl Command {
             return;
         }
         match fault.what {
-            Interference::Stop { is_kill, .. } => {
-                self.signal(if is_kill { Order::Kill } else { Order::Terminate }, out);
-            }
-            Interference::Pause => {}
+            Interference::Stop { order, .. } => self.signal(order, out),
+            Interference::Pause | Interference::Isolate => {}
             _ => return,
         }
         fault.hits = 1;
@@ -80,15 +89,22 @@ impl Command {
 
     fn signal(&mut self, order: Order, out: &mut Vec<Output>) {
         self.state = State::Signaled;
-        out.push(Output::Order(order));
+        out.push(Output::Order(self.instance, order));
     }
 
     /// Follows the faults that last. If the command is down for a known time, returns when that ends.
     pub(super) fn advance(&mut self, now: SimTime, desk: &mut Desk, out: &mut Vec<Output>) -> Option<SimTime> {
         let (mut is_paused, mut down_until) = (false, Some(self.not_before));
         let mut is_down = now < self.not_before;
+        if let Some(has_process) = desk.has_process.get_mut(self.instance) {
+            *has_process = self.has_process();
+        }
+        let is_guest = !desk.instances.is_empty();
         for fault in desk.active() {
             match fault.what {
+                // A guest has the cluster's clock, so it can only be kept from using that time.
+                Interference::Skip(_) => is_paused |= is_guest,
+                _ if fault.instance != self.instance => {}
                 Interference::Pause => is_paused = true,
                 Interference::Stop { until, .. } => {
                     (is_down, down_until) = (true, down_until.zip(until).map(|(a, b)| a.max(b)));
@@ -104,8 +120,11 @@ impl Command {
             State::Paused if !is_paused => (State::Running, Order::Resume),
             _ => return None,
         };
+        if order == Order::Start {
+            (self.started, self.has_fetched) = (now, false);
+        }
         self.state = state;
-        out.push(Output::Order(order));
+        out.push(Output::Order(self.instance, order));
         None
     }
 
@@ -118,7 +137,7 @@ impl Command {
             _ if was_expected => {}
             Exit::Code(1..) | Exit::Signal(_) if self.restarts > 0 => {
                 (self.restarts, self.not_before) = (self.restarts - 1, now + AFTER_FAILURE);
-                self.survived.push((moment(now), exit));
+                self.survived.push((moment(now), self.instance, exit));
             }
             exit => self.ending = Some(Ending::Exited(exit)),
         }
@@ -145,16 +164,16 @@ mod tests {
         }
         command.advance(SimTime::from_secs(seconds), desk, &mut out);
         out.into_iter()
-            .filter_map(|output| if let Output::Order(order) = output { Some(order) } else { None })
+            .filter_map(|output| if let Output::Order(_, order) = output { Some(order) } else { None })
             .collect()
     }
 
     #[test]
     fn a_killed_command_starts_again_when_the_fault_ends_and_its_next_failure_counts() {
-        let (mut command, mut desk) = (Command::new(true, 0), Desk::default());
+        let (mut command, mut desk) = (Command::new(0, true, 0), Desk::default());
         assert_eq!(orders(&mut command, 0, &mut desk), [Order::Start]);
-        let what = Interference::Stop { is_kill: true, until: None };
-        desk.faults.push(OutsideFault { what, is_new: true, ended: None, hits: 0 });
+        let what = Interference::Stop { order: Order::Kill, until: None };
+        desk.faults.push(OutsideFault { what, instance: 0, is_new: true, ended: None, hits: 0 });
         assert_eq!(orders(&mut command, 1, &mut desk), [Order::Kill]);
         command.exited(SimTime::from_secs(1), Exit::Signal(9));
         assert_eq!((orders(&mut command, 2, &mut desk), command.ending()), (vec![], None));
@@ -166,7 +185,7 @@ mod tests {
 
     #[test]
     fn a_failed_command_is_started_only_as_often_as_allowed() {
-        let (mut command, mut desk) = (Command::new(true, 1), Desk::default());
+        let (mut command, mut desk) = (Command::new(0, true, 1), Desk::default());
         orders(&mut command, 0, &mut desk);
         command.exited(SimTime::from_secs(1), Exit::Code(1));
         assert_eq!([50, 51].map(|at| orders(&mut command, at, &mut desk)), [vec![], vec![Order::Start]]);

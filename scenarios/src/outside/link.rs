@@ -19,7 +19,7 @@ use sim::{HostId, World};
 use std::collections::VecDeque;
 use std::pin::Pin;
 use std::sync::Arc;
-use std::task::{Context, Poll, Waker};
+use std::task::{Context, Poll};
 use xxhash_rust::xxh3::xxh3_64;
 
 /// The kind of the trace's event for a response. Payload: its connection and its hash.
@@ -39,6 +39,7 @@ pub(super) struct Surroundings {
 
 /// A request, from its arrival until its response leaves.
 struct Call {
+    instance: usize,
     frame: Bytes,
     /// `None` if it is invalid. The broker gets it anyway, and decides what happens.
     decoded: Option<(RequestHeader, Request)>,
@@ -58,7 +59,13 @@ impl Call {
 
     /// Returns whether a step may have to fire first.
     fn announce(&mut self, around: &Surroundings, kind: EventKind, broker: NodeId) -> bool {
-        let event = Happened { kind, node: Some(broker), partition: None, api: self.api().map(ApiKey::code) };
+        let event = Happened {
+            kind,
+            node: Some(broker),
+            partition: None,
+            api: self.api().map(ApiKey::code),
+            instance: Some(self.instance),
+        };
         !std::mem::replace(&mut self.is_announced, true) && around.scene.shared.events(|events| events.announce(event))
     }
 
@@ -80,6 +87,8 @@ enum Socket {
 
 pub(super) struct Link {
     id: u64,
+    /// The index of the command's instance that has opened it.
+    pub(super) instance: usize,
     broker: NodeId,
     socket: Socket,
     witness: Witness,
@@ -92,10 +101,21 @@ pub(super) struct Link {
 
 impl Link {
     pub(super) fn open(around: &Surroundings, id: u64, broker: NodeId) -> Self {
+        let connecting = around.env.network().connect(&node_name(broker), OUTSIDE_PORT);
+        Link::new(around, (id, 0), broker, Socket::Connecting(connecting))
+    }
+
+    /// Uses a connection that the host of an instance has opened.
+    pub(super) fn over(around: &Surroundings, ids: (u64, usize), broker: NodeId, connection: Connection) -> Self {
+        Link::new(around, ids, broker, Socket::Open(connection))
+    }
+
+    fn new(around: &Surroundings, (id, instance): (u64, usize), broker: NodeId, socket: Socket) -> Self {
         Link {
             id,
+            instance,
             broker,
-            socket: Socket::Connecting(around.env.network().connect(&node_name(broker), OUTSIDE_PORT)),
+            socket,
             witness: Witness::new(around.scene.clone(), broker),
             waiting: VecDeque::new(),
             unwritten: VecDeque::new(),
@@ -105,9 +125,10 @@ impl Link {
         }
     }
 
-    pub(super) fn receive(&mut self, around: &Surroundings, frame: Bytes) {
+    /// Returns the API of a valid request.
+    pub(super) fn receive(&mut self, around: &Surroundings, frame: Bytes) -> Option<ApiKey> {
         if self.is_hung_up {
-            return;
+            return None;
         }
         let decoded = decode_request(Listener::Broker, frame.clone()).ok();
         let pending = decoded.as_ref().and_then(|(header, request)| {
@@ -126,9 +147,18 @@ impl Link {
             let now = around.scene.now();
             around.scene.recorder.wire(|wire| wire.request(&origin, now, request))?
         });
-        let call =
-            Call { frame, decoded, pending, witnessed: None, response: None, is_announced: false, is_held: false };
+        let call = Call {
+            instance: self.instance,
+            frame,
+            decoded,
+            pending,
+            witnessed: None,
+            response: None,
+            is_announced: false,
+            is_held: false,
+        };
         self.waiting.push_back(call);
+        self.waiting.back()?.api()
     }
 
     /// The client has closed the connection. Its last requests still arrive, unless they are held.
@@ -148,21 +178,20 @@ impl Link {
     }
 
     /// Moves what can move now. Returns false when the connection has ended.
-    pub(super) fn advance(&mut self, around: &Surroundings, out: &mut Vec<Output>) -> bool {
-        let mut cx = Context::from_waker(Waker::noop());
+    pub(super) fn advance(&mut self, around: &Surroundings, cx: &mut Context<'_>, out: &mut Vec<Output>) -> bool {
         if let Socket::Connecting(connecting) = &mut self.socket {
-            match Pin::new(connecting).poll(&mut cx) {
+            match Pin::new(connecting).poll(cx) {
                 Poll::Ready(Ok(connection)) => self.socket = Socket::Open(connection),
                 Poll::Ready(Err(_)) => return false,
                 Poll::Pending => return !self.is_hung_up || !self.waiting.is_empty(),
             }
         }
-        let is_writable = self.write(around, &mut cx, out);
+        let is_writable = self.write(around, cx, out);
         if self.is_hung_up {
             let has_more = !self.unwritten.is_empty() || self.waiting.front().is_some_and(|call| !call.is_held);
             return is_writable && has_more;
         }
-        let is_readable = self.read(&mut cx);
+        let is_readable = self.read(cx);
         // Responses that arrived before the end still count.
         self.deliver(around, out) || is_writable && is_readable
     }

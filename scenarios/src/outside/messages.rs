@@ -1,5 +1,6 @@
 //! What the gate and the bridge tell each other. A connection is a number that the gate chooses.
 
+use crate::cluster::desk::Order;
 use crate::file::Predicate;
 use broker_types::NodeId;
 use bytes::Bytes;
@@ -59,18 +60,8 @@ pub(crate) enum Output {
     Close(u64),
     /// The answer to a step or a query.
     Answer(u64, Result<Value, String>),
-    Order(Order),
-}
-
-/// What the gate has to do with the command and its children.
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub(crate) enum Order {
-    Start,
-    Kill,
-    /// SIGTERM, and SIGKILL a while later.
-    Terminate,
-    Pause,
-    Resume,
+    /// For the instance with this index.
+    Order(usize, Order),
 }
 
 /// The bridge waits for a [`Grant`].

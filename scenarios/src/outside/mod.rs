@@ -3,15 +3,23 @@
 //! The [`bridge`] is the process of one simulated host. Each simulated millisecond, it hands its outputs to a [`Source`] and gets
 //! inputs. The source is either the gate in [`crate::serve`], which has the sockets and the real clock, or a [`Recording`] of its
 //! inputs. The world cannot tell them apart, so a recording replays exactly.
+//!
+//! With [`guests`], the clients run inside the world, too. The bridge then has no source, and no ticks.
 
 mod bridge;
 mod command;
+mod commands;
 mod copies;
+pub(crate) mod entrance;
+mod furnish;
+pub(crate) mod guests;
 mod idle_member;
 mod input;
 mod link;
 mod messages;
+mod notices;
 mod picture;
+mod printing;
 mod progress;
 mod recording;
 mod refusal;
@@ -20,12 +28,16 @@ mod state;
 mod summary;
 mod visit;
 
+pub(crate) use crate::cluster::desk::Order;
 pub(crate) use bridge::run;
+pub(crate) use command::GRACE;
 pub(crate) use copies::{Copies, Extras, Guarantee};
+pub(crate) use furnish::furnish;
 pub(crate) use input::{MAX_RECORDS, generated_records, read_records};
-pub(crate) use messages::{Exchange, Exit, Grant, Input, Order, Output, Query, Stop};
+pub(crate) use messages::{Exchange, Exit, Grant, Input, Output, Query, Stop};
+pub(crate) use notices::MAX_FILES;
 pub(crate) use recording::{LONGEST_VISIT, MAX_SIZE, Plan, RECORDING, Recording};
-pub(crate) use summary::STOPPED;
+pub(crate) use summary::{NOT_REPEATABLE, STOPPED};
 pub(crate) use visit::{Ending, Seen, Visit};
 
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, mpsc};
@@ -40,13 +52,24 @@ pub(crate) enum Source {
 /// The outside clients of one run.
 pub(crate) struct Outside {
     pub(crate) plan: Plan,
+    /// The command, if it runs inside the world.
+    pub(crate) application: Option<Arc<guests::Application>>,
     source: Mutex<Option<Source>>,
     visit: Mutex<Visit>,
 }
 
 impl Outside {
     pub(crate) fn new(plan: Plan, source: Source) -> Arc<Self> {
-        Arc::new(Outside { plan, source: Mutex::new(Some(source)), visit: Mutex::default() })
+        Arc::new(Outside { plan, application: None, source: Mutex::new(Some(source)), visit: Mutex::default() })
+    }
+
+    pub(crate) fn of_guests(plan: Plan, application: Arc<guests::Application>) -> Arc<Self> {
+        Arc::new(Outside { plan, application: Some(application), source: Mutex::default(), visit: Mutex::default() })
+    }
+
+    /// The number of hosts for guests.
+    pub(crate) fn instances(&self) -> usize {
+        self.application.as_ref().map_or(0, |application| application.terms.instances as usize)
     }
 
     /// Repeats a recording, but only up to `until`.

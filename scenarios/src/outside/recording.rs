@@ -46,29 +46,41 @@ pub(crate) struct Recording {
 impl Recording {
     pub(crate) fn encode(&self) -> Vec<u8> {
         let extras = self.plan.copies.as_ref().map(|copies| &copies.extras);
-        let mut bytes = postcard::to_extend(&(self, extras), [MAGIC, &[VERSION]].concat()).expect("a vector grows");
-        bytes.extend(xxh3_64(&bytes).to_le_bytes());
-        bytes
+        seal(MAGIC, VERSION, &(self, extras))
     }
 
     /// # Errors
     /// Why the bytes are not a recording.
     pub(crate) fn decode(bytes: &[u8]) -> Result<Self, String> {
-        let damaged = || "it is damaged or cut off".to_owned();
-        match bytes.strip_prefix(MAGIC).ok_or("it is not a recording of `trial serve`")?.first() {
-            Some(1..=VERSION) => {}
-            Some(other) => return Err(format!("it has version {other}, but this build reads versions 1 to {VERSION}")),
-            None => return Err(damaged()),
-        }
-        let (content, sum) = bytes.split_last_chunk().ok_or_else(damaged)?;
-        let content = content.get(MAGIC.len() + 1..).filter(|_| xxh3_64(content) == u64::from_le_bytes(*sum));
-        let (mut recording, rest) =
-            postcard::take_from_bytes::<Recording>(content.ok_or_else(damaged)?).map_err(|_| damaged())?;
-        if let Some(copies) = recording.plan.copies.as_mut().filter(|_| bytes[MAGIC.len()] > 1) {
+        let (version, content) = unseal(MAGIC, VERSION, "a recording of `trial serve`", bytes)?;
+        let (mut recording, rest) = postcard::take_from_bytes::<Recording>(content).map_err(|_| damaged())?;
+        if let Some(copies) = recording.plan.copies.as_mut().filter(|_| version > 1) {
             copies.extras = postcard::from_bytes::<Option<Extras>>(rest).ok().flatten().ok_or_else(damaged)?;
         }
         Ok(recording)
     }
+}
+
+fn damaged() -> String {
+    "it is damaged or cut off".to_owned()
+}
+
+/// Writes a value between its header and its checksum.
+pub(super) fn seal(magic: &[u8], version: u8, value: &impl Serialize) -> Vec<u8> {
+    let mut bytes = postcard::to_extend(value, [magic, &[version]].concat()).expect("a vector grows");
+    bytes.extend(xxh3_64(&bytes).to_le_bytes());
+    bytes
+}
+
+/// Checks the header and the checksum, and returns the version and the bytes of the value. `what` names the format.
+pub(super) fn unseal<'a>(magic: &[u8], latest: u8, what: &str, bytes: &'a [u8]) -> Result<(u8, &'a [u8]), String> {
+    let version = *bytes.strip_prefix(magic).ok_or_else(|| format!("it is not {what}"))?.first().ok_or_else(damaged)?;
+    if !(1..=latest).contains(&version) {
+        return Err(format!("it has version {version}, but this build reads versions 1 to {latest}"));
+    }
+    let (content, sum) = bytes.split_last_chunk().ok_or_else(damaged)?;
+    let content = content.get(magic.len() + 1..).filter(|_| xxh3_64(content) == u64::from_le_bytes(*sum));
+    Ok((version, content.ok_or_else(damaged)?))
 }
 
 #[cfg(test)]

@@ -2,7 +2,8 @@
 
 use super::copies::Due;
 use super::visit::{Ending, Judged, Seen};
-use super::{Exit, Input, Outside, Stop};
+use super::{Exit, Outside, Stop};
+use crate::cluster::desk::instance_name;
 use checker::{CheckResult, SimTime};
 use reports::text::moment;
 use std::time::Duration;
@@ -10,12 +11,15 @@ use std::time::Duration;
 /// The start of the line about a command that was stopped while keys were missing.
 pub(crate) const STOPPED: &str = "trial stopped the command";
 
-fn failure(exit: &Exit) -> Option<String> {
+pub(crate) const NOT_REPEATABLE: &str = "This run is not repeatable: a thread of the command computed for seconds without a \
+    system call, and was switched out at a moment that depends on the machine's speed.";
+
+fn failure(who: &str, exit: &Exit) -> Option<String> {
     match exit {
         Exit::Code(0) => None,
-        Exit::Code(code) => Some(format!("the command failed with exit code {code}")),
-        Exit::Signal(signal) => Some(format!("the command was ended by signal {signal}")),
-        Exit::NotStarted(why) => Some(format!("the command could not start: {why}")),
+        Exit::Code(code) => Some(format!("{who} failed with exit code {code}")),
+        Exit::Signal(signal) => Some(format!("{who} was ended by signal {signal}")),
+        Exit::NotStarted(why) => Some(format!("{who} could not start: {why}")),
     }
 }
 
@@ -29,13 +33,19 @@ impl Outside {
             lines: visit.clients().into_iter().collect(),
             entries: seen.replaced_records(),
         };
+        let notices = &visit.notices;
+        judged.lines.extend(notices.has_forced_switch.then(|| NOT_REPEATABLE.to_owned()));
+        judged.lines.extend(notices.refused.iter().map(|why| format!("A client {why}.")));
         let Some(ending) = &visit.ending else { return judged };
-        for (at, exit) in &visit.survived {
-            judged.lines.extend(failure(exit).map(|what| format!("At {}, {what}, and was started again.", time(*at))));
+        let who = |index| if self.instances() > 1 { instance_name(index) } else { "the command".to_owned() };
+        for (at, instance, exit) in &visit.survived {
+            judged.lines.extend(
+                failure(&who(*instance), exit).map(|what| format!("At {}, {what}, and was started again.", time(*at))),
+            );
         }
         let has_command = self.plan.has_command;
         let failed = match ending {
-            Ending::Exited(exit) => failure(exit),
+            Ending::Exited(exit) => failure(&who(visit.instance), exit),
             Ending::Stopped(Stop::TimeLimit) if has_command => {
                 let goal = if self.plan.copies.is_some() { "caught up" } else { "ended" };
                 Some(format!("the command had not {goal} at the time limit, so it was stopped"))
@@ -43,6 +53,7 @@ impl Outside {
             Ending::Stopped(_) => None,
         };
         let gap = match ending {
+            _ if notices.failure.is_some() => notices.failure.as_ref().map(ToString::to_string),
             Ending::Stopped(Stop::SizeLimit) => Some(format!(
                 "the run was ended at its size limit of {}; raise --max-size",
                 crate::file::Bytes(self.plan.max_bytes)
@@ -52,11 +63,13 @@ impl Outside {
                 Some("the run was ended before the command had caught up".to_owned())
             }
             _ if visit.clients.is_empty() && !visit.has_workloads => {
-                Some("no outside client sent a request".to_owned())
+                let cause = notices.cause().map(|cause| format!("; {cause}")).unwrap_or_default();
+                Some(format!("no outside client sent a request{cause}"))
             }
             _ => None,
         };
         let due = match ending {
+            _ if notices.failure.is_some() => Due::None,
             Ending::Stopped(Stop::CaughtUp) => Due::Committed,
             Ending::Exited(_) if failed.is_none() => Due::All,
             Ending::Stopped(Stop::Asked) if gap.is_none() => Due::All,
@@ -66,7 +79,7 @@ impl Outside {
         let short = copies
             .and_then(|copies| copies.judge((seen, &visit), (due, cluster_failed, self.plan.wall_ms), &mut judged));
         let hint = short.as_ref().and_then(|short| short.hint.clone());
-        if let (Some(short), Ending::Stopped(why), true) = (short, ending, has_command) {
+        if let (Some(short), Ending::Stopped(why), true) = (short, ending, has_command && notices.failure.is_none()) {
             let (when, option) = match why {
                 Stop::CaughtUp => ("when it was quiet", "; --quiet-time waits longer"),
                 Stop::TimeLimit => ("at the time limit", "; --time-limit waits longer"),
@@ -78,8 +91,8 @@ impl Outside {
             judged.gaps.extend((due == Due::Committed).then(|| unproven.to_owned()));
         }
         if has_command {
-            let has_connected = visit.inputs.iter().any(|(_, input)| matches!(input, Input::Open(..)));
-            let unheard = match has_connected {
+            let unheard = match visit.has_connected {
+                _ if notices.failure.is_some() => None,
                 _ if !visit.clients.is_empty() || matches!(ending, Ending::Exited(Exit::NotStarted(_))) => None,
                 true => Some("A client connected, but sent no valid request; check its security.protocol".to_owned()),
                 false => {
@@ -87,14 +100,25 @@ impl Outside {
                 }
             };
             let mut check = CheckResult::new("command");
-            check.opportunity(1);
+            check.opportunity(u64::from(notices.failure.is_none() || failed.is_some()));
+            let refused = |what: String| format!("The simulation refused a call of the command: {what}");
+            let (cause, others) = (notices.cause().map(refused), notices.others(failed.is_some()).map(refused));
+            // That check names the cause itself.
+            let lacks_copies =
+                judged.checks.iter().any(|check| check.id == "copies-complete" && check.violations_in_all > 0);
             match failed {
                 Some(what) => {
-                    let what = [what].into_iter().chain(unheard.or(hint)).collect::<Vec<_>>().join(". ");
-                    check.violate("The command ends in time, with exit code 0.", vec![what], Some(visit.exited.0));
+                    let what = [what].into_iter().chain(cause).chain(unheard.or(hint)).collect::<Vec<_>>().join(". ");
+                    let last = visit.output.last_line(visit.instance);
+                    let last = last.map(|line| format!("its last output, at {}: {}", moment(line.at), line.text));
+                    let evidence: Vec<String> = [what].into_iter().chain(last).collect();
+                    check.violate("The command ends in time, with exit code 0.", evidence, Some(visit.exited.0));
                 }
-                None => judged.lines.extend(unheard.map(|line| line + ".")),
+                None => judged
+                    .lines
+                    .extend(cause.filter(|_| !lacks_copies).into_iter().chain(unheard).map(|line| line + ".")),
             }
+            judged.lines.extend(others.map(|line| line + "."));
             judged.checks.push(check);
         }
         judged.gaps.extend(gap);

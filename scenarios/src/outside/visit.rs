@@ -1,5 +1,7 @@
 //! What outside clients did.
 
+use super::notices::Notices;
+use super::printing::Printing;
 use super::{Exit, Input, Stop};
 use crate::recorder::wire::{Details, Payload};
 use broker_wire::ApiKey;
@@ -22,16 +24,28 @@ pub(crate) enum Ending {
     Stopped(Stop),
 }
 
+impl Ending {
+    pub(super) fn is_failure(&self) -> bool {
+        matches!(self, Ending::Exited(exit) if *exit != Exit::Code(0))
+    }
+}
+
 #[derive(Default)]
 pub(crate) struct Visit {
     pub(super) inputs: Vec<(u64, Input)>,
     pub(super) last_tick: u64,
     /// `None` while the clients work.
     pub(crate) ending: Option<Ending>,
-    /// When the command last exited.
+    /// The index of the instance that the ending is about.
+    pub(super) instance: usize,
+    /// When it last exited.
     pub(super) exited: SimTime,
-    /// The failures after which it was started again.
-    pub(super) survived: Vec<(SimTime, Exit)>,
+    /// The failures after which an instance was started again.
+    pub(super) survived: Vec<(SimTime, usize, Exit)>,
+    pub(super) has_connected: bool,
+    /// Only guests have these.
+    pub(crate) notices: Notices,
+    pub(crate) output: Printing,
     /// The number of requests by client id.
     pub(super) clients: BTreeMap<Arc<str>, u64>,
     pub(crate) requests: BTreeMap<ApiKey, u64>,

@@ -6,6 +6,7 @@ use super::options::{Options, Phase, Status};
 use super::rules;
 use super::time_limits::{self, BOOT};
 use crate::cluster::capture::address;
+use crate::cluster::desk::instance_name;
 use crate::cluster::{Cluster, bootstrap};
 use crate::faults::{Faults, new_topic};
 use crate::file::{self, Scenario, Workload};
@@ -120,10 +121,18 @@ pub(super) fn start_nodes(world: World, scenario: Scenario, options: &Options, n
         options.capture.as_deref().map(|file| (file, cluster.requests.capture(&world, file, scene.shared.sample())));
     cluster.start_all();
     let mut clients = workload::add_hosts(&world, &scenario, &options.workloads, &scene);
+    if let Some(count @ 1..) = outside.as_ref().map(|outside| outside.instances()) {
+        // Such a process stands for the kernel. The bridge starts the guests in it.
+        let add = |index| world.add_node(&instance_name(index), Arc::new(|_, _| Box::pin(std::future::pending())));
+        let hosts: Vec<HostId> = (0..count).map(add).collect();
+        scene.shared.desk(|desk| (desk.instances, desk.has_process) = (hosts, vec![false; count]));
+    }
     clients.extend(outside.clone().map(|outside| add_outside_host(&world, &scene, outside)));
     let admin = world.add_node("admin", Arc::new(|_, _| Box::pin(std::future::pending())));
+    let instances = scene.shared.desk(|desk| desk.instances.clone());
     if let Some((file, captured)) = captured
-        && let Err(error) = captured.and_then(|()| name_hosts(&cluster, file, clients.iter().chain([&admin])))
+        && let Err(error) =
+            captured.and_then(|()| name_hosts(&cluster, file, clients.iter().chain(&instances).chain([&admin])))
     {
         eprintln!("trial: {}: {error}", file.display());
     }
@@ -262,7 +271,7 @@ fn set_coordinators_rules(setup: &Setup, kind: CoordinatorKind) -> usize {
 }
 
 /// Gives the judge the rules of a topic.
-fn set_rules(setup: &Setup, topic: TopicId, partitions: u32, rules: PartitionRules) {
+pub(super) fn set_rules(setup: &Setup, topic: TopicId, partitions: u32, rules: PartitionRules) {
     setup.scene.shared.judge(|judge| {
         for partition in 0..i32::try_from(partitions).unwrap_or(0) {
             judge.context_mut().partitions.insert(TopicIdPartition { topic, partition }, rules);

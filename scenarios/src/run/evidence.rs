@@ -68,6 +68,7 @@ impl Notes {
         }
         let context = Context {
             ledger: Some(judge.ledger()),
+            lineage: Some(judge.lineage()),
             excuses: Some(judge.excuses()),
             final_reads_reached_end: read,
             ..judge.context().clone()

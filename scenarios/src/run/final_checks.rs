@@ -2,13 +2,14 @@
 
 use super::boot::Setup;
 use super::evidence::Evidence;
+use super::fresh_start::FreshStart;
 use super::groups::{self, GroupResults};
 use super::heal::Recovery;
 use super::options::Phase;
 use super::readable::{ReadablePartitions, has_transactions, wait_for_timeouts};
 use super::rules;
 use crate::cluster::{Cluster, end_state, metadata_ends};
-use crate::file::Isolation;
+use crate::file::{Isolation, Topic};
 use crate::partition_rules;
 use crate::recorder::{Sending, digest, moment, outcome, value_bytes};
 use crate::workload::{self, ProducerIds};
@@ -29,15 +30,28 @@ pub(super) async fn collect(setup: &Setup, recovery: Recovery<'_>) -> Evidence {
     setup.status.enter(Phase::FinalChecks);
     let mut readable = ReadablePartitions::ask(setup).await;
     let late = readable.late();
-    let mut canaries = send_canaries(setup, |partition| !late.contains(partition)).await;
+    let mut canaries = send_canaries(setup, &setup.topics(), |partition| !late.contains(partition)).await;
     recovery.catch_up(cluster).await;
     let GroupResults { ends: groups, canaries: of_groups } = groups::finish(setup).await;
     canaries.extend(of_groups);
     let clients_ended = world.now();
     readable.wait().await;
-    canaries.extend(send_canaries(setup, |partition| late.contains(partition)).await);
+    canaries.extend(send_canaries(setup, &setup.topics(), |partition| late.contains(partition)).await);
+    let with_isolation = |topic: Topic| (has_transactions(setup, &topic), topic);
+    let mut topics: Vec<(bool, Topic)> = setup.topics().into_iter().map(with_isolation).collect();
+    match FreshStart::begin(setup, &recovery).await {
+        Ok(None) => {}
+        Ok(Some(fresh)) => {
+            if !fresh.has_transactions() {
+                canaries.extend(send_canaries(setup, std::slice::from_ref(&fresh.topic), |_| true).await);
+            }
+            canaries.extend(fresh.run_clients().await);
+            topics.push((fresh.has_transactions(), fresh.topic));
+        }
+        Err(failed) => canaries.push(*failed),
+    }
     let mut reached_end = Vec::new();
-    for topic in setup.topics() {
+    for (has_transactions, topic) in &topics {
         let name = TopicName::from(topic.name.as_str());
         let read = |isolation| {
             let deadline = setup.admin.mono() + crate::time_limits::open_transactions(scenario);
@@ -45,7 +59,7 @@ pub(super) async fn collect(setup: &Setup, recovery: Recovery<'_>) -> Evidence {
         };
         let mut complete = read(Isolation::ReadUncommitted).await;
         // Other readers see aborted records, too.
-        if has_transactions(setup, &topic) {
+        if *has_transactions {
             let committed = read(Isolation::ReadCommitted).await;
             complete.retain(|partition| committed.contains(partition));
         }
@@ -54,7 +68,9 @@ pub(super) async fn collect(setup: &Setup, recovery: Recovery<'_>) -> Evidence {
     setup.report_progress();
     // No reader waits for a transaction that has only the offsets of a group without members.
     wait_for_timeouts(setup, clients_ended).await;
-    let idle = match rules::time_for_cleanup(scenario) {
+    let time_for_cleanup = rules::time_for_cleanup(scenario);
+    let active_when_idle = time_for_cleanup.map(|_| cluster.active_segments()).unwrap_or_default();
+    let idle = match time_for_cleanup {
         Some(time) => Some(wait_for_cleanup(cluster, time).await),
         None => None,
     };
@@ -75,6 +91,7 @@ pub(super) async fn collect(setup: &Setup, recovery: Recovery<'_>) -> Evidence {
     let state = EndState {
         groups,
         idle,
+        active_when_idle,
         unrecovered,
         readable: readable.results(),
         ..end_state(cluster, canaries, convergence)
@@ -82,13 +99,13 @@ pub(super) async fn collect(setup: &Setup, recovery: Recovery<'_>) -> Evidence {
     let (faults, without_effect) = recovery.faults.account();
     setup.notes().faults = faults;
     let evidence = setup.notes().evidence(scenario, state, reached_end.into_iter().lean_collect());
-    let partitions = setup.topics().into_iter().flat_map(|topic| groups::partitions(setup, &topic.name));
+    let partitions = topics.iter().flat_map(|(_, topic)| groups::partitions(setup, &topic.name));
     let unread = workload::unread(&evidence.context, partitions.map(|(_, id)| id));
     Evidence { without_effect, in_sync: recovery.in_sync.map(moment), ..evidence.lacking(unread) }
 }
 
 /// Sends one record with acks=all to each of these partitions, to show that the cluster works.
-async fn send_canaries(setup: &Setup, is_wanted: impl Fn(&TopicPartition) -> bool) -> Vec<Canary> {
+async fn send_canaries(setup: &Setup, topics: &[Topic], is_wanted: impl Fn(&TopicPartition) -> bool) -> Vec<Canary> {
     let (scene, admin) = (&setup.scene, &setup.admin);
     let client = scene.client(admin.clone(), "canary");
     let config =
@@ -97,7 +114,7 @@ async fn send_canaries(setup: &Setup, is_wanted: impl Fn(&TopicPartition) -> boo
     let session = scene.recorder.session();
     let mut ids = ProducerIds::new(scene, session);
     let mut canaries = Vec::new();
-    for topic in setup.topics() {
+    for topic in topics {
         let name = TopicName::from(topic.name.as_str());
         let Some(topic_id) = scene.shared.view(|view| view.topic_id(&topic.name)) else { continue };
         // A compacted topic refuses records without keys.

@@ -102,6 +102,7 @@ pub(super) fn judge(
         context: evidence.context,
         topics: view.names,
         application: [lines, remarks].concat(),
+        guests: None,
         voters: scenario.cluster.controller_ids().collect(),
         traffic,
         remarks: Vec::new(),

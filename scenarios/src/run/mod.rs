@@ -9,6 +9,7 @@ mod boot;
 mod evidence;
 mod failed_boot;
 mod final_checks;
+mod fresh_start;
 mod groups;
 mod heal;
 mod judge;

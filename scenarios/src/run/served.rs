@@ -93,8 +93,8 @@ async fn write_and_abort(setup: &Setup, client: &Client, records: Vec<Record>) -
 pub(super) async fn run<'a>(setup: &'a Setup, mut schedule: Schedule, outside: &Outside) -> Faults<'a> {
     let Setup { cluster, scene, scenario, .. } = setup;
     let (world, shared) = (&cluster.world, &scene.shared);
-    let mut faults =
-        Faults::new(cluster, scene, setup.admin.clone(), Schedule::default(), world.now(), setup.clients.clone());
+    let clients = shared.desk(|desk| [&setup.clients[..], &desk.instances].concat());
+    let mut faults = Faults::new(cluster, scene, setup.admin.clone(), Schedule::default(), world.now(), clients);
     if !schedule.steps.is_empty() {
         let heal =
             Step { trigger: Trigger::At(scenario.run.duration), action: Action::Heal(NoArguments {}), required: false };
@@ -118,7 +118,11 @@ pub(super) async fn run<'a>(setup: &'a Setup, mut schedule: Schedule, outside: &
         let now = world.now();
         if let Some(zero) = shared.desk(|desk| desk.first_contact) {
             schedule.steps.drain(..).for_each(|step| add(&mut faults, step, zero));
-            shared.desk(|desk| desk.has_schedule = true);
+            shared.desk(|desk| {
+                if !std::mem::replace(&mut desk.has_schedule, true) {
+                    desk.wake_bridge();
+                }
+            });
             while let Some((_, condition)) = conditions.next_if(|(time, _)| zero + time.0 <= now) {
                 super::traffic::check(setup, condition);
             }
@@ -143,6 +147,9 @@ pub(super) async fn run<'a>(setup: &'a Setup, mut schedule: Schedule, outside: &
             shared.desk(|desk| desk.account = account);
         }
         faults.run_until(now + POLL).await;
+        if outside.application.is_some() {
+            setup.report_progress();
+        }
         if outside.plan.copies.is_some() {
             let is_calm = faults.is_calm();
             shared.desk(|desk| desk.is_calm = is_calm);

@@ -1,10 +1,10 @@
 //! Keeps the world at the pace of the real clock, and passes everything between it and the real world.
 
-use super::entrance::Entrance;
 use super::events::{Addresses, Event, Reply, Time};
 use super::process::Process;
 use super::sockets::{self, Socket};
 use super::{Service, control};
+use crate::outside::entrance::{Entrance, MAX_CONNECTIONS};
 use crate::outside::{Exchange, Grant, Input, Order, Output, Stop};
 use broker_types::NodeId;
 use serde_json::json;
@@ -115,7 +115,7 @@ impl<'a> Gate<'a> {
                 }
                 drop(self.replies.remove(&id).map(|reply| reply.send(answer)));
             }
-            Output::Order(order) => match (&self.service.command, order) {
+            Output::Order(_, order) => match (&self.service.command, order) {
                 (Some(command), Order::Start) => self.process = command.start(self.addresses, &self.events.0),
                 _ => self.process.iter().for_each(|process| process.apply(order)),
             },
@@ -196,7 +196,7 @@ impl<'a> Gate<'a> {
         self.last_id += u64::from(!matches!(event, Event::Input(_)));
         let id = self.last_id;
         match event {
-            Event::Accepted(..) if self.sockets.len() >= sockets::MAX_CONNECTIONS => {}
+            Event::Accepted(..) if self.sockets.len() >= MAX_CONNECTIONS => {}
             Event::Accepted(broker, stream) => {
                 self.sockets.insert(id, Socket::new(id, *stream, self.events.0.clone()));
                 grant.inputs.push(Input::Open(id, broker));

@@ -79,7 +79,7 @@ pub(crate) fn serve(
         tokio::runtime::Builder::new_current_thread().enable_all().build().map_err(|error| error.to_string())?;
     let private = tempfile::Builder::new().permissions(std::fs::Permissions::from_mode(0o700)).tempdir();
     let private = private.map_err(|error| format!("no folder for the settings of clients: {error}"))?;
-    let (entrance, files) = runtime.block_on(entrance::Entrance::new(service.tls, &service.users, private.path()))?;
+    let (entrance, files) = runtime.block_on(entrance::open(service.tls, &service.users, private.path()))?;
     let addresses = Addresses {
         bootstrap_servers: servers.join(","),
         control: control.url(),

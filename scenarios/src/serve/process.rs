@@ -1,7 +1,7 @@
 //! The command's process. It has a process group of its own, so that signals reach its children, too.
 
 use super::events::{Addresses, Event};
-use crate::outside::{Exit, Input, Order};
+use crate::outside::{Exit, GRACE, Input, Order};
 use rustix::process::{Pid, Signal, kill_process_group};
 use std::ffi::OsString;
 use std::io::IsTerminal;
@@ -10,11 +10,7 @@ use std::path::PathBuf;
 use std::process::Stdio;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::time::Duration;
 use tokio::sync::mpsc::UnboundedSender;
-
-/// The time from SIGTERM to SIGKILL.
-const GRACE: Duration = Duration::from_secs(5);
 
 #[derive(Clone, Debug)]
 pub(crate) struct Command {
@@ -108,7 +104,7 @@ impl Process {
     pub(super) fn apply(&self, order: Order) {
         match order {
             Order::Start => {}
-            Order::Kill => self.0.signal(Signal::KILL),
+            Order::Kill | Order::PowerOff => self.0.signal(Signal::KILL),
             Order::Pause => self.0.signal(Signal::STOP),
             Order::Resume => self.0.signal(Signal::CONT),
             Order::Terminate => {

@@ -1,9 +1,9 @@
 //! The real connections of Kafka clients.
 
-use super::entrance::Entrance;
 use super::events::Event;
 use crate::outside::Input;
-use broker_env::{Connection, ReadHalf, WriteHalf};
+use crate::outside::entrance::{Entrance, LEAST_BYTES, MAX_CONNECTIONS, UNREAD_BYTES, WAITING_BYTES, weight};
+use broker_env::{Connection, ReadHalf, TokioEnv, WriteHalf};
 use broker_security::Admitted;
 use broker_types::NodeId;
 use broker_wire::frame::FrameReader;
@@ -16,14 +16,6 @@ use tokio::sync::mpsc::{UnboundedReceiver, UnboundedSender, unbounded_channel};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tokio::task::AbortHandle;
 
-/// Further connections are closed at once.
-pub(super) const MAX_CONNECTIONS: usize = 1000;
-/// The gate stops reading a socket while the bridge has this much of it.
-const WAITING_BYTES: usize = 8 << 20;
-/// What a request counts at least, so that their number has a limit, too.
-const LEAST_BYTES: usize = 1 << 10;
-/// A client that leaves this much of its responses unread loses its connection.
-const UNREAD_BYTES: usize = 256 << 20;
 /// These requests have credentials, which no recording may keep.
 const SECRET: [ApiKey; 2] = [ApiKey::SaslAuthenticate, ApiKey::AlterUserScramCredentials];
 
@@ -42,7 +34,11 @@ pub(super) async fn accept(
                 let (entrance, events) = (entrance.clone(), events.clone());
                 tokio::spawn(async move {
                     let _place = place;
-                    events.send(Event::Accepted(broker, Box::new(entrance.admit(stream).await?))).ok()
+                    let admitted = entrance.admit(TokioEnv::adopt(stream).ok()?).await;
+                    if let Err(Some(why)) = &admitted {
+                        eprintln!("note: a client {why}");
+                    }
+                    events.send(Event::Accepted(broker, Box::new(admitted.ok()?))).ok()
                 });
             }
             // Too many open files, for example.
@@ -57,10 +53,6 @@ pub(super) struct Socket {
     unread: Arc<Semaphore>,
     waiting: Arc<Semaphore>,
     reader: AbortHandle,
-}
-
-fn weight(bytes: usize) -> usize {
-    bytes.clamp(LEAST_BYTES, WAITING_BYTES)
 }
 
 impl Socket {

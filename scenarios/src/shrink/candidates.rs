@@ -1,6 +1,6 @@
 //! The ways to make a scenario smaller. Candidates may be invalid: the parser decides.
 
-use crate::file::{Field, Node, Scenario, SimDuration, Step, Target, Trigger};
+use crate::file::{self, Clients, Field, Node, Scenario, SimDuration, Step, Target, Trigger};
 use broker_types::lean::LeanSort;
 use std::time::Duration;
 
@@ -13,20 +13,27 @@ const SECOND: Duration = Duration::from_secs(1);
 /// Changes to one document that can be made in any combination.
 pub(super) struct Edits {
     document: Node,
+    clients: Clients,
     /// Paths in the order of the file, and their new values. `None` removes the field.
     edits: Vec<(Vec<usize>, Option<Node>)>,
 }
 
 impl Edits {
+    fn new(document: Node, edits: Vec<(Vec<usize>, Option<Node>)>) -> Self {
+        // Only the scenario of an application can name groups and topics that it does not define.
+        let clients = if document.scenario().is_some() { Clients::Own } else { Clients::Outside };
+        Edits { document, clients, edits }
+    }
+
     fn removing(document: Node, select: impl Fn(&Field<'_>) -> bool) -> Self {
         let edits = document.fields().into_iter().filter(select).map(|field| (field.path, None)).collect();
-        Edits { document, edits }
+        Edits::new(document, edits)
     }
 
     fn replacing(document: Node, replace: impl Fn(&Field<'_>) -> Option<Node>) -> Self {
         let edit = |field: Field<'_>| replace(&field).map(|value| (field.path, Some(value)));
         let edits = document.fields().into_iter().filter_map(edit).collect();
-        Edits { document, edits }
+        Edits::new(document, edits)
     }
 
     /// Drops the edits that are invalid alone, such as removing a required field. They would spoil every combination.
@@ -46,7 +53,7 @@ impl Edits {
         for (_, (path, value)) in self.edits.iter().enumerate().rev().filter(|(index, _)| chosen.contains(index)) {
             document.set(path, value.clone());
         }
-        document.scenario()
+        file::parse_for(self.clients, "", &document.to_toml()).ok()
     }
 }
 

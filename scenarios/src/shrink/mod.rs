@@ -22,8 +22,10 @@ mod tests;
 pub(crate) use shrunk::{FILE, Shrunk, Size};
 
 use crate::file::Scenario;
+use crate::outside::guests::Application;
 use broker_types::planted::Bug;
 use std::fmt;
+use std::sync::Arc;
 
 /// The default and the maximum of [`Job::runs`].
 pub(crate) const RUNS: u64 = 200;
@@ -32,6 +34,8 @@ pub(crate) const RUNS: u64 = 200;
 #[derive(Clone, Copy)]
 pub(crate) struct Job<'a> {
     pub(crate) scenario: &'a Scenario,
+    /// The command that takes the place of its workloads.
+    pub(crate) application: Option<&'a Arc<Application>>,
     pub(crate) seed: u64,
     pub(crate) bug: Option<Bug>,
     /// The number of parallel runs.
@@ -62,5 +66,5 @@ impl fmt::Display for NotShrunk {
 /// Shrinks a failing run; [`Shrunk::save`] writes the file. `go_on` gets the best result so far before each run, and ends the
 /// search by returning false.
 pub(crate) fn shrink(job: &Job<'_>, go_on: &mut dyn FnMut(&Shrunk) -> bool) -> Result<Shrunk, NotShrunk> {
-    search::search(job, outcome::simulate, go_on)
+    search::search(job, &|scenario, seed, bug| outcome::simulate(job.application, scenario, seed, bug), go_on)
 }

@@ -1,13 +1,16 @@
 //! What the search keeps of a run.
 
 use crate::file::Scenario;
+use crate::outside::guests::Application;
 use crate::run::Options;
+use crate::simulated;
 use broker_types::lean::LeanCollect;
 use broker_types::planted::Bug;
 use checker::Verdict;
 use reports::RunReport;
 use std::collections::BTreeSet;
 use std::panic::{AssertUnwindSafe, catch_unwind};
+use std::sync::Arc;
 use std::time::Duration;
 
 /// How a run ended. Two failures are the same if these values are equal.
@@ -44,9 +47,17 @@ pub(super) struct Outcome {
     pub(super) idle: BTreeSet<usize>,
 }
 
-pub(super) fn simulate(scenario: &Scenario, seed: u64, bug: Option<Bug>) -> Outcome {
+pub(super) fn simulate(
+    application: Option<&Arc<Application>>,
+    scenario: &Scenario,
+    seed: u64,
+    bug: Option<Bug>,
+) -> Outcome {
     let options = Options { bug, without_observations: true, ..Options::default() };
-    let run = || of_report(&crate::run::run(scenario, seed, &options));
+    let mut scenario = scenario.clone();
+    // `trial run` does the same with the result.
+    application.iter().for_each(|application| application.furnish(&mut scenario));
+    let run = || of_report(&simulated::simulate(application, &scenario, seed, &options).report);
     catch_unwind(AssertUnwindSafe(run))
         .unwrap_or_else(|_| Outcome { ending: Ending::Inconclusive("trial panicked".to_owned()), ..Outcome::default() })
 }

@@ -5,7 +5,7 @@ use crate::file::Scenario;
 use broker_types::planted::Bug;
 use std::collections::BTreeMap;
 
-pub(super) type Simulate = fn(&Scenario, u64, Option<Bug>) -> Outcome;
+pub(super) type Simulate<'a> = &'a (dyn Fn(&Scenario, u64, Option<Bug>) -> Outcome + Sync);
 
 /// One run that the search may need.
 #[derive(Clone, Copy)]
@@ -23,8 +23,8 @@ impl Attempt<'_> {
     }
 }
 
-pub(super) struct Runner {
-    simulate: Simulate,
+pub(super) struct Runner<'s> {
+    simulate: Simulate<'s>,
     jobs: usize,
     /// Runs that the search has asked for.
     used: BTreeMap<Key, Outcome>,
@@ -32,8 +32,8 @@ pub(super) struct Runner {
     ahead: BTreeMap<Key, Outcome>,
 }
 
-impl Runner {
-    pub(super) fn new(simulate: Simulate, jobs: usize) -> Self {
+impl<'s> Runner<'s> {
+    pub(super) fn new(simulate: Simulate<'s>, jobs: usize) -> Self {
         Runner { simulate, jobs, used: BTreeMap::new(), ahead: BTreeMap::new() }
     }
 

@@ -5,7 +5,7 @@ use super::outcome::{Ending, Outcome};
 use super::runner::{Attempt, Runner, Simulate};
 use super::shrunk::{End, SEEDS, Shrunk, Size};
 use super::{Job, NotShrunk};
-use crate::file::{Budget, ExpectedVerdict, Scenario};
+use crate::file::{self, Budget, Clients, ExpectedVerdict, Scenario};
 use crate::run::{MAX_MEMORY, refused_workloads, unmet_needs};
 use std::time::Duration;
 
@@ -21,7 +21,9 @@ const MAX_MEASURED_STEPS: usize = 100;
 
 struct Search<'a> {
     best: Shrunk,
-    runner: Runner,
+    runner: Runner<'a>,
+    /// Whose names a candidate may use.
+    clients: Clients,
     go_on: &'a mut dyn FnMut(&Shrunk) -> bool,
     /// The [`objections`] to the original, which `--max-memory` can override.
     objections: usize,
@@ -31,7 +33,7 @@ struct Search<'a> {
 
 pub(super) fn search(
     job: &Job<'_>,
-    simulate: Simulate,
+    simulate: Simulate<'_>,
     go_on: &mut dyn FnMut(&Shrunk) -> bool,
 ) -> Result<Shrunk, NotShrunk> {
     let outcome = simulate(job.scenario, job.seed, job.bug);
@@ -51,6 +53,7 @@ pub(super) fn search(
     let mut search = Search {
         best: Shrunk::new(job, Size::of(&start), outcome),
         runner: Runner::new(simulate, job.jobs),
+        clients: job.application.map_or(Clients::Own, |application| Clients::Guests(application.terms.instances)),
         go_on,
         objections: objections(job.scenario),
         is_reducing: true,
@@ -210,7 +213,7 @@ impl Search<'_> {
     }
 
     fn can_run(&self, scenario: &Scenario) -> bool {
-        scenario.to_toml().parse::<Scenario>().is_ok() && objections(scenario) <= self.objections
+        file::parse_for(self.clients, "", &scenario.to_toml()).is_ok() && objections(scenario) <= self.objections
     }
 
     /// Returns the outcome of the first attempt; `None` if the budget is spent or the search was interrupted.

@@ -65,6 +65,8 @@ pub(crate) struct Shrunk {
     /// A seed with which it fails.
     pub(super) seed: u64,
     pub(super) bug: Option<Bug>,
+    /// What the command that runs it needs for its application.
+    arguments: String,
     pub(super) outcome: Outcome,
     original_name: String,
     original_seed: u64,
@@ -87,6 +89,7 @@ impl Shrunk {
             scenario: job.scenario.clone(),
             seed: job.seed,
             bug: job.bug,
+            arguments: job.application.map(|application| application.arguments()).unwrap_or_default(),
             original_name: job.scenario.name.clone(),
             original_seed: job.seed,
             original_size,
@@ -197,7 +200,7 @@ impl Shrunk {
 
     /// The command that runs the saved file.
     pub(crate) fn command(&self, file: &Path) -> String {
-        Options { bug: self.bug, ..Options::default() }.command(&file.to_string_lossy(), self.seed)
+        Options { bug: self.bug, ..Options::default() }.command(&file.to_string_lossy(), self.seed) + &self.arguments
     }
 
     /// The report for people.

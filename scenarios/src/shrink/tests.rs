@@ -1,7 +1,6 @@
 //! The search, with rules in place of the simulation.
 
 use super::outcome::{Ending, Outcome};
-use super::runner::Simulate;
 use super::shrunk::End;
 use super::{Job, RUNS, Shrunk};
 use crate::file::{self, Node, Scenario};
@@ -15,6 +14,8 @@ workload = [{ produce = { topic = "a", clients = 3, rate = "6001/m", compression
 step = [{ at = "20s", wipe = { node = "broker-5", down = "1s" } }, { at = "30s", pause = { node = "broker-1", for = "1s" } }]
 nemesis = [{ crash = { nodes = "any broker", every = "5s..9s", down = "1s" } }]
 "#;
+
+type Simulate = fn(&Scenario, u64, Option<Bug>) -> Outcome;
 
 fn has(scenario: &Scenario, words: &[&str]) -> bool {
     let text = scenario.to_toml();
@@ -38,8 +39,8 @@ fn wipe_and_pause(scenario: &Scenario, seed: u64, _: Option<Bug>) -> Outcome {
 }
 
 fn shrink(simulate: Simulate, jobs: usize, runs: u64) -> Shrunk {
-    let job = Job { scenario: &LARGE.parse().unwrap(), seed: 100, bug: None, jobs, runs };
-    super::search::search(&job, simulate, &mut |_| true).unwrap()
+    let job = Job { scenario: &LARGE.parse().unwrap(), application: None, seed: 100, bug: None, jobs, runs };
+    super::search::search(&job, &simulate, &mut |_| true).unwrap()
 }
 
 #[test]

@@ -12,20 +12,20 @@ use broker_wire::messages::groups::{OffsetFetchResponse, TopicRef};
 use broker_wire::messages::{FetchRequest, FetchResponse};
 use broker_wire::record_batch::BatchHeader;
 use broker_wire::{Request, Response};
-use checker::{Answer, Call, Context, CoordinatorAnswer, FetchedPartition, Received, Sent};
+use checker::{Answer, BatchEnd, Call, Context, CoordinatorAnswer, FetchedPartition, Received, Sent};
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-/// Returns a listener for the calls of one client.
+/// Returns a listener for the calls of one client. Its last argument is whether a response to Fetch has the log start.
 pub(super) fn listener(
     scene: Scene,
     client_id: String,
-) -> impl Fn(NodeId, &Request) -> Option<ResponseListener> + Send + Sync {
+) -> impl Fn(NodeId, &Request, bool) -> Option<ResponseListener> + Send + Sync {
     let client = Arc::new((scene, client_id));
     // The positions in the fetch session with each broker.
     let sessions: Mutex<BTreeMap<NodeId, BTreeMap<_, _>>> = Mutex::default();
-    move |node, request| {
+    move |node, request, has_log_start| {
         let sent = client.0.now();
         if let Request::OffsetCommit(body) = request {
             client.0.recorder.commit_sent(sent, body);
@@ -33,7 +33,7 @@ pub(super) fn listener(
         for request in convert(request).into_iter().chain(claim(request)) {
             client.0.shared.judge(|judge| judge.sent(sent, request));
         }
-        let (mut asked, client) = (Asked::of(request)?, client.clone());
+        let (mut asked, client) = (Asked::of(request, has_log_start)?, client.clone());
         if let (Request::Fetch(body), Asked::Records { positions, .. }) = (request, &mut asked)
             && body.session_epoch >= 0
         {
@@ -122,21 +122,21 @@ fn claim(request: &Request) -> Option<Sent> {
 
 /// The part of a request that its response does not repeat.
 enum Asked {
-    Records { positions: Vec<(TopicIdPartition, Offset)>, read_committed: bool },
+    Records { positions: Vec<(TopicIdPartition, Offset)>, read_committed: bool, has_log_start: bool },
     Heartbeat(GroupId, i32),
     RebalancePhase(GroupId, &'static str),
     Commit(GroupId),
     Join(GroupId, MemberId),
     End(ProducerId, ProducerEpoch),
     PendingOffsets(GroupId, ProducerId),
-    StableOffsets,
+    Offsets { first_group: GroupId, require_stable: bool },
 }
 
 impl Asked {
-    fn of(request: &Request) -> Option<Asked> {
+    fn of(request: &Request, has_log_start: bool) -> Option<Asked> {
         Some(match request {
             Request::Fetch(body) => {
-                Asked::Records { positions: positions(body), read_committed: body.isolation_level == 1 }
+                Asked::Records { positions: positions(body), read_committed: body.isolation_level == 1, has_log_start }
             }
             Request::Heartbeat(body) => Asked::Heartbeat(body.group.clone(), body.generation),
             Request::JoinGroup(body) => Asked::RebalancePhase(body.group.clone(), "JoinGroup"),
@@ -156,15 +156,18 @@ impl Asked {
             }
             Request::EndTxn(body) => Asked::End(body.producer_id, body.producer_epoch),
             Request::TxnOffsetCommit(body) => Asked::PendingOffsets(body.group.clone(), body.producer_id),
-            Request::OffsetFetch(body) if body.require_stable => Asked::StableOffsets,
+            Request::OffsetFetch(body) => Asked::Offsets {
+                first_group: body.groups.0.first()?.group.clone(),
+                require_stable: body.require_stable,
+            },
             _ => return None,
         })
     }
 
     fn answered(self, ctx: &Context, response: Option<&Response>) -> Vec<Received> {
         match (self, response) {
-            (Asked::Records { positions, read_committed }, Some(Response::Fetch(body))) => {
-                records(&positions, read_committed, body)
+            (Asked::Records { positions, read_committed, has_log_start }, Some(Response::Fetch(body))) => {
+                records(&positions, read_committed, has_log_start, body)
             }
             (Asked::Heartbeat(group, generation), Some(Response::Heartbeat(body))) if body.error.is_none() => {
                 vec![Received::Heartbeat { group, generation }]
@@ -191,7 +194,9 @@ impl Asked {
                     .map(|partition| Received::PendingOffset { group: group.clone(), partition, producer })
                     .collect()
             }
-            (Asked::StableOffsets, Some(Response::OffsetFetch(body))) => stable_offsets(ctx, body),
+            (Asked::Offsets { first_group, require_stable }, Some(Response::OffsetFetch(body))) => {
+                offsets(ctx, &first_group, require_stable, body)
+            }
             _ => Vec::new(),
         }
     }
@@ -208,26 +213,30 @@ fn positions(request: &FetchRequest) -> Vec<(TopicIdPartition, Offset)> {
     positions
 }
 
-fn records(positions: &[(TopicIdPartition, Offset)], read_committed: bool, response: &FetchResponse) -> Vec<Received> {
+fn records(
+    positions: &[(TopicIdPartition, Offset)],
+    read_committed: bool,
+    has_log_start: bool,
+    response: &FetchResponse,
+) -> Vec<Received> {
     let mut received = Vec::new();
     for topic in &response.responses {
         for one in topic.partitions.iter().filter(|one| one.error_code == 0) {
             let partition = TopicIdPartition { topic: from_uuid(topic.topic_id), partition: one.partition_index };
             let Ok(at) = positions.binary_search_by_key(&partition, |(id, _)| *id) else { continue };
             let aborted = one.aborted_transactions.iter().flatten();
+            let returned = one.records.as_deref().map(headers).unwrap_or_default();
+            let data = returned.iter().filter(|batch| read_committed && batch.is_transactional && !batch.is_control);
             received.push(Received::Records(FetchedPartition {
                 partition,
                 fetch_offset: positions[at].1,
                 log_start: Offset(one.log_start_offset),
+                has_log_start,
                 last_stable: Offset(one.last_stable_offset),
                 high_watermark: Offset(one.high_watermark),
-                batches: one
-                    .records
-                    .as_deref()
-                    .filter(|_| read_committed)
-                    .map(transactional_batches)
-                    .unwrap_or_default(),
+                batches: data.filter_map(|batch| Some((batch.producer?.id, batch.last))).collect(),
                 aborted: aborted.map(|one| (ProducerId(one.producer_id.0), Offset(one.first_offset))).collect(),
+                returned,
             }));
         }
     }
@@ -235,23 +244,29 @@ fn records(positions: &[(TopicIdPartition, Offset)], read_committed: bool, respo
 }
 
 /// Reads only the headers. The last batch of a response may be incomplete, and then does not count.
-fn transactional_batches(mut bytes: &[u8]) -> Vec<(ProducerId, Offset)> {
+fn headers(mut bytes: &[u8]) -> Vec<BatchEnd> {
     let mut batches = Vec::new();
     while let Ok(header) = BatchHeader::parse(bytes)
         && let Some(rest) = bytes.get(header.size()..)
     {
-        if header.is_transactional() && !header.is_control() {
-            batches.extend(header.summary().producer.map(|stamp| (stamp.id, Offset(header.end_offset().0 - 1))));
-        }
+        batches.push(crate::cluster::batch_end(header.summary()));
         bytes = rest;
     }
     batches
 }
 
-fn stable_offsets(ctx: &Context, response: &OffsetFetchResponse) -> Vec<Received> {
+fn offsets(
+    ctx: &Context,
+    first_group: &GroupId,
+    require_stable: bool,
+    response: &OffsetFetchResponse,
+) -> Vec<Received> {
     let mut received = Vec::new();
-    for group in response.groups.0.iter().filter(|group| group.error.is_none()) {
-        for topic in &group.topics {
+    for result in response.groups.0.iter().filter(|result| result.error.is_none()) {
+        // Before version 8, a request has one group, and the response does not name it.
+        let group =
+            if result.group.as_str().is_empty() && response.groups.0.len() == 1 { first_group } else { &result.group };
+        for topic in &result.topics {
             let name = match &topic.topic {
                 TopicRef::Name(name) => Some(name.clone()),
                 TopicRef::Id(id) => ctx.topics.get(id).map(|name| TopicName::from(name.as_str())),
@@ -259,9 +274,13 @@ fn stable_offsets(ctx: &Context, response: &OffsetFetchResponse) -> Vec<Received
             let Some(name) = name else { continue };
             for one in &topic.partitions {
                 let is_refused = one.error == ErrorCode::UnstableOffsetCommit;
-                if is_refused || one.error.is_none() {
-                    let partition = TopicPartition { topic: name.clone(), partition: one.partition };
-                    received.push(Received::StableOffset { group: group.group.clone(), partition, is_refused });
+                let partition = TopicPartition { topic: name.clone(), partition: one.partition };
+                if one.error.is_none() {
+                    let (group, partition) = (group.clone(), partition.clone());
+                    received.push(Received::Offset { group, partition, offset: one.offset });
+                }
+                if require_stable && (is_refused || one.error.is_none()) {
+                    received.push(Received::StableOffset { group: group.clone(), partition, is_refused });
                 }
             }
         }

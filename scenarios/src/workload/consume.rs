@@ -56,7 +56,7 @@ pub(super) fn seeked(events: &[ConsumerEvent]) -> Vec<TopicPartition> {
         ConsumerEvent::Positioned { partition, .. } | ConsumerEvent::Truncated { partition, .. } => {
             Some(partition.clone())
         }
-        ConsumerEvent::Failed(_) => None,
+        ConsumerEvent::TopicReplaced { .. } | ConsumerEvent::Failed(_) => None,
     });
     moved.collect()
 }
@@ -89,7 +89,7 @@ fn moved_after_fetches(polled: &broker_client::Polled, event: &ConsumerEvent) ->
     let (partition, from) = match event {
         ConsumerEvent::Positioned { partition, from, .. } => (partition, (*from)?),
         ConsumerEvent::Truncated { partition, from, .. } => (partition, *from),
-        ConsumerEvent::Failed(_) => return None,
+        ConsumerEvent::TopicReplaced { .. } | ConsumerEvent::Failed(_) => return None,
     };
     let last = polled.facts.iter().rfind(|facts| facts.partition == *partition)?;
     (last.records == 0 && last.position_after == from).then(|| partition.clone())

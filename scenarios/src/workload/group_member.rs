@@ -6,7 +6,9 @@ use super::{Scene, consume};
 use crate::cluster::members::{Members, next_membership};
 use crate::file::{CommitMode, Consume, DurationRange, GroupAssignor, GroupMembership, GroupProtocol};
 use crate::recorder::polls_of;
-use broker_client::{Assignor, ClientConfig, ConsumedRecord, GroupConfig, GroupConsumer, GroupEvent, OwnedPartition};
+use broker_client::{
+    Assignor, ClientConfig, ConsumedRecord, ConsumerEvent, GroupConfig, GroupConsumer, GroupEvent, OwnedPartition,
+};
 use broker_env::{SharedEnv, Task};
 use broker_types::{ErrorCode, GroupId, MonoTime, TopicPartition};
 use checker::{ClientFailure, ClientRole, SessionId, SimTime};
@@ -194,9 +196,16 @@ impl<'a> Member<'a> {
         let fetched = &polled.fetched;
         report_resets(self.scene, &fetched.events);
         for event in fetched.events.iter().filter(|_| self.starts_at_end) {
-            if let broker_client::ConsumerEvent::Positioned { partition, from, to } = event {
-                let skipped = (group.to_string(), partition.to_string(), from.unwrap_or_default()..*to);
-                self.scene.shared.judge(|judge| judge.context_mut().skipped.push(skipped));
+            match event {
+                ConsumerEvent::Positioned { partition, from, to } => {
+                    let skipped = (group.to_string(), partition.to_string(), from.unwrap_or_default()..*to);
+                    self.scene.shared.judge(|judge| judge.context_mut().skipped.push(skipped));
+                }
+                ConsumerEvent::TopicReplaced { partition, position } => {
+                    let kept = (group.to_string(), *partition, *position);
+                    self.scene.shared.judge(|judge| judge.context_mut().kept_positions.push(kept));
+                }
+                ConsumerEvent::Truncated { .. } | ConsumerEvent::Failed(_) => {}
             }
         }
         let mut sought = self.seeks.of(fetched);
@@ -242,7 +251,7 @@ impl<'a> Member<'a> {
     }
 
     /// Commits everything that was processed, and returns whether that succeeded.
-    async fn commit(&mut self, group: &GroupId) -> bool {
+    pub(super) async fn commit(&mut self, group: &GroupId) -> bool {
         let now = || self.scene.now();
         let commit = self.consumer.commit();
         let op = self.scene.recorder.commit(self.session, now(), group, commit.offsets());

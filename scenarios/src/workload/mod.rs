@@ -10,6 +10,7 @@ mod custom;
 mod exchanges;
 mod group_member;
 mod list_append;
+pub(crate) mod newcomers;
 mod produce;
 mod producer_ids;
 mod query;
@@ -110,7 +111,7 @@ impl Scene {
     fn listen(&self, client: &Client, client_id: &str, peer: u64) {
         let (calls, repeats) = (calls::listener(self.clone(), client_id.to_owned()), repeats::listener(self.clone()));
         if self.recorder.wire(|_| ()).is_none() {
-            client.on_call(calls);
+            client.on_call(move |node, request| calls(node, request, true));
             return client.on_request(repeats);
         }
         let is_final = client_id == consume::FINAL_READER;
@@ -126,7 +127,7 @@ impl Scene {
         client.on_call(move |node, request| {
             // Clients give bootstrap servers negative ids: -1 is broker 1.
             let pending = scene.asked_on_wire(&Origin { broker: NodeId(node.0.abs()), ..origin.clone() }, request);
-            let (scene, listener) = (scene.clone(), calls(node, request));
+            let (scene, listener) = (scene.clone(), calls(node, request, true));
             Some(Box::new(move |response| {
                 pending.iter().for_each(|pending| scene.answered_on_wire(pending, response));
                 listener.into_iter().for_each(|listener| listener(response));

@@ -11,8 +11,10 @@ use std::time::Duration;
 
 /// The first version of EndTxn with transaction version 2 (KIP-890).
 const BUMPS_EPOCH: i16 = 5;
+/// The first version of Fetch whose response has the log start.
+const HAS_LOG_START: i16 = 5;
 
-type CallListener = Box<dyn Fn(NodeId, &Request) -> Option<ResponseListener> + Send + Sync>;
+type CallListener = Box<dyn Fn(NodeId, &Request, bool) -> Option<ResponseListener> + Send + Sync>;
 
 /// Watches one connection.
 pub(crate) struct Witness {
@@ -71,7 +73,8 @@ impl Witness {
             }
             _ => {}
         }
-        Witnessed { at: self.scene.now(), limits: Limits::of(&request), listener: (self.calls)(self.broker, &request) }
+        let listener = (self.calls)(self.broker, &request, header.api_version >= HAS_LOG_START);
+        Witnessed { at: self.scene.now(), limits: Limits::of(&request), listener }
     }
 
     /// `response` is `None` if the connection has ended.

@@ -3,6 +3,7 @@
 mod account;
 mod cures;
 mod explain;
+mod guests;
 mod pipes;
 mod schemas;
 mod serve;

@@ -25,7 +25,7 @@ fn schema(name: &str) -> jsonschema::Validator {
     jsonschema::draft7::new(&schema).unwrap_or_else(|error| panic!("{path}: {error}"))
 }
 
-fn assert_matches(name: &str, value: &Value) {
+pub fn assert_matches(name: &str, value: &Value) {
     let errors: Vec<String> =
         schema(name).iter_errors(value).map(|error| format!("{}: {error}", error.instance_path)).collect();
     assert!(errors.is_empty(), "{name}: {errors:#?}\n{value:#}");

@@ -1,7 +1,8 @@
 //! A loss that Kafka allows hides no other violation: each edit of such a run's history is found.
 
 use checker::{
-    Acks, Allowed, CheckOutcome, Context, History, Isolation, Lost, Op, OpKind, Outcome, Read, Send, SimTime,
+    Acks, Allowed, CheckOutcome, Context, History, Isolation, LedgerEntry, Lost, Op, OpKind, Outcome, Read, Reason,
+    Send, SimTime,
 };
 use proptest::prelude::*;
 use proptest::sample::Index;
@@ -130,15 +131,26 @@ fn abort_a_transaction_that_was_read(context: &Context, history: &mut History, w
 }
 
 fn return_an_old_offset(_: &Context, history: &mut History, which: Index) -> &'static str {
+    edit_last_fetch(history, "g", which)
+}
+
+fn return_an_old_offset_after_the_faults(_: &Context, history: &mut History, which: Index) -> &'static str {
+    // The runner adds this group only after a loss of committed records.
+    let is_new = |op: &Op| matches!(&op.kind, OpKind::FetchOffsets(fetch) if fetch.group == "trial-after-faults");
+    edit_last_fetch(history, if history.ops.iter().any(is_new) { "trial-after-faults" } else { "g" }, which)
+}
+
+fn edit_last_fetch(history: &mut History, group: &str, which: Index) -> &'static str {
     let commits = history.ops.iter().filter_map(|op| match &op.kind {
-        OpKind::CommitOffsets(commit) => Some((op.outcome, commit.offsets.clone())),
+        OpKind::CommitOffsets(commit) if commit.group == group => Some((op.outcome, commit.offsets.clone())),
         _ => None,
     });
     let commits: Vec<_> = commits.collect();
-    let mut backwards = history.ops.iter_mut().rev();
-    let last = backwards
-        .find_map(|op| if let OpKind::FetchOffsets(fetch) = &mut op.kind { Some(fetch) } else { None })
-        .unwrap();
+    let last = history.ops.iter_mut().rev().find_map(|op| match &mut op.kind {
+        OpKind::FetchOffsets(fetch) if fetch.group == group => Some(fetch),
+        _ => None,
+    });
+    let last = last.unwrap();
     let is_certain = |offsets: &Vec<_>| !commits.contains(&(Outcome::Unknown, offsets.clone()));
     let old = commits
         .iter()
@@ -151,7 +163,13 @@ fn return_an_old_offset(_: &Context, history: &mut History, which: Index) -> &'s
 }
 
 type Edit = fn(&Context, &mut History, Index) -> &'static str;
-const EDITS: [Edit; 4] = [lose_a_record, write_a_record_twice, abort_a_transaction_that_was_read, return_an_old_offset];
+const EDITS: [Edit; 5] = [
+    return_an_old_offset,
+    return_an_old_offset_after_the_faults,
+    lose_a_record,
+    write_a_record_twice,
+    abort_a_transaction_that_was_read,
+];
 
 proptest! {
     #![proptest_config(ProptestConfig {
@@ -165,7 +183,15 @@ proptest! {
     fn an_unrelated_violation_is_found_next_to_allowed_losses(run in 0..FAULTS.len(), edit in 0..EDITS.len(), which: Index) {
         let (context, mut history) = RUNS[run].clone();
         let check = EDITS[edit](&context, &mut history, which);
-        prop_assert!(violated(&context, &history).iter().any(|id| id == check), "{} found nothing", check);
+        // Inside the reach of a loss of committed records, promises about the old group and transactions are reported as not judged.
+        let is_loss = |entry: &LedgerEntry| matches!(entry.reason, Reason::UncleanElection | Reason::LossBeyondBudget);
+        let may_be_reached = (edit == 0 || check == "aborted-read") && context.ledger.iter().flatten().any(is_loss);
+        let result = checker::judge(&history, &context).into_iter().find(|result| result.id == check).unwrap();
+        if may_be_reached && result.outcome != CheckOutcome::Violation {
+            prop_assert!(result.allowed_in_all() > 0 && !result.not_judged.is_empty(), "{:?}", result);
+        } else {
+            prop_assert_eq!(result.outcome, CheckOutcome::Violation, "{} found nothing: {:?}", check, result);
+        }
     }
 }
 

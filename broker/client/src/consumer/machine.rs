@@ -18,7 +18,7 @@ use super::{
 use crate::backoff::Backoff;
 use crate::connection::CallError;
 use broker_types::planted::{Bug, planted};
-use broker_types::{ErrorCode, LeaderEpoch, MonoTime, NodeId, Offset, TopicId, TopicPartition};
+use broker_types::{ErrorCode, LeaderEpoch, MonoTime, NodeId, Offset, TopicId, TopicIdPartition, TopicPartition};
 use bytes::Bytes;
 use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
@@ -264,7 +264,7 @@ impl Machine {
             ConsumerEvent::Positioned { partition: of, .. } | ConsumerEvent::Truncated { partition: of, .. } => {
                 of != partition
             }
-            ConsumerEvent::Failed(_) => true,
+            ConsumerEvent::TopicReplaced { .. } | ConsumerEvent::Failed(_) => true,
         });
         true
     }
@@ -298,7 +298,16 @@ impl Machine {
                     let reset = self.config.auto_offset_reset;
                     assigned.position = match reset.timestamp().filter(|_| reset == super::AutoOffsetReset::Earliest) {
                         Some(timestamp) => Position::Unknown { from: Some(cursor.offset), timestamp },
-                        None => Position::Fetching(*cursor),
+                        None => {
+                            if let Some(topic) = leader.topic_id {
+                                let partition = TopicIdPartition { topic, partition: name.partition };
+                                note(
+                                    &mut self.events,
+                                    ConsumerEvent::TopicReplaced { partition, position: cursor.offset },
+                                );
+                            }
+                            Position::Fetching(*cursor)
+                        }
                     };
                 }
                 assigned.topic_id = leader.topic_id;

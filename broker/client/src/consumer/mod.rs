@@ -186,6 +186,13 @@ pub enum ConsumerEvent {
         /// The new position. `None` if the leader has no common epoch, so that the reset policy applies.
         to: Option<Offset>,
     },
+    /// The topic was deleted and created again. As in Kafka's client, the position stays, so the records below it are not read.
+    TopicReplaced {
+        /// The partition of the new topic.
+        partition: broker_types::TopicIdPartition,
+        /// The position in the old topic.
+        position: Offset,
+    },
     /// An error that is not temporary. The consumer retries anyway.
     Failed(ConsumerError),
 }

@@ -249,7 +249,7 @@ proptest! {
                                 prop_assert_eq!(Some(from.0), expected);
                                 expected = to.map(|to| to.0);
                             }
-                            ConsumerEvent::Failed(error) => prop_assert!(false, "{:?}", error),
+                            other => prop_assert!(false, "{:?}", other),
                         }
                     }
                     for facts in &polled.facts {

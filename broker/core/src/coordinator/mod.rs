@@ -18,14 +18,16 @@
 mod io;
 mod pattern;
 mod requests;
+mod runtime;
 #[cfg(test)]
 mod tests;
 mod timers;
 
 pub use io::{Input, Machine, Output};
 pub(crate) use pattern::{Alphabet, Pattern};
-pub(crate) use requests::after_append;
+pub(crate) use requests::{Call, after_append};
 pub use requests::{Client, Now, RequestId, partition_of};
+pub(crate) use runtime::{Coordinated, Parked, Runtime};
 pub(crate) use timers::Timers;
 
 use broker_types::{EndTransactionMarker, LeaderEpoch, Observation, Offset, ProducerStamp};

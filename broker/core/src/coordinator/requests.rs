@@ -28,6 +28,16 @@ pub struct Now {
     pub wall: WallTime,
 }
 
+/// A request without its body.
+#[derive(Clone, Debug)]
+pub(crate) struct Call {
+    pub(crate) id: RequestId,
+    pub(crate) client: Client,
+    /// The version of its API.
+    pub(crate) version: i16,
+    pub(crate) now: Now,
+}
+
 /// The partition of a coordinator's topic that stores a group or a transactional id: Java's hash of its name.
 #[must_use]
 pub fn partition_of(key: &str, partitions: i32) -> i32 {

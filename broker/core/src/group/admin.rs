@@ -2,7 +2,8 @@
 
 use super::consumer::{CONSUMER, state_name};
 use super::state::consumer_group::ConsumerGroup;
-use super::{GroupCoordinator, Now, Output, RequestId};
+use super::{GroupCoordinator, Output};
+use crate::coordinator::Call;
 use broker_types::observation::GroupChanged;
 use broker_types::{ErrorCode, GroupId, GroupState};
 use broker_wire::messages::groups::*;
@@ -71,7 +72,7 @@ impl GroupCoordinator {
         }
     }
 
-    pub(super) fn delete_groups(&mut self, now: Now, id: RequestId, body: DeleteGroupsRequest, out: &mut Vec<Output>) {
+    pub(super) fn delete_groups(&mut self, call: &Call, body: DeleteGroupsRequest, out: &mut Vec<Output>) {
         let mut results = Vec::new();
         for name in &body.groups {
             let error = match self.log.latest().get(name) {
@@ -90,7 +91,7 @@ impl GroupCoordinator {
             results.push(DeleteGroupsResult { group: name.clone(), error });
         }
         let response = Response::DeleteGroups(DeleteGroupsResponse { throttle_time_ms: 0, results });
-        self.park(now, id, Request::DeleteGroups(body), response, out);
+        self.park(call, Request::DeleteGroups(body), response, out);
     }
 
     /// Deletes a group without members, and its offsets.

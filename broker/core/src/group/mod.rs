@@ -32,9 +32,9 @@ pub use config::{ConsumerGroupConfig, GroupConfig, GroupDefault, MigrationPolicy
 pub use refusal::refused;
 pub use state::{CommittedOffset, Groups};
 
-use crate::coordinator::{self, Coordinator, Machine, Timers, after_append};
+use crate::coordinator::{self, Batch, Call, Coordinated, Machine, Parked, Runtime, Timers, after_append};
 use crate::metadata::MetadataImage;
-use broker_types::observation::{CoordinatorLoaded, CoordinatorUnloaded, GroupDeleting, GroupState, MemberLeaving};
+use broker_types::observation::{CoordinatorFact, GroupDeleting, GroupState, MemberLeaving};
 use broker_types::planted::{Bug, planted};
 use broker_types::{CoordinatorKind, ErrorCode, GroupId, LeaderEpoch, MemberId, MonoTime, Observation, Offset};
 use broker_wire::messages::groups::LeaveGroupRequest;
@@ -54,31 +54,37 @@ pub type Input = coordinator::Input<GroupRecord, Infallible>;
 /// An action for its driver.
 pub type Output = coordinator::Output<GroupRecord, Infallible>;
 
-/// What happens when everything that was proposed before is committed.
+/// The members of a classic group get their assignments in this generation, once these are committed.
 #[derive(Clone, PartialEq, Eq, Hash, Debug)]
-enum Parked {
-    /// A request in [`GroupCoordinator::waiting`] is answered.
-    Reply(RequestId),
-    /// The members of a classic group get their assignments in this generation.
-    Assignment(GroupId, i32),
-}
+struct Assignment(GroupId, i32);
 
-/// A decided request whose response waits for the log.
-#[derive(Clone, PartialEq, Debug)]
-struct Waiting {
-    request: Request,
-    response: Response,
-    /// `offsets.commit.timeout.ms` after the request.
-    deadline: MonoTime,
+impl Coordinated for Groups {
+    const KIND: CoordinatorKind = CoordinatorKind::Group;
+
+    fn refused(request: &Request, _: i16, error: ErrorCode) -> Response {
+        match (request, error) {
+            // Clients look for a new coordinator after both.
+            (Request::OffsetFetch(_), ErrorCode::CoordinatorNotAvailable) => {
+                refused(request, ErrorCode::NotCoordinator)
+            }
+            _ => refused(request, error),
+        }
+    }
+
+    fn facts_in(batch: &Batch<GroupRecord>) -> Vec<CoordinatorFact> {
+        state::offsets_in(batch)
+    }
+
+    fn facts(&self) -> Vec<CoordinatorFact> {
+        self.stored_offsets()
+    }
 }
 
 /// See the module's documentation.
 #[derive(Clone, PartialEq, Debug)]
 pub struct GroupCoordinator {
     config: GroupConfig,
-    /// The partition of `__consumer_offsets`.
-    partition: i32,
-    log: Coordinator<Groups, Parked>,
+    log: Runtime<Groups, Assignment>,
     image: MetadataImage,
     rng: ChaCha8Rng,
     /// All classic groups that have a protocol type. Others only have offsets.
@@ -86,15 +92,12 @@ pub struct GroupCoordinator {
     /// The number of members in `classic`.
     classic_members: usize,
     timers: Timers<Timer>,
-    waiting: BTreeMap<RequestId, Waiting>,
     /// KIP-848 groups whose epoch record has the hash of their topics as they are now.
     has_current_metadata: BTreeSet<GroupId>,
     /// The offset in the metadata log at which the newest topic was created, or a later one.
     topics_created_at: i64,
     /// Regular expressions that are still being matched, in the order of their next turns.
     resolutions: VecDeque<consumer::Resolution>,
-    /// What to report when the log is committed up to an offset.
-    unreported: VecDeque<(Offset, Vec<Observation>)>,
 }
 
 impl GroupCoordinator {
@@ -110,19 +113,16 @@ impl GroupCoordinator {
     ) -> Self {
         let topics_created_at = image.last_offset().map_or(-1, |offset| offset.0);
         GroupCoordinator {
+            log: Runtime::new(partition, (epoch, start, end), config.offset_commit_timeout),
             config,
-            partition,
-            log: Coordinator::new(epoch, end, start, Groups::default()),
             image,
             rng,
             classic: BTreeMap::new(),
             classic_members: 0,
             timers: Timers::default(),
-            waiting: BTreeMap::new(),
             has_current_metadata: BTreeSet::new(),
             topics_created_at,
             resolutions: VecDeque::new(),
-            unreported: VecDeque::new(),
         }
     }
 }
@@ -148,7 +148,7 @@ impl Machine for GroupCoordinator {
             Input::AppendFailed { base, error } => self.revert(now, base, error, out),
             Input::Metadata(image) => self.metadata_changed(now, image, out),
             Input::Request { id, client, version, request } => match request {
-                request if self.log.is_loaded() => self.answer(now, id, client, version, request, out),
+                request if self.log.is_loaded() => self.answer(&Call { id, client, version, now }, request, out),
                 // Otherwise, members would look for another coordinator while this one loads.
                 Request::Heartbeat(_) => {
                     let response = refused(&request, ErrorCode::None);
@@ -166,8 +166,7 @@ impl Machine for GroupCoordinator {
     }
 
     fn wakeup(&self) -> Option<MonoTime> {
-        let reply = self.waiting.first_key_value().map(|(_, waiting)| waiting.deadline);
-        self.timers.next().into_iter().chain(reply).min()
+        self.timers.next().into_iter().chain(self.log.deadline()).min()
     }
 
     fn size(&self) -> (usize, usize) {
@@ -191,38 +190,31 @@ impl Machine for GroupCoordinator {
 }
 
 impl GroupCoordinator {
-    fn answer(
-        &mut self,
-        now: Now,
-        id: RequestId,
-        client: Client,
-        version: i16,
-        request: Request,
-        out: &mut Vec<Output>,
-    ) {
+    fn answer(&mut self, call: &Call, request: Request, out: &mut Vec<Output>) {
+        let Call { id, version, now, .. } = *call;
         match request {
-            Request::JoinGroup(body) => self.join_group(now, id, client, version, body, out),
-            Request::SyncGroup(body) => self.sync_group(now, id, version, body, out),
+            Request::JoinGroup(body) => self.join_group(call, body, out),
+            Request::SyncGroup(body) => self.sync_group(call, body, out),
             Request::Heartbeat(ref body) => {
                 let error = self.heartbeat(now, body);
                 let response = refused(&request, error);
-                self.park(now, id, request, response, out);
+                self.park(call, request, response, out);
             }
             Request::LeaveGroup(body) => {
                 let response = self.leave_group(now, version, &body, out);
-                self.park(now, id, Request::LeaveGroup(body), response, out);
+                self.park(call, Request::LeaveGroup(body), response, out);
             }
-            Request::ConsumerGroupHeartbeat(body) => self.consumer_group_heartbeat(now, id, client, version, body, out),
+            Request::ConsumerGroupHeartbeat(body) => self.consumer_group_heartbeat(call, body, out),
             Request::ConsumerGroupDescribe(body) => {
                 let response = self.describe_consumer_groups(&body);
                 out.push(Output::Reply { id, response });
             }
-            Request::OffsetCommit(body) => self.commit_offsets(now, id, version, body, out),
-            Request::TxnOffsetCommit(body) => self.commit_offsets_in_transaction(now, id, body, out),
-            Request::WriteTxnMarkers(body) => self.end_transaction(now, id, body, out),
-            Request::OffsetFetch(body) => self.fetch_offsets(now, id, version, body, out),
-            Request::OffsetDelete(body) => self.delete_offsets(now, id, body, out),
-            Request::DeleteGroups(body) => self.delete_groups(now, id, body, out),
+            Request::OffsetCommit(body) => self.commit_offsets(call, body, out),
+            Request::TxnOffsetCommit(body) => self.commit_offsets_in_transaction(call, body, out),
+            Request::WriteTxnMarkers(body) => self.end_transaction(call, body, out),
+            Request::OffsetFetch(body) => self.fetch_offsets(call, body, out),
+            Request::OffsetDelete(body) => self.delete_offsets(call, body, out),
+            Request::DeleteGroups(body) => self.delete_groups(call, body, out),
             Request::DescribeGroups(body) => {
                 let response = self.describe_groups(version, &body);
                 out.push(Output::Reply { id, response });
@@ -242,12 +234,10 @@ impl GroupCoordinator {
     fn start(&mut self, now: Now, out: &mut Vec<Output>) {
         self.log.finish_loading();
         self.log.mend(Groups::mend);
-        let (kind, partition, leader_epoch) = (CoordinatorKind::Group, self.partition, self.log.epoch());
-        out.push(Output::Observe(CoordinatorLoaded { kind, partition, leader_epoch }.into()));
-        for (name, group) in self.log.latest().groups() {
-            let facts = consumer::facts(name, &Group::default(), group, self.log.epoch(), &self.image);
-            out.extend(facts.into_iter().map(Output::Observe));
-        }
+        let loaded = |(name, group)| consumer::facts(name, &Group::default(), group, self.log.epoch(), &self.image);
+        let reports: Vec<_> = self.log.latest().groups().iter().flat_map(loaded).collect();
+        self.log.start(&reports, out);
+        out.extend(reports.into_iter().map(Output::Observe));
         self.restore_members(now, out);
         self.timers.set(Timer::Offsets, now.mono + self.config.offsets_retention_check_interval);
     }
@@ -274,82 +264,43 @@ impl GroupCoordinator {
 
     /// Writes records. They take effect at once for the next request, and `facts` are reported when they are committed.
     fn write(&mut self, records: Vec<GroupRecord>, facts: Vec<Observation>, out: &mut Vec<Output>) {
-        if records.is_empty() {
-            return;
-        }
-        out.push(Output::Append(self.log.propose(records)));
-        self.report_when_committed(facts, out);
-    }
-
-    /// Reports facts when everything written so far is committed. Removals are also announced at once.
-    fn report_when_committed(&mut self, facts: Vec<Observation>, out: &mut Vec<Output>) {
-        let early = facts.iter().filter_map(|fact| match fact {
-            Observation::GroupChanged(fact) if fact.state == GroupState::Dead => {
-                Some(GroupDeleting { group: fact.group.clone() }.into())
-            }
-            Observation::MemberGone(fact) => {
-                Some(MemberLeaving { group: fact.group.clone(), member: fact.member.clone() }.into())
-            }
-            _ => None,
-        });
-        out.extend(early.map(Output::Observe));
-        if !facts.is_empty() {
-            self.unreported.push_back((self.log.end(), facts));
+        if !records.is_empty() {
+            let removals = removals(&facts);
+            self.log.write(None, records, |_| facts, out);
+            out.extend(removals);
         }
     }
 
     /// Answers a request when everything written so far is committed. That also proves that this node still leads.
-    fn park(&mut self, now: Now, id: RequestId, request: Request, response: Response, out: &mut Vec<Output>) {
-        self.waiting.insert(id, Waiting { request, response, deadline: now.mono + self.config.offset_commit_timeout });
-        self.log.park(Parked::Reply(id));
-        self.release(now, out);
+    fn park(&mut self, call: &Call, request: Request, response: Response, out: &mut Vec<Output>) {
+        self.log.park(call.now, call.id, call.version, request, response);
+        self.release(call.now, out);
     }
 
     fn commit(&mut self, now: Now, end: Offset, out: &mut Vec<Output>) {
-        // The leadership begins with a high watermark that the loaded log already has.
-        if end <= self.log.committed_end() || !self.log.is_loaded() {
-            return;
+        if self.log.commit(end, out) {
+            self.release(now, out);
         }
-        self.log.commit(end);
-        while let Some((_, facts)) = self.unreported.pop_front_if(|(at, _)| *at <= end) {
-            out.extend(facts.into_iter().map(Output::Observe));
-        }
-        self.release(now, out);
     }
 
     /// Handles everything that waited for the committed records.
     fn release(&mut self, now: Now, out: &mut Vec<Output>) {
-        while let Some((_, parked)) = self.log.next_reply() {
-            match parked {
-                Parked::Reply(id) => {
-                    // Otherwise it was answered at its deadline.
-                    if let Some(Waiting { response, .. }) = self.waiting.remove(&id) {
-                        out.push(Output::Reply { id, response });
-                    }
-                }
-                Parked::Assignment(name, generation) => {
-                    self.change(now, &name, out, |group, step| group.assigned(generation, step));
-                }
-            }
+        while let Some(Assignment(name, generation)) = self.log.next_task(out) {
+            self.change(now, &name, out, |group, step| group.assigned(generation, step));
         }
     }
 
     /// Takes back the batch at `base` and all later ones, and refuses the requests that depend on them.
     fn revert(&mut self, now: Now, base: Offset, error: ErrorCode, out: &mut Vec<Output>) {
-        let parked: Vec<_> = self.log.revert(base).collect();
-        let end = self.log.end();
-        self.unreported.retain(|(at, _)| *at <= end);
         self.has_current_metadata.clear();
-        for (position, parked) in parked.into_iter().enumerate() {
+        for (position, parked) in self.log.revert(base).into_iter().enumerate() {
             match parked {
                 // The first request wrote the batch. The others have other producers, and must try again.
                 Parked::Reply(id) if position == 0 && transactions::is_about_producer(error) => {
-                    if let Some(Waiting { request, .. }) = self.waiting.remove(&id) {
-                        out.push(Output::Reply { id, response: refused(&request, error) });
-                    }
+                    self.log.refuse(id, error, out);
                 }
-                Parked::Reply(id) => self.refuse(id, error, out),
-                Parked::Assignment(name, generation) => {
+                Parked::Reply(id) => self.log.refuse(id, after_append(error), out),
+                Parked::Task(Assignment(name, generation)) => {
                     let error = after_append(error);
                     self.change(now, &name, out, |group, step| group.assignment_failed(generation, error, step));
                 }
@@ -358,23 +309,8 @@ impl GroupCoordinator {
         self.restore_members(now, out);
     }
 
-    fn refuse(&mut self, id: RequestId, append_error: ErrorCode, out: &mut Vec<Output>) {
-        let Some(Waiting { request, .. }) = self.waiting.remove(&id) else { return };
-        let error = match after_append(append_error) {
-            // Clients look for a new coordinator after both.
-            ErrorCode::CoordinatorNotAvailable if matches!(request, Request::OffsetFetch(_)) => {
-                ErrorCode::NotCoordinator
-            }
-            error => error,
-        };
-        out.push(Output::Reply { id, response: refused(&request, error) });
-    }
-
     fn wake(&mut self, now: Now, out: &mut Vec<Output>) {
-        while let Some(entry) = self.waiting.first_entry().filter(|entry| entry.get().deadline <= now.mono) {
-            let id = *entry.key();
-            self.refuse(id, ErrorCode::RequestTimedOut, out);
-        }
+        self.log.refuse_overdue(now, out);
         while let Some(timer) = self.timers.pop(now.mono) {
             if self.member_timer_over(now, &timer, out) {
                 continue;
@@ -396,19 +332,14 @@ impl GroupCoordinator {
     }
 
     fn unload(&mut self, out: &mut Vec<Output>) {
-        let was_loaded = self.log.is_loaded();
-        for parked in self.log.revert(self.log.committed_end()).collect::<Vec<_>>() {
-            if let Parked::Reply(id) = parked {
-                self.refuse(id, ErrorCode::NotLeaderOrFollower, out);
-            }
-        }
+        self.log.refuse_all(out);
+        self.log.revert(self.log.committed_end());
         self.classic_members = 0;
         for group in std::mem::take(&mut self.classic).into_values() {
             group.refuse_all(ErrorCode::NotCoordinator, out);
         }
-        if was_loaded {
-            let (kind, partition) = (CoordinatorKind::Group, self.partition);
-            out.push(Output::Observe(CoordinatorUnloaded { kind, partition }.into()));
+        if self.log.is_loaded() {
+            out.push(Output::Observe(self.log.unloaded()));
         }
     }
 
@@ -443,6 +374,20 @@ impl GroupCoordinator {
         // A client's id may be as long as a string can be. With all of it, the list of members could not be sent or stored.
         MemberId(format!("{prefix:.1000}-{}", parts.join("-")).into())
     }
+}
+
+/// The announcements of the removals among `facts`. They do not wait for the commit.
+fn removals(facts: &[Observation]) -> Vec<Output> {
+    let removals = facts.iter().filter_map(|fact| match fact {
+        Observation::GroupChanged(fact) if fact.state == GroupState::Dead => {
+            Some(GroupDeleting { group: fact.group.clone() }.into())
+        }
+        Observation::MemberGone(fact) => {
+            Some(MemberLeaving { group: fact.group.clone(), member: fact.member.clone() }.into())
+        }
+        _ => None,
+    });
+    removals.map(Output::Observe).collect()
 }
 
 /// Whether all members of a LeaveGroup request are named by their ids alone.

@@ -5,7 +5,8 @@ use super::consumer::{CONSUMER, relevant_changes};
 use super::refusal::{no_offset, refused};
 use super::state::{CommittedOffset, Group, Groups};
 use super::timers::Timer;
-use super::{GroupCoordinator, Now, Output, RequestId};
+use super::{GroupCoordinator, Now, Output};
+use crate::coordinator::Call;
 use crate::metadata::MetadataImage;
 use broker_types::lean::LeanCollect;
 use broker_types::observation::OffsetCommitted;
@@ -19,14 +20,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 impl GroupCoordinator {
-    pub(super) fn commit_offsets(
-        &mut self,
-        now: Now,
-        id: RequestId,
-        version: i16,
-        body: OffsetCommitRequest,
-        out: &mut Vec<Output>,
-    ) {
+    pub(super) fn commit_offsets(&mut self, call: &Call, body: OffsetCommitRequest, out: &mut Vec<Output>) {
+        let Call { id, version, now, .. } = *call;
         if let Err(error) = self.check_commit(version, &body) {
             let response = refused(&Request::OffsetCommit(body), error);
             return out.push(Output::Reply { id, response });
@@ -40,7 +35,7 @@ impl GroupCoordinator {
         if planted(Bug::Z12) {
             return out.push(Output::Reply { id, response: Response::OffsetCommit(response) });
         }
-        self.park(now, id, Request::OffsetCommit(body), Response::OffsetCommit(response), out);
+        self.park(call, Request::OffsetCommit(body), Response::OffsetCommit(response), out);
     }
 
     /// Returns the records of the valid offsets, the observations about them, and the result for each partition.
@@ -142,14 +137,8 @@ impl GroupCoordinator {
         Ok((GroupRecord::OffsetCommit { group, topic, partition, value }, fact))
     }
 
-    pub(super) fn fetch_offsets(
-        &mut self,
-        now: Now,
-        id: RequestId,
-        version: i16,
-        body: OffsetFetchRequest,
-        out: &mut Vec<Output>,
-    ) {
+    pub(super) fn fetch_offsets(&mut self, call: &Call, body: OffsetFetchRequest, out: &mut Vec<Output>) {
+        let Call { id, version, .. } = *call;
         // A fetch of stable offsets also proves that this node still leads. Others read what is committed.
         let state = if body.require_stable { self.log.latest() } else { self.log.committed() };
         let stable = body.require_stable;
@@ -157,13 +146,14 @@ impl GroupCoordinator {
         let response = OffsetFetchResponse { throttle_time_ms: 0, groups: OffsetFetchResults(groups) };
         let response = Response::OffsetFetch(response);
         if body.require_stable {
-            self.park(now, id, Request::OffsetFetch(body), response, out);
+            self.park(call, Request::OffsetFetch(body), response, out);
         } else {
             out.push(Output::Reply { id, response });
         }
     }
 
-    pub(super) fn delete_offsets(&mut self, now: Now, id: RequestId, body: OffsetDeleteRequest, out: &mut Vec<Output>) {
+    pub(super) fn delete_offsets(&mut self, call: &Call, body: OffsetDeleteRequest, out: &mut Vec<Output>) {
+        let Call { id, now, .. } = *call;
         let Some(group) = self.log.latest().get(&body.group) else {
             let is_valid = !body.group.as_str().is_empty();
             let error = if is_valid { ErrorCode::GroupIdNotFound } else { ErrorCode::InvalidGroupId };
@@ -202,7 +192,7 @@ impl GroupCoordinator {
         let response = OffsetDeleteResponse { error: ErrorCode::None, throttle_time_ms: 0, topics };
         let records = deletion(now, &body.group, group, &deleted);
         self.write(records, Vec::new(), out);
-        self.park(now, id, Request::OffsetDelete(body), Response::OffsetDelete(response), out);
+        self.park(call, Request::OffsetDelete(body), Response::OffsetDelete(response), out);
     }
 
     /// Deletes the offsets of deleted topics, and has KIP-848 groups check their topics with their next heartbeats.

@@ -9,7 +9,8 @@ mod pending;
 
 use crate::coordinator::{Batch, Replay, Transactional};
 use broker_types::lean::LeanCollect;
-use broker_types::{GroupId, MemberId, Observation, ProducerId};
+use broker_types::observation::{CoordinatorFact, StoredOffset};
+use broker_types::{GroupId, MemberId, Observation, ProducerId, TopicPartition};
 use broker_wire::records::groups::{GroupMetadataValue, GroupRecord, OffsetCommitValue};
 use consumer_group::ConsumerGroup;
 use imbl::{OrdMap, OrdSet};
@@ -106,6 +107,20 @@ impl Groups {
         self.get(group).is_some_and(|group| group.offsets.contains_key(&(topic.clone(), *partition)))
     }
 
+    /// The committed offsets, and the pending ones that can still take effect, in the order of the log.
+    pub(super) fn stored_offsets(&self) -> Vec<CoordinatorFact> {
+        let mut facts = Vec::new();
+        for (name, group) in &self.groups {
+            let committed = group.offsets.iter().map(|(key, value)| (key, None, value));
+            let pending = group.pending.values().map(|(key, producer, value)| (key, Some(producer), value));
+            for ((topic, partition), producer, value) in committed.chain(pending) {
+                let partition = TopicPartition { topic: topic.clone(), partition: *partition };
+                facts.push(stored(name.clone(), partition, value, producer));
+            }
+        }
+        facts
+    }
+
     /// Changes a group. It exists as long as it has anything.
     fn update(&mut self, name: &GroupId, change: impl FnOnce(&mut Group)) {
         let mut group = self.groups.get(name).cloned().unwrap_or_default();
@@ -162,6 +177,35 @@ impl Groups {
             }
         }
     }
+}
+
+/// The changes of offsets in a batch.
+pub(super) fn offsets_in(batch: &Batch<GroupRecord>) -> Vec<CoordinatorFact> {
+    let producer = match batch.transaction {
+        Some(Transactional::Marker { producer, marker, .. }) => {
+            return vec![CoordinatorFact::Marker { producer: producer.id, commit: marker.commit }];
+        }
+        Some(Transactional::Records(producer)) => Some(producer.id),
+        None => None,
+    };
+    let facts = batch.records.iter().filter_map(|record| {
+        let GroupRecord::OffsetCommit { group, topic, partition, value } = record else { return None };
+        let (group, partition) = (group.clone(), TopicPartition { topic: topic.clone(), partition: *partition });
+        Some(match value {
+            Some(value) => stored(group, partition, value, producer),
+            None => CoordinatorFact::OffsetDeleted { group, partition },
+        })
+    });
+    facts.collect()
+}
+
+fn stored(
+    group: GroupId,
+    partition: TopicPartition,
+    value: &OffsetCommitValue,
+    producer: Option<ProducerId>,
+) -> CoordinatorFact {
+    CoordinatorFact::Offset(StoredOffset { group, partition, topic: value.topic_id, offset: value.offset, producer })
 }
 
 impl Replay for Groups {

@@ -1,8 +1,8 @@
 //! Offsets that are committed together with a transaction: TxnOffsetCommit and WriteTxnMarkers.
 
 use super::refusal::refused;
-use super::{GroupCoordinator, Now, Output, RequestId};
-use crate::coordinator::Transactional;
+use super::{GroupCoordinator, Output};
+use crate::coordinator::{Call, Transactional};
 use broker_types::planted::{Bug, planted};
 use broker_types::{EndTransactionMarker, ErrorCode, ProducerStamp};
 use broker_wire::messages::groups::{OffsetCommitPartition, OffsetCommitRequest, OffsetCommitTopic, TopicRef};
@@ -19,11 +19,11 @@ impl GroupCoordinator {
     /// transaction includes this partition.
     pub(super) fn commit_offsets_in_transaction(
         &mut self,
-        now: Now,
-        id: RequestId,
+        call: &Call,
         body: TxnOffsetCommitRequest,
         out: &mut Vec<Output>,
     ) {
+        let Call { id, now, .. } = *call;
         let commit = plain_commit(&body);
         if let Err(error) = self.check_transactional_commit(&commit)
             && !planted(Bug::T25)
@@ -39,13 +39,11 @@ impl GroupCoordinator {
         let response = TxnOffsetCommitResponse { throttle_time_ms: 0, topics: topics.collect() };
         if !records.is_empty() {
             let producer = ProducerStamp { id: body.producer_id, epoch: body.producer_epoch, base_sequence: None };
-            out.push(Output::Append(self.log.propose_in(Some(Transactional::Records(producer)), records)));
+            // Nobody else may commit from outside the group while it has members.
+            let reports = if commit.generation_or_member_epoch >= 0 { facts } else { Vec::new() };
+            self.log.write(Some(Transactional::Records(producer)), records, |_| reports, out);
         }
-        // Nobody else may commit from outside the group while it has members.
-        if commit.generation_or_member_epoch >= 0 {
-            self.report_when_committed(facts, out);
-        }
-        self.park(now, id, Request::TxnOffsetCommit(body), Response::TxnOffsetCommit(response), out);
+        self.park(call, Request::TxnOffsetCommit(body), Response::TxnOffsetCommit(response), out);
     }
 
     /// Without a generation and a member, nothing fences the sender.
@@ -62,22 +60,16 @@ impl GroupCoordinator {
 
     /// Writes the marker of a transaction with offsets of this partition. Clients may read the offsets once the response is sent
     /// (KAFKA-17507), so it waits until the marker is committed.
-    pub(super) fn end_transaction(
-        &mut self,
-        now: Now,
-        id: RequestId,
-        body: WriteTxnMarkersRequest,
-        out: &mut Vec<Output>,
-    ) {
+    pub(super) fn end_transaction(&mut self, call: &Call, body: WriteTxnMarkersRequest, out: &mut Vec<Output>) {
         for one in &body.markers {
             let producer = ProducerStamp { id: one.producer_id, epoch: one.producer_epoch, base_sequence: None };
             let marker = EndTransactionMarker { commit: one.commit, coordinator_epoch: one.coordinator_epoch };
             let transaction = Transactional::Marker { producer, marker, version: one.transaction_version };
-            out.push(Output::Append(self.log.propose_in(Some(transaction), Vec::new())));
+            self.log.write(Some(transaction), Vec::new(), |_| Vec::new(), out);
         }
         let request = Request::WriteTxnMarkers(body);
         let response = refused(&request, ErrorCode::None);
-        self.park(now, id, request, response, out);
+        self.park(call, request, response, out);
     }
 }
 

@@ -53,10 +53,10 @@ pub use markers::MarkersId;
 pub use refusal::refused;
 pub use state::Transactions;
 
-use crate::coordinator::{self, Coordinator, Machine, Timers, after_append};
+use crate::coordinator::{self, Coordinated, Machine, Parked, Runtime, Timers, after_append};
 use crate::metadata::MetadataImage;
 use additions::Addition;
-use broker_types::observation::{CoordinatorLoaded, CoordinatorUnloaded, TransactionChanged};
+use broker_types::observation::TransactionChanged;
 use broker_types::{
     BrokerId, CoordinatorKind, ErrorCode, LeaderEpoch, MonoTime, Observation, Offset, ProducerId, TopicIdPartition,
     TransactionState, TransactionalId,
@@ -95,14 +95,12 @@ pub enum Action {
     WriteMarkers { id: MarkersId, to: BrokerId, request: WriteTxnMarkersRequest },
 }
 
-/// What happens when everything that was proposed before is committed.
+/// The latest record of a transactional id, which takes effect when it is committed.
 #[derive(Clone, PartialEq, Eq, Hash, Debug)]
-enum Parked {
-    /// The latest record of a transactional id takes effect. The producer used `former` before and may not know yet that it has
-    /// a new identity.
-    Record { name: TransactionalId, former: Option<Identity> },
-    /// A request in [`TransactionCoordinator::waiting`] is answered.
-    Reply(RequestId),
+struct Pending {
+    name: TransactionalId,
+    /// The producer used this identity before, and may not have its new one yet.
+    former: Option<Identity>,
 }
 
 /// The response to a request.
@@ -112,22 +110,19 @@ enum Answer {
     WhenCommitted(Response),
 }
 
-/// A decided request whose response waits for the log.
-#[derive(Clone, PartialEq, Debug)]
-struct Waiting {
-    version: i16,
-    request: Request,
-    response: Response,
-    deadline: MonoTime,
+impl Coordinated for Transactions {
+    const KIND: CoordinatorKind = CoordinatorKind::Transaction;
+
+    fn refused(request: &Request, version: i16, error: ErrorCode) -> Response {
+        refused(request, refusal::in_version(request.api_key(), version, error))
+    }
 }
 
 /// See the module's documentation.
 #[derive(Clone, PartialEq, Debug)]
 pub struct TransactionCoordinator {
     config: TransactionConfig,
-    /// The partition of `__transaction_state`.
-    partition: i32,
-    log: Coordinator<Transactions, Parked>,
+    log: Runtime<Transactions, Pending>,
     /// [`Input::Loaded`] has come. Until then, nothing follows from what is loaded.
     has_started: bool,
     image: MetadataImage,
@@ -138,7 +133,6 @@ pub struct TransactionCoordinator {
     deadlines: BTreeMap<TransactionalId, MonoTime>,
     markers: Markers,
     timers: Timers<Timer>,
-    waiting: BTreeMap<RequestId, Waiting>,
     /// Requests to add partitions, which wait until nothing else happens to the transactional id.
     additions: BTreeMap<TransactionalId, Vec<Addition>>,
     /// A producer id that is not used yet.
@@ -146,8 +140,6 @@ pub struct TransactionCoordinator {
     is_allocating: bool,
     /// Requests that need a producer id. They are decided when there is one.
     unassigned: VecDeque<(RequestId, i16, Request)>,
-    /// What to report when the log is committed up to an offset.
-    unreported: VecDeque<(Offset, Observation)>,
 }
 
 impl TransactionCoordinator {
@@ -161,21 +153,18 @@ impl TransactionCoordinator {
         image: MetadataImage,
     ) -> Self {
         TransactionCoordinator {
+            log: Runtime::new(partition, (epoch, start, end), config.request_timeout),
             config,
-            partition,
-            log: Coordinator::new(epoch, end, start, Transactions::default()),
             has_started: false,
             image,
             retries: BTreeMap::new(),
             deadlines: BTreeMap::new(),
             markers: Markers::default(),
             timers: Timers::default(),
-            waiting: BTreeMap::new(),
             additions: BTreeMap::new(),
             spare: None,
             is_allocating: false,
             unassigned: VecDeque::new(),
-            unreported: VecDeque::new(),
         }
     }
 }
@@ -208,8 +197,7 @@ impl Machine for TransactionCoordinator {
     }
 
     fn wakeup(&self) -> Option<MonoTime> {
-        let reply = self.waiting.first_key_value().map(|(_, waiting)| waiting.deadline);
-        self.timers.next().into_iter().chain(reply).min()
+        self.timers.next().into_iter().chain(self.log.deadline()).min()
     }
 
     fn size(&self) -> (usize, usize) {
@@ -246,14 +234,9 @@ impl TransactionCoordinator {
         };
         match answer {
             Ok(Answer::Now(response)) => out.push(Output::Reply { id, response }),
-            Ok(Answer::WhenCommitted(response)) => {
-                let deadline = now.mono + self.config.request_timeout;
-                self.waiting.insert(id, Waiting { version, request, response, deadline });
-                self.log.park(Parked::Reply(id));
-            }
+            Ok(Answer::WhenCommitted(response)) => self.log.park(now, id, version, request, response),
             Err(Refusal::Error(error)) => {
-                let error = refusal::in_version(request.api_key(), version, error);
-                out.push(Output::Reply { id, response: refused(&request, error) });
+                out.push(Output::Reply { id, response: Transactions::refused(&request, version, error) });
             }
             Err(Refusal::Busy(name)) => self.postpone(now, name, (id, version, request)),
             Err(Refusal::NeedsProducerId) => self.unassigned.push_back((id, version, request)),
@@ -265,10 +248,14 @@ impl TransactionCoordinator {
     fn start(&mut self, now: Now, out: &mut Vec<Output>) {
         self.log.finish_loading();
         self.has_started = true;
-        let (kind, partition, leader_epoch) = (CoordinatorKind::Transaction, self.partition, self.log.epoch());
-        out.push(Output::Observe(CoordinatorLoaded { kind, partition, leader_epoch }.into()));
-        for (name, value) in self.log.committed().clone().iter() {
-            out.push(Output::Observe(self.fact(name, value, value.state, value.partitions.as_deref())));
+        let loaded = self.log.committed().clone();
+        let reports: Vec<_> = loaded
+            .iter()
+            .map(|(name, value)| self.fact(name, value, value.state, value.partitions.as_deref()))
+            .collect();
+        self.log.start(&reports, out);
+        for ((name, _), report) in loaded.iter().zip(reports) {
+            out.push(Output::Observe(report));
             self.take_effect(now, name, None, out);
         }
         self.timers.set(Timer::Expiration, now.mono + self.config.expiration_check_interval);
@@ -293,10 +280,9 @@ impl TransactionCoordinator {
         out: &mut Vec<Output>,
     ) {
         assert!(!self.is_pending(name), "two pending records of transactional id {name}: {value:?}");
-        self.unreported.push_back((self.log.end() + 1, self.next_fact(name, value.as_ref())));
-        let record = TransactionRecord { transactional_id: name.clone(), value };
-        out.push(Output::Append(self.log.propose(vec![record])));
-        self.log.park(Parked::Record { name: name.clone(), former });
+        let fact = self.next_fact(name, value.as_ref());
+        self.log.write(None, vec![TransactionRecord { transactional_id: name.clone(), value }], |_| vec![fact], out);
+        self.log.park_task(Pending { name: name.clone(), former });
     }
 
     /// The version in which the values of records are written: clusters before `transaction.version` 1 cannot read the next one.
@@ -349,23 +335,9 @@ impl TransactionCoordinator {
     }
 
     fn commit(&mut self, now: Now, end: Offset, out: &mut Vec<Output>) {
-        // The leadership begins with a high watermark that the loaded log already has.
-        if end <= self.log.committed_end() || !self.has_started {
-            return;
-        }
-        self.log.commit(end);
-        while let Some((_, fact)) = self.unreported.pop_front_if(|(at, _)| *at <= end) {
-            out.push(Output::Observe(fact));
-        }
-        while let Some((_, parked)) = self.log.next_reply() {
-            match parked {
-                Parked::Record { name, former } => self.take_effect(now, &name, former, out),
-                Parked::Reply(id) => {
-                    // Otherwise it was answered at its deadline.
-                    if let Some(Waiting { response, .. }) = self.waiting.remove(&id) {
-                        out.push(Output::Reply { id, response });
-                    }
-                }
+        if self.has_started && self.log.commit(end, out) {
+            while let Some(Pending { name, former }) = self.log.next_task(out) {
+                self.take_effect(now, &name, former, out);
             }
         }
     }
@@ -390,36 +362,22 @@ impl TransactionCoordinator {
 
     /// Takes back the batch at `base` and all later ones, and refuses the requests that depend on them.
     fn revert(&mut self, now: Now, base: Offset, error: ErrorCode, out: &mut Vec<Output>) {
-        let parked: Vec<_> = self.log.revert(base).collect();
-        let end = self.log.end();
-        self.unreported.retain(|(at, _)| *at <= end);
-        for parked in parked {
+        for parked in self.log.revert(base) {
             match parked {
-                Parked::Record { name, .. } => self.retry_completion(now, name),
-                Parked::Reply(id) => self.refuse(id, error, out),
+                Parked::Task(Pending { name, .. }) => self.retry_completion(now, name),
+                Parked::Reply(id) => self.log.refuse(id, after_append(error), out),
             }
         }
     }
 
-    /// Answers a request whose records were not committed in time, or never will be.
-    fn refuse(&mut self, id: RequestId, append_error: ErrorCode, out: &mut Vec<Output>) {
-        if let Some(Waiting { version, request, .. }) = self.waiting.remove(&id) {
-            let error = refusal::in_version(request.api_key(), version, after_append(append_error));
-            out.push(Output::Reply { id, response: refused(&request, error) });
-        }
-    }
-
     fn unload(&mut self, out: &mut Vec<Output>) {
-        for id in self.waiting.keys().copied().collect::<Vec<_>>() {
-            self.refuse(id, ErrorCode::NotLeaderOrFollower, out);
-        }
+        self.log.refuse_all(out);
         let additions = std::mem::take(&mut self.additions).into_values().flatten();
         for (id, _, request) in self.unassigned.drain(..).chain(additions) {
             out.push(Output::Reply { id, response: refused(&request, ErrorCode::NotCoordinator) });
         }
         if self.has_started {
-            let (kind, partition) = (CoordinatorKind::Transaction, self.partition);
-            out.push(Output::Observe(CoordinatorUnloaded { kind, partition }.into()));
+            out.push(Output::Observe(self.log.unloaded()));
         }
     }
 }

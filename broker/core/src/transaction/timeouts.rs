@@ -2,7 +2,7 @@
 
 use super::state::is_decided;
 use super::{Now, Output, TransactionCoordinator};
-use broker_types::{ErrorCode, TopicPartition, TransactionState, TransactionalId};
+use broker_types::{TopicPartition, TransactionState, TransactionalId};
 use broker_wire::records::transactions::TransactionLogValue;
 use std::time::Duration;
 
@@ -22,10 +22,7 @@ pub(super) enum Timer {
 
 impl TransactionCoordinator {
     pub(super) fn wake(&mut self, now: Now, out: &mut Vec<Output>) {
-        while let Some(entry) = self.waiting.first_entry().filter(|entry| entry.get().deadline <= now.mono) {
-            let id = *entry.key();
-            self.refuse(id, ErrorCode::RequestTimedOut, out);
-        }
+        self.log.refuse_overdue(now, out);
         while let Some(timer) = self.timers.pop(now.mono) {
             match timer {
                 Timer::Timeouts => self.abort_overdue(now, out),

@@ -30,6 +30,8 @@ pub(crate) enum OffsetFile {
     LogStarts,
     /// The log cleaner has cleaned everything below the offset.
     Cleaned,
+    /// See [`LogDirContents::missed`].
+    Missed,
 }
 
 /// A new offset of one partition; `None` removes it.
@@ -52,6 +54,7 @@ impl Checkpoints {
             (OffsetFile::HighWatermarks, file(&found.high_watermarks)),
             (OffsetFile::LogStarts, file(&found.log_starts)),
             (OffsetFile::Cleaned, file(&found.cleaned)),
+            (OffsetFile::Missed, file(&found.missed)),
         ]);
         node.env.go("checkpoints", Writer { node: node.clone(), dir, files }.run(inbox));
         checkpoints
@@ -88,8 +91,13 @@ impl Checkpoints {
     /// Removes all offsets of a partition and waits until that is durable. Otherwise, after a power loss, the offsets would
     /// apply to the log of the next partition of the same name.
     pub(crate) async fn forget(&self, partition: &TopicPartition) -> Result<(), StorageError> {
-        let files =
-            [OffsetFile::RecoveryPoints, OffsetFile::HighWatermarks, OffsetFile::LogStarts, OffsetFile::Cleaned];
+        let files = [
+            OffsetFile::RecoveryPoints,
+            OffsetFile::HighWatermarks,
+            OffsetFile::LogStarts,
+            OffsetFile::Cleaned,
+            OffsetFile::Missed,
+        ];
         self.write(files.map(|file| (file, partition.clone(), None)).into()).await
     }
 }
@@ -133,6 +141,7 @@ impl Writer {
                 OffsetFile::HighWatermarks => self.dir.write_high_watermarks(&file.offsets).await?,
                 OffsetFile::LogStarts => self.dir.write_log_starts(&file.offsets).await?,
                 OffsetFile::Cleaned => self.dir.write_cleaned(&file.offsets).await?,
+                OffsetFile::Missed => self.dir.write_missed(&file.offsets).await?,
             }
             file.is_changed = false;
         }

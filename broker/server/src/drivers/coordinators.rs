@@ -337,7 +337,8 @@ impl<M: Driven> Active<M> {
                     }
                 }
                 Output::Observe(fact) => {
-                    self.has_changed |= !matches!(fact, Observation::OffsetCommitted(_));
+                    self.has_changed |=
+                        !matches!(fact, Observation::OffsetCommitted(_) | Observation::CoordinatorWrote(_));
                     self.node.observe(fact);
                 }
                 Output::Own(action) => {

@@ -1,5 +1,6 @@
 //! Messages to the driver of the metadata quorum and the controller.
 
+use crate::storage::{Flushed, StorageError};
 use broker_core::controller::{ControllerRequest, ControllerResponse, Refusal};
 use broker_core::metadata::MetadataImage;
 use broker_core::raft::{self, QuorumDescription, Reply, SendId, StoredSnapshot, VoterChange};
@@ -48,11 +49,14 @@ pub(crate) struct VoterRequest {
     pub(crate) reply: oneshot::Sender<Result<(), Refusal>>,
 }
 
-/// The result of a task that writes a snapshot into a `.part` file.
+/// The result of a task that writes a snapshot, or deletes the log below one.
 pub(crate) enum SnapshotPart {
-    /// With this node's own metadata.
-    Written(StoredSnapshot),
-    /// With that of the leader.
+    /// This node's own metadata has its file, and the log below it was synced.
+    Written(StoredSnapshot, Flushed),
+    /// That of the leader is in a `.part`.
     Fetched(StoredSnapshot, Box<MetadataImage>, Option<Arc<Voters>>),
     Failed(OffsetAndEpoch),
+    Deleted,
+    /// The log's directory has failed.
+    Broken(StorageError),
 }

@@ -25,6 +25,7 @@ const RECOVERY_POINTS: &str = "recovery-point-offset-checkpoint";
 const HIGH_WATERMARKS: &str = "replication-offset-checkpoint";
 const LOG_STARTS: &str = "log-start-offset-checkpoint";
 const CLEANED: &str = "cleaner-offset-checkpoint";
+const MISSED: &str = "missed-log-checkpoint";
 const PARTITION_METADATA: &str = "partition.metadata";
 const DELETED: &str = "-delete";
 const FUTURE: &str = "-future";
@@ -71,6 +72,9 @@ pub struct LogDirContents {
     pub cleaned: BTreeMap<TopicPartition, Offset>,
     /// Partitions whose move to this directory was interrupted. Their copies are in `deleted`.
     pub arriving: Vec<TopicPartition>,
+    /// Partitions that have a recovery point only because their logs may be in a directory that has left `log.dirs`. In place of
+    /// an offset, each has a checksum of the ids of all directories that the broker had.
+    pub missed: BTreeMap<TopicPartition, Offset>,
 }
 
 impl LogDir {
@@ -100,13 +104,17 @@ impl LogDir {
             strays: Vec::new(),
             arriving: Vec::new(),
             cleaned: dir.read_offsets(CLEANED).await?,
+            missed: BTreeMap::new(),
         };
         for entry in entries {
             let path = root.join(&entry.name);
             if !entry.is_dir {
-                let own = [META_PROPERTIES, CLEAN_SHUTDOWN, RECOVERY_POINTS, HIGH_WATERMARKS, LOG_STARTS, CLEANED];
+                let own =
+                    [META_PROPERTIES, CLEAN_SHUTDOWN, RECOVERY_POINTS, HIGH_WATERMARKS, LOG_STARTS, CLEANED, MISSED];
                 if entry.name.strip_suffix(TEMPORARY).is_some_and(|name| own.contains(&name)) {
                     remove_if_there(disk, &path).await?;
+                } else if entry.name == MISSED {
+                    contents.missed = dir.read_offsets(MISSED).await?;
                 }
             } else if unmarked(&entry.name, DELETED).is_some() {
                 contents.deleted.push(path);
@@ -192,6 +200,7 @@ impl LogDir {
             (HIGH_WATERMARKS, &mut contents.high_watermarks),
             (LOG_STARTS, &mut contents.log_starts),
             (CLEANED, &mut contents.cleaned),
+            (MISSED, &mut contents.missed),
         ] {
             let count = offsets.len();
             offsets.retain(|name, _| is_here(name) || kept.binary_search(name).is_ok());
@@ -301,6 +310,10 @@ impl LogDir {
 
     pub(crate) async fn write_cleaned(&self, offsets: &BTreeMap<TopicPartition, Offset>) -> Result<(), StorageError> {
         write_offset_checkpoint(self.env.disk(), &self.file(CLEANED), offsets).await
+    }
+
+    pub(crate) async fn write_missed(&self, offsets: &BTreeMap<TopicPartition, Offset>) -> Result<(), StorageError> {
+        write_offset_checkpoint(self.env.disk(), &self.file(MISSED), offsets).await
     }
 
     fn file(&self, name: &str) -> PathBuf {

@@ -11,6 +11,7 @@ mod log;
 mod mark;
 mod quorum;
 mod replica;
+mod written;
 
 pub use controller::{
     BrokerFenced, BrokerRegistered, BrokerShuttingDown, BrokerUnfenced, BrokerUnregistered, ConfigChanged,
@@ -31,6 +32,7 @@ pub use quorum::{
     QuorumProspective, QuorumRejoined, QuorumResigned, QuorumVote, QuorumVoters,
 };
 pub use replica::{Acknowledged, BecameFollower, BecameLeader, IsrCommitted, IsrProposed, ReplicaRemoved, ReplicaRole};
+pub use written::{CoordinatorFact, CoordinatorRestored, CoordinatorWrote, StoredOffset};
 
 use crate::{NodeId, Offset, TopicIdPartition};
 use serde::{Deserialize, Serialize};
@@ -236,6 +238,10 @@ observations! {
         Error DirectoryOffline,
         /// A broker found that a log has lost files or records.
         Error ReplicaDamaged,
+        /// A coordinator decided on a batch, with these facts. Precedes the append.
+        Trace CoordinatorWrote,
+        /// A coordinator loaded this state. Follows [`CoordinatorLoaded`].
+        Trace CoordinatorRestored,
     }
 }
 

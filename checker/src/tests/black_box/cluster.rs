@@ -1,7 +1,7 @@
 //! Mutations of topics, offsets, producer ids, metadata and configurations.
 
 use super::Mutation;
-use crate::history::*;
+use crate::evidence::history::*;
 use broker_types::{LeaderEpoch, NodeId, TopicIdPartition};
 use std::collections::BTreeSet;
 

@@ -2,7 +2,7 @@
 
 use super::super::reference::partition;
 use super::{Mutation, drop_from_final_reads, exchange, poll, read_values, send};
-use crate::history::*;
+use crate::evidence::history::*;
 use broker_types::{Offset, TopicIdPartition};
 use std::collections::BTreeSet;
 

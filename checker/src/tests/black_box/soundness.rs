@@ -2,8 +2,8 @@
 
 use super::super::reference::{run, steps};
 use super::super::{evidence, fired};
-use crate::context::Context;
-use crate::history::*;
+use crate::evidence::context::Context;
+use crate::evidence::history::*;
 use crate::judge;
 use proptest::prelude::*;
 

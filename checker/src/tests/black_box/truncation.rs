@@ -2,8 +2,8 @@
 
 use super::super::fired;
 use super::super::reference::{digest, partition, sent};
-use crate::context::Context;
-use crate::history::*;
+use crate::evidence::context::Context;
+use crate::evidence::history::*;
 use crate::judge;
 use broker_types::{LeaderEpoch, NodeId, Offset};
 

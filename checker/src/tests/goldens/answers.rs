@@ -3,8 +3,8 @@
 use super::super::{evidence, fired, reference::partition};
 use super::Story;
 use super::groups::{OK, ctx};
-use crate::context::{Context, Excuse, ExcuseKind};
-use crate::history::*;
+use crate::evidence::context::{Context, Excuse, ExcuseKind};
+use crate::evidence::history::*;
 use crate::judge;
 use broker_types::{LeaderEpoch, NodeId, TopicIdPartition};
 use std::fmt::Write;

@@ -4,8 +4,8 @@ use super::super::fired;
 use super::super::reference::partition;
 use super::Story;
 use super::groups::{OK, assign, commit, compacted, ctx, end, read, reported_offset, send, transformed};
-use crate::context::{Context, PartitionRules};
-use crate::history::*;
+use crate::evidence::context::{Context, PartitionRules};
+use crate::evidence::history::*;
 use crate::index::Index;
 use crate::judge;
 use GroupProtocol::Classic;
@@ -22,7 +22,8 @@ fn the_first_send_of_each_value_is_found() {
     let sent = |story: Story, number: u64| story.op(1, OK, OpKind::Send(send(0, value(number), number as i64)));
     // The last hundred values were sent before.
     let story = (0..400).chain(0..100).fold(Story::new(), sent);
-    let index = Index::new(&story.history);
+    let ctx = Context::default();
+    let index = Index::new(&story.history, &ctx);
     for number in 0..800 {
         let found = index.sender(partition(0), ValueId(value(number))).map(|(at, ..)| u64::from(at));
         assert_eq!(found, (number < 400).then_some(number));

@@ -3,8 +3,8 @@
 use super::super::{evidence, fired};
 use super::Story;
 use super::groups::{OK, assign, commit, ctx, reported_offset};
-use crate::context::{Context, Excuse, ExcuseKind};
-use crate::history::*;
+use crate::evidence::context::{Context, Excuse, ExcuseKind};
+use crate::evidence::history::*;
 use crate::judge;
 use broker_types::{ProducerEpoch, ProducerId, TopicIdPartition};
 use std::fmt::Write;

@@ -3,8 +3,8 @@
 use super::super::reference::{digest, partition, sent};
 use super::super::{evidence, fired};
 use super::Story;
-use crate::context::{Context, OffsetReset, PartitionRules};
-use crate::history::*;
+use crate::evidence::context::{Context, OffsetReset, PartitionRules};
+use crate::evidence::history::*;
 use crate::{CheckOutcome, judge};
 use broker_types::{NodeId, Offset, TopicIdPartition};
 use std::fmt::Write;
@@ -273,6 +273,17 @@ fn similar_legal_histories_pass() {
 }
 
 #[test]
+fn a_commit_of_no_offsets_is_not_stale() {
+    let is_stale = |offsets: usize| {
+        let mut story = lagging(Classic, &[0]);
+        let Some(OpKind::CommitOffsets(commit)) = story.history.ops.last_mut().map(|op| &mut op.kind) else { panic!() };
+        commit.offsets.truncate(offsets);
+        fired(&judge(&story.history, &ctx())).contains(&"stale-commit")
+    };
+    assert_eq!([0, 1].map(is_stale), [false, true]);
+}
+
+#[test]
 fn a_group_that_starts_at_the_log_end_does_not_receive_earlier_records() {
     let story = Story::new()
         .send(1, Acks::All, 1, 0)
@@ -323,23 +334,19 @@ fn an_offset_can_expire_before_its_client_sees_the_result_of_the_commit() {
 }
 
 #[test]
-fn an_offset_may_be_compacted_away_only_for_a_later_commit_that_is_lost() {
-    let fires = |reported: Option<i64>, was_cleaned: bool, has_lost_commit: bool| {
+fn after_a_loss_of_its_group_a_fetch_may_return_any_offset_that_was_committed() {
+    let fires = |reported: Option<i64>, group: &str, late: u64| {
         let story = delivered(3, 1).op(5, OK, commit(1, 2)).op(5, OK, commit(1, 3));
         let history = story.op(5, OK, reported_offset(true, reported)).history;
-        let [.., last, lookup] = &history.ops[..] else { unreachable!() };
-        let (group, at) = (|| "billing".to_owned(), lookup.invoked);
-        let entry =
-            |lost, since| crate::LedgerEntry { at, reason: crate::Reason::LossBeyondBudget, lost, since, until: at };
-        let mut ledger = vec![entry(crate::Lost::GroupState { group: group() }, last.invoked)];
-        let since = if has_lost_commit { last.invoked } else { at };
-        ledger.extend(was_cleaned.then(|| entry(crate::Lost::ReplacedOffsets { group: group() }, since)));
-        fired(&judge(&history, &Context { ledger: Some(ledger), ..ctx() })).contains(&"lost-offset")
+        let at = SimTime(history.ops.last().unwrap().returned.unwrap().0 + late);
+        let lost = crate::Lost::GroupState { group: group.to_owned() };
+        let ledger = Some(vec![crate::LedgerEntry::instant(at, crate::Reason::LossBeyondBudget, lost)]);
+        fired(&judge(&history, &Context { ledger, ..ctx() })).contains(&"lost-offset")
     };
-    assert!(!fires(None, true, true));
-    assert!(fires(None, false, true), "the commit before the lost one is still in the log");
-    assert!(fires(None, true, false), "the lost records were no commits of this partition");
-    assert!(fires(Some(1), true, true), "the cleaner removes the oldest offsets first");
+    assert!(!fires(None, "billing", 0) && !fires(Some(1), "billing", 0));
+    assert!(fires(None, "other", 0), "the loss does not reach this group");
+    assert!(fires(None, "billing", 1), "the fetch returned before the loss");
+    assert!(fires(Some(7), "billing", 0), "nobody has committed this offset");
 }
 
 #[test]
@@ -374,7 +381,7 @@ fn a_generation_repeats_only_after_its_own_group_was_deleted() {
 }
 
 #[test]
-fn an_account_may_stay_unopened_only_behind_a_lost_marker() {
+fn an_account_may_stay_unopened_only_after_a_loss_in_its_partition() {
     let fails_after = |has_sent, total, marker_in, stable| {
         let opening = OpKind::Send(Send { key: Some(3), balance: Some(100), ..send(2, 5, 6) });
         let OpKind::Poll(last) = read(2, 6, stable, &[], true) else { unreachable!() };
@@ -389,7 +396,7 @@ fn an_account_may_stay_unopened_only_behind_a_lost_marker() {
     };
     for has_sent in [true, false] {
         let fails = |total, marker_in, stable| fails_after(has_sent, total, marker_in, stable);
-        assert_eq!([fails(300, 2, 6), fails(301, 2, 6), fails(300, 1, 6), fails(300, 2, 8)], [false, true, true, true]);
+        assert_eq!([fails(300, 2, 6), fails(300, 1, 6)], [false, true]);
         assert!(!fails(500, 2, 6), "other clients wait there too, before their first send");
     }
 }
@@ -422,19 +429,20 @@ fn a_group_may_skip_deleted_records_although_no_poll_saw_the_log_start() {
 }
 
 #[test]
-fn an_assignment_is_as_old_as_its_generation() {
+fn an_old_generation_may_commit_only_after_a_loss_of_its_group() {
     let story = Story::new()
         .send(1, Acks::All, 1, 0)
         .op(5, OK, assign(Classic, 3, &[]))
         .op(6, OK, assign(Classic, 1, &[0]))
         .op(6, OK, commit(1, 0));
-    let fails = |reported| {
-        let lost = crate::Lost::GroupState { group: "billing".to_owned() };
-        let ledger = Some(vec![crate::LedgerEntry::instant(crate::SimTime(1), crate::Reason::LossBeyondBudget, lost)]);
-        let generations = [("billing".to_owned(), vec![(crate::SimTime(reported), 3)])].into();
-        fired(&judge(&story.history, &Context { ledger, generations, ..ctx() })).contains(&"stale-commit")
+    let fails = |late| {
+        let (lost, at) =
+            (crate::Lost::GroupState { group: "billing".to_owned() }, story.history.ops[3].returned.unwrap());
+        let ledger =
+            Some(vec![crate::LedgerEntry::instant(SimTime(at.0 + late), crate::Reason::LossBeyondBudget, lost)]);
+        fired(&judge(&story.history, &Context { ledger, ..ctx() })).contains(&"stale-commit")
     };
-    assert_eq!([1, 2].map(fails), [false, true]);
+    assert_eq!([0, 1].map(fails), [false, true]);
 }
 
 #[test]

@@ -3,8 +3,8 @@
 use super::super::{evidence, fired};
 use super::Story;
 use super::groups::{OK, assign, commit, ctx, end, read, reported_offset, send};
-use crate::context::{Context, TransactionVersion};
-use crate::history::*;
+use crate::evidence::context::{Context, TransactionVersion};
+use crate::evidence::history::*;
 use crate::judge;
 use broker_types::TopicIdPartition;
 
@@ -93,8 +93,8 @@ fn the_later_offset_commit_counts_even_if_its_transaction_ends_first() {
 }
 
 #[test]
-fn a_coordinator_that_lost_a_transaction_explains_only_its_offset_until_the_next_commit() {
-    use crate::ledger::{LedgerEntry, Lost, Reason};
+fn a_late_end_explains_only_the_offset_of_its_transaction_until_the_next_commit() {
+    use crate::evidence::ledger::{LedgerEntry, Lost, Reason};
     let is_lost = |id: &str, between: &[i64], fetched: i64| {
         let init = InitProducer { transactional_id: "tx".to_owned(), producer: None, error: None };
         let story = Story::new().op(6, OK, commit(1, 5)).op(6, OK, commit(1, 10)).op(5, OK, OpKind::InitProducer(init));
@@ -102,7 +102,7 @@ fn a_coordinator_that_lost_a_transaction_explains_only_its_offset_until_the_next
         let at = story.history.ops[4].invoked;
         let story = between.iter().fold(story.op(5, OK, end(false)), |story, to| story.op(6, OK, commit(1, *to)));
         let history = story.op(6, OK, reported_offset(true, Some(fetched))).op(6, OK, commit(1, fetched)).history;
-        let entry = LedgerEntry::instant(at, Reason::UncleanElection, Lost::TransactionState { id: id.to_owned() });
+        let entry = LedgerEntry::instant(at, Reason::LateEndTxn, Lost::TransactionEnd { id: id.to_owned() });
         refused(&history, &Context { ledger: Some(vec![entry]), ..plain() }).contains(&"lost-offset".to_owned())
     };
     assert!(!is_lost("tx", &[], 20));

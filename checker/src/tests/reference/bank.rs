@@ -1,7 +1,7 @@
 //! Transfers between accounts, one at a time. Each is a transaction that writes the new balances of both accounts.
 
 use super::{ACCOUNTS, Cluster, State, Step, sent};
-use crate::history::*;
+use crate::evidence::history::*;
 use proptest::prelude::*;
 use std::collections::BTreeMap;
 

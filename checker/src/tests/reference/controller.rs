@@ -2,7 +2,7 @@
 //! Brokers answer from metadata that may be old.
 
 use super::{Cluster, Step, partition};
-use crate::history::*;
+use crate::evidence::history::*;
 use broker_types::{LeaderEpoch, NodeId, ProducerId};
 use proptest::prelude::*;
 use std::collections::BTreeMap;

@@ -2,7 +2,7 @@
 //! first two only read. The others transform each record, and commit its offset in the same transaction.
 
 use super::{Cluster, KEYED, State, Step, partition, sent};
-use crate::history::*;
+use crate::evidence::history::*;
 use broker_types::Offset;
 use proptest::prelude::*;
 use std::collections::{BTreeMap, BTreeSet};

@@ -1,8 +1,8 @@
 //! A partition with the policy `compact,delete` and no overdue cleanup, and changes that make cleanup overdue.
 
 use super::Change;
-use crate::end_state::SegmentEnd;
-use crate::end_state::{BatchEnd, EndState, Idle, PartitionEnd, ReplicaEnd};
+use crate::evidence::end_state::SegmentEnd;
+use crate::evidence::end_state::{BatchEnd, EndState, Idle, PartitionEnd, ReplicaEnd};
 use crate::tests::partition;
 use crate::{CheckOutcome, CheckResult, Cleanup, Compaction, Context, PartitionRules, converged};
 use broker_types::{NodeId, Offset};
@@ -135,6 +135,19 @@ fn no_cleanup_is_overdue_before_its_time() {
         written(replica, [60_000, 99_000, 99_900]);
         replica.batches[1].size = 301;
     });
+}
+
+#[test]
+fn the_cleaner_is_late_only_for_segments_that_were_sealed_when_the_idle_time_began() {
+    let outcome = |active: i64| {
+        let result = judge(&ctx(), |end| {
+            all(end, |replica| written(replica, [60_000, 49_999, 99_900]));
+            end.active_when_idle = [1, 2, 3].map(|node| ((partition(2), NodeId(node)), Offset(active))).into();
+        });
+        result.outcome
+    };
+    assert_ne!(outcome(20), CheckOutcome::Violation);
+    assert_eq!(outcome(30), CheckOutcome::Violation);
 }
 
 #[test]

@@ -30,14 +30,14 @@ fn a_fatal_error_needs_a_cause_that_fits_it() {
     };
     assert!(after_loss_of("billing", fenced()));
     assert!(!after_loss_of("other", fenced()));
-    assert!(!after_loss_of("billing", ClientFailure { since: SimTime(8), ..fenced() }));
+    assert!(!after_loss_of("billing", ClientFailure { at: SimTime(6), ..fenced() }));
     let disturbed = ClientFailure { was_disturbed: true, ..fenced() };
     assert!(after_loss_of("other", disturbed.clone()));
     assert!(!after_loss_of("billing", ClientFailure { code: ErrorCode::InvalidRequest, ..disturbed }));
 }
 
 #[test]
-fn a_group_may_stop_only_where_a_marker_is_lost() {
+fn a_group_may_stop_only_in_a_partition_that_a_loss_reaches() {
     let may_stop = |index, position| {
         let awaited = Awaited {
             group: Some("billing".into()),
@@ -49,5 +49,5 @@ fn a_group_may_stop_only_where_a_marker_is_lost() {
         let lost = Lost::Marker { partition: partition(0), producer: ProducerId(1), offsets: Offset(4)..Offset(6) };
         passes(&EndState { canaries, ..EndState::default() }, lost)
     };
-    assert_eq!([may_stop(0, 4), may_stop(0, 3), may_stop(1, 4), may_stop(0, 10)], [true, false, false, false]);
+    assert_eq!([may_stop(0, 4), may_stop(1, 4)], [true, false]);
 }

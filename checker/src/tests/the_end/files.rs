@@ -1,8 +1,8 @@
 //! Indexes and producer snapshots: a partition with two segments and two snapshots per replica, and illegal changes to them.
 
 use super::Change;
-use crate::end_state::{BatchEnd, EndState, PartitionEnd, ReplicaEnd};
-use crate::end_state::{LastBatch, OffsetEntry, ProducerRow, SegmentEnd, SnapshotEnd, TimeEntry};
+use crate::evidence::end_state::{BatchEnd, EndState, PartitionEnd, ReplicaEnd};
+use crate::evidence::end_state::{LastBatch, OffsetEntry, ProducerRow, SegmentEnd, SnapshotEnd, TimeEntry};
 use crate::tests::{evidence, fired, partition};
 use crate::{CheckResult, Context, converged};
 use broker_types::{NodeId, Offset, ProducerEpoch, ProducerId, ProducerStamp, TopicIdPartition};

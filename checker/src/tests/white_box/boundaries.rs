@@ -1,5 +1,6 @@
 //! Stories that are barely legal, and the smallest changes that make them illegal.
 
+use super::coordinator_logs::{Log, fact_in};
 use super::*;
 use broker_types::observation::{Cleaned, LogLoaded, SegmentsDeleted};
 
@@ -197,7 +198,9 @@ fn a_loss_is_listed_only_if_the_last_candidate_leads_without_records() {
 fn a_leader_that_was_deposed_before_it_started_is_stale_until_it_learns_of_it() {
     let is_stale = |events: &[Event]| {
         let ledger = observe(ctx(), events).ledger();
-        ledger.iter().any(|entry| entry.reason == crate::Reason::StaleLeader && entry.until == crate::ledger::NEVER)
+        ledger
+            .iter()
+            .any(|entry| entry.reason == crate::Reason::StaleLeader && entry.until == crate::evidence::ledger::NEVER)
     };
     let mut events = story();
     events.extend([
@@ -270,31 +273,6 @@ fn a_deleted_group_may_start_again_with_its_name() {
     assert_eq!(after(&[&[group("billing", 3, GroupState::Dead)], &begins[..]].concat()), Vec::<String>::new());
 }
 
-/// Changes the coordinator epoch of a transaction's report.
-fn reported_in(coordinator_epoch: i32, report: Event) -> Event {
-    let Says(node, start, Observation::TransactionChanged(mut fact)) = report else {
-        panic!("a report of a transaction")
-    };
-    fact.coordinator_epoch = LeaderEpoch(coordinator_epoch);
-    Says(node, start, Observation::TransactionChanged(fact))
-}
-
-#[test]
-fn a_paused_coordinator_may_report_late_only_what_its_successor_loaded() {
-    use TransactionState::{CompleteAbort, CompleteCommit, Ongoing, PrepareAbort, PrepareCommit};
-    let report = |state: TransactionState| transaction("refund", 60, 0, state, &[]);
-    let mut story = vec![report(Ongoing), report(PrepareCommit)];
-    story.push(Says(1, 1, coordinates(CoordinatorKind::Transaction, 7)));
-    for state in [CompleteCommit, Ongoing, PrepareCommit] {
-        let Says(.., fact) = reported_in(7, report(state)) else { unreachable!() };
-        story.push(Says(1, 1, fact));
-    }
-    let with = |late| after(&[&story[..], &[report(late)]].concat());
-    assert_eq!(with(CompleteCommit), Vec::<String>::new());
-    assert_eq!(with(CompleteAbort), ["transaction-state", "producer-epochs"]);
-    assert_eq!(with(PrepareAbort), ["transaction-state", "producer-epochs"]);
-}
-
 #[test]
 fn the_states_of_transactions_follow_kafkas_rules() {
     use TransactionState::{
@@ -316,43 +294,24 @@ fn the_states_of_transactions_follow_kafkas_rules() {
         let refused = !next(old).contains(&new);
         let fires = |events: &[Event]| after(events).contains(&"transaction-state".to_owned());
         assert_eq!(fires(&[report(old), report(new)]), refused, "from {old:?} to {new:?}");
-        // The next coordinator may report again what it loaded.
-        let loaded = Says(3, 0, coordinates(CoordinatorKind::Transaction, 7));
-        let by_next = [report(old), loaded, reported_in(7, report(new))];
-        assert_eq!(fires(&by_next), refused && old != new, "from {old:?} to {new:?} with another coordinator");
+        // The next coordinator continues from the state that it has loaded. An expired id is not loaded.
+        let mut log = Log::new(CoordinatorKind::Transaction);
+        log.commits(2, fact_in(2, report(old)));
+        log.takes_over(3, (2, 1), Vec::from_iter((old != Dead).then(|| fact_in(3, report(old)))).as_slice());
+        log.commits(3, fact_in(3, report(new)));
+        assert_eq!(!log.fired().is_empty(), refused, "from {old:?} to {new:?} with another coordinator");
     }
 }
 
 #[test]
-fn a_deposed_coordinator_reports_only_what_its_successor_has_loaded() {
-    let state = |epoch, state| transaction("refund", 60, epoch, state, &[]);
-    let report = || state(1, TransactionState::CompleteCommit);
-    let loaded = Says(3, 0, coordinates(CoordinatorKind::Transaction, 7));
-    assert_eq!(after(&[report(), loaded.clone(), reported_in(7, report())]), Vec::<String>::new());
-    let late =
-        |event| after(&[loaded.clone(), reported_in(7, report()), event]).contains(&"producer-epochs".to_owned());
-    for known in [report(), state(1, TransactionState::PrepareCommit), state(0, TransactionState::CompleteAbort)] {
-        assert!(!late(known.clone()), "{known:?}");
-    }
-    for new in [state(1, TransactionState::PrepareAbort), state(2, TransactionState::Ongoing)] {
-        assert!(late(new.clone()), "{new:?}");
-    }
+fn a_late_report_of_a_completed_transaction_is_not_compared_with_the_markers() {
     // By then, the partitions may have the markers of a later transaction.
-    let aborted = || transaction("refund", 60, 0, TransactionState::CompleteAbort, &[0]);
-    let lacks_marker = |events: &[Event]| after(events).contains(&"transaction-markers".to_owned());
-    assert!(!lacks_marker(&[loaded.clone(), reported_in(7, report()), aborted()]));
-    assert!(lacks_marker(&[loaded, reported_in(7, aborted())]));
-}
-
-#[test]
-fn a_coordinator_that_starts_late_may_load_the_end_of_the_transaction_before_the_open_one() {
-    use TransactionState::{CompleteCommit, Ongoing, PrepareCommit};
-    let report = |state| transaction("refund", 60, 1, state, &[]);
-    let Says(.., open) = reported_in(7, report(Ongoing)) else { unreachable!() };
-    let successor = [coordinates(CoordinatorKind::Transaction, 7), open].map(|fact| Says(1, 1, fact));
-    let late = |state| after(&[&successor[..], &[report(state)]].concat());
-    assert_eq!(late(CompleteCommit), Vec::<String>::new());
-    assert!(late(PrepareCommit).contains(&"producer-epochs".to_owned()));
+    let lacks_marker = |has_successor: bool| {
+        let successor = has_successor.then(|| Says(1, 1, coordinates(CoordinatorKind::Transaction, 7)));
+        let aborted = transaction("refund", 60, 0, TransactionState::CompleteAbort, &[0]);
+        after(&successor.into_iter().chain([aborted]).collect::<Vec<_>>()).contains(&"transaction-markers".to_owned())
+    };
+    assert_eq!([true, false].map(lacks_marker), [false, true]);
 }
 
 #[test]

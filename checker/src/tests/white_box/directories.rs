@@ -2,7 +2,7 @@
 
 use super::progress::Cluster;
 use super::*;
-use crate::conditions::Conditions;
+use crate::evidence::conditions::Conditions;
 use broker_types::observation::{DirectoryOffline, ReplicaDamaged, ReplicaOffline, ReplicaPlaced};
 
 fn placed(directory: u32) -> Event {
@@ -70,4 +70,44 @@ fn damage_needs_a_fault_and_a_foreign_file_must_stay() {
         cluster.fired().join(" ")
     };
     assert_eq!([fired(2, true), fired(3, true), fired(2, false)], ["", "recovered-log", "log-directories"]);
+}
+
+#[test]
+fn a_lost_folder_explains_damage_under_its_name_until_the_broker_opens_a_log_there() {
+    let successor = TopicIdPartition { topic: broker_types::Uuid(900), partition: 0 };
+    let fired = |node: i32, folder: &str, has_opened: bool| {
+        let mut cluster = Cluster::new(ctx());
+        cluster.0.folder_lost(NodeId(node), folder);
+        cluster.0.context_mut().topics.insert(successor.topic, "orders".to_owned());
+        if has_opened {
+            cluster.says(1, 2, loaded(0));
+        }
+        cluster.says(2, 2, ReplicaDamaged { partition: successor, evidence: "no folder".into() }.into());
+        cluster.fired().join(" ")
+    };
+    assert_eq!(fired(2, "orders-0", false), "");
+    assert_eq!(fired(3, "orders-0", false), "recovered-log");
+    assert_eq!(fired(2, "orders-1", false), "recovered-log");
+    assert_eq!(fired(2, "orders-0", true), "recovered-log");
+}
+
+#[test]
+fn a_lost_folder_does_not_explain_a_shorter_log() {
+    let mut cluster = Cluster::new(ctx());
+    cluster.says(1, 1, appended(data(), 0, 0, 20, ReplicaRole::Leader));
+    cluster.0.folder_lost(NodeId(1), "orders-0");
+    cluster.says(2, 1, loaded(0));
+    assert!(cluster.fired().contains(&"recovered-log".to_owned()));
+}
+
+#[test]
+fn only_an_observer_that_has_lost_its_quorum_state_goes_back_to_an_earlier_epoch() {
+    let fired = |node: i32, damaged: i32| {
+        let mut cluster = Cluster::new(ctx());
+        cluster.says(1, node, epoch(9));
+        cluster.0.quorum_state_damaged(NodeId(damaged));
+        cluster.says(2, node, epoch(8));
+        cluster.fired().join(" ")
+    };
+    assert_eq!([fired(2, 2), fired(2, 3), fired(103, 103)], ["", "quorum-epoch-monotone", "quorum-epoch-monotone"]);
 }

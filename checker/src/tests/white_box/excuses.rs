@@ -61,13 +61,11 @@ fn a_group_is_missing_only_after_it_was_empty() {
 }
 
 #[test]
-fn a_lost_marker_blocks_only_the_group_whose_offsets_it_decides() {
+fn a_loss_of_offsets_reaches_only_the_groups_that_existed() {
     let mut story = elected(CoordinatorKind::Group, 2, 3);
     story.extend([
         group("billing", 1, GroupState::Stable),
-        group("stock", 1, GroupState::Stable),
         Sends(Sent::Offsets { group: "billing".into(), producer: ProducerId(50) }),
-        Sends(Sent::Offsets { group: "stock".into(), producer: ProducerId(51) }),
         of(OFFSETS, stamped(0, stamp(50, 0, Some(0)), true)),
         Says(1, 0, appended(OFFSETS, 0, 3, 0, ReplicaRole::Follower)),
         of(OFFSETS, Says(101, 0, changed(Some(2), 3, 4, &[2]))),
@@ -76,10 +74,12 @@ fn a_lost_marker_blocks_only_the_group_whose_offsets_it_decides() {
         Down(2),
         of(OFFSETS, Says(101, 0, changed(Some(1), 4, 5, &[1]))),
         of(OFFSETS, Says(1, 0, leads(4, 1, &[1]))),
+        Sends(Sent::Offsets { group: "stock".into(), producer: ProducerId(51) }),
     ]);
     let mut unclean = ctx();
     unclean.defaults = PartitionRules { unclean_election: true, min_isr: 1, ..unclean.defaults };
-    let ctx = Context { ledger: Some(observe(unclean.clone(), &story).ledger()), ..unclean };
+    let judge = observe(unclean.clone(), &story);
+    let ctx = Context { ledger: Some(judge.ledger()), lineage: Some(judge.lineage()), ..unclean };
     let may_stall = |name: &str| {
         let awaited = Awaited { group: Some(name.into()), partition: Some(data()), ..Awaited::default() };
         let canaries = vec![Canary { what: "read".to_owned(), error: Some("it stopped".to_owned()), awaited }];
@@ -111,11 +111,10 @@ fn records_that_return_with_a_former_leader_may_hang_only_if_their_marker_was_co
         let mut unclean = ctx();
         unclean.defaults = PartitionRules { unclean_election: true, min_isr: 1, ..unclean.defaults };
         let ctx = Context { ledger: Some(observe(unclean.clone(), &story.concat()).ledger()), ..unclean };
-        ctx.hanging(data(), Offset(0)).is_some()
+        ctx.blocked_group("billing", data(), None).is_some()
     };
     assert!(may_hang(50, 1));
     assert!(!may_hang(50, 0), "the coordinator has to repeat a marker that was not committed");
-    assert!(!may_hang(51, 1), "the marker is that of another producer");
 }
 
 #[test]
@@ -131,86 +130,35 @@ fn only_a_partition_of_a_deleted_topic_may_leave_an_open_transaction() {
 }
 
 #[test]
-fn a_lost_marker_blocks_a_group_only_up_to_the_end_of_the_lost_log() {
-    use crate::ledger::{LedgerEntry, Lost, Reason};
-    let lost = [
-        Lost::Marker { partition: data(), producer: ProducerId(50), offsets: Offset(5)..Offset(6) },
-        Lost::Records { partition: data(), offsets: Offset(7)..Offset(9), leader: NodeId(1) },
-    ];
-    let ledger = lost.map(|lost| LedgerEntry::instant(SimTime(1), Reason::UncleanElection, lost));
-    let ctx = Context { ledger: Some(ledger.into()), ..ctx() };
-    let may_stall = |position| ctx.blocked_group("billing", data(), Some(Offset(position))).is_some();
-    assert_eq!([4, 5, 9, 10].map(may_stall), [false, true, true, false]);
-}
-
-#[test]
-fn a_partition_may_continue_a_transaction_that_its_coordinator_lost_but_not_begin_one() {
-    let fails = |has_begun: bool| {
+fn data_outside_a_transaction_is_not_judged_only_if_its_coordinator_lost_records() {
+    let judged = |loses: bool| {
         let elect = |node, epoch| {
             [Says(101, 0, changed(Some(node), epoch, epoch, &[node])), Says(node, 0, leads(epoch, 0, &[node]))]
         };
         let mut story = elected(CoordinatorKind::Transaction, 1, 5);
         story.push(of(STATES, Says(101, 0, changed(Some(1), 5, 6, &[1]))));
+        if loses {
+            story.push(Says(1, 0, appended(STATES, 0, 5, 10, ReplicaRole::Leader)));
+            story.push(Says(1, 0, watermark(STATES, 5, 1, 1, ReplicaRole::Leader)));
+        }
         story.extend(elect(2, 3));
         story.push(Says(3, 0, coordinates(CoordinatorKind::Transaction, 6)));
         story.push(transaction("transfer", 50, 0, Ongoing, &[data().partition]));
-        story.extend(has_begun.then(|| of(data(), stamped(0, stamp(50, 0, Some(0)), true))));
         story.extend(elect(3, 7).map(|event| of(STATES, event)));
         story.push(Says(3, 0, coordinates(CoordinatorKind::Transaction, 7)));
-        story.push(transaction("transfer", 50, 1, Empty, &[]));
-        story.push(of(data(), stamped(has_begun.into(), stamp(50, 0, Some(has_begun.into())), true)));
+        let mut initialized = transaction("transfer", 50, 1, Empty, &[]);
+        if let Says(.., Observation::TransactionChanged(fact)) = &mut initialized {
+            fact.coordinator_epoch = LeaderEpoch(7);
+        }
+        story.push(initialized);
+        story.push(of(data(), stamped(0, stamp(50, 0, Some(0)), true)));
         let mut unclean = ctx();
         unclean.defaults = PartitionRules { unclean_election: true, min_isr: 1, ..unclean.defaults };
-        fired(&observe(unclean, &story).finish(&EndState::default())).contains(&"transaction-data")
+        let results = observe(unclean, &story).finish(&EndState::default());
+        let result = results.iter().find(|result| result.id == "transaction-data").unwrap();
+        (result.violations_in_all, result.not_judged.values().sum::<u64>())
     };
-    assert_eq!([true, false].map(fails), [false, true]);
-}
-
-/// Broker 2 cleans the log of a coordinator, loses its last record in an unclean election, and becomes the coordinator again.
-fn fails_after_cleaning(check: &str, cleaned_until: i64, reports: &[Event]) -> bool {
-    use ReplicaRole::{Follower, Leader};
-    use broker_types::observation::{Cleaned, Decided};
-    let elect = |node, epoch, start, isr: &[i32]| {
-        let events =
-            [Says(101, 0, changed(Some(node), epoch, epoch * 2, isr)), Says(node, 0, leads(epoch, start, isr))];
-        events.map(|event| of(OFFSETS, event))
-    };
-    let (until, decided) = (Offset(cleaned_until), Decided::default());
-    let mut story = elected(CoordinatorKind::Group, 2, 3);
-    story.extend([
-        Says(2, 0, appended(OFFSETS, 0, 3, 0, Leader)),
-        Says(1, 0, appended(OFFSETS, 0, 3, 0, Follower)),
-        of(OFFSETS, Says(101, 0, changed(Some(2), 3, 4, &[2]))),
-        Says(2, 0, appended(OFFSETS, 1, 3, 1, Leader)),
-        Says(2, 0, watermark(OFFSETS, 3, 2, 2, Leader)),
-        Says(2, 0, Cleaned { partition: OFFSETS, until, active: until, from: Offset::ZERO, decided }.into()),
-    ]);
-    story.extend(elect(1, 4, 1, &[1]));
-    story.push(Says(2, 0, truncated(OFFSETS, 2, 1)));
-    story.push(of(OFFSETS, Says(101, 0, changed(Some(1), 4, 9, &[1, 2]))));
-    story.extend([Says(2, 0, coordinates(CoordinatorKind::Group, 4)), group("billing", 3, GroupState::Empty)]);
-    story.push(Down(1));
-    story.extend(elect(2, 5, 1, &[2]));
-    story.push(Says(2, 0, coordinates(CoordinatorKind::Group, 5)));
-    story.extend_from_slice(reports);
-    let mut unclean = ctx();
-    unclean.defaults = PartitionRules { unclean_election: true, min_isr: 1, ..unclean.defaults };
-    fired(&observe(unclean, &story).finish(&EndState::default())).contains(&check)
-}
-
-#[test]
-fn a_later_coordinator_may_lack_a_group_only_if_a_replica_had_compacted_lost_records() {
-    let fails = |until| fails_after_cleaning("group-epoch-monotone", until, &[group("billing", 1, GroupState::Empty)]);
-    assert_eq!([2, 1].map(fails), [false, true]);
-}
-
-#[test]
-fn a_target_may_be_missing_only_in_the_epoch_that_was_loaded_from_such_a_replica() {
-    let stable = |epoch, target| [member("a", epoch, [&[0], &[], target]), group("billing", epoch, GroupState::Stable)];
-    let fails = |until, reports: &[Event]| fails_after_cleaning("stable-group", until, reports);
-    assert_eq!([2, 1].map(|until| fails(until, &stable(3, &[]))), [false, true]);
-    assert!(fails(2, &stable(3, &[1])), "it has another target");
-    assert!(fails(2, &[stable(3, &[]), stable(4, &[])].concat()), "the next epoch");
+    assert_eq!([true, false].map(judged), [(0, 1), (1, 0)]);
 }
 
 #[test]

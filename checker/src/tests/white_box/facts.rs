@@ -260,7 +260,7 @@ pub(super) fn fetch(at: SimTime, ms: u64, bytes: u64) -> Exchange {
         ended: at,
         timeout: Duration::from_millis(500),
         is_answered: true,
-        fetched: Some(crate::exchanges::Fetched {
+        fetched: Some(crate::steps::exchanges::Fetched {
             bytes,
             max_bytes: 1000,
             largest_partition: bytes,

@@ -1,26 +1,40 @@
 //! Groups whose coordinator changes, and commits in older epochs.
 
+use super::coordinator_logs::Log;
 use super::*;
 use broker_types::observation::{
-    CoordinatorLoaded, GroupChanged, GroupDeleting, MemberChanged, MemberGone, MemberLeaving, OffsetCommitted,
+    CoordinatorFact, GroupChanged, MemberChanged, MemberGone, MemberLeaving, OffsetCommitted,
 };
 
-/// Brokers 2 and 3 coordinate the group in these leader epochs.
+/// The coordinators of the group. The id of each is its leader epoch, and broker 2 is the first.
 #[derive(Clone)]
-struct Coordinators(WhiteBox);
+struct Coordinators(Log);
 
 impl Coordinators {
     fn new() -> Self {
-        let mut all = Coordinators(WhiteBox::new(ctx()));
-        for epoch in [2, 3] {
-            let (kind, leader_epoch) = (CoordinatorKind::Group, LeaderEpoch(epoch));
-            all.says(epoch, CoordinatorLoaded { kind, partition: 0, leader_epoch }.into());
-        }
-        all
+        Coordinators(Log::new(CoordinatorKind::Group))
     }
 
-    fn says(&mut self, coordinator: i32, fact: Observation) {
-        self.0.observe(SimTime(1), NodeId(coordinator), 0, &fact);
+    /// Commits the fact behind a report, if there is one, and reports it.
+    fn says(&mut self, coordinator: i32, report: Observation) {
+        if let Some(fact) = CoordinatorFact::of(&report) {
+            self.0.commits(coordinator, fact);
+        }
+        self.0.says(coordinator, report);
+    }
+
+    /// `coordinator` takes over the first `kept` records of broker 2, and loads these members in this epoch.
+    fn takes_over(&mut self, coordinator: i32, kept: usize, epoch: i32, members: &[(&str, &[i32])]) {
+        let mut reports: Vec<Observation> =
+            members.iter().map(|(name, owned)| member(coordinator, name, epoch, owned).into()).collect();
+        reports.extend((!members.is_empty()).then(|| group(coordinator, epoch, false, GroupState::Stable).into()));
+        let facts: Vec<_> = reports.iter().filter_map(CoordinatorFact::of).collect();
+        self.0.takes_over(coordinator, (2, kept), &facts);
+        reports.into_iter().for_each(|report| self.0.says(coordinator, report));
+    }
+
+    fn expiries(&self) -> usize {
+        self.0.judge.ledger().iter().filter(|entry| entry.reason == crate::Reason::OffsetsExpired).count()
     }
 
     fn member(&mut self, coordinator: i32, name: &str, epoch: i32, partitions: &[i32]) {
@@ -47,8 +61,7 @@ impl Coordinators {
     }
 
     fn group(&mut self, coordinator: i32, epoch: i32, is_classic: bool, state: GroupState) {
-        let (group, coordinator_epoch) = ("g".into(), LeaderEpoch(coordinator));
-        self.says(coordinator, GroupChanged { group, coordinator_epoch, is_classic, epoch, state }.into());
+        self.says(coordinator, group(coordinator, epoch, is_classic, state).into());
     }
 
     /// Whether member `a` may commit with this epoch for this partition.
@@ -77,8 +90,12 @@ impl Coordinators {
     }
 
     fn fired(self) -> Vec<String> {
-        fired(&self.0.finish(&EndState::default())).into_iter().map(str::to_owned).collect()
+        self.0.fired()
     }
+}
+
+fn group(coordinator: i32, epoch: i32, is_classic: bool, state: GroupState) -> GroupChanged {
+    GroupChanged { group: "g".into(), coordinator_epoch: LeaderEpoch(coordinator), is_classic, epoch, state }
 }
 
 fn member(coordinator: i32, name: &str, epoch: i32, partitions: &[i32]) -> MemberChanged {
@@ -97,17 +114,23 @@ fn member(coordinator: i32, name: &str, epoch: i32, partitions: &[i32]) -> Membe
 
 #[test]
 fn a_new_coordinator_may_know_changes_that_the_former_one_did_not_report() {
-    let taken_over = |by: i32| {
-        let mut all = Coordinators::new();
-        all.member(2, "a", 4, &[0, 1]);
-        all.stable(2, 4);
-        // `a` has left, and `b` got its partitions.
-        all.member(by, "b", 5, &[0, 1]);
-        all.stable(by, 5);
+    let mut all = Coordinators::new();
+    all.member(2, "a", 4, &[0, 1]);
+    all.stable(2, 4);
+    let mut same = all.clone();
+    same.member(2, "b", 5, &[0, 1]);
+    same.stable(2, 5);
+    assert_eq!(same.fired(), ["single-owner", "stable-group"]);
+    // `a` has left, and `b` got its partitions.
+    all.0.appends(2, CoordinatorFact::MemberGone(MemberGone { group: "g".into(), member: "a".into() }));
+    all.0.appends(2, CoordinatorFact::Member(member(2, "b", 5, &[0, 1])));
+    all.0.appends(2, CoordinatorFact::Group(group(2, 5, false, GroupState::Stable)));
+    let taken_over = |kept| {
+        let mut all = all.clone();
+        all.takes_over(3, kept, 5, &[("b", &[0, 1])]);
         all.fired()
     };
-    assert_eq!(taken_over(3), Vec::<String>::new());
-    assert_eq!(taken_over(2), ["single-owner", "stable-group"]);
+    assert_eq!([5, 2].map(taken_over), [vec![], vec!["loaded-state"]]);
 }
 
 /// Member `a` joined in epoch 3 and got partitions 0 and 1 in epoch 4.
@@ -168,10 +191,13 @@ fn a_partition_that_came_back_counts_from_its_return() {
 fn a_new_coordinator_may_know_since_when_a_partition_belongs_to_a_member() {
     let mut all = with_two_partitions();
     // The former coordinator failed before it could report epoch 5, in which the member got partition 2.
-    all.member(3, "a", 6, &[0, 1, 2]);
-    all.stable(3, 6);
-    assert!(all.allows_at(3, 5, 2) && all.allows_at(3, 4, 0) && !all.allows_at(3, 3, 2));
-    assert!(all.allows_at(2, 3, 2), "the former coordinator learns late that it was committed");
+    for epoch in [5, 6] {
+        all.0.appends(2, CoordinatorFact::Member(member(2, "a", epoch, &[0, 1, 2])));
+    }
+    all.0.appends(2, CoordinatorFact::Group(group(2, 6, false, GroupState::Stable)));
+    all.takes_over(3, 7, 6, &[("a", &[0, 1, 2])]);
+    assert!(all.allows_at(3, 5, 2) && all.allows_at(3, 4, 0) && !all.allows_at(3, 4, 2));
+    assert!(all.allows_at(2, 5, 2) && !all.allows_at(2, 4, 2), "the former coordinator follows its own log");
     all.member(3, "a", 7, &[0, 1, 2, 3]);
     assert!(!all.allows_at(3, 6, 3), "this coordinator reports everything");
 }
@@ -204,30 +230,28 @@ fn only_an_empty_group_accepts_commits_without_an_epoch() {
 
 #[test]
 fn a_group_starts_again_only_after_a_deletion_was_written() {
-    let after_deletion_of = |name: &str, is_reported: bool| {
+    let after_deletion_of = |name: &str, kept: usize| {
         let mut all = Coordinators::new();
         all.group(2, 5, true, GroupState::Empty);
-        all.says(2, GroupDeleting { group: name.into() }.into());
-        if is_reported {
-            all.group(2, 5, true, GroupState::Dead);
-            all.group(2, 2, true, GroupState::Empty);
-        }
-        all.says(
-            4,
-            CoordinatorLoaded { kind: CoordinatorKind::Group, partition: 0, leader_epoch: LeaderEpoch(4) }.into(),
-        );
+        let deleted = GroupChanged { group: name.into(), ..group(2, 5, true, GroupState::Dead) };
+        all.0.appends(2, CoordinatorFact::Group(deleted));
+        all.group(2, 5, true, GroupState::Empty);
+        all.takes_over(4, kept, 0, &[]);
         all.group(4, 0, true, GroupState::Empty);
         all.fired()
     };
-    assert_eq!(after_deletion_of("g", false), [""; 0]);
-    assert_eq!(after_deletion_of("g", true), ["group-epoch-monotone"]);
-    assert_eq!(after_deletion_of("other", false), ["group-epoch-monotone"]);
+    assert_eq!(after_deletion_of("g", 2), [""; 0]);
+    assert_eq!(
+        [("g", 1), ("g", 3), ("other", 2)].map(|(name, kept)| after_deletion_of(name, kept)),
+        [["loaded-state"]; 3]
+    );
 }
 
 #[test]
 fn late_reports_of_a_former_coordinator_do_not_change_the_members() {
     let fired = |reporter| {
         let mut all = Coordinators::new();
+        all.takes_over(3, 0, 0, &[]);
         all.member(3, "a", 5, &[0]);
         all.stable(3, 5);
         all.member(reporter, "b", 3, &[]);
@@ -246,10 +270,10 @@ fn offsets_expire_with_a_group_whose_coordinator_crashed_before_it_reported_the_
         all.member(2, "a", 5, &[0]);
         all.stable(2, 5);
         all.says(2, broker_types::Mark::OffsetExpired.into());
-        all.says(2, GroupDeleting { group: deleted.into() }.into());
-        let loaded = CoordinatorLoaded { kind: CoordinatorKind::Group, partition: 0, leader_epoch: LeaderEpoch(4) };
-        all.says(4, loaded.into());
-        all.0.ledger().iter().filter(|entry| entry.reason == crate::Reason::OffsetsExpired).count()
+        let deleted = GroupChanged { group: deleted.into(), ..group(2, 5, false, GroupState::Dead) };
+        all.0.appends(2, CoordinatorFact::Group(deleted));
+        all.takes_over(4, 3, 0, &[]);
+        all.expiries()
     };
     assert_eq!(expiries("g"), 1);
     assert_eq!(expiries("other"), 0, "the group still has its member");
@@ -266,7 +290,7 @@ fn the_offsets_of_a_topic_can_expire_once_the_removal_of_its_last_reader_is_writ
             all.says(2, MemberLeaving { group: "g".into(), member: (*member).into() }.into());
         }
         all.says(2, broker_types::Mark::OffsetExpired.into());
-        all.0.ledger().iter().filter(|entry| entry.reason == crate::Reason::OffsetsExpired).count()
+        all.expiries()
     };
     assert_eq!([expiries(&["a", "b"]), expiries(&["a"])], [1, 0]);
 }
@@ -277,15 +301,14 @@ fn only_the_members_that_a_coordinator_has_loaded_keep_offsets_from_expiring() {
         let mut all = Coordinators::new();
         all.member(2, "a", 5, &[0]);
         all.stable(2, 5);
-        let loaded = CoordinatorLoaded { kind: CoordinatorKind::Group, partition: 0, leader_epoch: LeaderEpoch(4) };
-        all.says(4, loaded.into());
+        all.takes_over(4, 2, 0, &[]);
         if is_loaded {
             all.member(4, "a", 6, &[0]);
         }
         all.member(4, "b", 6, &[]);
         all.stable(4, 6);
         all.says(4, broker_types::Mark::OffsetExpired.into());
-        all.0.ledger().iter().filter(|entry| entry.reason == crate::Reason::OffsetsExpired).count()
+        all.expiries()
     };
     assert_eq!([false, true].map(expiries), [1, 0]);
 }

@@ -256,6 +256,31 @@ fn the_last_leader_may_return_without_records_only_if_no_replica_is_eligible() {
 }
 
 #[test]
+fn only_a_registration_of_a_former_process_ends_the_eligibility_of_a_clean_broker() {
+    use broker_types::observation::{BrokerRegistered, QuorumFollower};
+    let fires = |has_found_controller: bool, registers: i32| {
+        let mut story = story();
+        story.extend([
+            eligible_leaders(),
+            Says(102, 0, changed(Some(2), 1, 3, &[2, 3])),
+            Says(102, 0, eligible(changed(Some(2), 1, 4, &[2]), &[3])),
+        ]);
+        let (mut judge, at) = (observe(ctx(), &story), SimTime(9_000_000_000));
+        judge.node_started(NodeId(3), true);
+        if has_found_controller {
+            judge.observe(at, NodeId(3), 2, &QuorumFollower { epoch: LeaderEpoch(1), leader: NodeId(102) }.into());
+        }
+        judge.observe(at, NodeId(102), 0, &changed(Some(2), 1, 5, &[2]));
+        let (broker, broker_epoch) = (NodeId(registers), broker_types::BrokerEpoch(1_000));
+        judge.observe(at, NodeId(102), 0, &BrokerRegistered { broker, broker_epoch }.into());
+        fired(&judge.finish(&EndState::default())).contains(&"eligible-leaders")
+    };
+    assert!(!fires(false, 3));
+    assert!(fires(true, 3), "the registration may be that of the clean process");
+    assert!(fires(false, 1), "another broker registered");
+}
+
+#[test]
 fn a_crash_during_a_truncation_can_bring_back_the_records() {
     let mut unclean = ctx();
     unclean.defaults = PartitionRules { unclean_election: true, min_isr: 1, ..unclean.defaults };

@@ -1,7 +1,7 @@
 //! How long a leader may take to commit a record while faults last.
 
 use super::*;
-use crate::conditions::Conditions;
+use crate::evidence::conditions::Conditions;
 use ReplicaRole::{Follower, Leader};
 
 /// A cluster of brokers 1 to 3 and controllers 101 to 103. Broker 1 leads a partition, and all brokers are in its ISR.
@@ -186,6 +186,26 @@ fn an_answer_is_late_if_the_broker_could_have_given_it() {
     assert_eq!(fired(down(2), 23), Vec::<String>::new(), "it had 2 s");
     assert_eq!(fired(down(2), 20), ["answer-in-time"], "it had 5 s");
     assert_eq!(fired(cut(&[(-1, 2)]), 25), Vec::<String>::new());
+}
+
+#[test]
+fn with_small_fetches_a_leader_may_wait_while_a_replica_catches_up() {
+    let is_late = |has_small_fetches, seconds: u64| {
+        let mut cluster = Cluster::new(Context { has_small_fetches, ..ctx() });
+        cluster.says(1, 101, changed(Some(1), 0, 1, &[1, 2]));
+        cluster.says(1, 1, isr_committed(1, &[1, 2]));
+        for offset in 0..4 {
+            cluster.says(20, 1, appended(data(), offset, 0, 20, Leader));
+            cluster.says(20, 2, appended(data(), offset, 0, 20, Follower));
+        }
+        cluster.says(20, 1, watermark(data(), 0, 3, 4, Leader));
+        (0..4).for_each(|offset| {
+            cluster.says(20 + seconds * offset, 3, appended(data(), offset as i64, 0, 20, Follower));
+        });
+        cluster.says(20 + seconds * 3, 1, watermark(data(), 0, 4, 4, Leader));
+        cluster.fired() == ["commit-progress"]
+    };
+    assert_eq!([is_late(true, 4), is_late(true, 6), is_late(false, 4)], [false, true, true]);
 }
 
 #[test]

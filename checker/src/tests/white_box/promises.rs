@@ -1,5 +1,6 @@
 //! The timeouts of coordinators, and what transactions hide from clients.
 
+use super::coordinator_logs::{fact_in, fetched, restored};
 use super::*;
 use crate::{Answer, Conditions, FetchedPartition, Received, Sent};
 use Event::{Gets, Sends, Under, Waits};
@@ -47,9 +48,11 @@ fn joins(member: &str) -> Event {
 fn records(last_stable: i64, high_watermark: i64, aborted: &[i64]) -> FetchedPartition {
     let of_producer = |offset: &i64| (ProducerId(50), Offset(*offset));
     FetchedPartition {
+        returned: Vec::new(),
         partition: partition(1),
         fetch_offset: Offset(0),
         log_start: Offset(0),
+        has_log_start: true,
         last_stable: Offset(last_stable),
         high_watermark: Offset(high_watermark),
         batches: [0, 2].iter().filter(|offset| **offset < last_stable).map(of_producer).collect(),
@@ -99,6 +102,12 @@ fn reads_back(read: u64) -> Event {
     Gets(1, Received::Answer(Answer::ReadBack { principal: "User:guest".into(), acknowledged: 8, read }))
 }
 
+/// The coordinator of transactions loads its first three records again, and gets this state.
+fn reloads(state: TransactionState) -> Event {
+    let loaded = fact_in(6, transaction("transfer", 50, 0, state, &[]));
+    Says(3, 0, restored(CoordinatorKind::Transaction, 6, 3, &[loaded]))
+}
+
 /// A member revokes a partition and falls silent. Offset 0 is committed, offset 2 is aborted, and an offset of the group stays pending.
 pub(super) fn story() -> Vec<Event> {
     let guests = vec![reads(true, false), reads(false, true), sends(13_000), reads_back(8)];
@@ -116,6 +125,8 @@ pub(super) fn story() -> Vec<Event> {
         member("a", 2, [&[0], &[], &[0]]),
         Waits(58),
         gone("a"),
+        committed("billing", None, -1),
+        Gets(1, fetched(Some(3))),
         Sends(Sent::InitProducer { id: "transfer".into(), timeout: TIMEOUT }),
         transaction("transfer", 50, 0, Ongoing, &[1]),
         stamped(0, stamp(50, 0, Some(0)), true),
@@ -123,6 +134,7 @@ pub(super) fn story() -> Vec<Event> {
         stamped(1, stamp(50, 0, None), true),
         marker(1, 6, true),
         transaction("transfer", 50, 0, CompleteCommit, &[1]),
+        reloads(CompleteCommit),
         transaction("transfer", 50, 0, Ongoing, &[1]),
         stamped(2, stamp(50, 0, Some(1)), true),
         Waits(29),
@@ -171,6 +183,12 @@ pub(super) const CHANGES: &[(&str, &str, Change)] = &[
     ("unstable-offsets", "a coordinator ignores a pending offset", |story| story.push(Gets(1, stable_offset(false)))),
     ("unstable-offsets", "a coordinator refuses without an open transaction", |story| {
         replace(story, &Gets(2, stable_offset(false)), &[Gets(2, stable_offset(true))]);
+    }),
+    ("offset-answers", "a coordinator returns an offset that nobody committed", |story| {
+        story.push(Gets(1, fetched(Some(5))));
+    }),
+    ("loaded-state", "a coordinator loads the opposite decision", |story| {
+        replace(story, &reloads(CompleteCommit), &[reloads(CompleteAbort)]);
     }),
     ("log-answers", "a fetch has the log end as its high watermark", |story| story.push(bounds(1))),
     ("described-state", "a coordinator leaves a group out of its list", |story| story.push(lists("audit"))),
@@ -252,11 +270,58 @@ fn a_new_coordinator_answers_for_what_it_has_loaded() {
 
 #[test]
 fn a_truncated_marker_opens_its_transaction_again() {
-    let story =
-        [story(), vec![Says(2, 0, truncated(partition(1), 4, 3)), stamped(3, stamp(8, 0, Some(0)), false)]].concat();
+    let mut instead = stamped(3, stamp(8, 0, Some(0)), false);
+    if let Says(.., Observation::Appended(batch)) = &mut instead {
+        batch.leader_epoch = batch.leader_epoch.next();
+    }
+    let story = [story(), vec![Says(2, 0, truncated(partition(1), 4, 3)), instead]].concat();
     assert_eq!(failed(&story, &[fetches(2, 4, &[])]), "");
     assert_eq!(failed(&story, &[fetches(4, 4, &[2])]), "last-stable-offset aborted-transactions");
     assert_eq!(failed(&story, &[Gets(200, Received::Records(records(4, 4, &[2])))]), "", "it was read before");
+}
+
+#[test]
+fn a_fetch_returns_the_batches_of_its_brokers_log() {
+    let fails = |change: fn(&mut Vec<BatchEnd>)| {
+        let own = story().into_iter().filter_map(|event| match event {
+            Says(2, _, Observation::Appended(batch)) if batch.partition == partition(1) => Some(batch),
+            _ => None,
+        });
+        let header = |batch: broker_types::observation::Appended| BatchEnd {
+            base: batch.base,
+            last: batch.last,
+            leader_epoch: batch.leader_epoch,
+            crc: batch.crc,
+            ..BatchEnd::default()
+        };
+        let mut returned: Vec<BatchEnd> = own.map(header).collect();
+        change(&mut returned);
+        failed(&story(), &[Gets(1, Received::Records(FetchedPartition { returned, ..records(4, 4, &[2]) }))])
+    };
+    assert_eq!(fails(|_| {}), "");
+    assert_eq!(fails(|batches| batches.truncate(1)), "", "a response may end early");
+    assert_eq!(fails(|batches| batches.retain(|batch| batch.base != Offset(0))), "log-answers");
+    assert_eq!(fails(|batches| batches.retain(|batch| batch.base != Offset(1))), "log-answers");
+    assert_eq!(fails(|batches| batches.push(batches[3])), "log-answers");
+    assert_eq!(fails(|batches| batches[2].crc += 1), "log-answers");
+    assert_eq!(fails(|batches| batches[2].leader_epoch = LeaderEpoch(2)), "log-answers");
+}
+
+#[test]
+fn the_files_of_an_opened_log_show_the_batches_that_nobody_reported() {
+    let story =
+        [story(), vec![stamped(4, stamp(50, 0, Some(2)), true), of(partition(1), Says(2, 1, loaded(6)))]].concat();
+    let fails = |last_stable| {
+        let (mut judge, node) = (observe(ctx(), &story), NodeId(2));
+        assert!(judge.has_unknown_batches(node, partition(1)));
+        let plain = BatchEnd { base: Offset(5), last: Offset(5), leader_epoch: LeaderEpoch(3), ..BatchEnd::default() };
+        judge.log_read(node, partition(1), &[plain]);
+        assert!(!judge.has_unknown_batches(node, partition(1)));
+        let call = crate::Call { broker: node, sent: SimTime(u64::MAX), ended: SimTime(u64::MAX) };
+        judge.received(call, &Received::Records(records(last_stable, 6, &[2])));
+        fired(&judge.finish(&EndState::default())).contains(&"last-stable-offset")
+    };
+    assert_eq!([4, 5, 6].map(fails), [false, true, true]);
 }
 
 #[test]
@@ -285,6 +350,20 @@ fn a_decided_transaction_completes_while_everything_works() {
     assert_eq!(failed(&story(), &[decided.clone(), Waits(23)]), "transaction-timeout");
     let down = Under(Conditions { down: [NodeId(1)].into(), ..Conditions::default() });
     assert_eq!(failed(&story(), &[down, decided, Waits(99)]), "");
+}
+
+#[test]
+fn an_old_fetch_response_needs_no_log_start_but_the_right_high_watermark() {
+    let fires = |has_log_start, high_watermark| {
+        let mut story: Vec<Event> =
+            (0..4).map(|offset| stamped(offset, stamp(50, 0, Some(offset as i32)), false)).collect();
+        let (log_start, batches) = (Offset(-1), Vec::new());
+        let fetched =
+            FetchedPartition { log_start, has_log_start, batches, ..records(high_watermark, high_watermark, &[]) };
+        story.extend([Waits(1), Gets(1, Received::Records(fetched))]);
+        fired(&judge(&story)).contains(&"log-answers")
+    };
+    assert_eq!([fires(false, 4), fires(false, 3), fires(true, 4)], [false, true, true]);
 }
 
 #[test]

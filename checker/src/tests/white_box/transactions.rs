@@ -1,12 +1,12 @@
 //! Faults in transactions that have no check of their own, and the checks that find them in observations.
 
 use super::super::fired;
+use super::coordinator_logs::{fact_in, restored};
 use super::{
-    Commits, Down, Event, Lost, Says, acknowledged, changed, ctx, data, disk, judge, leads, loaded, marker, observe,
-    partition, replace, stamp, stamped, story, transaction, transactions,
+    Commits, Event, Says, acknowledged, changed, ctx, disk, judge, leads, marker, observe, partition, replace, stamp,
+    stamped, story, transaction, transactions,
 };
-use crate::context::{Context, LossKind};
-use broker_types::observation::{CoordinatorLoaded, Observation};
+use broker_types::observation::Observation;
 use broker_types::{CoordinatorKind, LeaderEpoch, Offset, TransactionState};
 
 /// Returns the violated checks when `more` follows the story.
@@ -122,10 +122,14 @@ fn a_deposed_coordinator_may_write_a_marker_only_if_that_of_its_successor_is_los
         }
         Says(node, 0, fact)
     };
+    let decided = [5, 7].map(|epoch| {
+        let decision = fact_in(epoch, transaction("transfer", 50, 0, TransactionState::PrepareAbort, &[1]));
+        Says(1, 0, restored(CoordinatorKind::Transaction, epoch, 0, &[decision]))
+    });
     // The markers below offset 8 have coordinator epoch 6.
     let fires = |kept: i64, coordinator_epoch: i32| {
         let newer = [leads(2, 3, 8), stamped(8, stamp(50, 0, None), true), marker(8, 7, false)];
-        let events = [&newer[..], &[leads(1, 4, kept), marker(kept, coordinator_epoch, false)]].concat();
+        let events = [&decided[..], &newer[..], &[leads(1, 4, kept), marker(kept, coordinator_epoch, false)]].concat();
         after(&events).contains(&"transaction-markers".to_owned())
     };
     assert_eq!([fires(8, 6), fires(9, 6), fires(8, 5)], [false, true, true]);
@@ -152,33 +156,6 @@ fn the_last_member_of_the_isr_keeps_its_markers_although_the_controller_has_give
     };
     assert!(!gone(&[2]), "only broker 2 can be elected");
     assert!(gone(&[1, 3]), "the next leader does not have the marker");
-}
-
-#[test]
-fn a_coordinator_that_has_lost_records_may_continue_from_an_old_state() {
-    let fires = |kind: CoordinatorKind, end: i64, then: TransactionState| {
-        let mut events = story();
-        events.extend([
-            Down(2),
-            Lost(3, LossKind::PowerLoss),
-            Says(102, 0, changed(Some(3), 2, 3, &[3])),
-            Says(3, 1, loaded(end)),
-            Says(3, 1, leads(2, end, &[3])),
-        ]);
-        let coordinator =
-            CoordinatorLoaded { kind: CoordinatorKind::Transaction, partition: 0, leader_epoch: LeaderEpoch(6) };
-        events.push(Says(3, 1, coordinator.into()));
-        events.extend([TransactionState::PrepareCommit, then].map(|state| transaction("transfer", 50, 0, state, &[1])));
-        let ctx = Context { topics: [(data().topic, kind.topic().to_owned())].into(), ..ctx() };
-        fired(&observe(ctx, &events).finish(&disk())).contains(&"transaction-state")
-    };
-    assert!(!fires(CoordinatorKind::Transaction, 1, TransactionState::CompleteCommit));
-    assert!(fires(CoordinatorKind::Transaction, 5, TransactionState::CompleteCommit), "it has lost nothing");
-    assert!(fires(CoordinatorKind::Group, 1, TransactionState::CompleteCommit), "another coordinator has");
-    assert!(
-        fires(CoordinatorKind::Transaction, 1, TransactionState::CompleteAbort),
-        "the rules hold from the old state on"
-    );
 }
 
 #[test]

@@ -3,8 +3,9 @@
 use crate::cli::{Common, ExploreArgs, SettingArgs};
 use crate::commands::selection::load_scenario;
 use crate::commands::settings::Settings;
-use crate::commands::{INVALID_FILE, NOTHING_SELECTED, USAGE, color, folders};
+use crate::commands::{INVALID_FILE, NOTHING_SELECTED, USAGE, color, folders, guests};
 use crate::explore::{Named, interleaved};
+use crate::outside::guests::Application;
 use crate::{file, swarm};
 use std::path::Path;
 use std::process::ExitCode;
@@ -28,6 +29,10 @@ pub(crate) fn select(names: &[String], common: &Common) -> Result<Vec<Named>, Ex
         Ok(Named { scenario: loaded.scenario, named: name.clone(), flags: Vec::new() })
     };
     names.iter().map(named).collect()
+}
+
+fn load_for(application: &Application, name: &str, common: &Common) -> Result<Named, ExitCode> {
+    Ok(Named { scenario: guests::load(name, application, common)?.scenario, named: name.to_owned(), flags: Vec::new() })
 }
 
 fn refuse(why: &str, code: u8) -> ExitCode {
@@ -73,12 +78,26 @@ fn is_scenario(path: &Path) -> bool {
     path.extension().is_some_and(|extension| extension == "toml") && !is_foreign()
 }
 
-pub(super) fn select_with_settings(args: &ExploreArgs, common: &Common) -> Result<Vec<Named>, ExitCode> {
+pub(super) fn select_with_settings(
+    args: &ExploreArgs,
+    application: Option<&Application>,
+    common: &Common,
+) -> Result<Vec<Named>, ExitCode> {
+    if application.is_some() && args.scenarios.is_empty() && args.tags.is_empty() && !args.swarm {
+        return Err(refuse("name the scenarios for the command, or let `hunt --simulated` draw its faults", USAGE));
+    }
     let all = [if args.swarm { swarm::NAME } else { "" }.to_owned()];
     let names = if args.scenarios.is_empty() { &all[..] } else { &args.scenarios };
     let names = names.iter().map(|name| expand(name, &args.tags)).collect::<Result<Vec<_>, _>>()?.concat();
-    let mut scenarios = if names.is_empty() { Vec::new() } else { select(&names, common)? };
+    let mut scenarios = match application {
+        Some(application) => names.iter().map(|name| load_for(application, name, common)).collect::<Result<_, _>>()?,
+        None if names.is_empty() => Vec::new(),
+        None => select(&names, common)?,
+    };
     scenarios.retain(|one| args.tags.is_empty() || one.scenario.tags.iter().any(|tag| args.tags.contains(tag)));
+    if let Some(application) = application {
+        scenarios.iter_mut().try_for_each(|one| guests::adapt(&mut one.scenario, &one.named, application, common))?;
+    }
     if scenarios.is_empty() {
         return Err(refuse(
             "no scenario has such a tag; `trial scenario list` shows those of the catalog",

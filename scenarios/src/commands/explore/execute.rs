@@ -5,6 +5,7 @@ use crate::cli::Common;
 use crate::commands::progress;
 use crate::explore::worker::{Job, Source, Worker};
 use crate::explore::{COMPARED_ONE_IN, Plan, Record, Summary, in_parallel};
+use crate::outside::guests::Application;
 use std::collections::BTreeSet;
 use std::io;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
@@ -28,6 +29,8 @@ pub(crate) struct Execution {
     pub(crate) own_seeds: bool,
     /// Whether no run starts after a failure.
     pub(crate) fails_fast: bool,
+    /// The command that takes the place of the workloads.
+    pub(crate) application: Option<Arc<Application>>,
 }
 
 /// The exit code for the signal that has arrived.
@@ -46,6 +49,7 @@ impl Execution {
             compare_all: false,
             own_seeds: false,
             fails_fast: false,
+            application: None,
         }
     }
 
@@ -107,8 +111,15 @@ impl Execution {
         let ((named, seed), count) = (self.plan.run(k), self.sources.len() as u64);
         let seed = named.scenario.run.seed.filter(|_| self.own_seeds && k < count).unwrap_or(seed);
         let source = self.sources[usize::try_from(k % count).unwrap_or(0)].clone();
-        let job =
-            Job { source, k, seed, bug: self.plan.bug.map(|bug| bug.id().to_owned()), observes: false, shrink: None };
+        let job = Job {
+            application: self.application.clone(),
+            source,
+            k,
+            seed,
+            bug: self.plan.bug.map(|bug| bug.id().to_owned()),
+            observes: false,
+            shrink: None,
+        };
         let mut worker = self.idle().pop().unwrap_or_default();
         let mut record = worker.run(named, &job, self.hang_after)?;
         self.idle().push(worker);

@@ -5,12 +5,15 @@ use crate::bench::real_time;
 use crate::commands::{check, recorded};
 use crate::explore::worker::{self, Job, Shrinking, Source};
 use crate::explore::{Failure, Named, Plan, Summary, Witness};
+use crate::outside::guests::Application;
 use crate::run::Options;
+use crate::simulated::{Simulated, simulate};
 use broker_types::lean::LeanSort;
 use checker::Verdict;
 use reports::CampaignReport;
 use std::collections::BTreeMap;
 use std::path::Path;
+use std::sync::Arc;
 use std::sync::atomic::AtomicUsize;
 use std::time::Duration;
 
@@ -28,6 +31,7 @@ const OVERTIME: Duration = Duration::from_secs(10);
 pub(crate) struct Keeper<'a> {
     pub(crate) dir: &'a Path,
     pub(crate) plan: &'a Plan,
+    pub(crate) application: Option<&'a Arc<Application>>,
     pub(crate) shrink: bool,
     /// The campaign's `--time`.
     pub(crate) time: Option<Duration>,
@@ -98,6 +102,7 @@ impl Keeper<'_> {
                 );
             }
             let job = Job {
+                application: self.application.cloned(),
                 source: Source::of(named).into(),
                 k: witness.k,
                 seed: witness.seed,
@@ -118,8 +123,9 @@ impl Keeper<'_> {
         let _ = std::fs::remove_dir_all(folder);
         let options = Options { history: Some(folder.join(check::HISTORY)), ..named.options(self.plan.bug) };
         let scenario = named.for_seed(seed);
-        let (report, checkpoints) = crate::run::run_traced(&scenario, seed, &options);
+        let Simulated { report, checkpoints, log, .. } = simulate(self.application, &scenario, seed, &options);
         recorded::save(&report, &checkpoints, &scenario, None, folder)?;
+        self.application.map_or(Ok(()), |application| recorded::save_guests(application, &log, folder))?;
         Ok(report.verdict)
     }
 }

@@ -32,6 +32,8 @@ struct Case<'a> {
     fates: Vec<Fate<'a>>,
     /// Why the application may not be at fault.
     doubt: Option<&'static str>,
+    /// What the simulation refused a guest, if that may be why copies are missing.
+    refused: Option<String>,
 }
 
 impl Copies {
@@ -53,7 +55,7 @@ impl Copies {
             (_, true) => Some("the cluster lost committed records to these faults, and that may be why"),
             _ => None,
         };
-        let case = Case { copies: self, ctx, fates, doubt };
+        let case = Case { copies: self, ctx, fates, doubt, refused: visit.notices.cause() };
         let missing = case.sum(&|fate| fate.missing.len());
         let hint = if missing == self.records.len() { self.hint(seen, visit) } else { None };
         case.complete(
@@ -128,6 +130,9 @@ impl Case<'_> {
                     "retention deleted copies whose timestamps were older than retention.ms when they were sent: {what}. \
                      One is {timestamp}; Kafka expects milliseconds"
                 ),
+                _ if let Some(refused) = &self.refused => {
+                    format!("topic {what}. The simulated world may be why: {refused}")
+                }
                 (.., Some(hint), _) => format!("topic {what}. {hint}"),
                 (.., Some(doubt)) => format!("topic {what}; {doubt}"),
                 _ => format!("the application lost records: {what}"),

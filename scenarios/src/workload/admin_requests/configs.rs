@@ -201,8 +201,11 @@ async fn absent_replica(round: &mut Round<'_>) -> Option<()> {
 async fn elections(round: &mut Round<'_>) -> Option<()> {
     let name = round.topic.clone();
     round.use_leader(name.as_str(), 0).await?;
-    let first = round.caller.scene.shared.view(|view| view.partition(name.as_str(), 0)?.replicas.first().copied());
-    first.filter(|first| *first == round.caller.call.broker)?;
+    let leads_as_preferred = |round: &Round<'_>| {
+        let first = round.caller.scene.shared.view(|view| view.partition(name.as_str(), 0)?.replicas.first().copied());
+        first.filter(|first| *first == round.caller.call.broker)
+    };
+    leads_as_preferred(round)?;
     for (kind, index, error) in
         [(0, 0, E::ElectionNotNeeded), (1, 0, E::ElectionNotNeeded), (0, PARTITIONS, E::UnknownTopicOrPartition)]
     {
@@ -214,6 +217,8 @@ async fn elections(round: &mut Round<'_>) -> Option<()> {
         let body =
             ElectLeadersRequest::default().with_election_type(kind).with_topic_partitions(Some(vec![partitions]));
         let result = ask!(round, ElectLeaders, body).replica_election_results.pop()?.partition_result.pop()?;
+        // An operator who drains a broker also moves this partition, and so can change its preferred replica.
+        leads_as_preferred(round)?;
         round.expect_code(&format!("ElectLeaders of type {kind} for partition {index}"), result.error_code, error)?;
     }
     Some(())

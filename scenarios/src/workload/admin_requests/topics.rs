@@ -2,7 +2,7 @@
 
 use super::round::{PARTITIONS, Round};
 use crate::workload::caller::{Caller, ask};
-use broker_types::{ErrorCode as E, TopicName};
+use broker_types::{ErrorCode as E, NodeId, TopicName};
 use broker_wire::messages::convert::{from_error_code, from_uuid, text, to_topic_name, to_uuid};
 use broker_wire::messages::create_partitions_request::{CreatePartitionsAssignment, CreatePartitionsTopic};
 use broker_wire::messages::create_topics_request::{CreatableReplicaAssignment, CreatableTopic, CreatableTopicConfig};
@@ -127,6 +127,11 @@ async fn more_partitions(round: &mut Round<'_>) -> Option<()> {
         if round.caller.scene.shared.view(is_moved)?
             || error.is_none() && unfenced(round) < round.caller.scene.bootstrap.len().max(2)
         {
+            return None;
+        }
+        // A new partition needs a replica for its ISR. A broker that shuts down is not fenced yet, but may not join one.
+        let has_isr = round.caller.scene.shared.view(|view| replicas.iter().any(|id| view.is_active(NodeId(*id))));
+        if error.is_none() && !has_isr && from_error_code(result.error_code) == E::InvalidReplicaAssignment {
             return None;
         }
         round.expect_code(&format!("CreatePartitions with {what}"), result.error_code, error)?;

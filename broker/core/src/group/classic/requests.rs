@@ -1,8 +1,9 @@
 //! JoinGroup, SyncGroup, Heartbeat and LeaveGroup.
 
 use super::{ClassicGroup, Member, Phase, join_refused, sync_refused};
+use crate::coordinator::Call;
 use crate::group::timers::Timer;
-use crate::group::{Client, GroupCoordinator, Now, Output, Parked, RequestId, only_member};
+use crate::group::{Assignment, Client, GroupCoordinator, Now, Output, RequestId, only_member};
 use broker_types::lean::LeanCollect;
 use broker_types::planted::{Bug, planted};
 use broker_types::{ErrorCode, GroupId, MemberId};
@@ -21,30 +22,16 @@ impl GroupCoordinator {
         self.write(vec![GroupRecord::GroupMetadata { group: name.clone(), value: Some(value) }], facts, out);
     }
 
-    pub(in crate::group) fn join_group(
-        &mut self,
-        now: Now,
-        id: RequestId,
-        client: Client,
-        version: i16,
-        body: JoinGroupRequest,
-        out: &mut Vec<Output>,
-    ) {
-        if let Err((error, member)) = self.try_join(now, id, client, version, body, out) {
+    pub(in crate::group) fn join_group(&mut self, call: &Call, body: JoinGroupRequest, out: &mut Vec<Output>) {
+        let Call { id, .. } = *call;
+        if let Err((error, member)) = self.try_join(call, body, out) {
             out.push(Output::Reply { id, response: Response::JoinGroup(join_refused(member, error)) });
         }
     }
 
     /// Joins a member, which is answered when the rebalance completes.
-    fn try_join(
-        &mut self,
-        now: Now,
-        id: RequestId,
-        client: Client,
-        version: i16,
-        body: JoinGroupRequest,
-        out: &mut Vec<Output>,
-    ) -> Result<(), JoinError> {
+    fn try_join(&mut self, call: &Call, body: JoinGroupRequest, out: &mut Vec<Output>) -> Result<(), JoinError> {
+        let Call { version, now, .. } = *call;
         let refused = |error| (error, body.member.clone());
         if body.group.as_str().is_empty() {
             return Err(refused(ErrorCode::InvalidGroupId));
@@ -55,7 +42,7 @@ impl GroupCoordinator {
             return Err(refused(ErrorCode::InvalidSessionTimeout));
         }
         if self.mixed_group(&body.group).is_some() {
-            return self.join_mixed_group(now, id, client, version, body, out);
+            return self.join_mixed_group(call, body, out);
         }
         let is_unknown = body.member.as_str().is_empty();
         if !self.classic.contains_key(&body.group) {
@@ -80,34 +67,27 @@ impl GroupCoordinator {
             return Err(refused(ErrorCode::InconsistentGroupProtocol));
         }
         if !is_unknown {
-            return self.rejoin(now, id, client, body, out);
+            return self.rejoin(call, body, out);
         }
-        let member = self.new_member_id(body.group_instance.as_deref().unwrap_or(&client.id));
+        let member = self.new_member_id(body.group_instance.as_deref().unwrap_or(&call.client.id));
         if let Some(former) = former {
-            self.replace_static_member(now, id, client, version, body, (former, member), out);
+            self.replace_static_member(call, body, (former, member), out);
         } else if version >= 4 && body.group_instance.is_none() {
             // Otherwise, clients that time out and join again would leave members behind (KIP-394).
             self.change(now, &body.group, out, |group, step| group.reserve(&member, body.session_timeout, step));
             return Err((ErrorCode::MemberIdRequired, member));
         } else {
-            self.add_member(now, id, client, body, member, out);
+            self.add_member(call, body, member, out);
         }
         Ok(())
     }
 
-    fn add_member(
-        &mut self,
-        now: Now,
-        id: RequestId,
-        client: Client,
-        body: JoinGroupRequest,
-        member: MemberId,
-        out: &mut Vec<Output>,
-    ) {
+    fn add_member(&mut self, call: &Call, body: JoinGroupRequest, member: MemberId, out: &mut Vec<Output>) {
+        let Call { id, now, .. } = *call;
         self.change(now, &body.group, out, |group, step| {
             let added = Member {
                 instance: body.group_instance,
-                client,
+                client: call.client.clone(),
                 session_timeout: body.session_timeout,
                 rebalance_timeout: body.rebalance_timeout.unwrap_or(body.session_timeout),
                 protocols: body.protocols,
@@ -122,18 +102,12 @@ impl GroupCoordinator {
     }
 
     /// A member joins again, or a client joins with the id that was reserved for it.
-    fn rejoin(
-        &mut self,
-        now: Now,
-        id: RequestId,
-        client: Client,
-        body: JoinGroupRequest,
-        out: &mut Vec<Output>,
-    ) -> Result<(), JoinError> {
+    fn rejoin(&mut self, call: &Call, body: JoinGroupRequest, out: &mut Vec<Output>) -> Result<(), JoinError> {
+        let Call { id, now, .. } = *call;
         let group = self.classic.get_mut(&body.group).expect("the caller found it");
         if group.reserved.contains(&body.member) {
             let member = body.member.clone();
-            self.add_member(now, id, client, body, member, out);
+            self.add_member(call, body, member, out);
             return Ok(());
         }
         group
@@ -162,22 +136,19 @@ impl GroupCoordinator {
     }
 
     /// A static member was restarted. It takes over the partitions of its `former` id, and fences it.
-    #[allow(clippy::too_many_arguments)]
     fn replace_static_member(
         &mut self,
-        now: Now,
-        id: RequestId,
-        client: Client,
-        version: i16,
+        call: &Call,
         mut body: JoinGroupRequest,
         (former, member): (MemberId, MemberId),
         out: &mut Vec<Output>,
     ) {
+        let Call { id, version, now, .. } = *call;
         let name = body.group.clone();
         let mut response = None;
         self.change(now, &name, out, |group, step| {
             let former_leader = group.leader.clone();
-            group.replace(&former, &member, client, step);
+            group.replace(&former, &member, call.client.clone(), step);
             body.member = member.clone();
             let is_settled = group.phase == Phase::Stable || group.phase == Phase::Completing && planted(Bug::G09);
             if is_settled && group.would_keep_protocol(&body) {
@@ -198,22 +169,16 @@ impl GroupCoordinator {
             }
         });
         if let Some(response) = response {
-            self.park(now, id, Request::JoinGroup(body), Response::JoinGroup(response), out);
+            self.park(call, Request::JoinGroup(body), Response::JoinGroup(response), out);
         }
     }
 
-    pub(in crate::group) fn sync_group(
-        &mut self,
-        now: Now,
-        id: RequestId,
-        version: i16,
-        body: SyncGroupRequest,
-        out: &mut Vec<Output>,
-    ) {
+    pub(in crate::group) fn sync_group(&mut self, call: &Call, body: SyncGroupRequest, out: &mut Vec<Output>) {
+        let Call { id, version, now, .. } = *call;
         if self.mixed_group(&body.group).is_some() {
             let result = self.sync_with_mixed_group(now, version, &body);
             let response = Response::SyncGroup(result.unwrap_or_else(sync_refused));
-            return self.park(now, id, Request::SyncGroup(body), response, out);
+            return self.park(call, Request::SyncGroup(body), response, out);
         }
         let phase = match self.check_sync(version, &body) {
             Ok(phase) => phase,
@@ -247,7 +212,7 @@ impl GroupCoordinator {
             is_complete = true;
         });
         if is_complete {
-            self.log.park(Parked::Assignment(body.group, body.generation));
+            self.log.park_task(Assignment(body.group, body.generation));
             self.release(now, out);
         }
     }

@@ -2,9 +2,9 @@
 
 use super::draft::Draft;
 use super::{ConsumerGroup, MemberMetadata};
-use crate::group::state::Group;
+use crate::group::state::{Group, Groups};
 use crate::group::timers::Timer;
-use crate::group::{GroupCoordinator, Now, Output, classic};
+use crate::group::{GroupCoordinator, Now, Output, classic, removals};
 use crate::metadata::{MetadataImage, SESSION_TIMEOUT};
 use broker_types::lean::LeanSort;
 use broker_types::observation::{GroupChanged, MemberChanged, MemberGone};
@@ -21,9 +21,15 @@ impl GroupCoordinator {
             return;
         }
         let before = self.log.latest().get(&name).cloned().unwrap_or_default();
-        self.write(records, Vec::new(), out);
+        let (epoch, mut removed) = (self.log.epoch(), Vec::new());
+        let reports = |groups: &Groups| {
+            let facts = facts(&name, &before, groups.get(&name).unwrap_or(&Group::default()), epoch, &self.image);
+            removed = removals(&facts);
+            facts
+        };
+        self.log.write(None, records, reports, out);
+        out.extend(removed);
         let after = self.log.latest().get(&name).cloned().unwrap_or_default();
-        self.report_when_committed(facts(&name, &before, &after, self.log.epoch(), &self.image), out);
         if after.consumer().is_some() {
             self.drop_classic(&name, out);
         }

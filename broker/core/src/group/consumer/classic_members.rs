@@ -6,8 +6,9 @@ use super::convert::{CONSUMER, encode_assignment, partitions_by_name};
 use super::draft::Draft;
 use super::heartbeat::sorted;
 use super::{Assignment, ConsumerGroup, MemberMetadata};
+use crate::coordinator::Call;
 use crate::group::timers::Timer;
-use crate::group::{Client, GroupCoordinator, Now, Output, RequestId};
+use crate::group::{Client, GroupCoordinator, Now, Output};
 use crate::metadata::MetadataImage;
 use broker_types::{ErrorCode, GroupId, GroupState, MemberId};
 use broker_wire::consumer_protocol::ConsumerProtocolSubscription;
@@ -26,13 +27,11 @@ impl GroupCoordinator {
     /// JoinGroup. An error comes with the member id for the response.
     pub(in crate::group) fn join_mixed_group(
         &mut self,
-        now: Now,
-        id: RequestId,
-        client: Client,
-        version: i16,
+        call: &Call,
         body: JoinGroupRequest,
         out: &mut Vec<Output>,
     ) -> Result<(), (ErrorCode, MemberId)> {
+        let Call { version, now, .. } = *call;
         let refused = |error| (error, body.member.clone());
         let group = self.mixed_group(&body.group).cloned().ok_or_else(|| refused(ErrorCode::UnknownMemberId))?;
         if !self.has_room(&group, &body.member) {
@@ -43,7 +42,7 @@ impl GroupCoordinator {
         let instance = body.group_instance.as_deref();
         let mut member = body.member.clone();
         if member.as_str().is_empty() {
-            member = self.new_member_id(instance.unwrap_or(&client.id));
+            member = self.new_member_id(instance.unwrap_or(&call.client.id));
             if version >= 4 && instance.is_none() {
                 return Err((ErrorCode::MemberIdRequired, member));
             }
@@ -53,10 +52,10 @@ impl GroupCoordinator {
         let mut draft = Draft::new(&body.group, group);
         draft.take_over_instance(&member, instance, true).map_err(refused)?;
         let owned = partitions_by_name(&subscription.owned, &self.image);
-        let metadata = classic_metadata(client, &body, subscription);
+        let metadata = classic_metadata(call.client.clone(), &body, subscription);
         self.advance(now, &mut draft, &member, metadata, Some(&owned));
         let response = self.finish_join(now, draft, &member, &body, out);
-        self.park(now, id, Request::JoinGroup(body), Response::JoinGroup(response), out);
+        self.park(call, Request::JoinGroup(body), Response::JoinGroup(response), out);
         Ok(())
     }
 

@@ -2,10 +2,11 @@
 
 use super::draft::Draft;
 use super::{AWAY, ConsumerGroup, LEAVING, MemberMetadata, Partitions, by_topic, partitions_of};
+use crate::coordinator::Call;
 use crate::coordinator::{Alphabet, Pattern};
 use crate::group::assignors::Assignor;
 use crate::group::refusal::refused;
-use crate::group::{Client, GroupCoordinator, Now, Output, RequestId};
+use crate::group::{Client, GroupCoordinator, Now, Output};
 use crate::metadata::HEARTBEAT_INTERVAL;
 use broker_types::lean::{LeanCollect, LeanSort};
 use broker_types::planted::{Bug, planted};
@@ -29,27 +30,25 @@ pub(super) fn refuse<T>(error: ErrorCode, message: impl Into<String>) -> Result<
 impl GroupCoordinator {
     pub(in crate::group) fn consumer_group_heartbeat(
         &mut self,
-        now: Now,
-        id: RequestId,
-        client: Client,
-        version: i16,
+        call: &Call,
         mut body: ConsumerGroupHeartbeatRequest,
         out: &mut Vec<Output>,
     ) {
+        let Call { id, version, now, .. } = *call;
         if version == 0 && body.member_epoch == 0 && body.member.as_str().is_empty() {
             let bits = u128::from(self.rng.next_u64()) << 64 | u128::from(self.rng.next_u64());
             body.member = MemberId(Uuid(bits).to_string().into());
         }
-        let rights = client.rights.clone();
+        let rights = call.client.rights.clone();
         let result = self.check_heartbeat(&body).and_then(|()| match body.member_epoch {
             AWAY | LEAVING => self.leave_by_heartbeat(now, &body, out),
-            _ => self.continue_member(now, client, &body, out),
+            _ => self.continue_member(now, call.client.clone(), &body, out),
         });
         match result {
             Ok(response) => {
                 let name = body.group.clone();
                 let response = Response::ConsumerGroupHeartbeat(response);
-                self.park(now, id, Request::ConsumerGroupHeartbeat(body), response, out);
+                self.park(call, Request::ConsumerGroupHeartbeat(body), response, out);
                 self.maybe_resolve_regexes(now, &name, rights, out);
             }
             Err(Refusal(error, message)) => {
@@ -60,7 +59,7 @@ impl GroupCoordinator {
                 }
                 // This error ends the client, and the downgrade that causes it may never be committed.
                 if error == ErrorCode::GroupIdNotFound {
-                    return self.park(now, id, request, response, out);
+                    return self.park(call, request, response, out);
                 }
                 out.push(Output::Reply { id, response });
             }

@@ -36,6 +36,13 @@ impl PendingOffsets {
         self.partitions.keys()
     }
 
+    /// The offsets that no later record has replaced.
+    pub(super) fn values(&self) -> impl Iterator<Item = (&Key, ProducerId, &CommittedOffset)> {
+        self.partitions.iter().flat_map(|(key, all)| {
+            all.iter().filter_map(move |pending| Some((key, pending.producer, pending.value.as_ref()?)))
+        })
+    }
+
     pub(super) fn add(&mut self, key: Key, producer: ProducerId, value: CommittedOffset) {
         let all = self.partitions.entry(key).or_default();
         all.retain(|pending| pending.producer != producer);

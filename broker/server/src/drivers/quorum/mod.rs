@@ -299,7 +299,7 @@ impl Quorum {
                 }
                 Next::MoveLogStart(start) => {
                     Box::pin(self.step_raft(raft::Input::LogStartMoved(start))).await?;
-                    Box::pin(self.delete_below_start()).await?;
+                    self.delete_below_start();
                 }
                 Next::Controller(input) => {
                     let Some(controller) = &mut self.controller else { continue };

@@ -52,7 +52,7 @@ pub(crate) async fn open_log(node: &Node, dir: &Path) -> Result<MetadataLog, Sto
         return Err(damage.unwrap_or(StorageError::Corrupt { path: dir.to_owned(), what }));
     }
     log.flush_now().await?;
-    let mut epochs = epochs_of(&log).await?;
+    let (mut epochs, has_hole) = epochs_of(&log).await?;
     let start = match log.log_start() {
         Offset::ZERO => BEGINNING,
         first => snapshots.iter().map(|one| one.id).find(|id| id.offset >= first).unwrap_or(newest),
@@ -68,7 +68,8 @@ pub(crate) async fn open_log(node: &Node, dir: &Path) -> Result<MetadataLog, Sto
     let mut view = LogView::recovered(start, end, end, epochs);
     // The process ended after it had stored the leader's snapshot, and before it had removed its log.
     let has_epoch = log.log_start() == newest.offset || view.epochs().iter().any(|entry| entry.epoch == newest.epoch);
-    let replaces_log = end < newest.offset || !has_epoch || !view.has(newest);
+    // Recovery accepts a missing segment only below the snapshot, which then has all that the node needs.
+    let replaces_log = end < newest.offset || !has_epoch || !view.has(newest) || has_hole;
     if newest != BEGINNING {
         node.observe(SnapshotLoaded { partition, end: newest.offset, epoch: newest.epoch, replaces_log }.into());
     }
@@ -129,17 +130,20 @@ async fn load_snapshots(
     Ok((snapshots, content, damage))
 }
 
-async fn epochs_of(log: &Log) -> Result<Vec<EpochStart>, StorageError> {
-    let mut epochs: Vec<EpochStart> = Vec::new();
+/// Returns where each epoch starts, and whether offsets are missing between two batches.
+async fn epochs_of(log: &Log) -> Result<(Vec<EpochStart>, bool), StorageError> {
+    let (mut epochs, mut end, mut has_hole) = (Vec::<EpochStart>::new(), log.log_start(), false);
     let mut scan = log.scan(log.log_start());
     while let Some(batch) = scan.next().await? {
+        has_hole |= batch.base_offset > end;
+        end = batch.end_offset();
         if let Some(epoch) = batch.leader_epoch
             && epochs.last().is_none_or(|last| last.epoch < epoch)
         {
             epochs.push(EpochStart { epoch, start: batch.base_offset });
         }
     }
-    Ok(epochs)
+    Ok((epochs, has_hole))
 }
 
 fn log_config(settings: &Settings) -> LogConfig {

@@ -1,7 +1,7 @@
 //! Writes, copies and deletes the snapshots of the metadata log (KIP-630).
 //!
-//! Files are written in other tasks, one at a time. The quorum's task gives them their names, because only it knows whether the log
-//! still needs them.
+//! Files are written and deleted in other tasks, one at a time, so that a broker goes on replaying while its syncs hang. The quorum's
+//! task gives a copy its name, because only it knows whether the log still needs it.
 
 use super::{Next, Quorum};
 use crate::config::Settings;
@@ -26,7 +26,7 @@ const RETRY: Duration = Duration::from_millis(500);
 pub(super) struct SnapshotWork {
     files: SnapshotFiles,
     stored: Snapshots,
-    /// When the next file may be begun; never while one is being written.
+    /// When the next file may be begun; never while one is being written or deleted.
     not_before: MonoTime,
     /// The timestamp of the last batch that was replayed.
     timestamp: i64,
@@ -75,14 +75,25 @@ impl Quorum {
         work.not_before = MonoTime::NEVER;
         work.stored.begun(now);
         // An observer has not synced its log, and a start trusts everything below the snapshot.
-        self.log.flush_now().await?;
+        let flush = self.log.flush();
         let (node, files, id, timestamp) = (self.node.clone(), work.files.clone(), self.image.end(), work.timestamp);
         let content = SnapshotContent { image: self.image.clone(), voters: self.raft.voters_below(id.offset).cloned() };
         self.node.env.go("write-snapshot", async move {
-            let written = files.write(node.env.disk(), &content, timestamp).await;
-            let written =
-                written.inspect_err(|error| tracing::warn!(%error, "cannot write a snapshot of the metadata"));
-            let part = written.map_or(SnapshotPart::Failed(id), SnapshotPart::Written);
+            let write = async {
+                let flushed = flush.run().await?;
+                match files.write(node.env.disk(), &content, timestamp).await {
+                    // A node that has shut down leaves the `.part` to its next start.
+                    Ok(_) if *node.stopping.borrow() => Ok(SnapshotPart::Failed(id)),
+                    Ok(snapshot) => {
+                        files.finish(node.env.disk(), id).await.map(|()| SnapshotPart::Written(snapshot, flushed))
+                    }
+                    Err(error) => {
+                        tracing::warn!(%error, "cannot write a snapshot of the metadata");
+                        Ok(SnapshotPart::Failed(id))
+                    }
+                }
+            };
+            let part = write.await.unwrap_or_else(SnapshotPart::Broken);
             let _ = node.quorum.send(QuorumMessage::Snapshot(part)).await;
         });
         Ok(())
@@ -107,14 +118,14 @@ impl Quorum {
         });
     }
 
-    /// Takes over a file from the task that wrote it. Returns what raft must learn at once.
+    /// Takes the result of a task that wrote or deleted files. Returns what raft must learn at once.
     pub(super) async fn take_part(&mut self, part: SnapshotPart) -> Result<Option<raft::Input>, StorageError> {
         let (disk, work) = (self.node.env.disk(), &mut self.snapshots);
         work.not_before = self.node.env.mono();
         Ok(match part {
-            SnapshotPart::Written(snapshot) => {
+            SnapshotPart::Written(snapshot, flushed) => {
                 let id = snapshot.id;
-                work.files.finish(disk, id).await?;
+                self.log.flushed(flushed);
                 work.stored.add(snapshot);
                 self.observe(SnapshotWritten { partition: METADATA, end: id.offset, epoch: id.epoch }.into());
                 Some(raft::Input::SnapshotWritten(id))
@@ -131,6 +142,8 @@ impl Quorum {
                 work.files.abandon(disk, id).await?;
                 None
             }
+            SnapshotPart::Deleted => None,
+            SnapshotPart::Broken(error) => return Err(error),
         })
     }
 
@@ -164,21 +177,22 @@ impl Quorum {
 
     /// Deletes the oldest snapshot and the log up to the next one, if the limits say so. Nodes of earlier releases cannot copy snapshots.
     async fn delete_expired(&mut self) -> Result<(), StorageError> {
-        let work = &mut self.snapshots;
-        if work.stored.is_oldest_in_use(self.node.env.mono()) {
+        let (now, work) = (self.node.env.mono(), &mut self.snapshots);
+        if now < work.not_before || work.stored.is_oldest_in_use(now) {
             return Ok(());
         }
         let mut expired = || work.stored.take_expired(self.log.size(), self.node.env.wall());
         if let Some((oldest, start)) = self.image.cleans_up().then(&mut expired).flatten() {
             work.files.remove(self.node.env.disk(), oldest.id).await?;
             let start = if start != self.image.end() && planted(Bug::K07) { self.image.end() } else { start };
+            work.not_before = MonoTime::NEVER;
             self.next.push_back(Next::MoveLogStart(start));
         }
         Ok(())
     }
 
     /// Deletes the log below its start, which raft has moved.
-    pub(super) async fn delete_below_start(&mut self) -> Result<(), StorageError> {
+    pub(super) fn delete_below_start(&mut self) {
         let log_start = self.raft.log().start();
         if self.log.advance_log_start(log_start) {
             self.observe(LogStart { partition: METADATA, log_start }.into());
@@ -188,7 +202,11 @@ impl Quorum {
             let (until, active) = (self.log.first_base(), self.log.active_base());
             self.observe(SegmentsDeleted { partition: METADATA, from, until, active }.into());
         }
-        removed.delete_in_order().await
+        let node = self.node.clone();
+        self.node.env.go("delete-metadata", async move {
+            let part = removed.delete_in_order().await.map_or_else(SnapshotPart::Broken, |()| SnapshotPart::Deleted);
+            let _ = node.quorum.send(QuorumMessage::Snapshot(part)).await;
+        });
     }
 }
 

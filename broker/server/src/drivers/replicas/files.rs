@@ -102,6 +102,8 @@ struct Found {
     has_folder: bool,
     /// It has a recovery point, which it gets once its folder is durable.
     is_listed: bool,
+    /// Set if the log is only assumed to exist, in a dropped directory: the checksum of the directories at that time.
+    missed: Option<Offset>,
     topic_id: Option<TopicId>,
     opening: OpenLog,
     high_watermark: Offset,
@@ -130,7 +132,7 @@ impl Files {
             let was_clean = contents.clean_shutdown.is_some();
             let listed = contents.recovery_points.keys().map(|name| (name, None));
             for (name, folder) in listed.chain(contents.partitions.iter().map(|dir| (&dir.partition, Some(dir)))) {
-                found.insert((name.clone(), index), Found::new(&contents, name, folder));
+                found.insert((name.clone(), index), Found::new(&node.log_dirs, &contents, name, folder));
             }
             let (opening, syncing) = (Arc::new(Semaphore::new(MAX_OPENING)), Arc::new(Semaphore::new(MAX_SYNCING)));
             let (node, done) = (node.clone(), done.clone());

@@ -145,7 +145,8 @@ pub(super) async fn open(
     // The checkpoint is only up to date below the recovery point. Beyond it, the batches decide. An entry there may belong to
     // records that were truncated or lost, and the log may have grown past its beginning since then.
     let decided_by_batches = match loaded.recovered_from {
-        _ if checkpoint.is_empty() => loaded.log_start,
+        // Deleted records return if the checkpoint of the log start is lost.
+        _ if checkpoint.first().is_none_or(|first| first.start > loaded.log_start) => loaded.log_start,
         Some(recovered) => recovered,
         None => loaded.log_end,
     };

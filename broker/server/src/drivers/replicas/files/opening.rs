@@ -4,6 +4,7 @@ use super::{Done, Files, Found, Ready, Tools};
 use crate::drivers::checkpoints::OffsetFile;
 use crate::drivers::replicas::hosted::{self, Hosted, Known};
 use crate::drivers::replicas::metadata;
+use crate::log_dirs::LogDirs;
 use crate::storage::{LogDirContents, OpenLog, PartitionDir, StorageError, read_whole, remove_durably};
 use broker_core::partition::{Output, ReplicaConfig};
 use broker_types::observation::ReplicaDamaged;
@@ -17,11 +18,20 @@ const ACCEPT_LOSS: &str = "accept-loss";
 const MAX_DAMAGED_BITS: u32 = 16;
 
 impl Found {
-    pub(super) fn new(contents: &LogDirContents, name: &TopicPartition, folder: Option<&PartitionDir>) -> Self {
+    pub(super) fn new(
+        dirs: &LogDirs,
+        contents: &LogDirContents,
+        name: &TopicPartition,
+        folder: Option<&PartitionDir>,
+    ) -> Self {
         let offset = |offsets: &BTreeMap<TopicPartition, Offset>| offsets.get(name).copied().unwrap_or(Offset::ZERO);
+        let missed = contents.missed.get(name).copied();
+        // Once the dropped directories are back, they show whether the log exists. One may have failed before it had the folder.
+        let is_obsolete = folder.is_none() && dirs.dropped.is_empty() && missed == Some(dirs.checksum());
         Found {
             has_folder: folder.is_some(),
-            is_listed: contents.recovery_points.contains_key(name),
+            is_listed: contents.recovery_points.contains_key(name) && !is_obsolete,
+            missed,
             topic_id: folder.and_then(|folder| folder.topic_id),
             opening: OpenLog {
                 recovery_point: offset(&contents.recovery_points),
@@ -62,7 +72,8 @@ impl Files {
 
     /// Records that a log which no directory has is missing, and not new.
     pub(in crate::drivers::replicas) fn miss(&mut self, name: &TopicPartition, directory: usize) {
-        self.found.entry((name.clone(), directory)).or_insert(Found { is_listed: true, ..Found::default() });
+        let missed = Some(self.node.log_dirs.checksum());
+        self.found.entry((name.clone(), directory)).or_insert(Found { is_listed: true, missed, ..Found::default() });
     }
 
     /// Renames the folder of a log, so that the replica begins again.
@@ -89,6 +100,11 @@ impl Tools {
         let recovery_point = |offset| vec![(OffsetFile::RecoveryPoints, name.clone(), Some(offset))];
         let mut kept = None;
         if let Some(found) = found.as_ref().filter(|found| found.is_of(partition.topic)) {
+            if let Some(checksum) = found.missed {
+                // Before the recovery point, which alone would mean that this directory had the log. A restored folder means that.
+                let change = (OffsetFile::Missed, name.clone(), (!found.has_folder).then_some(checksum));
+                self.checkpoints.write(vec![change]).await?;
+            }
             let (disk, mark) = (self.node.env.disk(), self.dir.partition_path(&name).join(ACCEPT_LOSS));
             let accepts_loss = read_whole(disk, &mark).await?.is_some();
             match self.load(partition, &name, found, !accepts_loss).await {

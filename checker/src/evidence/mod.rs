@@ -1,0 +1,12 @@
+//! What a run gives the judge: the operations and calls of clients, its settings and faults, and the state at its end.
+
+pub(crate) mod answer;
+pub(crate) mod calls;
+pub(crate) mod conditions;
+pub(crate) mod context;
+pub(crate) mod end_state;
+pub(crate) mod history;
+pub(crate) mod ledger;
+mod pairs;
+pub(crate) mod registration;
+pub(crate) mod summary;

@@ -1,0 +1,5 @@
+//! Stored histories: our own JSON lines, and those of Jepsen.
+
+pub(crate) mod jepsen_kafka;
+pub(crate) mod jsonl;
+pub(crate) mod recorded;

@@ -1,0 +1,193 @@
+//! The times in which a partition of a group had no consumer. This is a measure, not a check: no guarantee limits it.
+//!
+//! A partition has a consumer from the assignment that gives it to a member until that member gives it up. A member that
+//! crashes, stands still or is cut off gives nothing up. When another member takes over, the former one counts until its last
+//! successful operation before that. Times before the first consumer and after the last one are not gaps.
+
+use crate::evidence::context::Context;
+use crate::evidence::history::{History, OpKind, Outcome, SessionId, SimTime};
+use broker_types::TopicIdPartition;
+use broker_types::lean::{LeanCollect, LeanSort};
+use serde::{Deserialize, Serialize};
+use std::collections::{BTreeMap, BTreeSet};
+
+/// The partitions that members of a group have consumed.
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
+pub struct GroupGaps {
+    /// `group.id`.
+    pub group: String,
+    /// In order of their names.
+    pub partitions: Vec<PartitionGaps>,
+}
+
+/// When a partition had no consumer in one group.
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
+pub struct PartitionGaps {
+    /// The partition's name: `orders-0`.
+    pub partition: String,
+    /// In order of time.
+    pub gaps: Vec<Gap>,
+}
+
+/// A time without a consumer.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug, Serialize, Deserialize)]
+pub struct Gap {
+    /// When the former consumer gave the partition up or showed its last sign of life.
+    pub from: SimTime,
+    /// When the next member got the partition.
+    pub to: SimTime,
+}
+
+/// The time in which a member has a partition.
+#[derive(Clone, Copy)]
+struct Held {
+    session: SessionId,
+    from: SimTime,
+    /// When it gave the partition up; `None` if it never did.
+    until: Option<SimTime>,
+}
+
+/// Returns the gaps of all groups in a history, in order of their names.
+#[must_use]
+pub fn group_gaps(history: &History, ctx: &Context) -> Vec<GroupGaps> {
+    let all = held(history);
+    let members: BTreeSet<SessionId> = all.values().flatten().map(|held| held.session).lean_collect();
+    let mut signs: BTreeMap<SessionId, Vec<SimTime>> = BTreeMap::new();
+    for op in history.ops.iter().filter(|op| op.outcome == Outcome::Ok && members.contains(&op.session)) {
+        signs.entry(op.session).or_default().extend(op.returned);
+    }
+    signs.values_mut().for_each(|signs| signs.lean_sort());
+    let mut groups: BTreeMap<&str, Vec<PartitionGaps>> = BTreeMap::new();
+    for ((group, partition), held) in all {
+        let gaps = PartitionGaps { partition: ctx.partition_name(partition), gaps: gaps(held, &signs) };
+        groups.entry(group).or_default().push(gaps);
+    }
+    let groups = groups.into_iter().map(|(group, partitions)| GroupGaps { group: group.to_owned(), partitions });
+    groups.collect()
+}
+
+/// Returns who had each partition of each group.
+fn held(history: &History) -> BTreeMap<(&str, TopicIdPartition), Vec<Held>> {
+    let mut all: BTreeMap<(&str, TopicIdPartition), Vec<Held>> = BTreeMap::new();
+    // What each member has, by the position in `all`.
+    let mut open: BTreeMap<(&str, SessionId), BTreeMap<TopicIdPartition, usize>> = BTreeMap::new();
+    for op in history.ops.iter().filter(|op| op.outcome == Outcome::Ok) {
+        let (group, session) = match &op.kind {
+            OpKind::Assign(assign) => (assign.group.as_str(), op.session),
+            OpKind::Revoke(revoke) => (revoke.group.as_str(), op.session),
+            _ => continue,
+        };
+        let open = open.entry((group, session)).or_default();
+        let is_left = |partition: &TopicIdPartition| match &op.kind {
+            OpKind::Assign(assign) => !assign.partitions.contains(partition),
+            OpKind::Revoke(revoke) => revoke.partitions.contains(partition),
+            _ => false,
+        };
+        open.retain(|partition, at| {
+            let is_left = is_left(partition);
+            if is_left && let Some(held) = all.get_mut(&(group, *partition)) {
+                held[*at].until = Some(op.invoked);
+            }
+            !is_left
+        });
+        if let (OpKind::Assign(assign), Some(from)) = (&op.kind, op.returned) {
+            for partition in &assign.partitions {
+                open.entry(*partition).or_insert_with(|| {
+                    let held = all.entry((group, *partition)).or_default();
+                    held.push(Held { session, from, until: None });
+                    held.len() - 1
+                });
+            }
+        }
+    }
+    all
+}
+
+/// Returns the gaps of one partition.
+fn gaps(mut held: Vec<Held>, signs: &BTreeMap<SessionId, Vec<SimTime>>) -> Vec<Gap> {
+    held.lean_sort_by_key(|held| held.from);
+    let last_sign = |session: SessionId, before: SimTime| {
+        let signs = &signs[&session];
+        signs.partition_point(|sign| *sign <= before).checked_sub(1).map(|last| signs[last])
+    };
+    let mut gaps = Vec::new();
+    let mut covered = SimTime(0);
+    for pair in held.windows(2) {
+        let (former, next) = (pair[0], pair[1]);
+        let gave_up = former.until.filter(|until| *until <= next.from);
+        let from = gave_up.or_else(|| last_sign(former.session, next.from)).unwrap_or(former.from);
+        covered = covered.max(from);
+        if covered < next.from {
+            gaps.push(Gap { from: covered, to: next.from });
+        }
+    }
+    gaps
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::evidence::history::{Assign, GroupProtocol, Op, OpId, Revoke};
+    use crate::tests::reference::partition;
+
+    fn op(session: u32, at: u64, kind: OpKind) -> Op {
+        let (invoked, returned) = (SimTime(at), Some(SimTime(at)));
+        Op { id: OpId(0), session: SessionId(session), invoked, returned, outcome: Outcome::Ok, kind }
+    }
+
+    fn assign(session: u32, at: u64, partitions: &[i32]) -> Op {
+        let (group, partitions) = ("billing".to_owned(), partitions.iter().map(|at| partition(*at)).collect());
+        let (generation, protocol) = (1, GroupProtocol::Classic);
+        op(session, at, OpKind::Assign(Assign { group, generation, protocol, instance: None, partitions }))
+    }
+
+    fn revoke(session: u32, at: u64, partitions: &[i32]) -> Op {
+        let (group, partitions) = ("billing".to_owned(), partitions.iter().map(|at| partition(*at)).collect());
+        op(session, at, OpKind::Revoke(Revoke { group, partitions }))
+    }
+
+    /// The gaps of each partition.
+    fn found(ops: Vec<Op>) -> Vec<Vec<(u64, u64)>> {
+        let groups = group_gaps(&History { ops }, &Context::default());
+        assert!(groups.len() <= 1, "{groups:?}");
+        let all = groups.into_iter().flat_map(|group| group.partitions);
+        all.map(|one| one.gaps.into_iter().map(|gap| (gap.from.0, gap.to.0)).collect()).collect()
+    }
+
+    #[test]
+    fn a_partition_has_no_consumer_between_two_members() {
+        let ops = vec![
+            assign(5, 10, &[0, 1]),
+            revoke(5, 20, &[1]),
+            assign(5, 25, &[0]),
+            assign(6, 30, &[1]),
+            revoke(6, 90, &[1]),
+        ];
+        assert_eq!(
+            found(ops),
+            [vec![], vec![(20, 30)]],
+            "partition 0 has no gap, and the time after the last consumer does not count"
+        );
+    }
+
+    #[test]
+    fn a_member_that_gets_its_partitions_back_had_none_during_the_rebalance() {
+        let ops = vec![assign(5, 10, &[0]), revoke(5, 20, &[0]), assign(5, 25, &[0]), assign(5, 40, &[0])];
+        assert_eq!(found(ops), [[(20, 25)]]);
+    }
+
+    #[test]
+    fn a_member_that_gives_nothing_up_counts_until_its_last_sign_of_life() {
+        let crashed = vec![assign(5, 10, &[0]), op(5, 15, OpKind::Stop), assign(6, 30, &[0])];
+        assert_eq!(found(crashed.clone()), [[(15, 30)]]);
+        let woke_up = [op(5, 40, OpKind::Begin), revoke(5, 41, &[0]), assign(7, 45, &[0])];
+        let paused: Vec<Op> = crashed.into_iter().chain(woke_up).collect();
+        assert_eq!(found(paused), [[(15, 30), (30, 45)]], "the second one did nothing after its assignment");
+    }
+
+    #[test]
+    fn a_member_that_was_removed_without_noticing_may_still_read() {
+        let ops = vec![assign(5, 10, &[0]), op(5, 29, OpKind::Begin), assign(6, 30, &[0]), op(5, 35, OpKind::Begin)];
+        assert_eq!(found(ops), [[(29, 30)]]);
+    }
+}

@@ -1,0 +1,176 @@
+//! Records that were acknowledged or read, and are missing later.
+
+use crate::evidence::context::Context;
+use crate::evidence::history::Outcome;
+use crate::evidence::ledger::NEVER;
+use crate::evidence::ledger::Reason;
+use crate::index::transactions::Fate;
+use crate::index::{Index, PartitionView};
+use crate::measures::harms::{Harm, Harms};
+use crate::registry::{DIRTY_READ, LOST_WRITE, UNSEEN};
+use crate::verdict::{CheckResult, KafkaCheckResult, about};
+use broker_types::{Offset, TopicIdPartition};
+
+/// `lost-write`, `unseen` and `dirty-read`.
+///
+/// An acknowledged record that readers skipped is a lost write. One past the end of the final reads is unseen. A record
+/// that was read before it disappeared is a dirty read, even if it was not acknowledged.
+pub(crate) fn check(index: &Index<'_>, ctx: &Context, harms: &mut Harms) -> Vec<CheckResult> {
+    let mut lost = CheckResult::of(LOST_WRITE);
+    let mut unseen = CheckResult::of(UNSEEN);
+    let mut dirty = CheckResult::of(DIRTY_READ);
+    for (partition, view) in &index.partitions {
+        let reached_end = ctx.final_reads_reached_end.contains(partition);
+        let polls = view.polls.iter().copied().filter(|_| ctx.every_record_is_read);
+        let furthest = polls.max_by_key(|at| index.poll(*at).1.next_position);
+        for at in &view.sends {
+            let at = Write { index, ctx, partition: *partition, view, at: *at, reached_end, furthest };
+            at.check(&mut lost, &mut unseen, harms);
+        }
+        dirty_reads(index, ctx, *partition, view, reached_end, &mut dirty);
+    }
+    for topic in &ctx.vanished_topics {
+        unseen.opportunity(1);
+        unseen.find(UNSEEN, ctx, None, None, || vec![format!("topic {topic} has vanished with all its records")]);
+    }
+    vec![lost, unseen, dirty]
+}
+
+struct Write<'a> {
+    index: &'a Index<'a>,
+    ctx: &'a Context,
+    partition: TopicIdPartition,
+    view: &'a PartitionView,
+    at: u32,
+    reached_end: bool,
+    /// With [`Context::every_record_is_read`], the poll that reached the highest offset.
+    furthest: Option<u32>,
+}
+
+impl Write<'_> {
+    fn check(&self, lost: &mut CheckResult, unseen: &mut CheckResult, harms: &mut Harms) {
+        let (op, send) = self.index.send(self.at);
+        // A record in a transaction is durable only if the transaction committed.
+        let transaction = self.index.transactions.of(self.at);
+        if op.outcome != Outcome::Ok || transaction.is_some_and(|transaction| transaction.fate != Fate::Committed) {
+            return;
+        }
+        let is_found = self.view.sightings(send.value).any(|seen| seen.read_finally.is_some());
+        let is_compacted =
+            || send.offset.is_some_and(|at| self.index.is_compacted(self.ctx, self.partition, send.value, at));
+        // Called once for each missing record.
+        let mut reason = || {
+            let reason = send
+                .offset
+                .and_then(|offset| self.index.trimmed(self.ctx, self.partition, offset, NEVER))
+                .or_else(|| self.index.lost_send(self.ctx, self.at));
+            if reason != Some(Reason::Trimmed) {
+                harms.add(Harm::Lost, None, self.partition, send.offset, reason.into());
+            }
+            reason
+        };
+        // Below the end of the final reads, a missing record is a lost write.
+        unseen.opportunity(u64::from(self.reached_end));
+        match (send.offset, self.view.final_end()) {
+            (Some(offset), Some(end)) if offset < end => {
+                if !self.reached_end && !self.view.finally_covered(offset) {
+                    return;
+                }
+                lost.opportunity(1);
+                if !is_found && !is_compacted() {
+                    self.lost(lost, reason(), offset, self.reader_past(offset));
+                }
+            }
+            (None, Some(_)) | (Some(_), _) if self.reached_end && !is_found && !is_compacted() => {
+                let end = self.view.final_end();
+                unseen.find(UNSEEN, self.ctx, reason(), None, || {
+                    let end =
+                        end.map_or("found no records".to_owned(), |end| format!("ended at offset {end} without it"));
+                    let lines = vec![self.index.describe_send(self.ctx, self.at), format!("the final reads {end}")];
+                    about(self.ctx, self.partition, send.offset, lines)
+                });
+            }
+            (Some(offset), None) => {
+                // Without final reads, any poll past the offset after the acknowledgement must have returned it.
+                let Some(reader) = self.reader_past(offset) else { return };
+                lost.opportunity(1);
+                if self.view.sightings(send.value).all(|seen| seen.read.is_none()) && !is_compacted() {
+                    self.lost(lost, reason(), offset, Some(reader));
+                }
+            }
+            _ => {}
+        }
+    }
+
+    /// A poll that was sent after the acknowledgement and read past `offset`, preferably a final one.
+    fn reader_past(&self, offset: Offset) -> Option<u32> {
+        if let Some(furthest) = self.furthest {
+            return Some(furthest).filter(|at| offset < self.index.poll(*at).1.next_position);
+        }
+        let acked = self.index.ended(self.at)?;
+        let passed = |at: &&u32| {
+            let (op, poll) = self.index.poll(**at);
+            op.invoked > acked && poll.position <= offset && offset < poll.next_position
+        };
+        let last = self.view.polls.iter().rev();
+        last.clone()
+            .find(|at| passed(at) && self.index.poll(**at).1.is_final)
+            .or_else(|| last.clone().find(passed))
+            .copied()
+    }
+
+    /// The record at `offset` is lost. That shows when `reader` passes the offset without it, or else at the end.
+    fn lost(&self, result: &mut CheckResult, reason: Option<Reason>, offset: Offset, reader: Option<u32>) {
+        let at = reader.and_then(|at| self.index.op(at).returned).map(|at| at.0);
+        result.find(LOST_WRITE, self.ctx, reason, at, || {
+            about(self.ctx, self.partition, offset, self.evidence(offset, reader))
+        });
+    }
+
+    fn evidence(&self, offset: Offset, reader: Option<u32>) -> Vec<String> {
+        let mut lines = vec![self.index.describe_send(self.ctx, self.at)];
+        lines.extend(reader.map(|at| self.index.describe_poll(self.ctx, at)));
+        let instead = self.view.from(offset).iter().take_while(|seen| seen.offset == offset);
+        let instead = instead.filter(|seen| seen.value != self.index.send(self.at).1.value && seen.read.is_some());
+        lines.extend(
+            instead.map(|seen| format!("read at that offset instead: value {}", self.ctx.value_name(seen.value))),
+        );
+        lines
+    }
+}
+
+fn dirty_reads(
+    index: &Index<'_>,
+    ctx: &Context,
+    partition: TopicIdPartition,
+    view: &PartitionView,
+    reached_end: bool,
+    result: &mut CheckResult,
+) {
+    for seen in &view.seen {
+        let Some(first) = seen.read else { continue };
+        let is_covered = reached_end || view.finally_covered(seen.offset);
+        result.opportunity(u64::from(is_covered));
+        let sender = index.sender(partition, seen.value).and_then(|(at, ..)| index.transactions.of(at));
+        let is_uncommitted = sender.is_some_and(|transaction| transaction.fate != Fate::Committed);
+        if !is_covered || seen.read_finally.is_some() || (is_uncommitted && seen.read_committed.is_none()) {
+            continue;
+        }
+        if index.is_compacted(ctx, partition, seen.value, seen.offset) {
+            continue;
+        }
+        let reason =
+            index.trimmed(ctx, partition, seen.offset, NEVER).or_else(|| index.lost_sighting(ctx, partition, seen));
+        result.find(DIRTY_READ, ctx, reason, None, || {
+            let what = format!(
+                "{}: value {} was read at offset {}, but is missing in the final reads",
+                ctx.partition_name(partition),
+                ctx.value_name(seen.value),
+                seen.offset
+            );
+            let mut lines = vec![what, index.describe_poll(ctx, first)];
+            lines.extend(index.sender(partition, seen.value).map(|(at, ..)| index.describe_send(ctx, at)));
+            about(ctx, partition, seen.offset, lines)
+        });
+    }
+}

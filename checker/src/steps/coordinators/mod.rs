@@ -1,0 +1,10 @@
+//! What the coordinators of groups and transactions write and answer.
+
+pub(crate) mod answers;
+pub(crate) mod deletions;
+pub(crate) mod descriptions;
+pub(crate) mod epochs;
+mod groups;
+pub(crate) mod logs;
+mod offsets;
+pub(crate) mod transactions;

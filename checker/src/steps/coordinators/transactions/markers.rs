@@ -1,0 +1,208 @@
+//! Transactional data in partitions, and the markers that end it.
+
+use super::{Key, states::States};
+use crate::evidence::history::SimTime;
+use crate::evidence::ledger::Reason;
+use crate::findings::{Findings, Source};
+use crate::lineage::coordinator_losses::CoordinatorLosses;
+use crate::registry::{CheckInfo, TRANSACTION_DATA, TRANSACTION_MARKERS};
+use crate::verdict::about;
+use broker_types::observation::{Appended, TransactionChanged, TransactionMarker};
+use broker_types::{
+    LeaderEpoch, Offset, ProducerEpoch, ProducerId, ProducerStamp, TopicIdPartition, TransactionState, TransactionalId,
+};
+use checker_histories::Proof;
+use std::collections::BTreeMap;
+
+/// Data of a transaction that has no marker yet.
+#[derive(Clone, Copy, Debug)]
+struct OpenData {
+    /// When its first batch was appended.
+    at: SimTime,
+    last: Offset,
+    epoch: ProducerEpoch,
+}
+
+/// What one producer wrote last in one partition.
+#[derive(Clone, Copy, Debug, Default)]
+struct Latest {
+    open: Option<OpenData>,
+    marker: Option<TransactionMarker>,
+    marked_at: SimTime,
+}
+
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Markers {
+    latest: BTreeMap<Key, Latest>,
+    /// Where the coordinator epoch of the markers changes in the leader's log, and to what.
+    coordinators: BTreeMap<Key, Vec<(Offset, LeaderEpoch)>>,
+}
+
+/// One comparison of a partition with the coordinator of a producer. It spans two logs, so it is a promise.
+#[derive(Clone, Copy)]
+struct Case<'a> {
+    check: &'static CheckInfo,
+    source: Source<'a>,
+    key: Key,
+    /// The transactional id, if its coordinator may have lost records.
+    at_risk: Option<&'a TransactionalId>,
+}
+
+impl<'a> Case<'a> {
+    fn new(
+        out: &mut Findings,
+        check: &'static CheckInfo,
+        source: Source<'a>,
+        key: Key,
+        losses: &'a CoordinatorLosses,
+    ) -> Self {
+        let at_risk = losses.at_risk(key.1);
+        out.promise(check, source.at, at_risk);
+        Case { check, source, key, at_risk }
+    }
+
+    fn fail(self, out: &mut Findings, excuse: Option<Reason>, did: &str, wrong: String) {
+        out.broken_promise(self.check, self.source, self.at_risk, excuse, evidence(self.source, self.key, did, wrong));
+    }
+}
+
+fn evidence(source: Source<'_>, key: Key, did: &str, wrong: String) -> Proof {
+    let (partition, producer, at) = (source.partition(key.0), key.1, source.time());
+    about(source.ctx, key.0, None, vec![format!("{partition}: producer {producer} {did} at {at}"), wrong])
+}
+
+impl Markers {
+    /// Transactional data belongs to a transaction that is open at its coordinator and includes the partition. All data of a
+    /// transaction has one producer epoch, and the producer writes nothing else there meanwhile.
+    ///
+    /// A leader that asked the coordinator before an abort may still append data before the marker.
+    pub(super) fn data_appended(
+        &mut self,
+        source: Source<'_>,
+        out: &mut Findings,
+        batch: &Appended,
+        ProducerStamp { id, epoch, .. }: ProducerStamp,
+        states: &States,
+        losses: &CoordinatorLosses,
+    ) {
+        let (key, base) = ((batch.partition, id), batch.base);
+        if !batch.is_transactional {
+            let Some(latest) = self.latest.get(&key) else { return };
+            let case = Case::new(out, TRANSACTION_DATA, source, key, losses);
+            if latest.open.is_some() {
+                let did = || format!("wrote offset {base} outside a transaction");
+                let wrong = "its transaction in this partition was still open".to_owned();
+                case.fail(out, None, &did(), wrong);
+            }
+            return;
+        }
+        let did = || format!("wrote transactional data at offset {base} in epoch {epoch}");
+        let latest = self.latest.entry(key).or_default();
+        let case = Case::new(out, TRANSACTION_DATA, source, key, losses);
+        if let Some(open) = latest.open.filter(|open| open.epoch != epoch) {
+            let wrong = format!("its open transaction has data of epoch {}", open.epoch);
+            case.fail(out, None, &did(), wrong);
+        }
+        // A leader asks the coordinator only about the first batch of a transaction.
+        let at = latest.open.filter(|open| open.epoch == epoch).map_or(source.at, |open| open.at);
+        latest.open = Some(OpenData { at, last: batch.last, epoch });
+        let Some(transaction) = states.of(id) else { return };
+        // A late EndTxn has just committed the transaction, and the marker is on its way.
+        let late = losses.ended_late(id).filter(|_| transaction.state == TransactionState::PrepareCommit);
+        let wrong = match () {
+            () if !matches!(transaction.state, TransactionState::Ongoing | TransactionState::PrepareAbort) => {
+                format!("its transaction was not open: the state was {:?}", transaction.state)
+            }
+            () if !transaction.partitions.contains(&batch.partition) => {
+                "its transaction does not include this partition".to_owned()
+            }
+            () => return,
+        };
+        case.fail(out, late, &did(), wrong);
+    }
+
+    /// A marker follows the coordinator's decision, and the coordinator's epoch never decreases. A marker may be repeated.
+    pub(super) fn marker_written(
+        &mut self,
+        source: Source<'_>,
+        out: &mut Findings,
+        marker: &TransactionMarker,
+        states: &States,
+        losses: &CoordinatorLosses,
+    ) {
+        let key = (marker.partition, marker.producer);
+        let case = Case::new(out, TRANSACTION_MARKERS, source, key, losses);
+        let latest = self.latest.entry(key).or_default();
+        let decided = if marker.commit { "committed" } else { "aborted" };
+        let did = || format!("had its transaction {decided} by the marker at offset {}", marker.offset);
+        let (epoch, coordinators) = (marker.coordinator_epoch, self.coordinators.entry(key).or_default());
+        let former = coordinators.last().map(|(_, former)| *former);
+        coordinators.extend((former != Some(epoch)).then_some((marker.offset, epoch)));
+        if let Some(former) = former.filter(|former| epoch < *former) {
+            // A partition forgets the coordinator's epoch with an idle producer. New data does not bring it back.
+            let idle_until = latest.open.map_or(source.at, |open| open.at);
+            let idle_ms = idle_until.0.saturating_sub(latest.marked_at.0) / 1_000_000;
+            let has_expired = source.ctx.producer_expiration_ms.is_some_and(|limit| idle_ms >= limit);
+            let excuse = has_expired.then_some(Reason::ProducerExpired);
+            case.fail(out, excuse, &did(), format!("its coordinator epoch is {epoch}; the marker before had {former}"));
+        }
+        let state = states.of(marker.producer).map(|transaction| transaction.state);
+        let fits = |state: &TransactionState| match marker.commit {
+            true => matches!(state, TransactionState::PrepareCommit | TransactionState::CompleteCommit),
+            false => matches!(state, TransactionState::PrepareAbort | TransactionState::CompleteAbort),
+        };
+        // A repeated marker may come at any time. It ends nothing.
+        let is_repeat = latest.open.is_none() && latest.marker.is_some();
+        if let Some(state) = state.filter(|state| !is_repeat && !fits(state)) {
+            let wrong = format!("the state of its transaction was {state:?}");
+            case.fail(out, None, &did(), wrong);
+        }
+        if let Some(open) = latest.open.filter(|open| marker.producer_epoch < open.epoch) {
+            case.fail(
+                out,
+                None,
+                &did(),
+                format!("the marker has producer epoch {}; the data has {}", marker.producer_epoch, open.epoch),
+            );
+        }
+        *latest = Latest { open: None, marker: Some(*marker), marked_at: source.at };
+    }
+
+    /// A new leader lacks the records from `lost` on, so it cannot know the coordinator epochs of their markers.
+    pub(super) fn forget_from(&mut self, partition: TopicIdPartition, lost: Offset) {
+        for (_, epochs) in self.coordinators.iter_mut().filter(|(key, _)| key.0 == partition) {
+            epochs.retain(|(offset, _)| *offset < lost);
+        }
+    }
+
+    /// A transaction is complete once every partition in it has its marker, after all of its data.
+    /// `ended` is the producer id of the markers. After the last epoch of a producer id, the completed transaction already has the next
+    /// one.
+    pub(super) fn transaction_changed(
+        &mut self,
+        source: Source<'_>,
+        out: &mut Findings,
+        fact: &TransactionChanged,
+        ended: ProducerId,
+        losses: &CoordinatorLosses,
+    ) {
+        let commit = match fact.state {
+            TransactionState::CompleteCommit => true,
+            TransactionState::CompleteAbort => false,
+            _ => return,
+        };
+        for partition in &fact.partitions {
+            let key = (*partition, ended);
+            let case = Case::new(out, TRANSACTION_MARKERS, source, key, losses);
+            let latest = self.latest.get(&key).copied().unwrap_or_default();
+            let wrong = match (latest.open, latest.marker) {
+                (None, Some(marker)) if marker.commit == commit => continue,
+                (Some(open), _) => format!("its data up to offset {} has no marker", open.last),
+                (None, Some(marker)) => format!("the marker at offset {} has the opposite decision", marker.offset),
+                (None, None) => "the partition has no marker".to_owned(),
+            };
+            let did = || format!("reached transaction state {:?}", fact.state);
+            case.fail(out, None, &did(), wrong);
+        }
+    }
+}

@@ -1,0 +1,128 @@
+//! Producers and transactions, as coordinators and partition leaders report them (KIP-98, KIP-360, KIP-890).
+
+mod markers;
+mod sequences;
+pub(super) mod states;
+
+use crate::evidence::history::SimTime;
+use crate::findings::{Findings, Source};
+use crate::lineage::coordinator_losses::CoordinatorLosses;
+use crate::steps::replication::replica_set::ReplicaSet;
+use broker_types::observation::{Acknowledged, Appended, HighWatermark, TransactionChanged, TransactionMarker};
+use broker_types::{NodeId, Offset, ProducerId, TopicIdPartition, TransactionalId};
+use markers::Markers;
+use sequences::Sequences;
+use states::States;
+use std::collections::BTreeMap;
+
+/// One producer in one partition.
+type Key = (TopicIdPartition, ProducerId);
+
+/// All producers and their transactions.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Transactions {
+    sequences: BTreeMap<TopicIdPartition, Sequences>,
+    markers: Markers,
+    states: States,
+    /// The markers of leaders that were deposed. They will be truncated, and the next leader may write one at the same offset, unless the
+    /// former leader still acknowledges them: then the next one has them, too.
+    stale_markers: BTreeMap<(NodeId, TopicIdPartition, Offset), Option<TransactionMarker>>,
+}
+
+impl Transactions {
+    /// A leader appended a batch.
+    pub(crate) fn appended(
+        &mut self,
+        source: Source<'_>,
+        out: &mut Findings,
+        set: &ReplicaSet,
+        batch: &Appended,
+        losses: &CoordinatorLosses,
+    ) {
+        let Some(producer) = batch.producer else { return };
+        let sequences = self.sequences.entry(batch.partition).or_default();
+        sequences.appended(source, out, set, batch, producer);
+        if sequences.is_deposed(batch.leader_epoch) || set.is_replaced(source.node, batch.leader_epoch) {
+            if batch.is_control {
+                self.stale_markers.insert((source.node, batch.partition, batch.base), None);
+            }
+        } else if !batch.is_control {
+            self.markers.data_appended(source, out, batch, producer, &self.states, losses);
+        }
+    }
+
+    /// A new coordinator has loaded these ids, and will report those that it has.
+    pub(crate) fn forget(&mut self, is_loaded: impl Fn(&TransactionalId) -> bool) {
+        self.states.forget(is_loaded);
+    }
+
+    /// A follower copied a batch that no leader was seen to append.
+    pub(crate) fn copied(&mut self, at: SimTime, batch: &Appended) {
+        if let Some(producer) = batch.producer {
+            self.sequences.entry(batch.partition).or_default().copied(at, batch, producer);
+        }
+    }
+
+    /// The newest coordinator of a transactional id has loaded or committed this state.
+    pub(crate) fn changed(
+        &mut self,
+        source: Source<'_>,
+        out: &mut Findings,
+        fact: &TransactionChanged,
+        losses: &CoordinatorLosses,
+    ) {
+        let ended = self.states.changed(fact).unwrap_or(fact.producer);
+        self.markers.transaction_changed(source, out, fact, ended, losses);
+    }
+
+    pub(crate) fn marker_written(
+        &mut self,
+        source: Source<'_>,
+        out: &mut Findings,
+        fact: &TransactionMarker,
+        losses: &CoordinatorLosses,
+    ) {
+        match self.stale_markers.get_mut(&(source.node, fact.partition, fact.offset)) {
+            Some(stale) => *stale = Some(*fact),
+            None => self.markers.marker_written(source, out, fact, &self.states, losses),
+        }
+    }
+
+    /// A group coordinator acknowledges its markers itself, when the high watermark of its log passes them.
+    pub(crate) fn committed(
+        &mut self,
+        source: Source<'_>,
+        out: &mut Findings,
+        fact: &HighWatermark,
+        losses: &CoordinatorLosses,
+    ) {
+        let key = |offset| (source.node, fact.partition, offset);
+        for (_, marker) in self.stale_markers.extract_if(key(Offset::ZERO)..key(fact.high_watermark), |_, _| true) {
+            if let Some(marker) = marker {
+                self.markers.marker_written(source, out, &marker, &self.states, losses);
+            }
+        }
+    }
+
+    /// What a node wrote as a deposed leader cannot be acknowledged in its next epoch. It lacks the offsets from `lost` on.
+    pub(crate) fn became_leader(&mut self, node: NodeId, partition: TopicIdPartition, lost: Option<Offset>) {
+        if let Some(lost) = lost {
+            self.markers.forget_from(partition, lost);
+        }
+        self.stale_markers.retain(|key, _| (key.0, key.1) != (node, partition));
+    }
+
+    /// A leader acknowledged everything up to `fact.last`.
+    pub(crate) fn acknowledged(
+        &mut self,
+        source: Source<'_>,
+        out: &mut Findings,
+        fact: &Acknowledged,
+        losses: &CoordinatorLosses,
+    ) {
+        let key = (source.node, fact.partition, fact.last);
+        if let Some(Some(marker)) = self.stale_markers.remove(&key) {
+            self.markers.marker_written(source, out, &marker, &self.states, losses);
+        }
+    }
+}

@@ -1,0 +1,11 @@
+//! Steps: checks that compare what one node does with its own log and metadata at that time. They also hold after a loss.
+
+pub(crate) mod coordinators;
+pub(crate) mod exchanges;
+pub(crate) mod isr;
+pub(crate) mod queries;
+pub(crate) mod removal;
+pub(crate) mod replication;
+pub(crate) mod stability;
+pub(crate) mod storage;
+pub(crate) mod timeouts;

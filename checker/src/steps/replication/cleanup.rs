@@ -1,0 +1,46 @@
+//! Records that a broker removes on purpose: the oldest segments, or all but the last record of each key.
+
+use crate::findings::{Findings, Source};
+use crate::registry::{CLEANED_RANGE, DELETED_SEGMENTS};
+use crate::steps::replication::replica_set::ReplicaSet;
+use broker_types::Offset;
+use broker_types::observation::{Cleaned, SegmentsDeleted};
+
+/// Only whole, committed segments are deleted, the oldest first, and never the active one.
+pub(crate) fn segments_deleted(source: Source<'_>, out: &mut Findings, set: &mut ReplicaSet, fact: &SegmentsDeleted) {
+    let &SegmentsDeleted { from, until, active, .. } = fact;
+    out.opportunity(DELETED_SEGMENTS, 1);
+    let start = set.log_of(source.node).map_or(from, |log| log.start());
+    let wrong = match past_limit(source, set, until, active) {
+        _ if until <= from => Some("that range is empty".to_owned()),
+        _ if from > start => Some(format!("its log started at offset {start}, and older records were kept")),
+        wrong => wrong,
+    };
+    if let Some(wrong) = wrong {
+        out.violation(DELETED_SEGMENTS, source, || {
+            let (partition, node, at) = (source.partition(set.id()), source.name(), source.time());
+            vec![format!("{partition}: {node} deleted segments from offset {from} up to {until} at {at}"), wrong]
+        });
+    }
+    set.deleted_below(source, until);
+}
+
+/// The cleaner rewrites only committed segments, and never the active one. What it must keep is checked by reads.
+pub(crate) fn cleaned(source: Source<'_>, out: &mut Findings, set: &ReplicaSet, fact: &Cleaned) {
+    out.opportunity(CLEANED_RANGE, 1);
+    if let Some(wrong) = past_limit(source, set, fact.until, fact.active) {
+        out.violation(CLEANED_RANGE, source, || {
+            let (partition, node, at) = (source.partition(set.id()), source.name(), source.time());
+            vec![format!("{partition}: {node} cleaned its log up to offset {} at {at}", fact.until), wrong]
+        });
+    }
+}
+
+/// Why `until` is too high: the active segment and uncommitted records stay as they are.
+fn past_limit(source: Source<'_>, set: &ReplicaSet, until: Offset, active: Offset) -> Option<String> {
+    let high_watermark = set.high_watermark_of(source.node);
+    if until > active {
+        return Some(format!("its active segment starts at offset {active}"));
+    }
+    (until > high_watermark).then(|| format!("its high watermark was {high_watermark}"))
+}

@@ -1,0 +1,170 @@
+//! Elections of the metadata quorum (KRaft, KIP-595).
+
+use crate::evidence::conditions::VoterList;
+use crate::findings::{Findings, Source};
+use crate::registry::{QUORUM_EPOCH_MONOTONE, QUORUM_LEADER_PER_EPOCH, QUORUM_ROLES, QUORUM_VOTE};
+use broker_types::observation::{QuorumCandidate, QuorumEpoch, QuorumProspective, QuorumResigned, QuorumVote};
+use broker_types::{LeaderEpoch, NodeId};
+use std::collections::BTreeMap;
+
+/// One incarnation of a node.
+type Process = (NodeId, u32);
+
+/// Leaders, votes and epochs, as nodes reported them.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Quorum {
+    leaders: BTreeMap<LeaderEpoch, KnownLeader>,
+    winners: BTreeMap<LeaderEpoch, Process>,
+    votes: BTreeMap<(NodeId, LeaderEpoch), NodeId>,
+    epochs: BTreeMap<NodeId, LeaderEpoch>,
+    /// The epoch in which each node last asked for pre-votes, and its incarnation.
+    prospective: BTreeMap<NodeId, (LeaderEpoch, u32)>,
+    /// The epoch in which each node was last a candidate, and its incarnation.
+    candidates: BTreeMap<NodeId, (LeaderEpoch, u32)>,
+}
+
+#[derive(Clone, Copy, Debug)]
+struct KnownLeader {
+    leader: NodeId,
+    /// The node that reported it first.
+    reported_by: NodeId,
+}
+
+impl Quorum {
+    /// The reporting node follows `leader`, or leads itself.
+    pub(crate) fn has_leader(&mut self, source: Source<'_>, out: &mut Findings, epoch: LeaderEpoch, leader: NodeId) {
+        out.opportunity(QUORUM_LEADER_PER_EPOCH, 1);
+        let known = *self.leaders.entry(epoch).or_insert(KnownLeader { leader, reported_by: source.node });
+        if known.leader != leader {
+            out.violation(QUORUM_LEADER_PER_EPOCH, source, || {
+                let name = |node: NodeId| source.ctx.node_name(node);
+                let (by, at) = (name(known.reported_by), source.time());
+                vec![
+                    format!("{} reported {} as leader of quorum epoch {epoch} at {at}", source.name(), name(leader)),
+                    format!("{by} had reported {} as leader of that epoch", name(known.leader)),
+                ]
+            });
+        }
+    }
+
+    /// An epoch is won once, by a candidate that a majority voted for.
+    pub(crate) fn became_leader(
+        &mut self,
+        source: Source<'_>,
+        out: &mut Findings,
+        epoch: LeaderEpoch,
+        voters: &VoterList,
+    ) {
+        self.has_leader(source, out, epoch, source.node);
+        out.opportunity(QUORUM_ROLES, 1);
+        let leads = || format!("became leader in quorum epoch {epoch}");
+        if self.candidates.get(&source.node) != Some(&(epoch, source.incarnation)) {
+            wrong_role(source, out, leads, || "it was not a candidate in that epoch".to_owned());
+        }
+        let votes = voters.iter().filter(|(voter, _)| self.votes.get(&(*voter, epoch)) == Some(&source.node)).count();
+        if !voters.is_empty() && votes * 2 <= voters.len() {
+            wrong_role(source, out, leads, || format!("{votes} of {} voters voted for it", voters.len()));
+        }
+        let winner = (source.node, source.incarnation);
+        let known = *self.winners.entry(epoch).or_insert(winner);
+        if known != winner && known.0 == winner.0 {
+            out.violation(QUORUM_LEADER_PER_EPOCH, source, || {
+                vec![
+                    format!("{} {} at {}", source.name(), leads(), source.time()),
+                    "it had already won that epoch before it restarted".to_owned(),
+                ]
+            });
+        }
+    }
+
+    /// A request for pre-votes changes no epoch (KIP-996).
+    pub(crate) fn became_prospective(&mut self, source: Source<'_>, out: &mut Findings, fact: &QuorumProspective) {
+        let epoch = fact.epoch;
+        out.opportunity(QUORUM_ROLES, 1);
+        if let Some(known) = self.epochs.get(&source.node).filter(|known| **known != epoch) {
+            let asked = || format!("asked for pre-votes in quorum epoch {epoch}");
+            wrong_role(source, out, asked, || format!("its epoch was {known}"));
+        }
+        self.prospective.insert(source.node, (epoch, source.incarnation));
+    }
+
+    /// A candidate has asked for pre-votes in the epoch before.
+    pub(crate) fn became_candidate(
+        &mut self,
+        source: Source<'_>,
+        out: &mut Findings,
+        fact: &QuorumCandidate,
+        voters: &VoterList,
+    ) {
+        let epoch = fact.epoch;
+        out.opportunity(QUORUM_ROLES, 1);
+        let has_asked = self
+            .prospective
+            .get(&source.node)
+            .is_some_and(|(before, incarnation)| (before.next(), *incarnation) == (epoch, source.incarnation));
+        if voters.len() > 1 && !has_asked {
+            let stands = || format!("became candidate in quorum epoch {epoch}");
+            wrong_role(source, out, stands, || "it had not asked for pre-votes in the epoch before".to_owned());
+        }
+        self.candidates.insert(source.node, (epoch, source.incarnation));
+    }
+
+    /// Only a leader resigns.
+    pub(crate) fn resigned(&mut self, source: Source<'_>, out: &mut Findings, fact: &QuorumResigned) {
+        let epoch = fact.epoch;
+        out.opportunity(QUORUM_ROLES, 1);
+        if self.winners.get(&epoch).is_none_or(|(winner, _)| *winner != source.node) {
+            let resigned = || format!("resigned as leader of quorum epoch {epoch}");
+            wrong_role(source, out, resigned, || "it had not won that epoch".to_owned());
+        }
+    }
+
+    /// A voter votes for one candidate in an epoch, also across restarts.
+    pub(crate) fn voted(&mut self, source: Source<'_>, out: &mut Findings, fact: &QuorumVote) {
+        let &QuorumVote { epoch, candidate } = fact;
+        out.opportunity(QUORUM_VOTE, 1);
+        let known = *self.votes.entry((source.node, epoch)).or_insert(candidate);
+        if known != candidate {
+            out.violation(QUORUM_VOTE, source, || {
+                let (candidate, known) = (source.ctx.node_name(candidate), source.ctx.node_name(known));
+                vec![
+                    format!("{} voted for {candidate} in quorum epoch {epoch} at {}", source.name(), source.time()),
+                    format!("it had voted for {known} in that epoch"),
+                ]
+            });
+        }
+    }
+
+    /// A node's epoch never decreases, also across restarts.
+    pub(crate) fn entered(&mut self, source: Source<'_>, out: &mut Findings, fact: &QuorumEpoch) {
+        let epoch = fact.epoch;
+        out.opportunity(QUORUM_EPOCH_MONOTONE, 1);
+        let known = *self.epochs.entry(source.node).or_insert(epoch);
+        if epoch < known {
+            out.violation(QUORUM_EPOCH_MONOTONE, source, || {
+                let (node, at) = (source.name(), source.time());
+                vec![format!("{node} entered quorum epoch {epoch} at {at}, but it was in epoch {known} before")]
+            });
+        }
+        self.epochs.insert(source.node, epoch.max(known));
+    }
+
+    /// The epoch of a node that has voted still counts, because that node may not start without it.
+    pub(crate) fn observer_lost_epoch(&mut self, node: NodeId) {
+        if self.votes.keys().all(|(voter, _)| *voter != node) {
+            self.epochs.remove(&node);
+        }
+    }
+
+    /// A node lost its disk, and with it its epoch. Its votes still count, except those for itself in elections that it has not
+    /// won: only the process that is gone could have used them.
+    pub(crate) fn node_wiped(&mut self, node: NodeId) {
+        self.epochs.remove(&node);
+        let has_won = |epoch: &LeaderEpoch| self.winners.get(epoch).is_some_and(|(winner, _)| *winner == node);
+        self.votes.retain(|(voter, epoch), candidate| (*voter, *candidate) != (node, node) || has_won(epoch));
+    }
+}
+
+fn wrong_role(source: Source<'_>, out: &mut Findings, did: impl Fn() -> String, wrong: impl FnOnce() -> String) {
+    out.violation(QUORUM_ROLES, source, || vec![format!("{} {} at {}", source.name(), did(), source.time()), wrong()]);
+}

@@ -1,0 +1,92 @@
+//! The files on the disks at the end of a run.
+
+pub(crate) mod cleanup;
+mod indexes;
+mod producers;
+
+use crate::evidence::context::Context;
+use crate::evidence::end_state::{BatchEnd, ReplicaEnd};
+use crate::findings::Findings;
+use crate::registry::{CheckInfo, EPOCH_CACHE, INDEX_ENTRIES, LOG_READABLE, PRODUCER_SNAPSHOT};
+use broker_types::{LeaderEpoch, Offset, TopicIdPartition};
+
+/// Checks the files of every replica of a partition.
+pub(crate) fn check(partition: TopicIdPartition, replicas: &[ReplicaEnd], ctx: &Context, out: &mut Findings) {
+    let deleted = ctx.deleted_below.get(&partition).copied().unwrap_or_default();
+    // As in Kafka, a follower truncates no further than to its log start, so the deleted batches of a lost history stay.
+    let is_abandoned =
+        |batch: &BatchEnd| batch.last < ctx.trimmed_below(partition) && ctx.was_lost(partition, batch.last);
+    for replica in replicas {
+        let mut report = |check: &'static CheckInfo, opportunities: u64, wrong: Option<String>| {
+            out.opportunity(check, opportunities);
+            let Some(wrong) = wrong else { return };
+            out.find(check, ctx, None, None, || {
+                let (name, node) = (ctx.partition_name(partition), ctx.node_name(replica.node));
+                vec![format!("{name} on {node}: {wrong}")]
+            });
+        };
+        report(LOG_READABLE, 1, replica.damage.clone().or_else(|| wrong_order(replica, is_abandoned)));
+        if let Some(starts) = &replica.epoch_starts {
+            report(EPOCH_CACHE, 1, wrong_epoch_starts(replica, starts, deleted));
+        }
+        if let Some(segments) = &replica.segments {
+            let (checked, wrong) = indexes::check(segments, &replica.batches);
+            report(INDEX_ENTRIES, checked, wrong);
+        }
+        if let Some(snapshots) = &replica.producer_snapshots {
+            let (expires, cleaned) = (ctx.producer_expiration_ms.is_some(), ctx.cleaned_until(partition));
+            let (checked, wrong) = producers::check(replica, snapshots, expires, deleted, cleaned);
+            report(PRODUCER_SNAPSHOT, checked, wrong);
+        }
+    }
+}
+
+fn describe(batch: &BatchEnd) -> String {
+    format!("batch {}..={} of leader epoch {}", batch.base, batch.last, batch.leader_epoch)
+}
+
+/// Finds batches that do not continue the log. Any epoch may follow a batch that `is_abandoned`.
+fn wrong_order(replica: &ReplicaEnd, is_abandoned: impl Fn(&BatchEnd) -> bool) -> Option<String> {
+    let reversed = replica.batches.iter().find(|batch| batch.last < batch.base);
+    let overlaps = |pair: &&[BatchEnd]| {
+        pair[1].base <= pair[0].last || pair[1].leader_epoch < pair[0].leader_epoch && !is_abandoned(&pair[0])
+    };
+    let pair = replica.batches.windows(2).find(overlaps);
+    let past = replica.batches.last().filter(|last| last.last >= replica.log_end);
+    reversed
+        .map(|batch| format!("{} has a last offset below its first", describe(batch)))
+        .or_else(|| pair.map(|pair| format!("{} follows {}", describe(&pair[1]), describe(&pair[0]))))
+        .or_else(|| past.map(|batch| format!("{} is past the log end offset {}", describe(batch), replica.log_end)))
+}
+
+/// Finds an epoch whose start in the checkpoint is wrong. Epochs without a batch are legal: their leaders wrote nothing.
+/// The checkpoint may leave out the offsets below `deleted`, which stay in their segment.
+fn wrong_epoch_starts(replica: &ReplicaEnd, starts: &[(LeaderEpoch, Offset)], deleted: Offset) -> Option<String> {
+    let is_unordered = |pair: &&[(LeaderEpoch, Offset)]| pair[1].0 <= pair[0].0 || pair[1].1 <= pair[0].1;
+    if let Some(pair) = starts.windows(2).find(is_unordered) {
+        let [(first, from), (second, to)] = pair else { return None };
+        return Some(format!(
+            "the checkpoint has epoch {second} from offset {to} after epoch {first} from offset {from}"
+        ));
+    }
+    let mut former = None;
+    let from = starts.first().map_or(Offset::ZERO, |(_, start)| deleted.min(*start));
+    for batch in replica.batches.iter().filter(|batch| batch.last >= from) {
+        if former == Some(batch.leader_epoch) {
+            continue;
+        }
+        let is_first = former.is_none();
+        former = Some(batch.leader_epoch);
+        let cached = starts.iter().find(|(epoch, _)| *epoch == batch.leader_epoch);
+        let fits = match cached {
+            Some((_, start)) if is_first => *start <= batch.base.max(from),
+            Some((_, start)) => *start == batch.base,
+            None => false,
+        };
+        if !fits {
+            let cached = cached.map_or("lacks that epoch".to_owned(), |(_, start)| format!("has offset {start}"));
+            return Some(format!("the first batch of its epoch is {}, but the checkpoint {cached}", describe(batch)));
+        }
+    }
+    None
+}

@@ -1,0 +1,107 @@
+//! Transactions that stay open for too long.
+
+use super::{Wait, Watch};
+use crate::evidence::conditions::{Conditions, Surroundings};
+use crate::evidence::context::Context;
+use crate::evidence::history::SimTime;
+use crate::findings::Findings;
+use crate::registry::TRANSACTION_TIMEOUT;
+use crate::steps::replication::partitions::Partitions;
+use crate::steps::replication::replica_set::ReplicaSet;
+use broker_types::observation::TransactionChanged;
+use broker_types::{TopicIdPartition, TransactionState, TransactionalId};
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+#[derive(Clone, Copy, Debug)]
+struct Open {
+    began: SimTime,
+    /// When it last got partitions.
+    changed: SimTime,
+}
+
+/// The undecided transactions of one coordinator.
+#[derive(Clone, Debug, Default)]
+pub(super) struct OpenTransactions(BTreeMap<TransactionalId, Open>);
+
+impl OpenTransactions {
+    pub(super) fn changed(&mut self, at: SimTime, fact: &TransactionChanged) {
+        // In the last epoch, an abort needs a new producer id, and so may wait for the controller.
+        if fact.state == TransactionState::Ongoing && fact.producer_epoch.0 < i16::MAX - 1 {
+            self.0.entry(fact.transactional_id.clone()).or_insert(Open { began: at, changed: at }).changed = at;
+        } else {
+            self.0.remove(&fact.transactional_id);
+        }
+    }
+
+    /// Reports each late transaction once.
+    pub(super) fn check(
+        &mut self,
+        ctx: &Context,
+        out: &mut Findings,
+        watch: &Watch,
+        timeouts: &BTreeMap<TransactionalId, Duration>,
+        at: SimTime,
+    ) {
+        self.0.retain(|id, open| {
+            let Some(&timeout) = timeouts.get(id) else { return true };
+            // The coordinator's periodic search skips a transaction while a change of it is being written.
+            let busy = Duration::from_nanos(open.changed.0.saturating_sub(open.began.0));
+            let wait = Wait { from: open.began, to: at, timeout: timeout.max(busy) + watch.timers.transaction_check };
+            !watch.check(ctx, out, TRANSACTION_TIMEOUT, wait, || format!("a transaction of {id} stayed open"))
+        });
+    }
+}
+
+/// After a disturbance, a request for markers may have to time out (30 s), and a refused marker waits for its retry (10 s).
+const AFTERMATH_NS: u64 = 40_000_000_000;
+
+/// The transactions of one coordinator that wait for their markers: since when, and in which partitions.
+#[derive(Clone, Debug, Default)]
+pub(super) struct DecidedTransactions(BTreeMap<TransactionalId, (SimTime, Box<[TopicIdPartition]>)>);
+
+impl DecidedTransactions {
+    pub(super) fn changed(&mut self, at: SimTime, fact: &TransactionChanged) {
+        if matches!(fact.state, TransactionState::PrepareCommit | TransactionState::PrepareAbort) {
+            self.0.insert(fact.transactional_id.clone(), (at, fact.partitions.clone()));
+        } else {
+            self.0.remove(&fact.transactional_id);
+        }
+    }
+
+    /// Reports each late transaction once. Markers share their requests, so one broken node can delay all of them.
+    pub(super) fn check(
+        &mut self,
+        ctx: &Context,
+        around: &Surroundings,
+        out: &mut Findings,
+        watch: &Watch,
+        (home, sets): (&ReplicaSet, &Partitions),
+        at: SimTime,
+    ) {
+        if *around.conditions() != Conditions::default() {
+            return;
+        }
+        self.0.retain(|id, (decided, partitions)| {
+            let mut own = partitions.iter().filter_map(|id| sets.find(*id));
+            let Some(calm) = own.try_fold(watch.since, |calm, set| Some(calm.max(set.commits_since(ctx, around)?)))
+            else {
+                return true;
+            };
+            // Partitions refuse the markers of a coordinator that has lost records.
+            if let Some(reason) = home.gave_up_for {
+                out.not_judged(TRANSACTION_TIMEOUT, reason);
+                return false;
+            }
+            // Its markers may wait for the request before them.
+            let wait = Wait {
+                from: SimTime(calm.0.saturating_add(AFTERMATH_NS)).max(*decided),
+                to: at,
+                timeout: watch.commit * 2,
+            };
+            !watch.check(ctx, out, TRANSACTION_TIMEOUT, wait, || {
+                format!("a decided transaction of {id} waited for its markers")
+            })
+        });
+    }
+}

@@ -1,0 +1,92 @@
+//! Removals of records, with the files that the broker has at that moment.
+
+use super::WhiteBox;
+use crate::evidence::context::seconds;
+use crate::evidence::history::SimTime;
+use crate::registry::{CLEANED_RECORDS, DELETED_SEGMENTS, QUORUM_SNAPSHOT};
+use crate::steps::removal::compaction::{self, Rewrite};
+use crate::steps::removal::{Log, RemovalRules, StoredBatch, StoredSegment, retention};
+use crate::verdict::about;
+use broker_types::observation::{Cleaned, Decided, Expired};
+use broker_types::{NodeId, Offset, TopicIdPartition};
+
+impl WhiteBox {
+    /// Checks that `node`, whose log has these `segments`, may give up the records below an offset. If so, other checks do not miss them.
+    pub fn expired(
+        &mut self,
+        at: SimTime,
+        node: NodeId,
+        fact: &Expired,
+        rules: RemovalRules,
+        segments: &[StoredSegment],
+    ) {
+        let &Expired { partition, until, decided } = fact;
+        self.findings.opportunity(DELETED_SEGMENTS, 1);
+        let Some(wrong) = retention::too_early(self.log(node, partition, decided, rules, segments), until) else {
+            return self.deletion_requested(partition, until);
+        };
+        let ctx = &self.ctx;
+        self.findings.find(DELETED_SEGMENTS, ctx, None, Some(at), || {
+            let (name, node, at) = (ctx.partition_name(partition), ctx.node_name(node), seconds(at));
+            let what = format!("{name}: {node} let the records below offset {until} expire at {at}");
+            about(ctx, partition, Some(until + -1), vec![what, wrong])
+        });
+    }
+
+    /// Checks the `new` segment by which `node` replaces some of the `old` ones.
+    pub fn rewritten(
+        &mut self,
+        at: SimTime,
+        node: NodeId,
+        fact: &Cleaned,
+        rules: RemovalRules,
+        (old, new): (&[StoredSegment], &[StoredBatch]),
+    ) {
+        let &Cleaned { partition, from, until, decided, .. } = fact;
+        self.findings.opportunity(CLEANED_RECORDS, 1);
+        let (lineage, mut next) = (&mut self.partitions.get(partition).lineage, from);
+        for kept in new.iter().flat_map(|batch| &batch.records).map(|record| record.offset).chain([until]) {
+            lineage.remove(at, next..kept);
+            next = kept + 1;
+        }
+        let producers_expire = self.ctx.producer_expiration_ms.is_some();
+        let rewrite = Rewrite { range: from..until, batches: new, producers_expire };
+        let log = self.log(node, partition, decided, rules, old);
+        let Some((offset, wrong)) = compaction::mistake(log, &rewrite) else { return };
+        let ctx = &self.ctx;
+        self.findings.find(CLEANED_RECORDS, ctx, None, Some(at), || {
+            let (name, node, at) = (ctx.partition_name(partition), ctx.node_name(node), seconds(at));
+            let what = format!("{name}: {node} cleaned its log from offset {from} up to {until} at {at}");
+            about(ctx, partition, Some(offset), vec![what, wrong])
+        });
+    }
+
+    /// A cleaner has rewritten segments that cannot be read, so any of their records may be gone.
+    pub fn rewritten_unseen(&mut self, at: SimTime, fact: &Cleaned) {
+        self.findings.lacks_evidence(CLEANED_RECORDS);
+        self.partitions.get(fact.partition).lineage.remove(at, fact.from..fact.until);
+    }
+
+    /// A snapshot of `node` was compared with a replay of the metadata log up to `end`.
+    pub fn snapshot_compared(&mut self, at: SimTime, node: NodeId, end: Offset, difference: Option<String>) {
+        self.findings.opportunity(QUORUM_SNAPSHOT, 1);
+        let (Some(difference), ctx) = (difference, &self.ctx) else { return };
+        self.findings.find(QUORUM_SNAPSHOT, ctx, None, Some(at), || {
+            let (node, at) = (ctx.node_name(node), seconds(at));
+            vec![format!("{node} has a wrong snapshot of the metadata below offset {end} at {at}"), difference]
+        });
+    }
+
+    fn log<'a>(
+        &mut self,
+        node: NodeId,
+        partition: TopicIdPartition,
+        decided: Decided,
+        rules: RemovalRules,
+        segments: &'a [StoredSegment],
+    ) -> Log<'a> {
+        let set = self.partitions.get(partition);
+        let start = set.log_of(node).map_or(Offset::ZERO, |log| log.start());
+        Log { segments, start, high_watermark: set.high_watermark_of(node), rules, now: decided.wall_ms }
+    }
+}

@@ -1,0 +1,120 @@
+//! A command that ran inside the simulated world: what it printed, and what its run depended on.
+
+use crate::text::counted;
+use serde::{Deserialize, Serialize};
+use serde_json::{Value, json};
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+/// The most names in one sentence about changes.
+const NAMED: usize = 5;
+
+/// The instances of a command in one run.
+#[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
+#[serde(default)]
+#[non_exhaustive]
+pub struct Guests {
+    pub instances: u32,
+    /// A thread was switched out after seconds of real time, so the same seed can give another run.
+    pub has_forced_switch: bool,
+    /// Calls that failed because of the simulation.
+    pub notices: Vec<String>,
+    /// The first and the last lines of the output.
+    pub output: Vec<Printed>,
+    /// The number of lines between those that were not kept.
+    pub output_dropped: u64,
+    pub inputs: Inputs,
+}
+
+/// One line of output.
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
+pub struct Printed {
+    pub at: Duration,
+    /// From 1.
+    pub instance: u32,
+    pub text: String,
+}
+
+/// What decides a run besides its build, its scenario, its options and its seed.
+#[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
+#[serde(default)]
+pub struct Inputs {
+    pub command: Vec<String>,
+    /// The working folder.
+    pub folder: String,
+    /// A hash of each variable's value.
+    pub environment: BTreeMap<String, String>,
+    /// A hash of each file that was read, and of the names in each folder that was listed.
+    pub files: BTreeMap<String, String>,
+    pub cpu_features: BTreeSet<String>,
+}
+
+impl Guests {
+    pub(crate) fn json(&self) -> Value {
+        json!({
+            "instances": self.instances,
+            "repeatable": !self.has_forced_switch,
+            "notices": self.notices,
+            "inputs": self.inputs,
+        })
+    }
+}
+
+impl Inputs {
+    /// Describes what is different in a later run, in phrases.
+    #[must_use]
+    pub fn changes(&self, later: &Inputs) -> Vec<String> {
+        let mut changes = Vec::new();
+        changes.extend((self.command != later.command).then(|| "the command has changed".to_owned()));
+        changes.extend((self.folder != later.folder).then(|| format!("the working folder was {}", self.folder)));
+        let [changed, gone, new] = differences(&self.files, &later.files);
+        let [other_values, unset, set] = differences(&self.environment, &later.environment);
+        let lists = [
+            ("files or folders that have changed", changed),
+            ("variables that have changed", other_values),
+            ("variables that are no longer set", unset),
+            ("variables that are new", set),
+            ("CPU features that are missing", self.cpu_features.difference(&later.cpu_features).collect()),
+            ("CPU features that are new", later.cpu_features.difference(&self.cpu_features).collect()),
+            ("files that only the recorded run read", gone),
+            ("files that only this run read", new),
+        ];
+        for (what, names) in lists.into_iter().filter(|(_, names)| !names.is_empty()) {
+            let more =
+                (names.len() > NAMED).then(|| format!(" and {}", counted((names.len() - NAMED) as u64, "other")));
+            let names: Vec<&str> = names.into_iter().take(NAMED).map(String::as_str).collect();
+            changes.push(format!("{what}: {}{}", names.join(", "), more.unwrap_or_default()));
+        }
+        changes
+    }
+}
+
+/// The keys with another value, those that only `before` has, and those that only `after` has.
+fn differences<'a>(before: &'a BTreeMap<String, String>, after: &'a BTreeMap<String, String>) -> [Vec<&'a String>; 3] {
+    [
+        before.keys().filter(|key| after.get(*key).is_some_and(|value| *value != before[*key])).collect(),
+        before.keys().filter(|key| !after.contains_key(*key)).collect(),
+        after.keys().filter(|key| !before.contains_key(*key)).collect(),
+    ]
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn changes_are_named_and_long_lists_are_cut() {
+        let files = |hash: &str| (1..=7).map(|number| (format!("/{number}"), hash.to_owned())).collect();
+        let before = Inputs { files: files("a"), cpu_features: ["avx2".to_owned()].into(), ..Inputs::default() };
+        let environment = [("TZ".to_owned(), "1".to_owned())].into();
+        assert_eq!(before.changes(&before), [""; 0]);
+        assert_eq!(
+            before.changes(&Inputs { files: files("b"), environment, ..Inputs::default() }),
+            [
+                "files or folders that have changed: /1, /2, /3, /4, /5 and 2 others",
+                "variables that are new: TZ",
+                "CPU features that are missing: avx2"
+            ]
+        );
+    }
+}

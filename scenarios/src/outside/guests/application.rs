@@ -1,0 +1,119 @@
+//! A command with its options.
+
+use crate::file::{MAX_INSTANCES, Scenario};
+use crate::outside::recording::{seal, unseal};
+use crate::outside::{Copies, Extras, LONGEST_VISIT, MAX_SIZE, furnish};
+use crate::shell::quote;
+use broker_security::TestUser;
+use serde::{Deserialize, Serialize};
+use std::ffi::OsString;
+use std::sync::Arc;
+use std::sync::atomic::AtomicUsize;
+use std::time::Duration;
+
+/// The name of the [`Terms`] in the folder of a run.
+pub(crate) const TERMS: &str = "guests.bin";
+
+/// The default folder of runs. Guests see it empty, because each run changes it.
+pub(crate) const RUNS: &str = "target/trial";
+
+const MAGIC: &[u8] = b"kafka-trial guests\n";
+const VERSION: u8 = 1;
+
+/// The options of a command, which the folder of a run keeps. They have no password.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub(crate) struct Terms {
+    pub(crate) instances: u32,
+    pub(crate) topics: Vec<(String, u32)>,
+    /// With its extras, which it does not store itself.
+    pub(crate) copies: Option<(Copies, Extras)>,
+    /// For each instance.
+    pub(crate) restarts: u32,
+    /// In simulated time.
+    pub(crate) time_limit: Duration,
+    pub(crate) max_bytes: u64,
+    pub(crate) tls: bool,
+    pub(crate) users: Vec<String>,
+    /// The arguments that describe the copies.
+    pub(crate) copy_flags: Vec<String>,
+}
+
+/// It has no `Debug`, because of its passwords.
+#[derive(Clone, Serialize, Deserialize)]
+pub(crate) struct Application {
+    /// Only ever from the command line.
+    pub(crate) command: Vec<String>,
+    pub(crate) environment: Vec<(OsString, OsString)>,
+    pub(crate) folder: OsString,
+    /// Of the users of the terms.
+    pub(crate) passwords: Vec<String>,
+    pub(crate) terms: Terms,
+    /// A run ends when this is not zero.
+    #[serde(skip)]
+    pub(crate) signal: Arc<AtomicUsize>,
+}
+
+impl Terms {
+    pub(crate) const TIME_LIMIT: Duration = Duration::from_secs(600);
+    pub(crate) const MAX_BYTES: u64 = 1 << 30;
+
+    pub(crate) fn encode(&self) -> Vec<u8> {
+        seal(MAGIC, VERSION, self)
+    }
+
+    /// # Errors
+    /// Why the bytes are not such a file.
+    pub(crate) fn decode(bytes: &[u8]) -> Result<Self, String> {
+        let (_, content) = unseal(MAGIC, VERSION, "the options of a command", bytes)?;
+        let is_valid = |terms: &Terms| {
+            (1..=MAX_INSTANCES).contains(&terms.instances)
+                && terms.time_limit <= LONGEST_VISIT
+                && terms.max_bytes <= MAX_SIZE
+                && terms.copies.as_ref().is_none_or(|(copies, _)| !copies.records.is_empty())
+        };
+        postcard::from_bytes(content).ok().filter(is_valid).ok_or_else(|| "it is damaged".to_owned())
+    }
+
+    /// The arguments for the users, with a placeholder for each password.
+    pub(crate) fn user_flags(&self) -> String {
+        self.users.iter().map(|name| format!(" --user {}", quote(&format!("{name}:PASSWORD")))).collect()
+    }
+
+    /// The arguments of `trial run` for a shell, without defaults.
+    fn flags(&self) -> String {
+        let topics = self.topics.iter().map(|(name, count)| format!("--topic {}", quote(&format!("{name}:{count}"))));
+        let others = [
+            (self.instances > 1).then(|| format!("--instances {}", self.instances)),
+            (self.restarts > 0).then(|| format!("--restarts {}", self.restarts)),
+            (self.time_limit != Self::TIME_LIMIT)
+                .then(|| format!("--time-limit {}", crate::file::SimDuration(self.time_limit))),
+            (self.max_bytes != Self::MAX_BYTES).then(|| format!("--max-size {}", crate::file::Bytes(self.max_bytes))),
+            self.tls.then(|| "--tls".to_owned()),
+        ];
+        let all = topics.chain(self.copy_flags.iter().map(|flag| quote(flag))).chain(others.into_iter().flatten());
+        all.fold(String::new(), |line, flag| format!("{line} {flag}")) + &self.user_flags()
+    }
+}
+
+/// The end of a line for a shell: ` -- python billing.py`.
+pub(crate) fn after_dashes(command: &[String]) -> String {
+    command.iter().fold(" --".to_owned(), |line, word| format!("{line} {}", quote(word)))
+}
+
+impl Application {
+    /// What follows the seed and the settings in the command that repeats a run.
+    pub(crate) fn arguments(&self) -> String {
+        self.terms.flags() + &after_dashes(&self.command)
+    }
+
+    pub(super) fn users(&self) -> Vec<TestUser> {
+        let users = self.terms.users.iter().zip(&self.passwords);
+        users.filter_map(|(name, password)| format!("{name}:{password}").parse().ok()).collect()
+    }
+
+    /// Gives a scenario the topics and the settings that the command needs.
+    pub(crate) fn furnish(&self, scenario: &mut Scenario) {
+        let Terms { topics, copies, max_bytes, .. } = &self.terms;
+        furnish(scenario, topics, copies.as_ref().map(|(copies, _)| copies), *max_bytes);
+    }
+}

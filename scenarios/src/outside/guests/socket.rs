@@ -1,0 +1,148 @@
+//! The bridge's end of a guest's connection to a broker: it connects, admits the client, and then passes frames.
+
+use super::{Arrival, pipe};
+use crate::outside::entrance::{Entrance, LEAST_BYTES, UNREAD_BYTES, WAITING_BYTES, weight};
+use broker_env::{Completer, Completion, Connection};
+use broker_security::Admitted;
+use broker_types::NodeId;
+use bytes::Bytes;
+use futures_util::FutureExt;
+use futures_util::future::BoxFuture;
+use std::collections::VecDeque;
+use std::net::SocketAddrV4;
+use std::sync::Arc;
+use std::task::{Context, Poll};
+
+/// A guest has called `connect`.
+pub(super) struct Dial {
+    pub(super) instance: usize,
+    pub(super) broker: NodeId,
+    /// The address that the guest used.
+    pub(super) to: SocketAddrV4,
+    /// From the guest's host to the broker. The guest gets its error.
+    pub(super) connecting: Completion<Connection>,
+    pub(super) guest: Completer<Connection>,
+}
+
+enum State {
+    Connecting(Dial),
+    /// With the connection to the broker.
+    Admitting(BoxFuture<'static, Result<Admitted, Option<String>>>, NodeId, Connection),
+    Open(Admitted),
+    Closed,
+}
+
+pub(super) struct Socket {
+    pub(super) instance: usize,
+    state: State,
+    /// The weight of the requests that the link has not sent yet.
+    waiting: usize,
+    unwritten: VecDeque<Bytes>,
+    /// The guest sends nothing more.
+    is_hung_up: bool,
+    /// The link has ended, so the socket closes after its last response.
+    is_ending: bool,
+}
+
+impl Socket {
+    pub(super) fn new(dial: Dial) -> Self {
+        Socket {
+            instance: dial.instance,
+            state: State::Connecting(dial),
+            waiting: 0,
+            unwritten: VecDeque::new(),
+            is_hung_up: false,
+            is_ending: false,
+        }
+    }
+
+    pub(super) fn send(&mut self, frame: Bytes) {
+        self.unwritten.push_back(frame);
+    }
+
+    pub(super) fn taken(&mut self, bytes: usize) {
+        self.waiting -= weight(bytes);
+    }
+
+    pub(super) fn end(&mut self) {
+        self.is_ending = true;
+    }
+
+    /// Moves what can move now. Returns false when the socket has closed.
+    pub(super) fn advance(
+        &mut self,
+        id: u64,
+        entrance: &Arc<Entrance>,
+        cx: &mut Context<'_>,
+        out: &mut Vec<Arrival>,
+    ) -> bool {
+        loop {
+            match std::mem::replace(&mut self.state, State::Closed) {
+                State::Connecting(mut dial) => match dial.connecting.poll_unpin(cx) {
+                    Poll::Ready(Ok(onward)) => {
+                        let client = (*dial.to.ip(), onward.local.port()).into();
+                        let ((client, server), entrance) = (pipe::pair(client, dial.to.into()), entrance.clone());
+                        dial.guest.complete(Ok(client));
+                        let admitting = async move { entrance.admit(server).await };
+                        self.state = State::Admitting(admitting.boxed(), dial.broker, onward);
+                        out.push(Arrival::Connected);
+                    }
+                    Poll::Ready(Err(error)) => dial.guest.complete(Err(error)),
+                    Poll::Pending => break self.state = State::Connecting(dial),
+                },
+                State::Admitting(mut admitting, broker, onward) => match admitting.poll_unpin(cx) {
+                    Poll::Ready(Ok(admitted)) => {
+                        self.state = State::Open(admitted);
+                        out.push(Arrival::Open { id, instance: self.instance, broker, onward });
+                    }
+                    Poll::Ready(Err(why)) => out.extend(why.map(Arrival::Refused)),
+                    Poll::Pending => break self.state = State::Admitting(admitting, broker, onward),
+                },
+                State::Open(mut peer) => {
+                    let is_open = self.write(&mut peer, cx);
+                    if !self.is_hung_up && !self.is_ending && (!self.read(id, &mut peer, cx, out) || !is_open) {
+                        self.is_hung_up = true;
+                        out.push(Arrival::HungUp(id));
+                    }
+                    if is_open && !(self.is_ending && self.unwritten.is_empty()) {
+                        break self.state = State::Open(peer);
+                    }
+                }
+                State::Closed => return false,
+            }
+        }
+        true
+    }
+
+    /// Returns false if the guest does not read its responses.
+    fn write(&mut self, peer: &mut Admitted, cx: &mut Context<'_>) -> bool {
+        while !self.unwritten.is_empty() {
+            match peer.connection.writer.0.poll_write(cx, &mut self.unwritten) {
+                Poll::Ready(Ok(_)) => {}
+                // Its last requests may still be unread.
+                Poll::Ready(Err(_)) => self.unwritten.clear(),
+                Poll::Pending => break,
+            }
+        }
+        self.unwritten.iter().map(|frame| frame.len().max(LEAST_BYTES)).sum::<usize>() <= UNREAD_BYTES
+    }
+
+    /// Returns false at the end of the stream, or at a length that no request can have.
+    fn read(&mut self, id: u64, peer: &mut Admitted, cx: &mut Context<'_>, out: &mut Vec<Arrival>) -> bool {
+        while self.waiting < WAITING_BYTES {
+            match peer.frames.next_frame() {
+                Ok(Some(frame)) => {
+                    self.waiting += weight(frame.len());
+                    out.push(Arrival::Frame(id, frame));
+                }
+                Ok(None) => match peer.connection.reader.0.poll_read(cx, peer.frames.room()) {
+                    Poll::Ready(Ok(1..)) => {}
+                    Poll::Ready(_) => return false,
+                    Poll::Pending => break,
+                },
+                Err(_) => return false,
+            }
+        }
+        true
+    }
+}

@@ -1,0 +1,95 @@
+//! What the simulation refused the guests, and whether that can explain a failure.
+//!
+//! Healthy programs make unsupported calls and look up names, too. A notice is therefore harmless once the command has got a record
+//! acknowledged after it, unless it is about a limit.
+
+use broker_types::lean::LeanSort;
+use sim_guest::{Failure, Notice};
+use std::collections::BTreeSet;
+use std::path::PathBuf;
+
+/// The most notices of a run, besides those about limits.
+const MAX_NOTICES: usize = 100;
+/// The most files that a run records.
+pub(crate) const MAX_FILES: usize = 100_000;
+/// The most notices in one sentence.
+const NAMED: usize = 3;
+
+#[derive(Default)]
+pub(crate) struct Notices {
+    /// In order, each with whether it is harmless.
+    all: Vec<(Notice, bool)>,
+    pub(crate) files: BTreeSet<PathBuf>,
+    pub(crate) has_forced_switch: bool,
+    /// The run is ending, so no later notice can explain it.
+    pub(super) is_over: bool,
+    /// The first guest that could not be simulated to its end.
+    pub(super) failure: Option<Failure>,
+    /// Why the first client was not admitted.
+    pub(super) refused: Option<String>,
+}
+
+impl Notices {
+    pub(super) fn add(&mut self, notice: Notice) {
+        let is_limit = matches!(notice, Notice::Limit(_));
+        match notice {
+            Notice::Read(path) => self.files.extend((self.files.len() < MAX_FILES).then_some(path)),
+            Notice::ForcedSwitch => self.has_forced_switch = true,
+            _ if self.all.iter().any(|(known, _)| *known == notice) => {}
+            _ if self.all.len() < MAX_NOTICES || is_limit => self.all.push((notice, self.is_over && !is_limit)),
+            _ => {}
+        }
+    }
+
+    /// The command has got a record acknowledged.
+    pub(super) fn progressed(&mut self) {
+        self.all.iter_mut().for_each(|(notice, is_harmless)| *is_harmless = !matches!(notice, Notice::Limit(_)));
+    }
+
+    /// The notices that may be why the command failed, in a phrase: `it tried to reach ...`.
+    pub(super) fn cause(&self) -> Option<String> {
+        self.phrase(|_, is_harmless| !is_harmless)
+    }
+
+    /// The harmless notices. Unsupported calls are common, so they are left out unless `with_calls`.
+    pub(super) fn others(&self, with_calls: bool) -> Option<String> {
+        self.phrase(|notice, is_harmless| is_harmless && (with_calls || !matches!(notice, Notice::Unsupported(_))))
+    }
+
+    fn phrase(&self, is_wanted: impl Fn(&Notice, bool) -> bool) -> Option<String> {
+        let wanted = self.all.iter().rev().filter(|(notice, is_harmless)| is_wanted(notice, *is_harmless));
+        let mut wanted: Vec<&Notice> = wanted.map(|(notice, _)| notice).collect();
+        // Limits come first, and then the latest.
+        wanted.lean_sort_by_key(|notice| !matches!(notice, Notice::Limit(_)));
+        let more = (wanted.len() > NAMED).then(|| format!("run.json has {} more", wanted.len() - NAMED));
+        let parts: Vec<String> = wanted.iter().take(NAMED).map(ToString::to_string).chain(more).collect();
+        (!parts.is_empty()).then(|| parts.join("; "))
+    }
+
+    pub(crate) fn texts(&self) -> Vec<String> {
+        self.all.iter().map(|(notice, _)| notice.to_string()).collect()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use sim_guest::Limit;
+
+    #[test]
+    fn only_a_limit_explains_a_failure_after_progress() {
+        let (mut notices, call) = (Notices::default(), Notice::Unsupported("bpf".to_owned()));
+        notices.add(call.clone());
+        assert_eq!(notices.cause(), Some(call.to_string()));
+        notices.progressed();
+        // The next process of the command makes the same call.
+        notices.add(call.clone());
+        assert_eq!(
+            [notices.cause(), notices.others(false), notices.others(true)],
+            [None, None, Some(call.to_string())]
+        );
+        notices.add(Notice::Limit(Limit::Threads));
+        notices.progressed();
+        assert_eq!(notices.cause(), Some(Notice::Limit(Limit::Threads).to_string()));
+    }
+}

@@ -1,0 +1,69 @@
+//! One run of a command inside the simulated world, from its plan to its report. [`crate::serve`] does the same in real time, and
+//! [`crate::outside::guests`] is the half inside the world.
+
+mod inputs;
+
+use crate::file::Scenario;
+use crate::outside::guests::Application;
+use crate::outside::{Copies, Outside, Plan};
+use crate::recorder::START;
+use crate::run::Options;
+use broker_wire::ApiKey;
+use reports::RunReport;
+use reports::guests::Guests;
+use sim::trace::Checkpoint;
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+/// The port of the first broker on each instance's loopback interface.
+const FIRST_PORT: u16 = 9092;
+
+/// A finished run.
+pub(crate) struct Simulated {
+    pub(crate) report: RunReport,
+    pub(crate) checkpoints: Vec<Checkpoint>,
+    /// The number of requests that the guests sent.
+    pub(crate) requests: BTreeMap<ApiKey, u64>,
+    /// What they printed.
+    pub(crate) log: Vec<u8>,
+}
+
+/// Runs a scenario with an application, or else with its workloads.
+pub(crate) fn simulate(
+    application: Option<&Arc<Application>>,
+    scenario: &Scenario,
+    seed: u64,
+    options: &Options,
+) -> Simulated {
+    if let Some(application) = application {
+        return run(application, scenario, seed, options);
+    }
+    let (report, checkpoints) = crate::run::run_traced(scenario, seed, options);
+    Simulated { report, checkpoints, requests: BTreeMap::new(), log: Vec::new() }
+}
+
+pub(crate) fn run(application: &Arc<Application>, scenario: &Scenario, seed: u64, options: &Options) -> Simulated {
+    let terms = &application.terms;
+    let plan = Plan {
+        ports: (FIRST_PORT..).take(scenario.cluster.brokers as usize).collect(),
+        wall_ms: sim::Config::default().clock.start.0 + i64::try_from(START.as_millis()).unwrap_or(0),
+        has_command: true,
+        restarts: terms.restarts,
+        max_bytes: terms.max_bytes,
+        copies: terms.copies.clone().map(|(copies, extras)| Copies { extras, ..copies }),
+    };
+    let outside = Outside::of_guests(plan, application.clone());
+    let (mut report, checkpoints) = crate::run::run_with(scenario, seed, options, Some(outside.clone()));
+    let visit = std::mem::take(&mut *outside.visit());
+    let mut guests = Guests::default();
+    (guests.instances, guests.notices) = (terms.instances, visit.notices.texts());
+    guests.has_forced_switch = visit.notices.has_forced_switch;
+    // Such a run is not stored.
+    if !options.without_observations {
+        guests.inputs = inputs::inputs(application, &visit.notices.files);
+    }
+    let log = visit.output.finish(&mut guests);
+    report.timeline.guests = Some(guests);
+    report.reproduce += &application.arguments();
+    Simulated { report, checkpoints, requests: visit.requests, log }
+}
