@@ -5,11 +5,12 @@
 #   .ci/clients.sh --kills 20          kills more brokers
 #   .ci/clients.sh --only dev,kill     some parts: bad-input, dev, processes, groups, transactions, kill,
 #                                      full-disk, cleanup, reassignment, quorum, security, upgrade, applications,
-#                                      some-applications
+#                                      some-applications, guests, some-guests
 #   .ci/clients.sh --only cleanup-cost a benchmark of cleaning beside Apache Kafka; set BROKER to a release build
 #   .ci/clients.sh --only move-cost    the same for moving a partition
 #   .ci/clients.sh --only security-cost the same for TLS and ACLs; BASELINE, an earlier build, adds plain listeners
 #   .ci/clients.sh --only serve-cost   a benchmark of `trial serve` beside `broker dev`; set BROKER and TRIAL likewise
+#   .ci/clients.sh --only guest-cost   a benchmark of `trial hunt --simulated` beside plain `hunt`
 #
 # BROKER and TRIAL are the binaries to test; by default, they are built from this checkout. The clients are installed in
 # ${CI_CLIENTS_HOME:-~/.cache/kafka-trial-clients}.
@@ -33,6 +34,8 @@ install() {
     { tail -n 5 "$home/apt.log" >&2; echo "clients.sh: cannot install ${missing[*]}" >&2; exit 1; }
 }
 install kcat=kcat javac=default-jdk-headless mvn=maven node=nodejs npm=npm openssl=openssl
+
+[[ $* != *guests* && $* = *--only* ]] || install go=golang-go
 
 wanted='kafka-python==3.0.12 confluent-kafka==2.16.1 lz4==4.4.5 python-snappy==0.7.3 zstandard==0.25.0 pytest==8.4.2'
 if [ "$(cat "$home/venv/wanted" 2>/dev/null)" != "$wanted" ]; then
@@ -65,7 +68,7 @@ export JUNIT=$home/junit/junit-platform-console-standalone-1.11.4.jar
 [ -f "$JUNIT" ] || (cd "$here/kafka" && mvn -B -q dependency:copy -DoutputDirectory="$home/junit" \
   -Dartifact=org.junit.platform:junit-platform-console-standalone:1.11.4 >&2)
 
-if [ -z "${TRIAL:-}" ] && [[ $* = *applications* || $* = *serve-cost* || $* = *upgrade* || $* != *--only* ]]; then
+if [ -z "${TRIAL:-}" ] && [[ $* = *applications* || $* = *guest* || $* = *serve-cost* || $* = *upgrade* || $* != *--only* ]]; then
   (cd "$here/.." && cargo build -q --release -p scenarios --bin trial)
   TRIAL=$(cd "$here/.." && readlink -f "${CARGO_TARGET_DIR:-target}/release/trial")
 fi

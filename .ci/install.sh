@@ -27,6 +27,8 @@ use() (
   [[ $again == 'trial run '* ]]
   sh -c "$again" >second
   grep '^Fingerprint' first
+  trial run leader-crash --seed 1 --out guest -- echo from a guest >/dev/null || true
+  grep -x 'from a guest' guest/command.log
   diff <(grep '^Fingerprint' first) <(grep '^Fingerprint' second)
 )
 
@@ -63,6 +65,14 @@ for part in "$@"; do
         cd own && ../venv/bin/pytest -q
         ../venv/bin/trial hunt --fail-fast --copies orders:invoices --expect at-least-once -- ../venv/bin/python billing.py >found || true
         grep 'The application lost records' found
+        # shellcheck source=/dev/null
+        . ../venv/bin/activate
+        trial hunt --simulated --fail-fast --copies orders:invoices --expect at-least-once -- python billing.py >found || true
+        again=$(grep -m 1 -o 'trial run .*' found)
+        sh -c "$again" >first || true
+        sh -c "$again" >second || true
+        grep 'The application lost records' first
+        diff <(grep '^Fingerprint' first) <(grep '^Fingerprint' second)
       )
       ;;
     project)
