@@ -43,6 +43,7 @@ fn main() -> Result<(), Box<dyn std::error::Error>> {
         names: Vec::new(),
         files: Vec::new(),
         empty_folders: Vec::new(),
+        disk_folders: Vec::new(),
     };
     let outcome = sim::run(seed, sim::Config::default(), |world: sim::World| async move {
         let host = world.add_node("guest", Arc::new(|_, _| Box::pin(std::future::pending())));

@@ -25,6 +25,9 @@ pub struct Program {
     pub files: Vec<(PathBuf, Vec<u8>)>,
     /// Folders that are empty at the first start of the host, by absolute path. They hide real folders of the same name.
     pub empty_folders: Vec<PathBuf>,
+    /// Folders that are on the host's disk under their own names. They hide real ones, and cannot have links. If there are any, what
+    /// the guest writes elsewhere ends with it.
+    pub disk_folders: Vec<PathBuf>,
 }
 
 /// The part of the world that differs between callers.
@@ -137,7 +140,10 @@ pub enum Failure {
     /// It was ended at a limit.
     #[error("the program reached the limit of {0}")]
     Limit(Limit),
-    /// Its real process disappeared, or the host's disk failed at its start.
+    /// Its real process disappeared.
     #[error("the simulation of the program stopped: {0}")]
     Lost(String),
+    /// Its files could not be read from the host's disk.
+    #[error("the disk of the program's host failed at its start: {0}")]
+    Disk(String),
 }

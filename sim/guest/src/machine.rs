@@ -94,7 +94,7 @@ pub fn cpu_features() -> Vec<&'static str> {
     Vec::new()
 }
 
-fn bytes(text: impl AsRef<OsStr>) -> Vec<u8> {
+pub(crate) fn bytes(text: impl AsRef<OsStr>) -> Vec<u8> {
     text.as_ref().as_encoded_bytes().to_vec()
 }
 

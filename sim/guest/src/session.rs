@@ -156,8 +156,8 @@ impl Session<'_> {
 
 async fn simulate(env: SharedEnv, program: &Program, host: &mut dyn Host) -> Result<End, Failure> {
     let (mut process, mut setup) = (Process::start()?, machine::describe(program));
-    let files = Files::open(&env, &mut setup).await;
-    let files = files.map_err(|error| Failure::Lost(format!("the disk of its host failed at its start: {error}")))?;
+    let files = Files::open(&env, &program.disk_folders, &mut setup).await;
+    let files = files.map_err(|error| Failure::Disk(error.to_string()))?;
     let (seed, (name, address), mut offset) = (env.entropy("guest").next_u64(), &program.host, wall_offset(&env));
     setup.insert(
         0,

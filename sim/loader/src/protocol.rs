@@ -98,7 +98,8 @@ messages! {
         5 EmptyFolder { path: Vec<u8> },
         /// The records of [`DiskWork::Journal`] that have survived.
         6 Journal { records: Vec<u8> },
-        7 Content { inode: u32, content: Vec<u8> },
+        /// Zeros follow `content` up to `size`.
+        7 Content { inode: u32, content: Vec<u8>, size: u64 },
     }
 }
 
@@ -150,7 +151,7 @@ messages! {
         1 Write { inode: u32, position: u64, data: Vec<u8> },
         2 Resize { inode: u32, size: u64 },
         3 Discard { inode: u32 },
-        /// Syncs a file, if it has content, and the journal.
+        /// Syncs a file or a folder, and the journal. 0 stands for a real one.
         4 Sync { inode: u32 },
         /// Ends the work of one system call.
         5 Confirm { thread: u32 },
@@ -181,7 +182,7 @@ messages! {
 }
 
 messages! {
-    /// A record of the journal. The world does not read it.
+    /// A record of the journal.
     enum Change {
         /// Creates an inode, or changes its mode. `target` is that of a symbolic link.
         0 Inode { inode: u32, mode: u32, target: Vec<u8> },

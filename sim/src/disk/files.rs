@@ -46,6 +46,7 @@ impl SimDisk {
             let entry = state.tree.parent_and_name(path)?;
             let due = self.disk.due(state);
             state.tree.remove(entry, due)?;
+            state.announce(path);
             state.tree.collect(self.disk.alarm.now(), false);
             Ok(())
         })
@@ -67,6 +68,7 @@ impl SimDisk {
                     return Err(ErrorKind::StorageFull.into());
                 }
                 let due = self.disk.due(state);
+                state.announce(path);
                 state.tree.create_file(entry, due)?
             }
         };
@@ -111,6 +113,8 @@ impl Disk for SimDisk {
 
     fn rename(&self, from: &Path, to: &Path) -> Completion<()> {
         self.act(from, |state| {
+            state.announce(from);
+            state.announce(to);
             let (from, to) = (state.tree.parent_and_name(from)?, state.tree.parent_and_name(to)?);
             let due = self.disk.due(state);
             state.tree.rename(from, to, due)?;
@@ -186,6 +190,9 @@ impl SimFile {
         match self.state() {
             Ok(mut state) => {
                 let outcome = act(&mut state);
+                if operation == Operation::Change {
+                    state.announce_file(&self.path, self.inode);
+                }
                 self.disk.answer(&mut state, operation, &self.path, outcome)
             }
             Err(error) => Completion::ready(Err(error)),
@@ -294,7 +301,7 @@ impl File for SimFile {
             _ => None,
         });
         let delay = self.disk.sync_time(&mut state, &self.path, dirty);
-        let (generation, disk, inode) = (self.generation, Arc::clone(&self.disk), self.inode);
+        let (generation, disk, inode, path) = (self.generation, Arc::clone(&self.disk), self.inode, self.path.clone());
         let (completer, completion) = Completion::pending();
         self.disk.after(&mut state, Operation::Sync, self.path.clone(), delay, move || {
             let mut state = lock(&disk.state);
@@ -307,6 +314,7 @@ impl File for SimFile {
                     }
                 } else {
                     file.data.synced(end);
+                    state.announce_file(&path, inode);
                 }
             }
             drop(state);

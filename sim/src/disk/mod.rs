@@ -89,6 +89,25 @@ pub(crate) struct State {
     has_filled_up: bool,
     open_files: u32,
     max_open_files: u32,
+    listener: Option<Listener>,
+}
+
+/// See [`World::on_disk_change`](crate::World::on_disk_change).
+pub(crate) type Listener = Box<dyn Fn(&Path) + Send>;
+
+impl State {
+    fn announce(&self, path: &Path) {
+        self.listener.iter().for_each(|listener| listener(path));
+    }
+
+    /// The same for an open file, which may have been renamed.
+    fn announce_file(&mut self, opened: &Path, inode: tree::InodeId) {
+        if self.listener.is_none() || self.tree.find(opened).is_ok_and(|found| found == inode) {
+            self.announce(opened);
+        } else if let Some((path, _)) = self.tree.files().into_iter().find(|(_, found)| *found == inode) {
+            self.announce(Path::new(&path));
+        }
+    }
 }
 
 impl HostDisk {
@@ -109,6 +128,7 @@ impl HostDisk {
             has_filled_up: false,
             open_files: 0,
             max_open_files: u32::MAX,
+            listener: None,
         };
         let name = name.to_owned();
         Arc::new(HostDisk { name, seed, config, alarm, events, effects, state: Mutex::new(state) })
@@ -298,6 +318,10 @@ impl HostDisk {
         Ok(())
     }
 
+    pub(crate) fn listen(&self, listener: Listener) {
+        lock(&self.state).listener = Some(listener);
+    }
+
     pub(crate) fn limit_open_files(&self, limit: u32) {
         lock(&self.state).max_open_files = limit;
     }
@@ -318,6 +342,14 @@ impl HostDisk {
             Some((path, rope))
         });
         DiskSnapshot(content.collect())
+    }
+
+    /// The same for the files in one folder.
+    pub(crate) fn folder_snapshot(&self, folder: &str) -> Option<DiskSnapshot> {
+        let tree = &mut lock(&self.state).tree;
+        let entries = tree.find(Path::new(folder)).and_then(|inode| tree.dir(inode)).ok()?.entries.clone();
+        let file = |(name, inode)| Some((format!("{folder}{name}"), tree.file(inode).ok()?.data.cache.clone()));
+        Some(DiskSnapshot(entries.into_iter().filter_map(file).collect()))
     }
 
     pub(crate) fn flip_bit(&self, path: &str, bit: u64) {
@@ -361,6 +393,12 @@ impl DiskSnapshot {
     /// The rest of each path that begins with `prefix`, in order.
     pub fn names_after<'a>(&'a self, prefix: &'a str) -> impl Iterator<Item = &'a str> {
         self.0.range(prefix.to_owned()..).map_while(move |(path, _)| path.strip_prefix(prefix))
+    }
+
+    /// The length of a file. `None` if it does not exist.
+    #[must_use]
+    pub fn len(&self, path: &str) -> Option<u64> {
+        self.0.get(path).map(rope::Rope::len)
     }
 
     /// The content of a file. `None` if it does not exist.

@@ -7,6 +7,8 @@ use bytes::{Bytes, BytesMut};
 const KEEP_FROM: usize = 4096;
 /// The largest chunk of copied bytes.
 const CHUNK: usize = 16 * 1024;
+/// All files share these, so that a large empty file takes no memory.
+static ZEROS: [u8; CHUNK] = [0; CHUNK];
 
 /// Bytes that can be appended without copying existing ones, and read without copying within one chunk.
 #[derive(Clone, Default)]
@@ -98,7 +100,7 @@ impl Rope {
         let mut missing = len.saturating_sub(self.len());
         while missing > 0 {
             let step = missing.min(CHUNK as u64);
-            self.append(Bytes::from(vec![0; step as usize]));
+            self.append(Bytes::from_static(&ZEROS[..step as usize]));
             missing -= step;
         }
         if len >= self.tail_at {

@@ -323,6 +323,18 @@ impl World {
         self.0.host(host).disk.snapshot()
     }
 
+    /// Like [`Self::disk_snapshot`], for the files in one folder, whose path ends with a slash. `None` if it does not exist.
+    #[must_use]
+    pub fn folder_snapshot(&self, host: HostId, folder: &str) -> Option<DiskSnapshot> {
+        self.0.host(host).disk.folder_snapshot(folder)
+    }
+
+    /// Calls `listener` with the path of each file or folder that a process of `host` may have changed or synced. The disk is
+    /// locked meanwhile, so it must not use the world.
+    pub fn on_disk_change(&self, host: HostId, listener: impl Fn(&Path) + Send + 'static) {
+        self.0.host(host).disk.listen(Box::new(listener));
+    }
+
     /// Whether a write has ever exceeded the capacity of a disk.
     #[must_use]
     pub fn disk_has_filled_up(&self, host: HostId) -> bool {

@@ -251,5 +251,6 @@ fn program(
         names: Vec::new(),
         files: files.map(|(name, text)| (Path::new(SETTINGS).join(name), text.clone().into_bytes())).collect(),
         empty_folders: vec![DATA.into(), folder.join(RUNS)],
+        disk_folders: Vec::new(),
     }
 }

@@ -37,6 +37,29 @@ fn a_power_loss_tears_a_checkpoint_only_if_it_was_not_synced() {
 }
 
 #[test]
+fn a_disk_folder_keeps_its_names_and_any_sync_makes_them_durable() {
+    let script = "[ -d /data/d ] && exec grep -r . /data real.txt; echo ! >> real.txt; cd /data; mkdir c e; echo one > c/f; \
+                  sync c/f; mv c/f c/g; mv c d; : > e/h; rm -r e; truncate -s 9M big; sync big; sleep 9";
+    for seed in 0..5 {
+        let folder = folder();
+        let mut program = program(folder.path(), &["sh", "-c", script]);
+        program.disk_folders.push("/data".into());
+        let (files, seen) = in_world(seed, |world| async move {
+            let guest = Guest::start(&world, "guest", program, None);
+            world.sleep(Duration::from_millis(900)).await;
+            world.power_loss(guest.host);
+            let disk = world.disk_snapshot(guest.host);
+            let files: Vec<String> = disk.files().map(|(path, size)| format!("{path} {size}")).collect();
+            world.edit_file(guest.host, "/data/big", None);
+            world.start(guest.host);
+            (files, guest.ended(&world).await)
+        });
+        assert_eq!(files, ["/data/big 9437184", "/data/d/g 4"]);
+        assert_eq!(seen.output, "/data/d/g:one\nreal.txt:real.txt\n");
+    }
+}
+
+#[test]
 fn a_failing_disk_fails_the_write() {
     let folder = folder();
     let program = program(folder.path(), &["sh", "-c", "exec > /dev/null 2>&1 3> f; sleep 2; echo a >&3 || exit 5"]);

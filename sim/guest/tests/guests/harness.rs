@@ -42,6 +42,7 @@ pub fn program(folder: &Path, command: &[&str]) -> Program {
         names: Vec::new(),
         files: Vec::new(),
         empty_folders: Vec::new(),
+        disk_folders: Vec::new(),
     }
 }
 

@@ -63,7 +63,7 @@ impl Kernel {
                 Setup::File { path, content } => self.tree.give(&path, S_IFREG, &content),
                 Setup::EmptyFolder { path } => self.tree.give(&path, S_IFDIR, b""),
                 Setup::Journal { records } => self.tree.replay(&records),
-                Setup::Content { inode, content } => self.tree.restore(inode, &content),
+                Setup::Content { inode, content, size } => self.tree.restore(inode, &content, size),
             }
         }
         self.tree.drop_orphans();

@@ -288,9 +288,13 @@ impl Kernel {
     }
 
     pub(super) fn sync_descriptor(&mut self, descriptor: u64) -> Answer {
-        let inode = match self.object(descriptor)?.kind {
-            Kind::File(File { source: Source::Own(inode), .. }) => inode,
-            Kind::File(_) | Kind::Folder { .. } => 0,
+        let inode = match &self.object(descriptor)?.kind {
+            Kind::File(File { source: Source::Own(inode), .. }) => *inode,
+            Kind::File(_) => 0,
+            Kind::Folder { path, .. } => {
+                let path = path.clone();
+                self.tree.find(&path)?.and_then(|node| node.inode).unwrap_or(0)
+            }
             _ => return Err(EINVAL),
         };
         self.flush_mappings(|mapping| mapping.inode == inode);

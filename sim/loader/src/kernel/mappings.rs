@@ -101,7 +101,8 @@ impl Kernel {
         let chosen: Vec<Mapping> = self.process().mappings.iter().copied().filter(is_chosen).collect();
         for Mapping { length, inode, position, .. } in chosen.iter().copied() {
             if self.tree.is_stored(inode)
-                && let Ok(data) = self.tree.read(Source::Own(inode), position, length)
+                && let Ok(data) = self.tree.read_mapped(inode, position, length)
+                && !data.is_empty()
             {
                 self.store(DiskWork::Write { inode, position, data });
             }

@@ -52,6 +52,8 @@ pub(super) struct Inode {
     pub(super) target: Vec<u8>,
     pub(super) opens: u32,
     pub(super) is_mapped: bool,
+    /// The copy on the host's disk has only zeros from here on.
+    pub(super) written: u64,
 }
 
 #[derive(Default)]
@@ -177,8 +179,11 @@ impl Tree {
             Change::Inode { inode, mode, target } => {
                 let size = if mode & S_IFMT == S_IFDIR { 4096 } else { target.len() as u64 };
                 let status = Status { number: inode.into(), mode, links: 0, size, modified: clock::wall() };
-                self.inodes.entry(inode).or_insert(Inode { status, target, opens: 0, is_mapped: false }).status.mode =
-                    mode;
+                self.inodes
+                    .entry(inode)
+                    .or_insert(Inode { status, target, opens: 0, is_mapped: false, written: 0 })
+                    .status
+                    .mode = mode;
                 if inode < FIRST_GIVEN {
                     self.last_inode = self.last_inode.max(inode);
                 }
@@ -242,7 +247,7 @@ impl Tree {
         self.apply(Change::Inode { inode, mode: kind | permissions, target });
         self.apply(Change::Link { path: path.to_vec(), inode });
         if kind == S_IFREG {
-            self.restore(inode, content);
+            self.restore(inode, content, content.len() as u64);
         }
         self.inode(inode).status.modified = LONG_AGO;
     }
@@ -254,9 +259,10 @@ impl Tree {
     }
 
     /// Takes a file's content from the host's disk.
-    pub(super) fn restore(&mut self, inode: u32, content: &[u8]) {
+    pub(super) fn restore(&mut self, inode: u32, content: &[u8], size: u64) {
         if self.inodes.contains_key(&inode) {
             self.write(inode, 0, content).expect("no memory for the guest's files");
+            self.resize(inode, size);
         } else {
             self.last_inode = self.last_inode.max(inode);
             self.discarded.push(inode);
@@ -314,10 +320,28 @@ impl Tree {
         calls::read_at(file, origin.wrapping_add(position), length.min(self.size(source).saturating_sub(position)))
     }
 
+    /// What a mapping may have changed in a part of a file. Kafka maps megabytes that are nearly all zeros, and syncs them often.
+    pub(super) fn read_mapped(&mut self, inode: u32, position: u64, length: u64) -> Answer<Vec<u8>> {
+        let (origin, written) = (u64::from(inode) * MAX_FILE_BYTES, self.inode(inode).written);
+        let end = position.saturating_add(length).min(self.size(Source::Own(inode)));
+        // Which pages are in memory depends on the machine, but the result does not.
+        let used = calls::end_of_data(self.store, origin + position, origin + end) - origin;
+        let mut data = self.read(Source::Own(inode), position, used.max(written).min(end).saturating_sub(position))?;
+        let filled = data.iter().rposition(|byte| *byte != 0).map_or(0, |last| last + 1);
+        data.truncate(filled.max(written.saturating_sub(position) as usize));
+        if filled > 0 {
+            self.inode(inode).written = written.max(position + filled as u64);
+        }
+        Ok(data)
+    }
+
     /// The caller has checked the limit of bytes.
     pub(super) fn write(&mut self, inode: u32, position: u64, data: &[u8]) -> Answer<()> {
         calls::write_at(self.store, u64::from(inode) * MAX_FILE_BYTES + position, data)?;
-        self.resize(inode, self.size(Source::Own(inode)).max(position + data.len() as u64));
+        let end = position + data.len() as u64;
+        self.resize(inode, self.size(Source::Own(inode)).max(end));
+        let written = &mut self.inode(inode).written;
+        *written = end.max(*written);
         Ok(())
     }
 

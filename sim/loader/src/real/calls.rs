@@ -81,6 +81,16 @@ pub(crate) fn read_at(file: u64, position: u64, length: u64) -> Answer<Vec<u8>> 
     Ok(data)
 }
 
+/// A position from which a sparse file has only zeros up to `end`. It is at least `from`.
+pub(crate) fn end_of_data(file: u64, mut from: u64, end: u64) -> u64 {
+    const SEEK_DATA: u64 = 3;
+    const SEEK_HOLE: u64 = 4;
+    while let Some(data) = plain(Sys::lseek, [file, from, SEEK_DATA]).ok().filter(|data| *data < end) {
+        from = plain(Sys::lseek, [file, data, SEEK_HOLE]).unwrap_or(end);
+    }
+    from
+}
+
 pub(crate) fn write_at(file: u64, mut position: u64, mut data: &[u8]) -> Answer<()> {
     while !data.is_empty() {
         let done = drain(Sys::pwrite64, file, data, position)?;
