@@ -60,6 +60,9 @@ pub fn run_json(report: &RunReport) -> Value {
     if let Some(guests) = &timeline.guests {
         json["guests"] = guests.json();
     }
+    if let Some(kafka) = &timeline.kafka {
+        json["kafka"] = kafka.json();
+    }
     json
 }
 

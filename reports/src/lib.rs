@@ -18,6 +18,7 @@ mod groups;
 pub mod guests;
 mod html;
 mod json;
+pub mod kafka;
 pub mod lessons;
 mod life;
 pub mod live;

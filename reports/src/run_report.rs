@@ -125,6 +125,12 @@ impl From<&CheckResult> for CheckLine {
 }
 
 impl RunReport {
+    /// The scenario, and the broker if that is not ours.
+    pub(crate) fn title(&self) -> String {
+        let broker = self.timeline.kafka.as_ref().map(|kafka| format!(" on Apache Kafka {}", kafka.version));
+        format!("{}{}", self.scenario, broker.unwrap_or_default())
+    }
+
     /// The seed as 16 hex digits.
     #[must_use]
     pub fn seed_text(&self) -> String {

@@ -263,7 +263,7 @@ impl Paint {
 
 fn headline(text: &mut String, report: &RunReport, paint: &Paint) {
     let word = word(report.verdict, paint);
-    let what = format!("{} · seed {}{}", report.scenario, report.seed_text(), caveat(report.verdict, &report.checks));
+    let what = format!("{} · seed {}{}", report.title(), report.seed_text(), caveat(report.verdict, &report.checks));
     let expected = match (report.verdict == report.expected, report.expected) {
         (true, Verdict::Pass) => format!("{} simulated", seconds(Duration::from_millis(report.simulated_ms))),
         (true, _) => "as expected".to_owned(),

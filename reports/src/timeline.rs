@@ -48,6 +48,9 @@ pub struct Timeline {
     /// The command, if it ran inside the simulated world.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub guests: Option<crate::guests::Guests>,
+    /// `None` if our own broker ran.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub kafka: Option<crate::kafka::Kafka>,
     /// The voters of the metadata quorum.
     pub voters: Vec<NodeId>,
     /// A sample of the messages between hosts.

@@ -157,6 +157,9 @@ pub struct ReplayArgs {
     /// The users of a run with a command. Its folder has no passwords.
     #[arg(long = "user", value_name = "NAME:PASSWORD", value_parser = outside::UserParser, requires = "command")]
     pub(crate) users: Vec<broker_security::TestUser>,
+    /// The Apache Kafka of a run that had one. A folder never chooses it by itself.
+    #[arg(long, value_name = "VERSION|DIR")]
+    pub(crate) kafka: Option<String>,
     /// The command of a run that had one inside the simulated world. A folder never starts a command by itself.
     #[arg(last = true, value_name = "COMMAND")]
     pub(crate) command: Vec<std::ffi::OsString>,
@@ -494,6 +497,8 @@ pub struct VerifyArgs {
     pub bug: Option<String>,
     #[command(flatten)]
     pub failures: FailureArgs,
+    #[command(flatten)]
+    pub(crate) broker: BrokerArgs,
 }
 
 /// Settings and limits of the runs of a scenario.
@@ -509,6 +514,20 @@ pub struct SettingArgs {
     /// Refuses a scenario if one run is estimated to need more memory. Default: 4GiB.
     #[arg(long, value_name = "SIZE", env = "TRIAL_MAX_MEMORY")]
     pub max_memory: Option<crate::file::Bytes>,
+    #[command(flatten)]
+    pub(crate) broker: BrokerArgs,
+}
+
+/// The broker that the nodes run.
+#[derive(Args, Debug, Clone, Default)]
+pub(crate) struct BrokerArgs {
+    /// Runs Apache Kafka in place of our broker: a version such as 4.3.1, which Maven fetches, or the folder of a distribution
+    /// or of a checkout with built jars. Needs Java, and Linux on x86-64.
+    #[arg(long, value_name = "VERSION|DIR")]
+    pub(crate) kafka: Option<String>,
+    /// Judges our broker as it would Apache Kafka: by its files and messages, without its own reports.
+    #[arg(long, conflicts_with = "kafka")]
+    pub(crate) derive_facts: bool,
 }
 
 /// `trial scenario`.

@@ -3,6 +3,7 @@
 #[macro_use]
 mod output;
 
+pub mod apache;
 pub mod bench;
 pub mod cli;
 pub mod cluster;

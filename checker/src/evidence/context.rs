@@ -305,6 +305,9 @@ pub struct Context {
     /// The history was built from requests and responses, so it has no seeks, and no records that were delivered to a member.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub is_from_wire: bool,
+    /// The facts about nodes come from their files and messages. A high watermark is then known only after it has moved.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub is_derived: bool,
     /// Names of topics, for evidence.
     #[serde(with = "super::pairs")]
     pub topics: BTreeMap<TopicId, String>,

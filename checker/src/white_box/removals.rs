@@ -44,11 +44,7 @@ impl WhiteBox {
     ) {
         let &Cleaned { partition, from, until, decided, .. } = fact;
         self.findings.opportunity(CLEANED_RECORDS, 1);
-        let (lineage, mut next) = (&mut self.partitions.get(partition).lineage, from);
-        for kept in new.iter().flat_map(|batch| &batch.records).map(|record| record.offset).chain([until]) {
-            lineage.remove(at, next..kept);
-            next = kept + 1;
-        }
+        self.records_removed(at, fact, new);
         let producers_expire = self.ctx.producer_expiration_ms.is_some();
         let rewrite = Rewrite { range: from..until, batches: new, producers_expire };
         let log = self.log(node, partition, decided, rules, old);
@@ -59,6 +55,15 @@ impl WhiteBox {
             let what = format!("{name}: {node} cleaned its log from offset {from} up to {until} at {at}");
             about(ctx, partition, Some(offset), vec![what, wrong])
         });
+    }
+
+    /// A cleaner has kept only the records of these batches. Unlike [`Self::rewritten`], it does not check that.
+    pub fn records_removed(&mut self, at: SimTime, fact: &Cleaned, new: &[StoredBatch]) {
+        let (lineage, mut next) = (&mut self.partitions.get(fact.partition).lineage, fact.from);
+        for kept in new.iter().flat_map(|batch| &batch.records).map(|record| record.offset).chain([fact.until]) {
+            lineage.remove(at, next..kept);
+            next = kept + 1;
+        }
     }
 
     /// A cleaner has rewritten segments that cannot be read, so any of their records may be gone.

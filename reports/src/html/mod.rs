@@ -63,7 +63,7 @@ pub fn page(report: &RunReport) -> std::io::Result<String> {
         ("reproduce", overview::reproduce(report)),
         ("life", overview::life(report)),
         ("story", overview::story(report)),
-        ("output", overview::output(report)),
+        ("output", node_logs(timeline)? + &overview::output(report)),
         ("violations", overview::violations(report)),
         ("checks", overview::checks(report)),
         ("partition", Text(focus.as_deref().unwrap_or("no partition")).to_string()),
@@ -76,6 +76,19 @@ pub fn page(report: &RunReport) -> std::io::Result<String> {
     ]
     .into();
     Ok(fill(TEMPLATE, &parts))
+}
+
+/// The logs of Apache Kafka. A script shows them up to the moment of the page.
+fn node_logs(timeline: &crate::Timeline) -> std::io::Result<String> {
+    let Some(kafka) = &timeline.kafka else { return Ok(String::new()) };
+    let lines: Vec<_> =
+        kafka.lines().map(|line| (data::us(line.at), timeline.node_name(line.node), &line.text)).collect();
+    Ok(format!(
+        "<section id=\"logs\" aria-labelledby=\"logged\"><h2 id=\"logged\">What the nodes logged until this moment</h2>\
+         <p class=\"soft\">kafka.log in the folder of the run has all lines.</p></section>\n\
+         <script type=\"text/plain\" id=\"log-lines\">{}</script>\n",
+        STANDARD.encode(gzip(&serde_json::to_vec(&lines)?)?)
+    ))
 }
 
 fn gzip(bytes: &[u8]) -> std::io::Result<Vec<u8>> {

@@ -30,7 +30,7 @@ pub(super) fn verdict(report: &RunReport) -> String {
     };
     let mut html = format!(
         "<p class=\"verdict {class}\"><strong>{word}</strong></p><h1>{}</h1><p class=\"question\">{}</p>",
-        Text(&report.scenario),
+        Text(&report.title()),
         Text(&report.question)
     );
     let reason = crate::failure(report).or_else(|| answer(report));

@@ -16,7 +16,8 @@ const PICTURE: [&str; 8] = [
 ];
 /// What turns the events of a run into states.
 const EVENTS: [&str; 2] = [include_str!("assets/state.js"), include_str!("assets/subjects.js")];
-const REPORT: [&str; 6] = [
+const REPORT: [&str; 7] = [
+    include_str!("assets/node-logs.js"),
     include_str!("assets/logs.js"),
     include_str!("assets/lanes.js"),
     include_str!("assets/messages.js"),

@@ -1,11 +1,13 @@
 //! A real cluster in a simulated world. Only this folder uses both the broker and the simulator.
 //!
 //! Each node runs `Broker::start` with the world's `Env`, as the binary `broker` does with the real one. The observations of a
-//! node go into the trace, to the judge and into the [`View`].
+//! node go into the trace, to the judge and into the [`View`]. A node of Apache Kafka is a guest, and its observations are derived.
 
+mod apache_node;
 pub(crate) mod capture;
 pub mod core;
 mod damage;
+pub(crate) mod derived;
 pub(crate) mod desk;
 mod edited_files;
 mod encoding;
@@ -24,6 +26,7 @@ pub mod view;
 mod wipes;
 
 pub use encoding::{OBSERVATION, decode, encode};
+pub(crate) use removals::metadata as metadata_records;
 pub(crate) use replica_files::batch_end;
 pub use scan::{controllers_agree, end_state, metadata_ends};
 pub use view::{PartitionView, View};
@@ -31,7 +34,7 @@ pub use view::{PartitionView, View};
 use crate::file::{GroupProtocol, Scenario};
 use broker_server::{Broker, Config, MetadataView};
 use broker_types::lean::LeanCollect;
-use broker_types::observation::{Decided, HighWatermark, SnapshotLoaded, SnapshotWritten};
+use broker_types::observation::{Decided, HighWatermark, Silent, SnapshotLoaded, SnapshotWritten};
 use broker_types::{ErrorCode, Mark, NodeId, Observation, Observer, Offset, ReplicaRole, TopicIdPartition, Uuid};
 use broker_wire::records::control::VoterListener;
 use checker::{ClientFailure, Conditions, LossKind, WhiteBox};
@@ -88,6 +91,13 @@ struct Inner {
     unclean: BTreeSet<NodeId>,
     /// Nodes that have lost their disks, and whether they join by the bootstrap servers. `None` until their next start.
     wiped: BTreeMap<NodeId, Option<bool>>,
+    /// The levels of the features, if the facts are derived.
+    features: BTreeMap<String, i16>,
+    /// Why derived facts are incomplete.
+    unreadable: Option<String>,
+    kafka: reports::kafka::Kafka,
+    /// How the last process of Apache Kafka on a node has ended by itself.
+    exits: BTreeMap<NodeId, String>,
 }
 
 impl Shared {
@@ -115,6 +125,10 @@ impl Shared {
                 opened: BTreeSet::new(),
                 unclean: BTreeSet::new(),
                 wiped: BTreeMap::new(),
+                features: BTreeMap::new(),
+                unreadable: None,
+                kafka: reports::kafka::Kafka::default(),
+                exits: BTreeMap::new(),
             }),
         })
     }
@@ -299,6 +313,41 @@ impl Shared {
         self.with(|inner| inner.metadata_views.get(&node).cloned())
     }
 
+    /// Up to which offset, exclusive, a node has the committed metadata.
+    pub(crate) fn metadata_end(&self, node: NodeId) -> Option<Offset> {
+        let fetched =
+            |view: &View| Some(view.partitions.get(&TopicIdPartition::METADATA)?.logs.get(&node)?.high_watermark);
+        self.metadata_view(node).map(|view| view.metadata().end().offset).or_else(|| self.view(fetched))
+    }
+
+    /// The level of a feature that a node knows. If its facts are derived, that is the committed level.
+    pub(crate) fn feature(&self, node: NodeId, name: &str) -> i16 {
+        match self.metadata_view(node) {
+            Some(view) => view.metadata().features().get(name).copied().unwrap_or(0),
+            None => self.with(|inner| inner.features.get(name).copied().unwrap_or(0)),
+        }
+    }
+
+    /// The judge cannot follow the nodes any more, so the run must not pass.
+    fn give_up(&self, why: String) {
+        self.with(|inner| _ = inner.unreadable.get_or_insert(why));
+    }
+
+    /// Why the judge lacks facts about the nodes.
+    pub(crate) fn unreadable(&self) -> Option<String> {
+        self.with(|inner| inner.unreadable.clone())
+    }
+
+    /// How a process of Apache Kafka has ended by itself, with its exception.
+    pub(crate) fn exit_of(&self, node: NodeId) -> Option<String> {
+        self.with(|inner| inner.exits.get(&node).cloned())
+    }
+
+    /// Takes the logs of Apache Kafka, after the run.
+    pub(crate) fn take_kafka(&self) -> reports::kafka::Kafka {
+        self.with(|inner| std::mem::take(&mut inner.kafka))
+    }
+
     /// Requests a controlled shutdown. Returns false if the node is not running.
     #[must_use]
     pub fn ask_to_stop(&self, node: NodeId) -> bool {
@@ -321,6 +370,8 @@ pub struct Cluster {
     pub voters: Vec<NodeId>,
     pub shared: Arc<Shared>,
     pub(crate) requests: RequestFaults,
+    /// `None` if the nodes report their facts themselves.
+    pub(crate) inbox: Option<derived::Inbox>,
 }
 
 /// The name of a node and its host: `broker-1`, `controller-1`.
@@ -345,7 +396,9 @@ impl Cluster {
         }
         let checks_rules = crate::file::broken_rule(scenario).is_none();
         let voters: Arc<[_]> = scenario.cluster.controller_ids().map(|node| (node, hosts[&node])).collect();
+        let (software, all) = (&scenario.cluster.software, Arc::new(hosts.clone()));
         for (node, host) in &hosts {
+            let (software, all) = (software.clone(), all.clone());
             let (world, shared, voters) = (world.clone(), shared.clone(), voters.clone());
             let mut properties = properties(scenario, *node);
             if let Some(port) = ports.get(node) {
@@ -363,12 +416,23 @@ impl Cluster {
                         host,
                         incarnation,
                         voters: voters.clone(),
+                        is_derived: false,
                     });
+                    let (software, hosts) = (software.clone(), all.clone());
                     let (mut properties, cluster_id, shared) = (properties.clone(), cluster_id.clone(), shared.clone());
                     let (bootstrap, own) = (bootstrap.clone(), shared.node_settings(node, |own| own.clone()));
                     own.apply(node, &mut properties);
                     Box::pin(async move {
                         let running = Running::start(&observer.world, &shared, node);
+                        if let Some(kafka) = &software.apache {
+                            let (world, shared) = (observer.world.clone(), shared.clone());
+                            let guest = apache_node::Node { world, shared, env, id: node, hosts };
+                            if guest.run(kafka, &cluster_id, properties).await {
+                                guest.shared.with(|inner| inner.unclean.remove(&node));
+                            }
+                            return;
+                        }
+                        let observer: Arc<dyn Observer> = if software.is_derived { Arc::new(Silent) } else { observer };
                         if shared.joins(node) {
                             replace_voters_by_addresses(&mut properties);
                         }
@@ -399,7 +463,9 @@ impl Cluster {
                         shared.with(|inner| {
                             inner.stoppers.insert(node, stop);
                             inner.started_with_edit(node);
-                            inner.metadata_views.insert(node, broker.metadata_view());
+                            if !software.is_derived {
+                                inner.metadata_views.insert(node, broker.metadata_view());
+                            }
                         });
                         if until_stopped(&broker, stopping).await {
                             shared.with(|inner| inner.view.mark_at(node, Mark::ControlledShutdown));
@@ -422,8 +488,9 @@ impl Cluster {
         let racks =
             hosts.keys().filter_map(|node| Some((*node, scenario.cluster.rack_of(*node)?.to_owned()))).lean_collect();
         let voters = scenario.cluster.controller_ids().collect();
-        let requests = RequestFaults::watch(&world, scenario, !ports.is_empty(), shared.sample());
-        Cluster { world, hosts, racks, voters, shared, requests }
+        let inbox = software.is_derived.then(derived::Inbox::default);
+        let requests = RequestFaults::watch(&world, scenario, !ports.is_empty(), shared.sample(), inbox.clone());
+        Cluster { world, hosts, racks, voters, shared, requests, inbox }
     }
 
     pub fn start_all(&self) {
@@ -604,6 +671,8 @@ struct WorldObserver {
     host: HostId,
     incarnation: Incarnation,
     voters: Arc<[(NodeId, HostId)]>,
+    /// Derived facts come after their files have changed.
+    is_derived: bool,
 }
 
 impl WorldObserver {
@@ -615,6 +684,7 @@ impl WorldObserver {
             Some(inner.settings.removal_rules(inner.view.names.get(&id.topic)?, node, decided.metadata_end))
         };
         match *fact {
+            Observation::Expired(_) | Observation::Cleaned(_) if self.is_derived => {}
             Observation::Expired(ref fact) => {
                 let segments = removals::segments(&disk(), &inner.view.folder(node, fact.partition));
                 match segments {

@@ -29,7 +29,7 @@ pub(super) fn batches(disk: &DiskSnapshot, folder: &str, base: Offset, suffix: &
     split_fetched_batches(bytes).ok()?.iter().map(stored).collect()
 }
 
-fn stored(batch: &RecordBatch) -> Option<StoredBatch> {
+pub(super) fn stored(batch: &RecordBatch) -> Option<StoredBatch> {
     let summary = batch.summary();
     let records: Vec<Record> = batch.records(BATCH_BYTES).ok()?.collect::<Result<_, _>>().ok()?;
     let record = |record: &Record| {
@@ -101,7 +101,7 @@ fn read_snapshot(disk: &DiskSnapshot, path: &str, end: OffsetAndEpoch) -> Result
     Ok(MetadataImage::from_records(&records, end)?)
 }
 
-fn metadata(batch: &RecordBatch) -> Result<Vec<MetadataRecord>, Box<dyn Error>> {
+pub(crate) fn metadata(batch: &RecordBatch) -> Result<Vec<MetadataRecord>, Box<dyn Error>> {
     let records = batch.records(BATCH_BYTES)?.filter(|_| !batch.header().is_control());
     records.map(|record| Ok(MetadataRecord::decode(&record?.value.unwrap_or_default())?)).collect()
 }

@@ -5,6 +5,7 @@
 //! to itself never crosses the network, so it cannot be hit.
 
 use super::capture::Capture;
+use super::derived::{Inbox, Streams};
 use super::traffic::{self, Sample};
 use crate::file::{Action, Api, Scenario};
 use bytes::Bytes;
@@ -56,7 +57,13 @@ pub struct RequestFaults(Arc<Mutex<Vec<RequestFault>>>);
 impl RequestFaults {
     /// Starts to watch the network if the run can have such a fault. Call it before the first connection exists: a watcher
     /// that starts in the middle of a message cannot find the next one.
-    pub fn watch(world: &World, scenario: &Scenario, takes_new_steps: bool, sample: Option<Sample>) -> Self {
+    pub fn watch(
+        world: &World,
+        scenario: &Scenario,
+        takes_new_steps: bool,
+        sample: Option<Sample>,
+        inbox: Option<Inbox>,
+    ) -> Self {
         let faults = RequestFaults::default();
         let is_needed = scenario.actions().any(|action| {
             matches!(
@@ -64,8 +71,13 @@ impl RequestFaults {
                 Action::DropRequest(_) | Action::DelayRequest(_) | Action::DropResponse(_) | Action::DelayResponse(_)
             )
         });
-        if is_needed || takes_new_steps || sample.is_some() {
-            world.set_tap(Box::new(Watcher { faults: faults.clone(), sample, ..Watcher::default() }));
+        if is_needed || takes_new_steps || sample.is_some() || inbox.is_some() {
+            world.set_tap(Box::new(Watcher {
+                faults: faults.clone(),
+                sample,
+                streams: inbox.map(Streams::new),
+                ..Watcher::default()
+            }));
         }
         faults
     }
@@ -74,9 +86,15 @@ impl RequestFaults {
     ///
     /// # Errors
     /// If the file cannot be created.
-    pub fn capture(&self, world: &World, file: &Path, sample: Option<Sample>) -> io::Result<()> {
+    pub fn capture(&self, world: &World, file: &Path, sample: Option<Sample>, inbox: Option<Inbox>) -> io::Result<()> {
         let capture = Some(Capture::create(file)?);
-        world.set_tap(Box::new(Watcher { faults: self.clone(), capture, sample, ..Watcher::default() }));
+        world.set_tap(Box::new(Watcher {
+            faults: self.clone(),
+            capture,
+            sample,
+            streams: inbox.map(Streams::new),
+            ..Watcher::default()
+        }));
         Ok(())
     }
 
@@ -132,6 +150,7 @@ struct Watcher {
     connections: BTreeMap<ConnectionId, Exchange>,
     capture: Option<Capture>,
     sample: Option<Sample>,
+    streams: Option<Streams>,
     /// The messages of the last write, until their arrival is known.
     sending: Vec<(SimTime, Flow)>,
 }
@@ -148,6 +167,9 @@ impl NetworkTap for Watcher {
     fn on_send(&mut self, sent: &Sent<'_>) -> TapVerdict {
         if let Some(capture) = &mut self.capture {
             capture.add(sent);
+        }
+        if let Some(streams) = &mut self.streams {
+            streams.add(sent);
         }
         let Exchange { requests, responses, open } = self.connections.entry(sent.connection).or_default();
         let mut api_keys = Vec::new();
@@ -201,6 +223,9 @@ impl NetworkTap for Watcher {
         self.connections.remove(&connection);
         if let Some(capture) = &mut self.capture {
             capture.close(connection);
+        }
+        if let Some(streams) = &mut self.streams {
+            streams.close(connection);
         }
     }
 }

@@ -109,7 +109,7 @@ pub fn controllers_agree(cluster: &Cluster) -> bool {
 /// Up to which offset, exclusive, each running node has replayed the metadata log.
 pub fn metadata_ends(cluster: &Cluster) -> impl Iterator<Item = Offset> {
     let running = cluster.hosts.keys().filter(|node| is_up(cluster, **node));
-    running.filter_map(|node| Some(cluster.shared.metadata_view(*node)?.metadata().end().offset))
+    running.filter_map(|node| cluster.shared.metadata_end(*node))
 }
 
 /// The metadata that each running node has replayed.

@@ -63,6 +63,11 @@ pub(super) fn prepare(
     let copies = copies(args)?;
     furnish(&mut scenario, &args.topic, copies.as_ref(), args.max_size.0);
     check_topics(&scenario)?;
+    if args.settings.broker.kafka.is_some() || args.settings.broker.derive_facts {
+        return Err(super::guests::refuse(
+            "--kafka and --derive-facts do not apply in real time; use `run` or `hunt --simulated`",
+        ));
+    }
     Settings::read(&args.settings)?.apply(named, &mut scenario, None)?;
     let service = Service {
         port: 0,

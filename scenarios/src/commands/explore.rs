@@ -6,7 +6,7 @@ pub(super) mod keep;
 pub(super) mod publish;
 mod status;
 
-pub(super) use choose::select;
+pub(super) use choose::{runnable, select};
 
 use super::selection::selected_bug;
 use super::signals::signals;
@@ -14,6 +14,7 @@ use super::{NOTHING_SELECTED, TRY_AGAIN, USAGE};
 use crate::cli::{Common, ExploreArgs};
 use crate::explore::shard::Writer;
 use crate::explore::{Plan, Record, Summary};
+use crate::file::Scenario;
 use crate::outside::guests::Application;
 use execute::{Execution, signal_code};
 use keep::Keeper;
@@ -72,8 +73,8 @@ fn plan(args: &ExploreArgs, application: Option<&Application>, common: &Common) 
         (seeds, _) => seeds.map(|seeds| seeds.saturating_mul(settings.len().max(1) as u64)),
     };
     let shard = args.shard.unwrap_or((0, 1));
-    let plan =
-        Plan { scenarios, campaign: args.campaign, runs, shard, jobs: jobs(args.jobs), bug, compare: true, settings };
+    let jobs = jobs_for(args.jobs, scenarios.iter().map(|one| &one.scenario));
+    let plan = Plan { scenarios, campaign: args.campaign, runs, shard, jobs, bug, compare: true, settings };
     if plan.own_runs() == Some(0) || args.time.is_some_and(|time| time.is_zero()) {
         eprintln!("trial: nothing to run: this shard has no runs");
         return Err(ExitCode::from(NOTHING_SELECTED));
@@ -146,6 +147,20 @@ pub(super) fn worker() -> Result<(), ExitCode> {
 /// The requested number of jobs, or the number of cores that this process may use.
 pub(super) fn jobs(requested: Option<std::num::NonZeroUsize>) -> usize {
     requested.or_else(|| std::thread::available_parallelism().ok()).map_or(1, std::num::NonZeroUsize::get)
+}
+
+/// Like [`jobs`], but no more than have room in the free memory with their nodes of Apache Kafka.
+pub(super) fn jobs_for<'a>(
+    requested: Option<std::num::NonZeroUsize>,
+    scenarios: impl Iterator<Item = &'a Scenario>,
+) -> usize {
+    let (wanted, each) = (jobs(requested), scenarios.map(|one| one.cluster.software.memory(one)).max().unwrap_or(0));
+    let Some(room) = crate::apache::free_memory().and_then(|free| free.checked_div(each)) else { return wanted };
+    let room = usize::try_from(room).unwrap_or(usize::MAX).max(1);
+    if room < wanted {
+        eprintln!("note: the free memory is enough for {} of Apache Kafka at a time", counted(room as u64, "run"));
+    }
+    room.min(wanted)
 }
 
 #[cfg(test)]

@@ -83,6 +83,7 @@ fn hunter(args: &HuntArgs, common: &Common) -> Result<Hunter, ExitCode> {
     let options = Options { bug: selected_bug(given.bug.as_deref())?, ..Options::default() };
     args.out.as_deref().map_or(Ok(()), guests::create_out)?;
     application.signal = signals();
+    let jobs = super::explore::jobs_for(args.jobs, [&scenario].into_iter());
     Ok(Hunter { scenario, options, subject: Subject::Simulated(application), jobs, may_restart })
 }
 
@@ -215,7 +216,8 @@ fn command(args: &HuntArgs, attempt: &Attempt, folder: &Path) -> String {
     let (restarts, time_limit) = match &attempt.remains {
         Remains::Served { restarts, time_limit, .. } => (*restarts, *time_limit),
         Remains::Simulated { application, .. } => {
-            let options = Options { bug: given.bug.as_deref().and_then(Bug::named), ..Options::default() };
+            let (bug, flags) = (given.bug.as_deref().and_then(Bug::named), attempt.scenario.cluster.software.flags());
+            let options = Options { bug, flags, ..Options::default() };
             return options.command(&file.to_string_lossy(), attempt.report.seed) + &application.arguments();
         }
     };
@@ -246,6 +248,7 @@ fn finish(
     let lines = if is_unproven { &mut report.gaps } else { &mut report.remarks };
     lines.push(format!("Faults had an effect in {}.", counted(tally.hit, "run")));
     let identity = Identity {
+        kafka: hunter.scenario.cluster.software.identity(),
         compared: Vec::new(),
         campaign: args.campaign,
         runs: Some(args.runs + 1),

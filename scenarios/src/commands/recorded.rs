@@ -4,6 +4,7 @@
 
 use super::selection::{load_scenario_for, selected_bug};
 use super::{INVALID_FILE, STALE, guests};
+use crate::cli::BrokerArgs;
 use crate::file::{Clients, Loaded, Scenario};
 use crate::outside::guests::{Application, TERMS, Terms, after_dashes};
 use crate::outside::{MAX_SIZE, Outside, RECORDING, Recording};
@@ -41,8 +42,13 @@ pub(super) const TIMELINE: &str = "timeline.jsonl.gz";
 /// What the command printed.
 pub(super) const LOG: &str = "command.log";
 
+/// What the nodes of Apache Kafka logged.
+pub(super) const KAFKA_LOG: &str = "kafka.log";
+
 /// The largest text file of a folder that is read.
 const MAX_TEXT_MIB: u64 = 256;
+
+const FORCED: &str = "one of the runs is not repeatable, because a thread was switched out by force";
 
 /// What is needed to run it again.
 pub(super) struct Recorded {
@@ -65,6 +71,9 @@ pub(super) struct Recorded {
     /// The options of a command that ran inside the world, and what its run depended on.
     guests: Option<(Terms, Inputs)>,
     has_forced_switch: bool,
+    /// The object `kafka` of its results; null for our broker.
+    kafka: Value,
+    is_derived: bool,
 }
 
 /// The folder of a run, also if `path` is one of the reports in it.
@@ -90,6 +99,9 @@ pub(super) fn save(
     std::fs::write(out.join(CHECKPOINTS), checkpoints_text(checkpoints))?;
     std::fs::write(out.join(RESULTS), format!("{:#}\n", reports::run_json(report)))?;
     reports::stored::write(report, &mut File::create(out.join(TIMELINE))?)?;
+    if let Some(kafka) = &report.timeline.kafka {
+        std::fs::write(out.join(KAFKA_LOG), kafka.text(&report.timeline))?;
+    }
     save_page(report, out)
 }
 
@@ -193,8 +205,13 @@ impl Recorded {
             None if outside.is_some() => Clients::Outside,
             None => Clients::Own,
         };
-        let Loaded { scenario, text: source, .. } = load_scenario_for(clients, &file, false)?;
+        let Loaded { mut scenario, text: source, .. } = load_scenario_for(clients, &file, false)?;
         let in_catalog = crate::file::find(&scenario.name).filter(|found| found.scenario == scenario);
+        let has_flag = |flag| {
+            text("reproduce")
+                .is_some_and(|line| line.split(' ').take_while(|word| *word != "--").any(|word| word == flag))
+        };
+        scenario.cluster.software.is_derived = has_flag("--derive-facts");
         Ok(Recorded {
             named: if in_catalog.is_some() { scenario.name.clone() } else { file.clone() },
             source: in_catalog.map_or((file, source), |found| (found.file, found.text)),
@@ -205,8 +222,9 @@ impl Recorded {
             fingerprint: fingerprint.to_owned(),
             checkpoints: read_checkpoints(&read_text(folder, CHECKPOINTS)?),
             outside,
-            from_wire: guests.is_none()
-                && text("reproduce").is_some_and(|line| line.split(' ').any(|word| word == "--from-wire")),
+            from_wire: guests.is_none() && has_flag("--from-wire"),
+            is_derived: has_flag("--derive-facts"),
+            kafka: results["kafka"].clone(),
             guests,
             has_forced_switch: results["guests"]["repeatable"] == false,
         })
@@ -230,14 +248,54 @@ impl Recorded {
         self.guests.is_some()
     }
 
-    /// Why a later run of a command inside the world can differ from the recorded one, in phrases.
-    pub(super) fn causes(&self, later: &RunReport) -> Vec<String> {
-        let Some(((terms, inputs), later)) = self.guests.as_ref().zip(later.timeline.guests.as_ref()) else {
-            return Vec::new();
+    /// The arguments for the run's broker, with the Apache Kafka that the user has typed. `verb` is the command of `trial`.
+    ///
+    /// # Errors
+    /// The exit code, after the error was printed. Without `--kafka`, that has the line to type.
+    pub(super) fn broker(&self, (verb, folder): (&str, &Path), kafka: Option<String>) -> Result<BrokerArgs, ExitCode> {
+        let Some(version) = self.kafka["version"].as_str().filter(|_| kafka.is_none()) else {
+            return Ok(BrokerArgs { derive_facts: self.is_derived, kafka });
         };
-        let mut causes = inputs.changes(&later.inputs);
+        let (program, folder, version) =
+            (crate::shell::program(), crate::shell::quote_path(folder), crate::shell::quote(version));
+        let why = "this run had Apache Kafka, which only runs if you name its version or its folder";
+        Err(guests::refuse(&format!("{why}:\n       {program} {verb} {folder} --kafka {version}")))
+    }
+
+    /// Lets later runs use that broker.
+    pub(super) fn choose_broker(&mut self, command: (&str, &Path), kafka: Option<String>) -> Result<(), ExitCode> {
+        let software = super::settings::software(&self.broker(command, kafka)?)?;
+        if let Some(why) = software.refusals(&self.scenario).first() {
+            return Err(invalid(command.1, SCENARIO, why));
+        }
+        self.scenario.cluster.software = software;
+        Ok(())
+    }
+
+    fn changes_of_kafka(&self, later: &RunReport) -> Vec<String> {
+        let now = reports::run_json(later)["kafka"].take();
+        let parts = [
+            ("version", "the version of Apache Kafka"),
+            ("jars", "the hash of its jars"),
+            ("java", "the version of Java"),
+        ];
+        let changed = parts.into_iter().filter(|(key, _)| self.kafka[key] != now[key]).map(|(key, what)| {
+            let [before, after] = [&self.kafka, &now].map(|kafka| kafka[key].as_str().unwrap_or("none"));
+            format!("{what} was {before}, and is {after}")
+        });
+        let is_forced = [&self.kafka, &now].iter().any(|kafka| kafka["repeatable"] == false);
+        changed.chain(is_forced.then(|| FORCED.to_owned())).collect()
+    }
+
+    /// Why a later run of guests can differ from the recorded one, in phrases.
+    pub(super) fn causes(&self, later: &RunReport) -> Vec<String> {
+        let mut causes = self.changes_of_kafka(later);
+        let Some(((terms, inputs), later)) = self.guests.as_ref().zip(later.timeline.guests.as_ref()) else {
+            return causes;
+        };
+        causes.extend(inputs.changes(&later.inputs));
         if self.has_forced_switch || later.has_forced_switch {
-            causes.push("one of the runs is not repeatable, because a thread was switched out by force".to_owned());
+            causes.push(FORCED.to_owned());
         }
         if causes.is_empty() {
             let unknown = if terms.users.is_empty() { "" } else { "; a password may have" };
@@ -290,6 +348,10 @@ impl Recorded {
             let why = "this needs the run's command again, which only `trial replay FOLDER -- COMMAND` starts";
             return Err(guests::refuse(&format!("{}: {why}", folder.display())));
         }
+        if !self.kafka.is_null() {
+            let why = "this needs Apache Kafka again, which only `trial replay FOLDER --kafka VERSION` starts";
+            return Err(guests::refuse(&format!("{}: {why}", folder.display())));
+        }
         let options = Options { capture, ..self.options()? };
         let (report, checkpoints) = self.run_with(&options);
         let Some(how) = self.difference(&report, &checkpoints) else { return Ok(report) };
@@ -299,7 +361,12 @@ impl Recorded {
     }
 
     fn options(&self) -> Result<Options, ExitCode> {
-        let flags = self.from_wire.then(|| "--from-wire".to_owned()).into_iter().collect();
+        let flags = self
+            .from_wire
+            .then(|| "--from-wire".to_owned())
+            .into_iter()
+            .chain(self.scenario.cluster.software.flags())
+            .collect();
         let bug = selected_bug(self.bug.as_deref())?;
         Ok(Options { named: self.named.clone(), bug, flags, from_wire: self.from_wire, ..Options::default() })
     }

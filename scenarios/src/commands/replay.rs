@@ -12,7 +12,8 @@ pub(super) fn replay(args: &ReplayArgs, common: &Common) -> Result<ExitCode, Exi
     let (folder, at) = moment_of(&args.run);
     let folder = folder_of(&folder);
     let until = args.until.or(at);
-    let recorded = Recorded::load(&folder)?;
+    let mut recorded = Recorded::load(&folder)?;
+    recorded.choose_broker(("replay", &folder), args.kafka.clone())?;
     if until.is_some() && recorded.has_guests() {
         return Err(guests::refuse("--until and @TIME do not apply to a run with a command"));
     }

@@ -3,6 +3,7 @@
 use super::selection::{load_scenario, selected_bug};
 use super::settings::Settings;
 use super::{color, guests, progress, recorded};
+use crate::apache::Software;
 use crate::cli::{Common, Format, Progress, RunArgs};
 use crate::explore::{Done, Ending, Summary};
 use crate::run::{Options, Phase, Status};
@@ -26,22 +27,30 @@ pub(super) fn random_seed() -> u64 {
 }
 
 /// Like [`load_scenario`], but `swarm` is drawn from the seed. A file with that name wins.
-pub(super) fn load_or_draw(named: &str, seed: Option<u64>, colored: bool) -> Result<crate::file::Loaded, ExitCode> {
+pub(super) fn load_or_draw(
+    named: &str,
+    seed: Option<u64>,
+    software: &Software,
+    colored: bool,
+) -> Result<crate::file::Loaded, ExitCode> {
     if named == crate::swarm::NAME && !Path::new(named).is_file() {
-        return Ok(crate::swarm::load(seed.unwrap_or_else(random_seed)));
+        return Ok(crate::swarm::load(software.draw(seed.unwrap_or_else(random_seed))));
     }
     load_scenario(named, colored)
 }
 
 pub(super) fn run(args: &RunArgs, common: &Common) -> Result<ExitCode, ExitCode> {
     let application = guests::optional(&args.guests)?.map(Arc::new);
+    let settings = Settings::read(&args.settings)?;
+    if settings.software.apache.is_some() && (args.bug.is_some() || args.log.is_some()) {
+        return Err(guests::refuse("--bug and --log apply only to our broker; kafka.log has the logs of Apache Kafka"));
+    }
     let mut loaded = match &application {
         Some(_) if args.until.is_some() => return Err(guests::refuse("--until does not apply to a command")),
         Some(_) if args.from_wire => return Err(guests::refuse("--from-wire does not apply to a command")),
         Some(application) => guests::scenario(&args.scenario, application, common)?,
-        None => load_or_draw(&args.scenario, args.seed, color(common))?,
+        None => load_or_draw(&args.scenario, args.seed, &settings.software, color(common))?,
     };
-    let settings = Settings::read(&args.settings)?;
     settings.apply(&args.scenario, &mut loaded.scenario, args.until)?;
     let scenario = &loaded.scenario;
     let seed = args.seed.or(scenario.run.seed).unwrap_or_else(random_seed);
@@ -88,6 +97,9 @@ pub(super) fn run(args: &RunArgs, common: &Common) -> Result<ExitCode, ExitCode>
             outln!("Look closer  {}", page.display());
             if !log.is_empty() {
                 outln!("Its output   {}", out.join(recorded::LOG).display());
+            }
+            if report.timeline.kafka.is_some() {
+                outln!("Kafka's log  {}", out.join(recorded::KAFKA_LOG).display());
             }
             if report.verdict == Verdict::Inconclusive
                 && !super::unproven::unproven(scenario, &loaded.text, &report).is_empty()

@@ -13,7 +13,7 @@ pub(super) fn scenario(command: &ScenarioCommand, common: &Common) -> ExitCode {
         ScenarioCommand::List => list(None, &[], common),
         ScenarioCommand::Select { folder, tags } => list(folder.as_deref(), tags, common),
         ScenarioCommand::Show { name, seed } if name == swarm::NAME => {
-            out!("{}", swarm::load(seed.unwrap_or_else(super::run::random_seed)).text);
+            out!("{}", swarm::load(swarm::draw(seed.unwrap_or_else(super::run::random_seed))).text);
             ExitCode::SUCCESS
         }
         ScenarioCommand::Show { seed: Some(_), .. } => {

@@ -1,7 +1,8 @@
-//! `--set`, `--config` and `--max-memory`.
+//! `--set`, `--config`, `--max-memory` and `--kafka`.
 
 use super::{INVALID_FILE, USAGE};
-use crate::cli::SettingArgs;
+use crate::apache::{Apache, Software};
+use crate::cli::{BrokerArgs, SettingArgs};
 use crate::file::{self, Bytes, MAX_FILE_BYTES, Overrides, Scenario};
 use crate::run::{MAX_MEMORY, refused_workloads, unmet_needs};
 use std::io::Error;
@@ -12,6 +13,7 @@ use std::time::Duration;
 pub(super) struct Settings {
     overrides: Overrides,
     max_memory: Bytes,
+    pub(super) software: Software,
     /// The arguments that give another `trial run` the same settings.
     pub(super) flags: Vec<String>,
 }
@@ -35,7 +37,9 @@ impl Settings {
         if let Some(limit) = args.max_memory {
             flags.extend(["--max-memory".to_owned(), limit.to_string()]);
         }
-        Ok(Settings { overrides, max_memory: args.max_memory.unwrap_or(MAX_MEMORY), flags })
+        let software = software(&args.broker)?;
+        flags.extend(software.flags());
+        Ok(Settings { overrides, max_memory: args.max_memory.unwrap_or(MAX_MEMORY), software, flags })
     }
 
     /// Changes the scenario, and checks that it can run to its end, or up to `until`.
@@ -43,6 +47,7 @@ impl Settings {
     /// # Errors
     /// The exit code, after the error was printed.
     pub(super) fn apply(&self, named: &str, scenario: &mut Scenario, until: Option<Duration>) -> Result<(), ExitCode> {
+        scenario.cluster.software = self.software.clone();
         let earlier = file::config_warnings(scenario);
         let mut warnings = self.overrides.apply(scenario);
         warnings.extend(self.overrides.apply_to_clients(scenario).map_err(|why| refuse(named, &[why], USAGE))?);
@@ -53,8 +58,16 @@ impl Settings {
         let mut errors = unmet_needs(&shortened, self.max_memory);
         errors.extend(crate::cluster::refused_by_nodes(scenario).map(|error| error.to_string()));
         errors.extend(refused_workloads(scenario));
+        errors.extend(self.software.refusals(scenario));
         if errors.is_empty() { Ok(()) } else { Err(refuse(named, &errors, INVALID_FILE)) }
     }
+}
+
+/// # Errors
+/// The exit code, after the error was printed.
+pub(super) fn software(args: &BrokerArgs) -> Result<Software, ExitCode> {
+    let apache = args.kafka.as_deref().map(Apache::find).transpose().map_err(|why| refuse("--kafka", &[why], USAGE))?;
+    Ok(Software { is_derived: args.derive_facts || apache.is_some(), apache: apache.map(Into::into) })
 }
 
 fn read_properties(path: &Path) -> std::io::Result<Vec<u8>> {

@@ -1,6 +1,6 @@
 //! `trial shrink`.
 
-use super::explore::jobs;
+use super::explore::jobs_for;
 use super::recorded::{Recorded, SCENARIO, folder_of};
 use super::run::load_or_draw;
 use super::selection::selected_bug;
@@ -41,7 +41,7 @@ pub(super) fn shrink(args: &ShrinkArgs, common: &Common) -> Result<(), ExitCode>
         application: application.as_ref(),
         seed,
         bug,
-        jobs: jobs(args.jobs),
+        jobs: jobs_for(args.jobs, [&scenario].into_iter()),
         runs: args.runs,
     };
     let result = crate::shrink::shrink(&job, &mut |best| {
@@ -88,7 +88,10 @@ fn with_stored_run(args: &ShrinkArgs) -> Result<(ShrinkArgs, Option<Application>
         return Err(refuse(&format!("the folder of a run has its options; remove {flag}"), USAGE));
     }
     let application = recorded.application(("shrink", &folder), &hosts.users, command)?;
+    let mut settings = args.settings.clone();
+    settings.broker = recorded.broker(("shrink", &folder), settings.broker.kafka)?;
     let args = ShrinkArgs {
+        settings,
         scenario,
         seed: args.seed.or(Some(seed)),
         bug: args.bug.as_deref().or(bug).map(str::to_owned),
@@ -104,14 +107,15 @@ fn failing_run(
     common: &Common,
 ) -> Result<(Scenario, u64), ExitCode> {
     let no_seed = || refuse("shrinking needs the seed of a failing run; add --seed", USAGE);
+    let settings = Settings::read(&args.settings)?;
     let mut scenario = match application {
         Some(application) => guests::scenario(&args.scenario, application, common)?.scenario,
-        None => load_or_draw(&args.scenario, args.seed, color(common))?.scenario,
+        None => load_or_draw(&args.scenario, args.seed, &settings.software, color(common))?.scenario,
     };
     // Without a seed, the swarm has drawn a random one.
     let own_seed = scenario.run.seed.filter(|_| args.scenario != crate::swarm::NAME);
     let seed = args.seed.or(own_seed).ok_or_else(no_seed)?;
-    Settings::read(&args.settings)?.apply(&args.scenario, &mut scenario, None)?;
+    settings.apply(&args.scenario, &mut scenario, None)?;
     Ok((scenario, seed))
 }
 

@@ -2,7 +2,7 @@
 
 use super::explore::execute::{Execution, signal_code};
 use super::explore::keep::Keeper;
-use super::explore::{jobs, publish, select};
+use super::explore::{jobs_for, publish, runnable, select};
 use super::selection::selected_bug;
 use super::signals::signals;
 use super::{INCONCLUSIVE, NOT_DETERMINISTIC, NOTHING_SELECTED, TRY_AGAIN, USAGE, VIOLATED};
@@ -44,12 +44,13 @@ fn parts(scenarios: &[Named]) -> [Part; 4] {
         |one: &Named| entries.iter().any(|entry| entry.name == one.named && entry.path.contains("/regressions/"));
     let written = || scenarios.iter().filter(|one| !one.is_swarm()).cloned();
     let (regressions, catalog): (Vec<_>, Vec<_>) = written().partition(is_regression);
-    let mixed = written().flat_map(|one| [one, Named::swarm()]).collect();
+    let swarm = scenarios.iter().find(|one| one.is_swarm()).cloned().unwrap_or_else(Named::swarm);
+    let mixed = written().flat_map(|one| [one, swarm.clone()]).collect();
     [
         Part { name: DETERMINISM, percent: 5, needed: COMPARED_RUNS, scenarios: mixed },
         Part { name: REGRESSIONS, percent: 10, needed: regressions.len() as u64, scenarios: regressions },
         Part { name: "catalog", percent: 30, needed: catalog.len() as u64, scenarios: catalog },
-        Part { name: "swarm", percent: 55, needed: SWARM_RUNS, scenarios: vec![Named::swarm()] },
+        Part { name: "swarm", percent: 55, needed: SWARM_RUNS, scenarios: vec![swarm] },
     ]
 }
 
@@ -57,12 +58,13 @@ pub(super) fn verify(args: &VerifyArgs, common: &Common) -> Result<ExitCode, Exi
     let bug = selected_bug(args.bug.as_deref())?;
     let mut scenarios = select(&[], common)?;
     scenarios.push(Named::swarm());
+    let scenarios = runnable(scenarios, &super::settings::software(&args.broker)?, &|_| false)?;
     let plan = Plan {
+        jobs: jobs_for(args.jobs, scenarios.iter().map(|one| &one.scenario)),
         scenarios,
         campaign: args.campaign,
         runs: None,
         shard: (0, 1),
-        jobs: jobs(args.jobs),
         bug,
         compare: true,
         settings: Vec::new(),

@@ -1,5 +1,6 @@
 //! Which runs a campaign has.
 
+use crate::apache::Software;
 use crate::file::{CatalogEntry, Scenario};
 use crate::run::Options;
 use crate::swarm;
@@ -36,12 +37,21 @@ impl Named {
         Named { scenario, named: swarm::NAME.to_owned(), flags: Vec::new() }
     }
 
+    pub(crate) fn on(mut self, software: &Software) -> Self {
+        (self.scenario.cluster.software, self.flags) = (software.clone(), software.flags());
+        self
+    }
+
     pub(crate) fn is_swarm(&self) -> bool {
-        self.named == swarm::NAME && self.scenario == Named::swarm().scenario
+        self.named == swarm::NAME && self.scenario == Named::swarm().on(&self.scenario.cluster.software).scenario
     }
 
     pub(crate) fn for_seed(&self, seed: u64) -> Cow<'_, Scenario> {
-        if self.is_swarm() { Cow::Owned(swarm::draw(seed)) } else { Cow::Borrowed(&self.scenario) }
+        if self.is_swarm() {
+            Cow::Owned(self.scenario.cluster.software.draw(seed))
+        } else {
+            Cow::Borrowed(&self.scenario)
+        }
     }
 
     pub(crate) fn options(&self, bug: Option<Bug>) -> Options {
@@ -81,6 +91,9 @@ pub(crate) struct Identity {
     /// [`Plan::settings`], each with the name of its scenario.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub(crate) compared: Vec<(String, String)>,
+    /// The version and the jars of Apache Kafka; empty for our broker.
+    #[serde(default, skip_serializing_if = "String::is_empty")]
+    pub(crate) kafka: String,
 }
 
 impl Plan {
@@ -89,6 +102,7 @@ impl Plan {
             campaign: self.campaign,
             runs: self.runs,
             shard: self.shard,
+            kafka: self.scenarios.first().map(|one| one.scenario.cluster.software.identity()).unwrap_or_default(),
             bug: self.bug.map(|bug| bug.id().to_owned()),
             scenarios: self.scenarios.iter().map(|one| one.named.clone()).collect(),
             compared: self

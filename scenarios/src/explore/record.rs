@@ -88,7 +88,8 @@ impl From<&Done> for Record {
 impl Record {
     fn add_report(&mut self, report: &RunReport) {
         (self.fingerprint, self.events) = (Some(format!("{:032x}", report.fingerprint)), report.events);
-        self.has_forced_switch = report.timeline.guests.as_ref().is_some_and(|guests| guests.has_forced_switch);
+        self.has_forced_switch = report.timeline.guests.as_ref().is_some_and(|guests| guests.has_forced_switch)
+            || report.timeline.kafka.as_ref().is_some_and(|kafka| kafka.has_forced_switch);
         self.note_forced_switch();
         self.marks.clone_from(&report.marks);
         self.account = Totals::from(&*report.account());

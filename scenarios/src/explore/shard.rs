@@ -35,6 +35,7 @@ impl Header {
         let parts = |Header { build, plan, digest, .. }: &Header| {
             [
                 ("the build", build.clone()),
+                ("--kafka", if plan.kafka.is_empty() { "none".to_owned() } else { plan.kafka.clone() }),
                 ("--campaign", format!("{:016x}", plan.campaign)),
                 ("the number of shards", plan.shard.1.to_string()),
                 ("the hash of scenarios and settings", digest.clone()),

@@ -33,18 +33,23 @@ pub(crate) struct Source {
     toml: Option<String>,
     named: String,
     flags: Vec<String>,
+    /// As JSON.
+    software: String,
 }
 
 impl Source {
     pub(crate) fn of(named: &Named) -> Self {
         let toml = (!named.is_swarm()).then(|| named.scenario.to_toml());
-        Source { toml, named: named.named.clone(), flags: named.flags.clone() }
+        let software = serde_json::to_string(&named.scenario.cluster.software).expect("it has only text and numbers");
+        Source { toml, named: named.named.clone(), flags: named.flags.clone(), software }
     }
 
     fn read(&self, clients: Clients) -> io::Result<Named> {
-        let Some(toml) = &self.toml else { return Ok(Named::swarm()) };
-        let scenario = crate::file::parse_for(clients, &self.named, toml)
+        let software = serde_json::from_str(&self.software)?;
+        let Some(toml) = &self.toml else { return Ok(Named::swarm().on(&software)) };
+        let mut scenario = crate::file::parse_for(clients, &self.named, toml)
             .map_err(|errors| io::Error::other(errors.to_string()))?;
+        scenario.cluster.software = software;
         Ok(Named { scenario, named: self.named.clone(), flags: self.flags.clone() })
     }
 }

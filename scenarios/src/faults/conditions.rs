@@ -42,7 +42,7 @@ impl Faults<'_> {
         let works = |node: &NodeId| hindered.iter().all(|nodes| !nodes.contains(node));
         self.informed.retain(|node, (offset, _)| *offset == changed && works(node));
         for node in self.cluster.hosts.keys().copied().filter(works) {
-            if shared.metadata_view(node).is_some_and(|view| view.metadata().end().offset > changed)
+            if shared.metadata_end(node) > Some(changed)
                 && self.informed.entry(node).or_insert((changed, now)).1 + APPLYING <= now
             {
                 shared.judge(|judge| judge.rules_applied(crate::recorder::moment(now), node));

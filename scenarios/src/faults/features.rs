@@ -24,11 +24,7 @@ impl Faults<'_> {
     pub(super) fn check_transaction_version(&mut self, record: usize, level: u8) {
         let (now, shared) = (self.cluster.world.now(), &self.cluster.shared);
         let mut running = self.cluster.hosts.keys().filter(|node| shared.is_running(**node));
-        let has_level = running.all(|node| {
-            let view = shared.metadata_view(*node);
-            view.is_some_and(|view| view.metadata().features().get(FEATURE).copied().unwrap_or(0) == i16::from(level))
-        });
-        if !has_level {
+        if !running.all(|node| shared.feature(*node, FEATURE) == i16::from(level)) {
             return self.plan(now + CHANGING, Due::Finalized { record, level });
         }
         self.records[record].to = Some(now);

@@ -2,6 +2,7 @@
 
 use super::config_value::ConfigValue;
 use super::target::FIRST_CONTROLLER_ID;
+use crate::apache::Software;
 use broker_types::NodeId;
 use schemars::JsonSchema;
 use serde::Serialize;
@@ -36,6 +37,9 @@ pub struct Cluster {
     /// The configuration of every node, by Kafka's keys.
     #[serde(skip_serializing_if = "Config::is_empty")]
     pub config: Config,
+    /// Only the command line chooses it.
+    #[serde(skip)]
+    pub software: Software,
 }
 
 impl Default for Cluster {
@@ -48,6 +52,7 @@ impl Default for Cluster {
             eligible_leaders: true,
             log_dirs: 1,
             config: Config::new(),
+            software: Software::default(),
         }
     }
 }

@@ -194,7 +194,16 @@ fn read_cluster(value: &Value<'_>) -> Option<Cluster> {
         fields.or("log-dirs", defaults.log_dirs, |value| value.integer(1..=i128::from(Cluster::MAX_LOG_DIRS)));
     let config = fields.or("config", Config::new(), |value| Some(read_config(value, ConfigScope::Broker)));
     fields.finish();
-    Some(Cluster { brokers, controllers, racks, transaction_version, eligible_leaders, log_dirs, config })
+    Some(Cluster {
+        brokers,
+        controllers,
+        racks,
+        transaction_version,
+        eligible_leaders,
+        log_dirs,
+        config,
+        ..Cluster::default()
+    })
 }
 
 fn read_rack(value: &Value<'_>) -> Option<String> {

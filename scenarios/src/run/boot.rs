@@ -7,7 +7,7 @@ use super::rules;
 use super::time_limits::{self, BOOT};
 use crate::cluster::capture::address;
 use crate::cluster::desk::instance_name;
-use crate::cluster::{Cluster, bootstrap};
+use crate::cluster::{Cluster, bootstrap, derived};
 use crate::faults::{Faults, new_topic};
 use crate::file::{self, Scenario, Workload};
 use crate::outside::Outside;
@@ -85,7 +85,7 @@ pub(super) fn world_config(scenario: &Scenario) -> sim::Config {
         config.disk.bytes_per_second = Some(bandwidth.bytes_per_second);
     }
     if let Some(capacity) = scenario.disk.capacity {
-        config.disk.capacity = capacity.0;
+        config.disk.capacity = capacity.0.saturating_add(scenario.cluster.software.reserved_bytes());
     }
     config.clock.max_skew = Duration::from_millis(50);
     config.poll_limit = Some(50_000_000);
@@ -117,8 +117,11 @@ pub(super) fn start_nodes(world: World, scenario: Scenario, options: &Options, n
         bootstrap: bootstrap(&scenario),
         connector: crate::cluster::security::connector(&scenario),
     };
-    let captured =
-        options.capture.as_deref().map(|file| (file, cluster.requests.capture(&world, file, scene.shared.sample())));
+    let captured = options
+        .capture
+        .as_deref()
+        .map(|file| (file, cluster.requests.capture(&world, file, scene.shared.sample(), cluster.inbox.clone())));
+    let deriving = cluster.inbox.clone().map(|inbox| derived::watch(&cluster, inbox, scenario.cluster.log_dirs));
     cluster.start_all();
     let mut clients = workload::add_hosts(&world, &scenario, &options.workloads, &scene);
     if let Some(count @ 1..) = outside.as_ref().map(|outside| outside.instances()) {
@@ -141,6 +144,7 @@ pub(super) fn start_nodes(world: World, scenario: Scenario, options: &Options, n
     }
     world.start(admin);
     let admin = world.env(admin).expect("just started");
+    deriving.into_iter().for_each(|task| admin.go("derive facts", task));
     Setup { scenario, cluster, scene, clients, stop, admin, status: options.status.clone(), outside, notes }
 }
 
@@ -184,17 +188,23 @@ pub(super) async fn create_topics(setup: &Setup) -> Result<(), NotReady> {
     let deadline = world.now() + BOOT;
     let brokers = scenario.cluster.brokers as usize;
     let unfenced = || shared.view(|view| view.unfenced.values().filter(|unfenced| **unfenced).count());
-    if !world.wait_for(deadline, Duration::from_millis(5), || unfenced() >= brokers).await {
+    let exit = || cluster.hosts.keys().find_map(|node| shared.exit_of(*node));
+    if !world.wait_for(deadline, Duration::from_millis(5), || unfenced() >= brokers || exit().is_some()).await {
         return Err(NotReady::late(cluster));
+    }
+    if let Some(how) = exit() {
+        return Err(NotReady::exited(how));
     }
     let client = scene.client(setup.admin.clone(), "admin");
     let version = scenario.cluster.transaction_version;
-    if version != file::Cluster::default().transaction_version
+    let software = &scenario.cluster.software;
+    if version < software.transaction_version()
         && let Err(error) = client.admin().update_feature("transaction.version", i16::from(version)).await
     {
         return Err(NotReady::refused("transaction.version could not be set", &error));
     }
     if !scenario.cluster.eligible_leaders
+        && software.has_eligible_leaders()
         && let Err(error) = client.admin().update_feature(FeatureChanged::ELIGIBLE_LEADERS, 0).await
     {
         return Err(NotReady::refused("eligible leader replicas could not be turned off", &error));

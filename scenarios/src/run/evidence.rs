@@ -1,7 +1,7 @@
 //! Gathers the evidence of a run, however far it came.
 
 use super::time_limits;
-use crate::cluster::Shared;
+use crate::cluster::{Shared, derived};
 use crate::file::{Scenario, Workload};
 use crate::outside::Outside;
 use crate::recorder::Recorder;
@@ -76,6 +76,9 @@ impl Notes {
         let mut checks = judge.finish(&end);
         checks.extend(checker::converged(&end, &context));
         checks.extend(expected_by);
+        for check in checks.iter_mut().filter(|check| context.is_derived && !derived::is_judged(&check.id)) {
+            *check = CheckResult::new(&check.id);
+        }
         Evidence {
             recorder,
             shared,
@@ -100,6 +103,7 @@ impl Notes {
 impl Evidence {
     /// With a reason, neither the run nor its history can pass.
     pub(super) fn lacking(mut self, why: Option<String>) -> Self {
+        let why = self.shared.unreadable().or(why);
         self.context.incomplete.clone_from(&why);
         Evidence { stuck: why, ..self }
     }

@@ -18,17 +18,28 @@ pub(super) struct NotReady {
     why: String,
     code: Option<ErrorCode>,
     awaited: Awaited,
+    /// A node of Apache Kafka has refused to start, and `why` has its reason.
+    has_exited: bool,
 }
 
 impl NotReady {
     pub(super) fn refused(what: &str, error: &ClientError) -> Self {
         let why = format!("{what}: {} {}", error.code, error.detail);
-        NotReady { why, code: Some(error.code), awaited: Awaited::default() }
+        NotReady { why, code: Some(error.code), awaited: Awaited::default(), has_exited: false }
     }
 
     pub(super) fn without_coordinator(group: GroupId, error: &ClientError) -> Self {
         let why = format!("group {group} has no coordinator ({})", error.code);
-        NotReady { why, code: Some(error.code), awaited: Awaited { group: Some(group), ..Awaited::default() } }
+        NotReady {
+            why,
+            code: Some(error.code),
+            awaited: Awaited { group: Some(group), ..Awaited::default() },
+            has_exited: false,
+        }
+    }
+
+    pub(super) fn exited(why: String) -> Self {
+        NotReady { why, code: None, awaited: Awaited::default(), has_exited: true }
     }
 
     pub(super) fn late(cluster: &Cluster) -> Self {
@@ -36,13 +47,14 @@ impl NotReady {
         let (partition, what) =
             missing.map_or((None, "some partitions did not exist".to_owned()), |one| (one.partition, one.what));
         let why = format!("after {} s, {what}", BOOT.as_secs());
-        NotReady { why, code: None, awaited: Awaited { partition, ..Awaited::default() } }
+        NotReady { why, code: None, awaited: Awaited { partition, ..Awaited::default() }, has_exited: false }
     }
 
     pub(super) fn evidence(self, scenario: &Scenario, notes: &Notes, now: SimTime) -> Evidence {
-        let NotReady { mut why, code, awaited } = self;
+        let NotReady { mut why, code, awaited, has_exited } = self;
         let mut end = EndState::default();
         match explanation(scenario, code) {
+            _ if has_exited => {}
             Some(cause) => why = format!("{why}; {cause}"),
             None => end.canaries.push(Canary {
                 what: "the start of the cluster".to_owned(),

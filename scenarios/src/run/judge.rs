@@ -4,7 +4,7 @@ use super::evidence::Evidence;
 use super::options::Options;
 use super::rules;
 use crate::file::{Scenario, Workload};
-use crate::outside::Seen;
+use crate::outside::{NOT_REPEATABLE, Seen};
 use crate::planted_bugs;
 use crate::recorder::moment;
 use crate::recorder::wire::Details;
@@ -85,6 +85,8 @@ pub(super) fn judge(
     facts.racks.extend(
         scenario.cluster.broker_ids().filter_map(|node| Some((node, scenario.cluster.rack_of(node)?.to_owned()))),
     );
+    let kafka = scenario.cluster.software.apache.as_ref().map(|kafka| kafka.describe(evidence.shared.take_kafka()));
+    let forced = kafka.iter().filter(|kafka| kafka.has_forced_switch).map(|_| NOT_REPEATABLE.to_owned()).collect();
     report.timeline = Timeline {
         coordinated: view.coordinated(),
         events: view.events,
@@ -101,8 +103,9 @@ pub(super) fn judge(
         nodes: evidence.context.nodes.clone(),
         context: evidence.context,
         topics: view.names,
-        application: [lines, remarks].concat(),
+        application: [lines, remarks, forced].concat(),
         guests: None,
+        kafka,
         voters: scenario.cluster.controller_ids().collect(),
         traffic,
         remarks: Vec::new(),
@@ -155,6 +158,7 @@ fn turned_off(check: &CheckResult, scenario: &Scenario, context: &Context) -> Op
     let needs_patience = times_a_coordinator || matches!(check.id.as_str(), "commit-progress" | "answer-in-time");
     let why = match check.id.as_str() {
         _ if check.outcome != CheckOutcome::Vacuous => return None,
+        id if context.is_derived && !crate::cluster::derived::is_judged(id) => "files and messages do not show it",
         id if context.is_from_wire && checker::NOT_ON_THE_WIRE.contains(&id) => "requests and responses do not show it",
         _ if needs_patience && context.patience.is_none() => "this network can delay messages for too long",
         _ if times_a_coordinator && context.coordinator_timers.is_none() => {

@@ -87,7 +87,8 @@ fn missing_node(cluster: &Cluster, core: &BTreeSet<NodeId>) -> Option<Unrecovere
             None if node.0 <= 100 => "not registered",
             _ => return None,
         };
-        Some(Unrecovered { partition: None, what: format!("{} was {state}", node_name(*node)) })
+        let exit = cluster.shared.exit_of(*node).filter(|_| state == "down");
+        Some(Unrecovered { partition: None, what: exit.unwrap_or_else(|| format!("{} was {state}", node_name(*node))) })
     })
 }
 

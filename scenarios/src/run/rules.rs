@@ -29,6 +29,7 @@ pub(super) fn context(scenario: &Scenario, schedule: &Schedule) -> Context {
             .filter(|limit| longest_run(scenario) > Duration::from_millis(*limit)),
         has_small_fetches: time_limits::has_small_fetches(scenario),
         ledger: Some(Vec::new()),
+        is_derived: scenario.cluster.software.is_derived,
         coordinator_timers: coordinator_timers(scenario),
         quorum_fetch_timeout: Some(Duration::from_millis(millis(scenario, "controller.quorum.fetch.timeout.ms", 2000))),
         conserved_total: total(scenario),
@@ -75,7 +76,8 @@ fn transaction_version(scenario: &Scenario) -> TransactionVersion {
         _ => None,
     });
     let clients = scenario.workloads.iter().filter_map(|workload| Some(workload.transactional()?.version));
-    TransactionVersion(changes.chain(clients).fold(scenario.cluster.transaction_version, u8::min))
+    let first = scenario.cluster.transaction_version.min(scenario.cluster.software.transaction_version());
+    TransactionVersion(changes.chain(clients).fold(first, u8::min))
 }
 
 /// The sum of all balances, if clients move tokens between accounts.

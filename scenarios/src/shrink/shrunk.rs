@@ -200,7 +200,9 @@ impl Shrunk {
 
     /// The command that runs the saved file.
     pub(crate) fn command(&self, file: &Path) -> String {
-        Options { bug: self.bug, ..Options::default() }.command(&file.to_string_lossy(), self.seed) + &self.arguments
+        Options { bug: self.bug, flags: self.scenario.cluster.software.flags(), ..Options::default() }
+            .command(&file.to_string_lossy(), self.seed)
+            + &self.arguments
     }
 
     /// The report for people.

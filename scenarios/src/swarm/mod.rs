@@ -50,8 +50,7 @@ pub fn draw(seed: u64) -> Scenario {
     scenario
 }
 
-/// The scenario of this seed with its file.
-pub(crate) fn load(seed: u64) -> Loaded {
-    let scenario = draw(seed);
+/// A drawn scenario with its file.
+pub(crate) fn load(scenario: Scenario) -> Loaded {
     Loaded { text: scenario.to_toml(), file: NAME.to_owned(), scenario }
 }

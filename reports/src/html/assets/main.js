@@ -13,8 +13,9 @@ const KEYS = [
 ];
 
 class Explorer {
-  constructor(run) {
+  constructor(run, nodeLogs) {
     this.run = run;
+    this.nodeLogs = nodeLogs;
     this.view = new TimeView(run.end);
     this.mapBack = new Background();
     this.lanesBack = new Background();
@@ -332,6 +333,7 @@ class Explorer {
     // The rest follows when the movement has paused. Browsers also limit how often the address may change.
     clearTimeout(this.settling);
     this.settling = setTimeout(() => {
+      this.nodeLogs?.show(time);
       this.list.follow(this.time);
       this.link();
     }, 120);
@@ -386,7 +388,8 @@ function linkTime(hash) {
 }
 
 readPalette();
-readRun().then((run) => {
-  if (run.partitions.length) window.explorer = new Explorer(run);
+Promise.all([readRun(), readNodeLogs()]).then(([run, nodeLogs]) => {
+  if (run.partitions.length) window.explorer = new Explorer(run, nodeLogs);
+  else nodeLogs?.show(Infinity);
   document.documentElement.dataset.drawn = Math.round(performance.now());
 });

@@ -79,6 +79,7 @@ export const BOLD: string;
 export const PLAIN: string;
 export const palette: Record<'card' | 'ink' | 'soft' | 'line' | 'link', string>;
 export function readRun(page?: Document): Promise<Run>;
+export function unpack(base64: string): Promise<Uint8Array>;
 export function clock(time: number): string;
 export function eachEvent(
   run: Run,

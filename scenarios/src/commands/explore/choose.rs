@@ -1,5 +1,6 @@
 //! The scenarios of a campaign: by name, folder and tag, and once for each value of `--compare`.
 
+use crate::apache::Software;
 use crate::cli::{Common, ExploreArgs, SettingArgs};
 use crate::commands::selection::load_scenario;
 use crate::commands::settings::Settings;
@@ -104,7 +105,10 @@ pub(super) fn select_with_settings(
             NOTHING_SELECTED,
         ));
     }
-    let Some((key, values)) = &args.compare else { return with_settings(scenarios, &args.settings) };
+    let Some((key, values)) = &args.compare else {
+        let typed: &[String] = &args.scenarios;
+        return with_settings(scenarios, &args.settings, &|one| typed.contains(&one.named));
+    };
     if scenarios.len() > 1 {
         return Err(refuse("--compare takes one scenario", USAGE));
     }
@@ -112,7 +116,7 @@ pub(super) fn select_with_settings(
     for (letter, value) in ('a'..).zip(values) {
         let (mut settings, mut variant) = (args.settings.clone(), scenarios.clone());
         settings.set.push(format!("{key}={value}"));
-        variant = with_settings(variant, &settings)?;
+        variant = with_settings(variant, &settings, &|_| true)?;
         // Reports and folders tell scenarios apart by their names.
         let name = &mut variant[0].scenario.name;
         *name = format!(
@@ -124,12 +128,39 @@ pub(super) fn select_with_settings(
     Ok(variants)
 }
 
-fn with_settings(mut scenarios: Vec<Named>, args: &SettingArgs) -> Result<Vec<Named>, ExitCode> {
+/// Leaves out the scenarios that this broker cannot run, and says so.
+pub(crate) fn runnable(
+    mut scenarios: Vec<Named>,
+    software: &Software,
+    is_typed: &dyn Fn(&Named) -> bool,
+) -> Result<Vec<Named>, ExitCode> {
+    let all = scenarios.len();
+    scenarios.retain(|one| is_typed(one) || software.refusals(&one.scenario).is_empty());
+    let why = format!(
+        "`{} run NAME {}` says why",
+        crate::shell::program(),
+        software.flags().iter().map(|flag| crate::shell::quote(flag)).collect::<Vec<_>>().join(" ")
+    );
+    if scenarios.is_empty() {
+        return Err(refuse(&format!("this broker can run none of the scenarios; {why}"), NOTHING_SELECTED));
+    }
+    if scenarios.len() < all {
+        eprintln!("note: {} of {all} scenarios do not apply to this broker; {why}", all - scenarios.len());
+    }
+    Ok(scenarios.into_iter().map(|one| one.on(software)).collect())
+}
+
+fn with_settings(
+    scenarios: Vec<Named>,
+    args: &SettingArgs,
+    is_typed: &dyn Fn(&Named) -> bool,
+) -> Result<Vec<Named>, ExitCode> {
     let settings = Settings::read(args)?;
-    if !settings.flags.is_empty() && scenarios.iter().any(Named::is_swarm) {
+    if settings.flags != settings.software.flags() && scenarios.iter().any(Named::is_swarm) {
         eprintln!("trial: the swarm draws its own settings and sizes; remove --set, --config and --max-memory");
         return Err(ExitCode::from(USAGE));
     }
+    let mut scenarios = runnable(scenarios, &settings.software, is_typed)?;
     for one in scenarios.iter_mut().filter(|one| !one.is_swarm()) {
         settings.apply(&one.named, &mut one.scenario, None)?;
         one.flags.clone_from(&settings.flags);

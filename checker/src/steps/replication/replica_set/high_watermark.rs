@@ -123,7 +123,8 @@ impl ReplicaSet {
         };
         let rules = source.ctx.laxest_rules(self.id, source.node);
         let min_isr = rules.effective_min_isr(&self.progress.replicas) as usize;
-        if to > former && leader.isr.len() < min_isr {
+        // The size of the ISR at an earlier moment is unknown. `ack-rule` still counts the copies of each acknowledged batch.
+        if to > former && leader.isr.len() < min_isr && !source.ctx.is_derived {
             let size = leader.isr.len();
             let wrong = || format!("the size of its ISR was {size}; min.insync.replicas is {min_isr}");
             self.wrong_watermark(source, out, fact, wrong);

@@ -1,0 +1,92 @@
+//! Apache Kafka as the broker of a run: which one, and what its nodes logged.
+
+use crate::Timeline;
+use crate::text::{counted, moment};
+use broker_types::NodeId;
+use serde::{Deserialize, Serialize};
+use serde_json::{Value, json};
+use std::collections::VecDeque;
+use std::fmt::Write;
+use std::time::Duration;
+
+/// A longer log keeps half as many lines of its beginning, and of its end.
+const MAX_LINES: usize = 100_000;
+/// The rest of a longer line is cut off.
+const MAX_LINE_CHARS: usize = 1000;
+
+#[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
+#[serde(default)]
+#[non_exhaustive]
+pub struct Kafka {
+    pub version: String,
+    /// A hash of the names and the contents of the jars.
+    pub jars: String,
+    /// The version of Java.
+    pub java: String,
+    /// A thread was switched out after seconds of real time, so the same seed can give another run.
+    pub has_forced_switch: bool,
+    first_lines: Vec<NodeLine>,
+    last_lines: VecDeque<NodeLine>,
+    /// The number of lines between those.
+    lines_dropped: u64,
+}
+
+/// One line of a node's log.
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
+pub(crate) struct NodeLine {
+    /// Since the start of the traffic; zero before it.
+    pub(crate) at: Duration,
+    pub(crate) node: NodeId,
+    pub(crate) text: String,
+}
+
+impl Kafka {
+    /// Adds a line that a node has printed.
+    pub fn log(&mut self, at: Duration, node: NodeId, text: &str) {
+        let line = NodeLine { at, node, text: text.chars().take(MAX_LINE_CHARS).collect() };
+        if self.first_lines.len() < MAX_LINES / 2 {
+            return self.first_lines.push(line);
+        }
+        if self.last_lines.len() == MAX_LINES / 2 {
+            self.last_lines.pop_front();
+            self.lines_dropped += 1;
+        }
+        self.last_lines.push_back(line);
+    }
+
+    pub(crate) fn lines(&self) -> impl Iterator<Item = &NodeLine> {
+        self.first_lines.iter().chain(&self.last_lines)
+    }
+
+    /// The logs of all nodes, with simulated times.
+    #[must_use]
+    pub fn text(&self, timeline: &Timeline) -> String {
+        let mut text = String::new();
+        for (index, NodeLine { at, node, text: line }) in self.lines().enumerate() {
+            if index == self.first_lines.len() && self.lines_dropped > 0 {
+                let _ = writeln!(text, "Left out here: {}", counted(self.lines_dropped, "line"));
+            }
+            let _ = writeln!(text, "{:>9} {:<12} {line}", moment(*at), timeline.node_name(*node));
+        }
+        crate::printable::printable(&text, false)
+    }
+
+    pub(crate) fn json(&self) -> Value {
+        json!({ "version": self.version, "jars": self.jars, "java": self.java, "repeatable": !self.has_forced_switch })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_long_log_keeps_its_beginning_and_its_end() {
+        let mut kafka = Kafka::default();
+        (0..MAX_LINES + 2).for_each(|line| kafka.log(Duration::ZERO, NodeId(1), &line.to_string()));
+        let text = kafka.text(&Timeline::default());
+        let last_words: Vec<&str> = text.lines().filter_map(|line| line.rsplit(' ').next()).collect();
+        assert_eq!(last_words[49_999..50_002], ["49999", "lines", "50002"]);
+        assert_eq!(last_words.last(), Some(&"100001"));
+    }
+}

@@ -1,0 +1,166 @@
+//! The jars of a version, of a distribution or of a checkout.
+
+use broker_types::lean::LeanSort;
+use std::io::{self, BufRead, BufReader, IsTerminal};
+use std::path::{Path, PathBuf};
+use std::process::{Command, Stdio};
+use xxhash_rust::xxh3::Xxh3;
+
+/// `VERSION` is replaced.
+const POM: &str = include_str!("pom.xml");
+const MAX_JARS: usize = 1000;
+/// Linux's limit for one argument.
+const MAX_CLASS_PATH: usize = 128 << 10;
+/// A zip file has this record among its last bytes.
+const ZIP_END: &[u8] = b"PK\x05\x06";
+
+pub(super) struct Jars {
+    pub(super) version: String,
+    pub(super) class_path: String,
+    pub(super) hash: String,
+}
+
+/// The folder for downloads and for what was found out about them.
+pub(super) fn cache() -> Result<PathBuf, String> {
+    let variable = |name| std::env::var_os(name).map(PathBuf::from).filter(|path| path.is_absolute());
+    let home = variable("XDG_CACHE_HOME").or_else(|| Some(variable("HOME")?.join(".cache")));
+    let folder = home.ok_or("there is no folder for a cache; set XDG_CACHE_HOME")?.join("kafka-trial/kafka");
+    std::fs::create_dir_all(&folder).map_err(|error| format!("{}: {error}; set XDG_CACHE_HOME", folder.display()))?;
+    Ok(folder)
+}
+
+fn is_version(text: &str) -> bool {
+    super::release(text).is_some() && text.chars().all(|one| one.is_ascii_alphanumeric() || ".-".contains(one))
+}
+
+fn name_of(path: &Path) -> &str {
+    path.file_name().and_then(|name| name.to_str()).unwrap_or_default()
+}
+
+fn entries(folder: &Path) -> Vec<PathBuf> {
+    let mut all: Vec<PathBuf> = folder.read_dir().into_iter().flatten().flatten().map(|entry| entry.path()).collect();
+    all.lean_sort();
+    all
+}
+
+fn jars_in(folder: &Path) -> Vec<PathBuf> {
+    let is_other = |name: &str| ["-test.jar", "-sources.jar", "doc.jar"].iter().any(|end| name.ends_with(end));
+    let is_jar = |path: &PathBuf| path.extension().is_some_and(|one| one == "jar") && !is_other(name_of(path));
+    entries(folder).into_iter().filter(is_jar).collect()
+}
+
+/// A distribution has `libs`. In a checkout, Gradle copies what the broker depends on into a folder of `core`.
+fn jars_of(root: &Path) -> Vec<PathBuf> {
+    let build = root.join("core/build");
+    let copied = entries(&build).into_iter().filter(|path| name_of(path).starts_with("dependant-libs"));
+    let built = entries(root).into_iter().flat_map(|module| [module.join("build/libs"), module.join("api/build/libs")]);
+    let checkout = built.chain(copied).flat_map(|folder| jars_in(&folder)).collect();
+    [jars_in(&root.join("libs")), checkout, jars_in(root)].into_iter().find(|jars| !jars.is_empty()).unwrap_or_default()
+}
+
+/// Lets Maven copy the jars into a new folder, which gets its name only when it is complete.
+fn fetch(version: &str, folder: &Path) -> Result<(), String> {
+    let by_hand = "or unpack a distribution and give its folder to --kafka";
+    let maven = super::java::in_path("mvn")
+        .ok_or_else(|| format!("fetching Apache Kafka {version} needs Maven; install `mvn`, {by_hand}"))?;
+    eprintln!("fetching Apache Kafka {version} into {}", folder.display());
+    let failed = |error: io::Error| format!("cannot fetch Apache Kafka {version}: {error}");
+    let work = tempfile::tempdir_in(cache()?).map_err(failed)?;
+    std::fs::write(work.path().join("pom.xml"), POM.replace("VERSION", version)).map_err(failed)?;
+    let mut command = Command::new(maven);
+    command.args([
+        "-B",
+        "-U",
+        "--strict-checksums",
+        "dependency:copy-dependencies",
+        "-DincludeScope=runtime",
+        "-DoutputDirectory=libs",
+    ]);
+    let (output, writer) = io::pipe().map_err(failed)?;
+    command.current_dir(&work).stdin(Stdio::null()).stdout(writer.try_clone().map_err(failed)?).stderr(writer);
+    let (mut child, mut count, mut error) = (command.spawn().map_err(failed)?, 0, None);
+    drop(command);
+    for line in BufReader::new(output).split(b'\n').map_while(Result::ok) {
+        let line = String::from_utf8_lossy(&line);
+        error = error.or(line.split_once("[ERROR] ").map(|(_, text)| text.chars().take(400).collect::<String>()));
+        count += u64::from(line.contains("Downloaded from"));
+        if line.contains("Downloaded from") && (io::stderr().is_terminal() || count % 50 == 0) {
+            eprint!("{count} files downloaded{}", if io::stderr().is_terminal() { '\r' } else { '\n' });
+        }
+    }
+    let is_unknown =
+        |error: &str| error.contains("Could not find artifact org.apache.kafka") || error.contains("was not found");
+    match (child.wait().map_err(failed)?.success(), error.unwrap_or_default()) {
+        (true, _) => drop(Jars::read(work.path())?),
+        (_, error) if is_unknown(&error) => {
+            return Err(format!(
+                "Maven has no Apache Kafka {version}; name a released version such as 4.3.1, {by_hand}"
+            ));
+        }
+        (_, error) => {
+            return Err(format!("Maven could not fetch Apache Kafka {version}; try again, {by_hand}. It says: {error}"));
+        }
+    }
+    // Another process may have been faster.
+    std::fs::rename(work.path(), folder).or_else(|error| if folder.is_dir() { Ok(()) } else { Err(failed(error)) })
+}
+
+impl Jars {
+    /// A folder wins over a version of the same name.
+    pub(super) fn find(given: &str) -> Result<Self, String> {
+        if Path::new(given).is_dir() {
+            return Self::read(Path::new(given));
+        }
+        if !is_version(given) {
+            return Err(format!("`{given}` is neither a version such as 4.3.1 nor a folder"));
+        }
+        super::check_age(given)?;
+        let folder = cache()?.join(given);
+        if !folder.is_dir() {
+            fetch(given, &folder)?;
+        }
+        Self::read(&folder).map_err(|why| format!("{why}; remove {} to fetch it again", folder.display()))
+    }
+
+    fn read(root: &Path) -> Result<Self, String> {
+        let shown = root.display();
+        let jars = jars_of(&root.canonicalize().map_err(|error| format!("{shown}: {error}"))?);
+        let brokers =
+            jars.iter().filter_map(|jar| name_of(jar).strip_prefix("kafka_2.")?.strip_suffix(".jar")?.split_once('-'));
+        let mut versions: Vec<&str> =
+            brokers.map(|(_, version)| version).filter(|version| is_version(version)).collect();
+        versions.dedup();
+        let version = match versions[..] {
+            [version] => version.to_owned(),
+            [] => {
+                return Err(format!(
+                    "{shown} has no jar of Kafka's broker; name a distribution, or a checkout after `./gradlew jar`"
+                ));
+            }
+            _ => {
+                return Err(format!(
+                    "{shown} has the jars of several versions: {}; remove the others",
+                    versions.join(", ")
+                ));
+            }
+        };
+        super::check_age(&version)?;
+        let paths: Option<Vec<&str>> = jars.iter().map(|jar| jar.to_str().filter(|path| !path.contains(':'))).collect();
+        let class_path = paths
+            .ok_or_else(|| format!("Java cannot use the path of {shown}; move it to one without a colon"))?
+            .join(":");
+        if jars.len() > MAX_JARS || class_path.len() >= MAX_CLASS_PATH {
+            return Err(format!("{shown} has more than {MAX_JARS} jars, or their paths have more than 128 KiB"));
+        }
+        let mut hash = Xxh3::new();
+        for jar in &jars {
+            let bytes = std::fs::read(jar).map_err(|error| format!("{}: {error}", jar.display()))?;
+            if !bytes.windows(ZIP_END.len()).rev().take(1 << 17).any(|window| window == ZIP_END) {
+                return Err(format!("{} is cut off or is no jar; get that file again", jar.display()));
+            }
+            hash.update(name_of(jar).as_bytes());
+            hash.update(&bytes);
+        }
+        Ok(Jars { version, class_path, hash: format!("{:016x}", hash.digest()) })
+    }
+}

@@ -1,0 +1,51 @@
+//! The user's Java.
+
+use std::path::{Path, PathBuf};
+use std::process::{Command, Stdio};
+
+pub(super) struct Java {
+    /// Without links.
+    pub(super) path: String,
+    /// `17.0.15`.
+    pub(super) version: String,
+}
+
+/// The first file of this name in `PATH`.
+pub(super) fn in_path(name: &str) -> Option<PathBuf> {
+    std::env::split_paths(&std::env::var_os("PATH")?).map(|folder| folder.join(name)).find(|file| file.is_file())
+}
+
+/// `1.8.0_402` is Java 8.
+fn major(version: &str) -> Option<u32> {
+    version.strip_prefix("1.").unwrap_or(version).split(|one: char| !one.is_ascii_digit()).next()?.parse().ok()
+}
+
+impl Java {
+    /// Takes that of `JAVA_HOME`, as Kafka's scripts do, or else that in `PATH`.
+    pub(super) fn find() -> Result<Self, String> {
+        let home = std::env::var_os("JAVA_HOME").filter(|home| !home.is_empty());
+        let found = home.map(|home| Path::new(&home).join("bin/java")).or_else(|| in_path("java"));
+        let found = found.ok_or("there is no `java` in PATH; install Java 17 or later, or set JAVA_HOME")?;
+        let failed =
+            |why: String| format!("cannot run {}: {why}; set JAVA_HOME to a Java installation", found.display());
+        // A version manager puts a script into PATH, so Java itself says where it is.
+        let mut command = Command::new(&found);
+        let output = command.args(["-XshowSettings:properties", "-version"]).stdin(Stdio::null()).output();
+        let printed = String::from_utf8_lossy(&output.map_err(|error| failed(error.to_string()))?.stderr).into_owned();
+        let property = |name: &str| {
+            let value = printed.lines().find_map(|line| line.trim().strip_prefix(name)?.strip_prefix(" = "));
+            value.ok_or_else(|| failed(format!("it does not print {name}")))
+        };
+        Ok(Java { path: format!("{}/bin/java", property("java.home")?), version: property("java.version")?.to_owned() })
+    }
+
+    pub(super) fn check(&self, kafka: &str) -> Result<(), String> {
+        let (needed, Java { path, version }) = (if super::release(kafka) >= Some((4, 0)) { 17 } else { 11 }, self);
+        if major(version) >= Some(needed) {
+            return Ok(());
+        }
+        Err(format!(
+            "Apache Kafka {kafka} needs Java {needed} or later, but {path} is Java {version}; set JAVA_HOME to a newer one"
+        ))
+    }
+}

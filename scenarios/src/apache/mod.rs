@@ -1,0 +1,131 @@
+//! Apache Kafka in the place of our broker: where its jars come from, and which scenarios it can run.
+//!
+//! [`crate::cluster`] runs its nodes. docs/APACHE-KAFKA.md is the manual.
+
+mod inspect;
+mod jars;
+mod java;
+mod scenarios;
+
+use serde::{Deserialize, Serialize};
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+/// The oldest release that can run.
+const OLDEST: (u32, u32) = (3, 6);
+
+/// The broker that the nodes of a scenario run. The default is ours.
+#[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
+pub struct Software {
+    pub(crate) apache: Option<Arc<Apache>>,
+    /// The judge gets its facts from files and messages, as it always does for Apache Kafka.
+    pub(crate) is_derived: bool,
+}
+
+/// One installation of Apache Kafka, and the Java that runs it.
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
+pub(crate) struct Apache {
+    /// The value of `--kafka`.
+    given: String,
+    pub(crate) version: String,
+    /// A hash of the names and the contents of the jars.
+    pub(crate) jars: String,
+    pub(crate) class_path: String,
+    pub(crate) java: String,
+    java_version: String,
+    /// The file `bootstrap.checkpoint` of a new cluster, and the features in it.
+    pub(crate) bootstrap: Vec<u8>,
+    features: BTreeMap<String, i16>,
+    /// The documented settings of its brokers.
+    keys: BTreeSet<String>,
+}
+
+/// The first two numbers of a version.
+fn release(version: &str) -> Option<(u32, u32)> {
+    let mut numbers = version.split('.').map(str::parse);
+    Some((numbers.next()?.ok()?, numbers.next()?.ok()?))
+}
+
+fn check_age(version: &str) -> Result<(), String> {
+    match release(version) {
+        Some(release) if release >= OLDEST => Ok(()),
+        _ => Err(format!("Apache Kafka {version} is too old; use {}.{}.0 or later", OLDEST.0, OLDEST.1)),
+    }
+}
+
+impl Apache {
+    /// Finds the installation that `--kafka` names, and fetches a version that is not in the cache.
+    ///
+    /// # Errors
+    /// A sentence with the cause and the remedy.
+    pub(crate) fn find(given: &str) -> Result<Self, String> {
+        sim_guest::probe().map_err(|why| format!("{why}; `trial torture` tests a real cluster"))?;
+        let java = java::Java::find()?;
+        let jars = jars::Jars::find(given)?;
+        java.check(&jars.version)?;
+        let inspect::Defaults { bootstrap, features, keys } = inspect::defaults(&java, &jars)?;
+        let (jars::Jars { version, class_path, hash }, given) =
+            (jars, if given.starts_with('-') { format!("./{given}") } else { given.to_owned() });
+        Ok(Apache {
+            given,
+            version,
+            jars: hash,
+            class_path,
+            java: java.path,
+            java_version: java.version,
+            bootstrap,
+            features,
+            keys,
+        })
+    }
+
+    /// Completes what its nodes have logged.
+    pub(crate) fn describe(&self, mut logs: reports::kafka::Kafka) -> reports::kafka::Kafka {
+        (logs.version, logs.jars, logs.java) = (self.version.clone(), self.jars.clone(), self.java_version.clone());
+        logs
+    }
+
+    fn level(&self, feature: &str) -> u8 {
+        self.features.get(feature).and_then(|level| u8::try_from(*level).ok()).unwrap_or(0)
+    }
+}
+
+impl Software {
+    /// The arguments that give another `trial run` the same broker.
+    pub(crate) fn flags(&self) -> Vec<String> {
+        match &self.apache {
+            Some(kafka) => vec!["--kafka".to_owned(), kafka.given.clone()],
+            None => self.is_derived.then(|| "--derive-facts".to_owned()).into_iter().collect(),
+        }
+    }
+
+    /// Tells builds of Apache Kafka apart. Empty for our broker.
+    pub(crate) fn identity(&self) -> String {
+        self.apache.as_ref().map(|kafka| format!("{} with the jars {}", kafka.version, kafka.jars)).unwrap_or_default()
+    }
+
+    /// The level of `transaction.version` in a new cluster.
+    pub(crate) fn transaction_version(&self) -> u8 {
+        let ours = crate::file::Cluster::default().transaction_version;
+        self.apache.as_ref().map_or(ours, |kafka| kafka.level("transaction.version"))
+    }
+
+    /// Whether a new cluster elects eligible leader replicas.
+    pub(crate) fn has_eligible_leaders(&self) -> bool {
+        let feature = broker_types::observation::FeatureChanged::ELIGIBLE_LEADERS;
+        self.apache.as_ref().is_none_or(|kafka| kafka.level(feature) > 0)
+    }
+
+    /// Apache Kafka's metadata log has two sparse indexes of 10 MiB. The simulated disk counts their whole length.
+    pub(crate) fn reserved_bytes(&self) -> u64 {
+        if self.apache.is_some() { 20 << 20 } else { 0 }
+    }
+}
+
+/// The bytes that this machine, or its container, can still give to processes.
+pub(crate) fn free_memory() -> Option<u64> {
+    let number = |text: &str| text.split_whitespace().next()?.parse::<u64>().ok();
+    let machine = number(std::fs::read_to_string("/proc/meminfo").ok()?.split_once("MemAvailable:")?.1)? << 10;
+    let container = std::fs::read_to_string("/sys/fs/cgroup/memory.max").ok().and_then(|text| number(&text));
+    Some(container.map_or(machine, |limit| limit.min(machine)))
+}

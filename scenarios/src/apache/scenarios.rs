@@ -1,0 +1,96 @@
+//! Which scenarios Apache Kafka can run.
+
+use super::{Apache, Software, release};
+use crate::file::{Action, Cluster, GroupProtocol, Scenario, Workload};
+use crate::swarm;
+use broker_types::lean::LeanSort;
+
+/// Each is a JVM.
+const MAX_NODES: usize = 12;
+/// The real memory of one node.
+const NODE_BYTES: u64 = 512 << 20;
+/// The most scenarios that the swarm draws to find one that fits.
+const MAX_DRAWS: u64 = 10_000;
+
+/// The steps whose results the judge knows only from our broker's own reports, or that need more than its files and messages.
+const REFUSED_STEPS: &[(&[&str], &str)] = &[
+    (&["read-error", "bit-rot"], "a guest reads its files from memory while it runs"),
+    (&["add-voter", "remove-voter"], "its voters are static here"),
+    (&["damage-file", "reconfigure", "limit-files"], "the judge knows only what our broker promises after that"),
+];
+
+/// Kafka has these settings, but its manual leaves them out.
+const INTERNAL_KEYS: &[&str] = &["log.initial.task.delay.ms", "producer.id.expiration.check.interval.ms"];
+
+impl Software {
+    /// A sentence for each step and setting of a scenario that cannot work with this broker.
+    pub(crate) fn refusals(&self, scenario: &Scenario) -> Vec<String> {
+        let mut all = Vec::new();
+        if self.is_derived {
+            for word in scenario.actions().map(|action| action.word()) {
+                let refused = REFUSED_STEPS.iter().find(|(words, _)| words.contains(&word));
+                all.extend(refused.map(|(_, why)| (format!("the step `{word}`"), (*why).to_owned())));
+            }
+            if scenario.workloads.iter().any(|workload| matches!(workload, Workload::Access(_))) {
+                all.push(("the workload `access`".to_owned(), "its nodes have no logins here".to_owned()));
+            }
+        }
+        all.extend(self.apache.iter().flat_map(|kafka| kafka.lacks(scenario)));
+        all.lean_sort();
+        all.dedup();
+        let with =
+            self.apache.as_ref().map_or("--derive-facts".to_owned(), |kafka| format!("Apache Kafka {}", kafka.version));
+        all.into_iter().map(|(what, why)| format!("{what} does not work with {with}: {why}")).collect()
+    }
+
+    /// The real memory that the nodes need outside this process.
+    pub(crate) fn memory(&self, scenario: &Scenario) -> u64 {
+        let nodes = if scenario.name == swarm::NAME { MAX_NODES } else { scenario.cluster.node_ids().count() };
+        self.apache.as_ref().map_or(0, |_| nodes as u64 * NODE_BYTES)
+    }
+
+    /// The scenario of the swarm for a seed: the first draw that this broker can run.
+    pub(crate) fn draw(&self, seed: u64) -> Scenario {
+        let draws = (0..MAX_DRAWS)
+            .map(|attempt| swarm::draw(if attempt == 0 { seed } else { crate::explore::seed_of(seed, attempt) }));
+        let mut scenario = draws.into_iter().find(|one| self.refusals(one).is_empty()).expect("most draws fit");
+        (scenario.run.seed, scenario.cluster.software) = (Some(seed), self.clone());
+        scenario
+    }
+}
+
+impl Apache {
+    /// What a scenario needs and this version does not have, each with the reason.
+    fn lacks(&self, scenario: &Scenario) -> Vec<(String, String)> {
+        let (cluster, mut all) = (&scenario.cluster, Vec::new());
+        let mut refuse = |what: String, why: &str| all.push((what, why.to_owned()));
+        if cluster.node_ids().count() > MAX_NODES {
+            refuse(format!("a cluster of {} nodes", cluster.node_ids().count()), &format!("the limit is {MAX_NODES}"));
+        }
+        for key in
+            cluster.config.keys().filter(|key| !self.keys.contains(*key) && !INTERNAL_KEYS.contains(&key.as_str()))
+        {
+            refuse(format!("the setting `{key}`"), "it has no such key");
+        }
+        if let Some(rule) = crate::file::broken_rule(scenario).filter(|_| release(&self.version) >= Some((4, 0))) {
+            refuse("a setting".to_owned(), &rule);
+        }
+        if cluster.log_dirs > 1 && release(&self.version) < Some((3, 7)) {
+            refuse("`log-dirs`".to_owned(), "KRaft has several log directories from 3.7 on");
+        }
+        let has_group = |protocol| scenario.memberships().any(|(_, group)| group.protocol == protocol);
+        if has_group(GroupProtocol::Consumer) && self.level("group.version") == 0 {
+            refuse("`protocol = \"consumer\"`".to_owned(), "KIP-848 is on from 4.0 on");
+        }
+        let levels = scenario.actions().filter_map(|action| match action {
+            Action::SetTransactionVersion(change) => Some(change.level),
+            _ => None,
+        });
+        // The highest level is also what a file without one has.
+        let first = Some(cluster.transaction_version).filter(|level| *level < Cluster::default().transaction_version);
+        for level in levels.chain(first).filter(|level| *level > self.level("transaction.version")) {
+            refuse(format!("transaction version {level}"), "that feature has levels from 4.0 on");
+        }
+        all
+    }
+}

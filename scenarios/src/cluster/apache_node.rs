@@ -1,0 +1,228 @@
+//! One process of Apache Kafka, as a guest on the host of its node.
+
+use super::{DATA, OBSERVATION, Shared, log_dir, node_name};
+use crate::apache::Apache;
+use crate::recorder::moment;
+use broker_env::{Completion, Connection, SharedEnv};
+use broker_types::lean::LeanCollect;
+use broker_types::{Mark, NodeId, Uuid};
+use rand_core::Rng;
+use sim::{HostId, World};
+use sim_guest::{End, Failure, Notice, Program};
+use std::collections::BTreeMap;
+use std::fmt::Write;
+use std::net::SocketAddrV4;
+use std::pin::Pin;
+use std::sync::Arc;
+use std::task::{Context, Poll};
+use tokio::sync::oneshot;
+
+/// The kind of the trace's event for a node. Payload: the hash of its calls, bytes and output so far.
+const DIGEST: u16 = OBSERVATION + 2;
+const SIGTERM: u8 = 15;
+/// The folder of its settings and temporary files.
+const HOME: &str = "/kafka";
+/// A longer line of output is broken.
+const MAX_LINE_BYTES: usize = 1 << 16;
+
+/// One core, and no compiler or collector whose threads could spin. A small heap is enough for the traffic of a scenario.
+const JAVA_OPTIONS: &[&str] = &[
+    "-Xms64m",
+    "-Xmx256m",
+    "-XX:+UseSerialGC",
+    "-XX:TieredStopAtLevel=1",
+    "-XX:+UnlockDiagnosticVMOptions",
+    "-XX:-BytecodeVerificationRemote",
+    "-Duser.timezone=UTC",
+    "-Djava.io.tmpdir=/kafka",
+    "-Dlog4j2.configurationFile=/kafka/log4j2.properties",
+    "-Dlog4j2.disableJmx=true",
+    "-Dlog4j.configuration=file:/kafka/log4j.properties",
+];
+
+/// These loggers print hundreds of settings at each start.
+const QUIET: &[&str] = &["kafka.server.KafkaConfig", "org.apache.kafka.common.config.AbstractConfig"];
+
+/// Unless the scenario sets them. With Kafka's defaults, each segment takes 20 MiB of disk, and the cleaner 128 MiB of heap.
+const SMALLER: &[(&str, &str)] =
+    &[("log.index.size.max.bytes", "262144"), ("log.cleaner.dedupe.buffer.size", "8388608")];
+
+/// The settings of Log4j 2, and of its predecessor in distributions before 4.0.
+fn logging() -> [String; 2] {
+    let pattern = "%p %m (%c{1})%n";
+    let mut new = format!(
+        "appender.c.type=Console\nappender.c.name=c\nappender.c.layout.type=PatternLayout\nappender.c.layout.pattern={pattern}\n\
+         rootLogger.level=INFO\nrootLogger.appenderRef.c.ref=c\n"
+    );
+    let mut old = format!(
+        "log4j.rootLogger=INFO,c\nlog4j.appender.c=org.apache.log4j.ConsoleAppender\n\
+         log4j.appender.c.layout=org.apache.log4j.PatternLayout\nlog4j.appender.c.layout.ConversionPattern={pattern}\n"
+    );
+    for (index, name) in QUIET.iter().enumerate() {
+        let _ = write!(new, "logger.l{index}.name={name}\nlogger.l{index}.level=WARN\n");
+        let _ = writeln!(old, "log4j.logger.{name}=WARN");
+    }
+    [new, old]
+}
+
+/// A file in Java's format. Everything but letters and digits is escaped, so that any text stays what it is.
+fn properties_file(properties: &BTreeMap<String, String>) -> String {
+    let escaped = |text: &str| -> String {
+        let unit = |unit: u16| match u8::try_from(unit) {
+            Ok(byte) if byte.is_ascii_alphanumeric() || byte == b'.' => char::from(byte).to_string(),
+            _ => format!("\\u{unit:04x}"),
+        };
+        text.encode_utf16().map(unit).collect()
+    };
+    properties.iter().fold(String::new(), |file, (key, value)| format!("{file}{}={}\n", escaped(key), escaped(value)))
+}
+
+pub(super) struct Node {
+    pub(super) world: World,
+    pub(super) shared: Arc<Shared>,
+    pub(super) env: SharedEnv,
+    pub(super) id: NodeId,
+    pub(super) hosts: Arc<BTreeMap<NodeId, HostId>>,
+}
+
+struct Process<'a> {
+    node: &'a Node,
+    /// `None` once it was asked to stop.
+    stopping: Option<oneshot::Receiver<()>>,
+    /// The output since the end of the last line.
+    line: Vec<u8>,
+    /// The first error that it has logged, and the exception after it.
+    error: Vec<String>,
+}
+
+impl Node {
+    fn host(&self) -> HostId {
+        self.hosts[&self.id]
+    }
+
+    fn log(&self, line: &str) {
+        let at = std::time::Duration::from_nanos(moment(self.world.now()).0);
+        self.shared.with(|inner| inner.kafka.log(at, self.id, line));
+    }
+
+    /// Does what `kafka-storage format` does, for the directories that are new.
+    fn format(&self, kafka: &Apache, cluster_id: &str, directories: &[String]) {
+        let (disk, mut ids) = (self.world.disk_snapshot(self.host()), self.env.entropy("format"));
+        for directory in directories.iter().filter(|one| disk.len(&format!("{one}/meta.properties")).is_none()) {
+            let id = Uuid::draw(|| ids.next_u64());
+            let meta = format!("version=1\ncluster.id={cluster_id}\nnode.id={}\ndirectory.id={id}\n", self.id);
+            for (name, content) in [("meta.properties", meta.into()), ("bootstrap.checkpoint", kafka.bootstrap.clone())]
+            {
+                self.world.edit_file(self.host(), &format!("{directory}/{name}"), Some(content.into()));
+            }
+        }
+    }
+
+    fn program(&self, kafka: &Apache, properties: &BTreeMap<String, String>, directories: &[String]) -> Program {
+        let [new, old] = logging();
+        let files =
+            [("server.properties", properties_file(properties)), ("log4j2.properties", new), ("log4j.properties", old)];
+        let arguments = ["-cp", &kafka.class_path, "kafka.Kafka", "server.properties"];
+        let named = |node: &NodeId| (node_name(*node), self.world.ip(self.hosts[node]));
+        Program {
+            command: [&*kafka.java].iter().chain(JAVA_OPTIONS).chain(&arguments).map(Into::into).collect(),
+            environment: sim_guest::environment([]),
+            folder: HOME.into(),
+            host: named(&self.id),
+            names: self.hosts.keys().filter(|node| **node != self.id).map(named).collect(),
+            files: files.map(|(name, text)| (format!("{HOME}/{name}").into(), text.into())).into(),
+            empty_folders: vec![HOME.into()],
+            disk_folders: directories.iter().map(Into::into).collect(),
+        }
+    }
+
+    /// Runs until the process ends. Returns whether it was asked to, and has shut down cleanly.
+    pub(super) async fn run(&self, kafka: &Apache, cluster_id: &str, properties: BTreeMap<String, String>) -> bool {
+        let defaults = SMALLER.iter().map(|(key, value)| ((*key).to_owned(), (*value).to_owned()));
+        let properties: BTreeMap<String, String> = defaults.chain(properties).lean_collect();
+        let directories: Vec<String> =
+            (1..).zip(properties["log.dirs"].split(',')).map(|(number, _)| log_dir(number)).collect();
+        self.format(kafka, cluster_id, &directories);
+        let (stop, stopping) = oneshot::channel();
+        self.shared.with(|inner| inner.stoppers.insert(self.id, stop));
+        let mut process = Process { node: self, stopping: Some(stopping), line: Vec::new(), error: Vec::new() };
+        let end = sim_guest::run(self.env.clone(), &self.program(kafka, &properties, &directories), &mut process).await;
+        let name = node_name(self.id);
+        let how = match end {
+            End::Exited(code) => format!("{name} exited with code {code}"),
+            End::Failed(failure @ Failure::Disk(_)) => format!("{name} did not start: {failure}"),
+            End::Failed(failure) => {
+                self.shared.give_up(format!("{name}: {failure}"));
+                format!("{name}: {failure}")
+            }
+            _ => format!("{name} was ended by a signal"),
+        };
+        self.log(&how);
+        if process.stopping.is_some() {
+            let how = [how].into_iter().chain(process.error).collect::<Vec<_>>().join(": ");
+            self.shared.with(|inner| inner.exits.insert(self.id, how));
+            return false;
+        }
+        self.world.disk_snapshot(self.host()).len(&format!("{DATA}/.kafka_cleanshutdown")).is_some()
+    }
+}
+
+impl sim_guest::Host for Process<'_> {
+    fn connect(&mut self, to: SocketAddrV4) -> Option<Completion<Connection>> {
+        let Node { world, env, hosts, .. } = self.node;
+        let (node, _) = hosts.iter().find(|(_, host)| world.ip(**host) == *to.ip())?;
+        Some(env.network().connect(&node_name(*node), to.port()))
+    }
+
+    fn output(&mut self, bytes: &[u8]) {
+        for part in bytes.split_inclusive(|byte| *byte == b'\n') {
+            self.line.extend_from_slice(part);
+            if !part.ends_with(b"\n") && self.line.len() < MAX_LINE_BYTES {
+                continue;
+            }
+            let line = String::from_utf8_lossy(&std::mem::take(&mut self.line)).trim_end().to_owned();
+            let is_logged = ["INFO ", "WARN ", "ERROR "].iter().any(|level| line.starts_with(level));
+            let is_error = ["ERROR ", "Error", "Exception in "].iter().any(|start| line.starts_with(start));
+            self.node.log(&line);
+            if self.error.is_empty() && is_error || self.error.len() == 1 {
+                self.error.push(if self.error.is_empty() || !is_logged { line } else { "no exception".to_owned() });
+            }
+        }
+    }
+
+    fn digest(&mut self, hash: u64) {
+        self.node.world.record(self.node.host(), DIGEST, &hash.to_le_bytes());
+    }
+
+    fn notice(&mut self, notice: Notice) {
+        match notice {
+            Notice::ForcedSwitch => self.node.shared.with(|inner| inner.kafka.has_forced_switch = true),
+            Notice::Limit(_) => self.node.shared.give_up(format!("{}: {notice}", node_name(self.node.id))),
+            _ => {}
+        }
+    }
+
+    fn poll_signal(&mut self, cx: &mut Context<'_>) -> Poll<u8> {
+        let is_asked = |stopping: &mut oneshot::Receiver<()>| {
+            !stopping.is_terminated() && Pin::new(stopping).poll(cx) == Poll::Ready(Ok(()))
+        };
+        if self.stopping.take_if(is_asked).is_none() {
+            return Poll::Pending;
+        }
+        let Node { shared, id, .. } = self.node;
+        shared.with(|inner| inner.view.mark_at(*id, Mark::ControlledShutdown));
+        shared.judge(|judge| judge.node_stopping(*id));
+        Poll::Ready(SIGTERM)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_value_cannot_add_a_line_to_the_settings() {
+        let properties = [("a.b".to_owned(), "x\nc=\\ü".to_owned())].into();
+        assert_eq!(properties_file(&properties), "a.b=x\\u000ac\\u003d\\u005c\\u00fc\n");
+    }
+}

@@ -1,0 +1,92 @@
+//! Puts the requests to nodes, and their responses, together from the bytes in the network.
+
+use super::{Inbox, Note};
+use broker_wire::{ApiKey, Listener, Request, Response, decode_request, decode_response, next_frame};
+use bytes::{Buf, Bytes, BytesMut};
+use sim::{ConnectionId, HostId, Sent};
+use std::collections::{BTreeMap, VecDeque};
+use std::sync::Arc;
+
+/// A connection with a longer frame is not followed any more.
+const MAX_FRAME: usize = 1 << 30;
+
+/// A whole request that was sent, or its response.
+pub(super) struct Message {
+    pub(super) connection: ConnectionId,
+    pub(super) client: HostId,
+    pub(super) server: HostId,
+    pub(super) call: Call,
+    /// Without its length.
+    pub(super) response: Option<Bytes>,
+}
+
+#[derive(Clone)]
+pub(super) struct Call {
+    pub(super) api: ApiKey,
+    version: i16,
+    id: i32,
+    /// Only of the APIs whose content is evidence. `None` for them if it cannot be decoded.
+    pub(super) request: Option<Arc<Request>>,
+}
+
+impl Message {
+    pub(super) fn decode_response(&self) -> Option<Response> {
+        Some(decode_response(self.call.api, self.call.version, self.response.clone()?).ok()?.1)
+    }
+}
+
+#[derive(Default)]
+struct Stream {
+    requests: BytesMut,
+    responses: BytesMut,
+    open: VecDeque<Call>,
+}
+
+pub(in crate::cluster) struct Streams {
+    inbox: Inbox,
+    all: BTreeMap<ConnectionId, Stream>,
+}
+
+fn call(frame: Bytes) -> Option<Call> {
+    let mut header = frame.get(..8)?;
+    let (api, version, id) = (ApiKey::from_code(header.get_i16())?, header.get_i16(), header.get_i32());
+    let listener = match api {
+        ApiKey::Produce | ApiKey::Fetch => Some(Listener::Broker),
+        ApiKey::Vote | ApiKey::AlterPartition => Some(Listener::Controller),
+        _ => None,
+    };
+    let request = listener.and_then(|listener| Some(Arc::new(decode_request(listener, frame).ok()?.1)));
+    Some(Call { api, version, id, request })
+}
+
+impl Streams {
+    pub(in crate::cluster) fn new(inbox: Inbox) -> Self {
+        Streams { inbox, all: BTreeMap::new() }
+    }
+
+    pub(in crate::cluster) fn add(&mut self, sent: &Sent<'_>) {
+        let Stream { requests, responses, open } = self.all.entry(sent.connection).or_default();
+        let (buffer, client, server) =
+            if sent.by_initiator { (requests, sent.from, sent.to) } else { (responses, sent.to, sent.from) };
+        sent.bytes.iter().for_each(|bytes| buffer.extend_from_slice(bytes));
+        while let Ok(Some(frame)) = next_frame(buffer, MAX_FRAME) {
+            let (call, response) = if sent.by_initiator {
+                let Some(call) = call(frame) else { continue };
+                if !matches!(call.request.as_deref(), Some(Request::Produce(produce)) if produce.acks == 0) {
+                    open.push_back(call.clone());
+                }
+                (call, None)
+            } else {
+                let index = open.iter().position(|call| frame.starts_with(&call.id.to_be_bytes()));
+                let Some(call) = index.and_then(|index| open.drain(..=index).next_back()) else { continue };
+                (call, Some(frame))
+            };
+            self.inbox.post(Note::Message(Message { connection: sent.connection, client, server, call, response }));
+        }
+    }
+
+    pub(in crate::cluster) fn close(&mut self, connection: ConnectionId) {
+        self.all.remove(&connection);
+        self.inbox.post(Note::Closed(connection));
+    }
+}

@@ -1,0 +1,238 @@
+//! What messages show: who follows whom, how far, and which high watermarks a leader has.
+
+use super::Deriver;
+use super::frames::Message;
+use super::replicas::{Key, Role};
+use broker_types::observation::{Acknowledged, BecameFollower, IsrCommitted, IsrProposed};
+use broker_types::{LeaderEpoch, NodeId, Offset, PartitionEpoch, TopicIdPartition, TopicName, Uuid};
+use broker_wire::messages::convert::from_uuid;
+use broker_wire::messages::{AlterPartitionRequest, FetchRequest, FetchResponse, ProduceResponse};
+use broker_wire::{ApiKey, Request, Response};
+
+/// A coordinator answers these when what it has written for them is committed.
+const WRITING: &[ApiKey] = &[
+    ApiKey::OffsetCommit,
+    ApiKey::OffsetDelete,
+    ApiKey::DeleteGroups,
+    ApiKey::SyncGroup,
+    ApiKey::ConsumerGroupHeartbeat,
+    ApiKey::InitProducerId,
+    ApiKey::AddPartitionsToTxn,
+    ApiKey::AddOffsetsToTxn,
+    ApiKey::TxnOffsetCommit,
+    ApiKey::EndTxn,
+];
+
+fn is_from_replica(request: &FetchRequest) -> bool {
+    request.replica_id.0.max(request.replica_state.replica_id.0) >= 0
+}
+
+impl Deriver {
+    pub(super) fn message_sent(&mut self, message: &Message) -> Option<()> {
+        let (client, server) = (self.node_on(message.client), self.node_on(message.server)?);
+        let request = message.call.request.as_deref();
+        if message.response.is_none() {
+            let client = client?;
+            self.process(client)?;
+            return match (request, message.call.api) {
+                (Some(Request::Fetch(fetch)), _) => self.follower_fetches(message, (client, server), fetch),
+                (Some(Request::Vote(vote)), _) => self.vote_given(client, vote),
+                (Some(Request::AlterPartition(change)), _) => self.isr_proposed(client, change),
+                (None, api @ (ApiKey::Fetch | ApiKey::Vote)) => self.cannot_read(client, api),
+                _ => None,
+            };
+        }
+        self.process(server)?;
+        if WRITING.contains(&message.call.api) {
+            self.coordinator_answered(server);
+        }
+        match (request?, message.decode_response()) {
+            (Request::Fetch(fetch), Some(Response::Fetch(body))) => self.fetch_answered(message, server, fetch, &body),
+            (Request::Produce(produce), Some(Response::Produce(body))) if produce.acks == -1 => {
+                self.acknowledged(server, &body)
+            }
+            (Request::Vote(vote), Some(Response::Vote(body))) => {
+                body.topics.first()?.partitions.first().filter(|one| one.vote_granted && one.error_code == 0)?;
+                self.vote_given(server, vote)
+            }
+            (Request::AlterPartition(change), Some(_)) => {
+                proposals(change).for_each(|fact| _ = self.tell_isr(fact.partition));
+                Some(())
+            }
+            (_, Some(_)) => None,
+            (_, None) => self.cannot_read(server, message.call.api),
+        }
+    }
+
+    fn cannot_read(&self, node: NodeId, api: ApiKey) -> Option<()> {
+        self.shared
+            .give_up(format!("the judge cannot read a message of {} for {api:?}", crate::cluster::node_name(node)));
+        None
+    }
+
+    /// A message names a topic or has its id.
+    fn partition(&self, id: Uuid, name: &str, partition: i32) -> Option<TopicIdPartition> {
+        let topic = match id {
+            Uuid::ZERO if name == TopicName::METADATA => Uuid::METADATA_TOPIC,
+            Uuid::ZERO => self.shared.view(|view| view.topic_id(name))?,
+            id => id,
+        };
+        Some(TopicIdPartition { topic, partition })
+    }
+
+    /// The replica of a node, if that acts as leader.
+    pub(super) fn leading(&mut self, node: NodeId, partition: TopicIdPartition) -> Option<(Key, LeaderEpoch)> {
+        self.process(node)?;
+        let key = self.key(node, partition);
+        match self.replicas.get(&key).filter(|replica| replica.partition == partition)?.role {
+            Role::Leader(epoch) => Some((key, epoch)),
+            _ => None,
+        }
+    }
+
+    fn follower_fetches(
+        &mut self,
+        message: &Message,
+        (node, leader): (NodeId, NodeId),
+        request: &FetchRequest,
+    ) -> Option<()> {
+        is_from_replica(request).then_some(())?;
+        for (partition, high_watermark) in self.told.remove(&message.connection).unwrap_or_default() {
+            let key = self.key(node, partition);
+            if self
+                .replicas
+                .get(&key)
+                .is_some_and(|own| own.partition == partition && matches!(own.role, Role::Follower(_)))
+            {
+                self.raise_high_watermark(&key, high_watermark);
+            }
+        }
+        for (topic, one) in request.topics.iter().flat_map(|topic| topic.partitions.iter().map(move |one| (topic, one)))
+        {
+            let Some(partition) = self.partition(from_uuid(topic.topic_id), &topic.topic, one.partition) else {
+                continue;
+            };
+            let Some(key) = self.used(node, partition) else { continue };
+            let (leader_epoch, end) = (LeaderEpoch(one.current_leader_epoch), Offset(one.fetch_offset));
+            let replica = self.replica(&key);
+            if partition == TopicIdPartition::METADATA {
+                self.epoch_shown(node, leader_epoch);
+            } else if !matches!(replica.role, Role::Follower(known) | Role::Leader(known) if known >= leader_epoch) {
+                replica.role = Role::Follower(leader_epoch);
+                self.report(node, BecameFollower { partition, leader_epoch, leader: Some(leader) });
+            }
+            if partition != TopicIdPartition::METADATA {
+                self.move_start(&key, Offset(one.log_start_offset), None);
+            }
+            let Some((leading, _)) = self.leading(leader, partition).filter(|(_, epoch)| *epoch == leader_epoch) else {
+                continue;
+            };
+            let [own, other] = [&key, &leading].map(|key| self.replicas[key].log.epoch_at(end + -1));
+            if own.is_some() && own == other {
+                let copied = self.replica(&leading).copied.entry(node).or_default();
+                *copied = end.max(*copied);
+                if partition == TopicIdPartition::METADATA {
+                    self.advance_quorum(leader);
+                }
+            }
+        }
+        Some(())
+    }
+
+    fn fetch_answered(
+        &mut self,
+        message: &Message,
+        node: NodeId,
+        request: &FetchRequest,
+        response: &FetchResponse,
+    ) -> Option<()> {
+        let mut told = Vec::new();
+        for topic in &response.responses {
+            for one in topic.partitions.iter().filter(|one| one.error_code == 0) {
+                let Some(partition) = self.partition(from_uuid(topic.topic_id), &topic.topic, one.partition_index)
+                else {
+                    continue;
+                };
+                let asked = request
+                    .topics
+                    .iter()
+                    .filter(|asked| (&asked.topic_id, &asked.topic) == (&topic.topic_id, &topic.topic));
+                let asked =
+                    asked.flat_map(|asked| &asked.partitions).find(|asked| asked.partition == one.partition_index);
+                if let Some(asked) = asked.filter(|_| is_from_replica(request)) {
+                    self.lead(node, partition, LeaderEpoch(asked.current_leader_epoch));
+                }
+                let Some(key) = self.used(node, partition) else { continue };
+                // A follower that serves consumers has its high watermark from a message of its leader.
+                self.raise_high_watermark(&key, Offset(one.high_watermark));
+                if partition != TopicIdPartition::METADATA {
+                    self.move_start(&key, Offset(one.log_start_offset), None);
+                }
+                let is_usable = one.diverging_epoch.epoch < 0 && one.snapshot_id.end_offset < 0;
+                told.extend(is_usable.then_some((partition, Offset(one.high_watermark))));
+            }
+        }
+        is_from_replica(request).then(|| drop(self.told.insert(message.connection, told)))
+    }
+
+    fn acknowledged(&mut self, node: NodeId, response: &ProduceResponse) -> Option<()> {
+        for topic in &response.responses {
+            for one in topic.partition_responses.iter().filter(|one| one.error_code == 0) {
+                let Some(partition) = self.partition(from_uuid(topic.topic_id), &topic.name, one.index) else {
+                    continue;
+                };
+                let Some((key, leader_epoch)) = self.leading(node, partition) else { continue };
+                let (base, leader) = (Offset(one.base_offset), &self.replicas[&key]);
+                let Some(batch) = leader.log.batch_at(base) else { continue };
+                let end = batch.summary().end_offset();
+                let has_copy = |node: &&NodeId| {
+                    let replica = self.replicas.get(&(**node, key.1.clone()));
+                    leader.copied.get(node) >= Some(&end) || replica.is_some_and(|replica| replica.log.has(batch))
+                };
+                let isr_size = u32::try_from(self.hosts.keys().filter(has_copy).count()).unwrap_or(u32::MAX);
+                self.raise_high_watermark(&key, end);
+                let high_watermark = self.replica(&key).high_watermark;
+                self.report(
+                    node,
+                    Acknowledged { partition, leader_epoch, base, last: end + -1, high_watermark, isr_size },
+                );
+            }
+        }
+        Some(())
+    }
+
+    fn isr_proposed(&mut self, node: NodeId, request: &AlterPartitionRequest) -> Option<()> {
+        for fact in proposals(request) {
+            let is_current =
+                self.image.partition(fact.partition).is_some_and(|known| known.partition_epoch == fact.partition_epoch);
+            if is_current && self.leading(node, fact.partition).is_some_and(|(_, epoch)| epoch == fact.leader_epoch) {
+                self.report(node, fact);
+            }
+        }
+        Some(())
+    }
+
+    /// The leader may know the committed ISR from now on.
+    pub(super) fn tell_isr(&mut self, partition: TopicIdPartition) -> Option<()> {
+        let known = self.image.partition(partition)?;
+        let (leader, leader_epoch, partition_epoch) = (known.leader?, known.leader_epoch, known.partition_epoch);
+        let fact = IsrCommitted { partition, leader_epoch, partition_epoch, isr: known.isr.clone().into() };
+        let (key, _) = self.leading(leader, partition).filter(|(_, epoch)| *epoch == leader_epoch)?;
+        self.report(leader, fact);
+        self.commit_alone(&key)
+    }
+}
+
+fn proposals(request: &AlterPartitionRequest) -> impl Iterator<Item = IsrProposed> {
+    request.topics.iter().flat_map(|topic| {
+        topic.partitions.iter().map(|one| {
+            let members = one.new_isr.iter().chain(one.new_isr_with_epochs.iter().map(|member| &member.broker_id));
+            IsrProposed {
+                partition: TopicIdPartition { topic: from_uuid(topic.topic_id), partition: one.partition_index },
+                leader_epoch: LeaderEpoch(one.leader_epoch),
+                partition_epoch: PartitionEpoch(one.partition_epoch),
+                isr: members.map(|member| NodeId(member.0)).collect(),
+            }
+        })
+    })
+}

@@ -1,0 +1,162 @@
+//! Derives the facts of the lineage from what any Kafka shows: its files, and the messages that it sends.
+//!
+//! Disks and the network only put notes into an [`Inbox`]. A task reads them in the same simulated moment, and passes on the facts as
+//! if the nodes had reported them. docs/APACHE-KAFKA.md lists the evidence for each fact.
+
+mod checks;
+mod coordinators;
+mod frames;
+mod log_files;
+mod messages;
+mod quorum;
+mod replicas;
+#[cfg(test)]
+mod tests;
+
+pub(crate) use checks::is_judged;
+pub(super) use frames::Streams;
+
+use super::{Cluster, Shared, WorldObserver};
+use broker_core::metadata::MetadataImage;
+use broker_types::{LeaderEpoch, NodeId, Observation, Observer, Offset, TopicIdPartition};
+use frames::Message;
+use replicas::Replica;
+use sim::{ConnectionId, HostId, Incarnation, World};
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::task::{Poll, Waker};
+
+enum Note {
+    /// A file or a folder may have changed.
+    Path(NodeId, String),
+    Message(Message),
+    Closed(ConnectionId),
+}
+
+/// The notes that have not been read, and their reader.
+#[derive(Clone, Default)]
+pub(crate) struct Inbox(Arc<Mutex<(Vec<Note>, Option<Waker>)>>);
+
+impl Inbox {
+    fn lock(&self) -> MutexGuard<'_, (Vec<Note>, Option<Waker>)> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    fn post(&self, note: Note) {
+        let (notes, reader) = &mut *self.lock();
+        notes.push(note);
+        reader.take().into_iter().for_each(Waker::wake);
+    }
+
+    async fn take(&self) -> Vec<Note> {
+        std::future::poll_fn(|cx| {
+            let (notes, reader) = &mut *self.lock();
+            *reader = Some(cx.waker().clone());
+            if notes.is_empty() { Poll::Pending } else { Poll::Ready(std::mem::take(notes)) }
+        })
+        .await
+    }
+}
+
+/// One process of a node.
+struct Process {
+    incarnation: Incarnation,
+    /// The bytes in the segments of each folder when it started.
+    found: BTreeMap<String, u64>,
+    /// The newest quorum epoch in its messages.
+    quorum_epoch: Option<LeaderEpoch>,
+}
+
+struct Deriver {
+    world: World,
+    shared: Arc<Shared>,
+    hosts: BTreeMap<NodeId, HostId>,
+    voters: Arc<[(NodeId, HostId)]>,
+    log_dirs: u32,
+    processes: BTreeMap<NodeId, Process>,
+    /// By the name of their folder.
+    replicas: BTreeMap<(NodeId, String), Replica>,
+    /// The committed metadata.
+    image: MetadataImage,
+    quorum_leaders: BTreeSet<(LeaderEpoch, NodeId)>,
+    /// The newest leader epoch of each partition.
+    epochs: BTreeMap<TopicIdPartition, LeaderEpoch>,
+    /// The registered leader of each epoch, until it has begun to lead.
+    elected: BTreeMap<(TopicIdPartition, LeaderEpoch), NodeId>,
+    /// The high watermarks in the last response to a follower. Its next request shows that it has taken them over.
+    told: BTreeMap<ConnectionId, Vec<(TopicIdPartition, Offset)>>,
+    coordinators: coordinators::Coordinators,
+}
+
+/// Returns the task that derives the facts. Call it before a node runs.
+pub(crate) fn watch(cluster: &Cluster, inbox: Inbox, log_dirs: u32) -> impl Future<Output = ()> + Send + use<> {
+    for (&node, &host) in &cluster.hosts {
+        let inbox = inbox.clone();
+        cluster.world.on_disk_change(host, move |path| inbox.post(Note::Path(node, path.to_string_lossy().into())));
+    }
+    let mut deriver = Deriver {
+        world: cluster.world.clone(),
+        shared: cluster.shared.clone(),
+        hosts: cluster.hosts.clone(),
+        voters: cluster.voters.iter().map(|node| (*node, cluster.hosts[node])).collect(),
+        log_dirs,
+        processes: BTreeMap::new(),
+        replicas: BTreeMap::new(),
+        image: MetadataImage::new(),
+        quorum_leaders: BTreeSet::new(),
+        epochs: BTreeMap::new(),
+        elected: BTreeMap::new(),
+        told: BTreeMap::new(),
+        coordinators: coordinators::Coordinators::default(),
+    };
+    async move {
+        loop {
+            for note in inbox.take().await {
+                match note {
+                    Note::Path(node, path) => _ = deriver.path_changed(node, &path),
+                    Note::Message(message) => _ = deriver.message_sent(&message),
+                    Note::Closed(connection) => drop(deriver.told.remove(&connection)),
+                }
+            }
+        }
+    }
+}
+
+impl Deriver {
+    fn node_on(&self, host: HostId) -> Option<NodeId> {
+        self.hosts.iter().find(|(_, other)| **other == host).map(|(node, _)| *node)
+    }
+
+    /// `None` if the node is down. A new process has not opened any log.
+    fn process(&mut self, node: NodeId) -> Option<&mut Process> {
+        let host = *self.hosts.get(&node)?;
+        let incarnation = self.world.incarnation(host).filter(|_| self.world.is_up(host))?;
+        if self.processes.get(&node).is_none_or(|known| known.incarnation != incarnation) {
+            let mut found = BTreeMap::new();
+            for (path, bytes) in self.world.disk_snapshot(host).files() {
+                if let Some(folder) = path.strip_suffix(".log").and_then(|path| path.rsplit('/').nth(1)) {
+                    *found.entry(folder.to_owned()).or_default() += bytes;
+                }
+            }
+            self.processes.insert(node, Process { incarnation, found, quorum_epoch: None });
+            self.replicas.iter_mut().filter(|((of, _), _)| *of == node).for_each(|(_, replica)| replica.close());
+        }
+        self.processes.get_mut(&node)
+    }
+
+    fn observer(&self, node: NodeId) -> WorldObserver {
+        WorldObserver {
+            world: self.world.clone(),
+            shared: self.shared.clone(),
+            node,
+            host: self.hosts[&node],
+            incarnation: self.processes.get(&node).map_or(Incarnation(1), |process| process.incarnation),
+            voters: self.voters.clone(),
+            is_derived: true,
+        }
+    }
+
+    fn report(&self, node: NodeId, fact: impl Into<Observation>) {
+        self.observer(node).observe(fact.into());
+    }
+}

@@ -1,0 +1,152 @@
+//! The metadata quorum: its elections, and the records that it commits.
+
+use super::Deriver;
+use super::replicas::{Folder, Key, Role, control_record};
+use crate::cluster::removals::metadata;
+use broker_core::coordinator::Batch;
+use broker_types::lean::LeanSort;
+use broker_types::observation::{
+    DirectoryOffline, QuorumEpoch, QuorumFollower, QuorumLeader, QuorumResigned, QuorumVote,
+};
+use broker_types::{LeaderEpoch, NodeId, Observation, Observer, Offset, TopicIdPartition};
+use broker_wire::messages::VoteRequest;
+use broker_wire::record_batch::RecordBatch;
+use broker_wire::records::control::ControlRecord;
+use broker_wire::records::metadata::MetadataRecord;
+use serde::Deserialize;
+use std::error::Error;
+
+/// The file `quorum-state`.
+#[derive(Deserialize)]
+#[serde(rename_all = "camelCase")]
+struct State {
+    leader_id: i32,
+    leader_epoch: i32,
+}
+
+impl Deriver {
+    /// Votes and epochs are not taken from this file, because they bind a node only once it has told another.
+    pub(super) fn read_quorum_state(&mut self, key: &Key, folder: &Folder) -> Option<()> {
+        let state: State = serde_json::from_str(&folder.text("quorum-state")?).ok()?;
+        let (node, leader, epoch) = (key.0, NodeId(state.leader_id), LeaderEpoch(state.leader_epoch));
+        let key = self.used(node, TopicIdPartition::METADATA)?;
+        let role = match self.replica(&key).role {
+            Role::Leader(led) if led == epoch => return None,
+            _ if leader.0 < 0 || leader == node => Role::None,
+            _ => Role::Follower(epoch),
+        };
+        if self.change_role(&key, role) && role != Role::None {
+            self.report(node, QuorumFollower { epoch, leader });
+        }
+        Some(())
+    }
+
+    /// Returns whether it had another role.
+    fn change_role(&mut self, key: &Key, role: Role) -> bool {
+        let former = std::mem::replace(&mut self.replica(key).role, role);
+        if let Role::Leader(epoch) = former {
+            self.report(key.0, QuorumResigned { epoch });
+        }
+        former != role
+    }
+
+    /// A leader begins its epoch with a record that names it.
+    pub(super) fn lead_quorum(&mut self, key: &Key, batch: &RecordBatch) -> Option<()> {
+        let (start, epoch) = (batch.summary().base_offset, batch.summary().leader_epoch?);
+        let ControlRecord::LeaderChange(change) = control_record(batch)? else { return None };
+        if change.leader != key.0 || !self.quorum_leaders.insert((epoch, key.0)) {
+            return None;
+        }
+        self.change_role(key, Role::Leader(epoch));
+        let replica = self.replica(key);
+        replica.epoch_start = start;
+        replica.copied.clear();
+        self.report(key.0, QuorumLeader { epoch, start });
+        Some(())
+    }
+
+    /// A message may have waited for its connection, so only the first one of a process can show that its epoch went back.
+    pub(super) fn epoch_shown(&mut self, node: NodeId, epoch: LeaderEpoch) -> Option<()> {
+        let known = &mut self.process(node)?.quorum_epoch;
+        if *known < Some(epoch) {
+            *known = Some(epoch);
+            self.report(node, QuorumEpoch { epoch });
+        }
+        Some(())
+    }
+
+    /// `node` has sent this request, or has granted it.
+    pub(super) fn vote_given(&mut self, node: NodeId, request: &VoteRequest) -> Option<()> {
+        let asked = request.topics.first()?.partitions.first().filter(|asked| !asked.pre_vote)?;
+        let epoch = LeaderEpoch(asked.replica_epoch);
+        self.epoch_shown(node, epoch);
+        self.report(node, QuorumVote { epoch, candidate: NodeId(asked.replica_id.0) });
+        Some(())
+    }
+
+    /// Applies Raft's rule to the leader's disk and to the fetches of its followers. So the judge knows each record before any node
+    /// can act on it.
+    pub(super) fn advance_quorum(&mut self, node: NodeId) -> Option<()> {
+        let (key, _) = self.leading(node, TopicIdPartition::METADATA)?;
+        let synced = self.shared.with(|inner| inner.disks.safe_end(&self.world, node, self.hosts[&node]));
+        let leader = &self.replicas[&key];
+        let end_of =
+            |voter| if voter == node { synced } else { leader.copied.get(&voter).copied().unwrap_or_default() };
+        let mut ends: Vec<Offset> = self.voters.iter().map(|(voter, _)| end_of(*voter)).collect();
+        ends.lean_sort();
+        let committed = ends[(ends.len() - 1) / 2];
+        (committed > leader.epoch_start).then(|| self.raise_high_watermark(&key, committed))
+    }
+
+    pub(super) fn replay_metadata(&mut self, key: &Key) {
+        let leader = &self.replicas[key];
+        let committed = leader.log.from(self.image.end().offset);
+        let committed = committed.take_while(|batch| batch.summary().end_offset() <= leader.high_watermark);
+        for batch in committed.cloned().collect::<Vec<_>>() {
+            if let Err(error) = self.replay_batch(key.0, &batch) {
+                let base = batch.summary().base_offset;
+                return self
+                    .shared
+                    .give_up(format!("the judge cannot replay the metadata log at offset {base}: {error}"));
+            }
+        }
+    }
+
+    fn replay_batch(&mut self, node: NodeId, batch: &RecordBatch) -> Result<(), Box<dyn Error>> {
+        let (summary, end) = (batch.summary(), self.image.end().offset);
+        let (base, epoch) = (summary.base_offset, summary.leader_epoch.unwrap_or_default());
+        if base != end {
+            return Err(format!("the next batch should begin at offset {end}").into());
+        }
+        let batch = Batch { base, last: summary.last_from(base), epoch, records: metadata(batch)?, transaction: None };
+        let changes = self.image.try_replay(&batch)?;
+        for record in &batch.records {
+            match record {
+                MetadataRecord::FeatureLevel(feature) => {
+                    self.shared.with(|inner| inner.features.insert((*feature.name).to_owned(), feature.level));
+                }
+                // A broker names its remaining directories when one has failed.
+                MetadataRecord::BrokerRegistrationChange(change) if !change.log_dirs.is_empty() => {
+                    self.report(change.broker, DirectoryOffline { directory: 0 });
+                }
+                _ => {}
+            }
+        }
+        let mut changed = Vec::new();
+        for change in &changes {
+            let Observation::PartitionChanged(fact) = change else { continue };
+            let was_elected = self.epochs.insert(fact.partition, fact.leader_epoch) == Some(fact.leader_epoch);
+            self.elected.extend(
+                fact.leader.filter(|_| !was_elected).map(|leader| ((fact.partition, fact.leader_epoch), leader)),
+            );
+            changed.push(fact.partition);
+        }
+        if !changes.is_empty() {
+            self.observer(node).replayed(base, changes);
+        }
+        for partition in changed {
+            self.tell_isr(partition);
+        }
+        Ok(())
+    }
+}

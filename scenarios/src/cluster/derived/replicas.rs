@@ -1,0 +1,390 @@
+//! What the files of a replica show: its log is opened, grows, is truncated, loses its beginning, or is compacted.
+
+use super::Deriver;
+use super::log_files::Log;
+use crate::cluster::log_dir;
+use crate::cluster::removals::stored;
+use crate::recorder::moment;
+use broker_types::observation::{
+    Appended, BecameLeader, Cleaned, Decided, Expired, HighWatermark, LogLoaded, LogStart, ReplicaPlaced,
+    ReplicaRemoved, TransactionMarker, Truncated,
+};
+use broker_types::{LeaderEpoch, NodeId, Offset, ReplicaRole, TopicIdPartition, TopicName, Uuid};
+use broker_wire::record_batch::RecordBatch;
+use broker_wire::records::control::ControlRecord;
+use sim::DiskSnapshot;
+use std::collections::BTreeMap;
+
+/// A node, and the name of a folder in one of its log directories.
+pub(super) type Key = (NodeId, String);
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Role {
+    None,
+    Follower(LeaderEpoch),
+    Leader(LeaderEpoch),
+}
+
+pub(super) struct Replica {
+    pub(super) partition: TopicIdPartition,
+    /// Until the current process has opened the log, this is what the former one had.
+    pub(super) log: Log,
+    pub(super) is_open: bool,
+    directory: u32,
+    /// It can be inside the first segment.
+    pub(super) start: Offset,
+    pub(super) high_watermark: Offset,
+    pub(super) role: Role,
+    /// While it leads: where its epoch starts, and up to where each follower has shown that it has this log.
+    pub(super) epoch_start: Offset,
+    pub(super) copied: BTreeMap<NodeId, Offset>,
+    /// A log cleaner has worked in its folder.
+    is_cleaned: bool,
+}
+
+impl Replica {
+    fn new(partition: TopicIdPartition) -> Self {
+        Replica {
+            partition,
+            log: Log::default(),
+            is_open: false,
+            directory: 0,
+            start: Offset::ZERO,
+            high_watermark: Offset::ZERO,
+            role: Role::None,
+            epoch_start: Offset::ZERO,
+            copied: BTreeMap::new(),
+            is_cleaned: false,
+        }
+    }
+
+    pub(super) fn close(&mut self) {
+        (self.is_open, self.role) = (false, Role::None);
+    }
+}
+
+/// The files in a replica's folder at this moment.
+pub(super) struct Folder {
+    pub(super) disk: DiskSnapshot,
+    /// With a slash at the end.
+    pub(super) path: String,
+    directory: u32,
+}
+
+impl Folder {
+    pub(super) fn text(&self, name: &str) -> Option<String> {
+        Some(String::from_utf8_lossy(&self.disk.read(&format!("{}{name}", self.path))?).into_owned())
+    }
+}
+
+pub(super) fn control_record(batch: &RecordBatch) -> Option<ControlRecord> {
+    let record = batch.header().is_control().then(|| batch.records(batch.size()).ok()?.next()?.ok())??;
+    ControlRecord::decode(&record.key?, &record.value?).ok()
+}
+
+/// The decision in a batch that ends a transaction.
+pub(super) fn marker(batch: &RecordBatch) -> Option<broker_types::EndTransactionMarker> {
+    if let ControlRecord::EndTransaction(marker) = control_record(batch)? { Some(marker) } else { None }
+}
+
+impl Deriver {
+    pub(super) fn replica(&mut self, key: &Key) -> &mut Replica {
+        self.replicas.get_mut(key).expect("its folder was found")
+    }
+
+    pub(super) fn key(&self, node: NodeId, partition: TopicIdPartition) -> Key {
+        match partition {
+            TopicIdPartition::METADATA => (node, format!("{}-0", TopicName::METADATA)),
+            _ => (node, self.shared.view(|view| view.partition_name(partition))),
+        }
+    }
+
+    fn folder(&self, (node, name): &Key) -> Option<Folder> {
+        (1..=self.log_dirs).find_map(|directory| {
+            let path = format!("{}/{name}/", log_dir(directory));
+            Some(Folder { disk: self.world.folder_snapshot(self.hosts[node], &path)?, path, directory })
+        })
+    }
+
+    /// Finds out whose log a folder has. `None` if its topic does not exist.
+    fn identify(&mut self, key: &Key, folder: &Folder) -> Option<TopicIdPartition> {
+        let (topic, index) = key.1.rsplit_once('-')?;
+        let partition = if topic == TopicName::METADATA {
+            TopicIdPartition::METADATA
+        } else {
+            let current = TopicIdPartition {
+                topic: self.shared.view(|view| view.topic_id(topic))?,
+                partition: index.parse().ok()?,
+            };
+            let written =
+                folder.text("partition.metadata").and_then(|text| Uuid::parse(text.split_once("topic_id:")?.1.trim()));
+            let known = self.replicas.get(key).map(|known| known.partition.topic);
+            Some(current).filter(|_| written.or(known).is_none_or(|id| id == current.topic))?
+        };
+        if self.replicas.get(key).is_none_or(|known| known.partition != partition) {
+            self.replicas.insert(key.clone(), Replica::new(partition));
+        }
+        Some(partition)
+    }
+
+    pub(super) fn path_changed(&mut self, node: NodeId, path: &str) -> Option<()> {
+        self.process(node)?;
+        let mut names = path.split('/').skip(2);
+        let (key, file) = ((node, names.next()?.to_owned()), names.next().unwrap_or_default());
+        let is_segment = file.contains(".log");
+        if !is_segment && !["", "leader-epoch-checkpoint", "quorum-state"].contains(&file) {
+            return None;
+        }
+        let Some(folder) = self.folder(&key) else { return self.removed(&key) };
+        let partition = self.identify(&key, &folder)?;
+        self.replica(&key).is_cleaned |= is_segment && !file.ends_with(".log") && !file.ends_with(".deleted");
+        // A log with records counts as open only once its node uses it, because recovery may still shorten it.
+        let is_empty = || folder.disk.files().all(|(path, bytes)| bytes == 0 || !path.ends_with(".log"));
+        if self.replica(&key).is_open {
+            self.read(&key, &folder);
+        } else if is_segment && is_empty() {
+            self.open(&key, &folder);
+        }
+        match partition {
+            TopicIdPartition::METADATA if is_segment => self.advance_quorum(node),
+            TopicIdPartition::METADATA => self.read_quorum_state(&key, &folder),
+            _ if is_segment => None,
+            _ => {
+                let checkpoint = folder.text("leader-epoch-checkpoint")?;
+                let (epoch, _) = checkpoint.lines().last()?.split_once(' ')?;
+                self.lead(node, partition, LeaderEpoch(epoch.parse().ok()?))
+            }
+        }
+    }
+
+    fn removed(&mut self, key: &Key) -> Option<()> {
+        let partition = self.replicas.get(key)?.partition;
+        let registration = self.image.partition(partition);
+        // Between two renames, a log that moves is in no directory.
+        if self.log_dirs > 1 && registration.is_some_and(|known| known.replicas.contains(&key.0)) {
+            return None;
+        }
+        self.replicas.remove(key);
+        registration.map(|_| self.report(key.0, ReplicaRemoved { partition }))
+    }
+
+    /// The replica of a node that has shown that it uses the log.
+    pub(super) fn used(&mut self, node: NodeId, partition: TopicIdPartition) -> Option<Key> {
+        self.process(node)?;
+        let key = self.key(node, partition);
+        if !self.replicas.get(&key).is_some_and(|known| known.is_open && known.partition == partition) {
+            let folder = self.folder(&key)?;
+            self.identify(&key, &folder).filter(|found| *found == partition)?;
+            self.open(&key, &folder)?;
+        }
+        Some(key)
+    }
+
+    fn open(&mut self, key: &Key, folder: &Folder) -> Option<()> {
+        let mut log = Log::default();
+        log.update(&folder.disk, &folder.path).ok()?;
+        let found = self.process(key.0)?.found.remove(&key.1).unwrap_or(0);
+        let replica = self.replica(key);
+        let (partition, is_cleaned) = (replica.partition, replica.is_cleaned);
+        let loaded = LogLoaded {
+            partition,
+            log_start: log.start(),
+            log_end: log.end(),
+            high_watermark: Offset::ZERO,
+            truncated_bytes: if is_cleaned { 0 } else { found.saturating_sub(log.bytes()) },
+            last_epoch: log.last_epoch(),
+        };
+        let former = std::mem::replace(
+            replica,
+            Replica { is_open: true, start: log.start(), log, is_cleaned, ..Replica::new(partition) },
+        );
+        self.place(key, folder.directory);
+        self.report(key.0, loaded);
+        // Recovery completes the work of a cleaner.
+        if is_cleaned {
+            self.report_cleaning(key, &former.log);
+        }
+        Some(())
+    }
+
+    fn place(&mut self, key: &Key, directory: u32) {
+        let replica = self.replica(key);
+        let (partition, former) = (replica.partition, std::mem::replace(&mut replica.directory, directory));
+        if former != directory && self.log_dirs > 1 && partition != TopicIdPartition::METADATA {
+            self.report(key.0, ReplicaPlaced { partition, directory, has_moved: former != 0 });
+        }
+    }
+
+    /// Reports how an open log has changed.
+    fn read(&mut self, key: &Key, folder: &Folder) -> Option<()> {
+        let replica = self.replica(key);
+        let (partition, mut shared) = (replica.partition, replica.log.end());
+        if let Some(former) = replica.log.update(&folder.disk, &folder.path).ok()? {
+            let (from, start, end) = (shared, replica.log.start(), replica.log.end());
+            let gone = former.from(start).find(|batch| !replica.log.has(batch)).filter(|_| !replica.is_cleaned);
+            shared = gone.map_or(from, |batch| batch.summary().base_offset).min(end);
+            // A truncation removes the later segments first, one by one.
+            if shared < end && end == from {
+                replica.log = former;
+                return None;
+            }
+            if shared < from {
+                (replica.start, replica.high_watermark) =
+                    (replica.start.min(shared), replica.high_watermark.min(shared));
+                self.report(key.0, Truncated { partition, from, to: shared });
+            }
+            self.move_start(key, start, Some(&former));
+            self.report_cleaning(key, &former);
+        }
+        self.place(key, folder.directory);
+        let new: Vec<RecordBatch> = self.replica(key).log.from(shared).cloned().collect();
+        new.iter().for_each(|batch| self.appended(key, batch));
+        Some(())
+    }
+
+    fn appended(&mut self, key: &Key, batch: &RecordBatch) {
+        let (summary, partition) = (batch.summary(), self.replica(key).partition);
+        let (base, leader_epoch) = (summary.base_offset, summary.leader_epoch.unwrap_or_default());
+        match partition {
+            TopicIdPartition::METADATA => self.lead_quorum(key, batch),
+            _ => self.lead_from(key, leader_epoch, base),
+        };
+        let leads = self.replica(key).role == Role::Leader(leader_epoch);
+        let appended = Appended {
+            partition,
+            base,
+            last: summary.last_from(base),
+            leader_epoch,
+            size: summary.size,
+            crc: summary.crc,
+            producer: summary.producer,
+            is_transactional: summary.is_transactional,
+            is_control: summary.is_control,
+            role: if leads { ReplicaRole::Leader } else { ReplicaRole::Follower },
+        };
+        self.report(key.0, appended);
+        if let (true, Some(stamp), Some(marker)) = (leads, summary.producer, marker(batch)) {
+            let (commit, coordinator_epoch) = (marker.commit, marker.coordinator_epoch);
+            let (producer, producer_epoch) = (stamp.id, stamp.epoch);
+            self.report(
+                key.0,
+                TransactionMarker { partition, offset: base, producer, producer_epoch, coordinator_epoch, commit },
+            );
+        }
+        if leads {
+            self.commit_alone(key);
+        }
+    }
+
+    /// Reports the segments that lack batches of the `former` log.
+    fn report_cleaning(&self, key: &Key, former: &Log) {
+        let Replica { partition, ref log, .. } = self.replicas[key];
+        let active = log.segments.last().map_or(Offset::ZERO, |last| last.base);
+        for pair in log.segments.windows(2) {
+            let (from, until) = (pair[0].base, pair[1].base);
+            if former.from(from).take_while(|batch| batch.summary().base_offset < until).all(|batch| log.has(batch)) {
+                continue;
+            }
+            let (fact, at) =
+                (Cleaned { partition, from, until, active, decided: self.decided(key.0) }, moment(self.world.now()));
+            self.report(key.0, fact);
+            self.shared.judge(|judge| match pair[0].batches.iter().map(stored).collect::<Option<Vec<_>>>() {
+                Some(kept) => judge.records_removed(at, &fact, &kept),
+                None => judge.rewritten_unseen(at, &fact),
+            });
+        }
+    }
+
+    fn decided(&self, node: NodeId) -> Decided {
+        let wall_ms = self.world.env(self.hosts[&node]).map_or(0, |env| env.wall().0);
+        Decided { wall_ms, metadata_end: self.shared.metadata_end(node).unwrap_or_default() }
+    }
+
+    /// The log starts at `start` or later. `former` is the log before its first segments were deleted.
+    pub(super) fn move_start(&mut self, key: &Key, start: Offset, former: Option<&Log>) {
+        let (node, partition) = (key.0, self.replica(key).partition);
+        if start <= self.replica(key).start {
+            return;
+        }
+        // Only committed records are deleted.
+        self.raise_high_watermark(key, start);
+        let is_requested =
+            |judge: &mut checker::WhiteBox| judge.context().deleted_below.get(&partition) >= Some(&start);
+        if partition != TopicIdPartition::METADATA && self.shared.judge(is_requested) == Some(false) {
+            let fact = Expired { partition, until: start, decided: self.decided(node) };
+            let segments = former.unwrap_or(&self.replicas[key].log).segments.iter().map(|segment| segment.stored());
+            let (segments, topic) =
+                (segments.collect::<Option<Vec<_>>>(), key.1.rsplit_once('-').unwrap_or_default().0);
+            let rules = self.shared.settings(|settings| settings.removal_rules(topic, node, fact.decided.metadata_end));
+            self.report(node, fact);
+            self.shared.judge(|judge| match &segments {
+                Some(segments) => judge.expired(moment(self.world.now()), node, &fact, rules, segments),
+                None => judge.deletion_requested(partition, start),
+            });
+        }
+        self.replica(key).start = start;
+        self.report(node, LogStart { partition, log_start: start });
+    }
+
+    /// The node acts as the leader of this epoch, if it was elected for it.
+    pub(super) fn lead(&mut self, node: NodeId, partition: TopicIdPartition, epoch: LeaderEpoch) -> Option<()> {
+        self.elected.get(&(partition, epoch)).filter(|elected| **elected == node)?;
+        let key = self.used(node, partition)?;
+        let start = self.replica(&key).log.end();
+        self.lead_from(&key, epoch, start)
+    }
+
+    fn lead_from(&mut self, key: &Key, leader_epoch: LeaderEpoch, start: Offset) -> Option<()> {
+        let partition = self.replica(key).partition;
+        self.elected.get(&(partition, leader_epoch)).filter(|elected| **elected == key.0)?;
+        self.elected.retain(|(id, epoch), node| (*id, *node) != (partition, key.0) || *epoch > leader_epoch);
+        let replica = self.replica(key);
+        (replica.role, replica.epoch_start) = (Role::Leader(leader_epoch), start);
+        replica.copied.clear();
+        // If it has a successor already, the ISR of its own epoch is not known any more.
+        let registration = self.image.partition(partition).filter(|known| known.leader_epoch == leader_epoch);
+        let isr = registration.map_or(vec![key.0], |known| known.isr.clone()).into();
+        self.report(key.0, BecameLeader { partition, leader_epoch, start, isr });
+        self.coordinator_elected(key, leader_epoch, start);
+        self.commit_alone(key)
+    }
+
+    /// A leader without followers sends no message with its high watermark.
+    pub(super) fn commit_alone(&mut self, key: &Key) -> Option<()> {
+        let Replica { partition, role, ref log, high_watermark, .. } = self.replicas[key];
+        let (known, log_end) = (self.image.partition(partition)?, log.end());
+        if role != Role::Leader(known.leader_epoch) || known.isr != [key.0] || high_watermark >= log_end {
+            return None;
+        }
+        if known.replicas == [key.0] {
+            self.raise_high_watermark(key, log_end);
+        } else if self.shared.judge(|judge| judge.context().rules(partition).min_isr <= 1)? {
+            // A replica that is about to join may hold it back, so the judge does not get it.
+            let (leader_epoch, role) = (known.leader_epoch, ReplicaRole::Leader);
+            let fact = HighWatermark { partition, leader_epoch, high_watermark: log_end, log_end, role };
+            self.shared.with(|inner| inner.view.observe(self.world.now(), key.0, &fact.into()));
+        }
+        Some(())
+    }
+
+    /// The high watermark of a replica is at least `to`.
+    pub(super) fn raise_high_watermark(&mut self, key: &Key, to: Offset) {
+        let replica = self.replica(key);
+        let (partition, log_end) = (replica.partition, replica.log.end());
+        let (leader_epoch, role, high_watermark) = match replica.role {
+            Role::Leader(epoch) => (epoch, ReplicaRole::Leader, to),
+            Role::Follower(epoch) => (epoch, ReplicaRole::Follower, to.min(log_end)),
+            Role::None => return,
+        };
+        if high_watermark <= replica.high_watermark {
+            return;
+        }
+        replica.high_watermark = high_watermark;
+        self.report(key.0, HighWatermark { partition, leader_epoch, high_watermark, log_end, role });
+        match (role, partition) {
+            (ReplicaRole::Follower, _) => {}
+            (_, TopicIdPartition::METADATA) => self.replay_metadata(key),
+            _ => self.replay_coordinator(key, leader_epoch),
+        }
+    }
+}
