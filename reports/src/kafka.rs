@@ -25,6 +25,8 @@ pub struct Kafka {
     pub java: String,
     /// A thread was switched out after seconds of real time, so the same seed can give another run.
     pub has_forced_switch: bool,
+    /// The name of the known bug that explains the run's violations.
+    pub known_bug: Option<String>,
     first_lines: Vec<NodeLine>,
     last_lines: VecDeque<NodeLine>,
     /// The number of lines between those.
@@ -58,6 +60,12 @@ impl Kafka {
         self.first_lines.iter().chain(&self.last_lines)
     }
 
+    /// Whether a line has all of these parts.
+    #[must_use]
+    pub fn has_logged(&self, parts: &[&str]) -> bool {
+        self.lines().any(|line| parts.iter().all(|part| line.text.contains(part)))
+    }
+
     /// The logs of all nodes, with simulated times.
     #[must_use]
     pub fn text(&self, timeline: &Timeline) -> String {
@@ -72,7 +80,7 @@ impl Kafka {
     }
 
     pub(crate) fn json(&self) -> Value {
-        json!({ "version": self.version, "jars": self.jars, "java": self.java, "repeatable": !self.has_forced_switch })
+        json!({ "version": self.version, "jars": self.jars, "java": self.java, "known_bug": self.known_bug, "repeatable": !self.has_forced_switch })
     }
 }
 

@@ -98,7 +98,9 @@ fn fetch(version: &str, folder: &Path) -> Result<(), String> {
             ));
         }
         (_, error) => {
-            return Err(format!("Maven could not fetch Apache Kafka {version}; try again, {by_hand}. It says: {error}"));
+            return Err(format!(
+                "Maven could not fetch Apache Kafka {version}; try again, {by_hand}. It says: {error}"
+            ));
         }
     }
     // Another process may have been faster.

@@ -5,7 +5,10 @@
 mod inspect;
 mod jars;
 mod java;
+mod known;
 mod scenarios;
+
+pub(crate) use known::name_known_bug;
 
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};

@@ -1,7 +1,8 @@
 //! Which scenarios Apache Kafka can run.
 
 use super::{Apache, Software, release};
-use crate::file::{Action, Cluster, GroupProtocol, Scenario, Workload};
+use crate::cluster::derived;
+use crate::file::{Action, Cluster, EventKind, GroupProtocol, Predicate, Scenario, Subject, Trigger, Workload};
 use crate::swarm;
 use broker_types::lean::LeanSort;
 
@@ -30,6 +31,14 @@ impl Software {
             for word in scenario.actions().map(|action| action.word()) {
                 let refused = REFUSED_STEPS.iter().find(|(words, _)| words.contains(&word));
                 all.extend(refused.map(|(_, why)| (format!("the step `{word}`"), (*why).to_owned())));
+            }
+            let events = scenario.steps.iter().filter_map(|step| match &step.trigger {
+                Trigger::On(on) => Some(on.event),
+                Trigger::When(Predicate { subject: Subject::Mark(mark), .. }) => Some(EventKind::Mark(mark.0)),
+                _ => None,
+            });
+            for event in events.filter(|event| !derived::is_seen(*event)) {
+                all.push((format!("a step that waits for `{event}`"), "no file or message shows that".to_owned()));
             }
             if scenario.workloads.iter().any(|workload| matches!(workload, Workload::Access(_))) {
                 all.push(("the workload `access`".to_owned(), "its nodes have no logins here".to_owned()));

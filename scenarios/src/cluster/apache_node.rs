@@ -15,6 +15,7 @@ use std::net::SocketAddrV4;
 use std::pin::Pin;
 use std::sync::Arc;
 use std::task::{Context, Poll};
+use std::time::Duration;
 use tokio::sync::oneshot;
 
 /// The kind of the trace's event for a node. Payload: the hash of its calls, bytes and output so far.
@@ -24,6 +25,9 @@ const SIGTERM: u8 = 15;
 const HOME: &str = "/kafka";
 /// A longer line of output is broken.
 const MAX_LINE_BYTES: usize = 1 << 16;
+const MAX_ERROR_CHARS: usize = 400;
+/// How long a process may take to end after a fatal error.
+const SHUTDOWN: Duration = Duration::from_secs(5);
 
 /// One core, and no compiler or collector whose threads could spin. A small heap is enough for the traffic of a scenario.
 const JAVA_OPTIONS: &[&str] = &[
@@ -91,8 +95,9 @@ struct Process<'a> {
     stopping: Option<oneshot::Receiver<()>>,
     /// The output since the end of the last line.
     line: Vec<u8>,
-    /// The first error that it has logged, and the exception after it.
+    /// The error that may have ended it, the exception after that, and the time.
     error: Vec<String>,
+    failed_at: Duration,
 }
 
 impl Node {
@@ -100,9 +105,12 @@ impl Node {
         self.hosts[&self.id]
     }
 
+    fn now(&self) -> Duration {
+        Duration::from_nanos(moment(self.world.now()).0)
+    }
+
     fn log(&self, line: &str) {
-        let at = std::time::Duration::from_nanos(moment(self.world.now()).0);
-        self.shared.with(|inner| inner.kafka.log(at, self.id, line));
+        self.shared.with(|inner| inner.kafka.log(self.now(), self.id, line));
     }
 
     /// Does what `kafka-storage format` does, for the directories that are new.
@@ -145,22 +153,27 @@ impl Node {
         self.format(kafka, cluster_id, &directories);
         let (stop, stopping) = oneshot::channel();
         self.shared.with(|inner| inner.stoppers.insert(self.id, stop));
-        let mut process = Process { node: self, stopping: Some(stopping), line: Vec::new(), error: Vec::new() };
-        let end = sim_guest::run(self.env.clone(), &self.program(kafka, &properties, &directories), &mut process).await;
-        let name = node_name(self.id);
-        let how = match end {
-            End::Exited(code) => format!("{name} exited with code {code}"),
-            End::Failed(failure @ Failure::Disk(_)) => format!("{name} did not start: {failure}"),
-            End::Failed(failure) => {
-                self.shared.give_up(format!("{name}: {failure}"));
-                format!("{name}: {failure}")
-            }
-            _ => format!("{name} was ended by a signal"),
+        let mut process = Process {
+            node: self,
+            stopping: Some(stopping),
+            line: Vec::new(),
+            error: Vec::new(),
+            failed_at: Duration::ZERO,
         };
-        self.log(&how);
+        let end = sim_guest::run(self.env.clone(), &self.program(kafka, &properties, &directories), &mut process).await;
+        let how = match end {
+            End::Exited(code) => format!("exited with code {code}"),
+            End::Failed(failure @ Failure::Disk(_)) => format!("did not start: {failure}"),
+            End::Failed(failure) => {
+                self.shared.give_up(format!("{}: {failure}", node_name(self.id)));
+                format!("was ended: {failure}")
+            }
+            _ => "was ended by a signal".to_owned(),
+        };
+        self.log(&format!("The process {how}"));
         if process.stopping.is_some() {
-            let how = [how].into_iter().chain(process.error).collect::<Vec<_>>().join(": ");
-            self.shared.with(|inner| inner.exits.insert(self.id, how));
+            let how = [how].into_iter().chain(process.error).filter(|part| !part.is_empty()).collect::<Vec<_>>();
+            self.shared.with(|inner| inner.exits.insert(self.id, (self.now(), how.join(": "))));
             return false;
         }
         self.world.disk_snapshot(self.host()).len(&format!("{DATA}/.kafka_cleanshutdown")).is_some()
@@ -184,9 +197,15 @@ impl sim_guest::Host for Process<'_> {
             let is_logged = ["INFO ", "WARN ", "ERROR "].iter().any(|level| line.starts_with(level));
             let is_error = ["ERROR ", "Error", "Exception in "].iter().any(|start| line.starts_with(start));
             self.node.log(&line);
-            if self.error.is_empty() && is_error || self.error.len() == 1 {
-                self.error.push(if self.error.is_empty() || !is_logged { line } else { "no exception".to_owned() });
+            let short = || line.chars().take(MAX_ERROR_CHARS).collect();
+            match self.error.len() {
+                1 => self.error.push(if is_logged { String::new() } else { short() }),
+                0 if is_error => self.error.push(short()),
+                // Its shutdown logs further errors, but an error that it has survived is not the cause.
+                _ if is_error && self.node.now() > self.failed_at + SHUTDOWN => self.error = vec![short()],
+                _ => continue,
             }
+            self.failed_at = self.node.now();
         }
     }
 

@@ -34,7 +34,7 @@ pub use view::{PartitionView, View};
 use crate::file::{GroupProtocol, Scenario};
 use broker_server::{Broker, Config, MetadataView};
 use broker_types::lean::LeanCollect;
-use broker_types::observation::{Decided, HighWatermark, Silent, SnapshotLoaded, SnapshotWritten};
+use broker_types::observation::{Decided, HighWatermark, SnapshotLoaded, SnapshotWritten};
 use broker_types::{ErrorCode, Mark, NodeId, Observation, Observer, Offset, ReplicaRole, TopicIdPartition, Uuid};
 use broker_wire::records::control::VoterListener;
 use checker::{ClientFailure, Conditions, LossKind, WhiteBox};
@@ -96,8 +96,8 @@ struct Inner {
     /// Why derived facts are incomplete.
     unreadable: Option<String>,
     kafka: reports::kafka::Kafka,
-    /// How the last process of Apache Kafka on a node has ended by itself.
-    exits: BTreeMap<NodeId, String>,
+    /// When and how a process of Apache Kafka has last ended by itself on each node: `exited with code 1: ...`.
+    exits: BTreeMap<NodeId, (std::time::Duration, String)>,
 }
 
 impl Shared {
@@ -340,7 +340,13 @@ impl Shared {
 
     /// How a process of Apache Kafka has ended by itself, with its exception.
     pub(crate) fn exit_of(&self, node: NodeId) -> Option<String> {
-        self.with(|inner| inner.exits.get(&node).cloned())
+        self.with(|inner| Some(format!("{} {}", node_name(node), inner.exits.get(&node)?.1)))
+    }
+
+    /// A sentence for each such node, unless that was before the traffic.
+    pub(crate) fn exits(&self) -> Vec<String> {
+        let exits = self.with(|inner| inner.exits.clone()).into_iter().filter(|(_, (at, _))| !at.is_zero());
+        exits.map(|(node, (at, how))| format!("At {}, {} {how}", reports::text::moment(at), node_name(node))).collect()
     }
 
     /// Takes the logs of Apache Kafka, after the run.
@@ -432,7 +438,11 @@ impl Cluster {
                             }
                             return;
                         }
-                        let observer: Arc<dyn Observer> = if software.is_derived { Arc::new(Silent) } else { observer };
+                        let observer: Arc<dyn Observer> = if software.is_derived {
+                            derived::unheard(observer.world.seed().0, node)
+                        } else {
+                            observer
+                        };
                         if shared.joins(node) {
                             replace_voters_by_addresses(&mut properties);
                         }
@@ -754,6 +764,8 @@ impl Observer for WorldObserver {
             if let Some(judge) = &mut inner.judge {
                 if let Observation::HighWatermark(HighWatermark { partition, role: ReplicaRole::Leader, .. }) = fact
                     && partition == TopicIdPartition::METADATA
+                    // In Apache Kafka, a single voter commits a record just before it syncs it.
+                    && !(self.is_derived && self.voters.len() == 1)
                 {
                     for (voter, host) in self.voters.iter() {
                         judge.metadata_is_safe(*voter, inner.disks.safe_end(&self.world, *voter, *host));

@@ -29,6 +29,9 @@ pub struct Done {
     pub took: Duration,
 }
 
+/// Comes before the name of a bug of Apache Kafka.
+pub(super) const KNOWN: &str = "known: ";
+
 impl Done {
     /// Whether the run had the expected verdict, and was the same in another process if it was repeated.
     #[must_use]
@@ -47,7 +50,7 @@ impl Done {
         }
     }
 
-    /// The check that was violated first, or the reason of any other result. Together with the scenario it identifies a failure.
+    /// The check that was violated first, a known bug of Apache Kafka, or the reason of any other result. Together with the scenario it identifies a failure.
     #[must_use]
     pub fn check(&self) -> String {
         if matches!(self.compared, Some(Compared::Different { .. })) {
@@ -56,7 +59,9 @@ impl Done {
         match &self.ending {
             Ending::Panicked(_) => "panic".to_owned(),
             Ending::Judged(report) if report.verdict == Verdict::Violation => {
-                reports::first_check(report).unwrap_or("violation").to_owned()
+                let known = report.timeline.kafka.as_ref().and_then(|kafka| kafka.known_bug.as_ref());
+                let check = reports::first_check(report).unwrap_or("violation");
+                known.map_or_else(|| check.to_owned(), |bug| format!("{KNOWN}{bug}"))
             }
             Ending::Judged(report) => match report.reasons.first() {
                 Some(reason) => format!("{}: {}", report.verdict, without_numbers(reason)),

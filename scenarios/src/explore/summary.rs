@@ -267,7 +267,9 @@ impl Summary {
         };
         let sorted = |groups: &BTreeMap<String, Failure>| {
             let mut groups: Vec<FailureReport> = groups.values().map(failure).collect();
-            groups.lean_sort_by_key(|group| std::cmp::Reverse(group.count));
+            groups.lean_sort_by_key(|group| {
+                (group.check.starts_with(super::done::KNOWN), std::cmp::Reverse(group.count))
+            });
             groups
         };
         let (mut remarks, mut gaps) = (Vec::new(), Vec::new());

@@ -76,7 +76,7 @@ impl Notes {
         let mut checks = judge.finish(&end);
         checks.extend(checker::converged(&end, &context));
         checks.extend(expected_by);
-        for check in checks.iter_mut().filter(|check| context.is_derived && !derived::is_judged(&check.id)) {
+        for check in checks.iter_mut().filter(|check| !derived::is_judged(&check.id, &scenario.cluster.software)) {
             *check = CheckResult::new(&check.id);
         }
         Evidence {

@@ -3,7 +3,8 @@
 use super::evidence::Evidence;
 use super::options::Options;
 use super::rules;
-use crate::file::{Scenario, Workload};
+use crate::cluster::derived;
+use crate::file::{EventKind, Scenario, Workload};
 use crate::outside::{NOT_REPEATABLE, Seen};
 use crate::planted_bugs;
 use crate::recorder::moment;
@@ -38,6 +39,10 @@ pub(super) fn judge(
     let mut checks = evidence.checks;
     let (of_history, harmed) = checker::judge_and_count(&history, &evidence.context);
     checks.extend(of_history);
+    // Without all facts, a finding may be a legal loss that the judge has missed.
+    if evidence.shared.unreadable().is_some() {
+        checks.iter_mut().for_each(|check| *check = CheckResult::new(&check.id));
+    }
     checks.push(no_panic(panics));
     let cluster_failed = checks.iter().any(|check| check.outcome == CheckOutcome::Violation);
     let judged = evidence.outside.as_ref().map(|outside| {
@@ -50,7 +55,11 @@ pub(super) fn judge(
     let (acked, read) = evidence.recorder.counts();
     report.marks =
         evidence.shared.view(|view| view.marks.iter().map(|(name, count)| (name.to_string(), *count)).lean_collect());
-    let missing = scenario.expect.marks.iter().map(ToString::to_string).filter(|mark| !report.marks.contains_key(mark));
+    let missing = scenario.expect.marks.iter().filter(|mark| !report.marks.contains_key(&mark.to_string()));
+    let (missing, unseen) = missing.partition::<Vec<&crate::file::NamedMark>, _>(|mark| {
+        !evidence.context.is_derived || derived::is_seen(EventKind::Mark(mark.0))
+    });
+    let unseen = unseen.iter().map(|mark| format!("No file or message shows whether the run reached the mark {mark}."));
     let has = |kind: fn(&Workload) -> bool| scenario.workloads.iter().any(kind);
     let progress = Progress {
         acked,
@@ -60,7 +69,7 @@ pub(super) fn judge(
             || (!options.workloads.is_empty() && read == 0),
         consumes: has(|workload| matches!(workload, Workload::Consume(_)) || workload.transactional().is_some()),
         stuck: evidence.stuck,
-        missing_marks: missing.collect(),
+        missing_marks: missing.iter().map(ToString::to_string).collect(),
         faults_without_effect: evidence.without_effect,
     };
     (report.verdict, report.reasons) = checker::verdict(&checks, &progress);
@@ -75,7 +84,9 @@ pub(super) fn judge(
         .collect();
     if cluster_failed {
         let is_intended = scenario.tags.iter().any(|tag| tag == "fails-on-purpose");
-        report.known = planted_bugs::known(options.bug, is_intended, &report.violations);
+        // The planted bugs are those of our broker.
+        let similar = if scenario.cluster.software.apache.is_some() { &[][..] } else { &report.violations };
+        report.known = planted_bugs::known(options.bug, is_intended, similar);
     }
     let clients = client_results(&history, &evidence.context, evidence.shared.refusals());
     let traffic = evidence.shared.sample().map(|sample| std::mem::take(&mut sample.lock().traffic)).unwrap_or_default();
@@ -86,7 +97,8 @@ pub(super) fn judge(
         scenario.cluster.broker_ids().filter_map(|node| Some((node, scenario.cluster.rack_of(node)?.to_owned()))),
     );
     let kafka = scenario.cluster.software.apache.as_ref().map(|kafka| kafka.describe(evidence.shared.take_kafka()));
-    let forced = kafka.iter().filter(|kafka| kafka.has_forced_switch).map(|_| NOT_REPEATABLE.to_owned()).collect();
+    let forced = kafka.iter().filter(|kafka| kafka.has_forced_switch).map(|_| NOT_REPEATABLE.to_owned());
+    let of_nodes = evidence.shared.exits().into_iter().chain(unseen).chain(forced).collect();
     report.timeline = Timeline {
         coordinated: view.coordinated(),
         events: view.events,
@@ -103,7 +115,7 @@ pub(super) fn judge(
         nodes: evidence.context.nodes.clone(),
         context: evidence.context,
         topics: view.names,
-        application: [lines, remarks, forced].concat(),
+        application: [lines, remarks, of_nodes].concat(),
         guests: None,
         kafka,
         voters: scenario.cluster.controller_ids().collect(),
@@ -118,6 +130,7 @@ pub(super) fn judge(
     if let Some(limit) = reports::known_limit(report).filter(|_| options.bug.is_none()) {
         report.known = format!("The hanging transaction is known. {limit}");
     }
+    crate::apache::name_known_bug(report);
 }
 
 /// Why a failure needs no bug of the broker.
@@ -158,7 +171,7 @@ fn turned_off(check: &CheckResult, scenario: &Scenario, context: &Context) -> Op
     let needs_patience = times_a_coordinator || matches!(check.id.as_str(), "commit-progress" | "answer-in-time");
     let why = match check.id.as_str() {
         _ if check.outcome != CheckOutcome::Vacuous => return None,
-        id if context.is_derived && !crate::cluster::derived::is_judged(id) => "files and messages do not show it",
+        id if !derived::is_judged(id, &scenario.cluster.software) => "files and messages do not show it",
         id if context.is_from_wire && checker::NOT_ON_THE_WIRE.contains(&id) => "requests and responses do not show it",
         _ if needs_patience && context.patience.is_none() => "this network can delay messages for too long",
         _ if times_a_coordinator && context.coordinator_timers.is_none() => {

@@ -87,8 +87,7 @@ fn missing_node(cluster: &Cluster, core: &BTreeSet<NodeId>) -> Option<Unrecovere
             None if node.0 <= 100 => "not registered",
             _ => return None,
         };
-        let exit = cluster.shared.exit_of(*node).filter(|_| state == "down");
-        Some(Unrecovered { partition: None, what: exit.unwrap_or_else(|| format!("{} was {state}", node_name(*node))) })
+        Some(Unrecovered { partition: None, what: format!("{} was {state}", node_name(*node)) })
     })
 }
 

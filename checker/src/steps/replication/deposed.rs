@@ -68,7 +68,10 @@ impl Deposed {
             Observation::BrokerFenced(fact) => {
                 self.draining.remove(&fact.broker);
             }
-            Observation::PartitionChanged(fact) => self.registered(out, source.at, fact.partition, fact.leader_epoch),
+            // A broker that stops leading need not show it in any file or message.
+            Observation::PartitionChanged(fact) if !source.ctx.is_derived => {
+                self.registered(out, source.at, fact.partition, fact.leader_epoch);
+            }
             Observation::BecameLeader(fact) => {
                 self.changed_role(node, fact.partition);
                 self.leaders.entry(fact.partition).or_default().insert(node, fact.leader_epoch);

@@ -1,5 +1,8 @@
-//! The checks that derived facts are enough for.
+//! The checks, marks and events that derived facts are enough for.
 
+use crate::apache::Software;
+use crate::file::EventKind;
+use broker_types::Mark;
 use checker::{CheckInfo, Evidence};
 
 /// Of the checks that need facts about nodes. The others need what only a node knows, or the exact moment of its decisions.
@@ -11,7 +14,6 @@ const JUDGED: &[&str] = &[
     "committed-on-disk",
     "committed-truncated",
     "deleted-segments",
-    "deposed-leader",
     "eligible-leaders",
     "fetch-size",
     "high-watermark",
@@ -42,8 +44,51 @@ const JUDGED: &[&str] = &[
 /// The checks of the end that need a node's memory. Apache Kafka writes its indexes there.
 const NOT_AT_THE_END: &[&str] = &["index-entries", "metadata-everywhere", "one-controller"];
 
-pub(crate) fn is_judged(check: &str) -> bool {
+/// Only a node itself knows when it reaches these.
+const UNSEEN_MARKS: &[Mark] = &[
+    Mark::DuplicateBatch,
+    Mark::FetchedBatchRefused,
+    Mark::IsrRejected,
+    Mark::LogDirFailed,
+    Mark::ReplicaOffline,
+    Mark::ReplicationThrottled,
+    Mark::SnapshotFetched,
+    Mark::SnapshotLoaded,
+];
+
+/// These are not derived.
+const UNSEEN_OBSERVATIONS: &[&str] = &[
+    "ControllerAnswered",
+    "CoordinatorUnloaded",
+    "GroupDeleting",
+    "LogDirFailed",
+    "MemberLeaving",
+    "MetadataContradicted",
+    "QuorumCandidate",
+    "QuorumDiskReplaced",
+    "QuorumProspective",
+    "QuorumRejoined",
+    "QuorumVoters",
+    "ReplicaDamaged",
+    "ReplicaOffline",
+    "SegmentsDeleted",
+    "SnapshotLoaded",
+    "SnapshotWritten",
+];
+
+pub(crate) fn is_seen(event: EventKind) -> bool {
+    match event {
+        EventKind::Mark(mark) => !UNSEEN_MARKS.contains(&mark),
+        EventKind::Observation(name) => !UNSEEN_OBSERVATIONS.contains(&name),
+        _ => true,
+    }
+}
+
+pub(crate) fn is_judged(check: &str, software: &Software) -> bool {
     match CheckInfo::find(check).map(|check| check.evidence) {
+        _ if !software.is_derived => true,
+        // Our controller resigns without a change of its files.
+        _ if check == "deposed-leader" => software.apache.is_some(),
         Some(Evidence::WhiteBox) => JUDGED.contains(&check),
         _ => !NOT_AT_THE_END.contains(&check),
     }
@@ -55,6 +100,7 @@ mod tests {
 
     #[test]
     fn the_lists_name_checks_of_their_kind() {
+        assert!(UNSEEN_OBSERVATIONS.iter().all(|name| broker_types::Observation::NAMES.contains(name)));
         for (list, evidence) in [(JUDGED, Evidence::WhiteBox), (NOT_AT_THE_END, Evidence::End)] {
             for id in list {
                 assert_eq!(CheckInfo::find(id).map(|check| check.evidence), Some(evidence), "{id}");

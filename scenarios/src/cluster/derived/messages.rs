@@ -6,7 +6,9 @@ use super::replicas::{Key, Role};
 use broker_types::observation::{Acknowledged, BecameFollower, IsrCommitted, IsrProposed};
 use broker_types::{LeaderEpoch, NodeId, Offset, PartitionEpoch, TopicIdPartition, TopicName, Uuid};
 use broker_wire::messages::convert::from_uuid;
-use broker_wire::messages::{AlterPartitionRequest, FetchRequest, FetchResponse, ProduceResponse};
+use broker_wire::messages::{
+    AlterPartitionRequest, DeleteRecordsResponse, FetchRequest, FetchResponse, ProduceResponse,
+};
 use broker_wire::{ApiKey, Request, Response};
 
 /// A coordinator answers these when what it has written for them is committed.
@@ -36,7 +38,7 @@ impl Deriver {
             self.process(client)?;
             return match (request, message.call.api) {
                 (Some(Request::Fetch(fetch)), _) => self.follower_fetches(message, (client, server), fetch),
-                (Some(Request::Vote(vote)), _) => self.vote_given(client, vote),
+                (Some(Request::Vote(vote)), _) => self.vote_requested(client, vote),
                 (Some(Request::AlterPartition(change)), _) => self.isr_proposed(client, change),
                 (None, api @ (ApiKey::Fetch | ApiKey::Vote)) => self.cannot_read(client, api),
                 _ => None,
@@ -59,6 +61,7 @@ impl Deriver {
                 proposals(change).for_each(|fact| _ = self.tell_isr(fact.partition));
                 Some(())
             }
+            (_, Some(Response::DeleteRecords(body))) => self.records_deleted(server, &body),
             (_, Some(_)) => None,
             (_, None) => self.cannot_read(server, message.call.api),
         }
@@ -196,6 +199,18 @@ impl Deriver {
                     node,
                     Acknowledged { partition, leader_epoch, base, last: end + -1, high_watermark, isr_size },
                 );
+            }
+        }
+        Some(())
+    }
+
+    fn records_deleted(&mut self, node: NodeId, response: &DeleteRecordsResponse) -> Option<()> {
+        for topic in &response.topics {
+            for one in topic.partitions.iter().filter(|one| one.error_code == 0) {
+                let partition = self.partition(Uuid::ZERO, &topic.name, one.partition_index);
+                if let Some(key) = partition.and_then(|partition| self.used(node, partition)) {
+                    self.move_start(&key, Offset(one.low_watermark), None);
+                }
             }
         }
         Some(())

@@ -13,8 +13,10 @@ mod replicas;
 #[cfg(test)]
 mod tests;
 
-pub(crate) use checks::is_judged;
+pub(crate) use checks::{is_judged, is_seen};
 pub(super) use frames::Streams;
+#[cfg(test)]
+pub(super) use tests::unheard;
 
 use super::{Cluster, Shared, WorldObserver};
 use broker_core::metadata::MetadataImage;
@@ -86,6 +88,12 @@ struct Deriver {
     /// The high watermarks in the last response to a follower. Its next request shows that it has taken them over.
     told: BTreeMap<ConnectionId, Vec<(TopicIdPartition, Offset)>>,
     coordinators: coordinators::Coordinators,
+}
+
+/// The observer for a node of ours whose facts are derived.
+#[cfg(not(test))]
+pub(super) fn unheard(_seed: u64, _: NodeId) -> Arc<dyn Observer> {
+    Arc::new(broker_types::observation::Silent)
 }
 
 /// Returns the task that derives the facts. Call it before a node runs.

@@ -2,13 +2,14 @@
 
 use super::Deriver;
 use super::replicas::{Folder, Key, Role, control_record};
+use crate::cluster::log_dir;
 use crate::cluster::removals::metadata;
 use broker_core::coordinator::Batch;
 use broker_types::lean::LeanSort;
 use broker_types::observation::{
     DirectoryOffline, QuorumEpoch, QuorumFollower, QuorumLeader, QuorumResigned, QuorumVote,
 };
-use broker_types::{LeaderEpoch, NodeId, Observation, Observer, Offset, TopicIdPartition};
+use broker_types::{DirectoryId, LeaderEpoch, NodeId, Observation, Observer, Offset, TopicIdPartition};
 use broker_wire::messages::VoteRequest;
 use broker_wire::record_batch::RecordBatch;
 use broker_wire::records::control::ControlRecord;
@@ -75,6 +76,16 @@ impl Deriver {
         Some(())
     }
 
+    /// A leader that asks for votes has resigned.
+    pub(super) fn vote_requested(&mut self, node: NodeId, request: &VoteRequest) -> Option<()> {
+        let asked = request.topics.first()?.partitions.first()?;
+        let is_later = |(_, led): &(Key, LeaderEpoch)| asked.replica_epoch + i32::from(asked.pre_vote) > led.0;
+        if let Some((key, _)) = self.leading(node, TopicIdPartition::METADATA).filter(is_later) {
+            self.change_role(&key, Role::None);
+        }
+        self.vote_given(node, request)
+    }
+
     /// `node` has sent this request, or has granted it.
     pub(super) fn vote_given(&mut self, node: NodeId, request: &VoteRequest) -> Option<()> {
         let asked = request.topics.first()?.partitions.first().filter(|asked| !asked.pre_vote)?;
@@ -94,8 +105,8 @@ impl Deriver {
             |voter| if voter == node { synced } else { leader.copied.get(&voter).copied().unwrap_or_default() };
         let mut ends: Vec<Offset> = self.voters.iter().map(|(voter, _)| end_of(*voter)).collect();
         ends.lean_sort();
-        let committed = ends[(ends.len() - 1) / 2];
-        (committed > leader.epoch_start).then(|| self.raise_high_watermark(&key, committed))
+        self.raise_high_watermark(&key, ends[(ends.len() - 1) / 2]);
+        Some(())
     }
 
     pub(super) fn replay_metadata(&mut self, key: &Key) {
@@ -110,6 +121,18 @@ impl Deriver {
                     .give_up(format!("the judge cannot replay the metadata log at offset {base}: {error}"));
             }
         }
+    }
+
+    fn directories_left(&mut self, node: NodeId, ids: &[DirectoryId]) -> Option<()> {
+        self.process(node)?;
+        let disk = self.world.disk_snapshot(self.hosts[&node]);
+        for directory in 1..=self.log_dirs {
+            let meta = disk.read(&format!("{}/meta.properties", log_dir(directory))).unwrap_or_default();
+            if !ids.iter().any(|id| String::from_utf8_lossy(&meta).contains(&id.to_string())) {
+                self.report(node, DirectoryOffline { directory });
+            }
+        }
+        Some(())
     }
 
     fn replay_batch(&mut self, node: NodeId, batch: &RecordBatch) -> Result<(), Box<dyn Error>> {
@@ -127,7 +150,7 @@ impl Deriver {
                 }
                 // A broker names its remaining directories when one has failed.
                 MetadataRecord::BrokerRegistrationChange(change) if !change.log_dirs.is_empty() => {
-                    self.report(change.broker, DirectoryOffline { directory: 0 });
+                    self.directories_left(change.broker, &change.log_dirs);
                 }
                 _ => {}
             }
@@ -146,6 +169,10 @@ impl Deriver {
         }
         for partition in changed {
             self.tell_isr(partition);
+            // A broker that is the only voter can act on a record before it is synced.
+            let leader =
+                self.image.partition(partition).and_then(|known| known.leader).filter(|leader| *leader == node);
+            leader.and_then(|leader| self.read_epochs(&self.key(leader, partition)));
         }
         Ok(())
     }

@@ -33,6 +33,8 @@ pub(super) struct Replica {
     directory: u32,
     /// It can be inside the first segment.
     pub(super) start: Offset,
+    /// As reported. Between two steps of its node, the files can say more.
+    pub(super) end: Offset,
     pub(super) high_watermark: Offset,
     pub(super) role: Role,
     /// While it leads: where its epoch starts, and up to where each follower has shown that it has this log.
@@ -50,6 +52,7 @@ impl Replica {
             is_open: false,
             directory: 0,
             start: Offset::ZERO,
+            end: Offset::ZERO,
             high_watermark: Offset::ZERO,
             role: Role::None,
             epoch_start: Offset::ZERO,
@@ -149,15 +152,20 @@ impl Deriver {
             TopicIdPartition::METADATA if is_segment => self.advance_quorum(node),
             TopicIdPartition::METADATA => self.read_quorum_state(&key, &folder),
             _ if is_segment => None,
-            _ => {
-                let checkpoint = folder.text("leader-epoch-checkpoint")?;
-                let (epoch, _) = checkpoint.lines().last()?.split_once(' ')?;
-                self.lead(node, partition, LeaderEpoch(epoch.parse().ok()?))
-            }
+            _ => self.read_epochs(&key),
         }
     }
 
+    /// A leader adds its epoch to this file before it does anything else.
+    pub(super) fn read_epochs(&mut self, key: &Key) -> Option<()> {
+        let folder = self.folder(key)?;
+        let (partition, checkpoint) = (self.identify(key, &folder)?, folder.text("leader-epoch-checkpoint")?);
+        let (epoch, _) = checkpoint.lines().last()?.split_once(' ')?;
+        self.lead(key.0, partition, LeaderEpoch(epoch.parse().ok()?))
+    }
+
     fn removed(&mut self, key: &Key) -> Option<()> {
+        self.process(key.0)?.found.remove(&key.1);
         let partition = self.replicas.get(key)?.partition;
         let registration = self.image.partition(partition);
         // Between two renames, a log that moves is in no directory.
@@ -196,7 +204,7 @@ impl Deriver {
         };
         let former = std::mem::replace(
             replica,
-            Replica { is_open: true, start: log.start(), log, is_cleaned, ..Replica::new(partition) },
+            Replica { is_open: true, start: log.start(), end: log.end(), log, is_cleaned, ..Replica::new(partition) },
         );
         self.place(key, folder.directory);
         self.report(key.0, loaded);
@@ -218,28 +226,29 @@ impl Deriver {
     /// Reports how an open log has changed.
     fn read(&mut self, key: &Key, folder: &Folder) -> Option<()> {
         let replica = self.replica(key);
-        let (partition, mut shared) = (replica.partition, replica.log.end());
+        let (partition, from) = (replica.partition, replica.end);
         if let Some(former) = replica.log.update(&folder.disk, &folder.path).ok()? {
-            let (from, start, end) = (shared, replica.log.start(), replica.log.end());
+            let (start, end) = (replica.log.start(), replica.log.end());
             let gone = former.from(start).find(|batch| !replica.log.has(batch)).filter(|_| !replica.is_cleaned);
-            shared = gone.map_or(from, |batch| batch.summary().base_offset).min(end);
+            let to = gone.map_or(from, |batch| batch.summary().base_offset).min(end);
             // A truncation removes the later segments first, one by one.
-            if shared < end && end == from {
+            if gone.is_some() && end == former.end() {
                 replica.log = former;
                 return None;
             }
-            if shared < from {
-                (replica.start, replica.high_watermark) =
-                    (replica.start.min(shared), replica.high_watermark.min(shared));
-                self.report(key.0, Truncated { partition, from, to: shared });
+            if to < from {
+                (replica.start, replica.end) = (replica.start.min(to), to);
+                replica.high_watermark = replica.high_watermark.min(to);
+                self.report(key.0, Truncated { partition, from, to });
             }
             self.move_start(key, start, Some(&former));
             self.report_cleaning(key, &former);
         }
         self.place(key, folder.directory);
-        let new: Vec<RecordBatch> = self.replica(key).log.from(shared).cloned().collect();
+        let replica = self.replica(key);
+        let new: Vec<RecordBatch> = replica.log.from(replica.end).cloned().collect();
         new.iter().for_each(|batch| self.appended(key, batch));
-        Some(())
+        self.commit_alone(key)
     }
 
     fn appended(&mut self, key: &Key, batch: &RecordBatch) {
@@ -262,6 +271,7 @@ impl Deriver {
             is_control: summary.is_control,
             role: if leads { ReplicaRole::Leader } else { ReplicaRole::Follower },
         };
+        self.replica(key).end = summary.end_offset();
         self.report(key.0, appended);
         if let (true, Some(stamp), Some(marker)) = (leads, summary.producer, marker(batch)) {
             let (commit, coordinator_epoch) = (marker.commit, marker.coordinator_epoch);
@@ -270,9 +280,6 @@ impl Deriver {
                 key.0,
                 TransactionMarker { partition, offset: base, producer, producer_epoch, coordinator_epoch, commit },
             );
-        }
-        if leads {
-            self.commit_alone(key);
         }
     }
 
@@ -306,11 +313,14 @@ impl Deriver {
         if start <= self.replica(key).start {
             return;
         }
-        // Only committed records are deleted.
-        self.raise_high_watermark(key, start);
         let is_requested =
             |judge: &mut checker::WhiteBox| judge.context().deleted_below.get(&partition) >= Some(&start);
-        if partition != TopicIdPartition::METADATA && self.shared.judge(is_requested) == Some(false) {
+        let has_expired = partition != TopicIdPartition::METADATA && self.shared.judge(is_requested) == Some(false);
+        // A replica deletes only committed records by itself.
+        if has_expired || matches!(self.replica(key).role, Role::Leader(_)) {
+            self.raise_high_watermark(key, start);
+        }
+        if has_expired {
             let fact = Expired { partition, until: start, decided: self.decided(node) };
             let segments = former.unwrap_or(&self.replicas[key].log).segments.iter().map(|segment| segment.stored());
             let (segments, topic) =
@@ -322,7 +332,8 @@ impl Deriver {
                 None => judge.deletion_requested(partition, start),
             });
         }
-        self.replica(key).start = start;
+        let replica = self.replica(key);
+        (replica.start, replica.end) = (start, replica.end.max(start));
         self.report(node, LogStart { partition, log_start: start });
     }
 
@@ -330,8 +341,9 @@ impl Deriver {
     pub(super) fn lead(&mut self, node: NodeId, partition: TopicIdPartition, epoch: LeaderEpoch) -> Option<()> {
         self.elected.get(&(partition, epoch)).filter(|elected| **elected == node)?;
         let key = self.used(node, partition)?;
-        let start = self.replica(&key).log.end();
-        self.lead_from(&key, epoch, start)
+        let start = self.replica(&key).end;
+        self.lead_from(&key, epoch, start);
+        self.commit_alone(&key)
     }
 
     fn lead_from(&mut self, key: &Key, leader_epoch: LeaderEpoch, start: Offset) -> Option<()> {
@@ -345,14 +357,13 @@ impl Deriver {
         let registration = self.image.partition(partition).filter(|known| known.leader_epoch == leader_epoch);
         let isr = registration.map_or(vec![key.0], |known| known.isr.clone()).into();
         self.report(key.0, BecameLeader { partition, leader_epoch, start, isr });
-        self.coordinator_elected(key, leader_epoch, start);
-        self.commit_alone(key)
+        self.coordinator_elected(key, leader_epoch, start)
     }
 
     /// A leader without followers sends no message with its high watermark.
     pub(super) fn commit_alone(&mut self, key: &Key) -> Option<()> {
-        let Replica { partition, role, ref log, high_watermark, .. } = self.replicas[key];
-        let (known, log_end) = (self.image.partition(partition)?, log.end());
+        let Replica { partition, role, end: log_end, high_watermark, .. } = self.replicas[key];
+        let known = self.image.partition(partition)?;
         if role != Role::Leader(known.leader_epoch) || known.isr != [key.0] || high_watermark >= log_end {
             return None;
         }
@@ -370,8 +381,10 @@ impl Deriver {
     /// The high watermark of a replica is at least `to`.
     pub(super) fn raise_high_watermark(&mut self, key: &Key, to: Offset) {
         let replica = self.replica(key);
-        let (partition, log_end) = (replica.partition, replica.log.end());
+        let (partition, log_end) = (replica.partition, replica.end);
         let (leader_epoch, role, high_watermark) = match replica.role {
+            // Until it has committed a record of its own, it can only repeat what it knew as a follower.
+            Role::Leader(_) if partition == TopicIdPartition::METADATA && to <= replica.epoch_start => return,
             Role::Leader(epoch) => (epoch, ReplicaRole::Leader, to),
             Role::Follower(epoch) => (epoch, ReplicaRole::Follower, to.min(log_end)),
             Role::None => return,
