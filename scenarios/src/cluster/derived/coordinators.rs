@@ -77,7 +77,10 @@ impl Deriver {
                 if *member == node { Some(replica.log.end()) } else { replica.copied.get(member).copied() }
             };
             let commits = replica.role == Role::Leader(known.leader_epoch) && known.isr.len() >= min_isr as usize;
-            Some((key.clone(), known.isr.iter().map(end_of).min()?.filter(|_| commits)?))
+            // The leader also waits for a follower that has caught up and is about to join.
+            let caught_up =
+                replica.copied.iter().filter(|(_, end)| **end >= replica.high_watermark).map(|(node, _)| node);
+            Some((key.clone(), known.isr.iter().chain(caught_up).map(end_of).min()?.filter(|_| commits)?))
         });
         for (key, end) in ends.collect::<Vec<_>>() {
             self.raise_high_watermark(&key, end);

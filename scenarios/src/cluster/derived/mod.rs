@@ -22,6 +22,7 @@ use super::{Cluster, Shared, WorldObserver};
 use broker_core::metadata::MetadataImage;
 use broker_types::{LeaderEpoch, NodeId, Observation, Observer, Offset, TopicIdPartition};
 use frames::Message;
+use log_files::Log;
 use replicas::Replica;
 use sim::{ConnectionId, HostId, Incarnation, World};
 use std::collections::{BTreeMap, BTreeSet};
@@ -63,8 +64,8 @@ impl Inbox {
 /// One process of a node.
 struct Process {
     incarnation: Incarnation,
-    /// The bytes in the segments of each folder when it started.
-    found: BTreeMap<String, u64>,
+    /// The logs that it has not used yet, by the name of their folder, with the size of their files at its start.
+    unopened: BTreeMap<String, (Log, u64)>,
     /// The newest quorum epoch in its messages.
     quorum_epoch: Option<LeaderEpoch>,
 }
@@ -140,13 +141,16 @@ impl Deriver {
         let host = *self.hosts.get(&node)?;
         let incarnation = self.world.incarnation(host).filter(|_| self.world.is_up(host))?;
         if self.processes.get(&node).is_none_or(|known| known.incarnation != incarnation) {
-            let mut found = BTreeMap::new();
-            for (path, bytes) in self.world.disk_snapshot(host).files() {
-                if let Some(folder) = path.strip_suffix(".log").and_then(|path| path.rsplit('/').nth(1)) {
-                    *found.entry(folder.to_owned()).or_default() += bytes;
+            let (disk, mut unopened) = (self.world.disk_snapshot(host), BTreeMap::<_, (Log, u64)>::new());
+            for (path, bytes) in disk.files().filter(|(path, _)| path.strip_suffix(".log").is_some()) {
+                let folder = path.rsplit_once('/').unwrap_or_default().0;
+                let (log, size) = unopened.entry(folder.rsplit('/').next().unwrap_or_default().to_owned()).or_default();
+                if log.segments.is_empty() {
+                    let _ = log.update(&disk, &format!("{folder}/"));
                 }
+                *size += bytes;
             }
-            self.processes.insert(node, Process { incarnation, found, quorum_epoch: None });
+            self.processes.insert(node, Process { incarnation, unopened, quorum_epoch: None });
             self.replicas.iter_mut().filter(|((of, _), _)| *of == node).for_each(|(_, replica)| replica.close());
         }
         self.processes.get_mut(&node)

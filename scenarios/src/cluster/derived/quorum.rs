@@ -7,7 +7,7 @@ use crate::cluster::removals::metadata;
 use broker_core::coordinator::Batch;
 use broker_types::lean::LeanSort;
 use broker_types::observation::{
-    DirectoryOffline, QuorumEpoch, QuorumFollower, QuorumLeader, QuorumResigned, QuorumVote,
+    BrokerRegistered, DirectoryOffline, QuorumEpoch, QuorumFollower, QuorumLeader, QuorumResigned, QuorumVote,
 };
 use broker_types::{DirectoryId, LeaderEpoch, NodeId, Observation, Observer, Offset, TopicIdPartition};
 use broker_wire::messages::VoteRequest;
@@ -157,6 +157,11 @@ impl Deriver {
         }
         let mut changed = Vec::new();
         for change in &changes {
+            // If no controller has fenced its former process, it goes on in the same epochs.
+            if let Observation::BrokerRegistered(BrokerRegistered { broker, .. }) = change {
+                let led = self.image.partitions().filter(|(_, known)| known.leader == Some(*broker));
+                self.elected.extend(led.map(|(id, known)| ((id, known.leader_epoch), *broker)));
+            }
             let Observation::PartitionChanged(fact) = change else { continue };
             let was_elected = self.epochs.insert(fact.partition, fact.leader_epoch) == Some(fact.leader_epoch);
             self.elected.extend(

@@ -141,12 +141,11 @@ impl Deriver {
         let Some(folder) = self.folder(&key) else { return self.removed(&key) };
         let partition = self.identify(&key, &folder)?;
         self.replica(&key).is_cleaned |= is_segment && !file.ends_with(".log") && !file.ends_with(".deleted");
-        // A log with records counts as open only once its node uses it, because recovery may still shorten it.
-        let is_empty = || folder.disk.files().all(|(path, bytes)| bytes == 0 || !path.ends_with(".log"));
+        if !self.replica(&key).is_open && is_segment {
+            self.follow_recovery(&key, &folder);
+        }
         if self.replica(&key).is_open {
             self.read(&key, &folder);
-        } else if is_segment && is_empty() {
-            self.open(&key, &folder);
         }
         match partition {
             TopicIdPartition::METADATA if is_segment => self.advance_quorum(node),
@@ -165,15 +164,16 @@ impl Deriver {
     }
 
     fn removed(&mut self, key: &Key) -> Option<()> {
-        self.process(key.0)?.found.remove(&key.1);
+        self.process(key.0)?.unopened.remove(&key.1);
         let partition = self.replicas.get(key)?.partition;
         let registration = self.image.partition(partition);
         // Between two renames, a log that moves is in no directory.
         if self.log_dirs > 1 && registration.is_some_and(|known| known.replicas.contains(&key.0)) {
             return None;
         }
-        self.replicas.remove(key);
-        registration.map(|_| self.report(key.0, ReplicaRemoved { partition }))
+        // A broker may start an empty log again, for example if its folder does not name the topic yet.
+        let had_records = self.replicas.remove(key)?.end > Offset::ZERO;
+        registration.filter(|_| had_records).map(|_| self.report(key.0, ReplicaRemoved { partition }))
     }
 
     /// The replica of a node that has shown that it uses the log.
@@ -183,15 +183,28 @@ impl Deriver {
         if !self.replicas.get(&key).is_some_and(|known| known.is_open && known.partition == partition) {
             let folder = self.folder(&key)?;
             self.identify(&key, &folder).filter(|found| *found == partition)?;
-            self.open(&key, &folder)?;
+            let mut log = Log::default();
+            log.update(&folder.disk, &folder.path).ok()?;
+            self.open(&key, &folder, log)?;
         }
         Some(key)
     }
 
-    fn open(&mut self, key: &Key, folder: &Folder) -> Option<()> {
-        let mut log = Log::default();
+    /// Recovery may shorten a log. So it counts as open only when it is empty, when it grows, or when a message names it.
+    fn follow_recovery(&mut self, key: &Key, folder: &Folder) -> Option<()> {
+        let (log, _) = self.process(key.0)?.unopened.entry(key.1.clone()).or_default();
+        let before = log.clone();
         log.update(&folder.disk, &folder.path).ok()?;
-        let found = self.process(key.0)?.found.remove(&key.1).unwrap_or(0);
+        let opened = match () {
+            () if log.from(before.end()).next().is_some() => before,
+            () if log.bytes() == 0 && log.start() == Offset::ZERO => log.clone(),
+            () => return None,
+        };
+        self.open(key, folder, opened)
+    }
+
+    fn open(&mut self, key: &Key, folder: &Folder, log: Log) -> Option<()> {
+        let found = self.process(key.0)?.unopened.remove(&key.1).map_or(0, |(_, bytes)| bytes);
         let replica = self.replica(key);
         let (partition, is_cleaned) = (replica.partition, replica.is_cleaned);
         let loaded = LogLoaded {
@@ -239,7 +252,11 @@ impl Deriver {
             if to < from {
                 (replica.start, replica.end) = (replica.start.min(to), to);
                 replica.high_watermark = replica.high_watermark.min(to);
-                self.report(key.0, Truncated { partition, from, to });
+                // In a compacted log, the batch before the first removed one can end much earlier.
+                let first = former.from(to).next().map_or(to, |batch| batch.summary().base_offset).clamp(to, from);
+                for (from, to) in [(from, first), (first, to)].into_iter().filter(|(from, to)| to < from) {
+                    self.report(key.0, Truncated { partition, from, to });
+                }
             }
             self.move_start(key, start, Some(&former));
             self.report_cleaning(key, &former);
