@@ -5,7 +5,6 @@ use super::replica_files::named;
 use broker_core::metadata::MetadataImage;
 use broker_types::{LeaderEpoch, Offset, OffsetAndEpoch};
 use broker_wire::record_batch::{Record, RecordBatch, split_batches, split_fetched_batches};
-use broker_wire::records::RecordError;
 use broker_wire::records::metadata::MetadataRecord;
 use checker::{StoredBatch, StoredRecord, StoredSegment};
 use sim::DiskSnapshot;
@@ -15,8 +14,6 @@ use std::hash::{Hash, Hasher};
 
 /// The most that the records of one batch may take.
 const BATCH_BYTES: usize = 1 << 30;
-/// Kafka 3 writes this type of record into each new cluster.
-const ZK_MIGRATION_STATE: i64 = 21;
 /// The type of an abort marker, in the key of its record.
 const ABORT: [u8; 2] = [0, 0];
 
@@ -106,11 +103,7 @@ fn read_snapshot(disk: &DiskSnapshot, path: &str, end: OffsetAndEpoch) -> Result
 
 pub(crate) fn metadata(batch: &RecordBatch) -> Result<Vec<MetadataRecord>, Box<dyn Error>> {
     let records = batch.records(BATCH_BYTES)?.filter(|_| !batch.header().is_control());
-    let decode = |value| match MetadataRecord::decode(&value) {
-        Err(RecordError::UnknownType(ZK_MIGRATION_STATE)) => Ok(MetadataRecord::NoOp),
-        record => record,
-    };
-    records.map(|record| Ok(decode(record?.value.unwrap_or_default())?)).collect()
+    records.map(|record| Ok(MetadataRecord::decode(&record?.value.unwrap_or_default())?)).collect()
 }
 
 fn difference(snapshot: &MetadataImage, replay: &MetadataImage) -> Option<String> {

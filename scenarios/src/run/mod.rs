@@ -40,6 +40,7 @@ use crate::time_limits;
 use boot::Setup;
 use evidence::Evidence;
 use evidence::Notes;
+use futures_util::future::select;
 use reports::RunReport;
 use sim::trace::Checkpoint;
 use std::sync::{Arc, Mutex, PoisonError};
@@ -93,7 +94,11 @@ pub(crate) fn run_with(
         broker_types::planted::record_in(run_options.status.reached.clone());
         let _cpu = options::WorldCpu(run_options.status.clone());
         let _logger = run_options.log.as_ref().and_then(|(filter, dir)| crate::logs::start(filter, dir, &world));
-        phases(&boot::start_nodes(world, run_scenario, &run_options, run_notes), schedule).await
+        let setup = boot::start_nodes(world, run_scenario, &run_options, run_notes);
+        if setup.cluster.inbox.is_none() {
+            return phases(&setup, schedule).await;
+        }
+        select(Box::pin(phases(&setup, schedule)), Box::pin(until_unreadable(&setup))).await.factor_first().0
     });
     // If the cluster never got ready, the gate still waits.
     drop(outside.and_then(|outside| outside.take_source()));
@@ -106,6 +111,16 @@ pub(crate) fn run_with(
 /// The faults that a run with this seed has.
 pub(crate) fn schedule(scenario: &Scenario, seed: u64) -> Schedule {
     resolve(scenario, |name| sim::Seed(seed).stream(&format!("nemesis/{name}")))
+}
+
+/// Ends a run whose facts cannot be derived any more.
+async fn until_unreadable(setup: &Setup) -> Evidence {
+    loop {
+        setup.cluster.world.sleep(std::time::Duration::from_millis(100)).await;
+        if let Some(why) = setup.scene.shared.unreadable() {
+            return setup.notes().cut_off(&setup.scenario, setup.scene.now(), Default::default(), why);
+        }
+    }
 }
 
 async fn phases(setup: &Setup, schedule: Schedule) -> Evidence {

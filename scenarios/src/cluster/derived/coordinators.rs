@@ -1,6 +1,7 @@
 //! The states of groups and transactions, from the committed records of their coordinators.
 
 use super::Deriver;
+use super::metadata::BATCH_BYTES;
 use super::replicas::{Key, Role, marker};
 use broker_types::observation::{
     CoordinatorLoaded, GroupChanged, MemberChanged, MemberGone, OffsetCommitted, TransactionChanged,
@@ -14,9 +15,6 @@ use broker_wire::record_batch::{Record, RecordBatch};
 use broker_wire::records::groups::{GroupMetadataValue, GroupRecord, MemberState, OwnedPartitions};
 use broker_wire::records::transactions::TransactionRecord;
 use std::collections::BTreeMap;
-
-/// The most that the records of one batch may take.
-const BATCH_BYTES: usize = 1 << 30;
 
 #[derive(Default)]
 pub(super) struct Coordinators {

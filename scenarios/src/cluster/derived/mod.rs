@@ -8,6 +8,7 @@ mod coordinators;
 mod frames;
 mod log_files;
 mod messages;
+mod metadata;
 mod quorum;
 mod replicas;
 #[cfg(test)]
@@ -79,8 +80,9 @@ struct Deriver {
     processes: BTreeMap<NodeId, Process>,
     /// By the name of their folder.
     replicas: BTreeMap<(NodeId, String), Replica>,
-    /// The committed metadata.
+    /// The committed metadata, and where it ends in the log.
     image: MetadataImage,
+    replayed: Offset,
     quorum_leaders: BTreeSet<(LeaderEpoch, NodeId)>,
     /// The newest leader epoch of each partition.
     epochs: BTreeMap<TopicIdPartition, LeaderEpoch>,
@@ -112,6 +114,7 @@ pub(crate) fn watch(cluster: &Cluster, inbox: Inbox, log_dirs: u32) -> impl Futu
         processes: BTreeMap::new(),
         replicas: BTreeMap::new(),
         image: MetadataImage::new(),
+        replayed: Offset::ZERO,
         quorum_leaders: BTreeSet::new(),
         epochs: BTreeMap::new(),
         elected: BTreeMap::new(),

@@ -1,21 +1,14 @@
-//! The metadata quorum: its elections, and the records that it commits.
+//! The metadata quorum: its elections, and how far it has committed.
 
 use super::Deriver;
 use super::replicas::{Folder, Key, Role, control_record};
-use crate::cluster::log_dir;
-use crate::cluster::removals::metadata;
-use broker_core::coordinator::Batch;
 use broker_types::lean::LeanSort;
-use broker_types::observation::{
-    BrokerRegistered, DirectoryOffline, QuorumEpoch, QuorumFollower, QuorumLeader, QuorumResigned, QuorumVote,
-};
-use broker_types::{DirectoryId, LeaderEpoch, NodeId, Observation, Observer, Offset, TopicIdPartition};
+use broker_types::observation::{QuorumEpoch, QuorumFollower, QuorumLeader, QuorumResigned, QuorumVote};
+use broker_types::{LeaderEpoch, NodeId, Offset, TopicIdPartition};
 use broker_wire::messages::VoteRequest;
 use broker_wire::record_batch::RecordBatch;
 use broker_wire::records::control::ControlRecord;
-use broker_wire::records::metadata::MetadataRecord;
 use serde::Deserialize;
-use std::error::Error;
 
 /// The file `quorum-state`.
 #[derive(Deserialize)]
@@ -107,78 +100,5 @@ impl Deriver {
         ends.lean_sort();
         self.raise_high_watermark(&key, ends[(ends.len() - 1) / 2]);
         Some(())
-    }
-
-    pub(super) fn replay_metadata(&mut self, key: &Key) {
-        let leader = &self.replicas[key];
-        let committed = leader.log.from(self.image.end().offset);
-        let committed = committed.take_while(|batch| batch.summary().end_offset() <= leader.high_watermark);
-        for batch in committed.cloned().collect::<Vec<_>>() {
-            if let Err(error) = self.replay_batch(key.0, &batch) {
-                let base = batch.summary().base_offset;
-                return self
-                    .shared
-                    .give_up(format!("the judge cannot replay the metadata log at offset {base}: {error}"));
-            }
-        }
-    }
-
-    fn directories_left(&mut self, node: NodeId, ids: &[DirectoryId]) -> Option<()> {
-        self.process(node)?;
-        let disk = self.world.disk_snapshot(self.hosts[&node]);
-        for directory in 1..=self.log_dirs {
-            let meta = disk.read(&format!("{}/meta.properties", log_dir(directory))).unwrap_or_default();
-            if !ids.iter().any(|id| String::from_utf8_lossy(&meta).contains(&id.to_string())) {
-                self.report(node, DirectoryOffline { directory });
-            }
-        }
-        Some(())
-    }
-
-    fn replay_batch(&mut self, node: NodeId, batch: &RecordBatch) -> Result<(), Box<dyn Error>> {
-        let (summary, end) = (batch.summary(), self.image.end().offset);
-        let (base, epoch) = (summary.base_offset, summary.leader_epoch.unwrap_or_default());
-        if base != end {
-            return Err(format!("the next batch should begin at offset {end}").into());
-        }
-        let batch = Batch { base, last: summary.last_from(base), epoch, records: metadata(batch)?, transaction: None };
-        let changes = self.image.try_replay(&batch)?;
-        for record in &batch.records {
-            match record {
-                MetadataRecord::FeatureLevel(feature) => {
-                    self.shared.with(|inner| inner.features.insert((*feature.name).to_owned(), feature.level));
-                }
-                // A broker names its remaining directories when one has failed.
-                MetadataRecord::BrokerRegistrationChange(change) if !change.log_dirs.is_empty() => {
-                    self.directories_left(change.broker, &change.log_dirs);
-                }
-                _ => {}
-            }
-        }
-        let mut changed = Vec::new();
-        for change in &changes {
-            // If no controller has fenced its former process, it goes on in the same epochs.
-            if let Observation::BrokerRegistered(BrokerRegistered { broker, .. }) = change {
-                let led = self.image.partitions().filter(|(_, known)| known.leader == Some(*broker));
-                self.elected.extend(led.map(|(id, known)| ((id, known.leader_epoch), *broker)));
-            }
-            let Observation::PartitionChanged(fact) = change else { continue };
-            let was_elected = self.epochs.insert(fact.partition, fact.leader_epoch) == Some(fact.leader_epoch);
-            self.elected.extend(
-                fact.leader.filter(|_| !was_elected).map(|leader| ((fact.partition, fact.leader_epoch), leader)),
-            );
-            changed.push(fact.partition);
-        }
-        if !changes.is_empty() {
-            self.observer(node).replayed(base, changes);
-        }
-        for partition in changed {
-            self.tell_isr(partition);
-            // A broker that is the only voter can act on a record before it is synced.
-            let leader =
-                self.image.partition(partition).and_then(|known| known.leader).filter(|leader| *leader == node);
-            leader.and_then(|leader| self.read_epochs(&self.key(leader, partition)));
-        }
-        Ok(())
     }
 }

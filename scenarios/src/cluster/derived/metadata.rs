@@ -1,0 +1,145 @@
+//! What the committed records of the metadata log change.
+
+use super::Deriver;
+use super::replicas::Key;
+use crate::cluster::log_dir;
+use broker_core::coordinator::Batch;
+use broker_types::observation::{BrokerRegistered, DirectoryOffline};
+use broker_types::{DirectoryId, NodeId, Observation, Observer, TopicIdPartition};
+use broker_wire::record_batch::RecordBatch;
+use broker_wire::records::RecordError;
+use broker_wire::records::metadata::{MetadataRecord, PartitionChangeRecord};
+use bytes::Bytes;
+use std::error::Error;
+
+/// The most that the records of one batch may take.
+pub(super) const BATCH_BYTES: usize = 1 << 30;
+/// Kafka 3 writes this type of record into each new cluster.
+const ZK_MIGRATION_STATE: i64 = 21;
+/// Kafka 4 empties the eligible leaders with it when `min.insync.replicas` changes.
+const CLEAR_ELR: i64 = 28;
+
+/// The topic in version 0 of a ClearElrRecord; empty for all topics. Its length plus one is a varint of one or two bytes.
+fn cleared_topic(value: &[u8]) -> Option<&str> {
+    let (length, rest) = match value {
+        [_, _, 0, low @ ..0x80, rest @ ..] => (usize::from(*low), rest),
+        [_, _, 0, low, high, rest @ ..] => (usize::from(low & 0x7f) | usize::from(*high) << 7, rest),
+        _ => return None,
+    };
+    str::from_utf8(rest.get(..length.checked_sub(1)?)?).ok()
+}
+
+impl Deriver {
+    pub(super) fn replay_metadata(&mut self, key: &Key) {
+        let leader = &self.replicas[key];
+        let committed = leader.log.from(self.replayed);
+        let committed = committed.take_while(|batch| batch.summary().end_offset() <= leader.high_watermark);
+        for batch in committed.cloned().collect::<Vec<_>>() {
+            if let Err(error) = self.replay_batch(key.0, &batch) {
+                let base = batch.summary().base_offset;
+                return self
+                    .shared
+                    .give_up(format!("the judge cannot replay the metadata log at offset {base}: {error}"));
+            }
+        }
+    }
+
+    fn directories_left(&mut self, node: NodeId, ids: &[DirectoryId]) -> Option<()> {
+        self.process(node)?;
+        let disk = self.world.disk_snapshot(self.hosts[&node]);
+        for directory in 1..=self.log_dirs {
+            let meta = disk.read(&format!("{}/meta.properties", log_dir(directory))).unwrap_or_default();
+            if !ids.iter().any(|id| String::from_utf8_lossy(&meta).contains(&id.to_string())) {
+                self.report(node, DirectoryOffline { directory });
+            }
+        }
+        Some(())
+    }
+
+    /// The records of our broker that have the effect of this one.
+    fn translate(&self, value: &Bytes) -> Result<Vec<MetadataRecord>, RecordError> {
+        match MetadataRecord::decode(value) {
+            Err(RecordError::UnknownType(ZK_MIGRATION_STATE)) => Ok(Vec::new()),
+            Err(RecordError::UnknownType(CLEAR_ELR)) => {
+                let name = cleared_topic(value).ok_or(RecordError::UnknownType(CLEAR_ELR))?;
+                let topic = self.image.topic_ids().get(&broker_types::TopicName::from(name)).copied();
+                let hit = self.image.partitions().filter(|(id, known)| {
+                    (name.is_empty() || Some(id.topic) == topic) && known.elr.len() + known.last_known_elr.len() > 0
+                });
+                let cleared = |id: TopicIdPartition| PartitionChangeRecord {
+                    elr: Some(Vec::new()),
+                    last_known_elr: Some(Vec::new()),
+                    ..PartitionChangeRecord::new(id.topic, id.partition)
+                };
+                Ok(hit.map(|(id, _)| MetadataRecord::PartitionChange(cleared(id))).collect())
+            }
+            record => Ok(vec![record?]),
+        }
+    }
+
+    fn replay_batch(&mut self, node: NodeId, batch: &RecordBatch) -> Result<(), Box<dyn Error>> {
+        let (summary, mut changes) = (batch.summary(), Vec::new());
+        let (base, epoch) = (summary.base_offset, summary.leader_epoch.unwrap_or_default());
+        if base != self.replayed {
+            return Err(format!("the next batch should begin at offset {}", self.replayed).into());
+        }
+        for record in batch.records(BATCH_BYTES)?.filter(|_| !summary.is_control) {
+            for record in self.translate(&record?.value.unwrap_or_default())? {
+                match &record {
+                    MetadataRecord::FeatureLevel(feature) => {
+                        self.shared.with(|inner| inner.features.insert((*feature.name).to_owned(), feature.level));
+                    }
+                    // A broker names its remaining directories when one has failed.
+                    MetadataRecord::BrokerRegistrationChange(change) if !change.log_dirs.is_empty() => {
+                        self.directories_left(change.broker, &change.log_dirs);
+                    }
+                    _ => {}
+                }
+                // The image counts its own records.
+                let at = self.image.end().offset;
+                let one = Batch { base: at, last: at, epoch, records: vec![record], transaction: None };
+                changes.extend(self.image.try_replay(&one)?);
+            }
+        }
+        self.replayed = summary.end_offset();
+        let mut changed = Vec::new();
+        for change in &changes {
+            // If no controller has fenced its former process, it goes on in the same epochs.
+            if let Observation::BrokerRegistered(BrokerRegistered { broker, .. }) = change {
+                let led = self.image.partitions().filter(|(_, known)| known.leader == Some(*broker));
+                self.elected.extend(led.map(|(id, known)| ((id, known.leader_epoch), *broker)));
+            }
+            let Observation::PartitionChanged(fact) = change else { continue };
+            let was_elected = self.epochs.insert(fact.partition, fact.leader_epoch) == Some(fact.leader_epoch);
+            self.elected.extend(
+                fact.leader.filter(|_| !was_elected).map(|leader| ((fact.partition, fact.leader_epoch), leader)),
+            );
+            changed.push(fact.partition);
+        }
+        if !changes.is_empty() {
+            self.observer(node).replayed(base, changes);
+        }
+        for partition in changed {
+            self.tell_isr(partition);
+            // A broker that is the only voter can act on a record before it is synced.
+            let leader =
+                self.image.partition(partition).and_then(|known| known.leader).filter(|leader| *leader == node);
+            leader.and_then(|leader| self.read_epochs(&self.key(leader, partition)));
+        }
+        Ok(())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_topic_of_a_clear_elr_record_is_read() {
+        let long = [&[1, 28, 0, 0xc9, 1][..], &[b'a'; 200], &[0]].concat();
+        assert_eq!(cleared_topic(b"\x01\x1c\x00\x03in\x00"), Some("in"));
+        assert_eq!(cleared_topic(b"\x01\x1c\x00\x01\x00"), Some(""));
+        assert_eq!(cleared_topic(&long).map(str::len), Some(200));
+        assert_eq!(cleared_topic(b"\x01\x1c\x01\x01\x00"), None, "a later version may mean something else");
+    }
+}
