@@ -172,7 +172,8 @@ impl Registrations {
         let shutting_down = self.shutting_down.get(&broker).copied();
         let is_active =
             |former: &BrokerState| !former.is_fenced && former.epoch < epoch && shutting_down != Some(former.epoch);
-        if let Some(former) = self.brokers.get(&broker).filter(|former| is_active(former)) {
+        // Apache Kafka accepts it as soon as the former session has expired, which no record shows. It fences a little later.
+        if let Some(former) = self.brokers.get(&broker).filter(|former| is_active(former) && !source.ctx.is_derived) {
             out.violation(BROKER_EPOCHS, source, || {
                 let (broker, at) = (source.ctx.node_name(broker), source.time());
                 vec![
