@@ -1,6 +1,7 @@
 //! The commands of `trial`, as a user calls them.
 
 mod account;
+mod apache;
 mod cures;
 mod explain;
 mod guests;

@@ -1,0 +1,90 @@
+//! What `--kafka` refuses. Scripts stand for Java and Maven; `.ci/apache.py` runs the real Kafka.
+
+use crate::user::User;
+use std::fs;
+use std::os::unix::fs::PermissionsExt;
+
+/// The last record of a zip file.
+const JAR: &str = "PK\x05\x06";
+
+fn file(user: &User, name: &str, text: &str) {
+    let path = user.0.path().join(name);
+    fs::create_dir_all(path.parent().unwrap()).unwrap();
+    fs::write(&path, text).unwrap();
+    fs::set_permissions(path, fs::Permissions::from_mode(0o755)).unwrap();
+}
+
+fn java(user: &User, version: &str) {
+    let home = user.0.path().display();
+    let script = format!(
+        "#!/bin/sh\necho '  java.home = {home}\n  java.version = {version}\nError: no class' >&2; [ $2 = -version ]"
+    );
+    file(user, "bin/java", &script);
+}
+
+#[track_caller]
+fn refuses(user: &User, kafka: &str, phrase: &str) {
+    let mut command = user.command(&format!("run leader-crash --kafka {kafka}"));
+    command.env("PATH", user.0.path().join("bin")).env("XDG_CACHE_HOME", user.0.path()).env_remove("JAVA_HOME");
+    let output = command.output().unwrap();
+    let (printed, phrase) =
+        (String::from_utf8_lossy(&output.stderr), if sim_guest::probe().is_ok() { phrase } else { "torture" });
+    assert!(output.status.code() == Some(2) && printed.contains(phrase), "{phrase}: {printed}");
+}
+
+#[test]
+fn a_missing_or_old_java_and_a_wrong_folder_get_their_remedies() {
+    let user = User::new();
+    refuses(&user, "4.3.1", "install Java 17 or later, or set JAVA_HOME");
+    java(&user, "1.8.0_402");
+    refuses(&user, "latest", "neither a version such as 4.3.1 nor a folder");
+    refuses(&user, "3.5.2", "use 3.6.0 or later");
+    refuses(&user, "bin", "has no jar of Kafka's broker; name a distribution");
+    file(&user, "kafka/libs/kafka_2.13-4.3.1.jar", "PK");
+    refuses(&user, "kafka", "kafka_2.13-4.3.1.jar is cut off");
+    file(&user, "kafka/libs/kafka_2.13-4.3.1.jar", JAR);
+    refuses(&user, "kafka", "4.3.1 needs Java 17 or later");
+    java(&user, "21.0.1");
+    refuses(&user, "kafka", "kafka.tools.StorageTool fails: Error: no class");
+    for name in ["4.4.0-SNAPSHOT", "4.4.0-SNAPSHOT-test", "4.2.0"] {
+        file(&user, &format!("checkout/core/build/libs/kafka_2.13-{name}.jar"), JAR);
+    }
+    refuses(&user, "checkout", "several versions: 4.2.0, 4.4.0-SNAPSHOT; remove");
+}
+
+#[test]
+fn a_failed_download_says_why_and_leaves_nothing_in_the_cache() {
+    let user = User::new();
+    java(&user, "17");
+    refuses(&user, "4.3.1", "needs Maven; install `mvn`");
+    for (script, phrase) in [
+        ("echo '[ERROR] Could not find artifact org.apache.kafka:x'; exit 1", "Maven has no Apache Kafka 4.3.1"),
+        ("echo '[ERROR] Premature end'; exit 1", "try again, or unpack a distribution"),
+        ("echo PK > kafka_2.13-4.3.1.jar", "is cut off"),
+    ] {
+        file(&user, "bin/mvn", &format!("#!/bin/sh\n{script}"));
+        refuses(&user, "4.3.1", phrase);
+        assert_eq!(fs::read_dir(user.0.path().join("kafka-trial/kafka")).map_or(0, Iterator::count), 0);
+    }
+}
+
+#[test]
+fn a_stored_run_never_chooses_its_kafka() {
+    let user = User::new();
+    user.sees("run idle --seed 1 --out run", 0, &[]);
+    user.edit("run/run.json", "\"bug\":", "\"kafka\": { \"version\": \"./$(x)\" }, \"bug\":");
+    user.sees("replay run", 2, &["trial replay run --kafka './$(x)'"]);
+    user.sees("shrink run", 2, &["trial shrink run --kafka './$(x)'"]);
+    user.sees("export run --to pcap", 2, &["needs Apache Kafka again"]);
+    user.sees("serve --port 0 --kafka 4.3.1", 2, &["do not apply in real time"]);
+}
+
+#[test]
+fn derived_facts_refuse_what_they_cannot_judge_and_list_the_checks_that_are_off() {
+    let user = User::new();
+    user.sees("run operator-damages-files --derive-facts", 14, &["the step `damage-file` does not work"]);
+    let run = "-v run crash-at-new-log --seed 1 --out run --derive-facts";
+    user.sees(run, 0, &["off log-answers files and messages do not show it", "--derive-facts"]);
+    user.sees("replay run", 0, &["--derive-facts"]);
+    user.sees("explore crash-at-new-log --seeds 1 --derive-facts", 0, &["log-answers"]);
+}
