@@ -35,6 +35,7 @@ from reassignment import reassignment_checks
 from security import security_checks
 from security_cost import security_cost
 from groups import group_checks
+from apache import apache_checks
 from guests import guest_checks, guest_cost
 from testbed import BROKER, TALLY, Dev, Failed, Processes, expect, java, run, until
 from transactions import transaction_checks
@@ -691,7 +692,7 @@ def main():
     parser = argparse.ArgumentParser()
     parser.add_argument("--kills", type=int, default=3)
     parser.add_argument("--records", type=int, default=100_000)
-    parser.add_argument("--only", default="bad-input,dev,processes,groups,transactions,kill,full-disk,cleanup,reassignment,quorum,security,upgrade,applications,guests")
+    parser.add_argument("--only", default="bad-input,dev,processes,groups,transactions,kill,full-disk,cleanup,reassignment,quorum,security,upgrade,applications,guests,apache")
     parser.add_argument("--keep", action="store_true", help="leave the folder with data and logs")
     args = parser.parse_args()
     # A shell lets its background jobs ignore Ctrl+C, and their children with them. Our consumers need it.
@@ -735,6 +736,8 @@ def main():
                 blame_checks(folder, part == "some-applications")
             elif part in ("guests", "some-guests"):
                 guest_checks(folder, part == "some-guests")
+            elif part in ("apache", "some-apache"):
+                apache_checks(folder, part == "some-apache")
             elif part == "guest-cost":
                 guest_cost(folder)
             elif part == "serve-cost":
@@ -742,7 +745,7 @@ def main():
             elif part == "bad-input":
                 bad_input_checks(folder)
             else:
-                parser.error(f"--only {part}: bad-input, dev, processes, groups, transactions, kill, full-disk, cleanup, reassignment, quorum, security, upgrade, applications, guests")
+                parser.error(f"--only {part}: bad-input, dev, processes, groups, transactions, kill, full-disk, cleanup, reassignment, quorum, security, upgrade, applications, guests, apache")
         except Exception as error:
             TALLY.failed += 1
             TALLY.failures.append(f"FAIL the rest of {part} ({type(error).__name__}: {error})")

@@ -5,7 +5,7 @@
 #   .ci/clients.sh --kills 20          kills more brokers
 #   .ci/clients.sh --only dev,kill     some parts: bad-input, dev, processes, groups, transactions, kill,
 #                                      full-disk, cleanup, reassignment, quorum, security, upgrade, applications,
-#                                      some-applications, guests, some-guests
+#                                      some-applications, guests, some-guests, apache, some-apache
 #   .ci/clients.sh --only cleanup-cost a benchmark of cleaning beside Apache Kafka; set BROKER to a release build
 #   .ci/clients.sh --only move-cost    the same for moving a partition
 #   .ci/clients.sh --only security-cost the same for TLS and ACLs; BASELINE, an earlier build, adds plain listeners
@@ -68,7 +68,7 @@ export JUNIT=$home/junit/junit-platform-console-standalone-1.11.4.jar
 [ -f "$JUNIT" ] || (cd "$here/kafka" && mvn -B -q dependency:copy -DoutputDirectory="$home/junit" \
   -Dartifact=org.junit.platform:junit-platform-console-standalone:1.11.4 >&2)
 
-if [ -z "${TRIAL:-}" ] && [[ $* = *applications* || $* = *guest* || $* = *serve-cost* || $* = *upgrade* || $* != *--only* ]]; then
+if [ -z "${TRIAL:-}" ] && [[ $* = *applications* || $* = *guest* || $* = *apache* || $* = *serve-cost* || $* = *upgrade* || $* != *--only* ]]; then
   (cd "$here/.." && cargo build -q --release -p scenarios --bin trial)
   TRIAL=$(cd "$here/.." && readlink -f "${CARGO_TARGET_DIR:-target}/release/trial")
 fi
