@@ -91,8 +91,9 @@ fn a_fault_hits_one_instance_and_its_folder_survives() {
 #[test]
 fn nobody_waits_for_the_write_of_an_instance_that_has_lost_power() {
     let steps = "[[step]]\non = { event = 'request', api = 'Produce' }\npower-off-command = { down = '30s' }";
-    let Some(user) = user(steps, "") else { return };
-    let printed = user.sees(&format!("run one.toml --seed 1 {COPIES} -- ./copy"), 0, &["loses power"]);
+    // `copy` keeps the producer id of its input, so a second process would send a retry.
+    let Some(user) = user(steps, "if mkdir $KAFKA_TRIAL_DIR/first; then sync; exec ./copy; fi") else { return };
+    let printed = user.sees(&format!("run one.toml --seed 1 {COPIES} -- sh app.sh"), 10, &["loses power"]);
     assert!(!printed.contains("took no writes"), "{printed}");
 }
 

@@ -355,15 +355,13 @@ fn a_decided_transaction_completes_while_everything_works() {
 #[test]
 fn an_old_fetch_response_needs_no_log_start_but_the_right_high_watermark() {
     let fires = |has_log_start, high_watermark| {
-        let mut story: Vec<Event> =
-            (0..4).map(|offset| stamped(offset, stamp(50, 0, Some(offset as i32)), false)).collect();
-        let (log_start, batches) = (Offset(-1), Vec::new());
+        let (mut story, log_start) = (story(), Offset(-1));
         let fetched =
-            FetchedPartition { log_start, has_log_start, batches, ..records(high_watermark, high_watermark, &[]) };
-        story.extend([Waits(1), Gets(1, Received::Records(fetched))]);
+            FetchedPartition { partition: OFFSETS, log_start, has_log_start, ..records(0, high_watermark, &[]) };
+        story.push(Gets(1, Received::Records(fetched)));
         fired(&judge(&story)).contains(&"log-answers")
     };
-    assert_eq!([fires(false, 4), fires(false, 3), fires(true, 4)], [false, true, true]);
+    assert_eq!([fires(false, 0), fires(false, 1), fires(true, 0)], [false, true, true]);
 }
 
 #[test]

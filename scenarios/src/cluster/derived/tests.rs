@@ -50,7 +50,7 @@ fn comparable(facts: impl Iterator<Item = (NodeId, Observation)>) -> BTreeSet<St
 fn derived_facts_agree_with_what_our_broker_reports() {
     let cases = [
         ("leader-crash", "BrokerFenced"),
-        ("isolated-leader", "Truncated"),
+        ("delayed-fetch-response", "Truncated"),
         ("controller-crash", "QuorumLeader"),
         ("no-leader-for-markers", "TransactionMarker"),
     ];
