@@ -120,6 +120,8 @@ pub enum End {
     Exited(u8),
     /// The number of the signal that killed it.
     Signaled(u8),
+    /// It was saved to its image; see [`freeze`](crate::freeze).
+    Frozen,
     /// It could not be simulated to its end.
     Failed(Failure),
 }

@@ -19,4 +19,5 @@ mod session;
 
 pub use api::{End, Failure, Host, Limit, Notice, Program};
 pub use machine::{cpu_features, environment};
-pub use session::{probe, run};
+pub use process::image_key;
+pub use session::{freeze, probe, run, thaw};

@@ -18,7 +18,7 @@ mod real {
 
     pub(super) use std::os::unix::net::UnixStream as Socket;
 
-    static LOADER: &[u8] = include_bytes!(concat!(env!("OUT_DIR"), "/loader"));
+    pub(super) static LOADER: &[u8] = include_bytes!(concat!(env!("OUT_DIR"), "/loader"));
 
     /// The loader as a file in memory, open for reading only: Linux does not start a file that is open for writing.
     fn loader() -> io::Result<&'static std::fs::File> {
@@ -33,11 +33,12 @@ mod real {
             .map_err(|error| io::Error::other(error.clone()))
     }
 
-    pub(super) fn start() -> io::Result<(Child, Socket)> {
+    pub(super) fn start(image: Option<std::fs::File>) -> io::Result<(Child, Socket)> {
         let (ours, theirs) = Socket::pair()?;
         let mut command = Command::new(format!("/proc/self/fd/{}", loader()?.as_raw_fd()));
         std::os::unix::process::CommandExt::arg0(&mut command, "simulated-guest");
-        command.env_clear().stdin(OwnedFd::from(theirs)).stdout(Stdio::null()).stderr(Stdio::piped());
+        command.env_clear().stdin(OwnedFd::from(theirs)).stderr(Stdio::piped());
+        command.stdout(image.map_or_else(Stdio::null, Stdio::from));
         Ok((command.spawn()?, ours))
     }
 }
@@ -46,13 +47,23 @@ mod real {
 mod real {
     pub(super) use std::net::TcpStream as Socket;
 
-    pub(super) fn start() -> std::io::Result<(std::process::Child, Socket)> {
+    pub(super) static LOADER: &[u8] = &[];
+
+    pub(super) fn start(_: Option<std::fs::File>) -> std::io::Result<(std::process::Child, Socket)> {
         let cause = match cfg!(all(target_os = "linux", target_arch = "x86_64")) {
             true => "this build has no loader; see the warnings of the build",
             false => "they need Linux on x86-64",
         };
         Err(std::io::Error::other(cause))
     }
+}
+
+/// A hash of the loader and of this machine's CPU. An image can be thawed only where it is the same.
+#[must_use]
+pub fn image_key() -> u64 {
+    let cpu = std::fs::read_to_string("/proc/cpuinfo").unwrap_or_default();
+    let flags = cpu.lines().find(|line| line.starts_with("flags")).unwrap_or_default();
+    xxhash_rust::xxh3::xxh3_64(&[real::LOADER, flags.as_bytes()].concat())
 }
 
 /// Dropping it ends all processes of the guest.
@@ -63,8 +74,9 @@ pub(crate) struct Process {
 }
 
 impl Process {
-    pub(crate) fn start() -> Result<Self, Failure> {
-        let (supervisor, socket) = real::start().map_err(|error| Failure::Machine(error.to_string()))?;
+    /// The loader loads an image that has bytes, and can save into an empty one.
+    pub(crate) fn start(image: Option<std::fs::File>) -> Result<Self, Failure> {
+        let (supervisor, socket) = real::start(image).map_err(|error| Failure::Machine(error.to_string()))?;
         Ok(Process { supervisor, link: io::BufReader::with_capacity(1 << 16, socket), buffer: Vec::new() })
     }
 

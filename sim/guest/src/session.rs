@@ -10,9 +10,11 @@ use broker_env::{Completion, SharedEnv};
 use broker_types::MonoTime;
 use rand_core::Rng;
 use std::collections::BTreeSet;
+use std::fs::File;
 use std::future::poll_fn;
 use std::io::ErrorKind;
 use std::net::SocketAddrV4;
+use std::path::Path;
 use std::task::{Context, Poll};
 use std::time::Duration;
 use xxhash_rust::xxh3::xxh3_64_with_seed;
@@ -42,6 +44,10 @@ fn end_of(ending: Ending, program: &Program) -> End {
     End::Failed(match ending {
         Ending::Exited { code } => return End::Exited(code),
         Ending::Signaled { signal } => return End::Signaled(signal),
+        Ending::Frozen { errno: 0 } => return End::Frozen,
+        Ending::Frozen { errno } => {
+            Failure::Machine(format!("cannot write an image: {}", std::io::Error::from_raw_os_error(errno.into())))
+        }
         Ending::CannotStart { cause } => Failure::CannotStart(
             program.command.first().map(|name| name.to_string_lossy().into()).unwrap_or_default(),
             text(&cause),
@@ -73,6 +79,8 @@ struct Session<'a> {
     hash: u64,
     is_digested: bool,
     refused: BTreeSet<SocketAddrV4>,
+    /// The output after which it is frozen.
+    last_words: Option<&'a str>,
 }
 
 impl Session<'_> {
@@ -107,6 +115,9 @@ impl Session<'_> {
             ToWorld::Output { data } => {
                 self.absorb(0, &data);
                 self.host.output(&data);
+                if self.last_words.is_some_and(|words| data.starts_with(words.as_bytes())) {
+                    self.news.push(ToGuest::Freeze);
+                }
             }
             ToWorld::Disk { work } => {
                 if let DiskWork::Write { inode, data, .. } = &work {
@@ -154,8 +165,15 @@ impl Session<'_> {
     }
 }
 
-async fn simulate(env: SharedEnv, program: &Program, host: &mut dyn Host) -> Result<End, Failure> {
-    let (mut process, mut setup) = (Process::start()?, machine::describe(program));
+async fn simulate(
+    env: SharedEnv,
+    program: &Program,
+    host: &mut dyn Host,
+    (image, last_words): (Option<(&Path, std::io::Result<File>)>, Option<&str>),
+) -> Result<End, Failure> {
+    let image =
+        image.map(|(path, file)| file.map_err(|error| Failure::Machine(format!("{}: {error}", path.display()))));
+    let (mut process, mut setup) = (Process::start(image.transpose()?)?, machine::describe(program));
     let files = Files::open(&env, &program.disk_folders, &mut setup).await;
     let files = files.map_err(|error| Failure::Disk(error.to_string()))?;
     let (seed, (name, address), mut offset) = (env.entropy("guest").next_u64(), &program.host, wall_offset(&env));
@@ -172,8 +190,17 @@ async fn simulate(env: SharedEnv, program: &Program, host: &mut dyn Host) -> Res
     let mut turn: Vec<ToWorld> = process.exchange(&setup).map_err(Failure::Machine)?;
     drop(setup);
     let (sockets, refused) = (Sockets::default(), BTreeSet::new());
-    let mut session =
-        Session { env: env.clone(), host, sockets, files, news: Vec::new(), hash: 0, is_digested: true, refused };
+    let mut session = Session {
+        env: env.clone(),
+        host,
+        sockets,
+        files,
+        news: Vec::new(),
+        hash: 0,
+        is_digested: true,
+        refused,
+        last_words,
+    };
     loop {
         let Some(&ToWorld::Report { now, wake_at, .. }) = turn.last() else {
             return Err(Failure::Lost("its turn has no end".into()));
@@ -206,7 +233,21 @@ async fn simulate(env: SharedEnv, program: &Program, host: &mut dyn Host) -> Res
 ///
 /// What it writes to files is kept on the disk of `env`, and is there again at its next start.
 pub async fn run(env: SharedEnv, program: &Program, host: &mut dyn Host) -> End {
-    simulate(env, program, host).await.unwrap_or_else(End::Failed)
+    simulate(env, program, host, (None, None)).await.unwrap_or_else(End::Failed)
+}
+
+/// Runs a program until one of its writes to its output starts with `last_words`, and then saves its one process to the file `image`.
+///
+/// The program should have closed its connections and its own files, and then wait for a file that [`thaw`] gives it.
+pub async fn freeze(env: SharedEnv, program: &Program, host: &mut dyn Host, image: &Path, last_words: &str) -> End {
+    let image = Some((image, File::create(image)));
+    simulate(env, program, host, (image, Some(last_words))).await.unwrap_or_else(End::Failed)
+}
+
+/// Like [`run`], but continues the process in `image`, with the host, the files and the seed of this start. The command and the
+/// variables stay those of the image. [`image_key`](crate::image_key) must be what it was at [`freeze`].
+pub async fn thaw(env: SharedEnv, program: &Program, host: &mut dyn Host, image: &Path) -> End {
+    simulate(env, program, host, (Some((image, File::open(image))), None)).await.unwrap_or_else(End::Failed)
 }
 
 /// Checks that this machine can run guests.
@@ -215,7 +256,7 @@ pub async fn run(env: SharedEnv, program: &Program, host: &mut dyn Host) -> End 
 /// [`Failure::Machine`] with the cause.
 pub fn probe() -> Result<(), Failure> {
     // The loader sets all its traps before it finds that there is no command.
-    Process::start()?
+    Process::start(None)?
         .exchange::<ToWorld>(&[Setup::WorkingFolder { path: "/".into() }])
         .map(drop)
         .map_err(Failure::Machine)

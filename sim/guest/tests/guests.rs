@@ -5,6 +5,7 @@ mod guests {
     mod bad_input;
     mod faults;
     mod harness;
+    mod images;
     mod like_linux;
     mod repeating;
 }

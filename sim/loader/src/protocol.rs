@@ -117,6 +117,8 @@ messages! {
         7 Signal { signal: u8 },
         /// The answer to [`DiskWork::Confirm`], with the first error.
         8 Stored { thread: u32, errno: u8 },
+        /// Save the image as soon as there is only one process.
+        9 Freeze,
     }
 }
 
@@ -178,6 +180,8 @@ messages! {
         3 EndlessLoop { thread: Vec<u8> },
         4 Reached { limit: Bound },
         5 TooSlow,
+        /// With the error of writing the image, or 0.
+        6 Frozen { errno: u16 },
     }
 }
 

@@ -63,6 +63,12 @@ struct Witness {
     signal: Option<(broker_env::Timer, u8)>,
 }
 
+/// A host without neighbors, and what it sees.
+pub fn witness(env: &SharedEnv) -> (impl Host + use<>, Arc<Mutex<Seen>>) {
+    let seen = Arc::<Mutex<Seen>>::default();
+    (Witness { env: env.clone(), names: Vec::new(), seen: seen.clone(), signal: None }, seen)
+}
+
 impl Host for Witness {
     fn connect(&mut self, to: SocketAddrV4) -> Option<Completion<Connection>> {
         let (name, _) = self.names.iter().find(|(_, address)| address == to.ip())?;

@@ -38,8 +38,16 @@ const BUILT_IN: &[(&str, u32, &str)] = &[
     ("/sys/devices/system/cpu/possible", S_IFREG, "0\n"),
 ];
 
+#[derive(Default)]
+pub(super) struct Command {
+    arguments: Vec<Vec<u8>>,
+    variables: Vec<Vec<u8>>,
+    pub(super) folder: Vec<u8>,
+}
+
 impl Kernel {
-    pub(super) fn set_up(&mut self, context: Context) {
+    /// Takes the host and its files from the world's first turn.
+    pub(super) fn furnish(&mut self, keeps_clock: bool) -> Command {
         self.tree.create_store();
         for (path, kind, content) in BUILT_IN {
             self.tree.give(path.as_bytes(), *kind, content.as_bytes());
@@ -47,19 +55,19 @@ impl Kernel {
         // glibc finds the stack of the first thread there.
         let stack = format!("{:x}-{STACK_TOP:x} rw-p 00000000 00:00 0 [stack]\n", STACK_TOP - STACK_SIZE);
         self.tree.give(b"/proc/self/maps", S_IFREG, stack.as_bytes());
-        let mut process = Process { parent: 1, group: FIRST_PROCESS, umask: 0o022, ..Process::default() };
-        let (mut arguments, mut variables) = (Vec::new(), Vec::new());
+        let mut command = Command::default();
         for message in self.link.receive() {
             match message {
                 Setup::Machine { seed, name, address, now, wall_offset } => {
                     let mut seeds = Random(seed);
                     (self.entropy, self.scheduler.choices) = (Random(seeds.draw()), Random(seeds.draw()));
                     (self.host_name, self.address) = (name, address);
-                    clock::set(now, wall_offset);
+                    self.link.lead = if keeps_clock { clock::now().wrapping_sub(now) } else { 0 };
+                    self.link.set_clock(now, wall_offset);
                 }
-                Setup::Argument { text } => arguments.push(text),
-                Setup::Variable { text } => variables.push(text),
-                Setup::WorkingFolder { path } => process.folder = path,
+                Setup::Argument { text } => command.arguments.push(text),
+                Setup::Variable { text } => command.variables.push(text),
+                Setup::WorkingFolder { path } => command.folder = path,
                 Setup::File { path, content } => self.tree.give(&path, S_IFREG, &content),
                 Setup::EmptyFolder { path } => self.tree.give(&path, S_IFDIR, b""),
                 Setup::Journal { records } => self.tree.replay(&records),
@@ -67,6 +75,12 @@ impl Kernel {
             }
         }
         self.tree.drop_orphans();
+        command
+    }
+
+    pub(super) fn set_up(&mut self, context: Context) {
+        let Command { arguments, variables, folder } = self.furnish(false);
+        let process = Process { parent: 1, group: FIRST_PROCESS, umask: 0o022, folder, ..Process::default() };
         self.scheduler.prints_calls = variables.iter().any(|variable| variable == b"SIM_GUEST_CALLS=1");
         (self.current, self.last_id) = (FIRST_PROCESS, FIRST_PROCESS);
         self.processes.insert(FIRST_PROCESS, process);

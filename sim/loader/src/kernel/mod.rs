@@ -20,6 +20,7 @@ mod signals;
 mod sockets;
 mod state;
 mod streams;
+mod thaw;
 mod threads;
 mod time;
 mod transfer;
@@ -27,7 +28,8 @@ mod tree;
 mod watchdog;
 mod world;
 
-use crate::abi::RAX;
+use crate::abi::{Answer, Errno, RAX};
+use crate::protocol::Ending;
 use crate::real::{Context, Next, System, Trap};
 use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
@@ -86,6 +88,14 @@ impl System for Kernel {
         &mut self.thread().context
     }
 
+    fn frozen(&mut self, result: Answer<()>) -> ! {
+        self.end(Ending::Frozen { errno: result.map_or_else(|Errno(errno)| errno, |()| 0) })
+    }
+
+    fn thawed(&mut self) {
+        self.move_in();
+    }
+
     fn trapped(&mut self, trap: Trap) {
         match trap {
             Trap::Call => {
@@ -104,6 +114,9 @@ impl System for Kernel {
             }
             if self.current == 0 {
                 self.pick();
+            }
+            if self.link.is_freezing && self.processes.len() == 1 {
+                return Next::Freeze;
             }
             if self.process_id() != process {
                 let has_ended = self.processes.get(&process).is_none_or(|process| process.status.is_some());

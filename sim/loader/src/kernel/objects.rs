@@ -154,6 +154,10 @@ impl Objects {
         id
     }
 
+    pub(super) fn all_mut(&mut self) -> impl Iterator<Item = &mut Object> {
+        self.all.values_mut()
+    }
+
     pub(super) fn remove(&mut self, id: Id) -> Object {
         for object in self.all.values_mut() {
             if let Kind::Epoll(watches) = &mut object.kind {

@@ -222,7 +222,7 @@ impl Kernel {
             | ToGuest::Finished { id }
             | ToGuest::Broken { id, .. }
             | ToGuest::Credit { id, .. } => id,
-            ToGuest::Step { .. } | ToGuest::Signal { .. } | ToGuest::Stored { .. } => return,
+            ToGuest::Step { .. } | ToGuest::Signal { .. } | ToGuest::Stored { .. } | ToGuest::Freeze => return,
         };
         let Some(stream) = self.objects.find_stream(id) else { return };
         match (event, &mut stream.peer) {

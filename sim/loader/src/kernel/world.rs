@@ -22,6 +22,9 @@ pub(super) struct Link {
     notices: BTreeSet<Vec<u8>>,
     output_bytes: u64,
     has_unconfirmed_work: bool,
+    pub(super) is_freezing: bool,
+    /// How far the guest's clock is ahead of its host's, wrapping. A guest from an image has kept its own.
+    pub(super) lead: u64,
 }
 
 impl Link {
@@ -32,7 +35,15 @@ impl Link {
         message.put(&mut self.outbox);
     }
 
-    fn flush(&mut self) {
+    /// Takes the host's time.
+    pub(super) fn set_clock(&self, now: u64, wall_offset: u64) {
+        clock::set(now.wrapping_add(self.lead), wall_offset.wrapping_sub(self.lead));
+    }
+
+    /// Ends the guest's turn.
+    fn report(&mut self, wake_at: u64, hash: u64) {
+        let on_host = |time: u64| if time == NEVER { NEVER } else { time.max(clock::now()).wrapping_sub(self.lead) };
+        self.send(&ToWorld::Report { now: on_host(clock::now()), wake_at: on_host(wake_at), hash });
         let length = self.outbox.len() as u32 - 4;
         self.outbox[..4].copy_from_slice(&length.to_le_bytes());
         if calls::write_all(LINK, &self.outbox).is_err() {
@@ -116,18 +127,17 @@ impl Kernel {
     pub(super) fn end(&mut self, ending: Ending) -> ! {
         self.confirm_disk_work();
         self.link.send(&ToWorld::End { ending });
-        self.link.send(&ToWorld::Report { now: clock::now(), wake_at: NEVER, hash: self.scheduler.hash });
-        self.link.flush();
+        self.link.report(NEVER, self.scheduler.hash);
         calls::exit(WORLD_HAS_ENDED)
     }
 
     /// Gives the turn to the world, which returns it at `wake_at` or with news.
     pub(super) fn meet_world(&mut self, wake_at: u64) {
-        self.link.send(&ToWorld::Report { now: clock::now(), wake_at, hash: self.scheduler.hash });
-        self.link.flush();
+        self.link.report(wake_at, self.scheduler.hash);
         for message in self.link.receive() {
             match message {
-                ToGuest::Step { now, wall_offset } => clock::set(now, wall_offset),
+                ToGuest::Step { now, wall_offset } => self.link.set_clock(now, wall_offset),
+                ToGuest::Freeze => self.link.is_freezing = true,
                 ToGuest::Signal { signal } => self.signal_all(signal),
                 ToGuest::Stored { thread, errno } => self.stored(thread, errno),
                 message => self.network_event(message),

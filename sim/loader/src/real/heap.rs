@@ -19,6 +19,12 @@ struct Heap;
 #[global_allocator]
 static HEAP: Heap = Heap;
 
+/// The bytes from the start of the shared memory to the end of the last block.
+pub(super) fn used() -> u64 {
+    // SAFETY: as in `alloc`.
+    unsafe { (*LISTS).used }
+}
+
 fn class(layout: Layout) -> usize {
     layout.size().max(layout.align()).max(16).next_power_of_two().trailing_zeros() as usize
 }

@@ -21,7 +21,7 @@ unsafe extern "C" {
     pub(super) fn copy_failed();
 }
 
-fn is_guests(address: u64, length: u64) -> bool {
+pub(super) fn is_guests(address: u64, length: u64) -> bool {
     address.checked_add(length).is_some_and(|end| end <= CODE || END_OF_LOADER <= address && end <= END_OF_GUEST)
 }
 

@@ -6,6 +6,7 @@
 pub(crate) mod calls;
 pub(crate) mod clock;
 mod heap;
+mod image;
 pub(crate) mod memory;
 mod runtime;
 mod trap;

@@ -5,9 +5,9 @@
 //! when one fails or the world disappears.
 
 use super::calls::{exit, plain, raw};
-use super::{CODE, SHARED, SHARED_SIZE, clock, memory};
+use super::{CODE, SHARED, SHARED_SIZE, clock, image, memory};
 use crate::abi::{
-    EINTR, MAP_ANONYMOUS, MAP_FIXED, MAP_NORESERVE, MAP_SHARED, PAGE, PROT_READ, PROT_WRITE, RIP, SA_NODEFER,
+    Answer, EINTR, MAP_ANONYMOUS, MAP_FIXED, MAP_NORESERVE, MAP_SHARED, PAGE, PROT_READ, PROT_WRITE, RIP, SA_NODEFER,
     SA_ONSTACK, SA_RESTORER, SA_SIGINFO, SIGBUS, SIGCHLD, SIGFPE, SIGILL, SIGKILL, SIGPIPE, SIGPROF, SIGSEGV, SIGSYS,
     SIGTRAP,
 };
@@ -46,6 +46,8 @@ pub(crate) enum Next<'a> {
     },
     /// Copy this process for the child with this id, and ask again.
     Fork(u32),
+    /// Save the image, and end.
+    Freeze,
 }
 
 /// What answers the traps.
@@ -57,6 +59,10 @@ pub(crate) trait System {
     fn boot(context: Context, hardware: u64) -> Self;
     /// The context of the thread that was resumed last.
     fn context(&mut self) -> &mut Context;
+    /// It was saved to an image.
+    fn frozen(&mut self, result: Answer<()>) -> !;
+    /// It was loaded from an image, in place of `boot`.
+    fn thawed(&mut self);
     fn trapped(&mut self, trap: Trap);
     fn next(&mut self, process: u32) -> Next<'_>;
 }
@@ -174,9 +180,14 @@ extern "C" fn on_signal<S: System>(signal: u8, info: &[u64; 16], frame: &mut Fra
     // SAFETY: the pointer is from a box in shared memory. Each reference is dropped before the turn passes or the process forks.
     let system = || unsafe { &mut *(SYSTEM.load(Relaxed) as *mut S) };
     if SYSTEM.load(Relaxed) == 0 {
-        let mut context = Context::default();
-        frame.save(&mut context);
-        SYSTEM.store(Box::into_raw(Box::new(S::boot(context, HARDWARE.load(Relaxed)))) as u64, Relaxed);
+        if let Some(loaded) = image::load().unwrap_or_else(|error| panic!("cannot load the image: {error:?}")) {
+            SYSTEM.store(loaded, Relaxed);
+            system().thawed();
+        } else {
+            let mut context = Context::default();
+            frame.save(&mut context);
+            SYSTEM.store(Box::into_raw(Box::new(S::boot(context, HARDWARE.load(Relaxed)))) as u64, Relaxed);
+        }
     } else {
         frame.save(system().context());
         system().trapped(match signal {
@@ -198,6 +209,10 @@ extern "C" fn on_signal<S: System>(signal: u8, info: &[u64; 16], frame: &mut Fra
                 if has_ended {
                     exit(0);
                 }
+            }
+            Next::Freeze => {
+                let result = image::save(SYSTEM.load(Relaxed));
+                system().frozen(result);
             }
             Next::Fork(child) => {
                 if fork(CLONE_PARENT) == 0 {
