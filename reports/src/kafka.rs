@@ -23,6 +23,8 @@ pub struct Kafka {
     pub jars: String,
     /// The version of Java.
     pub java: String,
+    /// The nodes were copies of a JVM that had run Kafka before.
+    pub has_warm_jvm: bool,
     /// A thread was switched out after seconds of real time, so the same seed can give another run.
     pub has_forced_switch: bool,
     /// The name of the known bug that explains the run's violations.
@@ -80,7 +82,14 @@ impl Kafka {
     }
 
     pub(crate) fn json(&self) -> Value {
-        json!({ "version": self.version, "jars": self.jars, "java": self.java, "known_bug": self.known_bug, "repeatable": !self.has_forced_switch })
+        json!({
+            "version": self.version,
+            "jars": self.jars,
+            "java": self.java,
+            "warm_jvm": self.has_warm_jvm,
+            "known_bug": self.known_bug,
+            "repeatable": !self.has_forced_switch,
+        })
     }
 }
 

@@ -525,6 +525,9 @@ pub(crate) struct BrokerArgs {
     /// or of a checkout with built jars. Needs Java, and Linux on x86-64.
     #[arg(long, value_name = "VERSION|DIR")]
     pub(crate) kafka: Option<String>,
+    /// Starts a new JVM for each node of Apache Kafka, not a copy of one that has run Kafka before. That is slower, and another run.
+    #[arg(long, requires = "kafka")]
+    pub(crate) cold_jvm: bool,
     /// Judges our broker as it would Apache Kafka: by its files and messages, without its own reports.
     #[arg(long, conflicts_with = "kafka")]
     pub(crate) derive_facts: bool,

@@ -5,13 +5,16 @@
 mod inspect;
 mod jars;
 mod java;
+pub(crate) mod jvm;
 mod known;
 mod scenarios;
+mod warm;
 
 pub(crate) use known::name_known_bug;
 
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
+use std::path::PathBuf;
 use std::sync::Arc;
 
 /// The oldest release that can run.
@@ -41,6 +44,8 @@ pub(crate) struct Apache {
     features: BTreeMap<String, i16>,
     /// The documented settings of its brokers.
     keys: BTreeSet<String>,
+    /// A warm JVM that the nodes go on from. Without it, each start is that of a new JVM.
+    pub(crate) image: Option<PathBuf>,
 }
 
 /// The first two numbers of a version.
@@ -79,12 +84,20 @@ impl Apache {
             bootstrap,
             features,
             keys,
+            image: None,
         })
+    }
+
+    /// Lets its nodes start from a warm JVM, or says why they cannot.
+    pub(crate) fn warmed(self) -> Self {
+        let tell = |why: &_| eprintln!("note: each node of Apache Kafka starts a cold JVM, which is slower: {why}");
+        Apache { image: warm::image(&self).map_err(|why| why.to_string()).inspect_err(tell).ok(), ..self }
     }
 
     /// Completes what its nodes have logged.
     pub(crate) fn describe(&self, mut logs: reports::kafka::Kafka) -> reports::kafka::Kafka {
         (logs.version, logs.jars, logs.java) = (self.version.clone(), self.jars.clone(), self.java_version.clone());
+        logs.has_warm_jvm = self.image.is_some();
         logs
     }
 
@@ -97,14 +110,18 @@ impl Software {
     /// The arguments that give another `trial run` the same broker.
     pub(crate) fn flags(&self) -> Vec<String> {
         match &self.apache {
-            Some(kafka) => vec!["--kafka".to_owned(), kafka.given.clone()],
+            Some(kafka) => {
+                let cold = kafka.image.is_none().then_some("--cold-jvm");
+                ["--kafka", &kafka.given].into_iter().chain(cold).map(str::to_owned).collect()
+            }
             None => self.is_derived.then(|| "--derive-facts".to_owned()).into_iter().collect(),
         }
     }
 
     /// Tells builds of Apache Kafka apart. Empty for our broker.
     pub(crate) fn identity(&self) -> String {
-        self.apache.as_ref().map(|kafka| format!("{} with the jars {}", kafka.version, kafka.jars)).unwrap_or_default()
+        let Some(Apache { version, jars, image, .. }) = self.apache.as_deref() else { return String::new() };
+        format!("{version} with the jars {jars}{}", if image.is_some() { "" } else { " and cold JVMs" })
     }
 
     /// The level of `transaction.version` in a new cluster.

@@ -1,16 +1,14 @@
 //! One process of Apache Kafka, as a guest on the host of its node.
 
 use super::{DATA, OBSERVATION, Shared, log_dir, node_name};
-use crate::apache::Apache;
+use crate::apache::{Apache, jvm};
 use crate::recorder::moment;
 use broker_env::{Completion, Connection, SharedEnv};
-use broker_types::lean::LeanCollect;
 use broker_types::{Mark, NodeId, Uuid};
 use rand_core::Rng;
 use sim::{HostId, World};
 use sim_guest::{End, Failure, Notice, Program};
 use std::collections::BTreeMap;
-use std::fmt::Write;
 use std::net::SocketAddrV4;
 use std::pin::Pin;
 use std::sync::Arc;
@@ -21,65 +19,11 @@ use tokio::sync::oneshot;
 /// The kind of the trace's event for a node. Payload: the hash of its calls, bytes and output so far.
 const DIGEST: u16 = OBSERVATION + 2;
 const SIGTERM: u8 = 15;
-/// The folder of its settings and temporary files.
-const HOME: &str = "/kafka";
 /// A longer line of output is broken.
 const MAX_LINE_BYTES: usize = 1 << 16;
 const MAX_ERROR_CHARS: usize = 400;
 /// How long a process may take to end after a fatal error.
 const SHUTDOWN: Duration = Duration::from_secs(5);
-
-/// One core, and no compiler or collector whose threads could spin. A small heap is enough for the traffic of a scenario.
-const JAVA_OPTIONS: &[&str] = &[
-    "-Xms64m",
-    "-Xmx256m",
-    "-XX:+UseSerialGC",
-    "-XX:TieredStopAtLevel=1",
-    "-XX:+UnlockDiagnosticVMOptions",
-    "-XX:-BytecodeVerificationRemote",
-    "-Duser.timezone=UTC",
-    "-Djava.io.tmpdir=/kafka",
-    "-Dlog4j2.configurationFile=/kafka/log4j2.properties",
-    "-Dlog4j2.disableJmx=true",
-    "-Dlog4j.configuration=file:/kafka/log4j.properties",
-];
-
-/// These loggers print hundreds of settings at each start.
-const QUIET: &[&str] = &["kafka.server.KafkaConfig", "org.apache.kafka.common.config.AbstractConfig"];
-
-/// Unless the scenario sets them. With Kafka's defaults, each segment takes 20 MiB of disk, and the cleaner 128 MiB of heap.
-const SMALLER: &[(&str, &str)] =
-    &[("log.index.size.max.bytes", "262144"), ("log.cleaner.dedupe.buffer.size", "8388608")];
-
-/// The settings of Log4j 2, and of its predecessor in distributions before 4.0.
-fn logging() -> [String; 2] {
-    let pattern = "%p %m (%c{1})%n";
-    let mut new = format!(
-        "appender.c.type=Console\nappender.c.name=c\nappender.c.layout.type=PatternLayout\nappender.c.layout.pattern={pattern}\n\
-         rootLogger.level=INFO\nrootLogger.appenderRef.c.ref=c\n"
-    );
-    let mut old = format!(
-        "log4j.rootLogger=INFO,c\nlog4j.appender.c=org.apache.log4j.ConsoleAppender\n\
-         log4j.appender.c.layout=org.apache.log4j.PatternLayout\nlog4j.appender.c.layout.ConversionPattern={pattern}\n"
-    );
-    for (index, name) in QUIET.iter().enumerate() {
-        let _ = write!(new, "logger.l{index}.name={name}\nlogger.l{index}.level=WARN\n");
-        let _ = writeln!(old, "log4j.logger.{name}=WARN");
-    }
-    [new, old]
-}
-
-/// A file in Java's format. Everything but letters and digits is escaped, so that any text stays what it is.
-fn properties_file(properties: &BTreeMap<String, String>) -> String {
-    let escaped = |text: &str| -> String {
-        let unit = |unit: u16| match u8::try_from(unit) {
-            Ok(byte) if byte.is_ascii_alphanumeric() || byte == b'.' => char::from(byte).to_string(),
-            _ => format!("\\u{unit:04x}"),
-        };
-        text.encode_utf16().map(unit).collect()
-    };
-    properties.iter().fold(String::new(), |file, (key, value)| format!("{file}{}={}\n", escaped(key), escaped(value)))
-}
 
 pub(super) struct Node {
     pub(super) world: World,
@@ -126,28 +70,17 @@ impl Node {
         }
     }
 
-    fn program(&self, kafka: &Apache, properties: &BTreeMap<String, String>, directories: &[String]) -> Program {
-        let [new, old] = logging();
-        let files =
-            [("server.properties", properties_file(properties)), ("log4j2.properties", new), ("log4j.properties", old)];
-        let arguments = ["-cp", &kafka.class_path, "kafka.Kafka", "server.properties"];
+    fn program(&self, kafka: &Apache, properties: BTreeMap<String, String>, directories: &[String]) -> Program {
         let named = |node: &NodeId| (node_name(*node), self.world.ip(self.hosts[node]));
         Program {
-            command: [&*kafka.java].iter().chain(JAVA_OPTIONS).chain(&arguments).map(Into::into).collect(),
-            environment: sim_guest::environment([]),
-            folder: HOME.into(),
-            host: named(&self.id),
             names: self.hosts.keys().filter(|node| **node != self.id).map(named).collect(),
-            files: files.map(|(name, text)| (format!("{HOME}/{name}").into(), text.into())).into(),
-            empty_folders: vec![HOME.into()],
             disk_folders: directories.iter().map(Into::into).collect(),
+            ..jvm::program(kafka, "kafka.Kafka", named(&self.id), vec![(jvm::SETTINGS, jvm::settings(properties))])
         }
     }
 
     /// Runs until the process ends. Returns whether it was asked to, and has shut down cleanly.
     pub(super) async fn run(&self, kafka: &Apache, cluster_id: &str, properties: BTreeMap<String, String>) -> bool {
-        let defaults = SMALLER.iter().map(|(key, value)| ((*key).to_owned(), (*value).to_owned()));
-        let properties: BTreeMap<String, String> = defaults.chain(properties).lean_collect();
         let directories: Vec<String> =
             (1..).zip(properties["log.dirs"].split(',')).map(|(number, _)| log_dir(number)).collect();
         self.format(kafka, cluster_id, &directories);
@@ -160,7 +93,11 @@ impl Node {
             error: Vec::new(),
             failed_at: Duration::ZERO,
         };
-        let end = sim_guest::run(self.env.clone(), &self.program(kafka, &properties, &directories), &mut process).await;
+        let (env, program) = (self.env.clone(), self.program(kafka, properties, &directories));
+        let end = match &kafka.image {
+            Some(image) => sim_guest::thaw(env, &program, &mut process, image).await,
+            None => sim_guest::run(env, &program, &mut process).await,
+        };
         let how = match end {
             End::Exited(code) => format!("exited with code {code}"),
             End::Failed(failure @ Failure::Disk(_)) => format!("did not start: {failure}"),
@@ -232,16 +169,5 @@ impl sim_guest::Host for Process<'_> {
         shared.with(|inner| inner.view.mark_at(*id, Mark::ControlledShutdown));
         shared.judge(|judge| judge.node_stopping(*id));
         Poll::Ready(SIGTERM)
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn a_value_cannot_add_a_line_to_the_settings() {
-        let properties = [("a.b".to_owned(), "x\nc=\\ü".to_owned())].into();
-        assert_eq!(properties_file(&properties), "a.b=x\\u000ac\\u003d\\u005c\\u00fc\n");
     }
 }

@@ -254,7 +254,7 @@ impl Recorded {
     /// The exit code, after the error was printed. Without `--kafka`, that has the line to type.
     pub(super) fn broker(&self, (verb, folder): (&str, &Path), kafka: Option<String>) -> Result<BrokerArgs, ExitCode> {
         let Some(version) = self.kafka["version"].as_str().filter(|_| kafka.is_none()) else {
-            return Ok(BrokerArgs { derive_facts: self.is_derived, kafka });
+            return Ok(BrokerArgs { derive_facts: self.is_derived, cold_jvm: self.kafka["warm_jvm"] == false, kafka });
         };
         let (program, folder, version) =
             (crate::shell::program(), crate::shell::quote_path(folder), crate::shell::quote(version));
