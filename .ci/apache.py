@@ -57,8 +57,8 @@ def apache_checks(folder, is_sample):
     seeds = 1 if is_sample else 50
     sentence = f"Apache Kafka {NEWEST} passes a power loss, and {seeds} of {seeds} seeds repeat"
     TALLY.check(sentence, all_repeat, folder, "power-loss-after-deletion", seeds)
+    TALLY.check("an application runs beside Apache Kafka", with_application, folder)
     if not is_sample:
-        TALLY.check("an application runs beside Apache Kafka", with_application, folder)
         for bug in BUGS:
             TALLY.check(f"{bug[1]} fails on {bug[2]}, and passes on {bug[3]}", finds, folder, *bug)
         TALLY.check(f"{NEWEST} tears a transaction", shows, folder, "torn-transaction", "KAFKA-20734")

@@ -9,7 +9,7 @@ use broker_types::observation::{
     Appended, BecameLeader, Cleaned, Decided, Expired, HighWatermark, LogLoaded, LogStart, ReplicaPlaced,
     ReplicaRemoved, TransactionMarker, Truncated,
 };
-use broker_types::{LeaderEpoch, NodeId, Offset, ReplicaRole, TopicIdPartition, TopicName, Uuid};
+use broker_types::{LeaderEpoch, NodeId, Offset, ProducerStamp, ReplicaRole, TopicIdPartition, TopicName, Uuid};
 use broker_wire::record_batch::RecordBatch;
 use broker_wire::records::control::ControlRecord;
 use sim::DiskSnapshot;
@@ -276,6 +276,10 @@ impl Deriver {
             _ => self.lead_from(key, leader_epoch, base),
         };
         let leads = self.replica(key).role == Role::Leader(leader_epoch);
+        // Apache Kafka's coordinator writes 0 where a client has its sequence number.
+        let has_sequence = !TopicName::from(key.1.rsplit_once('-').unwrap_or_default().0).is_internal();
+        let stamped =
+            |one: ProducerStamp| ProducerStamp { base_sequence: one.base_sequence.filter(|_| has_sequence), ..one };
         let appended = Appended {
             partition,
             base,
@@ -283,7 +287,7 @@ impl Deriver {
             leader_epoch,
             size: summary.size,
             crc: summary.crc,
-            producer: summary.producer,
+            producer: summary.producer.map(stamped),
             is_transactional: summary.is_transactional,
             is_control: summary.is_control,
             role: if leads { ReplicaRole::Leader } else { ReplicaRole::Follower },
