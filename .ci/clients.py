@@ -36,6 +36,7 @@ from security import security_checks
 from security_cost import security_cost
 from groups import group_checks
 from apache import apache_checks
+from apache_cost import apache_cost
 from guests import guest_checks, guest_cost
 from testbed import BROKER, TALLY, Dev, Failed, Processes, expect, java, run, until
 from transactions import transaction_checks
@@ -738,6 +739,8 @@ def main():
                 guest_checks(folder, part == "some-guests")
             elif part in ("apache", "some-apache"):
                 apache_checks(folder, part == "some-apache")
+            elif part == "apache-cost":
+                apache_cost(folder)
             elif part == "guest-cost":
                 guest_cost(folder)
             elif part == "serve-cost":
