@@ -1,6 +1,5 @@
 //! Apache Kafka as the broker of a run: which one, and what its nodes logged.
 
-use crate::Timeline;
 use crate::text::{counted, moment};
 use broker_types::NodeId;
 use serde::{Deserialize, Serialize};
@@ -70,13 +69,13 @@ impl Kafka {
 
     /// The logs of all nodes, with simulated times.
     #[must_use]
-    pub fn text(&self, timeline: &Timeline) -> String {
+    pub fn text(&self, name: impl Fn(NodeId) -> String) -> String {
         let mut text = String::new();
         for (index, NodeLine { at, node, text: line }) in self.lines().enumerate() {
             if index == self.first_lines.len() && self.lines_dropped > 0 {
                 let _ = writeln!(text, "Left out here: {}", counted(self.lines_dropped, "line"));
             }
-            let _ = writeln!(text, "{:>9} {:<12} {line}", moment(*at), timeline.node_name(*node));
+            let _ = writeln!(text, "{:>9} {:<12} {line}", moment(*at), name(*node));
         }
         crate::printable::printable(&text, false)
     }
@@ -101,7 +100,7 @@ mod tests {
     fn a_long_log_keeps_its_beginning_and_its_end() {
         let mut kafka = Kafka::default();
         (0..MAX_LINES + 2).for_each(|line| kafka.log(Duration::ZERO, NodeId(1), &line.to_string()));
-        let text = kafka.text(&Timeline::default());
+        let text = kafka.text(|node| node.to_string());
         let last_words: Vec<&str> = text.lines().filter_map(|line| line.rsplit(' ').next()).collect();
         assert_eq!(last_words[49_999..50_002], ["49999", "lines", "50002"]);
         assert_eq!(last_words.last(), Some(&"100001"));

@@ -25,6 +25,7 @@ mod serve;
 mod shell;
 mod shrink;
 mod simulated;
+mod supported;
 pub mod swarm;
 mod time_limits;
 pub mod torture;

@@ -1,10 +1,11 @@
 //! Which scenarios Apache Kafka can run.
 
-use super::{Apache, Software, release};
+use crate::apache::{Apache, Software, release};
 use crate::cluster::derived;
 use crate::file::{Action, Cluster, EventKind, GroupProtocol, Predicate, Scenario, Subject, Trigger, Workload};
 use crate::swarm;
 use broker_types::lean::LeanSort;
+use xxhash_rust::xxh3::xxh3_64_with_seed;
 
 /// Each is a JVM.
 const MAX_NODES: usize = 12;
@@ -60,8 +61,9 @@ impl Software {
 
     /// The scenario of the swarm for a seed: the first draw that this broker can run.
     pub(crate) fn draw(&self, seed: u64) -> Scenario {
-        let draws = (0..MAX_DRAWS)
-            .map(|attempt| swarm::draw(if attempt == 0 { seed } else { crate::explore::seed_of(seed, attempt) }));
+        let draws = (0..MAX_DRAWS).map(|attempt| {
+            swarm::draw(if attempt == 0 { seed } else { xxh3_64_with_seed(&attempt.to_le_bytes(), seed) })
+        });
         let mut scenario = draws.into_iter().find(|one| self.refusals(one).is_empty()).expect("most draws fit");
         (scenario.run.seed, scenario.cluster.software) = (Some(seed), self.clone());
         scenario

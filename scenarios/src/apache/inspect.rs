@@ -44,8 +44,8 @@ fn ask(java: &Java, jars: &Jars) -> Result<Defaults, Box<dyn Error>> {
         .map_err(|error| format!("bootstrap.checkpoint: {error}"))?;
     let mut features = BTreeMap::new();
     for batch in split_batches(bootstrap.clone().into())? {
-        for record in crate::cluster::metadata_records(&batch)? {
-            if let MetadataRecord::FeatureLevel(feature) = record {
+        for record in batch.records(bootstrap.len())?.filter(|_| !batch.header().is_control()) {
+            if let MetadataRecord::FeatureLevel(feature) = MetadataRecord::decode(&record?.value.unwrap_or_default())? {
                 features.insert((*feature.name).to_owned(), feature.level);
             }
         }

@@ -158,7 +158,7 @@ impl Jars {
         for jar in &jars {
             let bytes = std::fs::read(jar).map_err(|error| format!("{}: {error}", jar.display()))?;
             if !bytes.windows(ZIP_END.len()).rev().take(1 << 17).any(|window| window == ZIP_END) {
-                return Err(format!("{} is cut off or is no jar; get that file again", jar.display()));
+                return Err(format!("{} is cut off or is not a jar; get that file again", jar.display()));
             }
             hash.update(name_of(jar).as_bytes());
             hash.update(&bytes);

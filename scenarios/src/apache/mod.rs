@@ -1,4 +1,4 @@
-//! Apache Kafka in the place of our broker: where its jars come from, and which scenarios it can run.
+//! Apache Kafka in the place of our broker: where its jars come from, and how its JVMs start.
 //!
 //! [`crate::cluster`] runs its nodes. docs/APACHE-KAFKA.md is the manual.
 
@@ -7,7 +7,6 @@ mod jars;
 mod java;
 pub(crate) mod jvm;
 mod known;
-mod scenarios;
 mod warm;
 
 pub(crate) use known::name_known_bug;
@@ -43,13 +42,13 @@ pub(crate) struct Apache {
     pub(crate) bootstrap: Vec<u8>,
     features: BTreeMap<String, i16>,
     /// The documented settings of its brokers.
-    keys: BTreeSet<String>,
+    pub(crate) keys: BTreeSet<String>,
     /// A warm JVM that the nodes go on from. Without it, each start is that of a new JVM.
     pub(crate) image: Option<PathBuf>,
 }
 
 /// The first two numbers of a version.
-fn release(version: &str) -> Option<(u32, u32)> {
+pub(crate) fn release(version: &str) -> Option<(u32, u32)> {
     let mut numbers = version.split('.').map(str::parse);
     Some((numbers.next()?.ok()?, numbers.next()?.ok()?))
 }
@@ -101,7 +100,7 @@ impl Apache {
         logs
     }
 
-    fn level(&self, feature: &str) -> u8 {
+    pub(crate) fn level(&self, feature: &str) -> u8 {
         self.features.get(feature).and_then(|level| u8::try_from(*level).ok()).unwrap_or(0)
     }
 }
@@ -124,10 +123,9 @@ impl Software {
         format!("{version} with the jars {jars}{}", if image.is_some() { "" } else { " and cold JVMs" })
     }
 
-    /// The level of `transaction.version` in a new cluster.
-    pub(crate) fn transaction_version(&self) -> u8 {
-        let ours = crate::file::Cluster::default().transaction_version;
-        self.apache.as_ref().map_or(ours, |kafka| kafka.level("transaction.version"))
+    /// The level of `transaction.version` in a new cluster of Apache Kafka.
+    pub(crate) fn transaction_version(&self) -> Option<u8> {
+        self.apache.as_ref().map(|kafka| kafka.level("transaction.version"))
     }
 
     /// Whether a new cluster elects eligible leader replicas.

@@ -26,7 +26,6 @@ pub mod view;
 mod wipes;
 
 pub use encoding::{OBSERVATION, decode, encode};
-pub(crate) use removals::metadata as metadata_records;
 pub(crate) use replica_files::batch_end;
 pub use scan::{controllers_agree, end_state, metadata_ends};
 pub use view::{PartitionView, View};

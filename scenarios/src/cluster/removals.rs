@@ -101,7 +101,7 @@ fn read_snapshot(disk: &DiskSnapshot, path: &str, end: OffsetAndEpoch) -> Result
     Ok(MetadataImage::from_records(&records, end)?)
 }
 
-pub(crate) fn metadata(batch: &RecordBatch) -> Result<Vec<MetadataRecord>, Box<dyn Error>> {
+fn metadata(batch: &RecordBatch) -> Result<Vec<MetadataRecord>, Box<dyn Error>> {
     let records = batch.records(BATCH_BYTES)?.filter(|_| !batch.header().is_control());
     records.map(|record| Ok(MetadataRecord::decode(&record?.value.unwrap_or_default())?)).collect()
 }

@@ -64,9 +64,8 @@ pub(super) fn prepare(
     furnish(&mut scenario, &args.topic, copies.as_ref(), args.max_size.0);
     check_topics(&scenario)?;
     if args.settings.broker.kafka.is_some() || args.settings.broker.derive_facts {
-        return Err(super::guests::refuse(
-            "--kafka and --derive-facts do not apply in real time; use `run` or `hunt --simulated`",
-        ));
+        eprintln!("trial: --kafka and --derive-facts do not apply in real time; use `run` or `hunt --simulated`");
+        return Err(ExitCode::from(USAGE));
     }
     Settings::read(&args.settings)?.apply(named, &mut scenario, None)?;
     let service = Service {

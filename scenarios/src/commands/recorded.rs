@@ -100,7 +100,7 @@ pub(super) fn save(
     std::fs::write(out.join(RESULTS), format!("{:#}\n", reports::run_json(report)))?;
     reports::stored::write(report, &mut File::create(out.join(TIMELINE))?)?;
     if let Some(kafka) = &report.timeline.kafka {
-        std::fs::write(out.join(KAFKA_LOG), kafka.text(&report.timeline))?;
+        std::fs::write(out.join(KAFKA_LOG), kafka.text(|node| report.timeline.node_name(node)))?;
     }
     save_page(report, out)
 }

@@ -198,7 +198,7 @@ pub(super) async fn create_topics(setup: &Setup) -> Result<(), NotReady> {
     let client = scene.client(setup.admin.clone(), "admin");
     let version = scenario.cluster.transaction_version;
     let software = &scenario.cluster.software;
-    if version < software.transaction_version()
+    if version < software.transaction_version().unwrap_or(crate::file::Cluster::default().transaction_version)
         && let Err(error) = client.admin().update_feature("transaction.version", i16::from(version)).await
     {
         return Err(NotReady::refused("transaction.version could not be set", &error));

@@ -76,7 +76,8 @@ fn transaction_version(scenario: &Scenario) -> TransactionVersion {
         _ => None,
     });
     let clients = scenario.workloads.iter().filter_map(|workload| Some(workload.transactional()?.version));
-    let first = scenario.cluster.transaction_version.min(scenario.cluster.software.transaction_version());
+    let first =
+        scenario.cluster.transaction_version.min(scenario.cluster.software.transaction_version().unwrap_or(u8::MAX));
     TransactionVersion(changes.chain(clients).fold(first, u8::min))
 }
 
