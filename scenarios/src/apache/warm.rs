@@ -130,6 +130,7 @@ pub(super) fn image(kafka: &Apache) -> Result<PathBuf, Box<dyn Error>> {
     if known.is_some_and(|inputs| inputs.iter().all(|(path, was)| stamp(path) == *was))
         && let Ok(file) = File::open(&image)
     {
+        #[expect(clippy::disallowed_methods, reason = "it only decides which image is removed first")]
         let _ = file.set_modified(SystemTime::now());
         return Ok(image);
     }

@@ -145,7 +145,8 @@ impl Deriver {
         let groups = &mut self.coordinators.groups;
         let (group, is_deleted) = match GroupRecord::decode(record.key?, record.value).ok()? {
             GroupRecord::OffsetCommit { value: None, .. } => {
-                return Some(facts.push(Observation::Mark(Mark::OffsetExpired)));
+                facts.push(Observation::Mark(Mark::OffsetExpired));
+                return Some(());
             }
             GroupRecord::OffsetCommit { group, topic, partition, value: Some(value) } => {
                 let partition = TopicIdPartition { topic: self.topic_id(topic.as_str())?, partition };
@@ -157,7 +158,8 @@ impl Deriver {
                     member: None,
                     epoch: -1,
                 };
-                return Some(facts.push(fact.into()));
+                facts.push(fact.into());
+                return Some(());
             }
             GroupRecord::GroupMetadata { group, value: None }
             | GroupRecord::ConsumerGroupMetadata { group, value: None } => (group, true),
@@ -172,7 +174,8 @@ impl Deriver {
             }
             GroupRecord::ConsumerGroupCurrentMemberAssignment { group, member, value: None } => {
                 groups.entry(group.clone()).or_default().members.remove(&member);
-                return Some(facts.push(MemberGone { group, member }.into()));
+                facts.push(MemberGone { group, member }.into());
+                return Some(());
             }
             GroupRecord::ConsumerGroupCurrentMemberAssignment { group, member, value: Some(value) } => {
                 let (epoch, known) = (value.member_epoch, groups.entry(group.clone()).or_default());

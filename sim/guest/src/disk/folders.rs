@@ -133,7 +133,7 @@ impl Folders {
                 if self.root_of(&path).is_some() {
                     match env.disk().remove_file(&path).await {
                         Err(error) if error.kind() == ErrorKind::IsADirectory => {
-                            env.disk().remove_dir_all(&path).await?
+                            env.disk().remove_dir_all(&path).await?;
                         }
                         result => result?,
                     }

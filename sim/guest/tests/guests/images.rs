@@ -7,7 +7,7 @@ use std::sync::Arc;
 
 fn start(seed: u64, program: &Program, image: &Path, is_frozen: bool) -> Seen {
     let (program, image) = (program.clone(), image.to_owned());
-    in_world(seed, |world| async move {
+    in_world(seed, move |world| async move {
         let host = world.add_node("guest", Arc::new(|_, _| Box::pin(std::future::pending())));
         world.start(host);
         let env = world.env(host).unwrap();
