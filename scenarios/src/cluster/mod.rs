@@ -615,6 +615,10 @@ pub(crate) fn properties(scenario: &Scenario, node: NodeId) -> BTreeMap<String, 
         ] {
             properties.entry(key.to_owned()).or_insert(value.to_string());
         }
+        // Apache Kafka does not start with a minimum above the default of the maximum.
+        if session > 60_000 {
+            properties.entry("group.consumer.max.session.timeout.ms".to_owned()).or_insert(session.to_string());
+        }
     }
     if scenario
         .workloads
