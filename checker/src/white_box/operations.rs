@@ -54,6 +54,11 @@ impl WhiteBox {
         *limit = before.max(*limit);
     }
 
+    /// The controller forgets the eligible leaders of a partition, as Apache Kafka does when `min.insync.replicas` changes.
+    pub fn eligible_leaders_cleared(&mut self, partition: TopicIdPartition) {
+        self.eligible.cleared(partition);
+    }
+
     /// `node` opens a log without a damaged batch and all that followed it.
     pub fn damaged_batch_removed(&mut self, node: NodeId, partition: TopicIdPartition, base: Offset) {
         self.partitions.get(partition).damaged(self.latest, node, base);

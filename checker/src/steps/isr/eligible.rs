@@ -63,6 +63,10 @@ impl EligibleLeaders {
         }
     }
 
+    pub(crate) fn cleared(&mut self, partition: TopicIdPartition) {
+        self.partitions.entry(partition).and_modify(|old| old.elr = Box::default());
+    }
+
     fn is_clean(&self, node: NodeId) -> bool {
         self.clean.contains(&node) && !self.unregistering.contains(&node)
     }

@@ -184,6 +184,29 @@ fn only_the_last_round_of_a_truncation_may_end_in_a_gap_of_a_cleaned_log() {
 }
 
 #[test]
+fn in_apache_kafka_an_epoch_may_begin_in_a_gap_but_the_records_around_it_must_match() {
+    use ReplicaRole::{Follower, Leader};
+    use broker_types::observation::{Cleaned, Decided};
+    let fails = |is_derived, own_records: i64| {
+        let mut story = vec![Says(2, 0, leads(0, 0, &[2])), Says(1, 0, follows(0, 2))];
+        story.extend((0..own_records).map(|offset| Says(2, 0, appended(data(), offset, 0, 0, Leader))));
+        story.extend([Says(1, 0, appended(data(), 0, 0, 0, Follower)), Says(1, 0, leads(1, 1, &[1]))]);
+        story.extend((1..4).map(|offset| Says(1, 0, appended(data(), offset, 1, 0, Leader))));
+        let (until, decided) = (Offset(4), Decided::default());
+        story.extend([
+            Says(1, 0, watermark(data(), 1, 4, 4, Leader)),
+            Says(1, 0, Cleaned { partition: data(), until, active: until, from: Offset::ZERO, decided }.into()),
+            Says(2, 0, follows(1, 1)),
+            Says(2, 0, appended(data(), 3, 1, 0, Follower)),
+            Says(2, 0, watermark(data(), 1, 4, 4, Follower)),
+        ]);
+        fired(&observe(crate::Context { is_derived, ..ctx() }, &story).finish(&EndState::default()))
+            .contains(&"log-matching")
+    };
+    assert_eq!([fails(true, 1), fails(true, 2), fails(false, 1)], [false, true, true]);
+}
+
+#[test]
 fn after_a_loss_an_emptied_log_may_go_on_in_an_epoch_before_that_of_its_deleted_records() {
     use ReplicaRole::{Follower, Leader};
     let fails = |log_start: i64| {

@@ -256,6 +256,24 @@ fn the_last_leader_may_return_without_records_only_if_no_replica_is_eligible() {
 }
 
 #[test]
+fn a_clean_broker_stays_eligible_unless_the_controller_has_cleared_that_partition() {
+    let fires = |cleared| {
+        let mut story = story();
+        story.extend([
+            eligible_leaders(),
+            Says(102, 0, changed(Some(2), 1, 3, &[2, 3])),
+            Says(102, 0, eligible(changed(Some(2), 1, 4, &[2]), &[3])),
+        ]);
+        let mut judge = observe(ctx(), &story);
+        judge.node_started(NodeId(3), true);
+        judge.eligible_leaders_cleared(cleared);
+        judge.observe(SimTime(9_000_000_000), NodeId(102), 0, &changed(Some(2), 1, 5, &[2]));
+        fired(&judge.finish(&EndState::default())).contains(&"eligible-leaders")
+    };
+    assert_eq!([data(), broker_types::TopicIdPartition::METADATA].map(fires), [false, true]);
+}
+
+#[test]
 fn only_a_registration_of_a_former_process_ends_the_eligibility_of_a_clean_broker() {
     use broker_types::observation::{BrokerRegistered, QuorumFollower};
     let fires = |has_found_controller: bool, registers: i32| {

@@ -71,6 +71,7 @@ impl Deriver {
                     last_known_elr: Some(Vec::new()),
                     ..PartitionChangeRecord::new(id.topic, id.partition)
                 };
+                let hit = hit.inspect(|(id, _)| _ = self.shared.judge(|judge| judge.eligible_leaders_cleared(*id)));
                 Ok(hit.map(|(id, _)| MetadataRecord::PartitionChange(cleared(id))).collect())
             }
             record => Ok(vec![record?]),

@@ -134,6 +134,10 @@ impl Deriver {
         self.process(node)?;
         let mut names = path.split('/').skip(2);
         let (key, file) = ((node, names.next()?.to_owned()), names.next().unwrap_or_default());
+        // A node may delete the metadata below a snapshot, also inside a segment.
+        if let Some(end) = file.strip_suffix(".checkpoint").and_then(|name| name.split_once('-')?.0.parse().ok()) {
+            return self.shared.judge(|judge| judge.deletion_requested(TopicIdPartition::METADATA, Offset(end)));
+        }
         let is_segment = file.contains(".log");
         if !is_segment && !["", "leader-epoch-checkpoint", "quorum-state"].contains(&file) {
             return None;

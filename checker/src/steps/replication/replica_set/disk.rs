@@ -44,7 +44,7 @@ impl ReplicaSet {
             log.reset(replica.batches.first().map_or(replica.log_start, |batch| batch.base));
             for batch in &replica.batches {
                 if batch.base < ctx.cleaned_until(self.id) {
-                    log.extend(batch.base, log.last_epoch());
+                    log.extend(batch.base, log.last_epoch().filter(|_| !ctx.is_derived));
                 }
                 log.extend(batch.last + 1, Some(batch.leader_epoch));
             }

@@ -72,8 +72,12 @@ impl ReplicaSet {
         self.lineage.replicas[at].learn_end(source.at, base);
         let cleaned = source.ctx.cleaned_until(self.id);
         if role == ReplicaRole::Follower && base < cleaned {
-            // Its leader has removed batches. The first one of each epoch stays, so the gap belongs to the epoch before it.
+            // Its leader has removed batches. Our broker keeps the first one of each epoch, so the gap belongs to the epoch before it.
+            // In Apache Kafka, an epoch can begin inside the gap.
             let log = &mut self.lineage.replicas[at].log;
+            if source.ctx.is_derived {
+                log.extend_from(&self.committed, base.min(self.committed.end()));
+            }
             log.extend(base, log.epoch_at(log.end() + -1));
             self.lineage.replicas[at].compacted(source.at, cleaned);
         }
