@@ -86,6 +86,11 @@ impl Apache {
         if let Some(rule) = crate::file::broken_rule(scenario).filter(|_| release(&self.version) >= Some((4, 0))) {
             refuse("a setting".to_owned(), &rule);
         }
+        let number = |key: &str| cluster.config.get(key).and_then(|value| value.to_string().parse::<u64>().ok());
+        let (buffer, threads) = (number("log.cleaner.dedupe.buffer.size"), number("log.cleaner.threads").unwrap_or(1));
+        if buffer.unwrap_or(8 << 20) >> 20 < threads {
+            refuse("`log.cleaner.dedupe.buffer.size`".to_owned(), "it needs 1 MiB for each thread of the cleaner");
+        }
         if cluster.log_dirs > 1 && release(&self.version) < Some((3, 7)) {
             refuse("`log-dirs`".to_owned(), "KRaft has several log directories from 3.7 on");
         }

@@ -55,6 +55,13 @@ const BUGS: &[Bug] = &[
         sign: &["while trying to send transaction markers", "likely deleted already"],
     },
     Bug {
+        name: "offline-partition-forgets-its-leaders",
+        title: "a partition gets no leader if min.insync.replicas changes while it has none",
+        fixed_in: None,
+        checks: RECOVERY,
+        sign: &["Removed ELRs from"],
+    },
+    Bug {
         name: "coordinator-forgets-assignors",
         title: "a new coordinator knows only the assignor that a group uses",
         fixed_in: None,

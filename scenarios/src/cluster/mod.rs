@@ -607,6 +607,8 @@ pub(crate) fn properties(scenario: &Scenario, node: NodeId) -> BTreeMap<String, 
     // With the new protocol, the brokers decide what classic members decide themselves.
     let new = scenario.memberships().filter(|(_, group)| group.protocol == GroupProtocol::Consumer);
     if let Some(session) = new.map(|(_, group)| group.session_timeout.0.as_millis()).min() {
+        let session =
+            properties.get("group.consumer.session.timeout.ms").and_then(|own| own.parse().ok()).unwrap_or(session);
         for (key, value) in [
             ("group.consumer.session.timeout.ms", session),
             ("group.consumer.min.session.timeout.ms", session),
