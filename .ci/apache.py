@@ -63,3 +63,4 @@ def apache_checks(folder, is_sample):
             TALLY.check(f"{bug[1]} fails on {bug[2]}, and passes on {bug[3]}", finds, folder, *bug)
         TALLY.check(f"{NEWEST} tears a transaction", shows, folder, "torn-transaction", "KAFKA-20734")
         TALLY.check(f"{NEWEST} forgets assignors", shows, folder, *["coordinator-forgets-assignors"] * 2)
+        TALLY.check(f"{NEWEST} forgets leaders", shows, folder, *["offline-partition-forgets-its-leaders"] * 2)
