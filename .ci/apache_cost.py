@@ -71,7 +71,9 @@ def apache_cost(folder):
     (folder / "cost.toml").write_text(SCENARIO)
     # This warms the JVM up.
     simulate(folder, "run", "--seed", 1, "--no-files")
-    warm = cpu_seconds(lambda: simulate(folder, "explore", "--seeds", SEEDS, "--jobs", 1)) / SEEDS
+    # Each campaign also repeats its worst run.
+    one = cpu_seconds(lambda: simulate(folder, "explore", "--seeds", 1, "--jobs", 1))
+    warm = (cpu_seconds(lambda: simulate(folder, "explore", "--seeds", 1 + SEEDS, "--jobs", 1)) - one) / SEEDS
     cold = cpu_seconds(lambda: simulate(folder, "run", "--seed", 1, "--cold-jvm", "--no-files"))
     ports = free_ports(6)
     files = list(formatted(folder, ports))
