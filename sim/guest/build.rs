@@ -21,7 +21,7 @@ fn main() {
     for place in PLACES {
         let mut rustc = Command::new(variable("RUSTC"));
         rustc.args(["../loader/src/main.rs", "--crate-name=loader", "--edition=2024", "--target", &variable("TARGET")]);
-        rustc.args(["-Copt-level=s", "-Ccodegen-units=1", "-Cpanic=abort", "-Cstrip=debuginfo", "-o"]).arg(&loader);
+        rustc.args(["-Copt-level=2", "-Ccodegen-units=1", "-Cpanic=abort", "-Cstrip=debuginfo", "-o"]).arg(&loader);
         rustc.arg(format!("-Clink-args=-nostdlib -static -no-pie -Wl,{place},--no-relax"));
         rustc.args(env::var("RUSTC_LINKER").map(|linker| format!("-Clinker={linker}")));
         match rustc.output() {

@@ -1,7 +1,8 @@
 //! Loads programs: scripts with `#!`, ELF files and their interpreters.
 
 use super::Kernel;
-use super::state::{FIRST_MAPPING, HEAP_START, NO_RESULT, STACK_SIZE, STACK_TOP, Thread, Wait};
+use super::shortcuts::{FIRST_MAPPING, Shortcuts};
+use super::state::{HEAP_START, NO_RESULT, STACK_SIZE, STACK_TOP, Thread, Wait};
 use super::tree::Source;
 use crate::abi::{
     Answer, E2BIG, ELOOP, ENAMETOOLONG, ENOEXEC, Errno, FLAGS, MAP_ANONYMOUS, MAP_FIXED, MAP_NORESERVE, MAP_PRIVATE,
@@ -179,6 +180,7 @@ impl Kernel {
         process.actions.retain(|_, action| action.handler == 1);
         (process.program, process.mappings) = (program.path.clone(), Vec::new());
         (process.heap_end, process.next_mapping) = (HEAP_START, FIRST_MAPPING);
+        process.shortcuts = Shortcuts::default();
         let id = self.process_id();
         let Thread { context, mask, pending, .. } = core::mem::take(self.thread());
         self.remove_thread(self.current);

@@ -71,8 +71,8 @@ impl Kernel {
         }
         let object = self.object(descriptor)?;
         let (access, is_shared) = (object.flags & O_ACCMODE, flags & MAP_SHARED != 0);
-        let source = match &object.kind {
-            Kind::File(file) => file.source,
+        let (source, is_glibc) = match &object.kind {
+            Kind::File(file) => (file.source, file.path.ends_with(b"/libc.so.6")),
             Kind::Zero => return self.place(hint, length, protection, flags | MAP_ANONYMOUS, (u64::MAX, 0)),
             _ => return Err(ENODEV),
         };
@@ -86,6 +86,9 @@ impl Kernel {
         let start = self.place(hint, length, protection, flags, (file, origin.wrapping_add(position)))?;
         if protection & PROT_EXEC != 0 && !is_shared {
             self.replace_random_device(source, start, position, length, protection);
+            if is_glibc {
+                self.process().shortcuts.library = start..start + length;
+            }
         }
         if let Source::Own(inode) = source
             && is_shared

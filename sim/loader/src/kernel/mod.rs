@@ -3,6 +3,7 @@
 //! A call never waits inside a function. It returns [`state::BLOCKED`], and is tried again when its thread wakes up.
 
 mod boot;
+mod by_id;
 mod calls;
 mod descriptors;
 mod exec;
@@ -16,6 +17,7 @@ mod poll;
 mod processes;
 mod random_device;
 mod schedule;
+mod shortcuts;
 mod signals;
 mod sockets;
 mod state;
@@ -25,10 +27,11 @@ mod threads;
 mod time;
 mod transfer;
 mod tree;
+mod waits;
 mod watchdog;
 mod world;
 
-use crate::abi::{Answer, Errno, RAX};
+use crate::abi::{Answer, Errno, RAX, RIP};
 use crate::protocol::Ending;
 use crate::real::{Context, Next, System, Trap};
 use alloc::collections::BTreeMap;
@@ -38,7 +41,7 @@ use state::{Call, Id, Process, Random, Thread};
 #[derive(Default)]
 pub(crate) struct Kernel {
     processes: BTreeMap<Id, Process>,
-    threads: BTreeMap<Id, Thread>,
+    threads: by_id::ById<Thread>,
     /// The last id of a process or thread. Ids are not reused.
     last_id: Id,
     /// The thread that runs, or 0.
@@ -62,7 +65,7 @@ pub(crate) struct Kernel {
 
 impl Kernel {
     fn thread(&mut self) -> &mut Thread {
-        self.threads.get_mut(&self.current).expect("no thread runs")
+        self.threads.get_mut(self.current).expect("no thread runs")
     }
 
     fn process_id(&self) -> Id {
@@ -98,8 +101,11 @@ impl System for Kernel {
 
     fn trapped(&mut self, trap: Trap) {
         match trap {
-            Trap::Call => {
+            Trap::Call | Trap::DirectCall => {
                 let registers = self.context().registers;
+                if matches!(trap, Trap::Call) {
+                    self.process().shortcuts.add(registers[RIP], registers[RAX]);
+                }
                 self.attempt(Call::new(registers[RAX], &registers));
             }
             Trap::Fault { info, details } => self.fault(info, details),
@@ -123,6 +129,7 @@ impl System for Kernel {
                 return Next::Pass { to: self.process_id(), has_ended };
             }
             if let Some(call) = self.thread().call.take() {
+                self.scheduler.waits.remove(self.current, &call);
                 self.attempt(call);
                 continue;
             }

@@ -252,7 +252,7 @@ impl Kernel {
 
     /// Open files and working folders keep their paths.
     fn follow_move(&mut self, from: &[u8], to: &[u8]) {
-        let open = self.objects.iter_mut().filter_map(|object| match &mut object.kind {
+        let open = self.objects.all_mut().filter_map(|object| match &mut object.kind {
             Kind::Folder { path, .. } => Some(path),
             Kind::File(file) => Some(&mut file.path),
             _ => None,

@@ -1,5 +1,6 @@
 //! What descriptors refer to, and when it is ready.
 
+use super::by_id::ById;
 use super::state::{Id, Timer};
 use super::tree::Source;
 use crate::abi::{Errno, POLLERR, POLLHUP, POLLIN, POLLNVAL, POLLOUT, POLLRDHUP};
@@ -23,6 +24,8 @@ pub(super) struct Object {
     pub(super) users: u32,
     /// Counts the events that trigger an edge.
     pub(super) changes: u64,
+    /// The epoll of each watch for it.
+    pub(super) epolls: Vec<Id>,
 }
 
 pub(super) enum Kind {
@@ -138,11 +141,11 @@ impl Stream {
 
 #[derive(Default)]
 pub(super) struct Objects {
-    all: BTreeMap<Id, Object>,
+    all: ById<Object>,
     last_id: Id,
     pub(super) last_port: u16,
-    /// Whether an object may have become ready since the scheduler last looked.
-    pub(super) has_changed: bool,
+    /// Those that may have become ready since the scheduler last looked.
+    changed: Vec<Id>,
 }
 
 impl Objects {
@@ -150,7 +153,7 @@ impl Objects {
     pub(super) fn add(&mut self, id: Option<Id>, kind: Kind, flags: u64) -> Id {
         self.last_id += 1;
         let id = id.unwrap_or(self.last_id);
-        self.all.insert(id, Object { kind, flags, users: 0, changes: 0 });
+        self.all.insert(id, Object { kind, flags, users: 0, changes: 0, epolls: Vec::new() });
         id
     }
 
@@ -159,20 +162,25 @@ impl Objects {
     }
 
     pub(super) fn remove(&mut self, id: Id) -> Object {
-        for object in self.all.values_mut() {
-            if let Kind::Epoll(watches) = &mut object.kind {
+        let object = self.all.remove(id).expect("the object was removed before");
+        for epoll in &object.epolls {
+            if let Kind::Epoll(watches) = &mut self.get(*epoll).kind {
                 watches.retain(|watch| watch.object != id);
             }
         }
-        self.all.remove(&id).expect("the object was removed before")
+        if let Kind::Epoll(watches) = &object.kind {
+            watches.iter().for_each(|watch| self.get(watch.object).epolls.retain(|epoll| *epoll != id));
+        }
+        self.changed.push(id);
+        object
     }
 
     pub(super) fn get(&mut self, id: Id) -> &mut Object {
-        self.all.get_mut(&id).expect("a descriptor has no object")
+        self.all.get_mut(id).expect("a descriptor has no object")
     }
 
-    pub(super) fn iter_mut(&mut self) -> impl Iterator<Item = &mut Object> {
-        self.all.values_mut()
+    pub(super) fn timers(&self) -> Vec<Id> {
+        self.all.iter().filter(|(_, object)| matches!(object.kind, Kind::Timer { .. })).map(|(id, _)| *id).collect()
     }
 
     pub(super) fn streams(&self) -> impl Iterator<Item = (Id, &Stream)> {
@@ -182,7 +190,7 @@ impl Objects {
     }
 
     pub(super) fn find_stream(&mut self, id: Id) -> Option<&mut Stream> {
-        if let Kind::Stream(stream) = &mut self.all.get_mut(&id)?.kind { Some(stream) } else { None }
+        if let Kind::Stream(stream) = &mut self.all.get_mut(id)?.kind { Some(stream) } else { None }
     }
 
     pub(super) fn stream(&mut self, id: Id) -> &mut Stream {
@@ -190,14 +198,23 @@ impl Objects {
     }
 
     pub(super) fn changed(&mut self, id: Id) {
-        self.all.entry(id).and_modify(|object| object.changes += 1);
-        self.has_changed = true;
+        if let Some(object) = self.all.get_mut(id) {
+            object.changes += 1;
+            self.changed.push(id);
+        }
+    }
+
+    /// Also returns the epolls that watch a changed object.
+    pub(super) fn pop_changed(&mut self) -> Option<Id> {
+        let id = self.changed.pop()?;
+        self.changed.extend(self.all.get(id).iter().flat_map(|object| &object.epolls));
+        Some(id)
     }
 
     /// The bytes that a stream takes without waiting.
     pub(super) fn room(&self, id: Id) -> u64 {
         let stream = |id| {
-            if let Some(Object { kind: Kind::Stream(stream), .. }) = self.all.get(&id) { Some(stream) } else { None }
+            if let Some(Object { kind: Kind::Stream(stream), .. }) = self.all.get(id) { Some(stream) } else { None }
         };
         let Some(own) = stream(id) else { return 0 };
         let size = if own.family == Family::PipeWriter { PIPE_SIZE } else { WINDOW };
@@ -216,7 +233,7 @@ impl Objects {
 
     pub(super) fn readiness(&self, id: Id) -> u32 {
         let when = |condition: bool, events: u32| if condition { events } else { 0 };
-        let Some(object) = self.all.get(&id) else { return POLLNVAL };
+        let Some(object) = self.all.get(id) else { return POLLNVAL };
         let stream = match &object.kind {
             Kind::Stream(stream) => stream,
             Kind::Event { count, .. } => return POLLOUT | when(*count > 0, POLLIN),

@@ -119,6 +119,12 @@ impl Kernel {
             (REMOVE | CHANGE, None) => return Err(ENOENT),
             _ => return Err(EINVAL),
         }
+        let epolls = &mut self.objects.get(object).epolls;
+        match (operation, epolls.iter().position(|known| *known == epoll)) {
+            (ADD, _) => epolls.push(epoll),
+            (REMOVE, Some(at)) => _ = epolls.swap_remove(at),
+            _ => {}
+        }
         self.objects.changed(epoll);
         Ok(0)
     }

@@ -2,6 +2,7 @@
 
 use super::Kernel;
 use super::state::{BLOCKED, Call, Id, NO_RESULT, Random, Wait, mix};
+use super::waits::Waits;
 use crate::abi::{Answer, Errno, RAX};
 use crate::numbers::Sys;
 use crate::protocol::NEVER;
@@ -25,9 +26,9 @@ const MOST_DOUBLINGS: u64 = 10;
 pub(super) struct Scheduler {
     pub(super) choices: Random,
     ready: Vec<Id>,
-    /// Whether a wait may have ended since the last scan.
-    pub(super) has_news: bool,
-    next_timer: u64,
+    pub(super) waits: Waits,
+    /// No alarm and no `timerfd` expires before this time.
+    pub(super) next_timer: u64,
     horizon: u64,
     busy_calls: u64,
     pub(super) futex_order: u64,
@@ -69,13 +70,15 @@ impl Kernel {
     }
 
     pub(super) fn wake(&mut self, id: Id) {
-        if self.threads.get_mut(&id).is_some_and(|thread| core::mem::take(&mut thread.is_blocked)) {
+        if self.threads.get_mut(id).is_some_and(|thread| core::mem::take(&mut thread.is_blocked)) {
             self.scheduler.ready.push(id);
         }
     }
 
     pub(super) fn remove_thread(&mut self, id: Id) {
-        self.threads.remove(&id);
+        if let Some(call) = self.threads.remove(id).and_then(|thread| thread.call) {
+            self.scheduler.waits.remove(id, &call);
+        }
         self.scheduler.ready.retain(|other| *other != id);
         if self.current == id {
             self.current = 0;
@@ -84,9 +87,7 @@ impl Kernel {
 
     /// Whether another thread could run now, or after a wait with a deadline.
     pub(super) fn has_other_work(&self) -> bool {
-        let has_deadline = |call: &Call| call.deadline != Some(NEVER);
-        !self.scheduler.ready.is_empty()
-            || self.threads.values().any(|thread| thread.call.as_ref().is_some_and(has_deadline))
+        !self.scheduler.ready.is_empty() || self.scheduler.waits.next_deadline() != NEVER
     }
 
     pub(super) fn yield_thread(&mut self) {
@@ -156,7 +157,7 @@ impl Kernel {
 
     fn suspend(&mut self) {
         let call = core::mem::take(&mut self.call);
-        self.scheduler.next_timer = self.scheduler.next_timer.min(call.deadline.unwrap_or(NEVER));
+        self.scheduler.waits.add(self.current, &call);
         let thread = self.thread();
         if call.waited_for != Some(Wait::BackOff) {
             thread.idle_calls = 0;
@@ -178,24 +179,20 @@ impl Kernel {
         self.output(format!("{now} {thread} {name}({a:#x}, {b:#x}, {c:#x}) = {result:?} {path}\n").into_bytes());
     }
 
-    /// Wakes the threads whose wait has ended, and finds the next timer.
+    /// Wakes the threads whose wait has ended.
     fn scan(&mut self) {
-        let mut next_timer = self.fire_timers();
-        let (now, has_news) = (clock::now(), core::mem::take(&mut self.scheduler.has_news));
-        let mut woken = Vec::new();
-        for (id, thread) in self.threads.iter().filter(|(_, thread)| thread.is_blocked) {
-            let Some(Call { deadline: Some(deadline), waited_for, .. }) = &thread.call else { continue };
-            let is_ready = |(object, events): &(Id, u32)| self.objects.readiness(*object) & events != 0;
-            if *deadline <= now
-                || has_news && matches!(waited_for, Some(Wait::Ready(list)) if list.iter().any(is_ready))
-            {
-                woken.push(*id);
-            } else {
-                next_timer = next_timer.min(*deadline);
+        if clock::now() >= self.scheduler.next_timer {
+            self.scheduler.next_timer = self.fire_timers();
+        }
+        while let Some(id) = self.scheduler.waits.pop_expired(clock::now()) {
+            self.wake(id);
+        }
+        while let Some(object) = self.objects.pop_changed() {
+            let is_ready = |(_, events): &(Id, u32)| self.objects.readiness(object) & events != 0;
+            for (id, _) in self.scheduler.waits.on_object(object).filter(is_ready).collect::<Vec<_>>() {
+                self.wake(id);
             }
         }
-        woken.into_iter().for_each(|id| self.wake(id));
-        self.scheduler.next_timer = next_timer;
     }
 
     /// Wakes the threads that wait for exactly this.
@@ -208,11 +205,7 @@ impl Kernel {
     /// Chooses the next thread, and meets the world until there is one.
     pub(super) fn pick(&mut self) {
         loop {
-            self.scheduler.has_news |= core::mem::take(&mut self.objects.has_changed);
-            let is_idle = self.scheduler.ready.is_empty();
-            if is_idle || self.scheduler.has_news || clock::now() >= self.scheduler.next_timer {
-                self.scan();
-            }
+            self.scan();
             let is_idle = self.scheduler.ready.is_empty();
             if !is_idle && clock::now() < self.scheduler.horizon {
                 break;
@@ -220,7 +213,8 @@ impl Kernel {
             if is_idle {
                 self.scheduler.busy_calls = 0;
             }
-            self.meet_world(if is_idle { self.scheduler.next_timer } else { clock::now() });
+            let next_timer = self.scheduler.next_timer.min(self.scheduler.waits.next_deadline());
+            self.meet_world(if is_idle { next_timer } else { clock::now() });
             self.scheduler.horizon = clock::now() + SLICE;
         }
         let at = self.scheduler.choices.draw() % self.scheduler.ready.len() as u64;

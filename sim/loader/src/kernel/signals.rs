@@ -86,7 +86,7 @@ impl Kernel {
         let (thread, sender) = (&self.threads[&id], self.process_id());
         if thread.mask & bit(signal) != 0 || !self.is_ignored(thread.process, signal) {
             let info = [signal.into(), FROM_THREAD, u64::from(sender) | USER << 32, 0];
-            self.threads.entry(id).and_modify(|thread| _ = thread.pending.insert(signal, info));
+            self.threads.get_mut(id).into_iter().for_each(|thread| _ = thread.pending.insert(signal, info));
             self.offer(id, signal);
         }
     }
@@ -118,7 +118,7 @@ impl Kernel {
 
     pub(super) fn kill_thread(&mut self, id: u64, signal: u64) -> Answer {
         match number(signal)? {
-            _ if !self.threads.contains_key(&(id as Id)) => return Err(ESRCH),
+            _ if self.threads.get(id as Id).is_none() => return Err(ESRCH),
             0 => {}
             signal => self.signal_thread(id as Id, signal),
         }

@@ -1,5 +1,6 @@
 //! Processes, threads, and the calls in which they wait.
 
+use super::shortcuts::Shortcuts;
 use crate::abi::{Answer, Errno, R8, R9, R10, RDI, RDX, RSI};
 use crate::real::Context;
 use alloc::collections::BTreeMap;
@@ -12,7 +13,6 @@ pub(super) const FIRST_PROCESS: Id = 100;
 pub(super) const STACK_TOP: u64 = 0x2ff0_0000_0000;
 pub(super) const STACK_SIZE: u64 = 8 << 20;
 pub(super) const HEAP_START: u64 = 0x2fe0_0000_0000;
-pub(super) const FIRST_MAPPING: u64 = 0x3000_0000_0000;
 
 /// The call waits. Only [`super::Kernel::block`] returns this.
 pub(super) const BLOCKED: Errno = Errno(512);
@@ -145,6 +145,7 @@ pub(super) struct Process {
     /// Addresses are handed out upwards and never again.
     pub(super) next_mapping: u64,
     pub(super) mappings: Vec<Mapping>,
+    pub(super) shortcuts: Shortcuts,
 }
 
 /// SplitMix64.

@@ -131,7 +131,10 @@ impl Kernel {
             let stream = self.objects.stream(id);
             match &mut stream.peer {
                 // The peer has closed, and answers with a reset.
-                Peer::None => break_off(stream, EPIPE),
+                Peer::None => {
+                    break_off(stream, EPIPE);
+                    self.objects.changed(id);
+                }
                 Peer::World { unsent, .. } => {
                     *unsent += count;
                     self.link.send(&ToWorld::Data { id, data });

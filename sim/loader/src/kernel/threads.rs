@@ -103,35 +103,29 @@ impl Kernel {
     }
 
     /// The threads that wait at an address, in their order, each with its process.
-    fn waiters(&self, at: u64, wanted: u32) -> Vec<(u64, Id, Id)> {
-        let waits = self.threads.iter().filter_map(|(id, thread)| match thread.call.as_ref()?.waited_for {
-            Some(Wait::Futex { address, bits, order }) if address == at && bits & wanted != 0 => {
-                Some((order, *id, thread.process))
-            }
-            _ => None,
-        });
-        let mut waits: Vec<_> = waits.collect();
-        waits.sort_unstable();
-        waits
+    fn waiters(&self, address: u64, bits: u32) -> Vec<(Id, Id)> {
+        self.scheduler.waits.on_futex(address, bits).map(|id| (id, self.threads[&id].process)).collect()
     }
 
     /// A futex that is not private may be in memory that processes share. Waiters at the same address of other processes therefore
     /// wake up too, which is allowed at any time.
     fn wake_futex(&mut self, address: u64, most: u32, bits: u32, is_shared: bool) -> u64 {
         let (own, mut count) = (self.process_id(), 0);
-        for (_, id, process) in self.waiters(address, bits) {
+        for (id, process) in self.waiters(address, bits) {
             if if process == own { count < most } else { is_shared } {
                 count += u32::from(process == own);
-                let call = self.waiting_call(id);
-                (call.waited_for, call.result) = (None, Some(Ok(0)));
+                self.change_wait(id, |call| (call.waited_for, call.result) = (None, Some(Ok(0))));
                 self.wake(id);
             }
         }
         count.into()
     }
 
-    fn waiting_call(&mut self, thread: Id) -> &mut Call {
-        self.threads.get_mut(&thread).and_then(|thread| thread.call.as_mut()).expect("the thread does not wait")
+    fn change_wait(&mut self, id: Id, change: impl FnOnce(&mut Call)) {
+        let call = self.threads.get_mut(id).and_then(|thread| thread.call.as_mut()).expect("the thread does not wait");
+        self.scheduler.waits.remove(id, call);
+        change(call);
+        self.scheduler.waits.add(id, call);
     }
 
     pub(super) fn futex(
@@ -159,10 +153,12 @@ impl Kernel {
             REQUEUE | CMP_REQUEUE => {
                 let (mut count, own) = (self.wake_futex(address, value, ANY_BITS, is_shared), self.process_id());
                 let rest = self.waiters(address, ANY_BITS).into_iter().filter(|(.., process)| *process == own);
-                for (_, id, _) in rest.take(timeout as u32 as usize) {
-                    if let Some(Wait::Futex { address, .. }) = &mut self.waiting_call(id).waited_for {
-                        (*address, count) = (other, count + 1);
-                    }
+                for (id, _) in rest.take(timeout as u32 as usize) {
+                    self.change_wait(id, |call| {
+                        if let Some(Wait::Futex { address, .. }) = &mut call.waited_for {
+                            (*address, count) = (other, count + 1);
+                        }
+                    });
                 }
                 Ok(count)
             }

@@ -93,7 +93,7 @@ impl Kernel {
     pub(super) fn alarm(&mut self, seconds: u64) -> Answer {
         let new =
             (seconds as u32 > 0).then(|| Timer { next: clock::now() + u64::from(seconds as u32) * SECOND, every: 0 });
-        self.scheduler.has_news = true;
+        self.scheduler.next_timer = 0;
         let old = core::mem::replace(&mut self.process().alarm, new);
         Ok(old.map_or(0, |timer| ((timer.next.saturating_sub(clock::now()) + SECOND / 2) / SECOND).max(1)))
     }
@@ -106,7 +106,7 @@ impl Kernel {
         if let Some([a, b, c, d]) = new {
             let (every, first) = (span([a, b], 1000)?, span([c, d], 1000)?);
             self.process().alarm = (first > 0).then_some(Timer { next: clock::now() + first, every });
-            self.scheduler.has_news = true;
+            self.scheduler.next_timer = 0;
         }
         memory::put_optional_words(old, setting(before, 1000)).map(|()| 0)
     }
@@ -123,7 +123,7 @@ impl Kernel {
             let (every, first) = (span([a, b], 1)?, span([c, d], 1)?);
             let wait = if flags & ABSOLUTE == 0 { first } else { first.saturating_sub(value_of(*id)?) };
             (*timer, *count) = ((first > 0).then_some(Timer { next: clock::now() + wait, every }), 0);
-            self.scheduler.has_news = true;
+            self.scheduler.next_timer = 0;
         }
         memory::put_optional_words(old, setting(before, 1)).map(|()| 0)
     }
@@ -136,12 +136,13 @@ impl Kernel {
             next = process.alarm.map_or(next, |timer| next.min(timer.next));
         }
         alarmed.into_iter().for_each(|id| self.signal_process(id, SIGALRM, [0; 4]));
-        for object in self.objects.iter_mut() {
-            let Kind::Timer { timer, count, .. } = &mut object.kind else { continue };
-            if let more @ 1.. = expire(timer) {
-                (*count, object.changes, self.scheduler.has_news) = (*count + more, object.changes + 1, true);
+        for id in self.objects.timers() {
+            let Kind::Timer { timer, count, .. } = &mut self.objects.get(id).kind else { continue };
+            let more = expire(timer);
+            (*count, next) = (*count + more, timer.map_or(next, |timer| next.min(timer.next)));
+            if more > 0 {
+                self.objects.changed(id);
             }
-            next = timer.map_or(next, |timer| next.min(timer.next));
         }
         next
     }

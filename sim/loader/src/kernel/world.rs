@@ -118,7 +118,7 @@ impl Kernel {
         if has_work {
             let thread = self.current;
             self.link.send(&ToWorld::Disk { work: DiskWork::Confirm { thread } });
-            self.threads.entry(thread).and_modify(|thread| thread.unconfirmed += 1);
+            self.threads.get_mut(thread).into_iter().for_each(|thread| thread.unconfirmed += 1);
         }
         has_work
     }
@@ -146,7 +146,7 @@ impl Kernel {
     }
 
     fn stored(&mut self, id: u32, errno: u8) {
-        let Some(thread) = self.threads.get_mut(&id) else { return };
+        let Some(thread) = self.threads.get_mut(id) else { return };
         thread.unconfirmed = thread.unconfirmed.saturating_sub(1);
         let Some(call) = thread.call.as_mut().filter(|call| call.waited_for == Some(super::state::Wait::Disk)) else {
             return;

@@ -9,8 +9,10 @@ mod heap;
 mod image;
 pub(crate) mod memory;
 mod runtime;
+mod switch;
 mod trap;
 
+pub(crate) use switch::entry;
 pub(crate) use trap::{Context, Next, System, Trap, start};
 
 /// Far from where programs without PIE, and the heaps of Java and Go, want to be. The build script links the code here.

@@ -1,15 +1,15 @@
 //! Turns system calls and faults into signals, and passes the turn between real processes.
 //!
 //! Each process of a guest is a real process with one real thread. A trap saves the registers from the signal frame, lets the
-//! [`System`] choose a thread, and returns with that thread's registers. All of them are children of a supervisor, which ends them
+//! [`System`] choose a thread, and goes on with that thread's registers. All of them are children of a supervisor, which ends them
 //! when one fails or the world disappears.
 
 use super::calls::{exit, plain, raw};
-use super::{CODE, SHARED, SHARED_SIZE, clock, image, memory};
+use super::{CODE, SHARED, SHARED_SIZE, clock, image, memory, switch};
 use crate::abi::{
     Answer, EINTR, MAP_ANONYMOUS, MAP_FIXED, MAP_NORESERVE, MAP_SHARED, PAGE, PROT_READ, PROT_WRITE, RIP, SA_NODEFER,
-    SA_ONSTACK, SA_RESTORER, SA_SIGINFO, SIGBUS, SIGCHLD, SIGFPE, SIGILL, SIGKILL, SIGPIPE, SIGPROF, SIGSEGV, SIGSYS,
-    SIGTRAP,
+    SA_ONSTACK, SA_RESTART, SA_RESTORER, SA_SIGINFO, SIGBUS, SIGCHLD, SIGFPE, SIGILL, SIGKILL, SIGPIPE, SIGPROF,
+    SIGSEGV, SIGSYS, SIGTRAP,
 };
 use crate::numbers::Sys;
 use alloc::boxed::Box;
@@ -27,18 +27,18 @@ pub(crate) struct Context {
 }
 
 pub(crate) enum Trap {
+    /// A system call that came as a signal.
     Call,
+    /// One that came through [`switch::entry`].
+    DirectCall,
     /// With `siginfo_t`, and the registers that describe the fault.
-    Fault {
-        info: [u64; 16],
-        details: [u64; 5],
-    },
+    Fault { info: [u64; 16], details: [u64; 5] },
     /// The process has used [`System::TICK`] more of CPU time.
     Tick,
 }
 
 pub(crate) enum Next<'a> {
-    Resume(&'a Context),
+    Resume(&'a mut Context),
     /// Another process goes on. This one waits for its turn, or ends.
     Pass {
         to: u32,
@@ -82,7 +82,8 @@ impl Frame {
         // SAFETY: Linux has stored at least 512 bytes there. After the magic number follows the whole size.
         unsafe {
             let [magic, size] = *self.vectors.add(464).cast::<[u32; 2]>();
-            core::slice::from_raw_parts_mut(self.vectors, if magic == MAGIC { size as usize } else { 512 })
+            assert!(magic == MAGIC, "the CPU lacks the instruction xsave");
+            core::slice::from_raw_parts_mut(self.vectors, size as usize)
         }
     }
 
@@ -100,10 +101,11 @@ static SUPERVISOR: AtomicU64 = AtomicU64::new(0);
 static HARDWARE: AtomicU64 = AtomicU64::new(0);
 static THREAD_POINTER: AtomicU64 = AtomicU64::new(0);
 static HAS_WRFSBASE: AtomicBool = AtomicBool::new(false);
-static IS_IN_LOADER: AtomicBool = AtomicBool::new(false);
+/// A tick has interrupted the loader.
+static HAS_TICKED: AtomicBool = AtomicBool::new(false);
 
-const STACK_SIZE: usize = 1 << 20;
-static mut STACK: [u8; STACK_SIZE] = [0; STACK_SIZE];
+pub(super) const STACK_SIZE: usize = 1 << 20;
+pub(super) static mut STACK: [u8; STACK_SIZE] = [0; STACK_SIZE];
 
 core::arch::global_asm!(".globl leave_handler", "leave_handler: mov eax, 15; syscall; ud2");
 
@@ -169,17 +171,35 @@ fn set_thread_pointer(to: u64) {
     }
 }
 
+/// # Safety
+/// The system must exist. Each reference must be dropped before the next one is taken, the turn passes or the process forks.
+unsafe fn system<'a, S>() -> &'a mut S {
+    // SAFETY: the pointer is from a box in shared memory.
+    unsafe { &mut *(SYSTEM.load(Relaxed) as *mut S) }
+}
+
+extern "C" fn on_direct_call<S: System>() -> ! {
+    // SAFETY: a thread has run, and this is the only reference.
+    let system = unsafe { system::<S>() };
+    system.context().registers = switch::registers();
+    system.trapped(Trap::DirectCall);
+    run_next::<S>()
+}
+
+/// It returns only into the loader. No signal is blocked during it, so Linux has nothing to restore.
 extern "C" fn on_signal<S: System>(signal: u8, info: &[u64; 16], frame: &mut Frame) {
-    const CLONE_PARENT: u64 = 0x8000;
-    if IS_IN_LOADER.swap(true, Relaxed) {
-        let at = frame.registers[RIP];
+    let (at, is_start) = (frame.registers[RIP], signal == SIGILL && SYSTEM.load(Relaxed) == 0);
+    if at >> 32 == CODE >> 32 && !is_start {
+        if signal == SIGPROF {
+            return HAS_TICKED.store(true, Relaxed);
+        }
         assert!(at == memory::copy_may_fault as *const () as u64, "signal {signal} at {at:x}, for {:x}", info[2]);
         frame.registers[RIP] = memory::copy_failed as *const () as u64;
         return;
     }
-    // SAFETY: the pointer is from a box in shared memory. Each reference is dropped before the turn passes or the process forks.
-    let system = || unsafe { &mut *(SYSTEM.load(Relaxed) as *mut S) };
-    if SYSTEM.load(Relaxed) == 0 {
+    // SAFETY: each reference ends with its statement.
+    let system = || unsafe { system::<S>() };
+    if is_start {
         if let Some(loaded) = image::load().unwrap_or_else(|error| panic!("cannot load the image: {error:?}")) {
             SYSTEM.store(loaded, Relaxed);
             system().thawed();
@@ -196,13 +216,22 @@ extern "C" fn on_signal<S: System>(signal: u8, info: &[u64; 16], frame: &mut Fra
             _ => Trap::Fault { info: *info, details: frame.details },
         });
     }
+    run_next::<S>()
+}
+
+fn run_next<S: System>() -> ! {
+    const CLONE_PARENT: u64 = 0x8000;
+    // SAFETY: each reference ends before the next call.
+    let system = || unsafe { system::<S>() };
     loop {
         match system().next(PROCESS.load(Relaxed)) {
+            Next::Resume(_) if HAS_TICKED.load(Relaxed) => {
+                HAS_TICKED.store(false, Relaxed);
+                system().trapped(Trap::Tick);
+            }
             Next::Resume(context) => {
-                frame.registers = context.registers;
-                frame.vectors().copy_from_slice(&context.vectors);
                 set_thread_pointer(context.thread_pointer);
-                return IS_IN_LOADER.store(false, Relaxed);
+                switch::resume(context);
             }
             Next::Pass { to, has_ended } => {
                 pass_turn(to);
@@ -239,8 +268,9 @@ fn install_traps<S: System>() {
     ];
     let program = [filter.len() as u64, filter.as_ptr() as u64];
     let stack = [&raw mut STACK as u64, 0, STACK_SIZE as u64];
-    let flags = SA_SIGINFO | SA_ONSTACK | SA_NODEFER | SA_RESTORER;
-    let action = [on_signal::<S> as *const () as u64, flags, leave_handler as *const () as u64, 1 << (SIGPROF - 1)];
+    let flags = SA_SIGINFO | SA_ONSTACK | SA_NODEFER | SA_RESTART | SA_RESTORER;
+    let action = [on_signal::<S> as *const () as u64, flags, leave_handler as *const () as u64, 0];
+    switch::on_entry(on_direct_call::<S>);
     // SAFETY: the arrays have the layouts of Linux's structs, and only the handlers use `STACK`.
     unsafe {
         raw(Sys::sigaltstack, [stack.as_ptr() as u64, 0]).expect("cannot set a stack for signals");
