@@ -4,7 +4,7 @@ use broker_types::planted::Bug;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 use sim::trace::Checkpoint;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::process::{Command, Stdio};
 
 /// The comparison of a run with the same run in another process.
@@ -100,7 +100,7 @@ pub(crate) fn rerun(
 
 /// Starts this program again, even if a newer build has replaced its file.
 pub(crate) fn this_program() -> std::io::Result<Command> {
-    let mut command = Command::new(program()?);
+    let mut command = Command::new(crate::version::program()?);
     // The user's options for this process do not apply to the other one.
     for (key, _) in std::env::vars_os() {
         if key.to_string_lossy().starts_with("TRIAL_") {
@@ -108,11 +108,6 @@ pub(crate) fn this_program() -> std::io::Result<Command> {
         }
     }
     Ok(command)
-}
-
-/// The file of this program, even if a newer build has replaced it.
-pub(crate) fn program() -> std::io::Result<PathBuf> {
-    if cfg!(target_os = "linux") { Ok(PathBuf::from("/proc/self/exe")) } else { std::env::current_exe() }
 }
 
 /// One checkpoint per line: events, simulated time in nanoseconds, hash. The last line is the end of the run.

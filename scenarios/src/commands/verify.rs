@@ -8,7 +8,7 @@ use super::signals::signals;
 use super::{INCONCLUSIVE, NOT_DETERMINISTIC, NOTHING_SELECTED, TRY_AGAIN, USAGE, VIOLATED};
 use crate::bench::real_time;
 use crate::cli::{Common, Format, VerifyArgs};
-use crate::explore::{Named, Plan, Record, Summary, seed_of, shard};
+use crate::explore::{Named, Plan, Record, Summary, seed_of};
 use crate::file;
 use broker_types::lean::LeanCollect;
 use checker::CHECKS;
@@ -80,7 +80,7 @@ pub(super) fn verify(args: &VerifyArgs, common: &Common) -> Result<ExitCode, Exi
         eprintln!("trial: {error}");
         ExitCode::from(TRY_AGAIN)
     };
-    let (build, received) = (shard::build().map_err(try_again)?, signals());
+    let (build, received) = (crate::version::build().map_err(try_again)?, signals());
     let leaks = sim::determinism::canaries().into_iter().filter(|canary| !canary.ok);
     let leaks: Vec<String> =
         leaks.map(|canary| format!("Not deterministic: {}: {}", canary.name, canary.detail)).collect();

@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 use std::fs::{File, TryLockError};
 use std::io::{self, BufRead, BufReader, Error, Read, Write};
 use std::path::{Path, PathBuf};
-use xxhash_rust::xxh3::{Xxh3, xxh3_64, xxh3_64_with_seed};
+use xxhash_rust::xxh3::{xxh3_64, xxh3_64_with_seed};
 
 const SCHEMA: &str = "kafka-trial/shard/v1";
 const MAX_SHARDS: u64 = 100_000;
@@ -27,7 +27,7 @@ impl Header {
     fn of(plan: &Plan, arguments: &str) -> io::Result<Self> {
         let scenarios = plan.scenarios.iter().map(|one| one.scenario.to_toml()).collect::<String>() + arguments;
         let digest = format!("{:016x}", xxh3_64(scenarios.as_bytes()));
-        Ok(Header { schema: SCHEMA.to_owned(), build: build()?, plan: plan.identity(), digest })
+        Ok(Header { schema: SCHEMA.to_owned(), build: crate::version::build()?, plan: plan.identity(), digest })
     }
 
     /// Why two shards do not belong together; `None` if they do.
@@ -55,15 +55,6 @@ impl Header {
             // The name becomes part of a path.
             && !record.scenario.contains('/')
     }
-}
-
-/// Identifies the running program.
-pub(crate) fn build() -> io::Result<String> {
-    let (mut program, mut hash, mut buffer) = (File::open(crate::rerun::program()?)?, Xxh3::new(), vec![0; 1 << 16]);
-    while let read @ 1.. = program.read(&mut buffer)? {
-        hash.update(&buffer[..read]);
-    }
-    Ok(format!("{}-{:016x}", crate::version::commit().unwrap_or("unknown"), hash.digest()))
 }
 
 #[derive(Serialize, Deserialize)]
