@@ -18,6 +18,7 @@ int main(void) {
     char *memory = strdup("kept"), text[9] = "", host[64];
     int real = open("real.txt", O_RDONLY);
     char *mapped = mmap(0, 8, PROT_READ, MAP_SHARED, real, 0);
+    char *large = memset(mmap(0, 1 << 20, PROT_READ | PROT_WRITE, MAP_PRIVATE | MAP_ANONYMOUS, -1, 0), 1, 1 << 20);
     read(real, text, 5);
     write(open("own", O_WRONLY | O_CREAT, 0644), "x", 1);
     pthread_t thread;
@@ -33,6 +34,8 @@ int main(void) {
     long former = ticks, random, seconds = after.tv_sec - before.tv_sec;
     usleep(250000);
     read(real, text, 5);
+    madvise(large, 4096, MADV_DONTNEED);
+    if (large[0] != 0 || large[4096]++ != 1) memory = "wrong";
     gethostname(host, sizeof host);
     getrandom(&random, sizeof random, 0);
     printf("host %s; memory %s; mapped %.8s; read %.3s; own file %s; ticks %d; clock %s; random %lx", host, memory, mapped, text,

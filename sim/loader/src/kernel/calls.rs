@@ -103,7 +103,7 @@ impl Kernel {
             Sys::munmap => self.munmap(a, b),
             Sys::mremap => self.mremap(a, b, c, d, e),
             Sys::mprotect => memory::change(call, a, b, c),
-            Sys::madvise => Self::madvise(a, b, c),
+            Sys::madvise => self.madvise(a, b, c),
             Sys::msync => self.msync(a, b, c),
             Sys::mincore => Self::mincore(a, b, c),
 

@@ -180,7 +180,7 @@ impl Kernel {
         process.actions.retain(|_, action| action.handler == 1);
         (process.program, process.mappings) = (program.path.clone(), Vec::new());
         (process.heap_end, process.next_mapping) = (HEAP_START, FIRST_MAPPING);
-        process.shortcuts = Shortcuts::default();
+        (process.shortcuts, process.image_end) = (Shortcuts::default(), 0);
         let id = self.process_id();
         let Thread { context, mask, pending, .. } = core::mem::take(self.thread());
         self.remove_thread(self.current);

@@ -138,6 +138,8 @@ impl Kernel {
         const MAY_MOVE: u64 = 1;
         const FIXED: u64 = 2;
         let to = match flags {
+            // It would grow into the rest of the image. Allocators copy the block instead.
+            _ if from < self.process().image_end && page_up(length) > page_up(old_length) => return Err(ENOMEM),
             _ if flags & FIXED != 0 => fixed,
             MAY_MOVE if page_up(length) > page_up(old_length) => self.place(0, length, 0, RESERVE, (u64::MAX, 0))?,
             _ => from,
@@ -150,12 +152,20 @@ impl Kernel {
     }
 
     /// Linux frees the pages of `MADV_FREE` when it likes, so they are freed at once.
-    pub(super) fn madvise(start: u64, length: u64, advice: u64) -> Answer {
+    pub(super) fn madvise(&mut self, start: u64, length: u64, advice: u64) -> Answer {
         const DONT_NEED: i32 = 4;
         const FREE: i32 = 8;
         const WIPE_ON_FORK: i32 = 18;
         match int(advice) {
-            DONT_NEED | FREE => memory::change(Sys::madvise, start, length, DONT_NEED as u64),
+            DONT_NEED | FREE => {
+                memory::change(Sys::madvise, start, length, DONT_NEED as u64)?;
+                // A page of an image has got its saved bytes back.
+                let pages = (start..self.process().image_end.min(start + length)).step_by(PAGE as usize);
+                for page in pages.filter(|page| memory::words(*page) != Ok([0; 512])) {
+                    let _ = memory::put_words(page, [0; 512]);
+                }
+                Ok(0)
+            }
             WIPE_ON_FORK => memory::change(Sys::madvise, start, length, advice),
             0..=21 => Ok(0),
             _ => Err(EINVAL),

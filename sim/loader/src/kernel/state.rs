@@ -145,6 +145,8 @@ pub(super) struct Process {
     /// Addresses are handed out upwards and never again.
     pub(super) next_mapping: u64,
     pub(super) mappings: Vec<Mapping>,
+    /// Below this address, memory can be a private mapping of an image.
+    pub(super) image_end: u64,
     pub(super) shortcuts: Shortcuts,
 }
 

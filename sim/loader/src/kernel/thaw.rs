@@ -14,6 +14,7 @@ impl Kernel {
     pub(super) fn move_in(&mut self) {
         (self.tree, self.link, self.watchdog, self.locks) = Default::default();
         self.process().mappings.clear();
+        self.process().image_end = self.process().next_mapping;
         self.threads.values_mut().for_each(|thread| thread.unconfirmed = 0);
         self.wake_all(&Wait::Disk);
         let mut missing = None;

@@ -5,17 +5,20 @@
 use super::calls::{self, plain, raw};
 use super::{SHARED, heap, memory};
 use crate::abi::{
-    Answer, EINTR, EINVAL, MAP_ANONYMOUS, MAP_NORESERVE, MAP_PRIVATE, MAP_SHARED, PAGE, PROT_EXEC, PROT_READ,
-    PROT_WRITE,
+    Answer, EINTR, EINVAL, MAP_ANONYMOUS, MAP_FIXED, MAP_NORESERVE, MAP_PRIVATE, MAP_SHARED, PAGE, PROT_EXEC,
+    PROT_READ, PROT_WRITE,
 };
 use crate::numbers::Sys;
 use alloc::vec::Vec;
 
 const IMAGE: u64 = 1;
+const SEEK_CUR: u64 = 1;
+/// Longer data is mapped, so that guests share it until they change it. Each such range is one more mapping for Linux.
+const MOST_COPIED: u64 = 8 * PAGE;
 
 // A record has six words: one of these, an address, a length, a protection, an offset, and the length of a path that follows.
 const RESERVE: u64 = 0;
-/// Its bytes follow.
+/// Its bytes follow at the next page of the file.
 const DATA: u64 = 1;
 const PROTECT: u64 = 2;
 /// A shared mapping of a real file.
@@ -44,8 +47,27 @@ unsafe fn transfer(call: Sys, mut address: u64, length: u64) -> Answer<()> {
     Ok(())
 }
 
+fn seek_next_page() -> Answer {
+    plain(Sys::lseek, [IMAGE, plain(Sys::lseek, [IMAGE, 0, SEEK_CUR])?.next_multiple_of(PAGE), 0])
+}
+
+fn load_data(start: u64, length: u64) -> Answer<()> {
+    let position = seek_next_page()?;
+    if length <= MOST_COPIED || start == SHARED {
+        // SAFETY: `save` has named the guest's memory or the heap, which is not in use.
+        return unsafe { transfer(Sys::read, start, length) };
+    }
+    // A file system can forbid code, so this asks for the most that `PROTECT` may need.
+    match memory::map(start, length, PROT_READ | PROT_EXEC, MAP_PRIVATE | MAP_FIXED, IMAGE, position) {
+        Ok(_) => plain(Sys::lseek, [IMAGE, length, SEEK_CUR]).map(drop),
+        // SAFETY: as above.
+        Err(_) => unsafe { transfer(Sys::read, start, length) },
+    }
+}
+
 fn put_data(start: u64, length: u64) -> Answer<()> {
     put([DATA, start, length, 0, 0, 0])?;
+    seek_next_page()?;
     // SAFETY: `write` changes no memory.
     unsafe { transfer(Sys::write, start, length) }
 }
@@ -112,8 +134,7 @@ pub(super) fn load() -> Answer<Option<u64>> {
             [RESERVE, start, length, protection, ..] => {
                 memory::map(start, length, protection, MAP_PRIVATE | MAP_ANONYMOUS | MAP_NORESERVE, u64::MAX, 0)?;
             }
-            // SAFETY: `save` has named the guest's memory or the heap, which is not in use.
-            [DATA, start, length, ..] => unsafe { transfer(Sys::read, start, length) }?,
+            [DATA, start, length, ..] => load_data(start, length)?,
             [PROTECT, start, length, protection, ..] => _ = memory::change(Sys::mprotect, start, length, protection)?,
             [FILE, start, length, protection, offset, path_length @ ..PAGE] => {
                 let mut path = [0; PAGE as usize];
