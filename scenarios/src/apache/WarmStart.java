@@ -20,13 +20,11 @@ import org.apache.kafka.common.utils.Time;
 
 /** Runs a small cluster, so that the JVM loads and compiles Kafka's code. Then it waits for its settings, and becomes a node. */
 public final class WarmStart {
-    private static final String SERVERS = "localhost:9001";
+    private static final String SERVERS = "localhost:9001,localhost:9002,localhost:9003";
+    private static final int NODES = 3;
 
     public static void main(String[] arguments) throws Exception {
-        // The second start loads logs.
-        for (int start = 0; start < 2; start++) {
-            runCluster(start == 0);
-        }
+        runCluster();
         // Java forgets the names that it has resolved.
         Thread.sleep(31_000);
         System.gc();
@@ -37,7 +35,7 @@ public final class WarmStart {
         kafka.Kafka.main(arguments);
     }
 
-    private static KafkaRaftServer start(int id, boolean isController) throws Exception {
+    private static KafkaRaftServer start(int id) throws Exception {
         Path data = Path.of("/kafka/data-" + id);
         if (!Files.exists(data)) {
             Files.createDirectory(data);
@@ -48,29 +46,43 @@ public final class WarmStart {
         settings.load(Files.newBufferedReader(Path.of("warm.properties")));
         settings.put("node.id", "" + id);
         settings.put("log.dirs", data.toString());
-        settings.put("process.roles", isController ? "broker,controller" : "broker");
-        settings.put("listeners", "PLAINTEXT://localhost:" + id + (isController ? ",CONTROLLER://localhost:9000" : ""));
+        settings.put("process.roles", "broker,controller");
+        settings.put("listeners", "PLAINTEXT://localhost:" + id + ",CONTROLLER://localhost:1" + id);
         KafkaRaftServer server = new KafkaRaftServer(KafkaConfig.fromProps(settings, false), Time.SYSTEM);
-        server.startup();
+        // It returns only when a majority runs.
+        new Thread(server::startup).start();
         return server;
     }
 
-    private static void runCluster(boolean isNew) throws Exception {
+    private static void runCluster() throws Exception {
         List<KafkaRaftServer> servers = new ArrayList<>();
-        servers.add(start(9001, true));
-        servers.add(0, start(9002, false));
-        if (isNew) {
-            try (Admin admin = Admin.create(Map.of("bootstrap.servers", SERVERS))) {
-                admin.createTopics(List.of(new NewTopic("warm", 2, (short) 2))).all().get();
+        for (int node = 0; node < NODES; node++) {
+            servers.add(start(9001 + node));
+        }
+        Thread.sleep(10_000);
+        try (Admin admin = Admin.create(Map.of("bootstrap.servers", SERVERS))) {
+            admin.createTopics(List.of(new NewTopic("warm", NODES, (short) NODES))).all().get();
+            boolean hasNewGroups = admin.describeFeatures().featureMetadata().get().finalizedFeatures().containsKey("group.version");
+            // Restarts run the code of elections and of loading logs.
+            for (int node = 0; node < NODES; node++) {
+                copyRecords(node == 1 && hasNewGroups ? "consumer" : "classic");
+                servers.get(node).shutdown();
+                servers.set(node, start(9001 + node));
+                Thread.sleep(15_000);
             }
         }
-        copyRecords(isNew ? 60 : 5);
-        servers.forEach(KafkaRaftServer::shutdown);
+        List<Thread> stopping = new ArrayList<>();
+        servers.forEach(server -> stopping.add(new Thread(server::shutdown)));
+        stopping.forEach(Thread::start);
+        for (Thread thread : stopping) {
+            thread.join();
+        }
     }
 
-    private static void copyRecords(int transactions) throws Exception {
+    private static void copyRecords(String protocol) throws Exception {
         Map<String, Object> producing = Map.of("bootstrap.servers", SERVERS, "transactional.id", "warm");
-        Map<String, Object> consuming = Map.of("bootstrap.servers", SERVERS, "group.id", "warm", "isolation.level", "read_committed");
+        Map<String, Object> consuming =
+                Map.of("bootstrap.servers", SERVERS, "group.id", protocol, "group.protocol", protocol, "isolation.level", "read_committed");
         try (KafkaProducer<String, String> producer = new KafkaProducer<>(producing, new StringSerializer(), new StringSerializer());
                 KafkaConsumer<String, String> consumer = new KafkaConsumer<>(consuming, new StringDeserializer(), new StringDeserializer())) {
             consumer.subscribe(List.of("warm"));
@@ -78,7 +90,7 @@ public final class WarmStart {
                 consumer.poll(Duration.ofMillis(100));
             }
             producer.initTransactions();
-            for (int count = 0; count < transactions; count++) {
+            for (int count = 0; count < 25; count++) {
                 producer.beginTransaction();
                 for (int key = 0; key < 10; key++) {
                     producer.send(new ProducerRecord<>("warm", "" + key, "value")).get();

@@ -24,13 +24,15 @@ const TIME_LIMIT: Duration = Duration::from_secs(300);
 const MAX_IMAGES: usize = 6;
 
 const SETTINGS: &[(&str, &str)] = &[
-    ("controller.quorum.voters", "9001@localhost:9000"),
+    ("controller.quorum.voters", "9001@localhost:19001,9002@localhost:19002,9003@localhost:19003"),
+    // The last nodes would wait for a controller.
+    ("controlled.shutdown.enable", "false"),
     ("controller.listener.names", "CONTROLLER"),
     ("group.initial.rebalance.delay.ms", "0"),
     ("offsets.topic.num.partitions", "2"),
-    ("offsets.topic.replication.factor", "2"),
+    ("offsets.topic.replication.factor", "3"),
     ("transaction.state.log.num.partitions", "2"),
-    ("transaction.state.log.replication.factor", "2"),
+    ("transaction.state.log.replication.factor", "3"),
 ];
 
 /// The real files that the warm-up has read, each with its size and time.
