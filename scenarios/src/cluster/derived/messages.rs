@@ -58,7 +58,7 @@ impl Deriver {
                 self.vote_given(server, vote)
             }
             (Request::AlterPartition(change), Some(_)) => {
-                proposals(change).for_each(|fact| _ = self.tell_isr(fact.partition));
+                proposals(change).for_each(|fact| _ = self.report_isr(fact.partition));
                 Some(())
             }
             (_, Some(Response::DeleteRecords(body))) => self.records_deleted(server, &body),
@@ -100,7 +100,7 @@ impl Deriver {
         request: &FetchRequest,
     ) -> Option<()> {
         is_from_replica(request).then_some(())?;
-        for (partition, high_watermark) in self.told.remove(&message.connection).unwrap_or_default() {
+        for (partition, high_watermark) in self.sent_watermarks.remove(&message.connection).unwrap_or_default() {
             let key = self.key(node, partition);
             if self
                 .replicas
@@ -149,7 +149,7 @@ impl Deriver {
         request: &FetchRequest,
         response: &FetchResponse,
     ) -> Option<()> {
-        let mut told = Vec::new();
+        let mut sent_watermarks = Vec::new();
         for topic in &response.responses {
             for one in topic.partitions.iter().filter(|one| one.error_code == 0) {
                 let Some(partition) = self.partition(from_uuid(topic.topic_id), &topic.topic, one.partition_index)
@@ -172,10 +172,10 @@ impl Deriver {
                     self.move_start(&key, Offset(one.log_start_offset), None);
                 }
                 let is_usable = one.diverging_epoch.epoch < 0 && one.snapshot_id.end_offset < 0;
-                told.extend(is_usable.then_some((partition, Offset(one.high_watermark))));
+                sent_watermarks.extend(is_usable.then_some((partition, Offset(one.high_watermark))));
             }
         }
-        is_from_replica(request).then(|| drop(self.told.insert(message.connection, told)))
+        is_from_replica(request).then(|| drop(self.sent_watermarks.insert(message.connection, sent_watermarks)))
     }
 
     fn acknowledged(&mut self, node: NodeId, response: &ProduceResponse) -> Option<()> {
@@ -228,7 +228,7 @@ impl Deriver {
     }
 
     /// The leader may know the committed ISR from now on.
-    pub(super) fn tell_isr(&mut self, partition: TopicIdPartition) -> Option<()> {
+    pub(super) fn report_isr(&mut self, partition: TopicIdPartition) -> Option<()> {
         let known = self.image.partition(partition)?;
         let (leader, leader_epoch, partition_epoch) = (known.leader?, known.leader_epoch, known.partition_epoch);
         let fact = IsrCommitted { partition, leader_epoch, partition_epoch, isr: known.isr.clone().into() };

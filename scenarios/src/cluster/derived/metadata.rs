@@ -121,7 +121,7 @@ impl Deriver {
             self.observer(node).replayed(base, changes);
         }
         for partition in changed {
-            self.tell_isr(partition);
+            self.report_isr(partition);
             // A broker that is the only voter can act on a record before it is synced.
             let leader =
                 self.image.partition(partition).and_then(|known| known.leader).filter(|leader| *leader == node);

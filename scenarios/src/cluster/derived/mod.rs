@@ -89,7 +89,7 @@ struct Deriver {
     /// The registered leader of each epoch, until it has begun to lead.
     elected: BTreeMap<(TopicIdPartition, LeaderEpoch), NodeId>,
     /// The high watermarks in the last response to a follower. Its next request shows that it has taken them over.
-    told: BTreeMap<ConnectionId, Vec<(TopicIdPartition, Offset)>>,
+    sent_watermarks: BTreeMap<ConnectionId, Vec<(TopicIdPartition, Offset)>>,
     coordinators: coordinators::Coordinators,
 }
 
@@ -118,7 +118,7 @@ pub(crate) fn watch(cluster: &Cluster, inbox: Inbox, log_dirs: u32) -> impl Futu
         quorum_leaders: BTreeSet::new(),
         epochs: BTreeMap::new(),
         elected: BTreeMap::new(),
-        told: BTreeMap::new(),
+        sent_watermarks: BTreeMap::new(),
         coordinators: coordinators::Coordinators::default(),
     };
     async move {
@@ -127,7 +127,7 @@ pub(crate) fn watch(cluster: &Cluster, inbox: Inbox, log_dirs: u32) -> impl Futu
                 match note {
                     Note::Path(node, path) => _ = deriver.path_changed(node, &path),
                     Note::Message(message) => _ = deriver.message_sent(&message),
-                    Note::Closed(connection) => drop(deriver.told.remove(&connection)),
+                    Note::Closed(connection) => drop(deriver.sent_watermarks.remove(&connection)),
                 }
             }
         }
