@@ -23,6 +23,8 @@ pub fn end_state(cluster: &Cluster, canaries: Vec<Canary>, convergence: Converge
     // One disk at a time, because a snapshot copies its files.
     for (node, host) in cluster.hosts.iter().filter(|(node, _)| is_up(cluster, **node)) {
         let disk = cluster.world.disk_snapshot(*host);
+        // With derived facts, indexes are not judged. Apache Kafka's have millions of empty entries.
+        let disk = if cluster.inbox.is_some() { disk.without("index") } else { disk };
         for (id, state) in partitions.iter().filter(|(.., state)| state.replicas.contains(node)) {
             let log = state.logs.get(node).copied().unwrap_or_default();
             let folder = cluster.shared.view(|view| view.folder(*node, *id));

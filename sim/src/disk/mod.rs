@@ -395,6 +395,13 @@ impl DiskSnapshot {
         self.0.range(prefix.to_owned()..).map_while(move |(path, _)| path.strip_prefix(prefix))
     }
 
+    /// The same without the files whose path ends with `suffix`.
+    #[must_use]
+    pub fn without(mut self, suffix: &str) -> Self {
+        self.0.retain(|path, _| !path.ends_with(suffix));
+        self
+    }
+
     /// The length of a file. `None` if it does not exist.
     #[must_use]
     pub fn len(&self, path: &str) -> Option<u64> {

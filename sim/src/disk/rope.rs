@@ -8,7 +8,7 @@ const KEEP_FROM: usize = 4096;
 /// The largest chunk of copied bytes.
 const CHUNK: usize = 16 * 1024;
 /// All files share these, so that a large empty file takes no memory.
-static ZEROS: [u8; CHUNK] = [0; CHUNK];
+static ZEROS: [u8; 16 * CHUNK] = [0; 16 * CHUNK];
 
 /// Bytes that can be appended without copying existing ones, and read without copying within one chunk.
 #[derive(Clone, Default)]
@@ -99,7 +99,7 @@ impl Rope {
     pub(crate) fn set_len(&mut self, len: u64) {
         let mut missing = len.saturating_sub(self.len());
         while missing > 0 {
-            let step = missing.min(CHUNK as u64);
+            let step = missing.min(ZEROS.len() as u64);
             self.append(Bytes::from_static(&ZEROS[..step as usize]));
             missing -= step;
         }
