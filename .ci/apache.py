@@ -1,6 +1,7 @@
 """Apache Kafka inside the simulated world: it repeats, and its historic bugs are found; a part of clients.py."""
 
 import os
+import re
 import sys
 from concurrent.futures import ThreadPoolExecutor
 
@@ -24,7 +25,10 @@ def repeats(folder, scenario, seed):
     expect(code == 0 and first["kafka"]["version"] == NEWEST, first["verdict"], first["reasons"], first["violations"])
     judged = {check["id"] for check in first["checks"] if check["opportunities"]}
     expect({"ack-rule", "log-matching", "recovered-log", "lost-write"} <= judged, "only these were judged:", judged)
-    expect("Kafka Server started" in (out / "kafka.log").read_text(), "kafka.log lacks the start")
+    log = (out / "kafka.log").read_text()
+    expect("Kafka Server started" in log, "kafka.log lacks the start")
+    processes = re.findall(r"Incarnation (\S+) of broker", log)
+    expect(1 < len(processes) == len(set(processes)), "processes have drawn the same id:", processes)
     code, second, printed = trial(folder, "replay", out, "--kafka", NEWEST)
     expect((code, second["fingerprint"]) == (0, first["fingerprint"]), f"seed {seed}:", printed)
 

@@ -1,10 +1,14 @@
+import java.lang.reflect.Field;
 import java.nio.file.Files;
 import java.nio.file.Path;
+import java.security.SecureRandom;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
 import java.util.Properties;
+import java.util.Random;
+import java.util.concurrent.atomic.AtomicLong;
 import kafka.server.KafkaConfig;
 import kafka.server.KafkaRaftServer;
 import org.apache.kafka.clients.admin.Admin;
@@ -24,6 +28,8 @@ public final class WarmStart {
     private static final int NODES = 3;
 
     public static void main(String[] arguments) throws Exception {
+        // If this Java does not allow it, the warm-up fails, and not each node.
+        reseed();
         runCluster();
         // Java forgets the names that it has resolved.
         Thread.sleep(31_000);
@@ -32,7 +38,24 @@ public final class WarmStart {
         while (!Files.exists(Path.of(arguments[0]))) {
             Thread.sleep(1);
         }
+        reseed();
         kafka.Kafka.main(arguments);
+    }
+
+    /** Otherwise all processes would draw the same ids, and a controller would not notice that a broker has restarted. */
+    private static void reseed() throws Exception {
+        SecureRandom source = new SecureRandom();
+        // Java buffers up to this many bytes of /dev/urandom.
+        source.nextBytes(new byte[1 << 16]);
+        ((AtomicLong) hidden("java.util.Random", "seedUniquifier")).set(source.nextLong() | 1);
+        ((AtomicLong) hidden("java.util.concurrent.ThreadLocalRandom", "seeder")).set(source.nextLong());
+        ((Random) hidden("java.lang.Math$RandomNumberGeneratorHolder", "randomNumberGenerator")).setSeed(source.nextLong());
+    }
+
+    private static Object hidden(String type, String name) throws Exception {
+        Field field = Class.forName(type).getDeclaredField(name);
+        field.setAccessible(true);
+        return field.get(null);
     }
 
     private static KafkaRaftServer start(int id) throws Exception {

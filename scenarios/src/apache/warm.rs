@@ -95,7 +95,10 @@ fn warm_up(kafka: &Apache, image: PathBuf) -> Result<Inputs, Box<dyn Error>> {
         ("bootstrap.checkpoint", kafka.bootstrap.clone()),
         ("WarmStart.class", compile(kafka)?),
     ];
-    let program: Program = jvm::program(kafka, CLASS, ("warm".to_owned(), Ipv4Addr::new(10, 0, 0, 1)), files);
+    let mut program: Program = jvm::program(kafka, CLASS, ("warm".to_owned(), Ipv4Addr::new(10, 0, 0, 1)), files);
+    let opened =
+        ["lang", "util", "util.concurrent"].map(|name| format!("--add-opens=java.base/java.{name}=ALL-UNNAMED"));
+    program.command.splice(1..1, opened.map(Into::into));
     let outcome = sim::run(0_u64, sim::Config::default(), |world: sim::World| async move {
         let host = world.add_node("warm", Arc::new(|_, _| Box::pin(std::future::pending())));
         world.start(host);
