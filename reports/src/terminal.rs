@@ -183,6 +183,9 @@ fn details(text: &mut String, report: &RunReport, paint: &Paint) {
     }
     let _ = writeln!(text, "\n{}", paint.head("Checks"));
     checks(text, &report.checks, paint);
+    for rule in &report.timeline.context.rules_off {
+        let _ = writeln!(text, "  {} the rule that {}", paint.warn("off "), rule.text());
+    }
     let _ = writeln!(text);
 }
 

@@ -7,6 +7,7 @@ mod listed;
 
 use crate::evidence::history::{SessionId, SimTime, ValueId};
 use crate::evidence::ledger::LedgerEntry;
+use crate::evidence::rule::Rule;
 use broker_types::{CoordinatorKind, NodeId, Offset, TopicId, TopicIdPartition};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
@@ -305,9 +306,9 @@ pub struct Context {
     /// The history was built from requests and responses, so it has no seeks, and no records that were delivered to a member.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub is_from_wire: bool,
-    /// The facts about nodes come from their files and messages. A high watermark is then known only after it has moved.
-    #[serde(skip_serializing_if = "std::ops::Not::not")]
-    pub is_derived: bool,
+    /// What this broker does not promise, or what the evidence about it does not show.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub rules_off: Vec<Rule>,
     /// Names of topics, for evidence.
     #[serde(with = "super::pairs")]
     pub topics: BTreeMap<TopicId, String>,
@@ -369,6 +370,10 @@ pub struct Context {
 impl Context {
     /// The default of `max_batches`: 224 MB at 56 bytes each.
     pub const BATCHES: usize = 4_000_000;
+
+    pub(crate) fn requires(&self, rule: Rule) -> bool {
+        !self.rules_off.contains(&rule)
+    }
 
     /// The coordinator whose state is in this topic.
     pub(crate) fn coordinator_of(&self, topic: TopicId) -> Option<CoordinatorKind> {

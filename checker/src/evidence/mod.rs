@@ -9,4 +9,5 @@ pub(crate) mod history;
 pub(crate) mod ledger;
 mod pairs;
 pub(crate) mod registration;
+pub(crate) mod rule;
 pub(crate) mod summary;

@@ -6,6 +6,7 @@ mod producers;
 
 use crate::evidence::context::Context;
 use crate::evidence::end_state::{BatchEnd, ReplicaEnd};
+use crate::evidence::rule::Rule;
 use crate::findings::Findings;
 use crate::registry::{CheckInfo, EPOCH_CACHE, INDEX_ENTRIES, LOG_READABLE, PRODUCER_SNAPSHOT};
 use broker_types::{LeaderEpoch, Offset, TopicIdPartition};
@@ -27,7 +28,9 @@ pub(crate) fn check(partition: TopicIdPartition, replicas: &[ReplicaEnd], ctx: &
         };
         report(LOG_READABLE, 1, replica.damage.clone().or_else(|| wrong_order(replica, is_abandoned)));
         if let Some(starts) = &replica.epoch_starts {
-            report(EPOCH_CACHE, 1, wrong_epoch_starts(replica, starts, deleted));
+            let keeps_starts = ctx.requires(Rule::CleanerKeepsEpochStarts);
+            let cleaned = if keeps_starts { Offset::ZERO } else { ctx.cleaned_until(partition) };
+            report(EPOCH_CACHE, 1, wrong_epoch_starts(replica, starts, deleted, cleaned));
         }
         if let Some(segments) = &replica.segments {
             let (checked, wrong) = indexes::check(segments, &replica.batches);
@@ -60,8 +63,13 @@ fn wrong_order(replica: &ReplicaEnd, is_abandoned: impl Fn(&BatchEnd) -> bool) -
 }
 
 /// Finds an epoch whose start in the checkpoint is wrong. Epochs without a batch are legal: their leaders wrote nothing.
-/// The checkpoint may leave out the offsets below `deleted`, which stay in their segment.
-fn wrong_epoch_starts(replica: &ReplicaEnd, starts: &[(LeaderEpoch, Offset)], deleted: Offset) -> Option<String> {
+/// The checkpoint may leave out the offsets below `deleted`, which stay in their segment. Below `cleaned`, an epoch can start in a gap.
+fn wrong_epoch_starts(
+    replica: &ReplicaEnd,
+    starts: &[(LeaderEpoch, Offset)],
+    deleted: Offset,
+    cleaned: Offset,
+) -> Option<String> {
     let is_unordered = |pair: &&[(LeaderEpoch, Offset)]| pair[1].0 <= pair[0].0 || pair[1].1 <= pair[0].1;
     if let Some(pair) = starts.windows(2).find(is_unordered) {
         let [(first, from), (second, to)] = pair else { return None };
@@ -69,9 +77,10 @@ fn wrong_epoch_starts(replica: &ReplicaEnd, starts: &[(LeaderEpoch, Offset)], de
             "the checkpoint has epoch {second} from offset {to} after epoch {first} from offset {from}"
         ));
     }
-    let mut former = None;
+    let (mut former, mut end) = (None, Offset::ZERO);
     let from = starts.first().map_or(Offset::ZERO, |(_, start)| deleted.min(*start));
     for batch in replica.batches.iter().filter(|batch| batch.last >= from) {
+        let gap = std::mem::replace(&mut end, batch.last + 1)..batch.base.min(cleaned);
         if former == Some(batch.leader_epoch) {
             continue;
         }
@@ -80,7 +89,7 @@ fn wrong_epoch_starts(replica: &ReplicaEnd, starts: &[(LeaderEpoch, Offset)], de
         let cached = starts.iter().find(|(epoch, _)| *epoch == batch.leader_epoch);
         let fits = match cached {
             Some((_, start)) if is_first => *start <= batch.base.max(from),
-            Some((_, start)) => *start == batch.base,
+            Some((_, start)) => *start == batch.base || gap.contains(start),
             None => false,
         };
         if !fits {

@@ -320,6 +320,27 @@ fn all_changes() -> impl Iterator<Item = &'static (&'static str, &'static str, C
 }
 
 #[test]
+fn a_rule_that_is_off_hides_only_its_own_violation() {
+    use crate::Rule;
+    for (rule, own) in [
+        (Rule::WatermarkNeedsMinIsr, &["the high watermark moves while the ISR is too small"][..]),
+        (Rule::DeposedLeaderStops, &["a broker ignores the election of its successor"]),
+        (Rule::FenceBeforeRegistration, &["a broker registers again before it is fenced"]),
+        (Rule::SingleVoterSyncsFirst, &[]),
+        (Rule::CleanerKeepsEpochStarts, &[]),
+    ] {
+        let hidden = all_changes().filter(|(check, _, change)| {
+            let mut changed = story();
+            !promises::CHANGES.iter().any(|(id, ..)| id == check) && {
+                change(&mut changed);
+                !fired(&observe(Context { rules_off: vec![rule], ..ctx() }, &changed).finish(&disk())).contains(check)
+            }
+        });
+        assert_eq!(hidden.map(|(_, what, _)| *what).collect::<Vec<_>>(), own, "{rule:?}");
+    }
+}
+
+#[test]
 fn every_change_is_found_by_its_check() {
     let mut examples = String::new();
     for (check, what, change) in all_changes() {

@@ -223,6 +223,9 @@ pub(super) fn checks(report: &RunReport) -> String {
             check.not_judged_suffix()
         );
     }
+    for rule in &report.timeline.context.rules_off {
+        let _ = write!(html, "<tr><td>the rule that {}</td><td>turned off</td><td></td></tr>", rule.text());
+    }
     html.push_str("</table></details>");
     html
 }

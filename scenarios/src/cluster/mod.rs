@@ -769,8 +769,6 @@ impl Observer for WorldObserver {
             if let Some(judge) = &mut inner.judge {
                 if let Observation::HighWatermark(HighWatermark { partition, role: ReplicaRole::Leader, .. }) = fact
                     && partition == TopicIdPartition::METADATA
-                    // In Apache Kafka, a single voter commits a record just before it syncs it.
-                    && !(self.is_derived && self.voters.len() == 1)
                 {
                     for (voter, host) in self.voters.iter() {
                         judge.metadata_is_safe(*voter, inner.disks.safe_end(&self.world, *voter, *host));

@@ -57,7 +57,7 @@ pub(super) fn judge(
         evidence.shared.view(|view| view.marks.iter().map(|(name, count)| (name.to_string(), *count)).lean_collect());
     let missing = scenario.expect.marks.iter().filter(|mark| !report.marks.contains_key(&mark.to_string()));
     let (missing, unseen) = missing.partition::<Vec<&crate::file::NamedMark>, _>(|mark| {
-        !evidence.context.is_derived || derived::is_seen(EventKind::Mark(mark.0))
+        !scenario.cluster.software.is_derived || derived::is_seen(EventKind::Mark(mark.0))
     });
     let unseen = unseen.iter().map(|mark| format!("No file or message shows whether the run reached the mark {mark}."));
     let has = |kind: fn(&Workload) -> bool| scenario.workloads.iter().any(kind);

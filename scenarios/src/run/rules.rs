@@ -1,7 +1,7 @@
 //! What the judge expects of a cluster, derived from the scenario's configuration.
 
 use super::time_limits::{self, millis};
-use crate::cluster::{node_name, properties};
+use crate::cluster::{derived, node_name, properties};
 use crate::file::{Action, Allowed as FileAllowed, Scenario, Workload};
 use crate::nemesis::Schedule;
 pub(super) use crate::partition_rules::{coordinators_topic, partition};
@@ -29,7 +29,7 @@ pub(super) fn context(scenario: &Scenario, schedule: &Schedule) -> Context {
             .filter(|limit| longest_run(scenario) > Duration::from_millis(*limit)),
         has_small_fetches: time_limits::has_small_fetches(scenario),
         ledger: Some(Vec::new()),
-        is_derived: scenario.cluster.software.is_derived,
+        rules_off: derived::rules_off(&scenario.cluster.software),
         coordinator_timers: coordinator_timers(scenario),
         quorum_fetch_timeout: Some(Duration::from_millis(millis(scenario, "controller.quorum.fetch.timeout.ms", 2000))),
         conserved_total: total(scenario),

@@ -84,7 +84,11 @@ fn derived_facts_refuse_what_they_cannot_judge_and_list_the_checks_that_are_off(
     let user = User::new();
     user.sees("run operator-damages-files --derive-facts", 14, &["the step `damage-file` does not work"]);
     let run = "-v run crash-at-new-log --seed 1 --out run --derive-facts";
-    user.sees(run, 0, &["off log-answers files and messages do not show it", "--derive-facts"]);
+    user.sees(
+        run,
+        0,
+        &["off log-answers files and messages do not show it", "off the rule that a deposed", "--derive-facts"],
+    );
     user.sees("replay run", 0, &["--derive-facts"]);
     user.sees("explore crash-at-new-log --seeds 1 --derive-facts", 0, &["log-answers"]);
 }

@@ -8,6 +8,7 @@ use crate::evidence::end_state::ImageEnd;
 use crate::evidence::history::SimTime;
 use crate::evidence::ledger::Reason;
 use crate::evidence::registration::{Candidate, Registration};
+use crate::evidence::rule::Rule;
 use crate::findings::{Findings, Source};
 use crate::registry::{
     BROKER_EPOCHS, CLEAN_ELECTION, ISR_OF_REPLICAS, ISR_UNFENCED, LEADER_IN_ISR, REGISTRATION_AGREEMENT,
@@ -172,8 +173,8 @@ impl Registrations {
         let shutting_down = self.shutting_down.get(&broker).copied();
         let is_active =
             |former: &BrokerState| !former.is_fenced && former.epoch < epoch && shutting_down != Some(former.epoch);
-        // Apache Kafka accepts it as soon as the former session has expired, which no record shows. It fences a little later.
-        if let Some(former) = self.brokers.get(&broker).filter(|former| is_active(former) && !source.ctx.is_derived) {
+        let needs_fence = source.ctx.requires(Rule::FenceBeforeRegistration);
+        if let Some(former) = self.brokers.get(&broker).filter(|former| is_active(former) && needs_fence) {
             out.violation(BROKER_EPOCHS, source, || {
                 let (broker, at) = (source.ctx.node_name(broker), source.time());
                 vec![

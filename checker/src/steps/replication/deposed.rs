@@ -3,6 +3,7 @@
 use crate::evidence::conditions::Conditions;
 use crate::evidence::context::{Context, seconds};
 use crate::evidence::history::SimTime;
+use crate::evidence::rule::Rule;
 use crate::findings::{Findings, Source};
 use crate::registry::DEPOSED_LEADER;
 use crate::verdict::about;
@@ -68,8 +69,7 @@ impl Deposed {
             Observation::BrokerFenced(fact) => {
                 self.draining.remove(&fact.broker);
             }
-            // A broker that stops leading need not show it in any file or message.
-            Observation::PartitionChanged(fact) if !source.ctx.is_derived => {
+            Observation::PartitionChanged(fact) if source.ctx.requires(Rule::DeposedLeaderStops) => {
                 self.registered(out, source.at, fact.partition, fact.leader_epoch);
             }
             Observation::BecameLeader(fact) => {

@@ -187,7 +187,7 @@ fn only_the_last_round_of_a_truncation_may_end_in_a_gap_of_a_cleaned_log() {
 fn in_apache_kafka_an_epoch_may_begin_in_a_gap_but_the_records_around_it_must_match() {
     use ReplicaRole::{Follower, Leader};
     use broker_types::observation::{Cleaned, Decided};
-    let fails = |is_derived, own_records: i64| {
+    let fails = |is_apache: bool, own_records: i64| {
         let mut story = vec![Says(2, 0, leads(0, 0, &[2])), Says(1, 0, follows(0, 2))];
         story.extend((0..own_records).map(|offset| Says(2, 0, appended(data(), offset, 0, 0, Leader))));
         story.extend([Says(1, 0, appended(data(), 0, 0, 0, Follower)), Says(1, 0, leads(1, 1, &[1]))]);
@@ -200,7 +200,8 @@ fn in_apache_kafka_an_epoch_may_begin_in_a_gap_but_the_records_around_it_must_ma
             Says(2, 0, appended(data(), 3, 1, 0, Follower)),
             Says(2, 0, watermark(data(), 1, 4, 4, Follower)),
         ]);
-        fired(&observe(crate::Context { is_derived, ..ctx() }, &story).finish(&EndState::default()))
+        let rules_off = is_apache.then_some(crate::Rule::CleanerKeepsEpochStarts).into_iter().collect();
+        fired(&observe(crate::Context { rules_off, ..ctx() }, &story).finish(&EndState::default()))
             .contains(&"log-matching")
     };
     assert_eq!([fails(true, 1), fails(true, 2), fails(false, 1)], [false, true, true]);

@@ -3,7 +3,7 @@
 use crate::apache::Software;
 use crate::file::EventKind;
 use broker_types::Mark;
-use checker::{CheckInfo, Evidence};
+use checker::{CheckInfo, Evidence, Rule};
 
 /// Of the checks that need facts about nodes. The others need what only a node knows, or the exact moment of its decisions.
 const JUDGED: &[&str] = &[
@@ -75,6 +75,26 @@ const UNSEEN_OBSERVATIONS: &[&str] = &[
     "SnapshotLoaded",
     "SnapshotWritten",
 ];
+
+/// Files and messages do not show whether a broker keeps these.
+const UNSEEN_RULES: &[Rule] = &[
+    // A high watermark shows only after it has moved. `ack-rule` still counts the copies of each acknowledged batch.
+    Rule::WatermarkNeedsMinIsr,
+    Rule::DeposedLeaderStops,
+];
+
+/// Our broker is stricter than Apache Kafka in these.
+const OUR_OWN_RULES: &[Rule] = &[
+    // Kafka accepts a new process as soon as the former session has expired.
+    Rule::FenceBeforeRegistration,
+    Rule::SingleVoterSyncsFirst,
+    Rule::CleanerKeepsEpochStarts,
+];
+
+pub(crate) fn rules_off(software: &Software) -> Vec<Rule> {
+    let unseen = UNSEEN_RULES.iter().filter(|_| software.is_derived);
+    unseen.chain(OUR_OWN_RULES.iter().filter(|_| software.apache.is_some())).copied().collect()
+}
 
 pub(crate) fn is_seen(event: EventKind) -> bool {
     match event {

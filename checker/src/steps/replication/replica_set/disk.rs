@@ -3,6 +3,7 @@
 use super::ReplicaSet;
 use crate::evidence::context::Context;
 use crate::evidence::end_state::{BatchEnd, ReplicaEnd};
+use crate::evidence::rule::Rule;
 use crate::findings::Findings;
 use crate::lineage::log_model::Runs;
 use crate::lineage::tree::{BatchIdentity, Comparison};
@@ -44,7 +45,7 @@ impl ReplicaSet {
             log.reset(replica.batches.first().map_or(replica.log_start, |batch| batch.base));
             for batch in &replica.batches {
                 if batch.base < ctx.cleaned_until(self.id) {
-                    log.extend(batch.base, log.last_epoch().filter(|_| !ctx.is_derived));
+                    log.extend(batch.base, log.last_epoch().filter(|_| ctx.requires(Rule::CleanerKeepsEpochStarts)));
                 }
                 log.extend(batch.last + 1, Some(batch.leader_epoch));
             }

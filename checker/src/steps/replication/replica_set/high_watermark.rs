@@ -2,6 +2,7 @@
 
 use super::ReplicaSet;
 use crate::evidence::context::Context;
+use crate::evidence::rule::Rule;
 use crate::findings::{Findings, Source};
 use crate::registry::{
     ACK_RULE, CONTROLLER_ANSWER, CheckInfo, HIGH_WATERMARK, HIGH_WATERMARK_MONOTONE, QUORUM_HIGH_WATERMARK,
@@ -123,8 +124,7 @@ impl ReplicaSet {
         };
         let rules = source.ctx.laxest_rules(self.id, source.node);
         let min_isr = rules.effective_min_isr(&self.progress.replicas) as usize;
-        // The size of the ISR at an earlier moment is unknown. `ack-rule` still counts the copies of each acknowledged batch.
-        if to > former && leader.isr.len() < min_isr && !source.ctx.is_derived {
+        if to > former && leader.isr.len() < min_isr && source.ctx.requires(Rule::WatermarkNeedsMinIsr) {
             let size = leader.isr.len();
             let wrong = || format!("the size of its ISR was {size}; min.insync.replicas is {min_isr}");
             self.wrong_watermark(source, out, fact, wrong);
@@ -186,7 +186,7 @@ impl ReplicaSet {
         if holders * 2 <= voters.len() {
             let wrong = || format!("only {holders} of {} voters had all records below it", voters.len());
             self.wrong_watermark(source, out, fact, wrong);
-        } else if safe * 2 <= voters.len() {
+        } else if safe * 2 <= voters.len() && (voters.len() > 1 || source.ctx.requires(Rule::SingleVoterSyncsFirst)) {
             let wrong = || format!("only {safe} of {} voters had synced all records below it", voters.len());
             self.wrong_watermark(source, out, fact, wrong);
         }

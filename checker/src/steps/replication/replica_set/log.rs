@@ -1,6 +1,7 @@
 //! Logs: how they are loaded, grow and are truncated.
 
 use super::{ActingLeader, ReplicaSet};
+use crate::evidence::rule::Rule;
 use crate::findings::{Findings, Source};
 use crate::lineage::replica::Replica;
 use crate::lineage::tree::{BatchIdentity, Comparison, Tree};
@@ -72,10 +73,9 @@ impl ReplicaSet {
         self.lineage.replicas[at].learn_end(source.at, base);
         let cleaned = source.ctx.cleaned_until(self.id);
         if role == ReplicaRole::Follower && base < cleaned {
-            // Its leader has removed batches. Our broker keeps the first one of each epoch, so the gap belongs to the epoch before it.
-            // In Apache Kafka, an epoch can begin inside the gap.
+            // Its leader has removed batches. If it keeps the first one of each epoch, the gap belongs to the epoch before it.
             let log = &mut self.lineage.replicas[at].log;
-            if source.ctx.is_derived {
+            if !source.ctx.requires(Rule::CleanerKeepsEpochStarts) {
                 log.extend_from(&self.committed, base.min(self.committed.end()));
             }
             log.extend(base, log.epoch_at(log.end() + -1));

@@ -1,0 +1,29 @@
+//! The rules that not every broker promises, or that not every kind of evidence shows.
+
+use serde::{Deserialize, Serialize};
+
+/// One rule of a check. If [`Context::rules_off`](crate::Context::rules_off) has it, the rest of that check still applies.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+#[non_exhaustive]
+pub enum Rule {
+    WatermarkNeedsMinIsr,
+    DeposedLeaderStops,
+    FenceBeforeRegistration,
+    SingleVoterSyncsFirst,
+    CleanerKeepsEpochStarts,
+}
+
+impl Rule {
+    /// The rule as a clause.
+    #[must_use]
+    pub fn text(self) -> &'static str {
+        match self {
+            Rule::WatermarkNeedsMinIsr => "a high watermark stands still below min.insync.replicas",
+            Rule::DeposedLeaderStops => "a deposed leader of a partition stops in time",
+            Rule::FenceBeforeRegistration => "a broker is fenced before its next process registers",
+            Rule::SingleVoterSyncsFirst => "a single voter syncs before it commits",
+            Rule::CleanerKeepsEpochStarts => "compaction keeps the first batch of each leader epoch",
+        }
+    }
+}
