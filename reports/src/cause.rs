@@ -161,11 +161,13 @@ fn capitalized(text: &str) -> String {
 }
 
 /// Nodes see a violation before clients do, and the end of a run shows what was left of it. Specific checks come first.
-fn rank(violation: &Violation) -> (u64, Option<Evidence>, bool) {
+fn rank(violation: &Violation) -> (u64, Option<Evidence>, bool, bool) {
     (
         violation.at_ns.unwrap_or(u64::MAX),
         CheckInfo::find(&violation.check).map(|check| check.evidence),
         is_general(&violation.check),
+        // These also fail if a partition has no leader.
+        matches!(violation.check.as_str(), "high-watermark-at-log-end" | "isr-full"),
     )
 }
 

@@ -51,6 +51,9 @@ pub struct Timeline {
     /// `None` if our own broker ran.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub kafka: Option<crate::kafka::Kafka>,
+    /// When `min.insync.replicas` of a partition changed, and its value before. `context` has the last value.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub former_min_isr: Vec<(Duration, TopicIdPartition, u32)>,
     /// The voters of the metadata quorum.
     pub voters: Vec<NodeId>,
     /// A sample of the messages between hosts.
@@ -207,6 +210,11 @@ pub struct Lag {
 }
 
 impl Timeline {
+    pub(crate) fn min_isr_at(&self, partition: TopicIdPartition, at: Duration) -> u32 {
+        let former = self.former_min_isr.iter().find(|(until, id, _)| *id == partition && at < *until);
+        former.map_or(self.context.rules(partition).min_isr, |(.., minimum)| *minimum)
+    }
+
     pub(crate) fn is_user_topic(&self, partition: TopicIdPartition) -> bool {
         self.topics
             .get(&partition.topic)

@@ -172,7 +172,7 @@ impl<'a> Cluster<'a> {
         for (span, state) in
             states.iter().filter(|(_, state)| state.leader.is_some() && state.isr.len() < state.replicas.len())
         {
-            let former = self.facts.former_min_isr.iter().filter(|(_, id, _)| *id == state.partition);
+            let former = self.timeline.former_min_isr.iter().filter(|(_, id, _)| *id == state.partition);
             let last = (self.end, state.partition, self.timeline.context.rules(state.partition).min_isr);
             let mut since = Duration::ZERO;
             for (until, _, minimum) in former.chain([&last]) {

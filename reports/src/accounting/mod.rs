@@ -22,8 +22,6 @@ use std::time::Duration;
 #[non_exhaustive]
 pub struct Facts {
     observed: Vec<Observed>,
-    /// When `min.insync.replicas` changed, and its value before.
-    pub former_min_isr: Vec<(Duration, TopicIdPartition, u32)>,
     /// When a node gave up a disk that was full.
     pub full_disks: Vec<(Duration, NodeId)>,
     pub refusals: Refusals,

@@ -47,7 +47,7 @@ impl<'a> Replicas<'a> {
     /// `: 1 in sync, below min.insync.replicas=2; eligible: broker-2`. `None` if this ISR is large enough.
     pub(super) fn shortage(&self, partition: TopicIdPartition, at: Duration, isr: &[NodeId]) -> Option<String> {
         let fact = self.until(partition, at).find(|fact| *fact.isr == *isr)?;
-        let minimum = self.timeline.context.rules(partition).min_isr as usize;
+        let minimum = self.timeline.min_isr_at(partition, at) as usize;
         (isr.len() < minimum.min(fact.replicas.len()))
             .then(|| format!(": {} in sync, below min.insync.replicas={minimum}{}", isr.len(), self.eligible(fact)))
     }
@@ -83,7 +83,7 @@ impl<'a> Replicas<'a> {
             "leader: {}; ISR: {} (min.insync.replicas={}){}{}",
             self.names(fact.leader.as_slice()),
             self.names(&fact.isr),
-            timeline.context.rules(partition).min_isr,
+            timeline.min_isr_at(partition, at),
             self.eligible(fact),
             if is_exact { format!("; log ends: {}", ends.join(", ")) } else { String::new() },
         ))

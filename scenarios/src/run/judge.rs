@@ -92,7 +92,6 @@ pub(super) fn judge(
     let traffic = evidence.shared.sample().map(|sample| std::mem::take(&mut sample.lock().traffic)).unwrap_or_default();
     let mut view = evidence.shared.take_view();
     let mut facts = std::mem::take(&mut view.facts);
-    facts.former_min_isr = evidence.shared.settings(|settings| std::mem::take(&mut settings.former_min_isr));
     facts.racks.extend(
         scenario.cluster.broker_ids().filter_map(|node| Some((node, scenario.cluster.rack_of(node)?.to_owned()))),
     );
@@ -118,6 +117,7 @@ pub(super) fn judge(
         application: [lines, remarks, of_nodes].concat(),
         guests: None,
         kafka,
+        former_min_isr: evidence.shared.settings(|settings| std::mem::take(&mut settings.former_min_isr)),
         voters: scenario.cluster.controller_ids().collect(),
         traffic,
         remarks: Vec::new(),

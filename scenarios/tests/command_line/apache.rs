@@ -92,3 +92,10 @@ fn derived_facts_refuse_what_they_cannot_judge_and_list_the_checks_that_are_off(
     user.sees("replay run", 0, &["--derive-facts"]);
     user.sees("explore crash-at-new-log --seeds 1 --derive-facts", 0, &["log-answers"]);
 }
+
+#[test]
+fn a_story_names_the_minimum_of_its_time() {
+    let user = User::new();
+    file(&user, "own.toml", include_str!("../../../docs/findings/offline-partition-forgets-its-leaders.toml"));
+    user.sees("-v run own.toml --seed 1", 0, &["1 in sync, below min.insync.replicas=2"]);
+}
