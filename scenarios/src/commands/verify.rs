@@ -6,8 +6,10 @@ use super::explore::{jobs_for, publish, runnable, select};
 use super::selection::selected_bug;
 use super::signals::signals;
 use super::{INCONCLUSIVE, NOT_DETERMINISTIC, NOTHING_SELECTED, TRY_AGAIN, USAGE, VIOLATED};
+use crate::apache::Software;
 use crate::bench::real_time;
 use crate::cli::{Common, Format, VerifyArgs};
+use crate::cluster::derived;
 use crate::explore::{Named, Plan, Record, Summary, seed_of};
 use crate::file;
 use broker_types::lean::LeanCollect;
@@ -58,7 +60,8 @@ pub(super) fn verify(args: &VerifyArgs, common: &Common) -> Result<ExitCode, Exi
     let bug = selected_bug(args.bug.as_deref())?;
     let mut scenarios = select(&[], common)?;
     scenarios.push(Named::swarm());
-    let scenarios = runnable(scenarios, &super::settings::software(&args.broker)?, &|_| false)?;
+    let software = super::settings::software(&args.broker)?;
+    let scenarios = runnable(scenarios, &software, &|_| false)?;
     let plan = Plan {
         jobs: jobs_for(args.jobs, scenarios.iter().map(|one| &one.scenario)),
         scenarios,
@@ -102,7 +105,7 @@ pub(super) fn verify(args: &VerifyArgs, common: &Common) -> Result<ExitCode, Exi
     });
     let folders = keeper.map(|keeper| keeper.keep(&summary, |witness| by_name[&witness.scenario])).unwrap_or_default();
     let mut campaign = summary.report(&folders, signal.is_some());
-    campaign.gaps.extend(gaps(&summary, &parts));
+    campaign.gaps.extend(gaps(&summary, &parts, &software));
     if parts.iter().any(|part| part.runs < part.needed) && !needed_time.is_zero() {
         campaign.gaps.push(format!(
             "At the pace of these runs, a verdict needs --time {}m, or more --jobs.",
@@ -169,7 +172,7 @@ fn run(
 }
 
 /// The evidence that a pass needs and that the runs did not give.
-fn gaps(summary: &Summary, parts: &[PartReport]) -> Vec<String> {
+fn gaps(summary: &Summary, parts: &[PartReport], software: &Software) -> Vec<String> {
     let mut gaps = Vec::new();
     for PartReport { name, runs, needed, verdict: own, .. } in parts {
         if runs < needed {
@@ -178,7 +181,8 @@ fn gaps(summary: &Summary, parts: &[PartReport]) -> Vec<String> {
             gaps.push(format!("Too many runs in the {name} part were inconclusive."));
         }
     }
-    let idle: Vec<&str> = CHECKS.iter().map(|check| check.id).filter(|id| !summary.cases.contains_key(*id)).collect();
+    let judged = CHECKS.iter().map(|check| check.id).filter(|id| derived::is_judged(id, software));
+    let idle: Vec<&str> = judged.filter(|id| !summary.cases.contains_key(*id)).collect();
     if !idle.is_empty() {
         let names = if idle.len() <= 10 { format!(": {}", idle.join(", ")) } else { String::new() };
         gaps.push(format!("{} had no case to check{names}.", counted(idle.len() as u64, "guarantee")));
@@ -215,13 +219,16 @@ mod tests {
         let mut summary = Summary { runs: 300, cases, ..Summary::default() };
         let code = |summary: &Summary, runs, verdict| {
             let part = PartReport { name: "swarm", verdict, runs, needed: 300, failed: 0 };
-            exit_code(summary, gaps(summary, &[part]).is_empty())
+            exit_code(summary, gaps(summary, &[part], &Software::default()).is_empty())
         };
         assert_eq!(code(&summary, 300, "pass"), 0);
         assert_eq!(code(&summary, 299, "pass"), 11);
         assert_eq!(code(&summary, 300, "inconclusive"), 11);
         summary.cases.remove("lost-write");
-        assert_eq!(gaps(&summary, &[]), ["1 guarantee had no case to check: lost-write."]);
+        assert_eq!(gaps(&summary, &[], &Software::default()), ["1 guarantee had no case to check: lost-write."]);
+        summary.cases.remove("log-answers");
+        let derived = Software { is_derived: true, ..Software::default() };
+        assert_eq!(gaps(&summary, &[], &derived), ["1 guarantee had no case to check: lost-write."]);
         summary.violations = 1;
         assert_eq!(code(&summary, 1, "violation"), 10);
     }
