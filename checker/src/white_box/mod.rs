@@ -313,6 +313,7 @@ impl WhiteBox {
             self.note_voters(at);
         }
         if matches!(kind, LossKind::PowerLoss | LossKind::DiskWipe) {
+            self.eligible.data_lost(node);
             self.node_down(node, at);
         }
     }

@@ -17,6 +17,8 @@ pub(crate) struct EligibleLeaders {
     is_enabled: bool,
     /// Brokers whose current process followed a clean shutdown, or is their first.
     clean: BTreeSet<NodeId>,
+    /// Brokers whose unclean shutdown the controller cannot know yet. They may have opened their logs already.
+    unregistered: BTreeSet<NodeId>,
     /// Brokers whose registration a request on its way may remove.
     pub(crate) unregistering: BTreeSet<NodeId>,
     /// Brokers without a process that has found the controller. A registration of one is a late request of a former process, which
@@ -53,7 +55,12 @@ impl EligibleLeaders {
         }
     }
 
+    pub(crate) fn data_lost(&mut self, node: NodeId) {
+        self.unregistered.insert(node);
+    }
+
     pub(crate) fn broker_registered(&mut self, at: SimTime, broker: NodeId) {
+        self.unregistered.remove(&broker);
         self.unexplained.retain(|(node, when, _)| (*node, *when) != (broker, at));
     }
 
@@ -155,7 +162,7 @@ impl EligibleLeaders {
     fn incomplete(&self, source: Source<'_>, set: &ReplicaSet, fact: &PartitionChanged) -> Option<String> {
         let committed = set.committed()?;
         let elected = fact.leader.filter(|_| self.candidate(fact) == Candidate::Eligible);
-        fact.elr.iter().copied().chain(elected).find_map(|node| {
+        fact.elr.iter().copied().chain(elected).filter(|node| !self.unregistered.contains(node)).find_map(|node| {
             let log = set.log_of(node)?;
             let differs = log.first_difference(committed, committed.start(), committed.end());
             let offset = differs.or((log.end() < committed.end()).then_some(log.end()))?;

@@ -107,6 +107,9 @@ impl Deriver {
         for change in &changes {
             // If no controller has fenced its former process, it goes on in the same epochs.
             if let Observation::BrokerRegistered(BrokerRegistered { broker, .. }) = change {
+                if self.process(*broker).is_some_and(|process| !std::mem::replace(&mut process.is_registered, true)) {
+                    self.elected.retain(|_, elected| elected != broker);
+                }
                 let led = self.image.partitions().filter(|(_, known)| known.leader == Some(*broker));
                 self.elected.extend(led.map(|(id, known)| ((id, known.leader_epoch), *broker)));
             }

@@ -69,6 +69,8 @@ struct Process {
     unopened: BTreeMap<String, (Log, u64)>,
     /// The newest quorum epoch in its messages.
     quorum_epoch: Option<LeaderEpoch>,
+    /// Before that, Apache Kafka takes the roles of its former process, but accepts no connection.
+    is_registered: bool,
 }
 
 struct Deriver {
@@ -153,7 +155,7 @@ impl Deriver {
                 }
                 *size += bytes;
             }
-            self.processes.insert(node, Process { incarnation, unopened, quorum_epoch: None });
+            self.processes.insert(node, Process { incarnation, unopened, quorum_epoch: None, is_registered: false });
             self.replicas.iter_mut().filter(|((of, _), _)| *of == node).for_each(|(_, replica)| replica.close());
         }
         self.processes.get_mut(&node)

@@ -161,6 +161,7 @@ impl Deriver {
 
     /// A leader adds its epoch to this file before it does anything else.
     pub(super) fn read_epochs(&mut self, key: &Key) -> Option<()> {
+        self.process(key.0).filter(|process| process.is_registered)?;
         let folder = self.folder(key)?;
         let (partition, checkpoint) = (self.identify(key, &folder)?, folder.text("leader-epoch-checkpoint")?);
         let (epoch, _) = checkpoint.lines().last()?.split_once(' ')?;
