@@ -32,6 +32,7 @@ use std::sync::Mutex;
 
 /// `upgrade_type` of UpdateFeatures: the level may be lower, if that loses no metadata.
 const SAFE_DOWNGRADE: i8 = 2;
+const UPGRADE: i8 = 1;
 
 /// A topic to create.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -237,12 +238,22 @@ impl Admin {
     /// # Errors
     /// INVALID_UPDATE_VERSION if the brokers or controllers do not support it. After `default.api.timeout.ms`, the last error.
     pub async fn update_feature(&self, name: &str, level: i16) -> Result<(), ClientError> {
+        // Apache Kafka refuses a request that names the wrong direction.
+        match self.move_feature(name, level, SAFE_DOWNGRADE).await {
+            Err(error) if error.code == ErrorCode::InvalidUpdateVersion => {
+                self.move_feature(name, level, UPGRADE).await
+            }
+            result => result,
+        }
+    }
+
+    async fn move_feature(&self, name: &str, level: i16, direction: i8) -> Result<(), ClientError> {
         let timeout_ms = self.timeout_ms();
         let make = |version| {
             let update = FeatureUpdateKey::default().with_feature(text(name)).with_max_version_level(level);
             let update = match version {
-                0 => update.with_allow_downgrade(true),
-                _ => update.with_upgrade_type(SAFE_DOWNGRADE),
+                0 => update.with_allow_downgrade(direction != UPGRADE),
+                _ => update.with_upgrade_type(direction),
             };
             Request::UpdateFeatures(
                 UpdateFeaturesRequest::default().with_timeout_ms(timeout_ms).with_feature_updates(vec![update]),
