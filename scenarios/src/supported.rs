@@ -17,7 +17,6 @@ const MAX_DRAWS: u64 = 10_000;
 /// The steps whose results the judge knows only from our broker's own reports, or that need more than its files and messages.
 const REFUSED_STEPS: &[(&[&str], &str)] = &[
     (&["read-error", "bit-rot"], "a guest reads its files from memory while it runs"),
-    (&["add-voter", "remove-voter"], "its voters are static here"),
     (&["damage-file", "reconfigure", "limit-files"], "the judge knows only what our broker promises after that"),
 ];
 
@@ -93,6 +92,11 @@ impl Apache {
         }
         if cluster.log_dirs > 1 && release(&self.version) < Some((3, 7)) {
             refuse("`log-dirs`".to_owned(), "KRaft has several log directories from 3.7 on");
+        }
+        for word in scenario.actions().map(|action| action.word()).filter(|word| word.ends_with("-voter")) {
+            if release(&self.version) < Some((4, 1)) {
+                refuse(format!("the step `{word}`"), "static voters can be upgraded from 4.1 on");
+            }
         }
         let has_group = |protocol| scenario.memberships().any(|(_, group)| group.protocol == protocol);
         if has_group(GroupProtocol::Consumer) && self.level("group.version") == 0 {

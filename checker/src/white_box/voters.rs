@@ -3,9 +3,14 @@
 use super::WhiteBox;
 use crate::evidence::calls::VoterCall;
 use crate::evidence::history::SimTime;
-use broker_types::TopicIdPartition;
+use broker_types::{NodeId, TopicIdPartition};
 
 impl WhiteBox {
+    /// The voters according to the log of `node`, each with whether it still has the disk that the log names.
+    pub fn voters_of(&mut self, node: NodeId) -> Vec<(NodeId, bool)> {
+        self.partitions.get(TopicIdPartition::METADATA).voters_of(&self.ctx, node)
+    }
+
     /// Checks the answer to an operator who added or removed a voter.
     pub fn voter_call_ended(&mut self, call: &VoterCall) {
         self.partitions.get(TopicIdPartition::METADATA).voter_call_ended(&self.ctx, &mut self.findings, call);

@@ -10,7 +10,7 @@ pub use errors::Refusals;
 use crate::account::{Account, BrokerState, Cause, Entry, Kind};
 use crate::{Observed, RunReport, Timeline};
 use broker_types::lean::LeanSort;
-use broker_types::{NodeId, Observation, TopicIdPartition};
+use broker_types::{NodeId, Observation};
 use checker::Harmed;
 use std::borrow::Cow;
 use std::cmp::Reverse;

@@ -429,6 +429,9 @@ impl Cluster {
                     own.apply(node, &mut properties);
                     Box::pin(async move {
                         let running = Running::start(&observer.world, &shared, node);
+                        if shared.joins(node) {
+                            replace_voters_by_addresses(&mut properties);
+                        }
                         if let Some(kafka) = &software.apache {
                             let (world, shared) = (observer.world.clone(), shared.clone());
                             let guest = apache_node::Node { world, shared, env, id: node, hosts };
@@ -442,9 +445,6 @@ impl Cluster {
                         } else {
                             observer
                         };
-                        if shared.joins(node) {
-                            replace_voters_by_addresses(&mut properties);
-                        }
                         let mut config = match Config::from_properties(&properties) {
                             Ok(parsed) => Config { check_invariants: true, ..security::add_credential(parsed.config) },
                             Err(error) => {

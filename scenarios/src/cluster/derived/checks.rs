@@ -24,6 +24,7 @@ const JUDGED: &[&str] = &[
     "leader-completeness",
     "leader-in-isr",
     "leader-per-epoch",
+    "linearizable-voters",
     "log-matching",
     "metadata-leader-completeness",
     "metadata-log-matching",
@@ -39,6 +40,7 @@ const JUDGED: &[&str] = &[
     "registration-epochs",
     "request-rules",
     "truncation-point",
+    "voter-changes",
 ];
 
 /// The checks of the end that need a node's memory. Apache Kafka writes its indexes there.
@@ -68,7 +70,6 @@ const UNSEEN_OBSERVATIONS: &[&str] = &[
     "QuorumDiskReplaced",
     "QuorumProspective",
     "QuorumRejoined",
-    "QuorumVoters",
     "ReplicaDamaged",
     "ReplicaOffline",
     "SegmentsDeleted",

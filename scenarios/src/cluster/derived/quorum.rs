@@ -3,7 +3,7 @@
 use super::Deriver;
 use super::replicas::{Folder, Key, Role, control_record};
 use broker_types::lean::LeanSort;
-use broker_types::observation::{QuorumEpoch, QuorumFollower, QuorumLeader, QuorumResigned, QuorumVote};
+use broker_types::observation::{QuorumEpoch, QuorumFollower, QuorumLeader, QuorumResigned, QuorumVote, QuorumVoters};
 use broker_types::{LeaderEpoch, NodeId, Offset, TopicIdPartition};
 use broker_wire::messages::VoteRequest;
 use broker_wire::record_batch::RecordBatch;
@@ -59,6 +59,19 @@ impl Deriver {
         Some(())
     }
 
+    pub(super) fn voters_appended(&mut self, leader: NodeId, batch: &RecordBatch) -> Option<()> {
+        let summary = batch.summary();
+        for (index, record) in (0..).zip(batch.records(batch.size()).ok()?.flatten()) {
+            let Ok(ControlRecord::Voters(set)) = ControlRecord::decode(&record.key?, &record.value?) else { continue };
+            let mut voters: Vec<_> = set.voters.iter().map(|voter| (voter.id, voter.directory)).collect();
+            voters.lean_sort();
+            let (offset, epoch) = (summary.base_offset + index, summary.leader_epoch?);
+            let fact = QuorumVoters { offset, epoch, voters: voters.into() };
+            self.report(leader, fact);
+        }
+        Some(())
+    }
+
     /// A message may have waited for its connection, so only the first one of a process can show that its epoch went back.
     pub(super) fn epoch_shown(&mut self, node: NodeId, epoch: LeaderEpoch) -> Option<()> {
         let known = &mut self.process(node)?.quorum_epoch;
@@ -96,9 +109,11 @@ impl Deriver {
         let leader = &self.replicas[&key];
         let end_of =
             |voter| if voter == node { synced } else { leader.copied.get(&voter).copied().unwrap_or_default() };
-        let mut ends: Vec<Offset> = self.voters.iter().map(|(voter, _)| end_of(*voter)).collect();
+        let voters = self.shared.judge(|judge| judge.voters_of(node))?.into_iter();
+        let mut ends: Vec<Offset> =
+            voters.map(|(voter, has_disk)| if has_disk { end_of(voter) } else { Offset::ZERO }).collect();
         ends.lean_sort();
-        self.raise_high_watermark(&key, ends[(ends.len() - 1) / 2]);
+        self.raise_high_watermark(&key, ends[ends.len().checked_sub(1)? / 2]);
         Some(())
     }
 }

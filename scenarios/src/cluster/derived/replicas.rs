@@ -297,6 +297,9 @@ impl Deriver {
             is_control: summary.is_control,
             role: if leads { ReplicaRole::Leader } else { ReplicaRole::Follower },
         };
+        if leads && summary.is_control && partition == TopicIdPartition::METADATA {
+            self.voters_appended(key.0, batch);
+        }
         self.replica(key).end = summary.end_offset();
         self.report(key.0, appended);
         if let (true, Some(stamp), Some(marker)) = (leads, summary.producer, marker(batch)) {
