@@ -9,6 +9,7 @@ use broker_env::{File, OpenMode, SharedEnv};
 use std::collections::BTreeMap;
 use std::io::{self, ErrorKind};
 use std::path::{Path, PathBuf};
+use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 const FOLDER: u32 = 0o040_755;
@@ -31,6 +32,15 @@ struct Inode {
     root: usize,
     /// `None` for a folder.
     file: Option<Arc<dyn File>>,
+    /// The number of its changes, and how many of them are synced. A former process may have made the first.
+    changes: u64,
+    synced: Arc<AtomicU64>,
+}
+
+impl Inode {
+    fn new(root: usize, file: Option<Arc<dyn File>>) -> Self {
+        Inode { root, file, changes: 1, synced: Arc::default() }
+    }
 }
 
 pub(super) struct Folders {
@@ -65,7 +75,7 @@ impl Folders {
                     contents.push(restored(inode, &file).await?);
                     Some(file)
                 };
-                inodes.insert(inode, Inode { root, file });
+                inodes.insert(inode, Inode::new(root, file));
             }
             disk.sync_dir(path.parent().unwrap_or(path)).await?;
         }
@@ -75,7 +85,11 @@ impl Folders {
     }
 
     pub(super) async fn execute(&mut self, work: DiskWork) -> Done {
-        let file = |inode| self.inodes.get(&inode).and_then(|inode| inode.file.clone());
+        let mut file = |inode| {
+            let inode = self.inodes.get_mut(&inode)?;
+            inode.changes += 1;
+            inode.file.clone()
+        };
         match work {
             DiskWork::Journal { records } => {
                 let mut rest = &records[..];
@@ -90,7 +104,9 @@ impl Folders {
             }
             DiskWork::Resize { inode, size } => {
                 if let Some(file) = file(inode) {
-                    file.truncate(size).await?;
+                    // A hole needs no space. The next write makes the file long enough.
+                    let is_full = |error: &io::Error| error.kind() == ErrorKind::StorageFull;
+                    file.truncate(size).await.or_else(|error| if is_full(&error) { Ok(()) } else { Err(error) })?;
                 }
             }
             DiskWork::Discard { inode } => drop(self.inodes.remove(&inode)),
@@ -125,7 +141,7 @@ impl Folders {
                     // The disk has no links.
                     _ => return Err(ErrorKind::Unsupported.into()),
                 };
-                self.inodes.insert(inode, Inode { root, file });
+                self.inodes.insert(inode, Inode::new(root, file));
                 self.changed(&path);
             }
             Change::Unlink { path } => {
@@ -163,7 +179,9 @@ impl Folders {
     }
 
     fn sync(&self, inode: &Inode) -> Work<io::Result<()>> {
-        let (unsynced, content) = (self.unsynced.clone(), inode.file.as_ref().map(|file| file.sync_data()));
+        let (unsynced, changes, synced) = (self.unsynced.clone(), inode.changes, inode.synced.clone());
+        // Linux has nothing to write for a file without changes.
+        let content = inode.file.as_ref().filter(|_| synced.load(Relaxed) < changes).map(|file| file.sync_data());
         let own = |(path, _): &(PathBuf, u64)| path.starts_with(&self.roots[inode.root]);
         let folders = unsynced.lock().clone().into_iter().filter(own);
         let folders: Vec<_> = folders.map(|(path, change)| (self.env.disk().sync_dir(&path), path, change)).collect();
@@ -174,7 +192,7 @@ impl Folders {
                 unsynced.lock().retain(|other, last| *other != path || *last != change);
             }
             match content {
-                Some(sync) => sync.await,
+                Some(sync) => sync.await.map(|()| _ = synced.fetch_max(changes, Relaxed)),
                 None => Ok(()),
             }
         })
