@@ -371,7 +371,8 @@ impl Context {
     /// The default of `max_batches`: 224 MB at 56 bytes each.
     pub const BATCHES: usize = 4_000_000;
 
-    pub(crate) fn requires(&self, rule: Rule) -> bool {
+    #[must_use]
+    pub fn requires(&self, rule: Rule) -> bool {
         !self.rules_off.contains(&rule)
     }
 

@@ -1,6 +1,10 @@
 //! Bugs of Apache Kafka that a failed run can be recognized as.
 
 use reports::RunReport;
+use std::collections::BTreeSet;
+
+/// A sign that only the files show.
+pub(crate) const WROTE_UNREGISTERED: &str = "a leader wrote before its process was registered";
 
 struct Bug {
     /// Its ticket, or its page in docs/findings.
@@ -15,8 +19,32 @@ struct Bug {
 }
 
 /// These fail if a broker does not come back.
-const RECOVERY: &[&str] =
-    &["converges", "canaries", "leader-everywhere", "isr-full", "replicas-equal", "high-watermark-at-log-end"];
+const RECOVERY: &[&str] = &[
+    "brokers-unfenced",
+    "converges",
+    "canaries",
+    "leader-everywhere",
+    "isr-full",
+    "replicas-equal",
+    "high-watermark-at-log-end",
+];
+
+/// These fail if a replica drops committed records.
+const LOSS: &[&str] = &[
+    "committed-on-disk",
+    "committed-truncated",
+    "dirty-read",
+    "eligible-leaders",
+    "high-watermark",
+    "inconsistent-offset",
+    "l1-append-order",
+    "leader-completeness",
+    "lost-write",
+    "nonmonotonic-poll",
+    "nonmonotonic-send",
+    "recovered-log",
+    "unseen",
+];
 
 const BUGS: &[Bug] = &[
     Bug {
@@ -68,6 +96,67 @@ const BUGS: &[Bug] = &[
         checks: &["canaries", "fatal-error"],
         sign: &["gets the fatal error INCONSISTENT_GROUP_PROTOCOL"],
     },
+    Bug {
+        name: "recovery-deletes-segments",
+        title: "an error of the disk during recovery makes a broker delete intact records",
+        fixed_in: None,
+        checks: LOSS,
+        sign: &["Found invalid offset during recovery"],
+    },
+    Bug {
+        name: "unregistered-broker-writes",
+        title: "a restarted broker writes in the leader epoch of its former process",
+        fixed_in: None,
+        checks: &["leader-completeness", "leader-per-epoch", "log-matching", "replicas-equal"],
+        sign: &[WROTE_UNREGISTERED],
+    },
+    Bug {
+        name: "failed-sync-loses-metadata",
+        title: "a voter counts the bytes of a failed sync as synced after its restart",
+        fixed_in: None,
+        checks: &[
+            "metadata-leader-completeness",
+            "metadata-log-matching",
+            "metadata-truncated",
+            "quorum-high-watermark",
+        ],
+        sign: &["Error while flushing log for __cluster_metadata"],
+    },
+    Bug {
+        name: "replaced-reassignment-never-ends",
+        title: "a reassignment whose target is replaced both adds and removes a broker",
+        fixed_in: None,
+        checks: &["reassignment", "reassignments-end"],
+        sign: &["without being a replica, or is in both"],
+    },
+    Bug {
+        name: "static-member-fences-itself",
+        title: "a static member that repeats its first heartbeat gets a fatal error",
+        fixed_in: None,
+        checks: &["fatal-error"],
+        sign: &["gets the fatal error UNRELEASED_INSTANCE_ID"],
+    },
+    Bug {
+        name: "late-registration",
+        title: "a late registration of its former process leaves a broker fenced",
+        fixed_in: None,
+        checks: RECOVERY,
+        sign: &["heartbeat request but received error STALE_BROKER_EPOCH"],
+    },
+    Bug {
+        name: "duplicate-log-directories",
+        title: "a broker has one log in two directories, and does not start",
+        fixed_in: None,
+        checks: RECOVERY,
+        sign: &["Duplicate log directories for"],
+    },
+    Bug {
+        name: "torn-batch-header",
+        title: "recovery keeps a batch whose offset a power loss has erased",
+        fixed_in: None,
+        checks: &["log-readable"],
+        sign: &["batch 0..=", "follows batch"],
+    },
 ];
 
 fn numbers(version: &str) -> Vec<u32> {
@@ -83,12 +172,14 @@ fn recognize(version: &str, failed: &[&str], shows: impl Fn(&[&str]) -> bool) ->
     })
 }
 
-pub(crate) fn name_known_bug(report: &mut RunReport) -> Option<()> {
+pub(crate) fn name_known_bug(report: &mut RunReport, signs: &BTreeSet<&str>) -> Option<()> {
     let kafka = report.timeline.kafka.as_ref().filter(|_| !report.violations.is_empty())?;
     let failed: Vec<&str> = report.violations.iter().map(|violation| violation.check.as_str()).collect();
     let evidence = || report.violations.iter().flat_map(|violation| &violation.evidence);
     let Bug { name, title, fixed_in, .. } = recognize(&kafka.version, &failed, |sign| {
-        kafka.has_logged(sign) || evidence().any(|line| sign.iter().all(|part| line.contains(part)))
+        signs.contains(sign[0])
+            || kafka.has_logged(sign)
+            || evidence().any(|line| sign.iter().all(|part| line.contains(part)))
     })?;
     let fix = fixed_in.map(|version| format!(" It is fixed in {version}.")).unwrap_or_default();
     report.known = format!("Yes, the run has the signs of {name}: {title}.{fix}");

@@ -9,7 +9,7 @@ pub(crate) mod jvm;
 mod known;
 mod warm;
 
-pub(crate) use known::name_known_bug;
+pub(crate) use known::{WROTE_UNREGISTERED, name_known_bug};
 
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};

@@ -1,6 +1,6 @@
 //! One process of Apache Kafka, as a guest on the host of its node.
 
-use super::{DATA, OBSERVATION, Shared, log_dir, node_name};
+use super::{OBSERVATION, Shared, log_dir, node_name};
 use crate::apache::{Apache, jvm};
 use crate::recorder::moment;
 use broker_env::{Completion, Connection, SharedEnv};
@@ -113,7 +113,8 @@ impl Node {
             self.shared.with(|inner| inner.exits.insert(self.id, (self.now(), how.join(": "))));
             return false;
         }
-        self.world.disk_snapshot(self.host()).len(&format!("{DATA}/.kafka_cleanshutdown")).is_some()
+        let disk = self.world.disk_snapshot(self.host());
+        directories.iter().all(|one| disk.len(&format!("{one}/.kafka_cleanshutdown")).is_some())
     }
 }
 

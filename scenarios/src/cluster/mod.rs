@@ -95,6 +95,8 @@ struct Inner {
     /// Why derived facts are incomplete.
     unreadable: Option<String>,
     kafka: reports::kafka::Kafka,
+    /// The signs of known bugs that no node logs.
+    signs: BTreeSet<&'static str>,
     /// When and how a process of Apache Kafka has last ended by itself on each node: `exited with code 1: ...`.
     exits: BTreeMap<NodeId, (std::time::Duration, String)>,
 }
@@ -127,6 +129,7 @@ impl Shared {
                 features: BTreeMap::new(),
                 unreadable: None,
                 kafka: reports::kafka::Kafka::default(),
+                signs: BTreeSet::new(),
                 exits: BTreeMap::new(),
             }),
         })
@@ -346,6 +349,10 @@ impl Shared {
     pub(crate) fn exits(&self) -> Vec<String> {
         let exits = self.with(|inner| inner.exits.clone()).into_iter().filter(|(_, (at, _))| !at.is_zero());
         exits.map(|(node, (at, how))| format!("At {}, {} {how}", reports::text::moment(at), node_name(node))).collect()
+    }
+
+    pub(crate) fn signs(&self) -> BTreeSet<&'static str> {
+        self.with(|inner| inner.signs.clone())
     }
 
     /// Takes the logs of Apache Kafka, after the run.

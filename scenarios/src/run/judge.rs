@@ -130,7 +130,7 @@ pub(super) fn judge(
     if let Some(limit) = reports::known_limit(report).filter(|_| options.bug.is_none()) {
         report.known = format!("The hanging transaction is known. {limit}");
     }
-    crate::apache::name_known_bug(report);
+    crate::apache::name_known_bug(report, &evidence.shared.signs());
 }
 
 /// Why a failure needs no bug of the broker.

@@ -65,20 +65,39 @@ impl Deriver {
         Some(())
     }
 
-    /// No message has shown the high watermark that this answer needs, so it follows from the fetches of the ISR.
+    /// The high watermark that follows from the fetches of the ISR, if this replica leads.
+    fn replicated_end(&self, key: &Key) -> Option<Offset> {
+        let replica = &self.replicas[key];
+        let known =
+            self.image.partition(replica.partition).filter(|one| replica.role == Role::Leader(one.leader_epoch))?;
+        let min_isr = self.shared.judge(|judge| judge.context().rules(replica.partition).min_isr)?;
+        let end_of = |member: &NodeId| match *member == key.0 {
+            true => (known.isr.len() > 1 || self.is_flushed(key)).then(|| replica.log.end()),
+            false => replica.copied.get(member).copied(),
+        };
+        // The leader also waits for a follower that has caught up and is about to join.
+        let caught_up =
+            replica.fetching.iter().filter(|node| replica.copied.get(node) >= Some(&replica.high_watermark));
+        let commits = known.isr.len() >= min_isr as usize && self.world.is_up(self.hosts[&key.0]);
+        known.isr.iter().chain(caught_up).map(end_of).min()?.filter(|_| commits)
+    }
+
+    /// No message has shown the high watermark that this answer needs.
     pub(super) fn coordinator_answered(&mut self, node: NodeId) {
-        let own = self.replicas.iter().filter(|(key, _)| key.0 == node && kind_of(key).is_some());
-        let ends = own.filter_map(|(key, replica)| {
-            let known = self.image.partition(replica.partition)?;
-            let min_isr = self.shared.judge(|judge| judge.context().rules(replica.partition).min_isr)?;
-            let end_of = |member: &NodeId| {
-                if *member == node { Some(replica.log.end()) } else { replica.copied.get(member).copied() }
-            };
-            let commits = replica.role == Role::Leader(known.leader_epoch) && known.isr.len() >= min_isr as usize;
-            // The leader also waits for a follower that has caught up and is about to join.
-            let caught_up =
-                replica.copied.iter().filter(|(_, end)| **end >= replica.high_watermark).map(|(node, _)| node);
-            Some((key.clone(), known.isr.iter().chain(caught_up).map(end_of).min()?.filter(|_| commits)?))
+        let own = self.replicas.keys().filter(|key| key.0 == node && kind_of(key).is_some());
+        for (key, end) in own.filter_map(|key| Some((key.clone(), self.replicated_end(key)?))).collect::<Vec<_>>() {
+            self.raise_high_watermark(&key, end);
+        }
+    }
+
+    /// The same for the markers of transactions, when a leader confirms some or a coordinator goes on.
+    pub(super) fn commit_markers(&mut self) {
+        let waiting = self.replicas.iter().filter(|(_, replica)| replica.high_watermark < replica.end);
+        let ends = waiting.filter_map(|(key, replica)| {
+            let end = self.replicated_end(key)?;
+            let batches = replica.log.from(replica.high_watermark).map(RecordBatch::summary);
+            let last = batches.filter(|batch| batch.is_control && batch.end_offset() <= end).last()?;
+            Some((key.clone(), last.end_offset())).filter(|_| last.end_offset() <= replica.end)
         });
         for (key, end) in ends.collect::<Vec<_>>() {
             self.raise_high_watermark(&key, end);
@@ -108,7 +127,18 @@ impl Deriver {
                     facts.extend(std::mem::take(pending).into_iter().filter(|_| marker.commit));
                 }
             }
-            facts.into_iter().for_each(|fact| self.report(key.0, fact));
+            // A group that changes its protocol is deleted and written again in one batch. It is never dead or empty meanwhile.
+            let is_passing = |index: usize| match &facts[index] {
+                Observation::GroupChanged(GroupChanged {
+                    group, state: GroupState::Dead | GroupState::Empty, ..
+                }) => facts[index + 1..]
+                    .iter()
+                    .any(|next| matches!(next, Observation::GroupChanged(one) if one.group == *group)),
+                _ => false,
+            };
+            (0..facts.len())
+                .filter(|index| !is_passing(*index))
+                .for_each(|index| self.report(key.0, facts[index].clone()));
         }
     }
 

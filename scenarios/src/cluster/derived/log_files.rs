@@ -18,7 +18,7 @@ pub(super) struct Segment {
     pub(super) base: Offset,
     pub(super) batches: Vec<RecordBatch>,
     /// Of these batches. What follows them in the file is torn or damaged.
-    bytes: u64,
+    pub(super) bytes: u64,
 }
 
 impl Segment {

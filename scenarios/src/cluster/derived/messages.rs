@@ -45,8 +45,11 @@ impl Deriver {
             };
         }
         self.process(server)?;
-        if WRITING.contains(&message.call.api) {
-            self.coordinator_answered(server);
+        match message.call.api {
+            api if WRITING.contains(&api) => self.coordinator_answered(server),
+            ApiKey::WriteTxnMarkers => self.commit_markers(),
+            ApiKey::Fetch | ApiKey::Produce => {}
+            _ => _ = self.single_voter_answered(server),
         }
         match (request?, message.decode_response()) {
             (Request::Fetch(fetch), Some(Response::Fetch(body))) => self.fetch_answered(message, server, fetch, &body),
@@ -73,7 +76,7 @@ impl Deriver {
         None
     }
 
-    /// A message names a topic or has its id.
+    /// A message names a topic or has its id. The files of a deleted topic are not followed, so neither are its messages.
     fn partition(&self, id: Uuid, name: &str, partition: i32) -> Option<TopicIdPartition> {
         let topic = match id {
             Uuid::ZERO if name == TopicName::METADATA => Uuid::METADATA_TOPIC,
@@ -81,6 +84,7 @@ impl Deriver {
             id => id,
         };
         Some(TopicIdPartition { topic, partition })
+            .filter(|id| *id == TopicIdPartition::METADATA || self.image.partition(*id).is_some())
     }
 
     /// The replica of a node, if that acts as leader.
@@ -117,6 +121,7 @@ impl Deriver {
             };
             let Some(key) = self.used(node, partition) else { continue };
             let (leader_epoch, end) = (LeaderEpoch(one.current_leader_epoch), Offset(one.fetch_offset));
+            self.leave_gap(&key, end);
             let replica = self.replica(&key);
             if partition == TopicIdPartition::METADATA {
                 self.epoch_shown(node, leader_epoch);
@@ -134,6 +139,7 @@ impl Deriver {
             if own.is_some() && own == other {
                 let copied = self.replica(&leading).copied.entry(node).or_default();
                 *copied = end.max(*copied);
+                self.replica(&leading).fetching.insert(node);
                 if partition == TopicIdPartition::METADATA {
                     self.advance_quorum(leader);
                 }

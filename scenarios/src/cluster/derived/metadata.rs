@@ -104,7 +104,7 @@ impl Deriver {
         }
         self.replayed = summary.end_offset();
         let mut changed = Vec::new();
-        for change in &changes {
+        for change in &mut changes {
             // If no controller has fenced its former process, it goes on in the same epochs.
             if let Observation::BrokerRegistered(BrokerRegistered { broker, .. }) = change {
                 if self.process(*broker).is_some_and(|process| !std::mem::replace(&mut process.is_registered, true)) {
@@ -114,6 +114,8 @@ impl Deriver {
                 self.elected.extend(led.map(|(id, known)| ((id, known.leader_epoch), *broker)));
             }
             let Observation::PartitionChanged(fact) = change else { continue };
+            // Apache Kafka goes on listing a broker that a reassignment has removed, but does not elect it.
+            fact.elr = fact.elr.iter().copied().filter(|node| fact.replicas.contains(node)).collect();
             let was_elected = self.epochs.insert(fact.partition, fact.leader_epoch) == Some(fact.leader_epoch);
             self.elected.extend(
                 fact.leader.filter(|_| !was_elected).map(|leader| ((fact.partition, fact.leader_epoch), leader)),
@@ -124,6 +126,8 @@ impl Deriver {
             self.observer(node).replayed(base, changes);
         }
         for partition in changed {
+            let replicas = self.replicas.values_mut().filter(|replica| replica.partition == partition);
+            replicas.for_each(|replica| replica.fetching.clear());
             self.report_isr(partition);
             // A broker that is the only voter can act on a record before it is synced.
             let leader =

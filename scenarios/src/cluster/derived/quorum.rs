@@ -8,6 +8,7 @@ use broker_types::{LeaderEpoch, NodeId, Offset, TopicIdPartition};
 use broker_wire::messages::VoteRequest;
 use broker_wire::record_batch::RecordBatch;
 use broker_wire::records::control::ControlRecord;
+use checker::Rule;
 use serde::Deserialize;
 
 /// The file `quorum-state`.
@@ -99,6 +100,15 @@ impl Deriver {
         self.epoch_shown(node, epoch);
         self.report(node, QuorumVote { epoch, candidate: NodeId(asked.replica_id.0) });
         Some(())
+    }
+
+    /// A single voter that commits before it syncs may have used all its records for this answer.
+    pub(super) fn single_voter_answered(&mut self, node: NodeId) -> Option<()> {
+        let (key, _) = self.leading(node, TopicIdPartition::METADATA)?;
+        let has_committed = self.shared.judge(|judge| {
+            !judge.context().requires(Rule::SingleVoterSyncsFirst) && judge.voters_of(node) == [(node, true)]
+        })?;
+        has_committed.then(|| self.raise_high_watermark(&key, self.replicas[&key].end))
     }
 
     /// Applies Raft's rule to the leader's disk and to the fetches of its followers. So the judge knows each record before any node

@@ -9,11 +9,13 @@ use broker_types::observation::{
     Appended, BecameLeader, Cleaned, Decided, Expired, HighWatermark, LogLoaded, LogStart, ReplicaPlaced,
     ReplicaRemoved, TransactionMarker, Truncated,
 };
-use broker_types::{LeaderEpoch, NodeId, Offset, ProducerStamp, ReplicaRole, TopicIdPartition, TopicName, Uuid};
+use broker_types::{
+    CoordinatorKind, LeaderEpoch, NodeId, Offset, ProducerStamp, ReplicaRole, TopicIdPartition, TopicName, Uuid,
+};
 use broker_wire::record_batch::RecordBatch;
 use broker_wire::records::control::ControlRecord;
 use sim::DiskSnapshot;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 /// A node, and the name of a folder in one of its log directories.
 pub(super) type Key = (NodeId, String);
@@ -40,6 +42,10 @@ pub(super) struct Replica {
     /// While it leads: where its epoch starts, and up to where each follower has shown that it has this log.
     pub(super) epoch_start: Offset,
     pub(super) copied: BTreeMap<NodeId, Offset>,
+    /// The followers that have fetched since the last change of the partition.
+    pub(super) fetching: BTreeSet<NodeId>,
+    /// A truncation has ended in a gap of compaction, between `end` and this offset. The files do not show where.
+    gap_end: Option<Offset>,
     /// A log cleaner has worked in its folder.
     is_cleaned: bool,
 }
@@ -57,6 +63,8 @@ impl Replica {
             role: Role::None,
             epoch_start: Offset::ZERO,
             copied: BTreeMap::new(),
+            fetching: BTreeSet::new(),
+            gap_end: None,
             is_cleaned: false,
         }
     }
@@ -142,9 +150,14 @@ impl Deriver {
         if !is_segment && !["", "leader-epoch-checkpoint", "quorum-state"].contains(&file) {
             return None;
         }
+        let is_cleaning = is_segment && !file.ends_with(".log") && !file.ends_with(".deleted");
+        // The copy in another log directory is cleaned by itself, and later replaces the log.
+        if let Some((name, _)) = key.1.strip_suffix("-future").and_then(|name| name.rsplit_once('.')) {
+            self.replicas.get_mut(&(node, name.to_owned()))?.is_cleaned |= is_cleaning;
+        }
         let Some(folder) = self.folder(&key) else { return self.removed(&key) };
         let partition = self.identify(&key, &folder)?;
-        self.replica(&key).is_cleaned |= is_segment && !file.ends_with(".log") && !file.ends_with(".deleted");
+        self.replica(&key).is_cleaned |= is_cleaning;
         if !self.replica(&key).is_open && is_segment {
             self.follow_recovery(&key, &folder);
         }
@@ -244,7 +257,7 @@ impl Deriver {
     /// Reports how an open log has changed.
     fn read(&mut self, key: &Key, folder: &Folder) -> Option<()> {
         let replica = self.replica(key);
-        let (partition, from) = (replica.partition, replica.end);
+        let from = replica.end;
         if let Some(former) = replica.log.update(&folder.disk, &folder.path).ok()? {
             let (start, end) = (replica.log.start(), replica.log.end());
             let gone = former.from(start).find(|batch| !replica.log.has(batch)).filter(|_| !replica.is_cleaned);
@@ -254,14 +267,12 @@ impl Deriver {
                 replica.log = former;
                 return None;
             }
-            if to < from {
-                (replica.start, replica.end) = (replica.start.min(to), to);
-                replica.high_watermark = replica.high_watermark.min(to);
+            if to < from.min(former.end()) {
                 // In a compacted log, the batch before the first removed one can end much earlier.
                 let first = former.from(to).next().map_or(to, |batch| batch.summary().base_offset).clamp(to, from);
-                for (from, to) in [(from, first), (first, to)].into_iter().filter(|(from, to)| to < from) {
-                    self.report(key.0, Truncated { partition, from, to });
-                }
+                let from = std::mem::replace(&mut replica.gap_end, (to < first).then_some(first)).unwrap_or(from);
+                (replica.start, replica.end) = (replica.start.min(to), to);
+                self.report_truncation(key, from, first);
             }
             self.move_start(key, start, Some(&former));
             self.report_cleaning(key, &former);
@@ -273,9 +284,32 @@ impl Deriver {
         self.commit_alone(key)
     }
 
+    fn report_truncation(&mut self, key: &Key, from: Offset, to: Offset) {
+        let Replica { partition, role, high_watermark, .. } = self.replicas[key];
+        if to < from {
+            self.report(key.0, Truncated { partition, from, to });
+        }
+        self.replica(key).high_watermark = high_watermark.min(to);
+        if let (Role::Follower(leader_epoch), true) = (role, to < high_watermark) {
+            let role = ReplicaRole::Follower;
+            self.report(key.0, HighWatermark { partition, leader_epoch, high_watermark: to, log_end: to, role });
+        }
+    }
+
+    /// The replica shows where its log ends. Apache Kafka's can end inside a gap.
+    pub(super) fn leave_gap(&mut self, key: &Key, end: Offset) {
+        let replica = self.replica(key);
+        if let Some(from) = replica.gap_end.take() {
+            let to = end.min(from).max(replica.end);
+            replica.end = to;
+            self.report_truncation(key, from, to);
+        }
+    }
+
     fn appended(&mut self, key: &Key, batch: &RecordBatch) {
         let (summary, partition) = (batch.summary(), self.replica(key).partition);
         let (base, leader_epoch) = (summary.base_offset, summary.leader_epoch.unwrap_or_default());
+        self.leave_gap(key, base);
         match partition {
             TopicIdPartition::METADATA => self.lead_quorum(key, batch),
             _ => self.lead_from(key, leader_epoch, base),
@@ -302,6 +336,14 @@ impl Deriver {
         }
         self.replica(key).end = summary.end_offset();
         self.report(key.0, appended);
+        if leads && key.1.starts_with(CoordinatorKind::Transaction.topic()) {
+            self.commit_markers();
+        }
+        let is_follower =
+            matches!(self.replica(key).role, Role::Follower(_)) || partition == TopicIdPartition::METADATA;
+        if !is_follower && self.process(key.0).is_some_and(|process| !process.is_registered) {
+            self.shared.with(|inner| inner.signs.insert(crate::apache::WROTE_UNREGISTERED));
+        }
         if let (true, Some(stamp), Some(marker)) = (leads, summary.producer, marker(batch)) {
             let (commit, coordinator_epoch) = (marker.commit, marker.coordinator_epoch);
             let (producer, producer_epoch) = (stamp.id, stamp.epoch);
@@ -389,6 +431,16 @@ impl Deriver {
         self.coordinator_elected(key, leader_epoch, start)
     }
 
+    /// False while the last batch waits for the sync that its topic asks for.
+    pub(super) fn is_flushed(&self, key: &Key) -> bool {
+        let Replica { partition, directory, ref log, .. } = self.replicas[key];
+        let needs_sync = self.shared.judge(|judge| judge.context().rules(partition).flush_before_ack) == Some(true);
+        log.segments.last().filter(|last| needs_sync && last.bytes > 0).is_none_or(|last| {
+            let path = format!("{}/{}/{:020}.log", log_dir(directory), key.1, last.base.0);
+            !self.world.synced_from(self.hosts[&key.0], path, last.bytes - 1).is_empty()
+        })
+    }
+
     /// A leader without followers sends no message with its high watermark.
     pub(super) fn commit_alone(&mut self, key: &Key) -> Option<()> {
         let Replica { partition, role, end: log_end, high_watermark, .. } = self.replicas[key];
@@ -396,9 +448,10 @@ impl Deriver {
         if role != Role::Leader(known.leader_epoch) || known.isr != [key.0] || high_watermark >= log_end {
             return None;
         }
+        let rules = self.shared.judge(|judge| judge.context().rules(partition))?;
         if known.replicas == [key.0] {
-            self.raise_high_watermark(key, log_end);
-        } else if self.shared.judge(|judge| judge.context().rules(partition).min_isr <= 1)? {
+            self.is_flushed(key).then(|| self.raise_high_watermark(key, log_end));
+        } else if rules.min_isr <= 1 {
             // A replica that is about to join may hold it back, so the judge does not get it.
             let (leader_epoch, role) = (known.leader_epoch, ReplicaRole::Leader);
             let fact = HighWatermark { partition, leader_epoch, high_watermark: log_end, log_end, role };
