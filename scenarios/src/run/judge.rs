@@ -39,9 +39,14 @@ pub(super) fn judge(
     let mut checks = evidence.checks;
     let (of_history, harmed) = checker::judge_and_count(&history, &evidence.context);
     checks.extend(of_history);
-    // Without all facts, a finding may be a legal loss that the judge has missed.
+    // Without all facts, a finding may be a legal loss that the judge has missed. The quorum has no legal losses.
     if evidence.shared.unreadable().is_some() {
-        checks.iter_mut().for_each(|check| *check = CheckResult::new(&check.id));
+        let is_of_quorum =
+            |id: &str| id != "metadata-answers" && (id.starts_with("quorum-") || id.starts_with("metadata-"));
+        checks
+            .iter_mut()
+            .filter(|check| !is_of_quorum(&check.id))
+            .for_each(|check| *check = CheckResult::new(&check.id));
     }
     checks.push(no_panic(panics));
     let cluster_failed = checks.iter().any(|check| check.outcome == CheckOutcome::Violation);
