@@ -12,6 +12,8 @@ pub enum Rule {
     FenceBeforeRegistration,
     SingleVoterSyncsFirst,
     CleanerKeepsEpochStarts,
+    GroupErrorsAwaitCommit,
+    IdleFollowerLearnsWatermark,
 }
 
 impl Rule {
@@ -24,6 +26,8 @@ impl Rule {
             Rule::FenceBeforeRegistration => "a broker is fenced before its next process registers",
             Rule::SingleVoterSyncsFirst => "a single voter syncs before it commits",
             Rule::CleanerKeepsEpochStarts => "compaction keeps the first batch of each leader epoch",
+            Rule::GroupErrorsAwaitCommit => "a coordinator reports an unknown group only after that is committed",
+            Rule::IdleFollowerLearnsWatermark => "a follower learns the high watermark without a further record",
         }
     }
 }

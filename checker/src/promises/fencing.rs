@@ -1,7 +1,9 @@
 //! The events after which Kafka answers a client with a fatal error. A fault alone is not one of them.
 
+use crate::evidence::context::Context;
 use crate::evidence::end_state::{ClientFailure, ClientRole};
 use crate::evidence::history::SimTime;
+use crate::evidence::rule::Rule;
 use broker_types::{ErrorCode, GroupId, GroupState, MemberId, Observation, TransactionState, TransactionalId};
 use std::collections::BTreeMap;
 
@@ -47,11 +49,13 @@ impl Fencing {
     }
 
     /// Whether something has taken this client's place, or removed it.
-    pub(crate) fn has_displaced(&self, failure: &ClientFailure) -> bool {
+    pub(crate) fn has_displaced(&self, ctx: &Context, failure: &ClientFailure) -> bool {
         match &failure.role {
             ClientRole::Producer(id) => self.has_ended_epoch(&id.as_str().into(), failure),
             ClientRole::Member(group) if failure.code == ErrorCode::GroupIdNotFound => {
-                let reports = until(self.groups.get(group), failure.at);
+                let next = self.groups.get(group).into_iter().flatten().map(|(at, _)| *at).find(|at| *at > failure.at);
+                let end = next.filter(|_| !ctx.requires(Rule::GroupErrorsAwaitCommit)).unwrap_or(failure.at);
+                let reports = until(self.groups.get(group), end);
                 let current = reports.iter().rposition(|(at, _)| *at <= failure.since).unwrap_or(0);
                 // The state before the member could join does not explain its error.
                 let joined = reports[current..].iter().position(|(_, is_present)| *is_present).unwrap_or(0);

@@ -329,7 +329,7 @@ impl WhiteBox {
                 self.coordinator_losses.has_aborted(&id.as_str().into(), failure.since, failure.at)
                     || self.had_unreported_state(failure)
             }
-            _ => self.fencing.has_displaced(failure) || self.had_unreported_state(failure),
+            _ => self.fencing.has_displaced(&self.ctx, failure) || self.had_unreported_state(failure),
         }
     }
 

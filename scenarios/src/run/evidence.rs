@@ -1,7 +1,7 @@
 //! Gathers the evidence of a run, however far it came.
 
 use super::time_limits;
-use crate::cluster::{Shared, derived};
+use crate::cluster::Shared;
 use crate::file::{Scenario, Workload};
 use crate::outside::Outside;
 use crate::recorder::Recorder;
@@ -76,9 +76,6 @@ impl Notes {
         let mut checks = judge.finish(&end);
         checks.extend(checker::converged(&end, &context));
         checks.extend(expected_by);
-        for check in checks.iter_mut().filter(|check| !derived::is_judged(&check.id, &scenario.cluster.software)) {
-            *check = CheckResult::new(&check.id);
-        }
         Evidence {
             recorder,
             shared,

@@ -9,7 +9,7 @@ use crate::faults::Faults;
 use crate::file::{Heal, Scenario};
 use broker_types::NodeId;
 use broker_types::lean::LeanCollect;
-use checker::Unrecovered;
+use checker::{Rule, Unrecovered};
 use sim::SimTime;
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -64,6 +64,8 @@ pub(super) async fn heal<'a>(setup: &'a Setup, mut faults: Faults<'a>) -> Recove
     let began = world.now();
     let limit = time_limits::recovery(scenario).max(Duration::from_secs(1));
     let mut replicas = CatchUp::new(cluster, &core, limit);
+    replicas.awaits_watermarks =
+        scene.shared.judge(|judge| judge.context().requires(Rule::IdleFollowerLearnsWatermark)).unwrap_or(true);
     world.sleep(LAST_TRAFFIC).await;
     setup.stop.send(true);
     // Members of groups go on until their groups have recovered and read everything.

@@ -39,6 +39,9 @@ pub(super) fn judge(
     let mut checks = evidence.checks;
     let (of_history, harmed) = checker::judge_and_count(&history, &evidence.context);
     checks.extend(of_history);
+    for check in checks.iter_mut().filter(|check| !derived::is_judged(&check.id, &scenario.cluster.software)) {
+        *check = CheckResult::new(&check.id);
+    }
     // Without all facts, a finding may be a legal loss that the judge has missed. The quorum has no legal losses.
     if evidence.shared.unreadable().is_some() {
         let is_of_quorum =
@@ -176,6 +179,7 @@ fn turned_off(check: &CheckResult, scenario: &Scenario, context: &Context) -> Op
     let needs_patience = times_a_coordinator || matches!(check.id.as_str(), "commit-progress" | "answer-in-time");
     let why = match check.id.as_str() {
         _ if check.outcome != CheckOutcome::Vacuous => return None,
+        id if !derived::is_promised(id, &scenario.cluster.software) => "Apache Kafka does not promise it",
         id if !derived::is_judged(id, &scenario.cluster.software) => "files and messages do not show it",
         id if context.is_from_wire && checker::NOT_ON_THE_WIRE.contains(&id) => "requests and responses do not show it",
         _ if needs_patience && context.patience.is_none() => "this network can delay messages for too long",

@@ -19,12 +19,21 @@ pub(super) struct CatchUp<'a> {
     pub(super) wait: Wait<(TopicIdPartition, NodeId)>,
     /// The committed end of the metadata log at the beginning. Later records are no progress, because they never stop.
     metadata_end: Offset,
+    /// Whether followers need the high watermark, too.
+    pub(super) awaits_watermarks: bool,
 }
 
 impl<'a> CatchUp<'a> {
     pub(super) fn new(cluster: &'a Cluster, core: &'a BTreeSet<NodeId>, patience: Duration) -> Self {
         let metadata_end = metadata_ends(cluster).max().unwrap_or_default();
-        CatchUp { cluster, core, metadata_end, goal: None, wait: Wait::new(cluster.world.now(), patience) }
+        CatchUp {
+            cluster,
+            core,
+            metadata_end,
+            awaits_watermarks: true,
+            goal: None,
+            wait: Wait::new(cluster.world.now(), patience),
+        }
     }
 
     /// The first thing that is missing now; `None` if everything is in sync.
@@ -41,7 +50,7 @@ impl<'a> CatchUp<'a> {
                         Some((id, goal.as_ref().map_or(Some(&end), |goal| goal.get(&id))?.min(&end).to_owned()))
                     };
                     let goal = partitions(view).filter_map(end).filter_map(lower).lean_collect();
-                    missing_records(view, core, self.goal.insert(goal))
+                    missing_records(view, core, self.goal.insert(goal), self.awaits_watermarks)
                 })
             })
         });
@@ -118,12 +127,16 @@ fn missing_records(
     view: &View,
     core: &BTreeSet<NodeId>,
     goal: &BTreeMap<TopicIdPartition, Offset>,
+    awaits_watermarks: bool,
 ) -> Option<Unrecovered> {
     partitions(view).find_map(|(id, state)| {
         let end = goal.get(&id).copied().unwrap_or_default();
         let replicas =
             state.replicas.iter().filter(|node| core.contains(node)).map(|node| (*node, state.logs.get(node)));
-        let behind = replicas.filter(|(_, log)| log.is_none_or(|log| log.log_end.min(log.high_watermark) < end));
+        let behind = replicas.filter(|(node, log)| {
+            let needs_watermark = awaits_watermarks || state.leader == Some(*node);
+            log.is_none_or(|log| log.log_end < end || needs_watermark && log.high_watermark < end)
+        });
         let (node, log) = behind.min_by_key(|(_, log)| log.map(|log| log.log_end))?;
         let has = log.map_or("it had no log".to_owned(), |log| {
             format!("log end {}, high watermark {}", log.log_end, log.high_watermark)

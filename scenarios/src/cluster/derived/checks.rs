@@ -90,6 +90,9 @@ const OUR_OWN_RULES: &[Rule] = &[
     Rule::FenceBeforeRegistration,
     Rule::SingleVoterSyncsFirst,
     Rule::CleanerKeepsEpochStarts,
+    Rule::GroupErrorsAwaitCommit,
+    // It ignores the one that comes with a truncation, and a fetch session does not repeat it.
+    Rule::IdleFollowerLearnsWatermark,
 ];
 
 pub(crate) fn rules_off(software: &Software) -> Vec<Rule> {
@@ -105,13 +108,18 @@ pub(crate) fn is_seen(event: EventKind) -> bool {
     }
 }
 
+/// Apache Kafka forwards a request about topics again, and a deposed controller answers some (docs/decisions/0010).
+pub(crate) fn is_promised(check: &str, software: &Software) -> bool {
+    software.apache.is_none() || check != "linearizable-topic"
+}
+
 pub(crate) fn is_judged(check: &str, software: &Software) -> bool {
     match CheckInfo::find(check).map(|check| check.evidence) {
         _ if !software.is_derived => true,
         // Our controller resigns without a change of its files.
         _ if check == "deposed-leader" => software.apache.is_some(),
         Some(Evidence::WhiteBox) => JUDGED.contains(&check),
-        _ => !NOT_AT_THE_END.contains(&check),
+        _ => !NOT_AT_THE_END.contains(&check) && is_promised(check, software),
     }
 }
 

@@ -14,7 +14,7 @@ mod replicas;
 #[cfg(test)]
 mod tests;
 
-pub(crate) use checks::{is_judged, is_seen, rules_off};
+pub(crate) use checks::{is_judged, is_promised, is_seen, rules_off};
 pub(super) use frames::Streams;
 #[cfg(test)]
 pub(super) use tests::unheard;
