@@ -53,12 +53,42 @@ impl Recovery<'_> {
     }
 }
 
+/// The processes of Apache Kafka that ran during the faults. One can end long after the fault that it has met, or report a failed
+/// directory only then. An operator restarts it once. A process that began after the faults gets no such help.
+struct Survivors(Vec<(NodeId, Option<sim::Incarnation>)>);
+
+impl Survivors {
+    fn of(cluster: &Cluster, core: &BTreeSet<NodeId>, is_apache: bool) -> Self {
+        let process = |node: &NodeId| (*node, cluster.world.incarnation(cluster.hosts[node]));
+        Survivors(
+            core.iter().filter(|node| is_apache && cluster.world.is_up(cluster.hosts[node])).map(process).collect(),
+        )
+    }
+
+    fn restart_failed(&mut self, cluster: &Cluster) {
+        let Cluster { world, shared, hosts, .. } = cluster;
+        self.0.retain(|(node, process)| {
+            let is_up = world.is_up(hosts[node]);
+            if is_up && world.incarnation(hosts[node]) != *process {
+                return false;
+            }
+            if !is_up {
+                world.start(hosts[node]);
+            } else if shared.view(|view| view.degraded.contains(node)) && shared.ask_to_stop(*node) {
+                shared.stopped(*node);
+            }
+            is_up
+        });
+    }
+}
+
 /// Ends all faults, then the traffic, and waits for clients and replicas.
 pub(super) async fn heal<'a>(setup: &'a Setup, mut faults: Faults<'a>) -> Recovery<'a> {
     let Setup { scenario, cluster, scene, .. } = setup;
     let world = &cluster.world;
     setup.status.enter(Phase::Heal);
     let core = core(cluster, scenario);
+    let mut older = Survivors::of(cluster, &core, scenario.cluster.software.apache.is_some());
     faults.heal(&core, time_limits::STOPPING).await;
     setup.note_faults(&faults);
     let began = world.now();
@@ -73,6 +103,7 @@ pub(super) async fn heal<'a>(setup: &'a Setup, mut faults: Faults<'a>) -> Recove
     let clients = u32::try_from(clients).unwrap_or(u32::MAX);
     let (mut in_sync, mut unrecovered, mut all_works) = (None, None, false);
     let deadline = loop {
+        older.restart_failed(cluster);
         // A node that is still starting excuses waits, but only until it has started.
         all_works = all_works || faults.report_conditions();
         let (now, missing) = (world.now(), replicas.missing());
