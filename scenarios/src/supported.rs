@@ -2,8 +2,9 @@
 
 use crate::apache::{Apache, Software, release};
 use crate::cluster::derived;
-use crate::file::{Action, Cluster, EventKind, GroupProtocol, Predicate, Scenario, Subject, Trigger, Workload};
+use crate::file::{Action, Cluster, EventKind, GroupProtocol, Predicate, Scenario, Subject, Target, Trigger, Workload};
 use crate::swarm;
+use broker_types::NodeId;
 use broker_types::lean::LeanSort;
 use xxhash_rust::xxh3::xxh3_64_with_seed;
 
@@ -20,8 +21,14 @@ const REFUSED_STEPS: &[(&[&str], &str)] = &[
     (&["damage-file", "reconfigure", "limit-files"], "the judge knows only what our broker promises after that"),
 ];
 
-/// Kafka has these settings, but its manual leaves them out.
-const INTERNAL_KEYS: &[&str] = &["log.initial.task.delay.ms", "producer.id.expiration.check.interval.ms"];
+fn unseen_event(trigger: &Trigger) -> Option<EventKind> {
+    let event = match trigger {
+        Trigger::On(on) => on.event,
+        Trigger::When(Predicate { subject: Subject::Mark(mark), .. }) => EventKind::Mark(mark.0),
+        _ => return None,
+    };
+    Some(event).filter(|event| !derived::is_seen(*event))
+}
 
 impl Software {
     /// A sentence for each step and setting of a scenario that cannot work with this broker.
@@ -32,12 +39,7 @@ impl Software {
                 let refused = REFUSED_STEPS.iter().find(|(words, _)| words.contains(&word));
                 all.extend(refused.map(|(_, why)| (format!("the step `{word}`"), (*why).to_owned())));
             }
-            let events = scenario.steps.iter().filter_map(|step| match &step.trigger {
-                Trigger::On(on) => Some(on.event),
-                Trigger::When(Predicate { subject: Subject::Mark(mark), .. }) => Some(EventKind::Mark(mark.0)),
-                _ => None,
-            });
-            for event in events.filter(|event| !derived::is_seen(*event)) {
+            for event in scenario.steps.iter().filter_map(|step| unseen_event(&step.trigger)) {
                 all.push((format!("a step that waits for `{event}`"), "no file or message shows that".to_owned()));
             }
             if scenario.workloads.iter().any(|workload| matches!(workload, Workload::Access(_))) {
@@ -61,7 +63,8 @@ impl Software {
     /// The scenario of the swarm for a seed: the first draw that this broker can run.
     pub(crate) fn draw(&self, seed: u64) -> Scenario {
         let draws = (0..MAX_DRAWS).map(|attempt| {
-            swarm::draw(if attempt == 0 { seed } else { xxh3_64_with_seed(&attempt.to_le_bytes(), seed) })
+            let draw = swarm::draw(if attempt == 0 { seed } else { xxh3_64_with_seed(&attempt.to_le_bytes(), seed) });
+            self.apache.iter().fold(draw, |draw, kafka| kafka.trim(draw))
         });
         let mut scenario = draws.into_iter().find(|one| self.refusals(one).is_empty()).expect("most draws fit");
         (scenario.run.seed, scenario.cluster.software) = (Some(seed), self.clone());
@@ -70,6 +73,28 @@ impl Software {
 }
 
 impl Apache {
+    fn refused_in(&self, scenario: &Scenario) -> Vec<(String, String)> {
+        let written: Vec<&String> = scenario.cluster.config.keys().collect();
+        self.refused_keys(&written, &crate::cluster::properties(scenario, NodeId(1)))
+    }
+
+    /// Removes what a draw can do without. Otherwise only the draws with few faults and settings would run.
+    fn trim(&self, mut scenario: Scenario) -> Scenario {
+        while let Some((key, _)) = self.refused_in(&scenario).pop() {
+            scenario.cluster.config.remove(&key);
+        }
+        // Kafka promises nothing if a static voter returns with an empty disk (docs/decisions/0013).
+        let is_combined = scenario.cluster.is_combined();
+        let may_vote = |target: &Target| is_combined || matches!(target, Target::Controller(_) | Target::AnyNode);
+        let fits = |mut action: Action| match action.word() {
+            "wipe" => !action.targets_mut().iter().any(|target| may_vote(target)),
+            word => !REFUSED_STEPS.iter().any(|(words, _)| words.contains(&word)),
+        };
+        scenario.steps.retain(|step| unseen_event(&step.trigger).is_none() && fits(step.action.clone()));
+        scenario.nemesis.retain(|rule| fits(rule.draw(Target::AnyNode, None, &mut |_| 0)));
+        scenario
+    }
+
     /// What a scenario needs and this version does not have, each with the reason.
     fn lacks(&self, scenario: &Scenario) -> Vec<(String, String)> {
         let (cluster, mut all) = (&scenario.cluster, Vec::new());
@@ -77,18 +102,11 @@ impl Apache {
         if cluster.node_ids().count() > MAX_NODES {
             refuse(format!("a cluster of {} nodes", cluster.node_ids().count()), &format!("the limit is {MAX_NODES}"));
         }
-        for key in
-            cluster.config.keys().filter(|key| !self.keys.contains(*key) && !INTERNAL_KEYS.contains(&key.as_str()))
-        {
-            refuse(format!("the setting `{key}`"), "it has no such key");
+        for (key, why) in self.refused_in(scenario) {
+            refuse(format!("the setting `{key}`"), &why);
         }
         if let Some(rule) = crate::file::broken_rule(scenario).filter(|_| release(&self.version) >= Some((4, 0))) {
             refuse("a setting".to_owned(), &rule);
-        }
-        let number = |key: &str| cluster.config.get(key).and_then(|value| value.to_string().parse::<u64>().ok());
-        let (buffer, threads) = (number("log.cleaner.dedupe.buffer.size"), number("log.cleaner.threads").unwrap_or(1));
-        if buffer.unwrap_or(8 << 20) >> 20 < threads {
-            refuse("`log.cleaner.dedupe.buffer.size`".to_owned(), "it needs 1 MiB for each thread of the cleaner");
         }
         if cluster.log_dirs > 1 && release(&self.version) < Some((3, 7)) {
             refuse("`log-dirs`".to_owned(), "KRaft has several log directories from 3.7 on");

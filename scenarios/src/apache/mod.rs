@@ -7,6 +7,7 @@ mod jars;
 mod java;
 pub(crate) mod jvm;
 mod known;
+mod settings;
 mod warm;
 
 pub(crate) use known::{WROTE_UNREGISTERED, name_known_bug};
