@@ -17,6 +17,7 @@ impl MetadataDisks {
     pub(super) fn observe(&mut self, node: NodeId, fact: &Observation) {
         let is_changed = match fact {
             Observation::LogLoaded(fact) => fact.partition == TopicIdPartition::METADATA,
+            Observation::LogStart(fact) => fact.partition == TopicIdPartition::METADATA,
             Observation::SnapshotLoaded(_) => true,
             Observation::SegmentsDeleted(fact) => fact.partition == TopicIdPartition::METADATA,
             Observation::Appended(Appended { partition: TopicIdPartition::METADATA, base, .. }) => {

@@ -64,7 +64,9 @@ pub(super) fn read_replica(disk: &DiskSnapshot, folder: &str, node: NodeId, high
     }
     // An empty segment has its offset only in its name.
     let bases = || segments.iter().map(|segment| segment.base);
-    let log_start = batches.first().map(|batch| batch.base).or(bases().next()).unwrap_or_default();
+    let is_cleaned_away = segments.first().is_some_and(|first| first.batches == 0) && cleaned(disk, folder).is_some();
+    let log_start =
+        batches.first().filter(|_| !is_cleaned_away).map(|batch| batch.base).or(bases().next()).unwrap_or_default();
     let log_end = batches.last().map(|batch| batch.last + 1).max(bases().next_back()).unwrap_or_default();
     ReplicaEnd {
         node,

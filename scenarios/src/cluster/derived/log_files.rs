@@ -107,7 +107,9 @@ impl Log {
             segment.base == *base && segment.is_start_of(disk, path)
         };
         let has_grown = self.segments.len() <= files.len()
-            && self.segments.iter().zip(&files).all(|(own, file)| is_kept(own, file));
+            && self.segments.iter().zip(&files).all(|(own, file)| is_kept(own, file))
+            // A cleaner can append the records of later segments to one that it leaves as it is.
+            && self.segments.iter().zip(&files).rev().skip(1).all(|(own, (_, path))| disk.len(path) == Some(own.bytes));
         let former = (!has_grown).then(|| self.clone());
         let (mut known, mut replaced_until) = (std::mem::take(&mut self.segments).into_iter().peekable(), Offset::ZERO);
         for file @ (base, path) in &files {

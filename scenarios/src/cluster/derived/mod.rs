@@ -86,6 +86,8 @@ struct Deriver {
     image: MetadataImage,
     replayed: Offset,
     quorum_leaders: BTreeSet<(LeaderEpoch, NodeId)>,
+    /// The highest high watermark that each partition has shown.
+    committed: BTreeMap<TopicIdPartition, Offset>,
     /// The newest leader epoch of each partition.
     epochs: BTreeMap<TopicIdPartition, LeaderEpoch>,
     /// The registered leader of each epoch, until it has begun to lead.
@@ -118,6 +120,7 @@ pub(crate) fn watch(cluster: &Cluster, inbox: Inbox, log_dirs: u32) -> impl Futu
         image: MetadataImage::new(),
         replayed: Offset::ZERO,
         quorum_leaders: BTreeSet::new(),
+        committed: BTreeMap::new(),
         epochs: BTreeMap::new(),
         elected: BTreeMap::new(),
         sent_watermarks: BTreeMap::new(),

@@ -386,7 +386,11 @@ impl Deriver {
         }
         let is_requested =
             |judge: &mut checker::WhiteBox| judge.context().deleted_below.get(&partition) >= Some(&start);
-        let has_expired = partition != TopicIdPartition::METADATA && self.shared.judge(is_requested) == Some(false);
+        // Above that, a follower is truncating, or has a high watermark that no message has shown. Neither excuses a missing record.
+        let is_committed =
+            matches!(self.replicas[key].role, Role::Leader(_)) || self.committed.get(&partition) >= Some(&start);
+        let has_expired =
+            partition != TopicIdPartition::METADATA && is_committed && self.shared.judge(is_requested) == Some(false);
         // A replica deletes only committed records by itself.
         if has_expired || matches!(self.replica(key).role, Role::Leader(_)) {
             self.raise_high_watermark(key, start);
@@ -475,6 +479,8 @@ impl Deriver {
             return;
         }
         replica.high_watermark = high_watermark;
+        let committed = self.committed.entry(partition).or_default();
+        *committed = high_watermark.max(*committed);
         self.report(key.0, HighWatermark { partition, leader_epoch, high_watermark, log_end, role });
         match (role, partition) {
             (ReplicaRole::Follower, _) => {}

@@ -34,6 +34,7 @@ fn comparable(facts: impl Iterator<Item = (NodeId, Observation)>) -> BTreeSet<St
             | Observation::Truncated(_)
             | Observation::BecameLeader(_)
             | Observation::TransactionMarker(_)
+            | Observation::QuorumVoters(_)
             | Observation::QuorumLeader(_) => _ = all.insert(format!("{node}: {fact:?}")),
             Observation::PartitionChanged(_) | Observation::BrokerFenced(_) => _ = all.insert(format!("{fact:?}")),
             Observation::HighWatermark(fact) if fact.role == ReplicaRole::Leader => {
@@ -53,6 +54,7 @@ fn derived_facts_agree_with_what_our_broker_reports() {
         ("delayed-fetch-response", "Truncated"),
         ("controller-crash", "QuorumLeader"),
         ("no-leader-for-markers", "TransactionMarker"),
+        ("voters-change", "QuorumVoters"),
     ];
     for (seed, (name, kind)) in (0x54_0000..).zip(cases) {
         let mut scenario = crate::file::find(name).unwrap().scenario;
