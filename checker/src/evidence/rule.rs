@@ -14,6 +14,8 @@ pub enum Rule {
     CleanerKeepsEpochStarts,
     GroupErrorsAwaitCommit,
     IdleFollowerLearnsWatermark,
+    RemovedLeaderStopsAtOnce,
+    ChangesAreForwardedOnce,
 }
 
 impl Rule {
@@ -28,6 +30,8 @@ impl Rule {
             Rule::CleanerKeepsEpochStarts => "compaction keeps the first batch of each leader epoch",
             Rule::GroupErrorsAwaitCommit => "a coordinator reports an unknown group only after that is committed",
             Rule::IdleFollowerLearnsWatermark => "a follower learns the high watermark without a further record",
+            Rule::RemovedLeaderStopsAtOnce => "a leader of the quorum appends nothing after its removal is committed",
+            Rule::ChangesAreForwardedOnce => "a change of topics is never refused because of its own first attempt",
         }
     }
 }

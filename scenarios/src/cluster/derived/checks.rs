@@ -82,6 +82,8 @@ const UNSEEN_RULES: &[Rule] = &[
     // A high watermark shows only after it has moved. `ack-rule` still counts the copies of each acknowledged batch.
     Rule::WatermarkNeedsMinIsr,
     Rule::DeposedLeaderStops,
+    // A commit is derived when the last fetch is sent, before the leader has it.
+    Rule::RemovedLeaderStopsAtOnce,
 ];
 
 /// Our broker is stricter than Apache Kafka in these.
@@ -91,6 +93,7 @@ const OUR_OWN_RULES: &[Rule] = &[
     Rule::SingleVoterSyncsFirst,
     Rule::CleanerKeepsEpochStarts,
     Rule::GroupErrorsAwaitCommit,
+    Rule::ChangesAreForwardedOnce,
     // It ignores the one that comes with a truncation, and a fetch session does not repeat it.
     Rule::IdleFollowerLearnsWatermark,
 ];

@@ -10,6 +10,7 @@ use broker_wire::messages::MetadataRequest;
 use broker_wire::messages::convert::{from_error_code, to_uuid};
 use broker_wire::messages::metadata_request::MetadataRequestTopic;
 use broker_wire::{Request, Response};
+use checker::Rule;
 use std::collections::BTreeMap;
 use std::time::Duration;
 
@@ -32,6 +33,10 @@ const PASSING: [ErrorCode; 13] = [
     ErrorCode::UnknownTopicOrPartition,
     ErrorCode::UnknownLeaderEpoch,
 ];
+
+/// The errors for the second copy of a valid change.
+const DONE_BEFORE: [ErrorCode; 3] =
+    [ErrorCode::TopicAlreadyExists, ErrorCode::UnknownTopicId, ErrorCode::InvalidPartitions];
 
 pub(super) struct Round<'a> {
     pub(super) caller: &'a mut Caller,
@@ -145,7 +150,12 @@ impl<'a> Round<'a> {
 
     /// Has an error code checked. `None` if the script cannot go on.
     pub(super) fn expect(&self, request: &str, found: ErrorCode, expected: ErrorCode) -> Option<()> {
-        if found != expected && PASSING.contains(&found) {
+        let may_be_repeated = || {
+            let is_once =
+                self.caller.scene.shared.judge(|judge| judge.context().requires(Rule::ChangesAreForwardedOnce));
+            is_once == Some(false) && self.home.is_none() && expected == ErrorCode::None && DONE_BEFORE.contains(&found)
+        };
+        if found != expected && (PASSING.contains(&found) || may_be_repeated()) {
             return None;
         }
         self.caller.expect(

@@ -5,6 +5,7 @@ use crate::evidence::calls::VoterCall;
 use crate::evidence::conditions::VoterList;
 use crate::evidence::context::{Context, seconds};
 use crate::evidence::history::SimTime;
+use crate::evidence::rule::Rule;
 use crate::findings::{Findings, Source};
 use crate::registry::{LINEARIZABLE_VOTERS, VOTER_CHANGES};
 use broker_types::lean::LeanCollect;
@@ -125,7 +126,7 @@ impl ReplicaSet {
     pub(super) fn check_still_voter(&self, source: Source<'_>, out: &mut Findings, epoch: LeaderEpoch, base: Offset) {
         let Some(Record { fact, .. }) = self.record_of(source.node) else { return };
         let is_committed = self.watermark_of_epoch.get(&epoch).is_some_and(|committed| fact.offset < *committed);
-        if is_committed && !fact.ids().contains(&source.node) {
+        if is_committed && !fact.ids().contains(&source.node) && source.ctx.requires(Rule::RemovedLeaderStopsAtOnce) {
             out.violation(VOTER_CHANGES, source, || {
                 vec![
                     format!("{} appended offset {base} as leader of the quorum, at {}", source.name(), source.time()),
