@@ -11,6 +11,7 @@ use std::io::{self, ErrorKind};
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use xxhash_rust::xxh3::xxh3_64_with_seed;
 
 const FOLDER: u32 = 0o040_755;
 const FILE: u32 = 0o100_644;
@@ -35,11 +36,18 @@ struct Inode {
     /// The number of its changes, and how many of them are synced. A former process may have made the first.
     changes: u64,
     synced: Arc<AtomicU64>,
+    /// A hash of its last change, if that was a write that succeeded.
+    last_write: Option<u64>,
 }
 
 impl Inode {
     fn new(root: usize, file: Option<Arc<dyn File>>) -> Self {
-        Inode { root, file, changes: 1, synced: Arc::default() }
+        Inode { root, file, changes: 1, synced: Arc::default(), last_write: None }
+    }
+
+    fn change(&mut self) -> Option<Arc<dyn File>> {
+        (self.changes, self.last_write) = (self.changes + 1, None);
+        self.file.clone()
     }
 }
 
@@ -85,11 +93,6 @@ impl Folders {
     }
 
     pub(super) async fn execute(&mut self, work: DiskWork) -> Done {
-        let mut file = |inode| {
-            let inode = self.inodes.get_mut(&inode)?;
-            inode.changes += 1;
-            inode.file.clone()
-        };
         match work {
             DiskWork::Journal { records } => {
                 let mut rest = &records[..];
@@ -98,12 +101,17 @@ impl Folders {
                 }
             }
             DiskWork::Write { inode, position, data } => {
-                if let Some(file) = file(inode) {
+                // Each `msync` sends the whole mapping, also if no page is dirty.
+                let hash = Some(xxh3_64_with_seed(&data, position));
+                if let Some(inode) = self.inodes.get_mut(&inode).filter(|inode| inode.last_write != hash)
+                    && let Some(file) = inode.change()
+                {
                     write(&file, position, data).await?;
+                    inode.last_write = hash;
                 }
             }
             DiskWork::Resize { inode, size } => {
-                if let Some(file) = file(inode) {
+                if let Some(file) = self.inodes.get_mut(&inode).and_then(Inode::change) {
                     // A hole needs no space. The next write makes the file long enough.
                     let is_full = |error: &io::Error| error.kind() == ErrorKind::StorageFull;
                     file.truncate(size).await.or_else(|error| if is_full(&error) { Ok(()) } else { Err(error) })?;
