@@ -44,11 +44,15 @@ struct Life<'a> {
 }
 
 /// Returns the life of the record at `offset`, with the faults of its replicas, in order of time. Of several records that
-/// had this offset, it is the first one that was acknowledged, or the first one that was written.
+/// had this offset, it is the first one that was acknowledged or committed; without an acknowledgement, the first one written.
 #[must_use]
 pub fn life(timeline: &Timeline, partition: TopicIdPartition, offset: Offset) -> Vec<Step> {
     let acks = acks(timeline, partition, offset);
-    let Some(batch) = batch_of(timeline, partition, offset, acks.first().map(|(at, _)| *at)) else {
+    let commit = timeline.observed.iter().find(|observed| {
+        matches!(&observed.fact, Observation::HighWatermark(fact) if fact.partition == partition && fact.high_watermark > offset)
+    });
+    let promised = acks.first().map(|(at, _)| commit.map_or(*at, |commit| commit.at.min(*at)));
+    let Some(batch) = batch_of(timeline, partition, offset, promised) else {
         return Vec::new();
     };
     let mut life = Life {
