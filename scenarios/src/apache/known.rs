@@ -12,38 +12,24 @@ struct Bug {
     title: &'static str,
     /// `None` if 4.3.1 has it.
     fixed_in: Option<&'static str>,
-    /// The checks that it fails.
+    /// It fails at least one of these checks.
     checks: &'static [&'static str],
+    /// Further checks that can fail with it. `None` if it loses or changes records, after which any check can.
+    effects: Option<&'static [&'static str]>,
     /// The parts of a line that a node logs, or that is in the evidence of a check.
     sign: &'static [&'static str],
 }
 
-/// These fail if a broker does not come back.
-const RECOVERY: &[&str] = &[
+/// These can fail if a broker or a leader does not come back.
+const OUTAGE: &[&str] = &[
     "brokers-unfenced",
-    "converges",
     "canaries",
-    "leader-everywhere",
-    "isr-full",
-    "replicas-equal",
+    "converges",
     "high-watermark-at-log-end",
-];
-
-/// These fail if a replica drops committed records.
-const LOSS: &[&str] = &[
-    "committed-on-disk",
-    "committed-truncated",
-    "dirty-read",
-    "eligible-leaders",
-    "high-watermark",
-    "inconsistent-offset",
-    "l1-append-order",
-    "leader-completeness",
-    "lost-write",
-    "nonmonotonic-poll",
-    "nonmonotonic-send",
-    "recovered-log",
-    "unseen",
+    "isr-full",
+    "leader-everywhere",
+    "replicas-equal",
+    "unresolved-op",
 ];
 
 const BUGS: &[Bug] = &[
@@ -51,7 +37,8 @@ const BUGS: &[Bug] = &[
         name: "KAFKA-14616",
         title: "a broker keeps the log of a topic that was replaced while it was down",
         fixed_in: Some("3.7.0"),
-        checks: RECOVERY,
+        checks: &["converges"],
+        effects: Some(OUTAGE),
         sign: &["Unable to start fetching", "InconsistentTopicIdException"],
     },
     Bug {
@@ -59,20 +46,23 @@ const BUGS: &[Bug] = &[
         title: "a leader of the quorum that is cut off never resigns",
         fixed_in: Some("3.7.0"),
         checks: &["deposed-leader"],
+        effects: Some(&[]),
         sign: &["still acted as leader of quorum epoch"],
     },
     Bug {
         name: "KAFKA-16541",
         title: "a power loss destroys the file of leader epochs",
         fixed_in: Some("3.8.0"),
-        checks: RECOVERY,
+        checks: &["converges"],
+        effects: Some(OUTAGE),
         sign: &["Malformed line in checkpoint file", "leader-epoch-checkpoint"],
     },
     Bug {
         name: "KAFKA-16814",
         title: "a broker does not start after a crash while it created a log",
         fixed_in: Some("3.7.1"),
-        checks: RECOVERY,
+        checks: &["converges"],
+        effects: Some(OUTAGE),
         sign: &["does not have a topic ID"],
     },
     Bug {
@@ -80,13 +70,15 @@ const BUGS: &[Bug] = &[
         title: "a partition without a leader never gets the marker of a transaction",
         fixed_in: None,
         checks: &["aborted-read", "conservation", "hanging-transaction", "torn-transaction", "transform-once"],
+        effects: Some(&["compacted-last-value", "transactions-decided"]),
         sign: &["while trying to send transaction markers", "likely deleted already"],
     },
     Bug {
         name: "offline-partition-forgets-its-leaders",
         title: "a partition gets no leader if min.insync.replicas changes while it has none",
         fixed_in: None,
-        checks: RECOVERY,
+        checks: &["leader-everywhere"],
+        effects: Some(OUTAGE),
         sign: &["Removed ELRs from"],
     },
     Bug {
@@ -94,20 +86,23 @@ const BUGS: &[Bug] = &[
         title: "a new coordinator knows only the assignor that a group uses",
         fixed_in: None,
         checks: &["canaries", "fatal-error"],
+        effects: Some(&[]),
         sign: &["gets the fatal error INCONSISTENT_GROUP_PROTOCOL"],
     },
     Bug {
         name: "recovery-deletes-segments",
         title: "an error of the disk during recovery makes a broker delete intact records",
         fixed_in: None,
-        checks: LOSS,
+        checks: &["committed-truncated", "metadata-truncated", "recovered-log"],
+        effects: None,
         sign: &["Found invalid offset during recovery"],
     },
     Bug {
         name: "unregistered-broker-writes",
         title: "a restarted broker writes in the leader epoch of its former process",
         fixed_in: None,
-        checks: &["leader-completeness", "leader-per-epoch", "log-matching", "replicas-equal"],
+        checks: &["log-matching"],
+        effects: None,
         sign: &[WROTE_UNREGISTERED],
     },
     Bug {
@@ -120,6 +115,7 @@ const BUGS: &[Bug] = &[
             "metadata-truncated",
             "quorum-high-watermark",
         ],
+        effects: None,
         sign: &["Error while flushing log for __cluster_metadata"],
     },
     Bug {
@@ -127,6 +123,7 @@ const BUGS: &[Bug] = &[
         title: "a reassignment whose target is replaced both adds and removes a broker",
         fixed_in: None,
         checks: &["reassignment", "reassignments-end"],
+        effects: Some(&[]),
         sign: &["without being a replica, or is in both"],
     },
     Bug {
@@ -134,20 +131,23 @@ const BUGS: &[Bug] = &[
         title: "a static member that repeats its first heartbeat gets a fatal error",
         fixed_in: None,
         checks: &["fatal-error"],
+        effects: Some(&[]),
         sign: &["gets the fatal error UNRELEASED_INSTANCE_ID"],
     },
     Bug {
         name: "late-registration",
         title: "a late registration of its former process leaves a broker fenced",
         fixed_in: None,
-        checks: RECOVERY,
+        checks: &["brokers-unfenced"],
+        effects: Some(OUTAGE),
         sign: &["heartbeat request but received error STALE_BROKER_EPOCH"],
     },
     Bug {
         name: "duplicate-log-directories",
         title: "a broker has one log in two directories, and does not start",
         fixed_in: None,
-        checks: RECOVERY,
+        checks: &["converges"],
+        effects: Some(OUTAGE),
         sign: &["Duplicate log directories for"],
     },
     Bug {
@@ -155,7 +155,24 @@ const BUGS: &[Bug] = &[
         title: "recovery keeps a batch whose offset a power loss has erased",
         fixed_in: None,
         checks: &["log-readable"],
+        effects: None,
         sign: &["batch 0..=", "follows batch"],
+    },
+    Bug {
+        name: "empty-time-index-expires-records",
+        title: "retention deletes a new segment whose time index a power loss has erased",
+        fixed_in: None,
+        checks: &["deleted-segments"],
+        effects: None,
+        sign: &["largestRecordTimestamp=0) due to log retention time"],
+    },
+    Bug {
+        name: "full-time-index",
+        title: "a follower stops copying when it overfills a small time index",
+        fixed_in: None,
+        checks: &["isr-full"],
+        effects: Some(OUTAGE),
+        sign: &["TimeIndex.lambda$maybeAppend"],
     },
 ];
 
@@ -163,13 +180,16 @@ fn numbers(version: &str) -> Vec<u32> {
     version.split(['.', '-']).map_while(|part| part.parse().ok()).collect()
 }
 
-/// The bug that this version has, whose sign the run shows, and that explains every check that has failed.
+/// The first of the bugs that this version has and whose signs the run shows, if together they explain every failed check.
 fn recognize(version: &str, failed: &[&str], shows: impl Fn(&[&str]) -> bool) -> Option<&'static Bug> {
-    BUGS.iter().find(|bug| {
+    let seen = BUGS.iter().filter(|bug| {
         bug.fixed_in.is_none_or(|fixed| numbers(version) < numbers(fixed))
-            && failed.iter().all(|check| bug.checks.contains(check))
+            && failed.iter().any(|check| bug.checks.contains(check))
             && shows(bug.sign)
-    })
+    });
+    let seen: Vec<&Bug> = seen.collect();
+    let explains = |bug: &Bug, check| bug.checks.contains(check) || bug.effects.is_none_or(|all| all.contains(check));
+    seen.first().copied().filter(|_| failed.iter().all(|check| seen.iter().any(|bug| explains(bug, check))))
 }
 
 pub(crate) fn name_known_bug(report: &mut RunReport, signs: &BTreeSet<&str>) -> Option<()> {
@@ -202,6 +222,11 @@ mod tests {
         assert_eq!(name("3.10.0-SNAPSHOT", &["converges"], line), None);
         assert_eq!(name("3.7.0", &["converges", "lost-write"], line), None);
         assert_eq!(name("3.7.0", &["converges"], "Kafka Server started"), None);
-        assert!(BUGS.iter().flat_map(|bug| bug.checks).all(|check| checker::CheckInfo::find(check).is_some()));
+        assert_eq!(name("4.3.1", &["converges", "isr-full"], "Removed ELRs from"), None, "each partition has a leader");
+        assert!(
+            BUGS.iter()
+                .flat_map(|bug| bug.checks.iter().chain(bug.effects.unwrap_or_default()))
+                .all(|check| checker::CheckInfo::find(check).is_some())
+        );
     }
 }
