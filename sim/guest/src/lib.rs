@@ -11,6 +11,8 @@ mod api;
 mod disk;
 mod machine;
 mod network;
+#[cfg(has_guests)]
+mod one_core;
 mod process;
 #[path = "../../loader/src/protocol.rs"]
 #[allow(dead_code, reason = "the loader uses the other half")]

@@ -173,6 +173,8 @@ async fn simulate(
 ) -> Result<End, Failure> {
     let image =
         image.map(|(path, file)| file.map_err(|error| Failure::Machine(format!("{}: {error}", path.display()))));
+    #[cfg(has_guests)]
+    crate::one_core::stay();
     let (mut process, mut setup) = (Process::start(image.transpose()?)?, machine::describe(program));
     let files = Files::open(&env, &program.disk_folders, &mut setup).await;
     let files = files.map_err(|error| Failure::Disk(error.to_string()))?;
