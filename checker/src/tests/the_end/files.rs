@@ -332,3 +332,26 @@ fn a_snapshot_may_differ_only_about_batches_that_were_cleaned() {
     };
     assert_eq!([13, 10].map(fails), [false, true]);
 }
+
+#[test]
+fn an_epoch_may_start_in_a_gap_only_if_the_cleaner_removes_first_batches() {
+    use broker_types::LeaderEpoch;
+    let fails = |rules_off: &[crate::Rule], cleaned, start| {
+        let cleaned_below = [(partition(1), Offset(cleaned))].into();
+        let ctx = Context { rules_off: rules_off.into(), cleaned_below, ..Context::default() };
+        // Offset 13 is removed, and the next epoch has the batch after it.
+        let mut end = EndState { partitions: vec![well()], ..EndState::default() };
+        let replica = &mut end.partitions[0].replicas[0];
+        replica.batches.remove(4);
+        replica.batches[4].leader_epoch = LeaderEpoch(7);
+        replica.epoch_starts =
+            Some(vec![(BatchEnd::default().leader_epoch, Offset(0)), (LeaderEpoch(7), Offset(start))]);
+        replica.segments = None;
+        fired(&converged(&end, &ctx)).contains(&"epoch-cache")
+    };
+    let off = [crate::Rule::CleanerKeepsEpochStarts];
+    assert_eq!(
+        [fails(&off, 20, 13), fails(&off, 20, 12), fails(&off, 13, 13), fails(&[], 20, 13)],
+        [false, true, true, true]
+    );
+}

@@ -259,3 +259,34 @@ fn a_record_that_an_unclean_election_brought_back_can_be_lost_again() {
     };
     assert_eq!([2, 1].map(losses_of), [2, 0]);
 }
+
+#[test]
+fn a_coordinator_that_answers_before_its_commit_must_commit_that_state_next() {
+    let is_explained = |rules_off: &[crate::Rule], next| {
+        let states = [GroupState::Stable, next, GroupState::Empty].map(|state| [group("billing", 1, state), Waits(10)]);
+        let (role, code) = (ClientRole::Member("billing".into()), ErrorCode::GroupIdNotFound);
+        let (since, at) = (SimTime(1_000_000_000), SimTime(5_000_000_000));
+        let failure = ClientFailure { client: "member-1".to_owned(), role, code, since, at, was_disturbed: false };
+        observe(Context { rules_off: rules_off.into(), ..ctx() }, &states.concat()).can_follow_from_fault(&failure)
+    };
+    assert!(is_explained(&[crate::Rule::GroupErrorsAwaitCommit], GroupState::Empty));
+    assert!(!is_explained(&[crate::Rule::GroupErrorsAwaitCommit], GroupState::Stable));
+    assert!(!is_explained(&[], GroupState::Empty));
+}
+
+#[test]
+fn a_replica_that_has_lost_records_may_be_eligible_only_until_it_registers() {
+    let fails = |registers| {
+        let mut story = story();
+        story.extend([
+            eligible_leaders(),
+            Says(102, 0, changed(Some(2), 1, 3, &[2, 3])),
+            Lost(3, LossKind::PowerLoss),
+            Says(3, 1, loaded(1)),
+            Says(102, 0, registered(registers, 1000)),
+            Says(102, 0, eligible(changed(Some(2), 1, 4, &[2]), &[3])),
+        ]);
+        fired(&observe(ctx(), &story).finish(&EndState::default())).contains(&"eligible-leaders")
+    };
+    assert_eq!([1, 3].map(fails), [false, true]);
+}

@@ -112,3 +112,23 @@ fn a_step_of_the_hosts_wall_clock_shows() {
     });
     assert_eq!(seen.output, "5\n");
 }
+
+#[test]
+fn a_hole_needs_no_space_and_only_a_changed_file_needs_a_sync() {
+    let ended = |fault: sim::DiskFault, last: &str| {
+        let (folder, script) = (folder(), format!("echo a > /data/f; sync /data/f; sleep 2; {last} || exit 5"));
+        let mut program = program(folder.path(), &["sh", "-c", &script]);
+        program.disk_folders = vec!["/data".into()];
+        in_world(1, |world| async move {
+            let guest = Guest::start(&world, "guest", program, None);
+            world.sleep(Duration::from_secs(1)).await;
+            world.install(sim::Fault::Disk(guest.host, fault));
+            guest.ended(&world).await
+        })
+        .end
+    };
+    let (failing, expected) =
+        (sim::DiskFault::SyncError { ppm: 1_000_000 }, [0, 5].map(|code| Some(End::Exited(code))));
+    assert_eq!(["truncate -s 1M /data/f", "echo b >> /data/f"].map(|last| ended(sim::DiskFault::Full, last)), expected);
+    assert_eq!(["sync /data/f", "echo b >> /data/f; sync /data/f"].map(|last| ended(failing.clone(), last)), expected);
+}
