@@ -3,8 +3,9 @@
 use reports::RunReport;
 use std::collections::BTreeSet;
 
-/// A sign that only the files show.
+/// Signs that only the files show.
 pub(crate) const WROTE_UNREGISTERED: &str = "a leader wrote before its process was registered";
+pub(crate) const UNEVEN_REPLICAS: &str = "a partition lacked a member, and had not as many replicas as partition 0";
 
 struct Bug {
     /// Its ticket, or its page in docs/findings.
@@ -70,7 +71,7 @@ const BUGS: &[Bug] = &[
         title: "a partition without a leader never gets the marker of a transaction",
         fixed_in: None,
         checks: &["aborted-read", "conservation", "hanging-transaction", "torn-transaction", "transform-once"],
-        effects: Some(&["compacted-last-value", "transactions-decided"]),
+        effects: Some(&["canaries", "compacted-last-value", "transactions-decided"]),
         sign: &["while trying to send transaction markers", "likely deleted already"],
     },
     Bug {
@@ -173,6 +174,14 @@ const BUGS: &[Bug] = &[
         checks: &["isr-full"],
         effects: Some(OUTAGE),
         sign: &["TimeIndex.lambda$maybeAppend"],
+    },
+    Bug {
+        name: "minimum-isr-of-partition-0",
+        title: "the controller caps min.insync.replicas by the replicas of another partition",
+        fixed_in: None,
+        checks: &["eligible-leaders"],
+        effects: Some(&[]),
+        sign: &[UNEVEN_REPLICAS],
     },
 ];
 

@@ -10,7 +10,7 @@ mod known;
 mod settings;
 mod warm;
 
-pub(crate) use known::{WROTE_UNREGISTERED, name_known_bug};
+pub(crate) use known::{UNEVEN_REPLICAS, WROTE_UNREGISTERED, name_known_bug};
 
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};

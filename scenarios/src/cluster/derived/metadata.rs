@@ -116,6 +116,11 @@ impl Deriver {
             let Observation::PartitionChanged(fact) = change else { continue };
             // Apache Kafka goes on listing a broker that a reassignment has removed, but does not elect it.
             fact.elr = fact.elr.iter().copied().filter(|node| fact.replicas.contains(node)).collect();
+            let (first, count) = (TopicIdPartition { partition: 0, ..fact.partition }, fact.replicas.len());
+            if fact.isr.len() < count && self.image.partition(first).is_some_and(|first| first.replicas.len() != count)
+            {
+                self.shared.with(|inner| inner.signs.insert(crate::apache::UNEVEN_REPLICAS));
+            }
             let was_elected = self.epochs.insert(fact.partition, fact.leader_epoch) == Some(fact.leader_epoch);
             self.elected.extend(
                 fact.leader.filter(|_| !was_elected).map(|leader| ((fact.partition, fact.leader_epoch), leader)),
