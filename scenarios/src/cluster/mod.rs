@@ -437,7 +437,7 @@ impl Cluster {
                     Box::pin(async move {
                         let running = Running::start(&observer.world, &shared, node);
                         if shared.joins(node) {
-                            replace_voters_by_addresses(&mut properties, software.apache.is_some().then_some(node));
+                            replace_voters_by_addresses(&mut properties);
                         }
                         if let Some(kafka) = &software.apache {
                             let (world, shared) = (observer.world.clone(), shared.clone());
@@ -644,14 +644,9 @@ pub(crate) fn properties(scenario: &Scenario, node: NodeId) -> BTreeMap<String, 
     properties
 }
 
-/// Apache Kafka finds no leader while it asks itself, so its own node is `left_out`.
-fn replace_voters_by_addresses(properties: &mut BTreeMap<String, String>, left_out: Option<NodeId>) {
+fn replace_voters_by_addresses(properties: &mut BTreeMap<String, String>) {
     let voters = properties.remove("controller.quorum.voters").unwrap_or_default();
-    let others = voters
-        .split(',')
-        .filter_map(|voter| voter.split_once('@'))
-        .filter(|(id, _)| id.parse().ok().map(NodeId) != left_out);
-    let addresses: Vec<&str> = others.map(|(_, address)| address).collect();
+    let addresses: Vec<&str> = voters.split(',').filter_map(|voter| Some(voter.split_once('@')?.1)).collect();
     properties.insert("controller.quorum.bootstrap.servers".to_owned(), addresses.join(","));
 }
 
