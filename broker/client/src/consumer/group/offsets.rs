@@ -311,10 +311,9 @@ impl Commit {
             }
             // These errors can follow a failed replication of an offset that is already in the log.
             Ok(_) => {
-                self.is_doubtful |= matches!(
-                    code,
-                    ErrorCode::CoordinatorNotAvailable | ErrorCode::NotCoordinator | ErrorCode::UnknownServerError
-                );
+                use ErrorCode::{CoordinatorNotAvailable, NotCoordinator, UnknownServerError};
+                let mut codes = self.facts.offsets.iter().filter_map(|offset| offset.error).chain([code]);
+                self.is_doubtful |= codes.any(|code| matches!(code, CoordinatorNotAvailable | NotCoordinator | UnknownServerError));
             }
             Err(_) => {}
         }

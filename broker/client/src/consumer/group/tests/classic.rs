@@ -188,6 +188,26 @@ fn a_commit_is_repeated_at_the_new_coordinator_and_never_overtaken() {
 }
 
 #[test]
+fn a_commit_is_in_doubt_if_any_of_its_partitions_is() {
+    let outcome = |second| {
+        let mut member = Member::with(config(Assignor::Range), &[0, 1]);
+        member.machine.commit(member.now, [0, 1].map(|index| offset(&TopicPartition::new("t", index), 11)).into());
+        member.run();
+        let (token, Request::OffsetCommit(request)) = member.take(ApiKey::OffsetCommit) else { unreachable!() };
+        let results = [(0, ErrorCode::UnknownTopicOrPartition), (1, second)];
+        let partitions = results.map(|(partition, error)| PartitionResult { partition, error }).into();
+        let topics = vec![OffsetCommitTopicResult { topic: request.topics[0].topic.clone(), partitions }];
+        member.respond(token, Response::OffsetCommit(OffsetCommitResponse { throttle_time_ms: 0, topics }));
+        let Some(Finished::Commit(_, Err(error))) = member.machine.take_finished().into_iter().next() else {
+            panic!("the commit has not failed");
+        };
+        error.error.outcome
+    };
+    assert_eq!(outcome(ErrorCode::CoordinatorNotAvailable), crate::Outcome::Indeterminate);
+    assert_eq!(outcome(ErrorCode::UnknownTopicOrPartition), crate::Outcome::Definite);
+}
+
+#[test]
 fn a_commit_moves_to_the_new_generation_while_its_partition_is_held() {
     let mut member = Member::with(config(Assignor::CooperativeSticky), &[0, 1]);
     member.later(3000);
