@@ -6,7 +6,7 @@ import sys
 from concurrent.futures import ThreadPoolExecutor
 
 from applications import COPIES, EXAMPLES, trial
-from testbed import TALLY, expect
+from testbed import KAFKA_LIBS, TALLY, expect
 
 NEWEST = "4.3.1"
 FINDINGS = EXAMPLES.parent.parent / "docs" / "findings"
@@ -16,6 +16,30 @@ BUGS = [
     ("quorum-leader-cut-off", "KAFKA-15489", "3.6.2", "3.7.0"),
     ("power-loss-after-deletion", "KAFKA-16541", "3.7.1", "3.8.0"),
     ("crash-at-new-log", "KAFKA-16814", "3.7.0", "3.7.1"),
+]
+# The findings on the newest release: a file in docs/findings or a scenario of the catalog, a check, and the bug's name.
+SHOWN = [
+    ("recovery-deletes-segments", "lost-write", "recovery-deletes-segments"),
+    ("empty-time-index-expires-records", "deleted-segments", "empty-time-index-expires-records"),
+    ("unregistered-broker-writes", "replicas-equal", "unregistered-broker-writes"),
+    ("voter-sync-error-then-power-loss", "metadata-leader-completeness", "failed-sync-loses-metadata"),
+    ("replaced-reassignment-never-ends", "reassignments-end", "replaced-reassignment-never-ends"),
+    ("late-registration", "brokers-unfenced", "late-registration"),
+    ("torn-transaction", "torn-transaction", "KAFKA-20734"),
+    ("coordinator-forgets-assignors", "fatal-error", "coordinator-forgets-assignors"),
+    ("offline-partition-forgets-its-leaders", "leader-everywhere", "offline-partition-forgets-its-leaders"),
+    ("late-isr-change-loses-records", "leader-completeness", None),
+    ("new-replica-repeats-deleted-record", "duplicate", None),
+]
+# Each needs a rule of the derived facts that our own broker does not exercise.
+PASSING = [
+    "assignment-during-shutdown",
+    "idle-partitions",
+    "revoked-partitions-return",
+    "static-leader-misses-partitions",
+    "truncation-into-a-gap",
+    "uncommitted-downgrade",
+    "voters-change",
 ]
 
 
@@ -45,9 +69,23 @@ def finds(folder, scenario, ticket, faulty, fixed):
     expect(code == 0, fixed, report["verdict"], report["reasons"], report["violations"])
 
 
-def shows(folder, scenario, name):
-    code, report, _ = trial(folder, "run", FINDINGS / f"{scenario}.toml", "--seed", 1, "--kafka", NEWEST, "--no-files")
-    expect((code, report["kafka"]["known_bug"]) == (10, name), report["verdict"], report["violations"])
+def shows(folder, scenario, check, name):
+    file = FINDINGS / f"{scenario}.toml"
+    arguments = [file if file.exists() else scenario, "--seed", 1, "--kafka", NEWEST, "--no-files"]
+    code, report, _ = trial(folder, "run", *arguments)
+    failed = {violation["check"] for violation in report["violations"]}
+    expect(code == 10 and check in failed and report["kafka"]["known_bug"] == name, report["kafka"], failed)
+
+
+def program_shows(folder, sentence, *command):
+    arguments = [FINDINGS / "one-broker.toml", "--seed", 1, "--kafka", NEWEST, "--no-files"]
+    code, report, _ = trial(folder, "run", *arguments, "--", *command)
+    expect(code == 10 and sentence in str(report["violations"]), report["verdict"], report["violations"])
+
+
+def passes(folder, scenario):
+    code, report, _ = trial(folder, "run", scenario, "--seed", 1, "--kafka", NEWEST, "--no-files")
+    expect(code == 0, report["verdict"], report["reasons"], report["violations"])
 
 
 def with_application(folder):
@@ -65,6 +103,12 @@ def apache_checks(folder, is_sample):
     if not is_sample:
         for bug in BUGS:
             TALLY.check(f"{bug[1]} fails on {bug[2]}, and passes on {bug[3]}", finds, folder, *bug)
-        TALLY.check(f"{NEWEST} tears a transaction", shows, folder, "torn-transaction", "KAFKA-20734")
-        TALLY.check(f"{NEWEST} forgets assignors", shows, folder, *["coordinator-forgets-assignors"] * 2)
-        TALLY.check(f"{NEWEST} forgets leaders", shows, folder, *["offline-partition-forgets-its-leaders"] * 2)
+        for finding in SHOWN:
+            TALLY.check(f"{NEWEST} fails {finding[0]}", shows, folder, *finding)
+        for sentence, *command in [
+            ("has 2 of 3 partitions", "java", "-cp", f"{KAFKA_LIBS}/*", FINDINGS / "StaticLeader.java"),
+            ("which another member owns", sys.executable, FINDINGS / "removed_member.py"),
+        ]:
+            TALLY.check(f"{command[-1].name} shows its finding", program_shows, folder, sentence, *command)
+        for scenario in PASSING:
+            TALLY.check(f"{NEWEST} passes {scenario}", passes, folder, scenario)
