@@ -313,7 +313,8 @@ impl Commit {
             Ok(_) => {
                 use ErrorCode::{CoordinatorNotAvailable, NotCoordinator, UnknownServerError};
                 let mut codes = self.facts.offsets.iter().filter_map(|offset| offset.error).chain([code]);
-                self.is_doubtful |= codes.any(|code| matches!(code, CoordinatorNotAvailable | NotCoordinator | UnknownServerError));
+                self.is_doubtful |=
+                    codes.any(|code| matches!(code, CoordinatorNotAvailable | NotCoordinator | UnknownServerError));
             }
             Err(_) => {}
         }
