@@ -4,7 +4,7 @@ use super::Deriver;
 use super::replicas::Key;
 use crate::cluster::log_dir;
 use broker_core::coordinator::Batch;
-use broker_types::observation::{BrokerRegistered, DirectoryOffline};
+use broker_types::observation::{BrokerRegistered, DirectoryOffline, IsrCommitted};
 use broker_types::{DirectoryId, NodeId, Observation, Observer, TopicIdPartition};
 use broker_wire::record_batch::RecordBatch;
 use broker_wire::records::RecordError;
@@ -125,12 +125,22 @@ impl Deriver {
             self.elected.extend(
                 fact.leader.filter(|_| !was_elected).map(|leader| ((fact.partition, fact.leader_epoch), leader)),
             );
-            changed.push(fact.partition);
+            let (partition, leader_epoch, partition_epoch) = (fact.partition, fact.leader_epoch, fact.partition_epoch);
+            changed
+                .push((fact.leader, IsrCommitted { partition, leader_epoch, partition_epoch, isr: fact.isr.clone() }));
         }
         if !changes.is_empty() {
             self.observer(node).replayed(base, changes);
         }
-        for partition in changed {
+        for (leader, fact) in changed {
+            let partition = fact.partition;
+            // The same batch can replace a leader, which still gets this ISR in the answer to its proposal.
+            if self.image.partition(partition).is_some_and(|known| known.leader_epoch > fact.leader_epoch)
+                && let Some(leader) = leader
+                && self.leading(leader, partition).is_some_and(|(_, epoch)| epoch == fact.leader_epoch)
+            {
+                self.report(leader, fact);
+            }
             let replicas = self.replicas.values_mut().filter(|replica| replica.partition == partition);
             replicas.for_each(|replica| replica.fetching.clear());
             self.report_isr(partition);
