@@ -144,6 +144,8 @@ pub(super) async fn of_cluster(round: &mut Round<'_>) -> Option<()> {
     ] {
         alter(round, (GROUP, name.as_str()), &[(SET, SESSION, &value.to_string())], false, error).await?;
     }
+    // Apache Kafka refuses less than half, and more than twice, the current number.
+    let threads = round.number("log.cleaner.threads", 1).max(1).to_string();
     for (resource, change, error) in [
         ((GROUP, name.as_str()), (DELETE, SESSION, ""), E::None),
         ((GROUP, name.as_str()), (SET, "color", "red"), E::InvalidConfig),
@@ -152,7 +154,7 @@ pub(super) async fn of_cluster(round: &mut Round<'_>) -> Option<()> {
         ((BROKER, "first"), (SET, "log.cleaner.threads", "1"), E::InvalidRequest),
         ((BROKER, ""), (SET, "node.id", "7"), E::InvalidRequest),
         ((BROKER, ""), (SET, "log.cleaner.io.max.bytes.per.second", "fast"), E::InvalidRequest),
-        ((BROKER, ""), (SET, "log.cleaner.threads", "1"), E::None),
+        ((BROKER, ""), (SET, "log.cleaner.threads", threads.as_str()), E::None),
     ] {
         alter(round, resource, &[change], false, error).await?;
     }
