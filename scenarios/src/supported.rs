@@ -2,7 +2,9 @@
 
 use crate::apache::{Apache, Software, release};
 use crate::cluster::derived;
-use crate::file::{Action, Cluster, EventKind, GroupProtocol, Predicate, Scenario, Subject, Target, Trigger, Workload};
+use crate::file::{
+    Action, Cluster, ConfigValue, EventKind, GroupProtocol, Predicate, Scenario, Subject, Target, Trigger, Workload,
+};
 use crate::swarm;
 use broker_types::NodeId;
 use broker_types::lean::LeanSort;
@@ -75,7 +77,17 @@ impl Software {
 impl Apache {
     fn refused_in(&self, scenario: &Scenario) -> Vec<(String, String)> {
         let written: Vec<&String> = scenario.cluster.config.keys().collect();
-        self.refused_keys(&written, &crate::cluster::properties(scenario, NodeId(1)))
+        let mut all = self.refused_keys(&written, &crate::cluster::properties(scenario, NodeId(1)));
+        let number = |value: Option<&ConfigValue>| value?.to_string().trim().parse::<i64>().ok();
+        let (least, most) = ("min.compaction.lag.ms", "log.cleaner.max.compaction.lag.ms");
+        if let Some(limit) = number(scenario.cluster.config.get(most))
+            && let Some(topic) = scenario.all_topics().find(|topic| {
+                !topic.config.contains_key("max.compaction.lag.ms") && number(topic.config.get(least)) > Some(limit)
+            })
+        {
+            all.push((most.to_owned(), format!("it is below {least} of the topic {}", topic.name)));
+        }
+        all
     }
 
     /// Removes what a draw can do without. Otherwise only the draws with few faults and settings would run.
