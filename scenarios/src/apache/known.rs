@@ -71,7 +71,7 @@ const BUGS: &[Bug] = &[
         title: "a partition without a leader never gets the marker of a transaction",
         fixed_in: None,
         checks: &["aborted-read", "conservation", "hanging-transaction", "torn-transaction", "transform-once"],
-        effects: Some(&["canaries", "compacted-last-value", "transactions-decided"]),
+        effects: Some(&["canaries", "compacted-last-value", "contiguity", "transactions-decided"]),
         sign: &["while trying to send transaction markers", "likely deleted already"],
     },
     Bug {
@@ -169,9 +169,9 @@ const BUGS: &[Bug] = &[
     },
     Bug {
         name: "full-time-index",
-        title: "a follower stops copying when it overfills a small time index",
+        title: "a follower or the cleaner stops when it overfills a small time index",
         fixed_in: None,
-        checks: &["isr-full"],
+        checks: &["cleanup-progress", "isr-full"],
         effects: Some(OUTAGE),
         sign: &["TimeIndex.lambda$maybeAppend"],
     },
