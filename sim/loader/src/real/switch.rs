@@ -1,8 +1,10 @@
 //! Enters and leaves the guest's code without Linux.
 
-use super::trap::{Context, STACK, STACK_SIZE};
 use core::sync::atomic::AtomicU64;
 use core::sync::atomic::Ordering::Relaxed;
+
+pub(super) const STACK_SIZE: usize = 1 << 20;
+pub(super) static mut STACK: [u8; STACK_SIZE] = [0; STACK_SIZE];
 
 // Statics are private to each process.
 static mut REGISTERS: [u64; 18] = [0; 18];
@@ -61,17 +63,17 @@ pub(super) fn registers() -> [u64; 18] {
 }
 
 /// Runs a thread. The loader's stack is abandoned, so nothing on it may need a drop.
-pub(super) fn resume(context: &mut Context) -> ! {
+pub(super) fn resume(registers: [u64; 18], vectors: &mut [u8]) -> ! {
     const PROTECTION_KEYS: u32 = 1 << 9;
     /// The arithmetic flags and the direction.
     const OWN_FLAGS: u64 = 0xcd5;
     // Linux has noted there which parts the area has room for.
-    let parts = context.vectors[472..].first_chunk().map_or(0, |bytes| u32::from_le_bytes(*bytes));
-    VECTORS[0].store(context.vectors.as_mut_ptr() as u64, Relaxed);
+    let parts = vectors[472..].first_chunk().map_or(0, |bytes| u32::from_le_bytes(*bytes));
+    VECTORS[0].store(vectors.as_mut_ptr() as u64, Relaxed);
     VECTORS[1].store((parts & !PROTECTION_KEYS).into(), Relaxed);
     // SAFETY: as in `registers`. The heap aligns a block to its size, and this one stays in place while its thread runs.
     unsafe {
-        REGISTERS = context.registers;
+        REGISTERS = registers;
         REGISTERS[crate::abi::FLAGS] &= OWN_FLAGS;
         leave_loader()
     }

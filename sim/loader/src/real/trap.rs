@@ -104,9 +104,6 @@ static HAS_WRFSBASE: AtomicBool = AtomicBool::new(false);
 /// A tick has interrupted the loader.
 static HAS_TICKED: AtomicBool = AtomicBool::new(false);
 
-pub(super) const STACK_SIZE: usize = 1 << 20;
-pub(super) static mut STACK: [u8; STACK_SIZE] = [0; STACK_SIZE];
-
 core::arch::global_asm!(".globl leave_handler", "leave_handler: mov eax, 15; syscall; ud2");
 
 unsafe extern "C" {
@@ -231,7 +228,7 @@ fn run_next<S: System>() -> ! {
             }
             Next::Resume(context) => {
                 set_thread_pointer(context.thread_pointer);
-                switch::resume(context);
+                switch::resume(context.registers, &mut context.vectors);
             }
             Next::Pass { to, has_ended } => {
                 pass_turn(to);
@@ -267,7 +264,7 @@ fn install_traps<S: System>() {
         instruction(6, 0, 0x0003_0000),
     ];
     let program = [filter.len() as u64, filter.as_ptr() as u64];
-    let stack = [&raw mut STACK as u64, 0, STACK_SIZE as u64];
+    let stack = [&raw mut switch::STACK as u64, 0, switch::STACK_SIZE as u64];
     let flags = SA_SIGINFO | SA_ONSTACK | SA_NODEFER | SA_RESTART | SA_RESTORER;
     let action = [on_signal::<S> as *const () as u64, flags, leave_handler as *const () as u64, 0];
     switch::on_entry(on_direct_call::<S>);
