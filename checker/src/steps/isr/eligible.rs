@@ -162,7 +162,7 @@ impl EligibleLeaders {
     fn incomplete(&self, source: Source<'_>, set: &ReplicaSet, fact: &PartitionChanged) -> Option<String> {
         let committed = set.committed()?;
         let elected = fact.leader.filter(|_| self.candidate(fact) == Candidate::Eligible);
-        fact.elr.iter().copied().chain(elected).filter(|node| !self.unregistered.contains(node)).find_map(|node| {
+        fact.elr.iter().copied().filter(|node| !self.unregistered.contains(node)).chain(elected).find_map(|node| {
             let log = set.log_of(node)?;
             let differs = log.first_difference(committed, committed.start(), committed.end());
             let offset = differs.or((log.end() < committed.end()).then_some(log.end()))?;
