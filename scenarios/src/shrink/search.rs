@@ -90,7 +90,8 @@ fn as_regression(scenario: &mut Scenario, check: &str, seed: u64) {
 /// The number of reasons for which `trial run` would refuse a valid file.
 fn objections(scenario: &Scenario) -> usize {
     let by_nodes = usize::from(crate::cluster::refused_by_nodes(scenario).is_some());
-    unmet_needs(scenario, MAX_MEMORY).len() + refused_workloads(scenario).len() + by_nodes
+    let by_broker = scenario.cluster.software.refusals(scenario).len();
+    unmet_needs(scenario, MAX_MEMORY).len() + refused_workloads(scenario).len() + by_nodes + by_broker
 }
 
 impl Search<'_> {
@@ -193,6 +194,11 @@ impl Search<'_> {
 
     /// Continues with the first candidate that fails in the same way with one of `tries` seeds, and returns its index.
     fn adopt_if(&mut self, candidates: &[Scenario], tries: u64, accept: impl Fn(&Outcome) -> bool) -> Option<usize> {
+        // An edit goes through a file, which does not name the broker.
+        let mut candidates = candidates.to_vec();
+        for one in &mut candidates {
+            one.cluster.software.clone_from(&self.best.scenario.cluster.software);
+        }
         let (mut indexes, mut attempts) = (Vec::new(), Vec::new());
         for (index, scenario) in candidates.iter().enumerate().filter(|(_, scenario)| self.can_run(scenario)) {
             // The measurement has seeds of its own, which the search has not selected for.

@@ -56,6 +56,20 @@ fn only_what_the_failure_needs_remains_even_if_that_takes_another_seed() {
 }
 
 #[test]
+fn every_candidate_runs_on_the_broker_of_the_original() {
+    let mut scenario: Scenario = LARGE.parse().unwrap();
+    scenario.cluster.software.is_derived = true;
+    let simulate: Simulate = |scenario, seed, bug| {
+        assert!(scenario.cluster.software.is_derived);
+        wipe_and_pause(scenario, seed, bug)
+    };
+    let job = Job { scenario: &scenario, application: None, seed: 100, bug: None, jobs: 1, runs: RUNS };
+    let shrunk = super::search::search(&job, &simulate, &mut |_| true).unwrap();
+    assert_eq!(shrunk.scenario.steps.len(), 2);
+    assert!(shrunk.command("smallest.toml".as_ref()).contains("--derive-facts"));
+}
+
+#[test]
 fn a_small_budget_is_kept_and_gives_the_same_file_with_any_number_of_jobs() {
     let [one, four] = [1, 4].map(|jobs| shrink(wipe_and_pause, jobs, 20));
     assert_eq!((one.to_toml(), one.spent), (four.to_toml(), four.spent));
