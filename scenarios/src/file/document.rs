@@ -44,6 +44,9 @@ impl Node {
     pub(crate) fn short(scenario: &Scenario) -> Node {
         let full = Node::full(scenario);
         let mut short = full.clone();
+        // A file does not name the broker.
+        let mut scenario = scenario.clone();
+        scenario.cluster.software = super::Cluster::default().software;
         let is_late = |field: &Field<'_>| field.section == "step" && field.path.get(1) >= Some(&MAX_SHORTENED_STEPS);
         for field in full.fields().iter().rev().filter(|field| !is_late(field)) {
             let time = field.value.time().filter(|time| time.0.as_secs() > 0 && time.0.subsec_nanos() > 0);
@@ -52,7 +55,7 @@ impl Node {
             for value in [None].into_iter().chain(in_seconds) {
                 let mut changed = short.clone();
                 changed.set(&field.path, value);
-                if changed.scenario().as_ref() == Some(scenario) {
+                if changed.scenario().as_ref() == Some(&scenario) {
                     short = changed;
                     break;
                 }

@@ -65,7 +65,7 @@ fn every_candidate_runs_on_the_broker_of_the_original() {
     };
     let job = Job { scenario: &scenario, application: None, seed: 100, bug: None, jobs: 1, runs: RUNS };
     let shrunk = super::search::search(&job, &simulate, &mut |_| true).unwrap();
-    assert_eq!(shrunk.scenario.steps.len(), 2);
+    assert_eq!(shrunk.to_toml(), shrink(wipe_and_pause, 1, RUNS).to_toml());
     assert!(shrunk.command("smallest.toml".as_ref()).contains("--derive-facts"));
 }
 
