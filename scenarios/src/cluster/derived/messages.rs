@@ -224,9 +224,6 @@ impl Deriver {
 
     fn isr_proposed(&mut self, node: NodeId, request: &AlterPartitionRequest) -> Option<()> {
         for fact in proposals(request) {
-            if self.image.partition(fact.partition).is_some_and(|known| known.partition_epoch < fact.partition_epoch) {
-                self.single_voter_answered(node);
-            }
             let is_current =
                 self.image.partition(fact.partition).is_some_and(|known| known.partition_epoch == fact.partition_epoch);
             if is_current && self.leading(node, fact.partition).is_some_and(|(_, epoch)| epoch == fact.leader_epoch) {
