@@ -25,7 +25,7 @@ SHOWN = [
     ("voter-sync-error-then-power-loss", "metadata-leader-completeness", "failed-sync-loses-metadata"),
     ("replaced-reassignment-never-ends", "reassignments-end", "replaced-reassignment-never-ends"),
     ("late-registration", "brokers-unfenced", "late-registration"),
-    ("torn-transaction", "torn-transaction", "KAFKA-20734"),
+    ("torn-transaction", "aborted-read", "KAFKA-20734"),
     ("coordinator-forgets-assignors", "fatal-error", "coordinator-forgets-assignors"),
     ("offline-partition-forgets-its-leaders", "leader-everywhere", "offline-partition-forgets-its-leaders"),
     ("late-isr-change-loses-records", "leader-completeness", None),
