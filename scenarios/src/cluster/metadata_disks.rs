@@ -1,6 +1,6 @@
 //! Which part of the metadata log is safe on the disk of each voter.
 
-use super::DATA;
+use super::METADATA_FOLDER;
 use super::replica_files::named;
 use broker_types::observation::Appended;
 use broker_types::{NodeId, Observation, Offset, TopicIdPartition};
@@ -39,14 +39,15 @@ impl MetadataDisks {
     pub(super) fn safe_end(&mut self, world: &World, node: NodeId, host: HostId) -> Offset {
         let (segment, position, end) = self.0.entry(node).or_insert_with(|| {
             // A snapshot is synced before it gets its name, and stands for the records below it.
-            let (disk, folder) = (world.disk_snapshot(host), format!("{DATA}/__cluster_metadata-0/"));
-            let ends = disk.names_after(&folder).filter(|name| name.ends_with(".checkpoint"));
+            let disk = world
+                .files_snapshot(host, METADATA_FOLDER, &|name| name.ends_with(".log") || name.ends_with(".checkpoint"));
+            let ends = disk.names_after(METADATA_FOLDER).filter(|name| name.ends_with(".checkpoint"));
             let end = ends.filter_map(|name| name.split_once('-')?.0.parse().ok()).max().unwrap_or(0);
-            let segment = named(&disk, &folder, ".log").into_iter().rfind(|base| *base <= end).unwrap_or(end);
+            let segment = named(&disk, METADATA_FOLDER, ".log").into_iter().rfind(|base| *base <= end).unwrap_or(end);
             (Offset(segment), 0, Offset(end))
         });
         let read = |segment: Offset, position| {
-            world.synced_from(host, format!("{DATA}/__cluster_metadata-0/{:020}.log", segment.0), position)
+            world.synced_from(host, format!("{METADATA_FOLDER}{:020}.log", segment.0), position)
         };
         let mut synced = read(*segment, *position);
         loop {

@@ -49,6 +49,7 @@ use tokio::sync::oneshot;
 
 /// The first log directory of every node, each on its own disk.
 pub const DATA: &str = "/data";
+const METADATA_FOLDER: &str = "/data/__cluster_metadata-0/";
 const BROKER_PORT: u16 = 9092;
 const CONTROLLER_PORT: u16 = 9093;
 
@@ -701,22 +702,25 @@ impl WorldObserver {
     /// Shows the judge the files that a fact is about, while they are still there.
     fn check_files(&self, inner: &mut Inner, fact: &Observation) -> Option<()> {
         let (judge, node, at) = (inner.judge.as_mut()?, self.node, crate::recorder::moment(self.world.now()));
-        let disk = || self.world.disk_snapshot(self.host);
+        let logs = |folder: &str, also: &str| {
+            self.world.files_snapshot(self.host, folder, &|name| name.ends_with(".log") || name.ends_with(also))
+        };
         let rules = |id: TopicIdPartition, decided: Decided| {
             Some(inner.settings.removal_rules(inner.view.names.get(&id.topic)?, node, decided.metadata_end))
         };
         match *fact {
             Observation::Expired(_) | Observation::Cleaned(_) if self.is_derived => {}
             Observation::Expired(ref fact) => {
-                let segments = removals::segments(&disk(), &inner.view.folder(node, fact.partition));
-                match segments {
+                let folder = inner.view.folder(node, fact.partition);
+                match removals::segments(&logs(&folder, ".log"), &folder) {
                     Some(segments) => judge.expired(at, node, fact, rules(fact.partition, fact.decided)?, &segments),
                     // Bit rot has hit a record, and retention does not read it.
                     None => judge.deletion_requested(fact.partition, fact.until),
                 }
             }
             Observation::Cleaned(ref fact) => {
-                let (disk, name) = (disk(), inner.view.folder(node, fact.partition));
+                let name = inner.view.folder(node, fact.partition);
+                let disk = logs(&name, ".log.cleaned");
                 let new = removals::batches(&disk, &name, fact.from, "log.cleaned");
                 match (removals::segments(&disk, &name), new, rules(fact.partition, fact.decided)) {
                     (Some(old), Some(new), Some(rules)) => judge.rewritten(at, node, fact, rules, (&old, &new)),
@@ -726,7 +730,8 @@ impl WorldObserver {
             Observation::LogLoaded(ref log) if judge.has_unknown_batches(node, log.partition) => {
                 inner.view.names.get(&log.partition.topic)?;
                 let folder = inner.view.folder(node, log.partition);
-                let batches = replica_files::read_replica(&disk(), &folder, node, log.high_watermark).batches;
+                let disk = self.world.folder_snapshot(self.host, &folder).unwrap_or_default();
+                let batches = replica_files::read_replica(&disk, &folder, node, log.high_watermark).batches;
                 // The folder may be that of an earlier copy in another directory.
                 if batches.last().map(|last| last.leader_epoch) == log.last_epoch {
                     judge.log_read(node, log.partition, &batches);
@@ -734,7 +739,8 @@ impl WorldObserver {
             }
             Observation::SnapshotWritten(SnapshotWritten { end, epoch, .. })
             | Observation::SnapshotLoaded(SnapshotLoaded { end, epoch, .. }) => {
-                judge.snapshot_compared(at, node, end, inner.replays.compare(&disk(), end, epoch)?);
+                let disk = logs(METADATA_FOLDER, &removals::snapshot_name(end, epoch));
+                judge.snapshot_compared(at, node, end, inner.replays.compare(&disk, end, epoch)?);
             }
             _ => {}
         }

@@ -1,6 +1,6 @@
 //! Reads the files of a node at the moment in which it removes records or reports a snapshot, and passes them to the judge.
 
-use super::DATA;
+use super::METADATA_FOLDER;
 use super::replica_files::named;
 use broker_core::metadata::MetadataImage;
 use broker_types::{LeaderEpoch, Offset, OffsetAndEpoch};
@@ -65,12 +65,11 @@ pub(super) struct Replays(BTreeMap<Offset, MetadataImage>);
 impl Replays {
     /// Returns the first difference between a snapshot and the replay. Without a result, the records of that replay are not known.
     pub(super) fn compare(&mut self, disk: &DiskSnapshot, end: Offset, epoch: LeaderEpoch) -> Option<Option<String>> {
-        let folder = format!("{DATA}/__cluster_metadata-0/");
         if !self.0.contains_key(&end) {
-            let image = self.replay(disk, &folder, end)?;
+            let image = self.replay(disk, METADATA_FOLDER, end)?;
             self.0.insert(end, image);
         }
-        let path = format!("{folder}{:020}-{:010}.checkpoint", end.0, epoch.0);
+        let path = format!("{METADATA_FOLDER}{}", snapshot_name(end, epoch));
         Some(match read_snapshot(disk, &path, OffsetAndEpoch { offset: end, epoch }) {
             Ok(snapshot) => difference(&snapshot, &self.0[&end]),
             Err(error) => Some(format!("{path} cannot be read: {error}")),
@@ -91,6 +90,10 @@ impl Replays {
         }
         (image.end().offset == end).then_some(image)
     }
+}
+
+pub(super) fn snapshot_name(end: Offset, epoch: LeaderEpoch) -> String {
+    format!("{:020}-{:010}.checkpoint", end.0, epoch.0)
 }
 
 fn read_snapshot(disk: &DiskSnapshot, path: &str, end: OffsetAndEpoch) -> Result<MetadataImage, Box<dyn Error>> {

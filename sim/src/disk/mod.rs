@@ -345,11 +345,13 @@ impl HostDisk {
     }
 
     /// The same for the files in one folder.
-    pub(crate) fn folder_snapshot(&self, folder: &str) -> Option<DiskSnapshot> {
+    pub(crate) fn folder_snapshot(&self, folder: &str, is_wanted: &dyn Fn(&str) -> bool) -> Option<DiskSnapshot> {
         let tree = &mut lock(&self.state).tree;
-        let entries = tree.find(Path::new(folder)).and_then(|inode| tree.dir(inode)).ok()?.entries.clone();
-        let file = |(name, inode)| Some((format!("{folder}{name}"), tree.file(inode).ok()?.data.cache.clone()));
-        Some(DiskSnapshot(entries.into_iter().filter_map(file).collect()))
+        let entries = &tree.find(Path::new(folder)).and_then(|inode| tree.dir(inode)).ok()?.entries;
+        let wanted = entries.iter().filter(|(name, _)| is_wanted(name));
+        let wanted: Vec<_> = wanted.map(|(name, inode)| ([folder, name].concat(), *inode)).collect();
+        let file = |(path, inode)| Some((path, tree.file(inode).ok()?.data.cache.clone()));
+        Some(DiskSnapshot(wanted.into_iter().filter_map(file).collect()))
     }
 
     pub(crate) fn flip_bit(&self, path: &str, bit: u64) {
@@ -380,8 +382,8 @@ fn rot(state: &mut State, fault: &DiskFault, part: &str, bits: u32, mut rng: Cha
     u64::from(bits)
 }
 
-/// The files of a host at one point in time. It shares the data with the disk, so creating it is cheap.
-#[derive(Clone)]
+/// The files of a host at one point in time. It shares all but the last few KiB of each file with the disk.
+#[derive(Clone, Default)]
 pub struct DiskSnapshot(BTreeMap<String, rope::Rope>);
 
 impl DiskSnapshot {

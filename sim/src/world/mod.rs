@@ -326,7 +326,13 @@ impl World {
     /// Like [`Self::disk_snapshot`], for the files in one folder, whose path ends with a slash. `None` if it does not exist.
     #[must_use]
     pub fn folder_snapshot(&self, host: HostId, folder: &str) -> Option<DiskSnapshot> {
-        self.0.host(host).disk.folder_snapshot(folder)
+        self.0.host(host).disk.folder_snapshot(folder, &|_| true)
+    }
+
+    /// Like [`Self::folder_snapshot`], for the files whose name is wanted. Empty if the folder does not exist.
+    #[must_use]
+    pub fn files_snapshot(&self, host: HostId, folder: &str, is_wanted: &dyn Fn(&str) -> bool) -> DiskSnapshot {
+        self.0.host(host).disk.folder_snapshot(folder, is_wanted).unwrap_or_default()
     }
 
     /// Calls `listener` with the path of each file or folder that a process of `host` may have changed or synced. The disk is
