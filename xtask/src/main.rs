@@ -1,5 +1,5 @@
 //! The development tasks of this repository: `cargo xtask check`, `cargo xtask tidy`, `cargo xtask museum`,
-//! `cargo xtask coverage`, `cargo xtask bench`, `cargo xtask figures`, `cargo xtask guided`, `cargo xtask dist`.
+//! `cargo xtask mutants`, `cargo xtask coverage`, `cargo xtask bench`, `cargo xtask figures`, `cargo xtask guided`, `cargo xtask dist`.
 
 mod bench;
 mod check;
@@ -9,6 +9,7 @@ mod figures;
 mod guided;
 mod llvm;
 mod museum;
+mod mutants;
 mod run;
 mod tidy;
 
@@ -33,6 +34,8 @@ enum Task {
     Tidy,
     /// Check that `trial` finds each planted bug, and that the scenario passes without it
     Museum(museum::MuseumArgs),
+    /// Measure how many mechanical mutations of the broker the swarm finds
+    Mutants(mutants::MutantsArgs),
     /// List the lines of broker/core and broker/server that a campaign never runs
     Coverage(coverage::CoverageArgs),
     /// Compare the speed and the memory of `trial` with those of another commit
@@ -57,6 +60,7 @@ fn main() -> ExitCode {
         Task::Check(args) => check::check(&root, &args),
         Task::Tidy => tidy::tidy(&root),
         Task::Museum(args) => museum::museum(&root, &args),
+        Task::Mutants(args) => mutants::mutants(&root, &args),
         Task::Coverage(args) => coverage::coverage(&root, &args),
         Task::Bench(args) => bench::bench(&root, &args),
         Task::Figures(args) => figures::figures(&root, &args),
