@@ -86,6 +86,11 @@ pub(crate) fn phrase(fault: &FaultLine, timeline: &Timeline) -> String {
     let (target, one) = (&fault.target, nodes.len() <= 1);
     let verb = |singular: &str, plural: &str| format!("{who} {}", if one { singular } else { plural });
     match fault.kind.as_str() {
+        _ if let Some((rest, point)) = target.strip_suffix(']').and_then(|text| text.split_once(" ["))
+            && point.contains(" /") =>
+        {
+            format!("{} {point}", phrase(&FaultLine { target: rest.to_owned(), ..fault.clone() }, timeline))
+        }
         "kill-command" => verb("is killed", "are killed"),
         "hold-requests" => format!("requests are held: {target}"),
         "refuse-requests" => format!("requests are refused: {target}"),

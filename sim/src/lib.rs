@@ -86,7 +86,7 @@ mod world;
 pub use crate::{
     clock::ClockFault,
     config::Config,
-    disk::{DiskConfig, DiskFault, DiskSnapshot},
+    disk::{DiskConfig, DiskFault, DiskPoint, DiskSnapshot},
     effects::{Effects, FaultId},
     fault::Fault,
     network::{ConnectionId, LinkConfig, NetworkConfig, NetworkFault, NetworkTap, Sent, TapVerdict},

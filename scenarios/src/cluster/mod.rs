@@ -406,6 +406,7 @@ impl Cluster {
         for node in scenario.cluster.node_ids() {
             let host = world.add_node(&node_name(node), Arc::new(|_, _| Box::pin(async {})));
             hosts.insert(node, host);
+            events::watch_disk(&world, shared.clone(), node, host);
         }
         let checks_rules = crate::file::broken_rule(scenario).is_none();
         let voters: Arc<[_]> = scenario.cluster.controller_ids().map(|node| (node, hosts[&node])).collect();

@@ -2,7 +2,7 @@
 
 use super::Faults;
 use crate::cluster::events::Happened;
-use crate::file::{Event, EventKind, Trigger};
+use crate::file::{DISK_POINTS, Event, EventKind, Trigger};
 use broker_types::lean::LeanCollect;
 use sim::SimTime;
 use std::task::Poll;
@@ -38,7 +38,9 @@ impl Faults<'_> {
     pub(super) fn watch_events(&self) {
         let batches = self.rotting.iter().any(|rot| rot.awaits_batch).then_some(APPENDED);
         let watched = self.listening.iter().map(|(_, on)| on.event).chain(batches).lean_collect();
-        self.cluster.shared.events(|events| events.watched = watched);
+        let of_disks = self.listening.iter().filter(|(_, on)| matches!(on.event, EventKind::Disk(_)));
+        let files = of_disks.map(|(_, on)| (on.event, on.file.clone().unwrap_or_default())).collect();
+        self.cluster.shared.events(|events| (events.watched, events.watched_files) = (watched, files));
     }
 
     /// Counts the new events, and fires the steps whose turn it is.
@@ -56,17 +58,30 @@ impl Faults<'_> {
             }
             (self.event_node, self.event_instance) = (event.node, event.instance);
             for (index, mut on) in std::mem::take(&mut self.listening) {
-                on.nth -= u32::from(on.nth > 0 && self.is_match(&on, event));
-                if on.nth == 0 { self.fire(index) } else { self.listening.push((index, on)) }
+                on.nth -= u32::from(on.nth > 0 && self.is_match(&on, &event));
+                if on.nth == 0 { self.fire_on(index, &event) } else { self.listening.push((index, on)) }
             }
         }
         self.event_instance = None;
     }
 
-    fn is_match(&mut self, on: &Event, event: Happened) -> bool {
+    /// Fires a step, and notes the point of the disk in its records.
+    fn fire_on(&mut self, index: usize, event: &Happened) {
+        let before = self.records.len();
+        self.fire(index);
+        let point = DISK_POINTS.iter().find(|(point, ..)| event.kind == EventKind::Disk(Some(*point)));
+        if let Some(((.., when), path)) = point.zip(event.path.as_ref()) {
+            for record in self.records[before..].iter_mut().filter(|record| record.nodes == event.node.as_slice()) {
+                record.target += &format!(" [{when} {path}]");
+            }
+        }
+    }
+
+    fn is_match(&mut self, on: &Event, event: &Happened) -> bool {
         let shared = &self.cluster.shared;
         let name = || event.partition.map(|id| shared.judge(|judge| judge.context().partition_name(id)))?;
-        on.event == event.kind
+        on.event.includes(event.kind)
+            && on.file.as_ref().is_none_or(|part| event.path.as_ref().is_some_and(|path| path.contains(part)))
             && (on.api.is_any() || event.api == Some(on.api.key))
             && on.partition.as_ref().is_none_or(|partition| name() == Some(partition.0.to_string()))
             && on

@@ -8,6 +8,7 @@ use super::words;
 use broker_types::{Mark, Observation};
 use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
 use serde::{Serialize, Serializer};
+use sim::DiskPoint;
 use std::borrow::Cow;
 use std::fmt;
 use std::str::FromStr;
@@ -28,6 +29,9 @@ pub struct Event {
     #[serde(skip_serializing_if = "Api::is_any")]
     #[schemars(default = "Api::any")]
     pub api: Api,
+    /// With an event of the disk: only paths that contain this text count.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub file: Option<String>,
     /// 1 is the first one.
     #[schemars(default = "super::arguments::one", range(min = 1, max = 1_000_000))]
     pub nth: u32,
@@ -46,14 +50,24 @@ impl Event {
         });
         let partition = body.fields.get("partition").and_then(|_| body.partition());
         let (api, nth) = (body.api(), body.nth());
-        let (unused, help) = match event? {
-            EventKind::Request | EventKind::Response => ("partition", "a request can have several partitions"),
-            _ => ("api", "only `request` and `response` have an API"),
+        let file = body.fields.get("file").and_then(|value| value.text()).map(str::to_owned);
+        let own = match event? {
+            EventKind::Request | EventKind::Response => "api",
+            EventKind::Disk(_) => "file",
+            _ => "partition",
         };
-        if let Some(value) = body.fields.get(unused) {
-            value.contradicts(format!("`{unused}` cannot be combined with this event"), help);
+        let of_partition =
+            if own == "api" { "a request can have several partitions" } else { "write `file = \"orders-0/\"`" };
+        for (key, help) in [
+            ("partition", of_partition),
+            ("api", "only `request` and `response` have an API"),
+            ("file", "only the events of a disk have a file"),
+        ] {
+            if let Some(value) = body.fields.get(key).filter(|_| key != own) {
+                value.contradicts(format!("`{key}` cannot be combined with this event"), help);
+            }
         }
-        Some(Event { event: event?, node, partition, api: api?, nth: nth? })
+        Some(Event { event: event?, node, partition, api: api?, file, nth: nth? })
     }
 }
 
@@ -68,10 +82,20 @@ pub enum EventKind {
     Request,
     /// A response is about to reach an outside client.
     Response,
+    /// A point in the work of a node's disk; `None` stands for any.
+    Disk(Option<DiskPoint>),
 }
 
+/// The points of a disk, with their names in files and in reports.
+pub(crate) const DISK_POINTS: [(DiskPoint, &str, &str); 4] = [
+    (DiskPoint::Rename, "disk-rename", "after a rename to"),
+    (DiskPoint::Removal, "disk-removal", "after the removal of"),
+    (DiskPoint::Sync, "disk-sync", "during a sync of"),
+    (DiskPoint::FailedWrite, "disk-failed-write", "after a failed write to"),
+];
+
 impl EventKind {
-    /// All marks, then all observations that do not have the name of a mark, then the events of outside clients.
+    /// All marks, then all observations that do not have the name of a mark, then the events of outside clients and disks.
     pub fn all() -> impl Iterator<Item = EventKind> {
         let observations = Observation::NAMES.iter().copied().map(EventKind::Observation).filter(|kind| {
             let word = kind.to_string();
@@ -84,7 +108,13 @@ impl EventKind {
             .copied()
             .map(EventKind::Mark)
             .chain(observations)
-            .chain([EventKind::Request, EventKind::Response])
+            .chain([EventKind::Request, EventKind::Response, EventKind::Disk(None)])
+            .chain(DISK_POINTS.map(|(point, ..)| EventKind::Disk(Some(point))))
+    }
+
+    /// Whether a step that waits for this kind counts an event.
+    pub(crate) fn includes(self, event: EventKind) -> bool {
+        self == event || matches!((self, event), (EventKind::Disk(None), EventKind::Disk(_)))
     }
 
     fn words() -> Vec<String> {
@@ -96,6 +126,9 @@ impl fmt::Display for EventKind {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             EventKind::Mark(mark) => mark.fmt(f),
+            EventKind::Disk(point) => {
+                f.write_str(DISK_POINTS.iter().find(|row| Some(row.0) == *point).map_or("disk-point", |row| row.1))
+            }
             EventKind::Request => f.write_str("request"),
             EventKind::Response => f.write_str("response"),
             EventKind::Observation(name) => name.char_indices().try_for_each(|(at, letter)| {
@@ -130,6 +163,6 @@ impl JsonSchema for EventKind {
     }
 
     fn json_schema(_: &mut SchemaGenerator) -> Schema {
-        json_schema!({ "description": "A mark, a fact that a node reports, or a message of an outside client.", "enum": EventKind::words() })
+        json_schema!({ "description": "A mark, a fact that a node reports, a point in the work of its disk, or a message of an outside client.", "enum": EventKind::words() })
     }
 }

@@ -66,6 +66,7 @@ pub use cluster::{Cluster, Config, Omitted, Topic};
 pub use config_value::ConfigValue;
 pub use diagnostics::{Diagnostic, DiagnosticKind, Diagnostics};
 pub(crate) use document::{Field, Node};
+pub(crate) use event::DISK_POINTS;
 pub use event::{Event, EventKind};
 pub(crate) use kafka_configs::is_usable_setting;
 pub use kafka_configs::{ConfigKey, ConfigScope, config_keys};

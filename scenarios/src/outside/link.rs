@@ -65,6 +65,7 @@ impl Call {
             partition: None,
             api: self.api().map(ApiKey::code),
             instance: Some(self.instance),
+            path: None,
         };
         !std::mem::replace(&mut self.is_announced, true) && around.scene.shared.events(|events| events.announce(event))
     }

@@ -123,6 +123,26 @@ const PROTOCOLS: &[Protocol] = &[
     },
 ];
 
+/// Events of the disk, and parts of their paths. Without those, most would be about checkpoints and the metadata log.
+const DISK_WORK: &[(&str, &str)] = &[
+    ("rename", ""),
+    ("removal", ""),
+    ("sync", ""),
+    ("failed-write", "/"),
+    ("rename", "orders-"),
+    ("removal", "orders-"),
+    ("sync", "orders-"),
+    ("point", ".swap"),
+    ("point", ".deleted"),
+    ("point", ".snapshot"),
+    ("point", ".checkpoint"),
+    ("point", "-future"),
+    ("point", "-delete"),
+    ("point", "quorum-state"),
+    ("point", "leader-epoch"),
+    ("point", "cleanshutdown"),
+];
+
 /// The share of draws with an episode of one protocol, in percent.
 const CHANCE: u64 = 25;
 /// Long runs are rare, and only they can outlast the timeouts of clients.
@@ -143,6 +163,9 @@ pub(super) fn add(scenario: &mut Scenario, dice: &mut Dice, safety: Safety) {
     }
     if episodes.dice.percent(CHANCE) {
         episodes.do_and_undo();
+    }
+    for _ in 0..episodes.dice.of([0, 0, 1, 2, 4]) {
+        episodes.aim_at_disk();
     }
     episodes.let_time_pass();
 }
@@ -204,6 +227,15 @@ impl Episodes<'_> {
         for nth in 1..=self.dice.of([1, 2, 4, 6]) {
             self.at(start, &[word], &Target::All, by, Some((api, nth)));
         }
+    }
+
+    /// Stops a node in the middle of its work on files.
+    fn aim_at_disk(&mut self) {
+        let Some((event, file)) = self.dice.pick(DISK_WORK) else { return };
+        let nth = self.dice.spread(1, if file.is_empty() { 60 } else { 8 });
+        let trigger = format!("on = {{ event = 'disk-{event}', file = '{file}', nth = {nth} }}");
+        let down = self.dice.spread(100, 3000);
+        self.step(&trigger, &["power-loss", "power-loss", "crash"], &Target::EventNode, down, None);
     }
 
     /// A broker misses an operation and its opposite, so the metadata looks as before.

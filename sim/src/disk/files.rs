@@ -2,7 +2,7 @@
 
 use super::faults::Operation;
 use super::tree::{Inode, InodeId, Tree};
-use super::{DiskFault, HostDisk, State, io_error};
+use super::{DiskFault, DiskPoint, HostDisk, State, io_error};
 use crate::alarm::lock;
 use crate::process::Life;
 use crate::seed::below;
@@ -46,6 +46,7 @@ impl SimDisk {
             let entry = state.tree.parent_and_name(path)?;
             let due = self.disk.due(state);
             state.tree.remove(entry, due)?;
+            state.is_held = state.reach(DiskPoint::Removal, path);
             state.announce(path);
             state.tree.collect(self.disk.alarm.now(), false);
             Ok(())
@@ -115,9 +116,10 @@ impl Disk for SimDisk {
         self.act(from, |state| {
             state.announce(from);
             state.announce(to);
-            let (from, to) = (state.tree.parent_and_name(from)?, state.tree.parent_and_name(to)?);
+            let (old, new) = (state.tree.parent_and_name(from)?, state.tree.parent_and_name(to)?);
             let due = self.disk.due(state);
-            state.tree.rename(from, to, due)?;
+            state.tree.rename(old, new, due)?;
+            state.is_held = state.reach(DiskPoint::Rename, to);
             state.tree.collect(self.disk.alarm.now(), false);
             Ok(())
         })
@@ -142,6 +144,7 @@ impl Disk for SimDisk {
                 Err(error) => return self.disk.answer(&mut state, Operation::Sync, path, Err(error)),
             };
         let (generation, disk) = (state.generation, Arc::clone(&self.disk));
+        state.reach(DiskPoint::Sync, path);
         let delay = self.disk.sync_time(&mut state, path, 0);
         let (completer, completion) = Completion::pending();
         self.disk.after(&mut state, Operation::Sync, path.into(), delay, move || {
@@ -239,6 +242,7 @@ impl SimFile {
             }
             data.settle_due(now);
         })?;
+        state.is_held = outcome.is_err() && state.reach(DiskPoint::FailedWrite, &self.path);
         outcome
     }
 }
@@ -300,6 +304,7 @@ impl File for SimFile {
             DiskFault::SyncError { ppm } => Some(*ppm),
             _ => None,
         });
+        state.reach(DiskPoint::Sync, &self.path);
         let delay = self.disk.sync_time(&mut state, &self.path, dirty);
         let (generation, disk, inode, path) = (self.generation, Arc::clone(&self.disk), self.inode, self.path.clone());
         let (completer, completion) = Completion::pending();

@@ -12,12 +12,14 @@ pub(crate) mod crash;
 mod faults;
 mod files;
 mod page_cache;
+mod points;
 mod rope;
 #[cfg(test)]
 mod tests;
 mod tree;
 
 pub use faults::DiskFault;
+pub use points::DiskPoint;
 
 pub(crate) use files::SimDisk;
 
@@ -90,12 +92,20 @@ pub(crate) struct State {
     open_files: u32,
     max_open_files: u32,
     listener: Option<Listener>,
+    point_listener: Option<points::PointListener>,
+    /// The current operation must not complete at once.
+    is_held: bool,
 }
 
 /// See [`World::on_disk_change`](crate::World::on_disk_change).
 pub(crate) type Listener = Box<dyn Fn(&Path) + Send>;
 
 impl State {
+    /// Returns whether the listener wants to stop the process here.
+    fn reach(&self, point: DiskPoint, path: &Path) -> bool {
+        self.point_listener.as_ref().is_some_and(|listener| listener(point, path))
+    }
+
     fn announce(&self, path: &Path) {
         self.listener.iter().for_each(|listener| listener(path));
     }
@@ -129,6 +139,8 @@ impl HostDisk {
             open_files: 0,
             max_open_files: u32::MAX,
             listener: None,
+            point_listener: None,
+            is_held: false,
         };
         let name = name.to_owned();
         Arc::new(HostDisk { name, seed, config, alarm, events, effects, state: Mutex::new(state) })
@@ -194,11 +206,12 @@ impl HostDisk {
         path: &Path,
         outcome: io::Result<T>,
     ) -> Completion<T> {
-        if state.faults.is_empty() {
+        let is_held = std::mem::take(&mut state.is_held);
+        if state.faults.is_empty() && !is_held {
             return Completion::ready(outcome);
         }
         let delay = if operation == Operation::Change { Duration::ZERO } else { self.slowness(state, path) };
-        if delay.is_zero() && state.faults.stall(operation, path).is_none() {
+        if delay.is_zero() && !is_held && state.faults.stall(operation, path).is_none() {
             return Completion::ready(outcome);
         }
         let (completer, completion) = Completion::pending();
@@ -320,6 +333,10 @@ impl HostDisk {
 
     pub(crate) fn listen(&self, listener: Listener) {
         lock(&self.state).listener = Some(listener);
+    }
+
+    pub(crate) fn listen_for_points(&self, listener: Option<points::PointListener>) {
+        let _old = std::mem::replace(&mut lock(&self.state).point_listener, listener);
     }
 
     pub(crate) fn limit_open_files(&self, limit: u32) {

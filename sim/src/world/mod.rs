@@ -7,7 +7,7 @@ pub use env::SimEnv;
 use crate::alarm::{Alarm, lock};
 use crate::clock::HostClock;
 use crate::config::Config;
-use crate::disk::{DiskSnapshot, HostDisk};
+use crate::disk::{DiskPoint, DiskSnapshot, HostDisk};
 use crate::effects::{EffectCounters, Effects, FaultId};
 use crate::fault::Fault;
 use crate::host::{Host, Process};
@@ -339,6 +339,12 @@ impl World {
     /// locked meanwhile, so it must not use the world.
     pub fn on_disk_change(&self, host: HostId, listener: impl Fn(&Path) + Send + 'static) {
         self.0.host(host).disk.listen(Box::new(listener));
+    }
+
+    /// Calls `listener` at each [`DiskPoint`] of `host`. If it returns true, the operation does not complete at once, so a process
+    /// that it pauses goes no further. The disk is locked meanwhile.
+    pub fn on_disk_point(&self, host: HostId, listener: impl Fn(DiskPoint, &Path) -> bool + Send + 'static) {
+        self.0.host(host).disk.listen_for_points(Some(Box::new(listener)));
     }
 
     /// Whether a write has ever exceeded the capacity of a disk.
@@ -745,6 +751,8 @@ impl Shared {
     pub(crate) fn break_cycles(&self) {
         self.events.close();
         self.network.clear();
+        let hosts = lock(&self.hosts).clone();
+        hosts.iter().for_each(|host| host.disk.listen_for_points(None));
         let driver = lock(&self.driver).take();
         drop(driver);
     }

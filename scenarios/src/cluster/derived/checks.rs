@@ -107,6 +107,8 @@ pub(crate) fn is_seen(event: EventKind) -> bool {
     match event {
         EventKind::Mark(mark) => !UNSEEN_MARKS.contains(&mark),
         EventKind::Observation(name) => !UNSEEN_OBSERVATIONS.contains(&name),
+        // A guest hands its changes to the disk after its turn, so it cannot be stopped between two of them.
+        EventKind::Disk(_) => false,
         _ => true,
     }
 }
