@@ -294,6 +294,9 @@ pub struct RunArgs {
     /// Judges the history that is built from requests and responses, as `serve` does, instead of that of the workloads.
     #[arg(long)]
     pub from_wire: bool,
+    /// Adds the power loss of `explore --crash-points` at this point, from 1.
+    #[arg(long, value_name = "N", value_parser = clap::value_parser!(u32).range(1..=1_000_000))]
+    pub(crate) crash_point: Option<u32>,
     /// Writes no files. For runs whose result another process reads.
     #[arg(long, hide = true, conflicts_with_all = ["out", "log", "open"])]
     pub no_files: bool,
@@ -415,6 +418,9 @@ pub struct ExploreArgs {
     /// Runs the same seeds with each value of a key, and shows the results side by side. --seeds then counts for each value.
     #[arg(long, value_name = "KEY=A,B", value_parser = parse_comparison, conflicts_with = "swarm")]
     pub compare: Option<(String, Vec<String>)>,
+    /// Repeats one run with a power loss at each rename, removal, sync and failed write of its nodes. --seeds takes a sample.
+    #[arg(long, conflicts_with_all = ["swarm", "compare"], requires = "scenarios")]
+    pub(crate) crash_points: bool,
     /// Starts no more runs after the first failure.
     #[arg(long)]
     pub fail_fast: bool,

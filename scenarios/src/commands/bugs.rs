@@ -106,6 +106,7 @@ fn find(planted: &PlantedBug, seeds: u64, common: &Common) -> Result<ExitCode, E
         None => Named::swarm(),
     };
     let plan = Arc::new(Plan {
+        seed: None,
         settings: Vec::new(),
         scenarios: vec![named],
         campaign: 0,

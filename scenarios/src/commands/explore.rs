@@ -13,7 +13,7 @@ use super::signals::signals;
 use super::{NOTHING_SELECTED, TRY_AGAIN, USAGE};
 use crate::cli::{Common, ExploreArgs};
 use crate::explore::shard::Writer;
-use crate::explore::{Plan, Record, Summary};
+use crate::explore::{Plan, Record, Summary, crash_points};
 use crate::file::Scenario;
 use crate::outside::guests::Application;
 use execute::{Execution, signal_code};
@@ -74,12 +74,32 @@ fn plan(args: &ExploreArgs, application: Option<&Application>, common: &Common) 
     };
     let shard = args.shard.unwrap_or((0, 1));
     let jobs = jobs_for(args.jobs, scenarios.iter().map(|one| &one.scenario));
-    let plan = Plan { scenarios, campaign: args.campaign, runs, shard, jobs, bug, compare: true, settings };
+    let mut plan =
+        Plan { scenarios, campaign: args.campaign, runs, shard, jobs, bug, compare: true, settings, seed: None };
+    if args.crash_points {
+        aim_at_crash_points(&mut plan, args, application.is_some(), common)
+            .map_err(|why| super::guests::refuse(&why))?;
+    }
     if plan.own_runs() == Some(0) || args.time.is_some_and(|time| time.is_zero()) {
         eprintln!("trial: nothing to run: this shard has no runs");
         return Err(ExitCode::from(NOTHING_SELECTED));
     }
     Ok(plan)
+}
+
+/// Replaces the plan's scenario by one for each of its crash points.
+fn aim_at_crash_points(plan: &mut Plan, args: &ExploreArgs, has_command: bool, common: &Common) -> Result<(), String> {
+    let named = match &plan.scenarios[..] {
+        [one] if !one.is_swarm() && !has_command => one,
+        _ => return Err("--crash-points takes one scenario, and no command".to_owned()),
+    };
+    let seed = named.scenario.run.seed.filter(|_| plan.campaign == 0).unwrap_or(plan.run(0).1);
+    let (points, scenarios) = crash_points::scenarios(named, seed, plan.bug, args.seeds)?;
+    if !common.quiet {
+        eprintln!("{} · seed {seed:016x} · {}", named.scenario.name, counted(points, "crash point"));
+    }
+    (plan.seed, plan.runs, plan.scenarios) = (Some(seed), Some(scenarios.len() as u64), scenarios);
+    Ok(())
 }
 
 /// Runs the campaign and writes the file of its shard. Also returns an exit code if it ended early.
@@ -130,6 +150,7 @@ fn announce(plan: &Plan, earlier: u64) {
     let shard = if of > 1 { format!(" · shard {shard} of {of}") } else { String::new() };
     let what = match &plan.scenarios[..] {
         [one] if one.is_swarm() => "of the swarm".to_owned(),
+        _ if plan.seed.is_some() => "with a power loss each".to_owned(),
         all => format!("over {}", counted(all.len() as u64, "scenario")),
     };
     let earlier = if earlier > 0 { format!(" · continues after {}", counted(earlier, "run")) } else { String::new() };

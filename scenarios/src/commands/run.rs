@@ -5,7 +5,7 @@ use super::settings::Settings;
 use super::{color, guests, progress, recorded};
 use crate::apache::Software;
 use crate::cli::{Common, Format, Progress, RunArgs};
-use crate::explore::{Done, Ending, Summary};
+use crate::explore::{Done, Ending, Summary, crash_points};
 use crate::run::{Options, Phase, Status};
 use crate::simulated::{Simulated, simulate};
 use broker_types::lean::LeanCollect;
@@ -41,7 +41,7 @@ pub(super) fn load_or_draw(
 
 pub(super) fn run(args: &RunArgs, common: &Common) -> Result<ExitCode, ExitCode> {
     let application = guests::optional(&args.guests)?.map(Arc::new);
-    let settings = Settings::read(&args.settings)?;
+    let mut settings = Settings::read(&args.settings)?;
     if settings.software.apache.is_some() && (args.bug.is_some() || args.log.is_some()) {
         return Err(guests::refuse("--bug and --log apply only to our broker; kafka.log has the logs of Apache Kafka"));
     }
@@ -51,6 +51,11 @@ pub(super) fn run(args: &RunArgs, common: &Common) -> Result<ExitCode, ExitCode>
         Some(application) => guests::scenario(&args.scenario, application, common)?,
         None => load_or_draw(&args.scenario, args.seed, &settings.software, color(common))?,
     };
+    if let Some(nth) = args.crash_point {
+        crash_points::add(&mut loaded.scenario, nth);
+        loaded.text = loaded.scenario.to_toml();
+        settings.flags.extend([crash_points::FLAG.to_owned(), nth.to_string()]);
+    }
     settings.apply(&args.scenario, &mut loaded.scenario, args.until)?;
     let scenario = &loaded.scenario;
     let seed = args.seed.or(scenario.run.seed).unwrap_or_else(random_seed);

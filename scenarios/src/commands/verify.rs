@@ -63,6 +63,7 @@ pub(super) fn verify(args: &VerifyArgs, common: &Common) -> Result<ExitCode, Exi
     let software = super::settings::software(&args.broker)?;
     let scenarios = runnable(scenarios, &software, &|_| false)?;
     let plan = Plan {
+        seed: None,
         jobs: jobs_for(args.jobs, scenarios.iter().map(|one| &one.scenario)),
         scenarios,
         campaign: args.campaign,

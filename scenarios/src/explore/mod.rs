@@ -10,6 +10,7 @@
 //! **Processes.** [`Campaign`] runs on threads. The commands use worker processes instead, which send a `Record` of each run. A
 //! shard's file is a list of these records, and a [`Summary`] is their sum.
 
+pub(crate) mod crash_points;
 mod done;
 pub(crate) mod engines;
 mod plan;

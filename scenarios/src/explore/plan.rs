@@ -78,6 +78,8 @@ pub struct Plan {
     pub compare: bool,
     /// Empty, or the `KEY=VALUE` by which each scenario differs from the others. They then get the same seeds.
     pub settings: Vec<String>,
+    /// The seed of all runs, if they differ only in their crash points.
+    pub seed: Option<u64>,
 }
 
 /// What the results of a campaign state about its plan.
@@ -94,6 +96,8 @@ pub(crate) struct Identity {
     /// The version and the jars of Apache Kafka; empty for our broker.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub(crate) kafka: String,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) seed: Option<u64>,
 }
 
 impl Plan {
@@ -101,10 +105,16 @@ impl Plan {
         Identity {
             campaign: self.campaign,
             runs: self.runs,
+            seed: self.seed,
             shard: self.shard,
             kafka: self.scenarios.first().map(|one| one.scenario.cluster.software.identity()).unwrap_or_default(),
             bug: self.bug.map(|bug| bug.id().to_owned()),
-            scenarios: self.scenarios.iter().map(|one| one.named.clone()).collect(),
+            scenarios: self
+                .scenarios
+                .iter()
+                .take(self.seed.map_or(usize::MAX, |_| 1))
+                .map(|one| one.named.clone())
+                .collect(),
             compared: self
                 .settings
                 .iter()
@@ -125,7 +135,7 @@ impl Plan {
     #[must_use]
     pub fn run(&self, k: u64) -> (&Named, u64) {
         let at = usize::try_from(k % self.scenarios.len() as u64).unwrap_or(0);
-        (&self.scenarios[at], seed_of(self.campaign, k / self.settings.len().max(1) as u64))
+        (&self.scenarios[at], self.seed.unwrap_or(seed_of(self.campaign, k / self.settings.len().max(1) as u64)))
     }
 }
 

@@ -51,7 +51,7 @@ impl Header {
         let Identity { campaign, runs, shard: (shard, of), .. } = self.plan;
         record.k % of == shard
             && runs.is_none_or(|runs| record.k < runs)
-            && record.seed == format!("{:016x}", super::seed_of(campaign, record.k / self.plan.compared.len().max(1) as u64))
+            && record.seed == format!("{:016x}", self.plan.seed.unwrap_or(super::seed_of(campaign, record.k / self.plan.compared.len().max(1) as u64)))
             // The name becomes part of a path.
             && !record.scenario.contains('/')
     }

@@ -58,7 +58,9 @@ pub struct Witness {
 impl Witness {
     /// The name of the folder with the run's files.
     pub(crate) fn folder(&self) -> String {
-        format!("{}-{:016x}", self.scenario, self.seed)
+        let point = self.reproduce.split(' ').skip_while(|word| *word != super::crash_points::FLAG).nth(1);
+        let point = point.and_then(|nth| nth.parse::<u32>().ok()).map(|nth| format!("-at-{nth}")).unwrap_or_default();
+        format!("{}-{:016x}{point}", self.scenario, self.seed)
     }
 }
 

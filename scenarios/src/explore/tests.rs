@@ -13,7 +13,17 @@ fn plan(runs: u64, shard: (u64, u64)) -> Plan {
         flags: Vec::new(),
     };
     let scenarios = vec![named("idle"), named("smoke"), named("leader-crash")];
-    Plan { scenarios, campaign: 7, runs: Some(runs), shard, jobs: 2, bug: None, compare: false, settings: Vec::new() }
+    Plan {
+        scenarios,
+        campaign: 7,
+        runs: Some(runs),
+        shard,
+        jobs: 2,
+        bug: None,
+        compare: false,
+        settings: Vec::new(),
+        seed: None,
+    }
 }
 
 fn done(k: u64, verdict: Verdict, reason: &str, events: u64) -> Done {

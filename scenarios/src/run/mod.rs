@@ -105,6 +105,10 @@ pub(crate) fn run_with(
     options.status.enter(Phase::Judge);
     let checkpoints = outcome::checkpoints(&ended.trace);
     let notes = notes.lock().unwrap_or_else(PoisonError::into_inner);
+    if matches!(ended.end, sim::RunEnd::Finished(_)) {
+        let points = notes.shared.events(|events| events.disk_points);
+        options.status.disk_points.store(points, std::sync::atomic::Ordering::Relaxed);
+    }
     (outcome::report(&scenario, seed, options, ended, &notes), checkpoints)
 }
 

@@ -81,6 +81,8 @@ pub struct Status {
     pub read: AtomicU64,
     /// The planted branches that the run has reached.
     pub(crate) reached: Arc<Reached>,
+    /// The points of disks that steps have counted, once the run has ended.
+    pub(crate) disk_points: AtomicU64,
     world_cpu: std::sync::OnceLock<Duration>,
 }
 
