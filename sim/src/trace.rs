@@ -4,7 +4,7 @@
 //! final hash is the **fingerprint** of the run; intermediate values are kept as checkpoints, one every
 //! [`CHECKPOINT_EVERY`] events. The trace keeps only the most recent events, but the hash covers all of them. Events
 //! must not contain anything that depends on the real machine, such as wall-clock time, addresses, task ids, paths, or
-//! panic messages.
+//! panic messages. The hash also covers all bytes that hosts send to each other or write to their files.
 
 use crate::alarm::lock;
 use crate::process::HostId;
@@ -12,7 +12,7 @@ use crate::time::SimTime;
 use std::collections::VecDeque;
 use std::fmt;
 use std::sync::{Arc, Mutex};
-use xxhash_rust::xxh3::xxh3_128;
+use xxhash_rust::xxh3::{xxh3_64, xxh3_128};
 
 /// The number of events between two checkpoints.
 pub const CHECKPOINT_EVERY: u64 = 1024;
@@ -149,6 +149,13 @@ impl Trace {
     /// Records an event at `at`, or at the time of the previous event if that is later.
     pub(crate) fn record_at(&self, at: SimTime, host: HostId, kind: u16, payload: &[u8]) {
         lock(&self.0).record(at, host, kind, payload);
+    }
+
+    /// Adds data to the hash without an event.
+    pub fn absorb(&self, at: SimTime, data: &[u8]) {
+        let hash = &mut lock(&self.0).hash;
+        *hash = hash.rotate_left(64) ^ u128::from(xxh3_64(data) ^ at.0);
+        *hash = xxh3_128(&hash.to_le_bytes());
     }
 
     /// The number of events so far.

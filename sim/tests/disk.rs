@@ -259,3 +259,18 @@ fn removed_files_give_their_room_back() {
     })
     .expect_clean();
 }
+
+#[test]
+fn the_fingerprint_covers_what_is_written() {
+    let fingerprint = |text: &'static str| {
+        let outcome = sim::run(1, sim::Config::default(), move |world| async move {
+            let host = world.add_node("a", std::sync::Arc::new(|_, _| Box::pin(std::future::pending())));
+            world.start(host);
+            let file = world.env(host).unwrap().disk().open("/a".as_ref(), OpenMode::Create).await.unwrap();
+            file.append(vec![text.into()]).await.unwrap();
+        });
+        outcome.trace.fingerprint
+    };
+    assert_eq!(fingerprint("one"), fingerprint("one"));
+    assert_ne!(fingerprint("one"), fingerprint("two"));
+}

@@ -752,8 +752,9 @@ impl WorldObserver {
 impl Observer for WorldObserver {
     fn observe(&self, fact: Observation) {
         let at = self.world.now();
-        // Only the judge needs the places of these facts. The trace and the reports get them when they are committed.
+        // Only the judge needs the places of these facts. The events of the trace and the reports get them when they are committed.
         if matches!(fact, Observation::CoordinatorWrote(_) | Observation::CoordinatorRestored(_)) {
+            encode(&fact, |payload| self.world.trace().absorb(at, payload));
             let (at, incarnation) =
                 (crate::recorder::moment(at), u32::try_from(self.incarnation.0).unwrap_or(u32::MAX));
             return self.shared.with(|inner| {

@@ -95,10 +95,13 @@ pub(crate) fn run_with(
         let _cpu = options::WorldCpu(run_options.status.clone());
         let _logger = run_options.log.as_ref().and_then(|(filter, dir)| crate::logs::start(filter, dir, &world));
         let setup = boot::start_nodes(world, run_scenario, &run_options, run_notes);
-        if setup.cluster.inbox.is_none() {
-            return phases(&setup, schedule).await;
-        }
-        select(Box::pin(phases(&setup, schedule)), Box::pin(until_unreadable(&setup))).await.factor_first().0
+        let evidence = if setup.cluster.inbox.is_none() {
+            phases(&setup, schedule).await
+        } else {
+            select(Box::pin(phases(&setup, schedule)), Box::pin(until_unreadable(&setup))).await.factor_first().0
+        };
+        evidence.add_to_fingerprint(&setup.cluster.world);
+        evidence
     });
     // If the cluster never got ready, the gate still waits.
     drop(outside.and_then(|outside| outside.take_source()));

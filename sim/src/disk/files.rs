@@ -236,6 +236,7 @@ impl SimFile {
             for mut buffer in buffers {
                 buffer.truncate(usize::try_from(takes).unwrap_or(usize::MAX));
                 let step = buffer.len() as u64;
+                self.disk.trace.absorb(now, &buffer);
                 data.write(position, buffer, now + self.disk.config.write_back.draw(&mut state.rng));
                 takes -= step;
                 position += step;

@@ -28,6 +28,7 @@ use crate::effects::{EffectCounters, FaultId};
 use crate::seed::{DurationRange, Seed, below, chance_ppm};
 use crate::time::SimTime;
 use crate::timers::{Action, Timers};
+use crate::trace::Trace;
 use broker_env::Completion;
 use bytes::Bytes;
 use faults::{DiskFaults, Operation};
@@ -71,6 +72,7 @@ pub(crate) fn io_error() -> io::Error {
 
 /// A host's disk.
 pub(crate) struct HostDisk {
+    trace: Trace,
     name: String,
     seed: Seed,
     config: DiskConfig,
@@ -122,6 +124,7 @@ impl State {
 
 impl HostDisk {
     pub(crate) fn new(
+        trace: Trace,
         name: &str,
         seed: Seed,
         config: DiskConfig,
@@ -143,7 +146,7 @@ impl HostDisk {
             is_held: false,
         };
         let name = name.to_owned();
-        Arc::new(HostDisk { name, seed, config, alarm, events, effects, state: Mutex::new(state) })
+        Arc::new(HostDisk { trace, name, seed, config, alarm, events, effects, state: Mutex::new(state) })
     }
 
     fn count(&self, id: FaultId, effect: &'static str, by: u64) {

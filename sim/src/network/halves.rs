@@ -275,6 +275,7 @@ impl Net {
         conn.ends[side].sent += len as u64;
         let (from_host, to_host) = (conn.ends[side].host, conn.ends[other(side)].host);
         let is_tapped = from_host != to_host && len > 0;
+        parts.as_slice().iter().filter(|_| is_tapped).for_each(|bytes| self.trace.absorb(now, bytes));
         let verdict = match &mut self.tap {
             Some(tap) if is_tapped => tap.on_send(&Sent {
                 at: now,

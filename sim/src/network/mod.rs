@@ -41,6 +41,7 @@ use crate::process::HostId;
 use crate::seed::{DurationRange, Seed, below};
 use crate::time::SimTime;
 use crate::timers::{Action, Timers};
+use crate::trace::Trace;
 use connection::{Conn, Kernel};
 use dial::ListenQueue;
 use link::Link;
@@ -136,6 +137,7 @@ pub(crate) struct NetHost {
 
 /// The state that the network's lock protects.
 pub(crate) struct Net {
+    trace: Trace,
     pub(crate) config: NetworkConfig,
     seed: Seed,
     pub(crate) hosts: Vec<NetHost>,
@@ -157,6 +159,7 @@ pub(crate) struct Net {
 
 impl NetworkCore {
     pub(crate) fn new(
+        trace: Trace,
         config: NetworkConfig,
         seed: Seed,
         alarm: Arc<Alarm>,
@@ -164,6 +167,7 @@ impl NetworkCore {
         effects: Arc<Mutex<EffectCounters>>,
     ) -> Arc<Self> {
         let net = Net {
+            trace,
             config,
             seed,
             hosts: Vec::new(),

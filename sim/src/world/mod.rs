@@ -395,7 +395,9 @@ impl Shared {
         let alarm = Arc::new(Alarm::new());
         let events = Timers::new(Arc::clone(&alarm), None);
         let effects = Arc::<Mutex<EffectCounters>>::default();
+        let trace = Trace::new(config.trace_bytes);
         let network = NetworkCore::new(
+            trace.clone(),
             config.network.clone(),
             Seed(seed),
             Arc::clone(&alarm),
@@ -404,7 +406,7 @@ impl Shared {
         );
         let shared = Arc::new(Shared {
             seed: Seed(seed),
-            trace: Trace::new(config.trace_bytes),
+            trace,
             config,
             alarm,
             events,
@@ -454,6 +456,7 @@ impl Shared {
         let wall = i128::from(clocks.start.0) * 1_000_000 + i128::from(self.alarm.now().0) + skew;
         let clock = HostClock::new(self.alarm.now(), uptime, wall, ppm, Arc::clone(&self.effects));
         let disk = HostDisk::new(
+            self.trace.clone(),
             name,
             self.seed,
             self.config.disk.clone(),
