@@ -23,7 +23,7 @@ pub(crate) struct Cause {
     pub(crate) sentence: String,
     /// In order of time.
     pub(crate) lines: Vec<Line>,
-    /// What the first violation is based on, if the lines do not show it.
+    /// What the first violation is based on.
     pub(crate) evidence: Vec<String>,
 }
 
@@ -72,7 +72,14 @@ pub fn first_check(report: &RunReport) -> Option<&str> {
 pub fn failure(report: &RunReport) -> Option<String> {
     let first = first(report)?;
     let own = first.evidence.first().filter(|_| speaks_for_itself(first));
-    Some(own.map_or_else(|| sentence(report, first), |fact| capitalized(fact)))
+    Some(node_error(report, first) + &own.map_or_else(|| sentence(report, first), |fact| capitalized(fact)))
+}
+
+/// The first error that keeps a node down at the time of a violation, as a sentence and a space. Empty without one.
+fn node_error(report: &RunReport, violation: &Violation) -> String {
+    let end = violation.at_ns.filter(|_| !is_general(&violation.check)).map_or(Duration::MAX, Duration::from_nanos);
+    let error = report.timeline.node_errors.iter().filter(|(at, _)| *at <= end).min();
+    error.map(|(at, text)| format!("At {}, {}. ", moment(*at), text.trim_end_matches('.'))).unwrap_or_default()
 }
 
 /// The record that the first violation is about.
@@ -108,11 +115,12 @@ pub(crate) fn cause(report: &RunReport, verbose: bool) -> Option<Cause> {
     if !verbose {
         shorten(&mut lines);
     }
-    let mut evidence = if shows_violation && !verbose { Vec::new() } else { first.evidence.clone() };
+    let mut evidence = first.evidence.clone();
     let sentence = match speaks_for_itself(first) && !evidence.is_empty() {
         true => capitalized(&evidence.remove(0)),
         false => sentence(report, first),
     };
+    let sentence = node_error(report, first) + &sentence;
     evidence.extend(state);
     let mut seen = BTreeSet::new();
     evidence.retain(|line| seen.insert(line.clone()));
@@ -275,12 +283,12 @@ fn fault_number(index: usize, of: usize) -> String {
     format!("fault {} of {of}", index + 1)
 }
 
-/// The faults, and the events and losses of what is concerned, before a violation that no record explains.
+/// The faults, events and losses of what is concerned, before a violation that no record explains.
 fn before(report: &RunReport, first: &Violation, concern: &Concern<'_>) -> Vec<Line> {
     let timeline = &report.timeline;
     let end = first.at_ns.map_or(Duration::MAX, Duration::from_nanos);
     let all = merged(&timeline.faults);
-    let faults = all.iter().enumerate().filter(|(_, fault)| fault.from <= end);
+    let faults = all.iter().enumerate().filter(|(_, fault)| fault.from <= end && concern.is_hit_by(fault));
     let mut lines: Vec<Line> = faults
         .map(|(index, fault)| Line {
             at: Some(fault.from),

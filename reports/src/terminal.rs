@@ -33,7 +33,12 @@ pub fn render(report: &RunReport, color: bool, verbose: bool) -> String {
     match cause::cause(report, verbose) {
         Some(cause) => {
             self::cause(&mut text, &cause, &paint);
-            results(&mut text);
+            if verbose {
+                results(&mut text);
+            } else {
+                text.push_str(&account.render(false, &|sentence| paint.warn(sentence)));
+                allowed_reasons(&mut text, &report.checks);
+            }
         }
         None => {
             if !report.question.is_empty() {
@@ -96,6 +101,9 @@ fn events(text: &mut String, timeline: &Timeline, max_lines: usize) {
 /// What broke, and how it came to that.
 fn cause(text: &mut String, cause: &Cause, paint: &Paint) {
     let _ = writeln!(text, "{}", paint.head(&wrapped(&cause.sentence, 2)));
+    for line in &cause.evidence {
+        let _ = writeln!(text, "{}", wrapped(line, 4));
+    }
     for line in &cause.lines {
         let at = line.at.map_or_else(|| "…".to_owned(), moment);
         let sign = if line.is_violation { paint.bad("✗") } else { " ".to_owned() };
@@ -108,8 +116,14 @@ fn cause(text: &mut String, cause: &Cause, paint: &Paint) {
         let what = labeled(&" ".repeat(15), &line.text, 17);
         let _ = writeln!(text, "  {sign} {at:>9}  {}{note}", what.trim_start());
     }
-    for line in &cause.evidence {
-        let _ = writeln!(text, "{}", wrapped(line, 4));
+}
+
+/// One line, so that the allowed findings do not crowd out a violation.
+fn allowed_reasons(text: &mut String, checks: &[CheckLine]) {
+    let reasons = checks.iter().flat_map(|check| check.allowed.keys().chain(check.not_judged.keys()));
+    let reasons = Vec::from_iter(reasons.map(String::as_str).collect::<std::collections::BTreeSet<_>>()).join(", ");
+    if !reasons.is_empty() {
+        let _ = writeln!(text, "{}", wrapped(&format!("Allowed or not judged: {reasons}; -v explains them."), 2));
     }
 }
 
@@ -460,6 +474,18 @@ mod tests {
     #[test]
     fn a_violation_has_its_evidence() {
         insta::assert_snapshot!(render(&violated(), false, false));
+    }
+
+    #[test]
+    fn the_error_of_a_node_comes_first_and_other_nodes_faults_are_left_out() {
+        let mut report = violated();
+        report.timeline.node_errors.push((Duration::from_secs(8), "broker-2 cannot start: no space".to_owned()));
+        let other = FaultLine { nodes: vec![NodeId(3)], kind: "crash".to_owned(), ..report.timeline.faults[0].clone() };
+        report.timeline.faults.push(other);
+        let text = story(&report, false);
+        assert!(text.starts_with("  At 8.000s, broker-2 cannot start: no space. "), "{text}");
+        assert!(text.find("was acknowledged").unwrap() < text.find("broker-2 loses power").unwrap(), "{text}");
+        assert!(!text.contains("broker-3"), "{text}");
     }
 
     #[test]

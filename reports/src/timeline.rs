@@ -23,6 +23,9 @@ pub struct Timeline {
     pub resolution: Duration,
     /// When the processes of nodes started and ended, in order of time.
     pub processes: Vec<ProcessChange>,
+    /// The errors with which nodes have ended or failed to start, unless they have started since.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub node_errors: Vec<(Duration, String)>,
     /// What clients did, in order.
     pub history: History,
     /// Faults, in order of their start.

@@ -198,6 +198,7 @@ impl Broker {
             stopping,
             stop,
             failed: AtomicBool::new(false),
+            failure: Default::default(),
             disk,
             metadata,
             leader,
@@ -304,6 +305,12 @@ impl Broker {
     pub async fn stopped(&self) -> bool {
         let _ = self.node.stopping.clone().wait_for(|stop| *stop).await;
         self.node.failed.load(Ordering::Relaxed)
+    }
+
+    /// The error for which the node has stopped by itself.
+    #[must_use]
+    pub fn failure(&self) -> Option<&str> {
+        self.node.failure.get().map(String::as_str)
     }
 
     /// Shuts the node down cleanly: moves its leaderships to other brokers, closes its logs, and resigns as active controller.

@@ -63,6 +63,8 @@ pub(crate) struct Node {
     pub(crate) stop: watch::Sender<bool>,
     /// The node stops because of a failure.
     pub(crate) failed: AtomicBool,
+    /// The reason for that.
+    pub(crate) failure: std::sync::OnceLock<String>,
     /// That of `env`.
     pub(crate) disk: Arc<WatchedDisk>,
     /// The metadata this node has replayed.
@@ -166,7 +168,8 @@ impl Counters {
 
 impl Node {
     /// Stops the node because of a failure.
-    pub(crate) fn fail(&self) {
+    pub(crate) fn fail(&self, why: &str) {
+        self.failure.get_or_init(|| why.to_owned());
         self.failed.store(true, Ordering::Relaxed);
         self.stop.send(true);
     }
@@ -193,6 +196,7 @@ impl Node {
             return;
         }
         tracing::error!(%error, "the log directory failed; the node stops");
+        self.failure.get_or_init(|| error.to_string());
         self.observe(Observation::LogDirFailed(LogDirFailed));
         self.stop.send(true);
     }

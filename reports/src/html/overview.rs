@@ -37,6 +37,13 @@ pub(super) fn verdict(report: &RunReport) -> String {
     if let Some(reason) = reason.as_ref().or(report.reasons.first()) {
         let _ = write!(html, "<p class=\"reason\">{}</p>", Linked(reason));
     }
+    if let Some(first) = crate::cause::first(report) {
+        let _ = write!(
+            html,
+            "<p class=\"question\">{}</p>",
+            Text(&first.evidence[..first.evidence.len().min(3)].join("; "))
+        );
+    }
     if !report.timeline.application.is_empty() {
         let _ = write!(html, "<p class=\"question\">{}</p>", Text(&report.timeline.application.join(" ")));
     }

@@ -1,8 +1,9 @@
 //! The partitions, groups and transactional ids that a violation concerns. Its story leaves out the events of others.
 
-use crate::{Event, Timeline, What};
+use crate::fault::is_operation;
+use crate::{Event, FaultLine, Timeline, What};
 use broker_types::lean::LeanCollect;
-use broker_types::{CoordinatorKind, Observation, TopicIdPartition};
+use broker_types::{CoordinatorKind, NodeId, Observation, TopicIdPartition};
 use checker::{Lost, Violation};
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -15,6 +16,8 @@ pub(crate) struct Concern<'a> {
     /// The subject first, and the partitions of coordinators last.
     pub(crate) partitions: Vec<TopicIdPartition>,
     coordinated: Vec<(CoordinatorKind, &'a str)>,
+    /// The nodes that the evidence names, and all that have had a replica of the partitions.
+    nodes: BTreeSet<NodeId>,
 }
 
 impl<'a> Concern<'a> {
@@ -38,7 +41,34 @@ impl<'a> Concern<'a> {
                 partitions.push(*partition);
             }
         }
-        Concern { timeline, partitions, coordinated }
+        let named = timeline.nodes.iter().filter(|(_, name)| is_named(name) || violation.by.as_ref() == Some(name));
+        let mut nodes: BTreeSet<NodeId> = named.map(|(node, _)| *node).lean_collect();
+        for one in
+            timeline.observed.iter().filter(|one| one.fact.partition().is_some_and(|id| partitions.contains(&id)))
+        {
+            match &one.fact {
+                Observation::PartitionChanged(fact) => nodes.extend(&fact.replicas),
+                _ => nodes.extend([one.node]),
+            }
+        }
+        // Anything can keep a cluster from recovering.
+        if crate::is_general(&violation.check) {
+            nodes.clear();
+        }
+        Concern { timeline, partitions, coordinated, nodes }
+    }
+
+    /// Whether a fault had an effect, and not only on other nodes or topics.
+    pub(crate) fn is_hit_by(&self, fault: &FaultLine) -> bool {
+        let names = |topic: &String| fault.target.contains(topic.as_str());
+        let topics = &self.timeline.topics;
+        let is_elsewhere = if fault.nodes.is_empty() {
+            let mut own = self.partitions.iter().filter_map(|id| topics.get(&id.topic));
+            is_operation(fault) && !self.partitions.is_empty() && topics.values().any(names) && !own.any(names)
+        } else {
+            !self.nodes.is_empty() && !fault.nodes.iter().any(|node| self.nodes.contains(node))
+        };
+        fault.effects.values().any(|count| *count > 0) && !is_elsewhere
     }
 
     fn has(&self, kind: CoordinatorKind, name: &str) -> bool {

@@ -457,8 +457,7 @@ impl Cluster {
                         let mut config = match Config::from_properties(&properties) {
                             Ok(parsed) => Config { check_invariants: true, ..security::add_credential(parsed.config) },
                             Err(error) => {
-                                tracing::error!(%error, "the node cannot start");
-                                return;
+                                return running.fail("cannot start", &error);
                             }
                         };
                         (config.open_files, config.checks_rules) = (own.open_files, checks_rules);
@@ -467,19 +466,18 @@ impl Cluster {
                         if let Err(error) = broker_server::format(&env, &config, &cluster_id).await
                             && config.more_log_dirs.is_empty()
                         {
-                            tracing::error!(%error, "the node cannot be formatted");
-                            return;
+                            return running.fail("cannot be formatted", &error);
                         }
                         let mut broker = match Broker::start(env, observer, config).await {
                             Ok(broker) => broker,
                             Err(error) => {
-                                tracing::error!(%error, "the node cannot start");
-                                return;
+                                return running.fail("cannot start", &error);
                             }
                         };
                         let (stop, stopping) = oneshot::channel();
                         shared.with(|inner| {
                             inner.stoppers.insert(node, stop);
+                            inner.view.errors.remove(&node);
                             inner.started_with_edit(node);
                             if !software.is_derived {
                                 inner.metadata_views.insert(node, broker.metadata_view());
@@ -498,6 +496,8 @@ impl Cluster {
                             {
                                 shared.with(|inner| inner.unclean.remove(&node));
                             }
+                        } else if let Some(error) = broker.failure() {
+                            running.fail("stops with an error", &error);
                         }
                     })
                 }),
@@ -534,6 +534,12 @@ struct Running {
 }
 
 impl Running {
+    fn fail(&self, what: &str, error: &dyn std::fmt::Display) {
+        tracing::error!(%error, "the node {what}");
+        let (at, name) = (self.world.now().since(crate::recorder::START), node_name(self.node));
+        self.shared.with(|inner| inner.view.errors.insert(self.node, (at, format!("{name} {what}: {error}"))));
+    }
+
     fn start(world: &World, shared: &Arc<Shared>, node: NodeId) -> Self {
         shared.with(|inner| inner.view.process(world.now(), node, true));
         shared.with(|inner| inner.view.starts.insert(node, (world.now(), inner.view.metadata_end)));

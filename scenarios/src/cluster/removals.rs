@@ -110,10 +110,35 @@ fn metadata(batch: &RecordBatch) -> Result<Vec<MetadataRecord>, Box<dyn Error>> 
 }
 
 fn difference(snapshot: &MetadataImage, replay: &MetadataImage) -> Option<String> {
-    if snapshot == replay {
-        return None;
+    (snapshot != replay).then(|| {
+        let [field, ours, theirs] = first_difference(snapshot, replay);
+        format!("in {field}, the snapshot has `{ours}`, and a replay of the log has `{theirs}`")
+    })
+}
+
+/// The path of the first field in which two values differ, and both lines of their descriptions.
+pub(super) fn first_difference<T: std::fmt::Debug>(left: &T, right: &T) -> [String; 3] {
+    let (left, right, mut path) = (format!("{left:#?}"), format!("{right:#?}"), Vec::new());
+    for (left, right) in left.lines().zip(right.lines()) {
+        path.truncate((left.len() - left.trim_start().len()) / 4);
+        if left != right {
+            let field = path.into_iter().flatten().collect::<Vec<_>>().join(".");
+            return [&field, left, right].map(|text| text.trim().trim_end_matches(',').to_owned());
+        }
+        path.push(left.split_once(": ").map(|(name, _)| name.trim()).filter(|name| !name.starts_with([')', '}'])));
     }
-    let (ours, theirs) = (format!("{snapshot:#?}"), format!("{replay:#?}"));
-    let (ours, theirs) = ours.lines().zip(theirs.lines()).find(|(ours, theirs)| ours != theirs).unwrap_or_default();
-    Some(format!("where the snapshot has `{}`, a replay of the log has `{}`", ours.trim(), theirs.trim()))
+    Default::default()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_difference_names_its_field() {
+        let state = |last| {
+            BTreeMap::from([("a", BTreeMap::from([("isr", [1, 2])])), ("b", BTreeMap::from([("isr", [1, last])]))])
+        };
+        assert_eq!(first_difference(&state(2), &state(3)), ["\"b\".\"isr\"", "2", "3"]);
+    }
 }

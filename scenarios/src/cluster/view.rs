@@ -103,6 +103,8 @@ pub struct View {
     /// When the newest process of each node started, and `metadata_end` at that time.
     pub(crate) starts: BTreeMap<NodeId, (sim::SimTime, Offset)>,
     pub(super) awaited: Events,
+    /// See [`reports::Timeline::node_errors`].
+    pub(crate) errors: BTreeMap<NodeId, (Duration, String)>,
     /// The newest producer id of each transactional id.
     producers: BTreeMap<TransactionalId, ProducerId>,
     /// The partitions of each transaction that has not ended.

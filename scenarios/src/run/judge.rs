@@ -108,6 +108,7 @@ pub(super) fn judge(
     let of_nodes = evidence.shared.exits().into_iter().chain(unseen).chain(forced).collect();
     report.timeline = Timeline {
         coordinated: view.coordinated(),
+        node_errors: view.errors.into_values().collect(),
         events: view.events,
         events_dropped: view.events_dropped,
         observed: view.observed.kept,

@@ -51,10 +51,9 @@ async fn watch_leaderships(node: &Node) {
         match race(failures.changed(), node.env.timer(due)).await {
             First::Left(_) => due = node.env.mono() + node.config.settings.log_dir_failure_timeout,
             First::Right(()) if leads_lost() => {
-                tracing::error!(
-                    "no controller has learnt of the failed directory within log.dir.failure.timeout.ms; the node stops"
-                );
-                return node.fail();
+                let why = "no controller has learnt of the failed directory within log.dir.failure.timeout.ms";
+                tracing::error!("{why}; the node stops");
+                return node.fail(why);
             }
             First::Right(()) => due = MonoTime::NEVER,
         }

@@ -191,7 +191,7 @@ async fn register(node: &Arc<Node>, standing: &Standing, channel: &mut Controlle
                 Some(ErrorCode::None) => return Some(BrokerEpoch(body.broker_epoch)),
                 Some(error @ (ErrorCode::InconsistentClusterId | ErrorCode::UnsupportedVersion)) => {
                     tracing::error!(%error, "the controller does not accept this broker");
-                    node.fail();
+                    node.fail(&format!("the controller does not accept this broker: {error}"));
                     return None;
                 }
                 Some(error) => tracing::info!(%error, "registration refused; retrying"),

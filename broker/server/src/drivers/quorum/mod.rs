@@ -173,8 +173,8 @@ impl Quorum {
                 Ok(()) => {}
                 Err(Failure::Storage(error)) => return self.node.fail_log_dir(&error),
                 Err(Failure::Contradicted(evidence)) => {
-                    self.observe(MetadataContradicted { evidence: evidence.into() }.into());
-                    return self.node.fail();
+                    self.observe(MetadataContradicted { evidence: evidence.as_str().into() }.into());
+                    return self.node.fail(&evidence);
                 }
             }
             let wakeup = [self.raft.wakeup(), self.controller.as_ref().and_then(Controller::wakeup)];
