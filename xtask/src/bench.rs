@@ -26,7 +26,7 @@ pub(crate) struct BenchArgs {
     #[arg(long, default_value_t = ROUNDS, value_parser = clap::value_parser!(u32).range(1..))]
     rounds: u32,
     /// What to measure
-    #[arg(long, value_delimiter = ',', default_value = "bench,run,catalog,instructions,idle")]
+    #[arg(long, value_delimiter = ',', default_value = "bench,run,catalog,swarm,instructions,idle")]
     parts: Vec<Part>,
     /// Runs only every Nth scenario of the catalog
     #[arg(long, value_name = "N", default_value_t = 1, value_parser = clap::value_parser!(u16).range(1..))]
@@ -44,6 +44,8 @@ enum Part {
     Run,
     /// One seed for each scenario of the commit's catalog, except those that are slow or fail on purpose
     Catalog,
+    /// 200 draws of the commit's swarm, saved as files
+    Swarm,
     /// The instructions of leader-crash, if valgrind is installed
     Instructions,
     /// The rate of acks=all beside idle partitions
@@ -60,6 +62,7 @@ const FIGURES: &[(&str, &str)] = &[
 ];
 /// The number of scenarios that a build runs in one turn.
 const TURN: usize = 10;
+const DRAWS: u32 = 200;
 const ROUNDS: u32 = 3;
 const IDLE_PARTITIONS: u32 = 5000;
 
@@ -82,6 +85,7 @@ pub(crate) fn bench(root: &Path, args: &BenchArgs) -> Result<()> {
             Part::Bench => (0..args.rounds).try_for_each(|_| figures(&builds, &mut table)),
             Part::Run => (0..args.rounds).try_for_each(|_| short_and_long(&baseline, &builds, &mut table)),
             Part::Catalog => catalog(&baseline, args.every, &builds, &mut table),
+            Part::Swarm => swarm(&builds, &mut table),
             Part::Instructions => instructions(&baseline, &builds, &mut table),
             Part::Idle => idle(args.idle_partitions, &builds, &mut table),
         });
@@ -162,6 +166,31 @@ fn catalog(baseline: &Baseline, every: u16, builds: &[Build], table: &mut Table)
         table.add(&format!("{} scenarios of the catalog, CPU-seconds", files.len()), column, seconds);
     }
     ensure!(failures.is_empty(), "the times include runs that did not pass:\n{}", failures.join("\n"));
+    Ok(())
+}
+
+/// Each draw runs as in a campaign: with all checks, and without files.
+fn swarm(builds: &[Build], table: &mut Table) -> Result<()> {
+    if !builds[0].has_flag("explore", "--swarm")? {
+        eprintln!("    {} has no swarm", builds[0].name);
+        return Ok(());
+    }
+    let files = (1..=DRAWS).map(|seed| builds[0].save_draw(seed)).collect::<Result<Vec<_>>>()?;
+    let mut totals = vec![(0.0, 0.0); builds.len()];
+    for (campaign, turn) in files.chunks(TURN).enumerate() {
+        let (seeds, campaign) = (turn.len().to_string(), campaign.to_string());
+        let mut args = vec!["explore", "--jobs", "1", "--no-shrink", "--seeds", &seeds, "--campaign", &campaign];
+        args.extend(turn.iter().map(String::as_str));
+        for (build, (seconds, passes)) in builds.iter().zip(&mut totals) {
+            let run = build.run(&[], &args)?;
+            *seconds += run.cpu_seconds;
+            *passes += run.json["verdicts"]["pass"].as_f64().unwrap_or(0.0);
+        }
+    }
+    for (column, (seconds, passes)) in totals.into_iter().enumerate() {
+        table.add("draws of the swarm per CPU-hour", column, f64::from(DRAWS) * 3600.0 / seconds);
+        table.add(&format!("passes among {DRAWS} draws"), column, passes);
+    }
     Ok(())
 }
 

@@ -149,6 +149,14 @@ impl Build {
         Ok(output_of(help)?.contains(flag))
     }
 
+    /// Returns the name of the file.
+    pub(super) fn save_draw(&self, seed: u32) -> Result<String> {
+        let (mut show, name) = (Command::new(&self.binary), format!("draw-{seed}.toml"));
+        show.args(["scenario", "show", "swarm", "--seed", &seed.to_string()]);
+        fs::write(self.folder.join(&name), output_of(show)?)?;
+        Ok(name)
+    }
+
     /// Runs `trial` with `args`, inside the program `wrapper` unless that is empty.
     pub(super) fn run(&self, wrapper: &[&str], args: &[&str]) -> Result<Run> {
         let mut command = Command::new("time");
