@@ -4,12 +4,13 @@
 //! what a crash at that moment would have lost.
 
 use super::Shared;
-use crate::file::EventKind;
+use crate::file::{EventKind, Predicate};
 use broker_types::{NodeId, TopicIdPartition};
 use sim::{HostId, World};
 use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::task::{Context, Poll, Waker};
+use tokio::sync::Notify;
 
 #[derive(Clone, Debug)]
 pub(crate) struct Happened {
@@ -32,6 +33,8 @@ pub(crate) struct Events {
     pub(crate) watched_files: Vec<(EventKind, String)>,
     /// How many of those have happened.
     pub(crate) disk_points: u64,
+    /// The predicates that steps wait for, and what to notify when one holds.
+    pub(crate) predicates: (Vec<Predicate>, Arc<Notify>),
     /// The node and partition of the observation from which marks are being derived.
     pub(super) source: (Option<NodeId>, Option<TopicIdPartition>),
     pub(crate) happened: Vec<Happened>,
@@ -66,6 +69,19 @@ impl Events {
     pub(crate) fn poll(&mut self, cx: &Context<'_>) -> Poll<()> {
         self.runner = (!self.watched.is_empty()).then(|| cx.waker().clone());
         if self.happened.is_empty() { Poll::Pending } else { Poll::Ready(()) }
+    }
+}
+
+impl super::View {
+    /// Call this after each change that a predicate can depend on.
+    pub(super) fn check_predicates(&self) {
+        let (predicates, runner) = &self.awaited.predicates;
+        if predicates
+            .iter()
+            .any(|predicate| self.reading(&predicate.subject).is_some_and(|value| predicate.holds(value)))
+        {
+            runner.notify_one();
+        }
     }
 }
 

@@ -201,10 +201,12 @@ impl Shared {
     /// Counts a record that was acknowledged to its producer.
     pub fn acked(&self, partition: TopicIdPartition) {
         self.with(|inner| inner.view.acked(partition));
+        self.view(View::check_predicates);
     }
 
     pub(crate) fn acked_many(&self, partition: TopicIdPartition, records: usize) {
         self.with(|inner| inner.view.partitions.entry(partition).or_default().acked += records as u64);
+        self.view(View::check_predicates);
     }
 
     /// Counts an error that a producer got.
@@ -219,6 +221,7 @@ impl Shared {
                 _ => {}
             }
         });
+        self.view(View::check_predicates);
     }
 
     /// Counts the errors in a response to Produce, also those that the producer hides by a retry.
@@ -238,6 +241,7 @@ impl Shared {
 
     pub fn mark(&self, mark: Mark) {
         self.with(|inner| inner.view.mark(mark));
+        self.view(View::check_predicates);
     }
 
     /// Records a fatal error. The timeline leaves out the repetitions of a client that starts again and again.
@@ -772,6 +776,7 @@ impl Observer for WorldObserver {
         self.world.metered("trace", || encode(&fact, |payload| self.world.record(self.host, OBSERVATION, payload)));
         self.shared.with(|inner| {
             inner.view.observe(at, self.node, &fact);
+            inner.view.check_predicates();
             let events = &mut inner.view.awaited;
             if events.happened.last().is_some_and(|event| event.node == Some(self.node)) && self.world.pause(self.host)
             {

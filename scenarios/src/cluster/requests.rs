@@ -16,6 +16,7 @@ use std::io;
 use std::path::Path;
 use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::Duration;
+use tokio::sync::Notify;
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Message {
@@ -52,7 +53,7 @@ impl RequestFault {
 
 /// The request faults of a run, in the order in which they started.
 #[derive(Clone, Default)]
-pub struct RequestFaults(Arc<Mutex<Vec<RequestFault>>>);
+pub struct RequestFaults(Arc<Mutex<Vec<RequestFault>>>, Arc<Notify>);
 
 impl RequestFaults {
     /// Starts to watch the network if the run can have such a fault. Call it before the first connection exists: a watcher
@@ -116,9 +117,9 @@ impl RequestFaults {
         }
     }
 
-    /// Whether a fault still waits for its message.
-    pub fn is_waiting(&self) -> bool {
-        self.lock().iter().any(|fault| fault.countdown > 0)
+    /// Notified when a fault hits its message.
+    pub(crate) fn hits(&self) -> &Arc<Notify> {
+        &self.1
     }
 
     /// The hosts that have missed a message at or after this time.
@@ -153,6 +154,8 @@ struct Watcher {
     streams: Option<Streams>,
     /// The messages of the last write, until their arrival is known.
     sending: Vec<(SimTime, Flow)>,
+    /// Empty between two writes; kept for its capacity.
+    api_keys: Vec<i16>,
 }
 
 #[derive(Default)]
@@ -172,7 +175,7 @@ impl NetworkTap for Watcher {
             streams.add(sent);
         }
         let Exchange { requests, responses, open } = self.connections.entry(sent.connection).or_default();
-        let mut api_keys = Vec::new();
+        let api_keys = &mut self.api_keys;
         let (message, server) = if sent.by_initiator {
             requests.read(sent.bytes, |[_, _, _, _, key0, key1, _, _, id @ ..]: [u8; 12]| {
                 let api_key = i16::from_be_bytes([key0, key1]);
@@ -191,8 +194,10 @@ impl NetworkTap for Watcher {
             (Message::Response, sent.from)
         };
         let mut verdict = TapVerdict::Pass;
-        for api_key in api_keys {
-            self.sending.extend(traffic::flow(sent, api_key).map(|flow| (sent.at, flow)));
+        for api_key in api_keys.drain(..) {
+            if self.sample.is_some() {
+                self.sending.extend(traffic::flow(sent, api_key).map(|flow| (sent.at, flow)));
+            }
             for fault in self.faults.lock().iter_mut().filter(|fault| {
                 fault.countdown > 0
                     && fault.message == message
@@ -202,6 +207,7 @@ impl NetworkTap for Watcher {
                 fault.countdown -= 1;
                 if fault.countdown == 0 {
                     fault.hit_at = Some(sent.at);
+                    self.faults.hits().notify_one();
                     verdict = match (fault.delay, verdict) {
                         (None, _) | (_, TapVerdict::Reset) => TapVerdict::Reset,
                         (Some(delay), TapVerdict::Delay(other)) => TapVerdict::Delay(delay.max(other)),

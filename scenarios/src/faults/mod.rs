@@ -30,9 +30,6 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::time::Duration;
 use targets::describe;
 
-/// How often the predicates of waiting steps, and faults that wait for a message, are checked.
-const POLL: Duration = Duration::from_millis(5);
-
 /// How often to look whether a process that is about to end has ended.
 const ENDING: Duration = Duration::from_millis(50);
 
@@ -203,6 +200,7 @@ impl<'a> Faults<'a> {
         }
         self.steps.push(step);
         self.fired.push(false);
+        self.watch_predicates();
     }
 
     fn plan(&mut self, at: SimTime, what: Due) {
@@ -228,8 +226,6 @@ impl<'a> Faults<'a> {
                 return;
             }
             let next = self.due.keys().next().map_or(end, |(at, _)| *at).min(end);
-            let is_polling = !self.waiting.is_empty() || self.cluster.requests.is_waiting();
-            let next = if is_polling { next.min(now + POLL) } else { next };
             let has_bad_disk = self.cluster.world.faults().iter().any(|(_, fault)| matches!(fault, Fault::Disk(..)));
             let next = if has_bad_disk { next.min(now + NOTICING) } else { next };
             self.sleep_until(next.max(now + Duration::from_nanos(1))).await;
@@ -308,6 +304,7 @@ impl<'a> Faults<'a> {
         self.due.retain(|_, due| matches!(due, Due::Operations | Due::Slip(slips::Slip { is_repair: true, .. })));
         self.have_ended = true;
         self.waiting.clear();
+        self.watch_predicates();
         self.listening.clear();
         self.end_all();
         self.watch_events();

@@ -4,15 +4,20 @@ use super::Faults;
 use crate::cluster::events::Happened;
 use crate::file::{DISK_POINTS, Event, EventKind, Trigger};
 use broker_types::lean::LeanCollect;
+use futures_util::future::select;
 use sim::SimTime;
+use std::pin::pin;
 use std::task::Poll;
 
+/// The runner reacts to a predicate, or to the hit of a message, at the next multiple of this many nanoseconds.
+const REACTION_NS: u64 = 5_000_000;
 const APPENDED: EventKind = EventKind::Observation("Appended");
 
 impl Faults<'_> {
     /// Fires the steps whose predicate is true.
     pub(super) fn check_predicates(&mut self) {
         let waiting = std::mem::take(&mut self.waiting);
+        let before = waiting.len();
         for index in waiting {
             let Trigger::When(predicate) = &self.steps[index].trigger else { continue };
             let reading = self.cluster.shared.view(|view| view.reading(&predicate.subject));
@@ -22,14 +27,32 @@ impl Faults<'_> {
                 self.waiting.push(index);
             }
         }
+        if self.waiting.len() != before {
+            self.watch_predicates();
+        }
     }
 
-    /// Sleeps until `at`, or until a watched event happens.
+    pub(super) fn watch_predicates(&self) {
+        let predicates = self.waiting.iter().filter_map(|index| match &self.steps[*index].trigger {
+            Trigger::When(predicate) => Some(predicate.clone()),
+            _ => None,
+        });
+        self.cluster
+            .shared
+            .events(|events| events.predicates = (predicates.collect(), self.cluster.requests.hits().clone()));
+    }
+
+    /// Sleeps until `at`, or until a watched event happens, a predicate holds or a fault hits its message.
     pub(super) async fn sleep_until(&self, at: SimTime) {
         let cluster = self.cluster;
-        let mut sleep = std::pin::pin!(cluster.world.sleep_until(at));
+        let reaction = pin!(async {
+            cluster.requests.hits().notified().await;
+            cluster.world.sleep_until(SimTime(cluster.world.now().0.next_multiple_of(REACTION_NS))).await;
+        });
+        let timeout = pin!(cluster.world.sleep_until(at));
+        let mut sleep = pin!(select(timeout, reaction));
         std::future::poll_fn(|cx| match cluster.shared.events(|events| events.poll(cx)) {
-            Poll::Pending => sleep.as_mut().poll(cx),
+            Poll::Pending => sleep.as_mut().poll(cx).map(drop),
             ready => ready,
         })
         .await;
