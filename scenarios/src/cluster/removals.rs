@@ -8,7 +8,7 @@ use broker_wire::record_batch::{Record, RecordBatch, split_batches, split_fetche
 use broker_wire::records::metadata::MetadataRecord;
 use checker::{StoredBatch, StoredRecord, StoredSegment};
 use sim::DiskSnapshot;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::error::Error;
 use std::hash::{Hash, Hasher};
 
@@ -60,24 +60,35 @@ pub(super) fn stored(batch: &RecordBatch) -> Option<StoredBatch> {
 
 /// The metadata at the end of each snapshot so far, by a replay of the log. A log begins at one of them, or at offset 0.
 #[derive(Default)]
-pub(super) struct Replays(BTreeMap<Offset, MetadataImage>);
+pub(super) struct Replays {
+    images: BTreeMap<Offset, MetadataImage>,
+    /// The end and the hash of each snapshot that was right. Most nodes write the same bytes.
+    right: BTreeSet<(Offset, u128)>,
+}
 
 impl Replays {
     /// Returns the first difference between a snapshot and the replay. Without a result, the records of that replay are not known.
     pub(super) fn compare(&mut self, disk: &DiskSnapshot, end: Offset, epoch: LeaderEpoch) -> Option<Option<String>> {
-        if !self.0.contains_key(&end) {
+        if !self.images.contains_key(&end) {
             let image = self.replay(disk, METADATA_FOLDER, end)?;
-            self.0.insert(end, image);
+            self.images.insert(end, image);
         }
         let path = format!("{METADATA_FOLDER}{}", snapshot_name(end, epoch));
-        Some(match read_snapshot(disk, &path, OffsetAndEpoch { offset: end, epoch }) {
-            Ok(snapshot) => difference(&snapshot, &self.0[&end]),
+        let content = (end, xxhash_rust::xxh3::xxh3_128(&disk.read(&path).unwrap_or_default()));
+        if self.right.contains(&content) {
+            return Some(None);
+        }
+        let difference = match read_snapshot(disk, &path, OffsetAndEpoch { offset: end, epoch }) {
+            Ok(snapshot) => difference(&snapshot, &self.images[&end]),
             Err(error) => Some(format!("{path} cannot be read: {error}")),
-        })
+        };
+        self.right.extend(difference.is_none().then_some(content));
+        Some(difference)
     }
 
     fn replay(&self, disk: &DiskSnapshot, folder: &str, end: Offset) -> Option<MetadataImage> {
-        let mut image = self.0.range(..end).next_back().map_or_else(MetadataImage::new, |(_, image)| image.clone());
+        let mut image =
+            self.images.range(..end).next_back().map_or_else(MetadataImage::new, |(_, image)| image.clone());
         let bases = named(disk, folder, ".log");
         for base in &bases[bases.partition_point(|base| *base <= image.end().offset.0).saturating_sub(1)..] {
             for batch in split_fetched_batches(disk.read(&format!("{folder}{base:020}.log"))?).ok()? {

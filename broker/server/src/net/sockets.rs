@@ -72,13 +72,16 @@ impl Sockets {
     async fn follow(mut self, mut unfenced: watch::Receiver<bool>) {
         let mut metadata = self.node.metadata.clone();
         self.open(ListenerKind::Controller);
-        let mut was_unfenced = false;
+        let (mut was_unfenced, mut applied) = (false, MetadataImage::new());
         loop {
             was_unfenced |= *unfenced.borrow_and_update();
             let image = metadata.borrow_and_update().clone();
             if was_unfenced || self.node.loaded_image().is_some_and(|loaded| Arc::ptr_eq(&loaded, &image)) {
                 let early = (!self.is_current).then(|| self.seen.clone());
-                self.apply(&image).await;
+                if !self.is_current || !image.configs().ptr_eq(applied.configs()) {
+                    self.apply(&image).await;
+                    applied = MetadataImage::clone(&image);
+                }
                 if let Some(early) = early {
                     self.is_current = true;
                     self.node.security.early.end(&image, early != self.seen);
