@@ -9,14 +9,23 @@ pub(crate) enum First<A, B> {
     Right(B),
 }
 
-impl<A, B> First<A, B> {
-    pub(crate) fn swapped(self) -> First<B, A> {
-        match self {
-            First::Left(left) => First::Right(left),
-            First::Right(right) => First::Left(right),
-        }
+impl<T> First<T, T> {
+    pub(crate) fn either(self) -> T {
+        let (First::Left(value) | First::Right(value)) = self;
+        value
     }
 }
+
+/// A future for the first of several events. Each future is followed by the function that names its result. An earlier one wins.
+macro_rules! first_of {
+    ($future:expr => $name:expr $(,)?) => {
+        futures_util::FutureExt::map($future, $name)
+    };
+    ($future:expr => $name:expr, $($rest:tt)+) => {
+        first_of!($crate::race::race(first_of!($future => $name), first_of!($($rest)+)) => $crate::race::First::either)
+    };
+}
+pub(crate) use first_of;
 
 /// Waits for `left` or `right` and drops the other one.
 pub(crate) fn race<L: Future, R: Future>(left: L, right: R) -> Race<L, R> {

@@ -9,7 +9,7 @@ use super::local_partitions::LocalPartitions;
 use super::rebalances::Rebalances;
 use crate::mailbox::coordinators::{CoordinatorMessage, Coordinators, INBOX};
 use crate::node::Node;
-use crate::race::{First, race};
+use crate::race::{First, first_of, race};
 use broker_core::coordinator::{Batch, Input, Machine, Now, Output, RequestId, Transactional};
 use broker_core::metadata::MetadataImage;
 use broker_core::partition::{AppendOrigin, Leadership, TransactionalWrite};
@@ -154,6 +154,15 @@ impl<M: Driven> Task<M> {
     }
 }
 
+/// What an active coordinator waits for.
+enum Event {
+    /// Its epoch or its high watermark.
+    LeadershipChanged,
+    Messages,
+    Wakeup,
+    Ended,
+}
+
 /// Why a partition could not be loaded.
 #[derive(Debug, thiserror::Error)]
 enum LoadError {
@@ -266,19 +275,24 @@ impl<M: Driven> Active<M> {
         self.append().await;
         loop {
             timer.set(self.machine.wakeup().unwrap_or(MonoTime::NEVER));
-            match race(leadership.changed(), race(inbox.recv_many(&mut messages, GULP), &mut timer)).await {
-                First::Left(Err(_)) | First::Right(First::Left(0)) => return false,
-                First::Left(Ok(())) => match *leadership.borrow_and_update() {
+            let event = first_of! {
+                leadership.changed() => |changed| changed.map_or(Event::Ended, |()| Event::LeadershipChanged),
+                inbox.recv_many(&mut messages, GULP) => |count| if count == 0 { Event::Ended } else { Event::Messages },
+                &mut timer => |()| Event::Wakeup,
+            };
+            match event.await {
+                Event::Ended => return false,
+                Event::LeadershipChanged => match *leadership.borrow_and_update() {
                     Some(leads) if leads.epoch == self.epoch => self.step(Input::Committed(leads.high_watermark)),
                     // Later commits confirm records of the new leader.
                     _ => return true,
                 },
-                First::Right(First::Left(_)) => {
+                Event::Messages => {
                     for message in messages.drain(..) {
                         self.receive(message);
                     }
                 }
-                First::Right(First::Right(())) => {
+                Event::Wakeup => {
                     self.update_metadata();
                     self.step(Input::Wakeup);
                 }

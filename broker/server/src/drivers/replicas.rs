@@ -22,7 +22,7 @@ use crate::log_dirs::Opened;
 use crate::mailbox::isr::Proposal;
 use crate::mailbox::replicas::{Fetched, FetchedResult, ListedOffset, OffsetAnswer, Produce, ReplicaMessage};
 use crate::node::Node;
-use crate::race::{First, race};
+use crate::race::{First, first_of, race};
 use crate::storage::{LogBatch, TimeSearch};
 use broker_core::metadata::{MetadataDelta, MetadataImage, PartitionRegistration};
 use broker_core::partition::{
@@ -81,16 +81,38 @@ pub(crate) struct Replicas {
     inputs: VecDeque<Input>,
     /// What [`Self::write_appends`] writes before the next message.
     appends: VecDeque<Append>,
-    /// The answer to the fetch that was just stepped.
-    read: Option<Result<Read, ErrorCode>>,
-    /// The answer to the verification that was just stepped.
-    verify: Option<Result<Option<Verification>, ErrorCode>>,
-    /// The answers to the offset requests of the current message.
-    offsets: Vec<FoundOffset>,
     /// Empty between two steps; kept for its capacity.
     out: Vec<Output>,
     high_watermark_checkpoint_due: MonoTime,
     recovery_point_checkpoint_due: MonoTime,
+}
+
+/// What the driver waits for.
+enum Event {
+    Messages,
+    JobDone(Done),
+    /// The metadata or the broker's epoch has changed, or a log directory has failed.
+    Changed {
+        watched: Watched,
+        has_failed: bool,
+    },
+    Wakeup,
+    Ended,
+}
+
+/// The same while it closes.
+enum Closing {
+    JobDone(Done),
+    DirectoryFailed,
+    /// The last log directory has failed.
+    Ended,
+}
+
+/// A replica's answer to a query, which it gives in the step of that query.
+enum Answer {
+    Read(Result<Read, ErrorCode>),
+    Verify(Result<Option<Verification>, ErrorCode>),
+    Offset(FoundOffset),
 }
 
 /// Batches that a replica has placed at the end of its log, up to and including `through`.
@@ -146,9 +168,6 @@ impl Replicas {
             image: Arc::new(MetadataImage::new()),
             inputs: VecDeque::new(),
             appends: VecDeque::new(),
-            read: None,
-            verify: None,
-            offsets: Vec::new(),
             out: Vec::new(),
         }
     }
@@ -165,15 +184,10 @@ impl Replicas {
             self.answer_released_fetches();
             self.leaders.send_requests(&self.image);
             timer.set(self.wakeup());
-            let others = race(self.done.recv(), race(changed.as_mut(), &mut timer));
-            let requests = self.inbox.recv_many(&mut messages, MAX_MESSAGES);
-            // They take turns, so that neither many requests nor many new partitions keep the rest waiting.
             requests_first = !requests_first;
-            let next =
-                if requests_first { race(requests, others).await } else { race(others, requests).await.swapped() };
-            match next {
-                First::Left(0) | First::Right(First::Left(None)) => return,
-                First::Left(_) => {
+            match self.next_event(&mut messages, changed.as_mut(), &mut timer, requests_first).await {
+                Event::Ended => return,
+                Event::Messages => {
                     for message in messages.drain(..) {
                         if let ReplicaMessage::Shutdown { done } = message {
                             self.close().await;
@@ -186,15 +200,15 @@ impl Replicas {
                         drop(hold);
                     }
                 }
-                First::Right(First::Left(Some(done))) => self.finish_job(done),
-                First::Right(First::Right(First::Left((watched, has_failed)))) => {
+                Event::JobDone(done) => self.finish_job(done),
+                Event::Changed { watched, has_failed } => {
                     changed.set(next_change(watched));
                     if has_failed {
                         self.directory_failed();
                     }
                     self.apply_metadata();
                 }
-                First::Right(First::Right(First::Right(()))) => {
+                Event::Wakeup => {
                     if self.node.env.mono() >= self.cleanup.wakeup() {
                         Box::pin(self.clean_up()).await;
                     }
@@ -203,6 +217,25 @@ impl Replicas {
             }
             self.write_appends().await;
         }
+    }
+
+    /// Requests and the other events take turns, so that neither many requests nor many new partitions keep the rest waiting.
+    async fn next_event(
+        &mut self,
+        messages: &mut Vec<ReplicaMessage>,
+        changed: impl Future<Output = (Watched, bool)>,
+        timer: &mut Deadline,
+        requests_first: bool,
+    ) -> Event {
+        let others = first_of! {
+            self.done.recv() => |done| done.map_or(Event::Ended, Event::JobDone),
+            changed => |(watched, has_failed)| Event::Changed { watched, has_failed },
+            timer => |()| Event::Wakeup,
+        };
+        let requests = first_of! {
+            self.inbox.recv_many(messages, MAX_MESSAGES) => |count| if count == 0 { Event::Ended } else { Event::Messages }
+        };
+        if requests_first { race(requests, others).await } else { race(others, requests).await }.either()
     }
 
     fn wakeup(&self) -> MonoTime {
@@ -245,10 +278,10 @@ impl Replicas {
             ReplicaMessage::Offsets { requests, reply } => self.find_offsets(requests, reply),
             ReplicaMessage::Verify { partition, producer, reply } => {
                 let answer = match self.partitions.contains(partition) {
-                    true => {
-                        self.drive(partition, Input::Verify(producer));
-                        self.verify.take().unwrap_or(Err(ErrorCode::NotLeaderOrFollower))
-                    }
+                    true => match self.drive(partition, Input::Verify(producer)) {
+                        Some(Answer::Verify(answer)) => answer,
+                        _ => Err(ErrorCode::NotLeaderOrFollower),
+                    },
                     false => Err(self.partitions.absent(partition)),
                 };
                 let _ = reply.send(answer);
@@ -300,11 +333,15 @@ impl Replicas {
         self.moves.have_ended = true;
         self.directory_failed();
         while !self.partitions.are_all_here() || self.partitions.has_frozen() {
-            match race(stopping.wait_for(|stop| *stop), race(failures.changed(), self.done.recv())).await {
-                // The last log directory failed.
-                First::Left(_) | First::Right(First::Right(None)) => return,
-                First::Right(First::Left(_)) => self.directory_failed(),
-                First::Right(First::Right(Some(done))) => {
+            let event = first_of! {
+                stopping.wait_for(|stop| *stop) => |_| Closing::Ended,
+                failures.changed() => |_| Closing::DirectoryFailed,
+                self.done.recv() => |done| done.map_or(Closing::Ended, Closing::JobDone),
+            };
+            match event.await {
+                Closing::Ended => return,
+                Closing::DirectoryFailed => self.directory_failed(),
+                Closing::JobDone(done) => {
                     self.finish_job(done);
                     self.write_appends().await;
                 }
@@ -318,9 +355,10 @@ impl Replicas {
     // ---- stepping a replica
 
     /// Steps one replica and executes its outputs, then does the same with the inputs that result, until there are none.
-    fn drive(&mut self, partition: TopicIdPartition, input: Input) {
-        self.step(partition, input);
+    fn drive(&mut self, partition: TopicIdPartition, input: Input) -> Option<Answer> {
+        let answer = self.step(partition, input);
         self.process_inputs(partition);
+        answer
     }
 
     fn process_inputs(&mut self, partition: TopicIdPartition) {
@@ -329,15 +367,16 @@ impl Replicas {
         }
     }
 
-    fn step(&mut self, partition: TopicIdPartition, input: Input) {
+    fn step(&mut self, partition: TopicIdPartition, input: Input) -> Option<Answer> {
         let mut out = std::mem::take(&mut self.out);
-        if self.partitions.step(partition, input, &mut out) {
-            self.execute_all(partition, &mut out);
-        }
+        let answer =
+            if self.partitions.step(partition, input, &mut out) { self.execute_all(partition, &mut out) } else { None };
         self.out = out;
+        answer
     }
 
-    fn execute_all(&mut self, partition: TopicIdPartition, out: &mut Vec<Output>) {
+    fn execute_all(&mut self, partition: TopicIdPartition, out: &mut Vec<Output>) -> Option<Answer> {
+        let mut answer = None;
         // Successive appends are written together.
         let mut appends = Vec::new();
         let mut outputs = out.drain(..);
@@ -349,18 +388,32 @@ impl Replicas {
                         let outputs = outputs.collect();
                         self.appends.push_back(Append { partition, batches: appends, through: batch, outputs });
                         self.partitions.begin_append(partition, std::mem::take(&mut self.inputs));
-                        return;
+                        break;
                     }
                 }
                 Output::Truncate { .. } | Output::TruncateFullyAndStartAt { .. } | Output::ReloadProducers { .. } => {
                     self.partitions.change_log(partition, output, outputs.collect());
-                    return;
+                    break;
                 }
-                Output::Read(read) => self.read = Some(read),
+                Output::Read(read) => answer = Some(Answer::Read(read)),
+                Output::Verify(verified) => answer = Some(Answer::Verify(verified)),
+                Output::Offset(found) => {
+                    let listed = |partition::FoundOffset { offset, leader_epoch, .. }| ListedOffset {
+                        timestamp: None,
+                        offset,
+                        leader_epoch,
+                    };
+                    answer = Some(Answer::Offset(FoundOffset::Known(found.map(|found| found.map(listed)))));
+                }
+                Output::SearchTimestamp { timestamp, below, otherwise } => {
+                    let search = self.partitions.search(partition, timestamp);
+                    answer = search.map(|search| Answer::Offset(FoundOffset::Search { search, below, otherwise }));
+                }
                 Output::Observe(fact) => self.node.observe(fact),
                 output => self.execute(partition, output),
             }
         }
+        answer
     }
 
     /// Writes what replicas have appended, and goes on with these replicas.
@@ -380,20 +433,6 @@ impl Replicas {
     fn execute(&mut self, partition: TopicIdPartition, output: Output) {
         match output {
             Output::Reply { request, result } => self.waiting.produced(request, result),
-            Output::Verify(answer) => self.verify = Some(answer),
-            Output::Offset(answer) => {
-                let listed = |found: partition::FoundOffset| ListedOffset {
-                    timestamp: None,
-                    offset: found.offset,
-                    leader_epoch: found.leader_epoch,
-                };
-                self.offsets.push(FoundOffset::Known(answer.map(|found| found.map(listed))));
-            }
-            Output::SearchTimestamp { timestamp, below, otherwise } => {
-                if let Some(search) = self.partitions.search(partition, timestamp) {
-                    self.offsets.push(FoundOffset::Search { search, below, otherwise });
-                }
-            }
             Output::Moved { ends, all } => {
                 self.partitions.moved(partition);
                 self.waiting.moved(partition, &ends, all);
@@ -441,15 +480,14 @@ impl Replicas {
         requests: Vec<(TopicIdPartition, OffsetRequest)>,
         reply: oneshot::Sender<Vec<OffsetAnswer>>,
     ) {
+        let mut found = Vec::with_capacity(requests.len());
         for (partition, request) in requests {
-            if self.partitions.contains(partition) {
-                self.drive(partition, Input::Offset(request));
-            } else {
-                let error = self.partitions.absent_in(partition, request.current_leader_epoch);
-                self.offsets.push(FoundOffset::Known(Err(error)));
+            if !self.partitions.contains(partition) {
+                found.push(FoundOffset::Known(Err(self.partitions.absent_in(partition, request.current_leader_epoch))));
+            } else if let Some(Answer::Offset(answer)) = self.drive(partition, Input::Offset(request)) {
+                found.push(answer);
             }
         }
-        let found = std::mem::take(&mut self.offsets);
         if found.iter().any(|found| matches!(found, FoundOffset::Search { .. })) {
             // Searches read old data from disk, which takes long.
             self.node.env.go("search-by-time", async move {

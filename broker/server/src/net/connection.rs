@@ -14,7 +14,7 @@
 use super::login::{self, Users};
 use crate::admission::{Admission, Charge, Hold, SMALL};
 use crate::node::{ListenerKind, Node, Via};
-use crate::race::{First, race};
+use crate::race::{First, first_of, race};
 use crate::requests::{self, Context, Reply, ReplyPart, Usage};
 use broker_env::{Connection, ReadHalf, Timer, WriteHalf, watch};
 use broker_security::{Admitted, Gate, Refused};
@@ -72,6 +72,13 @@ impl Drop for Open<'_> {
     fn drop(&mut self) {
         self.0.counters.connections.fetch_sub(1, Ordering::Relaxed);
     }
+}
+
+/// What a connection waits for between two requests.
+enum Event {
+    Read(io::Result<usize>),
+    Idle,
+    ListenerClosed,
 }
 
 enum End {
@@ -227,16 +234,21 @@ async fn next_request(
             }
             reader.read(inbound.room()).await
         };
-        match race(race(more, idle.expired(node)), gate.wait_for(|_| false)).await {
-            First::Left(First::Left(count)) => {
+        let event = first_of! {
+            more => Event::Read,
+            idle.expired(node) => |()| Event::Idle,
+            gate.wait_for(|_| false) => |_| Event::ListenerClosed,
+        };
+        match event.await {
+            Event::Read(count) => {
                 if count? == 0 {
                     return Ok(None);
                 }
             }
-            First::Left(First::Right(())) => {
+            Event::Idle => {
                 return Err(End::Refused(if inbound.is_mid_frame() { "unfinished-frame" } else { "idle" }));
             }
-            First::Right(_) => return Ok(None),
+            Event::ListenerClosed => return Ok(None),
         }
     }
 }

@@ -14,6 +14,7 @@ pub(crate) use start::{create_metadata_dir, open_quorum, own_disks};
 use super::deadline::Deadline;
 use crate::mailbox::quorum::{QuorumMessage, SnapshotPart};
 use crate::node::Node;
+use crate::race::first_of;
 use crate::storage::{
     CounterFile, Log, LogBatch, QuorumStateFile, SnapshotFiles, StorageError, read_slices, voters_batch, voters_in,
     write_quorum_state, write_voter_disks,
@@ -60,6 +61,13 @@ impl From<StorageError> for Failure {
     fn from(error: StorageError) -> Self {
         Failure::Storage(error)
     }
+}
+
+/// What the driver waits for.
+enum Event {
+    Messages,
+    Wakeup,
+    Stopped,
 }
 
 enum Next {
@@ -179,17 +187,20 @@ impl Quorum {
             }
             let wakeup = [self.raft.wakeup(), self.controller.as_ref().and_then(Controller::wakeup)];
             timer.set(wakeup.into_iter().flatten().min().unwrap_or(MonoTime::NEVER));
-            use crate::race::{First, race};
-            let event = race(self.inbox.recv_many(&mut messages, GULP), &mut timer);
-            match race(stopping.wait_for(|stop| *stop), event).await {
+            let event = first_of! {
+                stopping.wait_for(|stop| *stop) => |_| Event::Stopped,
+                self.inbox.recv_many(&mut messages, GULP) => |count| if count == 0 { Event::Stopped } else { Event::Messages },
+                &mut timer => |()| Event::Wakeup,
+            };
+            match event.await {
                 // A node that has shut down touches its disk no more.
-                First::Left(_) | First::Right(First::Left(0)) => return,
-                First::Right(First::Left(_)) => {
+                Event::Stopped => return,
+                Event::Messages => {
                     for message in messages.drain(..) {
                         self.take(message);
                     }
                 }
-                First::Right(First::Right(())) => {
+                Event::Wakeup => {
                     self.next.push_back(Next::Raft(raft::Input::Wakeup));
                     if self.controller.is_some() {
                         self.next.push_back(Next::Controller(controller::Input::Wakeup));

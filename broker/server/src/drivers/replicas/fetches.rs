@@ -202,8 +202,10 @@ impl Replicas {
                 nearby: waiting.fetch.rack.as_deref().map(|rack| self.replicas_in(rack, partition)).unwrap_or_default(),
             }),
         };
-        self.drive(partition, input);
-        self.read.take().expect("a fetch is answered in its step")
+        let Some(super::Answer::Read(read)) = self.drive(partition, input) else {
+            unreachable!("a fetch is answered in its step")
+        };
+        read
     }
 
     /// The replicas of a partition on unfenced brokers of this rack.
