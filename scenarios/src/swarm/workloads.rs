@@ -21,7 +21,7 @@ pub(super) fn add(scenario: &mut Scenario, dice: &mut Dice, safety: Safety) {
         let count = match word.name {
             "produce" => dice.of([1, 1, 2, 3]),
             "consume" => dice.of([0, 1, 1, 1, 2, 2, 3]),
-            "query" => dice.of([0, 1]),
+            "query" | "admin-requests" => dice.of([0, 1]),
             "access" => u32::from(dice.percent(15)),
             _ => u32::from(dice.percent(if cluster::is_long(scenario) { 45 } else { 25 })),
         };

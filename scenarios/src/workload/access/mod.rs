@@ -3,7 +3,7 @@
 //! Each user is new, and each change is sent once, so a late request cannot give a user back what it has lost. The users stay for
 //! many turns, and so meet brokers that have just started or loaded a snapshot.
 
-mod guest;
+pub(super) mod guest;
 mod quota;
 mod rights;
 
@@ -24,6 +24,7 @@ pub(super) fn run(mut caller: Caller) -> Task {
                 None => tenants.extend(Tenant::new(caller).await),
                 Some(tenant) if kind == 0 => Tenant::new(caller).await.into_iter().for_each(|new| *tenant = new),
                 Some(_) if kind == 1 => quota::exceed(caller).await.unwrap_or_default(),
+                Some(_) if kind > 96 => super::admin_requests::draw_rights(caller).await.unwrap_or_default(),
                 Some(tenant) if kind < 8 => tenant.delete_acl(caller).await.unwrap_or_default(),
                 Some(tenant) => tenant.try_request(caller).await.unwrap_or_default(),
             }

@@ -10,7 +10,12 @@ use broker_wire::consumer_protocol::{
 use broker_wire::messages::groups::*;
 use std::time::Duration;
 
-async fn join(round: &mut Round<'_>, what: &str, body: JoinGroupRequest, error: E) -> Option<JoinGroupResponse> {
+pub(super) async fn join(
+    round: &mut Round<'_>,
+    what: &str,
+    body: JoinGroupRequest,
+    error: E,
+) -> Option<JoinGroupResponse> {
     let version = round.caller.pick(&[5, 7, 9])?;
     let joined = ask!(round, JoinGroup, body, version);
     round.expect(&format!("JoinGroup {what}"), joined.error, error).map(|()| joined)
@@ -27,10 +32,15 @@ async fn beat(round: &mut Round<'_>, member: &str, generation: i32, instance: &s
     round.expect(&format!("Heartbeat of {member} as {instance} in generation {generation}"), result.error, error)
 }
 
-pub(super) async fn membership(round: &mut Round<'_>) -> Option<()> {
+/// The shortest and the longest session.
+fn limits(round: &Round<'_>) -> (Duration, Duration) {
+    (round.time("group.min.session.timeout.ms", 6000), round.time("group.max.session.timeout.ms", 1_800_000))
+}
+
+/// Returns a valid first JoinGroup.
+pub(super) async fn begin(round: &mut Round<'_>) -> Option<JoinGroupRequest> {
     round.use_coordinator(CoordinatorKind::Group).await?;
-    let (min, max) =
-        (round.time("group.min.session.timeout.ms", 6000), round.time("group.max.session.timeout.ms", 1_800_000));
+    let (min, max) = limits(round);
     let session_timeout = Duration::from_secs(20).max(min).min(max);
     round.end_before(session_timeout);
     let subscription = ConsumerProtocolSubscription {
@@ -51,8 +61,13 @@ pub(super) async fn membership(round: &mut Round<'_>) -> Option<()> {
         reason: None,
     };
     if min > max {
-        return join(round, "while no session timeout is valid", valid, E::InvalidSessionTimeout).await.map(drop);
+        return join(round, "while no session timeout is valid", valid, E::InvalidSessionTimeout).await.and(None);
     }
+    Some(valid)
+}
+
+pub(super) async fn membership(round: &mut Round<'_>) -> Option<()> {
+    let (valid, (min, _)) = (begin(round).await?, limits(round));
     if let Some(session_timeout) = min.checked_sub(Duration::from_millis(1)) {
         join(
             round,

@@ -17,18 +17,18 @@ use broker_wire::messages::{
 };
 
 // Kafka's numbers for resources and operations.
-const TOPIC: i8 = 2;
+pub(super) const TOPIC: i8 = 2;
 const BROKER: i8 = 4;
 const GROUP: i8 = 32;
-const SET: i8 = 0;
-const DELETE: i8 = 1;
-const APPEND: i8 = 2;
-const SUBTRACT: i8 = 3;
+pub(super) const SET: i8 = 0;
+pub(super) const DELETE: i8 = 1;
+pub(super) const APPEND: i8 = 2;
+pub(super) const SUBTRACT: i8 = 3;
 
 /// A key without an effect. Its value shows how far a broker has replayed the changes.
 const STAMP: &str = "file.delete.delay.ms";
 
-async fn alter(
+pub(super) async fn alter(
     round: &mut Round<'_>,
     (kind, name): (i8, &str),
     changes: &[(i8, &str, &str)],

@@ -10,13 +10,18 @@ use broker_wire::messages::groups::{
 };
 use std::time::Duration;
 
-async fn beat(round: &mut Round<'_>, what: &str, body: Beat, error: E) -> Option<ConsumerGroupHeartbeatResponse> {
+pub(super) async fn beat(
+    round: &mut Round<'_>,
+    what: &str,
+    body: Beat,
+    error: E,
+) -> Option<ConsumerGroupHeartbeatResponse> {
     let result = ask!(round, ConsumerGroupHeartbeat, body);
     round.expect(&format!("ConsumerGroupHeartbeat {what}"), result.error, error).map(|()| result)
 }
 
 /// Returns a valid first heartbeat.
-async fn begin(round: &mut Round<'_>) -> Option<Beat> {
+pub(super) async fn begin(round: &mut Round<'_>) -> Option<Beat> {
     round.use_coordinator(CoordinatorKind::Group).await?;
     round.end_before(round.time("group.consumer.session.timeout.ms", 45_000));
     let first = Beat {
@@ -41,7 +46,7 @@ async fn begin(round: &mut Round<'_>) -> Option<Beat> {
 }
 
 /// Sends heartbeats until the member has partitions, which must be those of the round's topic. Returns its epoch.
-async fn join(round: &mut Round<'_>, mut body: Beat) -> Option<i32> {
+pub(super) async fn join(round: &mut Round<'_>, mut body: Beat) -> Option<i32> {
     let what = format!("of {} with the pattern {:?}", body.member, body.subscribed_regex);
     loop {
         let result = beat(round, &what, body.clone(), E::None).await?;

@@ -6,6 +6,8 @@
 mod classic_group;
 mod configs;
 mod consumer_group;
+mod drawn;
+mod idlers;
 mod offsets;
 mod patterns;
 mod records;
@@ -36,7 +38,12 @@ pub(super) fn run(mut caller: Caller) -> Task {
     })
 }
 
-const SCRIPTS: usize = 9;
+/// Draws changes of a new user's ACLs, and tries what they allow.
+pub(super) async fn draw_rights(caller: &mut Caller) -> Option<()> {
+    drawn::acls::play(&mut Round::new(caller)).await
+}
+
+const SCRIPTS: usize = 16;
 
 async fn play(round: &mut Round<'_>, script: usize) -> Option<()> {
     topics::create(round).await?;
@@ -49,6 +56,12 @@ async fn play(round: &mut Round<'_>, script: usize) -> Option<()> {
         5 => consumer_group::membership(round).await,
         6 => transactions::epochs(round).await,
         7 => configs::of_cluster(round).await,
+        8 | 14 => drawn::topics::play(round).await,
+        9 => idlers::in_classic_group(round).await,
+        10 => drawn::settings::play(round).await,
+        11 => idlers::in_consumer_group(round).await,
+        12 => drawn::users::play(round).await,
+        13 => transactions::never_ended(round).await,
         _ => consumer_group::pattern(round).await,
     }?;
     topics::delete(round).await

@@ -38,7 +38,7 @@ const PASSING: [ErrorCode; 13] = [
 const DONE_BEFORE: [ErrorCode; 3] =
     [ErrorCode::TopicAlreadyExists, ErrorCode::UnknownTopicId, ErrorCode::InvalidPartitions];
 
-pub(super) struct Round<'a> {
+pub(crate) struct Round<'a> {
     pub(super) caller: &'a mut Caller,
     pub(super) topic: TopicName,
     pub(super) topic_id: TopicId,
@@ -121,6 +121,27 @@ impl<'a> Round<'a> {
         self.end_before(timeout);
         let mut words = self.caller.scenario.actions().map(|action| action.word());
         (!words.any(|word| matches!(word, "clock-step" | "clock-skew"))).then_some(())
+    }
+
+    /// Draws a broker, and waits until it has all metadata that is committed now.
+    pub(super) async fn use_informed_broker(&mut self) -> Option<()> {
+        let shared = self.caller.scene.shared.clone();
+        let (end, broker) = (
+            shared.view(|view| view.metadata_end),
+            NodeId(1 + self.caller.below(self.caller.scene.bootstrap.len()) as i32),
+        );
+        if shared.metadata_end(broker) >= Some(end) && shared.is_running(broker) {
+            self.caller.call.broker = broker;
+        }
+        while shared.metadata_end(self.caller.call.broker)? < end {
+            self.caller.env.sleep(Duration::from_millis(20)).await;
+            (self.caller.env.mono() < self.deadline).then_some(())?;
+        }
+        // Files and messages show only that it has fetched them.
+        if self.caller.scenario.cluster.software.is_derived {
+            self.pause().await;
+        }
+        Some(())
     }
 
     pub(super) async fn pause(&mut self) {

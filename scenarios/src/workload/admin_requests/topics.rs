@@ -10,11 +10,11 @@ use broker_wire::messages::delete_topics_request::DeleteTopicState;
 use broker_wire::messages::{BrokerId, CreatePartitionsRequest, CreateTopicsRequest, DeleteTopicsRequest};
 use std::collections::BTreeSet;
 
-const TIMEOUT_MS: i32 = 5000;
+pub(super) const TIMEOUT_MS: i32 = 5000;
 /// `max.message.bytes` of a round's topic.
 pub(super) const MAX_BATCH_BYTES: usize = 500;
 
-fn topic(name: &str, partitions: i32, replicas: i16) -> CreatableTopic {
+pub(super) fn topic(name: &str, partitions: i32, replicas: i16) -> CreatableTopic {
     CreatableTopic::default()
         .with_name(to_topic_name(&name.into()))
         .with_num_partitions(partitions)
@@ -25,7 +25,7 @@ fn config(key: &str, value: Option<&str>) -> Vec<CreatableTopicConfig> {
     vec![CreatableTopicConfig::default().with_name(text(key)).with_value(value.map(text))]
 }
 
-fn brokers(ids: &[i32]) -> Vec<BrokerId> {
+pub(super) fn brokers(ids: &[i32]) -> Vec<BrokerId> {
     ids.iter().copied().map(BrokerId).collect()
 }
 

@@ -111,6 +111,24 @@ pub(super) async fn epochs(round: &mut Round<'_>) -> Option<()> {
     end(round, version, own, false, E::InvalidTxnState).await
 }
 
+/// A producer that stays connected, and never ends its transaction. `transaction-timeout` finds an abort that comes too late.
+pub(super) async fn never_ended(round: &mut Round<'_>) -> Option<()> {
+    round.use_coordinator(CoordinatorKind::Transaction).await?;
+    round.end_before_wall_time(round.time("transactional.id.expiration.ms", 604_800_000))?;
+    let timeout = round.time("transaction.max.timeout.ms", 900_000).min(Duration::from_secs(2));
+    let (own, began) = (init(round, NEW, timeout.as_millis() as i32, E::None).await?, round.caller.env.mono());
+    add(round, own, &[0], E::None).await?;
+    while &*describe(round, E::None).await?.state != "CompleteAbort" {
+        round.caller.env.sleep(timeout / 3).await;
+    }
+    round.caller.expect(
+        "whether a transaction was aborted before its timeout",
+        round.caller.env.mono() < began + timeout / 2,
+        false,
+    )?;
+    add(round, own, &[1], E::ProducerFenced).await
+}
+
 /// Lists the id, which has had no transaction, with each kind of filter.
 async fn lists(round: &mut Round<'_>, producer: i64) -> Option<()> {
     let all = || ListTransactionsRequest {
