@@ -170,6 +170,34 @@ pub(super) fn add(scenario: &mut Scenario, dice: &mut Dice, safety: Safety) {
     episodes.let_time_pass();
 }
 
+/// No fault, a short one with a long calm after it, or one that outlasts the timeouts of nodes.
+pub(super) fn add_one_fault(scenario: &mut Scenario, dice: &mut Dice, safety: Safety) {
+    const LASTING: &[&str] = &[
+        "crash",
+        "power-loss",
+        "shutdown",
+        "pause",
+        "isolate",
+        "partition",
+        "slow-link",
+        "stall-disk",
+        "stall-syncs",
+        "full-disk",
+        "read-error",
+        "write-error",
+        "pause-client",
+        "crash-client",
+        "pause-producer",
+        "crash-producer",
+    ];
+    let (start, end) = (dice.between(2000, 12_000), scenario.run.duration.0.as_millis() as u64);
+    let Some(length) = dice.of([None, Some(1000), Some(12_000), Some(end - 15_000), Some(end - 15_000)]) else {
+        return;
+    };
+    let node = dice.pick(PROTOCOLS).and_then(|protocol| (protocol.node)(scenario, dice)).unwrap_or(Target::Broker(1));
+    Episodes { scenario, dice, safety }.at(start, LASTING, &node, length, None);
+}
+
 fn millis(time: u64) -> Value {
     format!("{time}ms").into()
 }

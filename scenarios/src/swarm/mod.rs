@@ -21,12 +21,15 @@ mod tests;
 mod values;
 mod workloads;
 
-use crate::file::{Allowed, Loaded, Scenario};
+use crate::file::{Allowed, Loaded, Scenario, SimDuration};
 pub(crate) use dice::Dice;
 use safety::Safety;
 
 /// The name of every drawn scenario, also on the command line.
 pub const NAME: &str = "swarm";
+
+/// The share of draws with at most one fault, in percent. Each further fault would start the judge's time limits again.
+const CALM_CHANCE: u64 = 15;
 
 /// Returns the scenario of this seed, which is also the seed of its run.
 #[must_use]
@@ -36,11 +39,19 @@ pub fn draw(seed: u64) -> Scenario {
     let mut scenario = cluster::draw(&mut dice("cluster"), safety);
     scenario.name = NAME.to_owned();
     scenario.run.seed = Some(seed);
+    let is_calm = dice("calm").percent(CALM_CHANCE);
+    if is_calm {
+        scenario.run.duration = SimDuration::from_secs(dice("length").between(70, 120));
+    }
     workloads::add(&mut scenario, &mut dice("workloads"), safety);
     settings::add(&mut scenario, &mut dice("settings"), safety);
     cleanup::add(&mut scenario, &mut dice("cleanup"), safety);
-    episodes::add(&mut scenario, &mut dice("episodes"), safety);
-    faults::add(&mut scenario, &mut dice("faults"), safety);
+    if is_calm {
+        episodes::add_one_fault(&mut scenario, &mut dice("episodes"), safety);
+    } else {
+        episodes::add(&mut scenario, &mut dice("episodes"), safety);
+        faults::add(&mut scenario, &mut dice("faults"), safety);
+    }
     let (question, allowed) = match safety {
         Safety::None => ("Is everything that these faults lose a loss that Kafka documents?", Allowed::Counted),
         _ => ("Does the cluster keep all of Kafka's guarantees under these faults?", Allowed::StaleReads),
