@@ -287,6 +287,22 @@ checks! {
         "A broker answered too late",
         "A broker that works answers each request within the timeout in the request.",
         "timeout_ms of Produce and CreateTopics, max_wait_ms of Fetch";
+    ERROR_REASON = WhiteBox "error-reason",
+        "A client got an error without a reason",
+        "Each error code in a response has a reason in the run: a fault, a change of the cluster, or the request itself.",
+        "the error codes of Kafka's protocol";
+    PROMPT_ANSWER = WhiteBox "prompt-answer",
+        "An undisturbed cluster was slow",
+        "While nothing is disturbed, a request or a new leader waits no longer than the network and the disks need.",
+        "delayed operations complete as soon as their condition holds";
+    CALM_CLUSTER = WhiteBox "calm-cluster",
+        "An undisturbed cluster acted as after a fault",
+        "While nothing is disturbed, no controller is replaced, no broker is fenced, and no ISR loses a replica.",
+        "controller.quorum.fetch.timeout.ms, broker.session.timeout.ms, replica.lag.time.max.ms";
+    NODE_STATE = WhiteBox "node-state",
+        "The state of a node contradicts its log",
+        "A replica's offsets, epochs and producers follow from its log, what it counts as synced is durable, and nodes at one metadata offset have the same metadata.",
+        "KIP-101, KIP-98, KIP-631; recovery-point-offset-checkpoint";
     FETCH_SIZE = WhiteBox "fetch-size",
         "A fetch response is larger than requested",
         "A fetch response has no more bytes than the request allows, unless its first batch alone is larger.",

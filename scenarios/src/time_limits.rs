@@ -1,7 +1,7 @@
 //! How long the phases of a run may take, in simulated time.
 
 use crate::file::{ConfigValue, GroupProtocol, Scenario};
-use checker::Patience;
+use checker::{Pace, Patience};
 use std::time::Duration;
 
 /// For the cluster to boot and create its topics.
@@ -95,6 +95,32 @@ pub(crate) fn patience(scenario: &Scenario, delay: Duration) -> Option<Patience>
         lag: time("replica.lag.time.max.ms", 30_000) * 3 / 2 + commit,
         per_mebibyte: round_trip * u32::try_from((1u64 << 20).div_ceil(network.send_buffer.0.max(1))).unwrap_or(1),
     })
+}
+
+/// For a cluster that nothing disturbs. `None` if the network always does.
+pub(crate) fn pace(scenario: &Scenario) -> Option<Pace> {
+    /// A flush after a roll: the epochs and their folder, two segments with their indexes, and the list of checksums.
+    const SYNCS: u32 = 8;
+    let (network, time) = (&scenario.network, |key, default| Duration::from_millis(millis(scenario, key, default)));
+    // Even a network and a disk without latency need some time for a node's own connections.
+    let round = network.latency.max.0 * 2 + scenario.disk.sync_latency.max.0 * SYNCS + Duration::from_millis(1);
+    // Each timeout, and the longest regular pause between the messages that reset it.
+    let timers = [
+        (time("broker.session.timeout.ms", 9000), time("broker.heartbeat.interval.ms", 2000)),
+        (time("controller.quorum.fetch.timeout.ms", 2000), Duration::from_millis(500)),
+        (time("controller.quorum.request.timeout.ms", 2000), Duration::from_millis(500)),
+        (
+            time("replica.lag.time.max.ms", 30_000),
+            time("replica.fetch.wait.max.ms", 500) + time("replica.fetch.backoff.ms", 1000),
+        ),
+        (time("replica.socket.timeout.ms", 30_000), time("replica.fetch.wait.max.ms", 500)),
+        (time("connections.max.idle.ms", 600_000), time("broker.heartbeat.interval.ms", 2000)),
+        (time("offsets.commit.timeout.ms", 5000), round),
+    ];
+    let has_slack = timers.iter().all(|(timeout, pause)| *timeout > *pause + round * 4);
+    let replicates_at_once =
+        has_slack && !has_small_fetches(scenario) && millis(scenario, "replica.fetch.min.bytes", 1) <= 1;
+    (network.loss.ppm == 0 && network.bandwidth.is_none()).then_some(Pace { round, replicates_at_once, has_slack })
 }
 
 /// Whether a limit on the fetches of followers is below Kafka's default for one partition.

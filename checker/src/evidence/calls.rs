@@ -12,6 +12,8 @@ use std::time::Duration;
 #[derive(Clone, PartialEq, Eq, Debug)]
 #[non_exhaustive]
 pub enum Sent {
+    /// LeaveGroup.
+    Leave { group: GroupId, member: MemberId },
     /// JoinGroup, or a ConsumerGroupHeartbeat that joins or leaves. Each has the timeouts of its protocol.
     Join { group: GroupId, member: MemberId, session: Option<Duration>, rebalance: Option<Duration> },
     /// Any other request that may extend a session.
@@ -37,6 +39,8 @@ pub struct Call {
 #[derive(Clone, PartialEq, Eq, Debug)]
 #[non_exhaustive]
 pub enum Received {
+    /// Any response.
+    Reply(super::reply::Reply),
     /// One partition of a fetch response, without an error.
     Records(FetchedPartition),
     /// A classic heartbeat had no error: this generation still has all of its members.

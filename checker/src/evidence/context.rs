@@ -349,6 +349,9 @@ pub struct Context {
     /// How long replication may take. `None` if that has no limit, for example because packets are lost.
     #[serde(skip)]
     pub patience: Option<Patience>,
+    /// `None` if the network itself loses or throttles packets, so that the run is never calm.
+    #[serde(skip)]
+    pub pace: Option<super::reply::Pace>,
     /// Whether followers fetch so little at a time that `patience` holds for each batch, not for all that wait.
     #[serde(skip)]
     pub has_small_fetches: bool,

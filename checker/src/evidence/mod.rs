@@ -9,5 +9,6 @@ pub(crate) mod history;
 pub(crate) mod ledger;
 mod pairs;
 pub(crate) mod registration;
+pub(crate) mod reply;
 pub(crate) mod rule;
 pub(crate) mod summary;

@@ -1,8 +1,10 @@
 //! Steps: checks that compare what one node does with its own log and metadata at that time. They also hold after a loss.
 
+pub(crate) mod calm;
 pub(crate) mod coordinators;
 pub(crate) mod exchanges;
 pub(crate) mod isr;
+pub(crate) mod node_state;
 pub(crate) mod queries;
 pub(crate) mod removal;
 pub(crate) mod replication;

@@ -2,6 +2,7 @@
 //! violation.
 
 mod boundaries;
+mod calm;
 mod changes;
 mod cleaned;
 mod coordinator_answers;
@@ -199,6 +200,7 @@ fn observe(ctx: Context, story: &[Event]) -> WhiteBox {
                     judge.observe(at, NodeId(103), 0, &epoch(0));
                 }
             }
+            Event::Has(state, unsynced) => judge.replica_state(at, NodeId(2), state, *unsynced),
             Event::Voters(call) => judge.voter_call_ended(call),
             Event::Under(conditions) => judge.conditions_changed(at, conditions),
             Event::Sends(request) => judge.sent(at, request.clone()),
@@ -265,9 +267,11 @@ fn a_legal_story_has_no_violation_and_an_opportunity_for_every_check() {
     assert_eq!(results.len(), CHECKS.iter().filter(|check| check.evidence == Evidence::WhiteBox).count());
     let others = promises::judge(&promises::story());
     assert_eq!(fired(&others), Vec::<&str>::new(), "{}", evidence(&others));
-    for ((result, other), third) in results.iter().zip(&others).zip(judge(&voters::legal_story())) {
+    let calm = calm::judge(&calm::story());
+    assert_eq!(fired(&calm), Vec::<&str>::new(), "{}", evidence(&calm));
+    for (((result, other), third), calm) in results.iter().zip(&others).zip(judge(&voters::legal_story())).zip(calm) {
         assert!(
-            result.opportunities + other.opportunities + third.opportunities > 0,
+            result.opportunities + other.opportunities + third.opportunities + calm.opportunities > 0,
             "{} had no opportunity",
             result.id
         );
@@ -313,6 +317,7 @@ fn all_changes() -> impl Iterator<Item = &'static (&'static str, &'static str, C
     CHANGES
         .iter()
         .chain(changes::CHANGES)
+        .chain(calm::CHANGES)
         .chain(promises::CHANGES)
         .chain(reassignments::CHANGES)
         .chain(voters::CHANGES)
@@ -346,8 +351,21 @@ fn every_change_is_found_by_its_check() {
     let mut examples = String::new();
     for (check, what, change) in all_changes() {
         let is_promise = promises::CHANGES.iter().any(|(id, ..)| id == check);
-        let story = if is_promise { promises::story } else { story };
-        let judge = if is_promise { promises::judge } else { judge };
+        let is_calm = calm::CHANGES.iter().any(|(id, ..)| id == check);
+        let story = if is_promise {
+            promises::story
+        } else if is_calm {
+            calm::story
+        } else {
+            story
+        };
+        let judge = if is_promise {
+            promises::judge
+        } else if is_calm {
+            calm::judge
+        } else {
+            judge
+        };
         let mut changed = story();
         change(&mut changed);
         assert_ne!(changed, story(), "{what}: changed nothing");

@@ -5,6 +5,7 @@ mod metadata;
 mod operations;
 mod removals;
 mod replicas;
+mod states;
 mod voters;
 
 use crate::evidence::answer::Answer;
@@ -20,6 +21,7 @@ use crate::lineage::coordinator_losses::CoordinatorLosses;
 use crate::lineage::reach::Reach;
 use crate::promises::fencing::Fencing;
 use crate::registry::{Evidence, LOG_MATCHING, METADATA_LOG_MATCHING};
+use crate::steps::calm::{Calm, Case};
 use crate::steps::exchanges::Exchange;
 use crate::steps::isr::directories::Directories;
 use crate::steps::isr::eligible::EligibleLeaders;
@@ -57,6 +59,7 @@ pub struct WhiteBox {
     coordinators: coordinators::Coordinators,
     pending_offsets: PendingOffsets,
     queries: Queries,
+    calm: Calm,
     timeouts: Timeouts,
     surroundings: Surroundings,
     coordinator_losses: CoordinatorLosses,
@@ -86,6 +89,7 @@ impl WhiteBox {
             coordinators: coordinators::Coordinators::default(),
             pending_offsets: PendingOffsets::default(),
             queries: Queries::default(),
+            calm: Calm::default(),
             timeouts: Timeouts::default(),
             surroundings: Surroundings::default(),
             coordinator_losses: CoordinatorLosses::default(),
@@ -116,6 +120,7 @@ impl WhiteBox {
             return;
         }
         let (source, out) = (Source { ctx: &self.ctx, at, node, incarnation }, &mut self.findings);
+        self.calm.observe(source, out, fact);
         self.directories.observe(source, out, fact);
         self.directories.check_bad_disks(source, out, &self.surroundings, &self.registrations);
         self.directories.check_leaders(source, out, &self.surroundings, &self.registrations);
@@ -133,7 +138,18 @@ impl WhiteBox {
             self.deposed.check_voters(&self.ctx, &mut self.findings, self.surroundings.conditions(), at);
             self.check_progress(at);
             self.surroundings.change(at, conditions.clone());
+            self.calm.conditions_changed(&self.surroundings);
         }
+    }
+
+    /// A step of the scenario is at work that [`Conditions`] do not show, such as a fault of a client.
+    pub fn disturbed(&mut self, at: SimTime) {
+        self.calm.disturb(at);
+    }
+
+    /// The disk of a node is full, or an operator has changed its files.
+    pub fn disk_disturbed(&mut self, node: NodeId) {
+        self.calm.disk_failed(node);
     }
 
     /// Notes which brokers are fenced. A leader waits for a replica outside the ISR only while it is not.
@@ -162,9 +178,13 @@ impl WhiteBox {
 
     /// A client sent a request.
     pub fn sent(&mut self, at: SimTime, request: Sent) {
+        if let Sent::Join { group, member, session, rebalance } = &request {
+            self.calm.membership_requested(group, member, [*session, *rebalance]);
+        }
         match request {
             Sent::Instance { group, instance, member } => self.fencing.claimed(at, group, instance, member),
             Sent::Offsets { group, producer } => self.coordinator_losses.offsets_sent(at, producer, group),
+            Sent::Leave { group, member } => self.calm.membership_requested(&group, &member, [None; 2]),
             request => self.timeouts.sent(at, request),
         }
     }
@@ -174,6 +194,11 @@ impl WhiteBox {
         let (ctx, out) = (&self.ctx, &mut self.findings);
         let home = |group: &str| self.partitions.home(self.coordinator_losses.home(CoordinatorKind::Group, group));
         match received {
+            Received::Reply(reply) => {
+                let home =
+                    &|kind, name: &str| self.partitions.homes.get(&self.coordinator_losses.home(kind, name)).copied();
+                self.calm.replied(Case { ctx, around: &self.surroundings, call, reply, home }, out);
+            }
             Received::Records(fetched) => {
                 let completed = (!fetched.has_log_start).then(|| self.with_log_start(call, fetched));
                 let (out, fetched) = (&mut self.findings, completed.as_ref().unwrap_or(fetched));
@@ -237,6 +262,7 @@ impl WhiteBox {
 
     /// A fault has changed or hidden files of a replica. Its broker may take it offline; that allows no loss.
     pub fn files_damaged(&mut self, node: NodeId, partition: TopicIdPartition) {
+        self.calm.disk_failed(node);
         self.directories.damaged.insert((node, partition));
     }
 
@@ -250,6 +276,7 @@ impl WhiteBox {
     /// A fault has destroyed a folder such as `orders-0`, or the topic id in it. A checkpoint lists the log only by that name, so
     /// the broker may report the replica of any topic with the name as damaged, until it opens one. That allows no loss.
     pub fn folder_lost(&mut self, node: NodeId, folder: &str) {
+        self.calm.disk_failed(node);
         self.lost_folders.insert((node, folder.to_owned()));
     }
 
@@ -292,6 +319,9 @@ impl WhiteBox {
         kind: LossKind,
         is_hit: &dyn Fn(TopicIdPartition) -> bool,
     ) {
+        if kind != LossKind::PowerLoss {
+            self.calm.disk_failed(node);
+        }
         self.ctx.losses.push(Loss { node, at, kind });
         for set in self.partitions.sets.iter_mut().filter(|set| is_hit(set.id())) {
             let rules = self.ctx.rules(set.id());

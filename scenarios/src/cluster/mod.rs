@@ -33,7 +33,7 @@ pub use view::{PartitionView, View};
 use crate::file::{GroupProtocol, Scenario};
 use broker_server::{Broker, Config, MetadataView};
 use broker_types::lean::LeanCollect;
-use broker_types::observation::{Decided, HighWatermark, SnapshotLoaded, SnapshotWritten};
+use broker_types::observation::{Decided, HighWatermark, ReplicaState, SnapshotLoaded, SnapshotWritten};
 use broker_types::{ErrorCode, Mark, NodeId, Observation, Observer, Offset, ReplicaRole, TopicIdPartition, Uuid};
 use broker_wire::records::control::VoterListener;
 use checker::{ClientFailure, Conditions, LossKind, WhiteBox};
@@ -788,6 +788,7 @@ impl Observer for WorldObserver {
                 && self.world.disk_has_filled_up(self.host)
             {
                 inner.view.facts.full_disks.push((at.since(crate::recorder::START), self.node));
+                inner.judge.iter_mut().for_each(|judge| judge.disk_disturbed(self.node));
             }
             if let Observation::LogLoaded(log) = &fact {
                 inner.opened.insert((self.node, log.partition));
@@ -812,6 +813,13 @@ impl Observer for WorldObserver {
             }
             self.check_files(inner, &fact);
         });
+    }
+
+    fn replica_state(&self, state: &ReplicaState) {
+        let folder = self.shared.view(|view| view.folder(self.node, state.partition));
+        let (at, has_synced) = (crate::recorder::moment(self.world.now()), state.recovery_point > Offset::ZERO);
+        let unsynced = has_synced.then(|| replica_files::first_unsynced(&self.world, self.host, &folder)).flatten();
+        self.shared.judge(|judge| judge.replica_state(at, self.node, state, unsynced));
     }
 
     /// Every node replays the metadata log, and restarted ones replay all of it. Only the first report of each batch is passed on,

@@ -117,6 +117,20 @@ pub(super) fn named(disk: &DiskSnapshot, folder: &str, suffix: &str) -> Vec<i64>
     offsets
 }
 
+/// The base offset of the first batch in a folder that a power loss could take away.
+pub(super) fn first_unsynced(world: &sim::World, host: sim::HostId, folder: &str) -> Option<Offset> {
+    let (name, durable) = world.unsynced_files(host, folder).into_iter().find(|(name, _)| name.ends_with(".log"))?;
+    let bytes = world.files_snapshot(host, folder, &|other| other == name).read(&format!("{folder}{name}"))?;
+    let mut position = 0;
+    loop {
+        let header = broker_wire::record_batch::BatchHeader::parse(bytes.get(position..)?).ok()?;
+        position += header.size();
+        if position as u64 > durable {
+            return Some(header.base());
+        }
+    }
+}
+
 fn read_batches(bytes: Bytes) -> Result<Vec<BatchEnd>, BatchError> {
     Ok(split_batches(bytes)?.iter().map(|batch| batch_end(batch.summary())).collect())
 }

@@ -66,6 +66,18 @@ pub fn end_state(cluster: &Cluster, canaries: Vec<Canary>, convergence: Converge
 }
 
 impl Cluster {
+    /// Compares the whole metadata of the running nodes that have replayed the same records.
+    pub(crate) fn compare_metadata(&self) {
+        let mut by_end = BTreeMap::new();
+        for node in self.hosts.keys().copied().filter(|node| is_up(self, *node)) {
+            let Some(image) = self.shared.metadata_view(node).map(|view| view.metadata()) else { continue };
+            if let Some((other, theirs)) = by_end.insert(image.end().offset, (node, image.clone())) {
+                let difference = (theirs != image).then(|| super::removals::first_difference(&theirs, &image));
+                self.shared.judge(|judge| judge.metadata_compared([other, node], image.end().offset, difference));
+            }
+        }
+    }
+
     /// The base offset of the newest segment of each replica on a running node.
     pub(crate) fn active_segments(&self) -> BTreeMap<(TopicIdPartition, NodeId), Offset> {
         let mut active = BTreeMap::new();

@@ -29,6 +29,12 @@ impl Faults<'_> {
         let at = crate::recorder::moment(self.cluster.world.now());
         let conditions = self.conditions();
         self.report_settings(&conditions);
+        // A message that a step waits for counts from its hit, by the conditions.
+        let is_at_work =
+            |record: &super::Record| record.request.is_none() && record.to.is_none_or(|to| to >= self.reported);
+        if self.records.iter().any(is_at_work) {
+            self.cluster.shared.judge(|judge| judge.disturbed(at));
+        }
         self.reported = self.cluster.world.now();
         self.cluster.shared.judge(|judge| judge.conditions_changed(at, &conditions));
         conditions == Conditions::default()

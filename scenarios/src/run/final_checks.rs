@@ -87,6 +87,7 @@ pub(super) async fn collect(setup: &Setup, recovery: Recovery<'_>) -> Evidence {
         within_ns: nanos(recovery.deadline.since(recovery.began)),
         took_ns: recovery.in_sync.map(|at| nanos(at.since(recovery.began))),
     };
+    cluster.compare_metadata();
     let unrecovered = recovery.unrecovered;
     let state = EndState {
         groups,

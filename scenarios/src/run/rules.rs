@@ -23,6 +23,7 @@ pub(super) fn context(scenario: &Scenario, schedule: &Schedule) -> Context {
         nodes: scenario.cluster.node_ids().map(|node| (node, node_name(node))).lean_collect(),
         voters: scenario.cluster.controller_ids().collect(),
         patience: time_limits::patience(scenario, Duration::ZERO),
+        pace: time_limits::pace(scenario),
         producer_expiration_ms: Some(millis(scenario, "producer.id.expiration.ms", 86_400_000))
             .filter(|limit| longest_run(scenario) > Duration::from_millis(*limit)),
         offsets_retention_ms: Some(retention_ms.saturating_sub(clock_jumps_ms(schedule)))

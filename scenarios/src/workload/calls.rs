@@ -1,6 +1,7 @@
 //! The requests and responses from which the judge checks timeouts and the isolation of transactions.
 
 use super::Scene;
+use super::replies::{Expected, Replies};
 use broker_client::ResponseListener;
 use broker_types::lean::LeanSort;
 use broker_types::{
@@ -22,7 +23,7 @@ pub(super) fn listener(
     scene: Scene,
     client_id: String,
 ) -> impl Fn(NodeId, &Request, bool) -> Option<ResponseListener> + Send + Sync {
-    let client = Arc::new((scene, client_id));
+    let client = Arc::new((scene, client_id, Replies::default()));
     // The positions in the fetch session with each broker.
     let sessions: Mutex<BTreeMap<NodeId, BTreeMap<_, _>>> = Mutex::default();
     move |node, request, has_log_start| {
@@ -33,8 +34,9 @@ pub(super) fn listener(
         for request in convert(request).into_iter().chain(claim(request)) {
             client.0.shared.judge(|judge| judge.sent(sent, request));
         }
-        let (mut asked, client) = (Asked::of(request, has_log_start)?, client.clone());
-        if let (Request::Fetch(body), Asked::Records { positions, .. }) = (request, &mut asked)
+        let (mut asked, client) = (Asked::of(request, has_log_start), client.clone());
+        let expected = Expected::of(&client.0, request);
+        if let (Request::Fetch(body), Some(Asked::Records { positions, .. })) = (request, &mut asked)
             && body.session_epoch >= 0
         {
             let mut sessions = sessions.lock().expect("a world has one thread");
@@ -44,13 +46,18 @@ pub(super) fn listener(
         }
         let rack = if let Request::Fetch(body) = request { body.rack_id.as_str().to_owned() } else { String::new() };
         Some(Box::new(move |response: Option<&Response>| {
-            let (scene, client_id) = &*client;
+            let (scene, client_id, replies) = &*client;
+            // Clients give bootstrap servers negative ids: -1 is broker 1.
+            let call = Call { broker: NodeId(node.0.abs()), sent, ended: scene.now() };
+            if let Some(response) = response {
+                let reply = Received::Reply(replies.complete(scene, call.broker, expected, response));
+                scene.shared.judge(|judge| judge.received(call, &reply));
+            }
+            let Some(asked) = asked else { return };
             // A client that stands still gets the response late. This is not the broker's fault.
             if matches!(asked, Asked::RebalancePhase(..)) && scene.shared.members.has_paused(client_id, sent) {
                 return;
             }
-            // Clients give bootstrap servers negative ids: -1 is broker 1.
-            let call = Call { broker: NodeId(node.0.abs()), sent, ended: scene.now() };
             let nearby = nearby_replicas(scene, &rack, response);
             scene.shared.judge(|judge| {
                 for received in asked.answered(judge.context(), response).into_iter().chain(nearby) {
@@ -93,6 +100,9 @@ fn convert(request: &Request) -> Option<Sent> {
             rebalance: body.rebalance_timeout,
         },
         Request::ConsumerGroupHeartbeat(body) => contact(&body.group, &body.member),
+        Request::LeaveGroup(body) => {
+            Sent::Leave { group: body.group.clone(), member: body.members.0.first()?.member.clone() }
+        }
         Request::Heartbeat(body) => contact(&body.group, &body.member),
         Request::SyncGroup(body) => contact(&body.group, &body.member),
         Request::OffsetCommit(body) => contact(&body.group, &body.member),

@@ -15,6 +15,7 @@ mod produce;
 mod producer_ids;
 mod query;
 mod repeats;
+mod replies;
 mod subscription;
 mod transactional;
 mod transfer;

@@ -353,6 +353,12 @@ impl HostDisk {
         file.map_or_else(|_| Bytes::new(), |file| file.data.synced_from(from, self.alarm.now()))
     }
 
+    /// See [`World::unsynced_files`](crate::World::unsynced_files).
+    pub(crate) fn unsynced_files(&self, folder: &str) -> Vec<(String, u64)> {
+        let tree = &mut lock(&self.state).tree;
+        tree.find(Path::new(folder)).map(|inode| tree.unsynced_files(inode)).unwrap_or_default()
+    }
+
     /// A snapshot of the files as a process on the host would read them.
     pub(crate) fn snapshot(&self) -> DiskSnapshot {
         let mut state = lock(&self.state);

@@ -1,7 +1,7 @@
 //! The directories and files of a disk.
 
 use super::crash::{Losses, content_after_power_loss, draw_prefix};
-use super::page_cache::FileData;
+use super::page_cache::{FileData, What};
 use crate::time::SimTime;
 use rand_chacha::ChaCha8Rng;
 use std::borrow::Cow;
@@ -247,6 +247,23 @@ impl Tree {
             }
         }
         found
+    }
+
+    /// Counts a file as lost if it has no durable name. What the kernel has written back by itself may count as unsynced.
+    pub(crate) fn unsynced_files(&self, folder: InodeId) -> Vec<(String, u64)> {
+        let Some(Inode::Dir(dir)) = self.inodes.get(&folder) else { return Vec::new() };
+        let unsynced = dir.entries.iter().filter_map(|(name, inode)| {
+            let Inode::File(file) = self.inodes.get(inode)? else { return None };
+            let has_name = dir.pending.is_empty()
+                || dir.durable.contains_key(name)
+                || dir.durable.values().any(|other| other == inode);
+            let changes = file.data.dirty.iter().map(|write| match write.what {
+                What::Data { position, .. } | What::Length(position) => position,
+            });
+            let safe = if has_name { changes.min()? } else { 0 };
+            (safe < file.data.cache.len()).then(|| (name.clone(), safe))
+        });
+        unsynced.collect()
     }
 
     /// Frees the space of a file or a whole directory that has lost its name.

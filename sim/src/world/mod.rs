@@ -366,6 +366,12 @@ impl World {
         self.0.host(host).disk.synced_from(path.as_ref(), from)
     }
 
+    /// The files of a folder that a power loss could shorten or change now, each with the number of its first bytes that are safe.
+    #[must_use]
+    pub fn unsynced_files(&self, host: HostId, folder: &str) -> Vec<(String, u64)> {
+        self.0.host(host).disk.unsynced_files(folder)
+    }
+
     /// Flips a bit of a file, on the disk and in the page cache. `bit` counts from the start of the file. Does nothing if the
     /// file has no such bit.
     pub fn flip_bit(&self, host: HostId, path: &str, bit: u64) {

@@ -11,6 +11,7 @@ mod log;
 mod mark;
 mod quorum;
 mod replica;
+mod state;
 mod written;
 
 pub use controller::{
@@ -32,6 +33,7 @@ pub use quorum::{
     QuorumProspective, QuorumRejoined, QuorumResigned, QuorumVote, QuorumVoters,
 };
 pub use replica::{Acknowledged, BecameFollower, BecameLeader, IsrCommitted, IsrProposed, ReplicaRemoved, ReplicaRole};
+pub use state::{ProducerEntry, ReplicaState};
 pub use written::{CoordinatorFact, CoordinatorRestored, CoordinatorWrote, StoredOffset};
 
 use crate::{NodeId, Offset, TopicIdPartition};
@@ -253,6 +255,9 @@ pub trait Observer: Send + Sync {
     /// This node has replayed the committed batch at `_base` of the metadata log, which made these changes. Every node replays the same
     /// batches in the same order, some of them again after a restart.
     fn replayed(&self, _base: Offset, _changes: Vec<Observation>) {}
+
+    /// A node that checks its invariants shows each replica before it gets new metadata, and with each checkpoint of its high watermark.
+    fn replica_state(&self, _state: &ReplicaState) {}
 }
 
 /// An observer that ignores everything.

@@ -9,7 +9,7 @@ use crate::storage::{
 use broker_core::log::{LeaderEpochCache, RecoveredLog};
 use broker_core::partition::{BatchId, Input, PartitionMetadata, Reach, Replica, ReplicaConfig};
 use broker_env::SharedEnv;
-use broker_types::observation::LogLoaded;
+use broker_types::observation::{LogLoaded, ProducerEntry, ReplicaState};
 use broker_types::{AbortedTransaction, BatchSummary, LeaderEpoch, MonoTime, Observation, Offset, TopicPartition};
 use broker_wire::record_batch::RecordBatch;
 use std::collections::VecDeque;
@@ -222,6 +222,26 @@ fn rows_of(epochs: &LeaderEpochCache) -> Vec<EpochEntry> {
 }
 
 impl Hosted {
+    /// Shows the replica's state to an observer that checks invariants, unless batches are being written.
+    pub(super) fn show_state(&self, node: &crate::node::Node, partition: broker_types::TopicIdPartition) {
+        if !node.config.check_invariants || !self.batches.is_empty() || self.inputs_after_append.is_some() {
+            return;
+        }
+        let log = self.replica.log();
+        let producers = log.producers().rows().map(|row| {
+            let (last_sequence, last_offset, transaction_start) =
+                (row.last_sequence, row.last_offset, row.transaction_start);
+            (row.id, ProducerEntry { epoch: row.epoch, last_sequence, last_offset, transaction_start })
+        });
+        node.observer.replica_state(&ReplicaState {
+            partition,
+            log_ends: [log.offsets().log_end, self.log.log_end()],
+            recovery_point: self.log.recovery_point(),
+            epochs: log.epochs().entries().iter().map(|entry| (entry.epoch, entry.start)).collect(),
+            producers: producers.collect(),
+        });
+    }
+
     /// Takes out a batch, which is usually the oldest.
     pub(super) fn take_batch(&mut self, batch: BatchId) -> Option<RecordBatch> {
         let index = self.batches.iter().position(|(id, _)| *id == batch)?;

@@ -193,6 +193,9 @@ impl Partitions {
             frozen.inputs.push(input);
             return false;
         }
+        if matches!(input, Input::Metadata(_)) {
+            hosted.show_state(&self.node, partition);
+        }
         let ends_rest = hosted.rests && hosted.replica.ends_idle_fetches(&input);
         hosted.unchecked = hosted.unchecked.max(input.reach());
         hosted.replica.step(self.node.env.mono(), input, out);
@@ -556,8 +559,11 @@ impl Partitions {
     // ---- checkpoints and shutdown
 
     pub(super) fn checkpoint_high_watermarks(&mut self) {
-        let changed = self.hosted.values_mut().filter_map(|hosted| {
+        let changed = self.hosted.iter_mut().filter_map(|(partition, hosted)| {
             let offset = hosted.replica.log().offsets().high_watermark;
+            if hosted.checkpointed != Some(offset) {
+                hosted.show_state(&self.node, *partition);
+            }
             (hosted.checkpointed.replace(offset) != Some(offset)).then_some((&*hosted, offset))
         });
         if !self.files.checkpoint(OffsetFile::HighWatermarks, changed) {

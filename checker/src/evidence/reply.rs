@@ -1,0 +1,62 @@
+//! Any response that a client got: its error codes, and what it had to wait for.
+
+use super::history::SimTime;
+use broker_types::{ErrorCode, GroupId, MemberId, Offset, TopicIdPartition};
+use std::time::Duration;
+
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub struct Reply {
+    /// Kafka's name of the API.
+    pub api: &'static str,
+    /// When the broker could begin: the request was sent, and it had answered the client's earlier ones.
+    pub began: SimTime,
+    /// Each result in the response, also those without an error.
+    pub results: Vec<(About, ErrorCode)>,
+    /// The client keeps to the protocol, so its request was valid.
+    pub is_valid: bool,
+    pub work: Work,
+    /// The records in the request or the response.
+    pub bytes: u64,
+    /// How long the request lets the broker wait.
+    pub timeout: Option<Duration>,
+}
+
+/// The subject of one result.
+#[derive(Clone, PartialEq, Eq, Debug)]
+#[non_exhaustive]
+pub enum About {
+    /// The broker had to lead it.
+    Partition(TopicIdPartition),
+    /// The member id is empty for a client outside the group.
+    Group(GroupId, MemberId),
+    Transaction(String),
+    /// Anything else, such as a topic that does not exist.
+    Other,
+}
+
+/// What a broker has to do before it answers.
+#[derive(Clone, PartialEq, Eq, Debug)]
+#[non_exhaustive]
+pub enum Work {
+    /// Nothing but reading its own state.
+    Local,
+    /// Wait until any of these offsets is committed, exclusive.
+    Fetch(Vec<(TopicIdPartition, Offset)>),
+    /// Commit a record, or wait for earlier ones.
+    Commit,
+    /// Several commits on several nodes, as for a transaction or a forwarded change.
+    Chain,
+    /// Wait for other clients, or for a timer.
+    Open,
+}
+
+/// What the network and the disks of a run need while nothing is disturbed.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub struct Pace {
+    /// The slowest round trip, and the syncs that a node may need before it answers.
+    pub round: Duration,
+    /// No setting slows down replication on purpose.
+    pub replicates_at_once: bool,
+    /// The timeouts of nodes leave enough time for their heartbeats and fetches.
+    pub has_slack: bool,
+}

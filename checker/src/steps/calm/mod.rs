@@ -1,0 +1,203 @@
+//! What a cluster must do while nothing disturbs it: answer promptly, return no error without a reason, and keep its leaders.
+//!
+//! The other checks of time allow for each timeout that could end a wait, so they pass a cluster that always waits for one.
+
+mod errors;
+mod waits;
+
+use crate::evidence::calls::Call;
+use crate::evidence::conditions::{Conditions, Surroundings};
+use crate::evidence::context::{Context, seconds};
+use crate::evidence::history::SimTime;
+use crate::evidence::reply::{About, Reply};
+use crate::findings::{Findings, Source};
+use crate::registry::CALM_CLUSTER;
+use broker_types::observation::PartitionChanged;
+use broker_types::{CoordinatorKind, NodeId, Observation, TopicIdPartition};
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+/// A client or a node may wait this long on a connection that a fault has broken: `request.timeout.ms`.
+const DEAD_CONNECTION: Duration = Duration::from_secs(30);
+
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Calm {
+    /// When the last step of the scenario began, or the last fault ended. `None` before the first.
+    disturbed: Option<SimTime>,
+    /// Some node or link does not work now.
+    is_faulty: bool,
+    /// The nodes whose disks have had a fault.
+    bad_disks: BTreeSet<NodeId>,
+    partitions: BTreeMap<TopicIdPartition, Partition>,
+    /// When the partition of any coordinator last changed.
+    coordinators_changed: SimTime,
+    members: errors::Members,
+    traffic: waits::Traffic,
+}
+
+#[derive(Clone, Debug)]
+struct Partition {
+    registration: PartitionChanged,
+    registered: SimTime,
+    /// When the registration, or the role or place of a replica, last changed.
+    changed: SimTime,
+}
+
+/// What the checks of one reply read besides [`Calm`].
+#[derive(Clone, Copy)]
+pub(crate) struct Case<'a> {
+    pub(crate) ctx: &'a Context,
+    pub(crate) around: &'a Surroundings,
+    pub(crate) call: Call,
+    pub(crate) reply: &'a Reply,
+    /// Finds the partition of a group or a transactional id.
+    pub(crate) home: &'a dyn Fn(CoordinatorKind, &str) -> Option<TopicIdPartition>,
+}
+
+impl Case<'_> {
+    fn partition(&self, about: &About) -> Option<TopicIdPartition> {
+        match about {
+            About::Partition(partition) => Some(*partition),
+            About::Group(group, _) => (self.home)(CoordinatorKind::Group, group.as_str()),
+            About::Transaction(id) => (self.home)(CoordinatorKind::Transaction, id),
+            About::Other => None,
+        }
+    }
+}
+
+fn between(from: SimTime, to: SimTime) -> Duration {
+    Duration::from_nanos(to.0.saturating_sub(from.0))
+}
+
+/// Whether every node has had the time to act on a change. The boot has the time 0.
+fn has_settled(ctx: &Context, changed: SimTime, at: SimTime) -> bool {
+    ctx.patience.is_some_and(|patience| between(changed, at) > patience.commit)
+}
+
+impl Calm {
+    pub(crate) fn disturb(&mut self, at: SimTime) {
+        self.disturbed = self.disturbed.max(Some(at));
+    }
+
+    pub(crate) fn disk_failed(&mut self, node: NodeId) {
+        self.bad_disks.insert(node);
+    }
+
+    /// Call this after the conditions have changed.
+    pub(crate) fn conditions_changed(&mut self, around: &Surroundings) {
+        let now = around.conditions();
+        self.is_faulty = *now != Conditions::default();
+        self.bad_disks.extend(now.without_disk.iter().chain(&now.without_syncs));
+        self.disturb(around.calm_since());
+    }
+
+    /// Whether nothing has disturbed the cluster from `aftermath` before `since` until now.
+    fn is_calm(&self, ctx: &Context, since: SimTime, aftermath: Duration) -> bool {
+        ctx.pace.is_some()
+            && since.0 > 0
+            && !self.is_faulty
+            && self.disturbed.is_none_or(|at| between(at, since) > aftermath)
+    }
+
+    /// Whether the cluster was calm during a call, and had long had its controller and its brokers.
+    fn was_calm(&self, case: Case<'_>) -> bool {
+        self.is_calm(case.ctx, case.call.sent, DEAD_CONNECTION)
+            && has_settled(case.ctx, case.around.calm_since(), case.call.sent)
+    }
+
+    /// The registration of a partition, if it was the same during a call, with all replicas in sync.
+    fn steady(&self, case: Case<'_>, partition: TopicIdPartition) -> Option<&PartitionChanged> {
+        let Partition { registration, changed, .. } = self.partitions.get(&partition)?;
+        let is_whole = registration.isr.len() == registration.replicas.len();
+        (is_whole && has_settled(case.ctx, *changed, case.call.sent)).then_some(registration)
+    }
+
+    /// Whether all partitions on which a reply depends were steady. A transaction depends on those of its predecessor, too.
+    fn is_steady(&self, case: Case<'_>) -> bool {
+        let mut own = case.reply.results.iter().filter(|(about, _)| *about != About::Other);
+        self.was_calm(case)
+            && has_settled(case.ctx, self.coordinators_changed, case.call.sent)
+            && own.all(|(about, _)| case.partition(about).is_some_and(|id| self.steady(case, id).is_some()))
+    }
+
+    fn since(&self) -> String {
+        match self.disturbed {
+            Some(at) => format!("nothing has disturbed the cluster since {}", seconds(at)),
+            None => "nothing has disturbed the cluster so far".to_owned(),
+        }
+    }
+
+    pub(crate) fn replied(&mut self, case: Case<'_>, out: &mut Findings) {
+        self.check_errors(case, out);
+        self.check_wait(case, out);
+        self.members.replied(case.call, case.reply);
+    }
+
+    pub(crate) fn observe(&mut self, source: Source<'_>, out: &mut Findings, fact: &Observation) {
+        self.check_stability(source, out, fact);
+        self.traffic.observe(source, fact);
+        let (ctx, at) = (source.ctx, source.at);
+        let changed = match fact {
+            Observation::PartitionChanged(fact) => {
+                let known = self.partitions.get(&fact.partition).map(|known| known.registration.partition_epoch);
+                if known < Some(fact.partition_epoch) {
+                    self.partitions
+                        .insert(fact.partition, Partition { registration: fact.clone(), registered: at, changed: at });
+                }
+                fact.partition
+            }
+            Observation::BecameLeader(fact) => {
+                self.check_new_leader(source, out, fact);
+                fact.partition
+            }
+            Observation::BecameFollower(fact) => fact.partition,
+            Observation::ReplicaPlaced(fact) => fact.partition,
+            Observation::TopicDeleted(fact) => return self.partitions.retain(|id, _| id.topic != fact.topic),
+            Observation::MemberChanged(fact) => return self.members.changed(fact),
+            _ => return,
+        };
+        self.partitions.entry(changed).and_modify(|known| known.changed = at);
+        if ctx.coordinator_of(changed.topic).is_some() {
+            self.coordinators_changed = at;
+        }
+    }
+
+    fn check_stability(&self, source: Source<'_>, out: &mut Findings, fact: &Observation) {
+        let ctx = source.ctx;
+        let Some(patience) = ctx.patience.filter(|_| ctx.pace.is_some_and(|pace| pace.has_slack)) else { return };
+        let (aftermath, what) = match fact {
+            Observation::QuorumLeader(fact) => (
+                patience.fencing,
+                Some(format!("{} became the active controller in epoch {}", source.name(), fact.epoch)),
+            ),
+            Observation::BrokerFenced(fact) => {
+                (patience.fencing, Some(format!("{} was fenced", ctx.node_name(fact.broker))))
+            }
+            Observation::IsrProposed(fact) if ctx.pace.is_some_and(|pace| pace.replicates_at_once) => {
+                let known = self.partitions.get(&fact.partition).map(|known| &known.registration);
+                let isr = known.filter(|known| known.partition_epoch == fact.partition_epoch).map(|known| &known.isr);
+                let left = isr.into_iter().flatten().find(|member| !fact.isr.contains(member));
+                let what = |node: &NodeId| {
+                    format!(
+                        "{} asked to remove {} from the ISR of {}",
+                        source.name(),
+                        ctx.node_name(*node),
+                        source.partition(fact.partition)
+                    )
+                };
+                (patience.lag, left.map(what))
+            }
+            // The controller has written another record in peace.
+            Observation::HighWatermark(fact) if fact.partition == TopicIdPartition::METADATA => {
+                (patience.fencing, None)
+            }
+            _ => return,
+        };
+        if self.is_calm(ctx, source.at, DEAD_CONNECTION + aftermath) {
+            out.opportunity(CALM_CLUSTER, 1);
+            if let Some(what) = what {
+                out.violation(CALM_CLUSTER, source, || vec![format!("{what} at {}", source.time()), self.since()]);
+            }
+        }
+    }
+}

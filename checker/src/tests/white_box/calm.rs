@@ -1,0 +1,84 @@
+//! An undisturbed cluster, and the state of its replicas.
+
+use super::*;
+use crate::{About, Conditions, Pace, Received, Reply, Work};
+use Event::{Gets, Has, Under, Waits};
+use broker_types::ErrorCode;
+use broker_types::observation::{ProducerEntry, ReplicaState};
+
+fn reply(code: ErrorCode, began: SimTime) -> Received {
+    let results = vec![(About::Partition(data()), code)];
+    Received::Reply(Reply {
+        api: "Produce",
+        began,
+        results,
+        is_valid: true,
+        work: Work::Commit,
+        bytes: 0,
+        timeout: None,
+    })
+}
+
+/// The answer of broker 2 comes at once.
+fn produces(code: ErrorCode) -> Event {
+    Gets(1, reply(code, SimTime(u64::MAX)))
+}
+
+fn state() -> ReplicaState {
+    let (recovery_point, epochs) = (Offset(1), vec![(LeaderEpoch(0), Offset(0))]);
+    ReplicaState { partition: data(), log_ends: [Offset(1); 2], recovery_point, epochs, producers: Vec::new() }
+}
+
+pub(super) fn story() -> Vec<Event> {
+    let mut story: Vec<_> = (1..=3)
+        .flat_map(|id| [registered(id, id.into()), unfenced(id, id.into())])
+        .map(|fact| Says(101, 0, fact))
+        .collect();
+    story.extend([Says(101, 0, changed(Some(2), 0, 0, &[1, 2, 3])), produces(ErrorCode::NotLeaderOrFollower)]);
+    story.extend([Says(2, 0, loaded(0)), Says(2, 0, leads(0, 0, &[1, 2, 3])), Waits(6), produces(ErrorCode::None)]);
+    story.extend([Says(2, 0, appended(data(), 0, 0, 20, ReplicaRole::Leader)), Has(state(), None)]);
+    story.push(Says(102, 0, watermark(META, 0, 0, 0, ReplicaRole::Follower)));
+    story
+}
+
+pub(super) fn judge(story: &[Event]) -> Vec<CheckResult> {
+    let pace = Some(Pace { round: Duration::from_millis(10), replicates_at_once: true, has_slack: true });
+    observe(Context { pace, ..ctx() }, story).finish(&EndState::default())
+}
+
+pub(super) const CHANGES: &[(&str, &str, Change)] = &[
+    ("error-reason", "a leader denies that it leads", |story| story.push(produces(ErrorCode::NotLeaderOrFollower))),
+    ("error-reason", "a full ISR is called too small", |story| story.push(produces(ErrorCode::NotEnoughReplicas))),
+    ("error-reason", "a sound disk reports an error", |story| story.push(produces(ErrorCode::KafkaStorageError))),
+    ("error-reason", "a valid request is called invalid", |story| story.push(produces(ErrorCode::InvalidRequest))),
+    ("prompt-answer", "a record waits for the timeout of a fetch", |story| {
+        story.push(Gets(500, reply(ErrorCode::None, SimTime(6_300_000_000))));
+    }),
+    ("calm-cluster", "a leader drops a follower that works", |story| story.push(Says(2, 0, proposes(0, 0, &[1, 2])))),
+    ("node-state", "a replica has the wrong epoch for a batch", |story| {
+        story.push(Has(ReplicaState { epochs: vec![(LeaderEpoch(3), Offset(0))], ..state() }, None));
+    }),
+    ("node-state", "a replica counts a batch as synced that is not", |story| story.push(Has(state(), Some(Offset(0))))),
+    ("node-state", "a replica has an old sequence of a producer", |story| {
+        let Observation::Appended(mut batch) = appended(data(), 1, 0, 21, ReplicaRole::Leader) else { unreachable!() };
+        batch.producer = Some(stamp(50, 0, Some(0)));
+        let entry = ProducerEntry {
+            epoch: ProducerEpoch(0),
+            last_sequence: None,
+            last_offset: Some(Offset(1)),
+            transaction_start: None,
+        };
+        let state = ReplicaState { log_ends: [Offset(2); 2], producers: vec![(ProducerId(50), entry)], ..state() };
+        story.extend([Says(2, 0, batch.into()), Has(state, None)]);
+    }),
+];
+
+#[test]
+fn a_fault_is_a_reason_only_for_the_errors_that_it_can_cause() {
+    let under_fault = |code| {
+        let fault = Under(Conditions { down: [NodeId(3)].into(), ..Conditions::default() });
+        fired(&judge(&[story(), vec![fault, produces(code)]].concat())).len()
+    };
+    let codes = [ErrorCode::RequestTimedOut, ErrorCode::KafkaStorageError, ErrorCode::UnknownServerError];
+    assert_eq!(codes.map(under_fault), [0, 1, 1]);
+}

@@ -1,0 +1,41 @@
+//! What nodes have in memory.
+
+use super::WhiteBox;
+use crate::evidence::context::{LossKind, seconds};
+use crate::evidence::history::SimTime;
+use crate::registry::NODE_STATE;
+use crate::steps::node_state::difference;
+use crate::verdict::about;
+use broker_types::observation::ReplicaState;
+use broker_types::{NodeId, Offset};
+
+impl WhiteBox {
+    /// Compares the state of a replica with its log. `unsynced` is the first offset that a power loss could take from its disk.
+    pub fn replica_state(&mut self, at: SimTime, node: NodeId, state: &ReplicaState, unsynced: Option<Offset>) {
+        let (ctx, partition) = (&self.ctx, state.partition);
+        let Some(lineage) = self.partitions.find(partition).map(|set| &set.lineage) else { return };
+        let Some(replica) = lineage.find(node).filter(|replica| !replica.past.bounds.latest().is_stopping) else {
+            return;
+        };
+        // As on Linux, a failed sync leaves pages that no later one writes.
+        let unsynced =
+            unsynced.filter(|_| !ctx.losses.iter().any(|loss| (loss.node, loss.kind) == (node, LossKind::SyncError)));
+        self.findings.opportunity(NODE_STATE, 1);
+        if let Some([own, right]) = difference(ctx, lineage.log(&replica.log), replica.horizons, state, unsynced) {
+            let what =
+                format!("{}: {} has {own} at {}", ctx.partition_name(partition), ctx.node_name(node), seconds(at));
+            self.findings.find(NODE_STATE, ctx, None, Some(at), || about(ctx, partition, None, vec![what, right]));
+        }
+    }
+
+    /// Two nodes have replayed the metadata log up to `end`. A difference has the field, and their values.
+    pub fn metadata_compared(&mut self, nodes: [NodeId; 2], end: Offset, difference: Option<[String; 3]>) {
+        self.findings.opportunity(NODE_STATE, 1);
+        if let Some([field, left, right]) = difference {
+            let [first, second] = nodes.map(|node| self.ctx.node_name(node));
+            let evidence =
+                format!("at metadata offset {end}, {first} has `{left}` in {field}, and {second} has `{right}`");
+            self.findings.find(NODE_STATE, &self.ctx, None, None, || vec![evidence]);
+        }
+    }
+}

@@ -1,0 +1,248 @@
+//! Shows the judge the error codes of every response, whatever the workload does with them.
+
+use super::Scene;
+use broker_client::Limits;
+use broker_types::{ErrorCode, GroupId, MemberId, NodeId, Offset, TopicIdPartition};
+use broker_wire::messages::convert::{from_error_code, from_uuid};
+use broker_wire::record_batch::BatchHeader;
+use broker_wire::{Request, Response};
+use checker::{About, Reply, SimTime, Work};
+use std::collections::BTreeMap;
+use std::sync::Mutex;
+
+/// The hosts of the workloads that only produce and consume. Other clients make mistakes, or guess at the state of the cluster.
+const VALID_CLIENTS: [&str; 5] = ["producer-", "consumer-", "member-", "bank-", "appender-"];
+
+/// The responses of one client.
+#[derive(Default)]
+pub(super) struct Replies {
+    last_answers: Mutex<BTreeMap<NodeId, SimTime>>,
+}
+
+/// A reply without the parts that the response adds.
+pub(super) struct Expected {
+    reply: Reply,
+    about: About,
+    is_read_committed: bool,
+}
+
+impl Expected {
+    pub(super) fn of(scene: &Scene, request: &Request) -> Self {
+        let (about, work) = subject_and_work(request);
+        let topics = if let Request::Produce(body) = request { &body.topic_data[..] } else { &[] };
+        let batches = topics.iter().flat_map(|topic| &topic.partition_data).flat_map(|one| &one.records);
+        let reply = Reply {
+            api: request.api_key().name(),
+            began: scene.now(),
+            results: Vec::new(),
+            is_valid: scene
+                .recorder
+                .client()
+                .is_some_and(|name| VALID_CLIENTS.iter().any(|kind| name.starts_with(kind))),
+            // Outside clients can have quotas, and read their responses when they like.
+            work: if scene.shared.desk(|desk| desk.ports.is_empty()) { work } else { Work::Open },
+            bytes: batches.map(|batch| batch.len() as u64).sum(),
+            timeout: Limits::of(request).map(|limits| limits.timeout),
+        };
+        Expected {
+            reply,
+            about,
+            is_read_committed: matches!(request, Request::Fetch(body) if body.isolation_level == 1),
+        }
+    }
+}
+
+impl Replies {
+    pub(super) fn complete(&self, scene: &Scene, broker: NodeId, expected: Expected, response: &Response) -> Reply {
+        let Expected { mut reply, about, is_read_committed } = expected;
+        let before = self.last_answers.lock().expect("a world has one thread").insert(broker, scene.now());
+        reply.began = reply.began.max(before.unwrap_or_default());
+        reply.results = of_partitions(scene, response);
+        let mut codes = codes(response);
+        codes.dedup();
+        reply.results.extend(codes.into_iter().map(|code| (about.clone(), code)));
+        if let (Response::Fetch(body), Work::Fetch(ends)) = (response, &mut reply.work) {
+            for (topic, one) in
+                body.responses.iter().flat_map(|topic| topic.partitions.iter().map(move |one| (topic, one)))
+            {
+                let records = one.records.as_deref().unwrap_or_default();
+                let Ok(first) = BatchHeader::parse(records) else { continue };
+                // The marker that makes a record visible may be the last one below the high watermark.
+                let end = if is_read_committed { Offset(one.high_watermark) } else { first.end_offset() };
+                ends.push((TopicIdPartition { topic: from_uuid(topic.topic_id), partition: one.partition_index }, end));
+                reply.bytes += records.len() as u64;
+            }
+        }
+        reply
+    }
+}
+
+fn subject_and_work(request: &Request) -> (About, Work) {
+    use Request as R;
+    let member = |group: &GroupId, member: &MemberId| About::Group(group.clone(), member.clone());
+    let group = |group: &GroupId| member(group, &"".into());
+    let transaction = |id: &str| (About::Transaction(id.to_owned()), Work::Chain);
+    match request {
+        R::Produce(body) if body.transactional_id.is_some() => (About::Other, Work::Chain),
+        R::Produce(_) => (About::Other, Work::Commit),
+        R::Fetch(body) if body.min_bytes <= 1 => (About::Other, Work::Fetch(Vec::new())),
+        R::ListOffsets(_) | R::OffsetForLeaderEpoch(_) | R::DescribeProducers(_) | R::DescribeCluster(_) => {
+            (About::Other, Work::Local)
+        }
+        R::JoinGroup(body) => (member(&body.group, &body.member), Work::Open),
+        R::SyncGroup(body) => {
+            (member(&body.group, &body.member), if body.assignments.is_empty() { Work::Open } else { Work::Commit })
+        }
+        R::Heartbeat(body) => (member(&body.group, &body.member), Work::Commit),
+        R::ConsumerGroupHeartbeat(body) if body.member_epoch < 0 => (group(&body.group), Work::Commit),
+        R::ConsumerGroupHeartbeat(body) => (member(&body.group, &body.member), Work::Commit),
+        R::OffsetCommit(body) => (member(&body.group, &body.member), Work::Commit),
+        R::TxnOffsetCommit(body) => (member(&body.group, &body.member), Work::Chain),
+        R::LeaveGroup(body) => (group(&body.group), Work::Commit),
+        R::OffsetDelete(body) => (group(&body.group), Work::Commit),
+        R::OffsetFetch(body) if let [one] = &body.groups.0[..] => (group(&one.group), Work::Commit),
+        R::InitProducerId(body) if let Some(id) = &body.transactional_id => transaction(id.0.as_str()),
+        R::AddPartitionsToTxn(body) if let [one] = &body.transactions.0[..] => {
+            transaction(one.transactional_id.as_str())
+        }
+        R::AddOffsetsToTxn(body) => transaction(body.transactional_id.as_str()),
+        R::EndTxn(body) => transaction(body.transactional_id.as_str()),
+        // These wait for bytes, for the next fetches of other nodes, or for a delay after a wrong password.
+        R::Fetch(_) | R::DeleteRecords(_) | R::AddRaftVoter(_) | R::RemoveRaftVoter(_) | R::SaslAuthenticate(_) => {
+            (About::Other, Work::Open)
+        }
+        _ => (About::Other, Work::Chain),
+    }
+}
+
+/// The results of the requests that go to leaders.
+fn of_partitions(scene: &Scene, response: &Response) -> Vec<(About, ErrorCode)> {
+    let mut results = Vec::new();
+    let mut add = |id: Option<broker_types::TopicId>, name: &str, partition, code| {
+        let id =
+            id.filter(|id| *id != broker_types::Uuid::ZERO).or_else(|| scene.shared.view(|view| view.topic_id(name)));
+        results.push((
+            About::Partition(TopicIdPartition { topic: id.unwrap_or(broker_types::Uuid::ZERO), partition }),
+            code,
+        ));
+    };
+    match response {
+        Response::Produce(body) => {
+            for topic in &body.responses {
+                for one in &topic.partition_responses {
+                    add(Some(from_uuid(topic.topic_id)), &topic.name, one.index, from_error_code(one.error_code));
+                }
+            }
+        }
+        Response::Fetch(body) => {
+            for topic in &body.responses {
+                for one in &topic.partitions {
+                    add(
+                        Some(from_uuid(topic.topic_id)),
+                        &topic.topic,
+                        one.partition_index,
+                        from_error_code(one.error_code),
+                    );
+                }
+            }
+        }
+        Response::ListOffsets(body) => {
+            for topic in &body.topics {
+                topic.partitions.iter().for_each(|one| add(None, topic.name.as_str(), one.partition, one.error));
+            }
+        }
+        Response::OffsetForLeaderEpoch(body) => {
+            for topic in &body.topics {
+                topic
+                    .partitions
+                    .iter()
+                    .for_each(|one| add(None, &topic.topic, one.partition, from_error_code(one.error_code)));
+            }
+        }
+        Response::DescribeProducers(body) => {
+            for topic in &body.topics {
+                topic.partitions.iter().for_each(|one| add(None, topic.topic.as_str(), one.partition, one.error));
+            }
+        }
+        Response::DeleteRecords(body) => {
+            for topic in &body.topics {
+                for one in &topic.partitions {
+                    add(None, &topic.name, one.partition_index, from_error_code(one.error_code));
+                }
+            }
+        }
+        _ => {}
+    }
+    results
+}
+
+/// Each row has an API and the places of its codes. A slash enters a list.
+macro_rules! places {
+    ($response:ident: $($api:ident: $([$($place:tt)+])+;)*) => {{
+        let mut codes = Vec::new();
+        match $response {
+            $(Response::$api(body) => { $(places!(@ codes body $($place)+);)+ })*
+            _ => {}
+        }
+        codes
+    }};
+    (@ $codes:ident $of:ident error) => { $codes.push($of.error) };
+    (@ $codes:ident $of:ident error_code) => { $codes.push(from_error_code($of.error_code)) };
+    (@ $codes:ident $of:ident $list:ident $(.$inner:tt)? / $($rest:tt)+) => {
+        for one in &$of.$list$(.$inner)? { places!(@ $codes one $($rest)+); }
+    };
+}
+
+/// All other codes of a response to a client.
+fn codes(response: &Response) -> Vec<ErrorCode> {
+    places! { response:
+        Fetch: [error_code];
+        Metadata: [error_code] [topics / error_code] [topics / partitions / error_code];
+        FindCoordinator: [error_code] [coordinators / error_code];
+        JoinGroup: [error];
+        SyncGroup: [error];
+        Heartbeat: [error];
+        LeaveGroup: [error] [members / error];
+        ConsumerGroupHeartbeat: [error];
+        OffsetCommit: [topics / partitions / error];
+        OffsetFetch: [groups.0 / error] [groups.0 / topics / partitions / error];
+        OffsetDelete: [error] [topics / partitions / error];
+        ListGroups: [error];
+        DescribeGroups: [groups / error];
+        ConsumerGroupDescribe: [groups / error];
+        DeleteGroups: [results / error];
+        InitProducerId: [error_code];
+        AddPartitionsToTxn: [error] [results.0 / topics / partitions / error];
+        AddOffsetsToTxn: [error];
+        TxnOffsetCommit: [topics / partitions / error];
+        EndTxn: [error];
+        ListTransactions: [error];
+        DescribeTransactions: [transactions / error];
+        CreateTopics: [topics / error_code];
+        DeleteTopics: [responses / error_code];
+        CreatePartitions: [results / error_code];
+        DescribeTopicPartitions: [topics / error_code] [topics / partitions / error_code];
+        DescribeConfigs: [results / error_code];
+        AlterConfigs: [responses / error_code];
+        IncrementalAlterConfigs: [responses / error_code];
+        ListConfigResources: [error_code];
+        ElectLeaders: [error_code] [replica_election_results / partition_result / error_code];
+        AlterPartitionReassignments: [error_code] [responses / partitions / error_code];
+        ListPartitionReassignments: [error_code];
+        AlterReplicaLogDirs: [results / partitions / error_code];
+        DescribeLogDirs: [error] [results / error];
+        CreateAcls: [results / error_code];
+        DeleteAcls: [filter_results / error_code];
+        DescribeAcls: [error_code];
+        AlterClientQuotas: [entries / error_code];
+        DescribeClientQuotas: [error_code];
+        AlterUserScramCredentials: [results / error_code];
+        DescribeUserScramCredentials: [error_code] [results / error_code];
+        UpdateFeatures: [error_code] [results / error_code];
+        DescribeCluster: [error_code];
+        DescribeQuorum: [error_code] [topics / partitions / error_code];
+        AddRaftVoter: [error_code];
+        RemoveRaftVoter: [error_code];
+        UnregisterBroker: [error_code];
+    }
+}
