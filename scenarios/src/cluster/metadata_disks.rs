@@ -1,7 +1,6 @@
 //! Which part of the metadata log is safe on the disk of each voter.
 
 use super::METADATA_FOLDER;
-use super::replica_files::named;
 use broker_types::observation::Appended;
 use broker_types::{NodeId, Observation, Offset, TopicIdPartition};
 use broker_wire::record_batch::split_fetched_batches;
@@ -39,11 +38,8 @@ impl MetadataDisks {
     pub(super) fn safe_end(&mut self, world: &World, node: NodeId, host: HostId) -> Offset {
         let (segment, position, end) = self.0.entry(node).or_insert_with(|| {
             // A snapshot is synced before it gets its name, and stands for the records below it.
-            let disk = world
-                .files_snapshot(host, METADATA_FOLDER, &|name| name.ends_with(".log") || name.ends_with(".checkpoint"));
-            let ends = disk.names_after(METADATA_FOLDER).filter(|name| name.ends_with(".checkpoint"));
-            let end = ends.filter_map(|name| name.split_once('-')?.0.parse().ok()).max().unwrap_or(0);
-            let segment = named(&disk, METADATA_FOLDER, ".log").into_iter().rfind(|base| *base <= end).unwrap_or(end);
+            let end = newest(world, host, ".checkpoint", i64::MAX).unwrap_or(0);
+            let segment = newest(world, host, ".log", end).unwrap_or(end);
             (Offset(segment), 0, Offset(end))
         });
         let read = |segment: Offset, position| {
@@ -63,4 +59,10 @@ impl MetadataDisks {
             (*segment, *position) = (*end, 0);
         }
     }
+}
+
+/// The highest offset, at most `limit`, after which a file of the metadata log with this suffix is named.
+pub(super) fn newest(world: &World, host: HostId, suffix: &str, limit: i64) -> Option<i64> {
+    let offset = |name: &str| name.strip_suffix(suffix)?.get(..20)?.parse().ok().filter(|offset| *offset <= limit);
+    offset(&world.last_file(host, METADATA_FOLDER, &|name| offset(name).is_some())?)
 }

@@ -750,7 +750,12 @@ impl WorldObserver {
             }
             Observation::SnapshotWritten(SnapshotWritten { end, epoch, .. })
             | Observation::SnapshotLoaded(SnapshotLoaded { end, epoch, .. }) => {
-                let disk = logs(METADATA_FOLDER, &removals::snapshot_name(end, epoch));
+                let first =
+                    metadata_disks::newest(&self.world, self.host, ".log", inner.replays.start(end).0).unwrap_or(0);
+                let (first, snapshot) = (format!("{first:020}"), removals::snapshot_name(end, epoch));
+                let disk = self.world.files_snapshot(self.host, METADATA_FOLDER, &|name| {
+                    name == snapshot || name.ends_with(".log") && *name >= *first
+                });
                 judge.snapshot_compared(at, node, end, inner.replays.compare(&disk, end, epoch)?);
             }
             _ => {}

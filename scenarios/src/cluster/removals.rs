@@ -67,6 +67,11 @@ pub(super) struct Replays {
 }
 
 impl Replays {
+    /// The offset from which [`Self::compare`] needs the log.
+    pub(super) fn start(&self, end: Offset) -> Offset {
+        self.images.range(..=end).next_back().map_or(Offset::ZERO, |(start, _)| *start)
+    }
+
     /// Returns the first difference between a snapshot and the replay. Without a result, the records of that replay are not known.
     pub(super) fn compare(&mut self, disk: &DiskSnapshot, end: Offset, epoch: LeaderEpoch) -> Option<Option<String>> {
         if !self.images.contains_key(&end) {

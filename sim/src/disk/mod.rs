@@ -380,6 +380,17 @@ impl HostDisk {
         Some(DiskSnapshot(wanted.into_iter().filter_map(file).collect()))
     }
 
+    pub(crate) fn last_file(&self, folder: &str, is_wanted: &dyn Fn(&str) -> bool) -> Option<String> {
+        let tree = &mut lock(&self.state).tree;
+        tree.find(Path::new(folder))
+            .and_then(|inode| tree.dir(inode))
+            .ok()?
+            .entries
+            .keys()
+            .rfind(|name| is_wanted(name))
+            .cloned()
+    }
+
     pub(crate) fn flip_bit(&self, path: &str, bit: u64) {
         let mut state = lock(&self.state);
         let found = state.tree.files().into_iter().find(|(other, _)| other == path);

@@ -335,6 +335,12 @@ impl World {
         self.0.host(host).disk.folder_snapshot(folder, is_wanted).unwrap_or_default()
     }
 
+    /// The last name in a folder that is wanted.
+    #[must_use]
+    pub fn last_file(&self, host: HostId, folder: &str, is_wanted: &dyn Fn(&str) -> bool) -> Option<String> {
+        self.0.host(host).disk.last_file(folder, is_wanted)
+    }
+
     /// Calls `listener` with the path of each file or folder that a process of `host` may have changed or synced. The disk is
     /// locked meanwhile, so it must not use the world.
     pub fn on_disk_change(&self, host: HostId, listener: impl Fn(&Path) + Send + 'static) {
