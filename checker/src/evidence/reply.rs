@@ -10,6 +10,8 @@ pub struct Reply {
     pub api: &'static str,
     /// When the broker could begin: the request was sent, and it had answered the client's earlier ones.
     pub began: SimTime,
+    /// Otherwise the client has given up, and `results` has only the subject.
+    pub is_answered: bool,
     /// Each result in the response, also those without an error.
     pub results: Vec<(About, ErrorCode)>,
     /// The client keeps to the protocol, so its request was valid.

@@ -35,6 +35,7 @@ impl Expected {
             api: request.api_key().name(),
             began: scene.now(),
             results: Vec::new(),
+            is_answered: true,
             is_valid: scene
                 .recorder
                 .client()
@@ -53,10 +54,21 @@ impl Expected {
 }
 
 impl Replies {
-    pub(super) fn complete(&self, scene: &Scene, broker: NodeId, expected: Expected, response: &Response) -> Reply {
+    pub(super) fn complete(
+        &self,
+        scene: &Scene,
+        broker: NodeId,
+        expected: Expected,
+        response: Option<&Response>,
+    ) -> Reply {
         let Expected { mut reply, about, is_read_committed } = expected;
         let before = self.last_answers.lock().expect("a world has one thread").insert(broker, scene.now());
         reply.began = reply.began.max(before.unwrap_or_default());
+        let Some(response) = response else {
+            // Only the response would name the partitions of a Produce. `answer-in-time` judges that one.
+            let work = if reply.api == "Produce" { Work::Open } else { reply.work };
+            return Reply { results: vec![(about, ErrorCode::None)], is_answered: false, work, ..reply };
+        };
         reply.results = of_partitions(scene, response);
         let mut codes = codes(response);
         codes.dedup();

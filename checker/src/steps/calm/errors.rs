@@ -118,10 +118,10 @@ impl Members {
     pub(super) fn replied(&mut self, call: Call, reply: &Reply) {
         let [(About::Group(group, member), code)] = &reply.results[..] else { return };
         match reply.api {
-            "Heartbeat" | "ConsumerGroupHeartbeat" if code.is_none() => {
+            "Heartbeat" | "ConsumerGroupHeartbeat" if code.is_none() && reply.is_answered => {
                 self.served.insert((group.clone(), member.clone()), call.sent)
             }
-            _ if code.is_none() => None,
+            _ if code.is_none() && reply.is_answered => None,
             _ => self.served.remove(&(group.clone(), member.clone())),
         };
     }

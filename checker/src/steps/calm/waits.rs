@@ -96,9 +96,10 @@ impl Calm {
         if between(began, call.ended) > limit {
             out.find(PROMPT_ANSWER, ctx, None, Some(call.ended), || {
                 let partition = reply.results.iter().find_map(|(about, _)| case.partition(about));
+                let answered = if reply.is_answered { "answered" } else { "had not answered" };
                 let subject = partition.map(|id| format!(" on {}", ctx.partition_name(id))).unwrap_or_default();
                 self.too_slow(
-                    &format!("{} answered {}{subject}", ctx.node_name(call.broker), reply.api),
+                    &format!("{} {answered} {}{subject}", ctx.node_name(call.broker), reply.api),
                     began,
                     call.ended,
                     limit,

@@ -13,6 +13,7 @@ fn reply(code: ErrorCode, began: SimTime) -> Received {
         began,
         results,
         is_valid: true,
+        is_answered: true,
         work: Work::Commit,
         bytes: 0,
         timeout: None,
@@ -53,6 +54,10 @@ pub(super) const CHANGES: &[(&str, &str, Change)] = &[
     ("error-reason", "a valid request is called invalid", |story| story.push(produces(ErrorCode::InvalidRequest))),
     ("prompt-answer", "a record waits for the timeout of a fetch", |story| {
         story.push(Gets(500, reply(ErrorCode::None, SimTime(6_300_000_000))));
+    }),
+    ("prompt-answer", "a request is never answered", |story| {
+        let Received::Reply(late) = reply(ErrorCode::None, SimTime(6_300_000_000)) else { unreachable!() };
+        story.push(Gets(500, Received::Reply(Reply { api: "ListGroups", is_answered: false, ..late })));
     }),
     ("calm-cluster", "a leader drops a follower that works", |story| story.push(Says(2, 0, proposes(0, 0, &[1, 2])))),
     ("node-state", "a replica has the wrong epoch for a batch", |story| {
