@@ -69,6 +69,8 @@ pub(crate) struct Surroundings {
     fenced: BTreeMap<NodeId, SimTime>,
     /// When each broker last held back replication because of a throttle.
     throttled_at: BTreeMap<NodeId, SimTime>,
+    /// When a link or a disk last recovered. A request from before may hang until its timeout.
+    unblocked: Option<SimTime>,
     active_controller: Option<NodeId>,
     /// The active controller has been down since it last committed a change of a partition.
     may_elect: bool,
@@ -86,6 +88,10 @@ impl Surroundings {
     /// Nothing has disturbed the cluster since then, and the effects of earlier faults are over.
     pub(crate) fn calm_since(&self) -> SimTime {
         self.now.calm_since
+    }
+
+    pub(crate) fn unblocked(&self) -> Option<SimTime> {
+        self.unblocked
     }
 
     /// Something happened after which leaders may need as long as after a fault. For example, a new controller gives every broker
@@ -171,6 +177,10 @@ impl Surroundings {
         let ended = self.cut_at.iter().filter(|(pair, _)| !conditions.cut.contains(pair));
         let delays = ended.map(|(_, since)| at.0.saturating_sub(since.0).max(RETRANSMISSION_NS));
         let longest = delays.max().unwrap_or(0);
+        let before = self.conditions();
+        if !(before.cut.is_empty() && before.without_disk.is_empty() && before.without_syncs.is_empty()) {
+            self.unblocked = self.unblocked.max(Some(SimTime(at.0.saturating_add(longest))));
+        }
         self.cut_at.retain(|pair, _| conditions.cut.contains(pair));
         for pair in &conditions.cut {
             self.cut_at.entry(*pair).or_insert(at);

@@ -1,6 +1,6 @@
 //! The reason that each error code needs.
 
-use super::{Calm, Case, DEAD_CONNECTION, between};
+use super::{Calm, Case, between};
 use crate::evidence::calls::Call;
 use crate::evidence::context::seconds;
 use crate::evidence::history::SimTime;
@@ -196,7 +196,7 @@ impl Calm {
                 let served = *self.members.served.get(&key).filter(|_| !self.members.revoking.contains(&key))?;
                 let timeout = ctx.coordinator_timers?.consumer_session.min(*self.members.timeouts.get(group)?);
                 let was_in_time =
-                    between(served, call.ended) < timeout * 4 / 5 && self.is_calm(ctx, served, DEAD_CONNECTION);
+                    between(served, call.ended) < timeout * 4 / 5 && self.is_calm(ctx, served, Duration::ZERO);
                 (was_in_time && self.is_steady(case)).then(|| {
                     format!("the heartbeat of {member} at {} succeeded, and {}", seconds(served), self.since())
                 })

@@ -20,8 +20,13 @@ use std::time::Duration;
 /// A client or a node may wait this long on a connection that a fault has broken: `request.timeout.ms`.
 const DEAD_CONNECTION: Duration = Duration::from_secs(30);
 
+/// After any other fault, an election and the longest backoffs of clients and nodes are over within this time.
+const BACKOFFS: Duration = Duration::from_secs(5);
+
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Calm {
+    /// See [`Surroundings::unblocked`].
+    unblocked: Option<SimTime>,
     /// When the last step of the scenario began, or the last fault ended. `None` before the first.
     disturbed: Option<SimTime>,
     /// Some node or link does not work now.
@@ -88,20 +93,22 @@ impl Calm {
         let now = around.conditions();
         self.is_faulty = *now != Conditions::default();
         self.bad_disks.extend(now.without_disk.iter().chain(&now.without_syncs));
+        self.unblocked = around.unblocked();
         self.disturb(around.calm_since());
     }
 
-    /// Whether nothing has disturbed the cluster from `aftermath` before `since` until now.
-    fn is_calm(&self, ctx: &Context, since: SimTime, aftermath: Duration) -> bool {
+    /// Whether the effects of all faults were over `aftermath` before `since`, and there was none since.
+    pub(crate) fn is_calm(&self, ctx: &Context, since: SimTime, aftermath: Duration) -> bool {
         ctx.pace.is_some()
             && since.0 > 0
             && !self.is_faulty
-            && self.disturbed.is_none_or(|at| between(at, since) > aftermath)
+            && self.disturbed.is_none_or(|at| between(at, since) > aftermath + BACKOFFS)
+            && self.unblocked.is_none_or(|at| between(at, since) > aftermath + DEAD_CONNECTION)
     }
 
     /// Whether the cluster was calm during a call, and had long had its controller and its brokers.
     fn was_calm(&self, case: Case<'_>) -> bool {
-        self.is_calm(case.ctx, case.call.sent, DEAD_CONNECTION)
+        self.is_calm(case.ctx, case.call.sent, Duration::ZERO)
             && has_settled(case.ctx, case.around.calm_since(), case.call.sent)
     }
 
@@ -193,7 +200,7 @@ impl Calm {
             }
             _ => return,
         };
-        if self.is_calm(ctx, source.at, DEAD_CONNECTION + aftermath) {
+        if self.is_calm(ctx, source.at, aftermath) {
             out.opportunity(CALM_CLUSTER, 1);
             if let Some(what) = what {
                 out.violation(CALM_CLUSTER, source, || vec![format!("{what} at {}", source.time()), self.since()]);

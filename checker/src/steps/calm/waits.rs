@@ -1,6 +1,6 @@
 //! How long an undisturbed cluster may take, in rounds of [`Pace`](crate::Pace).
 
-use super::{Calm, Case, DEAD_CONNECTION, between, has_settled};
+use super::{Calm, Case, between, has_settled};
 use crate::evidence::context::seconds;
 use crate::evidence::history::SimTime;
 use crate::evidence::reply::Work;
@@ -115,7 +115,7 @@ impl Calm {
         else {
             return;
         };
-        if known.registration.leader_epoch != fact.leader_epoch || !self.is_calm(ctx, known.registered, DEAD_CONNECTION)
+        if known.registration.leader_epoch != fact.leader_epoch || !self.is_calm(ctx, known.registered, Duration::ZERO)
         {
             return;
         }

@@ -53,7 +53,7 @@ impl OpenTransactions {
     }
 }
 
-/// After a disturbance, a request for markers may have to time out (30 s), and a refused marker waits for its retry (10 s).
+/// After a fault of a link or a disk, a request for markers may have to time out (30 s), and a refused marker waits for its retry (10 s).
 const AFTERMATH_NS: u64 = 40_000_000_000;
 
 /// The transactions of one coordinator that wait for their markers: since when, and in which partitions.
@@ -95,7 +95,9 @@ impl DecidedTransactions {
             }
             // Its markers may wait for the request before them.
             let wait = Wait {
-                from: SimTime(calm.0.saturating_add(AFTERMATH_NS)).max(*decided),
+                from: calm
+                    .max(*decided)
+                    .max(SimTime(around.unblocked().map_or(0, |at| at.0.saturating_add(AFTERMATH_NS)))),
                 to: at,
                 timeout: watch.commit * 2,
             };
