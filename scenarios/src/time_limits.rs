@@ -120,7 +120,19 @@ pub(crate) fn pace(scenario: &Scenario) -> Option<Pace> {
     let has_slack = timers.iter().all(|(timeout, pause)| *timeout > *pause + round * 4);
     let replicates_at_once =
         has_slack && !has_small_fetches(scenario) && millis(scenario, "replica.fetch.min.bytes", 1) <= 1;
-    (network.loss.ppm == 0 && network.bandwidth.is_none()).then_some(Pace { round, replicates_at_once, has_slack })
+    let retention = Duration::from_secs(millis(scenario, "offsets.retention.minutes", 10_080).saturating_mul(60));
+    let lives = [
+        retention + time("offsets.retention.check.interval.ms", 600_000),
+        time("transactional.id.expiration.ms", 604_800_000)
+            + time("transaction.remove.expired.transaction.cleanup.interval.ms", 3_600_000),
+    ];
+    let expiry = (!scenario.actions().any(|action| action.word().starts_with("clock-"))).then_some(lives);
+    (network.loss.ppm == 0 && network.bandwidth.is_none()).then_some(Pace {
+        round,
+        replicates_at_once,
+        has_slack,
+        expiry,
+    })
 }
 
 /// Whether a limit on the fetches of followers is below Kafka's default for one partition.

@@ -131,6 +131,7 @@ impl Calm {
     /// A member joins or leaves.
     pub(crate) fn membership_requested(&mut self, group: &GroupId, member: &MemberId, timeouts: [Option<Duration>; 2]) {
         self.members.served.remove(&(group.clone(), member.clone()));
+        self.idle.remove(&(broker_types::CoordinatorKind::Group, group.to_string()));
         let shortest = self.members.timeouts.entry(group.clone()).or_insert(Duration::MAX);
         *shortest = timeouts.into_iter().flatten().fold(*shortest, Duration::min);
     }

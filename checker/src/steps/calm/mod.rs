@@ -3,6 +3,7 @@
 //! The other checks of time allow for each timeout that could end a wait, so they pass a cluster that always waits for one.
 
 mod errors;
+mod expiry;
 mod waits;
 
 use crate::evidence::calls::Call;
@@ -36,6 +37,7 @@ pub(crate) struct Calm {
     partitions: BTreeMap<TopicIdPartition, Partition>,
     /// When the partition of any coordinator last changed.
     coordinators_changed: SimTime,
+    idle: expiry::Idle,
     members: errors::Members,
     traffic: waits::Traffic,
 }
@@ -142,6 +144,7 @@ impl Calm {
 
     pub(crate) fn observe(&mut self, source: Source<'_>, out: &mut Findings, fact: &Observation) {
         self.check_stability(source, out, fact);
+        self.check_expiry(source, out, fact);
         self.traffic.observe(source, fact);
         let (ctx, at) = (source.ctx, source.at);
         let changed = match fact {

@@ -43,7 +43,12 @@ pub(super) fn story() -> Vec<Event> {
 }
 
 pub(super) fn judge(story: &[Event]) -> Vec<CheckResult> {
-    let pace = Some(Pace { round: Duration::from_millis(10), replicates_at_once: true, has_slack: true });
+    let pace = Some(Pace {
+        round: Duration::from_millis(10),
+        replicates_at_once: true,
+        has_slack: true,
+        expiry: Some([Duration::from_secs(2); 2]),
+    });
     observe(Context { pace, ..ctx() }, story).finish(&EndState::default())
 }
 
@@ -58,6 +63,13 @@ pub(super) const CHANGES: &[(&str, &str, Change)] = &[
     ("prompt-answer", "a request is never answered", |story| {
         let Received::Reply(late) = reply(ErrorCode::None, SimTime(6_300_000_000)) else { unreachable!() };
         story.push(Gets(500, Received::Reply(Reply { api: "ListGroups", is_answered: false, ..late })));
+    }),
+    ("expiry-progress", "an idle transactional id stays", |story| {
+        story.extend([
+            Says(3, 0, coordinates(CoordinatorKind::Transaction, 6)),
+            transaction("transfer", 50, 0, TransactionState::Empty, &[]),
+        ]);
+        story.extend([Waits(13), Says(102, 0, watermark(META, 0, 0, 0, ReplicaRole::Follower))]);
     }),
     ("calm-cluster", "a leader drops a follower that works", |story| story.push(Says(2, 0, proposes(0, 0, &[1, 2])))),
     ("node-state", "a replica has the wrong epoch for a batch", |story| {
