@@ -561,6 +561,14 @@ impl Partitions {
     pub(super) fn checkpoint_high_watermarks(&mut self) {
         let changed = self.hosted.iter_mut().filter_map(|(partition, hosted)| {
             let offset = hosted.replica.log().offsets().high_watermark;
+            let is_checked =
+                self.node.config.check_invariants && hosted.frozen.is_none() && hosted.inputs_after_append.is_none();
+            assert!(
+                !is_checked || hosted.batches.is_empty(),
+                "{}: {} batches were neither appended nor discarded",
+                hosted.name,
+                hosted.batches.len()
+            );
             if hosted.checkpointed != Some(offset) {
                 hosted.show_state(&self.node, *partition);
             }
