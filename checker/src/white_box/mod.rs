@@ -147,6 +147,12 @@ impl WhiteBox {
         self.calm.disturb(at);
     }
 
+    /// The pace of the run, if nothing has disturbed it since `time`.
+    #[must_use]
+    pub fn pace_since(&self, time: SimTime) -> Option<crate::Pace> {
+        self.ctx.pace.filter(|_| self.calm.is_calm(&self.ctx, time, std::time::Duration::ZERO))
+    }
+
     /// The disk of a node is full, or an operator has changed its files.
     pub fn disk_disturbed(&mut self, node: NodeId) {
         self.calm.disk_failed(node);

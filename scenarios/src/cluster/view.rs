@@ -238,6 +238,10 @@ impl View {
         self.unfenced.get(&broker) == Some(&true) && shutdown.is_none_or(|(began, (newest, _))| began < newest)
     }
 
+    pub(crate) fn is_stable(&self, group: &GroupId) -> bool {
+        self.groups.get(group).is_some_and(|known| known.state == GroupState::Stable)
+    }
+
     /// The process of a node ends.
     pub fn stopped(&mut self, node: NodeId) {
         self.settled.remove(&node);

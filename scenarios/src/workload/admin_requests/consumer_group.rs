@@ -48,6 +48,7 @@ pub(super) async fn begin(round: &mut Round<'_>) -> Option<Beat> {
 /// Sends heartbeats until the member has partitions, which must be those of the round's topic. Returns its epoch.
 pub(super) async fn join(round: &mut Round<'_>, mut body: Beat) -> Option<i32> {
     let what = format!("of {} with the pattern {:?}", body.member, body.subscribed_regex);
+    let since = round.caller.scene.now();
     loop {
         let result = beat(round, &what, body.clone(), E::None).await?;
         if let Some(assignment) = result.assignment.0.filter(|assignment| !assignment.partitions.is_empty()) {
@@ -56,7 +57,7 @@ pub(super) async fn join(round: &mut Round<'_>, mut body: Beat) -> Option<i32> {
             return Some(result.member_epoch);
         }
         body.member_epoch = result.member_epoch;
-        round.pause().await;
+        round.wait_for("the first assignment", since).await?;
     }
 }
 

@@ -43,7 +43,7 @@ pub(super) async fn draw_rights(caller: &mut Caller) -> Option<()> {
     drawn::acls::play(&mut Round::new(caller)).await
 }
 
-const SCRIPTS: usize = 16;
+const SCRIPTS: usize = 19;
 
 async fn play(round: &mut Round<'_>, script: usize) -> Option<()> {
     topics::create(round).await?;
@@ -62,6 +62,8 @@ async fn play(round: &mut Round<'_>, script: usize) -> Option<()> {
         11 => idlers::in_consumer_group(round).await,
         12 => drawn::users::play(round).await,
         13 => transactions::never_ended(round).await,
+        15 | 18 => drawn::members::play(round).await,
+        16 => drawn::records::play(round).await,
         _ => consumer_group::pattern(round).await,
     }?;
     topics::delete(round).await

@@ -25,7 +25,13 @@ fn batch(round: &Round<'_>, id: ProducerId, epoch: i16, sequence: i32, size: usi
     Some(batch.build().ok()?.bytes().to_vec())
 }
 
-async fn produce(round: &mut Round<'_>, what: &str, acks: i16, batch: Vec<u8>, expected: Result<i64, E>) -> Option<()> {
+pub(super) async fn produce(
+    round: &mut Round<'_>,
+    what: &str,
+    acks: i16,
+    batch: Vec<u8>,
+    expected: Result<i64, E>,
+) -> Option<()> {
     let data = vec![PartitionProduceData::default().with_records(Some(batch.into()))];
     let topic = TopicProduceData::default().with_name(to_topic_name(&round.topic)).with_partition_data(data);
     let body = ProduceRequest::default()
@@ -74,7 +80,7 @@ pub(super) async fn write_and_read(round: &mut Round<'_>) -> Option<()> {
     trim(round).await
 }
 
-fn fetch(round: &Round<'_>, offset: i64) -> FetchRequest {
+pub(super) fn fetch(round: &Round<'_>, offset: i64) -> FetchRequest {
     let part = FetchPartition::default().with_fetch_offset(offset).with_partition_max_bytes(1);
     FetchRequest::default()
         .with_topics(vec![FetchTopic::default().with_topic_id(to_uuid(round.topic_id)).with_partitions(vec![part])])

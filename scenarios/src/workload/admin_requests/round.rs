@@ -111,6 +111,11 @@ impl<'a> Round<'a> {
         self.use_leader(kind.topic(), partition_of(self.topic.as_str(), count as i32)).await
     }
 
+    /// Gives the script its time again, after all its members have renewed their sessions.
+    pub(super) fn renew(&mut self, since: MonoTime) {
+        self.deadline += self.caller.env.mono().since(since);
+    }
+
     /// Ends the script before a timeout of the broker can change its state, even if that clock runs fast.
     pub(super) fn end_before(&mut self, timeout: Duration) {
         self.deadline = self.deadline.min(self.caller.env.mono() + timeout.min(Duration::from_secs(60)) / 2);
@@ -146,6 +151,26 @@ impl<'a> Round<'a> {
 
     pub(super) async fn pause(&mut self) {
         self.caller.env.sleep(Duration::from_millis(200)).await;
+    }
+
+    /// Pauses while the script waits for work in the background, which began at `since`. A calm cluster must finish it soon.
+    pub(super) async fn wait_for(&mut self, what: &str, since: checker::SimTime) -> Option<()> {
+        /// For the interval between two assignments, or for a fetch that waits and its backoff.
+        const TIMERS: Duration = Duration::from_secs(4);
+        const ROUNDS: u32 = 40;
+        let scene = &self.caller.scene;
+        if let Some(pace) = scene.shared.judge(|judge| judge.pace_since(since))?.filter(|pace| pace.replicates_at_once)
+        {
+            let limit = TIMERS + pace.round * ROUNDS;
+            let is_late = Duration::from_nanos(self.caller.call.sent.0.saturating_sub(since.0)) > limit;
+            self.caller.expect(
+                &format!("whether {what} ({}) takes more than {limit:?}", self.topic),
+                is_late,
+                false,
+            )?;
+        }
+        self.pause().await;
+        Some(())
     }
 
     /// A value in `server.properties`.

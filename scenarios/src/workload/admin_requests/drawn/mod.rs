@@ -3,6 +3,8 @@
 //! Each draws from very few names, so that its operations overlap.
 
 pub(super) mod acls;
+pub(super) mod members;
+pub(super) mod records;
 pub(super) mod settings;
 pub(super) mod topics;
 pub(super) mod users;
