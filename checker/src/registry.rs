@@ -297,7 +297,7 @@ checks! {
         "delayed operations complete as soon as their condition holds";
     CALM_CLUSTER = WhiteBox "calm-cluster",
         "An undisturbed cluster acted as after a fault",
-        "While nothing is disturbed, no controller is replaced, no broker is fenced, and no ISR loses a replica.",
+        "While nothing is disturbed, no controller is replaced, no broker is fenced, and no ISR loses a replica. A broker that shuts down hands over its partitions first.",
         "controller.quorum.fetch.timeout.ms, broker.session.timeout.ms, replica.lag.time.max.ms";
     EXPIRY_PROGRESS = WhiteBox "expiry-progress",
         "A coordinator kept what had expired",

@@ -106,7 +106,7 @@ pub(crate) fn pace(scenario: &Scenario) -> Option<Pace> {
     let round = network.latency.max.0 * 2 + scenario.disk.sync_latency.max.0 * SYNCS + Duration::from_millis(1);
     // Each timeout, and the longest regular pause between the messages that reset it.
     let timers = [
-        (time("broker.session.timeout.ms", 9000), time("broker.heartbeat.interval.ms", 2000)),
+        (time("broker.session.timeout.ms", 9000), time("broker.heartbeat.interval.ms", 2000) + Duration::from_secs(1)),
         (time("controller.quorum.fetch.timeout.ms", 2000), Duration::from_millis(500)),
         (time("controller.quorum.request.timeout.ms", 2000), Duration::from_millis(500)),
         (

@@ -201,6 +201,7 @@ fn observe(ctx: Context, story: &[Event]) -> WhiteBox {
                 }
             }
             Event::Has(state, unsynced) => judge.replica_state(at, NodeId(2), state, *unsynced),
+            Event::Stops(node) => judge.node_stopping(NodeId(*node)),
             Event::Voters(call) => judge.voter_call_ended(call),
             Event::Under(conditions) => judge.conditions_changed(at, conditions),
             Event::Sends(request) => judge.sent(at, request.clone()),

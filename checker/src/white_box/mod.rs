@@ -298,6 +298,7 @@ impl WhiteBox {
 
     /// The process of `node` was asked to shut down.
     pub fn node_stopping(&mut self, node: NodeId) {
+        self.calm.node_stopping(node);
         self.queries.node_stopping(self.latest, node, &mut self.partitions);
     }
 

@@ -38,6 +38,10 @@ pub(crate) struct Calm {
     /// When the partition of any coordinator last changed.
     coordinators_changed: SimTime,
     idle: expiry::Idle,
+    /// When a node last reported something in a calm cluster.
+    last_calm: Option<SimTime>,
+    /// The brokers that were asked to stop, and are not in their controlled shutdown yet. With the time of their last lost leadership.
+    stopping: BTreeMap<NodeId, Option<SimTime>>,
     members: errors::Members,
     traffic: waits::Traffic,
 }
@@ -145,6 +149,7 @@ impl Calm {
     pub(crate) fn observe(&mut self, source: Source<'_>, out: &mut Findings, fact: &Observation) {
         self.check_stability(source, out, fact);
         self.check_expiry(source, out, fact);
+        self.check_handover(source, out, fact);
         self.traffic.observe(source, fact);
         let (ctx, at) = (source.ctx, source.at);
         let changed = match fact {
@@ -172,7 +177,38 @@ impl Calm {
         }
     }
 
-    fn check_stability(&self, source: Source<'_>, out: &mut Findings, fact: &Observation) {
+    pub(crate) fn node_stopping(&mut self, node: NodeId) {
+        self.stopping.insert(node, None);
+    }
+
+    /// A broker that shuts down hands over its partitions before it is fenced (KIP-841).
+    fn check_handover(&mut self, source: Source<'_>, out: &mut Findings, fact: &Observation) {
+        /// No session ends this soon after a calm moment.
+        const SOON: Duration = Duration::from_secs(1);
+        match fact {
+            Observation::BrokerShuttingDown(fact) => _ = self.stopping.remove(&fact.broker),
+            Observation::PartitionChanged(fact) => {
+                let former = self.partitions.get(&fact.partition).and_then(|known| known.registration.leader);
+                if let Some(former) = former.filter(|former| fact.leader != Some(*former)) {
+                    self.stopping.entry(former).and_modify(|deposed| *deposed = Some(source.at));
+                }
+            }
+            Observation::BrokerFenced(fact)
+                if self.stopping.remove(&fact.broker) == Some(Some(source.at))
+                    && self.last_calm.is_some_and(|calm| between(calm, source.at) < SOON) =>
+            {
+                let (broker, at) = (source.ctx.node_name(fact.broker), source.time());
+                out.violation(CALM_CLUSTER, source, || {
+                    vec![format!(
+                        "{broker} was asked to shut down, and was fenced at {at} while it still led partitions"
+                    )]
+                });
+            }
+            _ => {}
+        }
+    }
+
+    fn check_stability(&mut self, source: Source<'_>, out: &mut Findings, fact: &Observation) {
         let ctx = source.ctx;
         let Some(patience) = ctx.patience.filter(|_| ctx.pace.is_some_and(|pace| pace.has_slack)) else { return };
         let (aftermath, what) = match fact {
@@ -204,6 +240,7 @@ impl Calm {
             _ => return,
         };
         if self.is_calm(ctx, source.at, aftermath) {
+            self.last_calm = Some(source.at);
             out.opportunity(CALM_CLUSTER, 1);
             if let Some(what) = what {
                 out.violation(CALM_CLUSTER, source, || vec![format!("{what} at {}", source.time()), self.since()]);

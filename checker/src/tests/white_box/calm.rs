@@ -43,13 +43,17 @@ pub(super) fn story() -> Vec<Event> {
 }
 
 pub(super) fn judge(story: &[Event]) -> Vec<CheckResult> {
+    watch(story).finish(&EndState::default())
+}
+
+fn watch(story: &[Event]) -> WhiteBox {
     let pace = Some(Pace {
         round: Duration::from_millis(10),
         replicates_at_once: true,
         has_slack: true,
         expiry: Some([Duration::from_secs(2); 2]),
     });
-    observe(Context { pace, ..ctx() }, story).finish(&EndState::default())
+    observe(Context { pace, ..ctx() }, story)
 }
 
 pub(super) const CHANGES: &[(&str, &str, Change)] = &[
@@ -98,4 +102,16 @@ fn a_fault_is_a_reason_only_for_the_errors_that_it_can_cause() {
     };
     let codes = [ErrorCode::RequestTimedOut, ErrorCode::KafkaStorageError, ErrorCode::UnknownServerError];
     assert_eq!(codes.map(under_fault), [0, 1, 1]);
+}
+
+#[test]
+fn a_broker_that_shuts_down_may_be_fenced_only_after_its_handover() {
+    let fenced_after = |nanos: u64| {
+        let down = Under(Conditions { down: [NodeId(2)].into(), ..Conditions::default() });
+        let (mut judge, at) = (watch(&[story(), vec![down, Event::Stops(2)]].concat()), 7_000_000_000);
+        judge.observe(SimTime(at), NodeId(101), 0, &changed(Some(1), 1, 1, &[1, 3]));
+        judge.observe(SimTime(at + nanos), NodeId(101), 0, &fenced(2, 2));
+        fired(&judge.finish(&EndState::default())).join(" ")
+    };
+    assert_eq!([0, 1_000_000].map(fenced_after), ["calm-cluster", ""]);
 }
