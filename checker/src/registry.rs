@@ -300,9 +300,9 @@ checks! {
         "While nothing is disturbed, no controller is replaced, no broker is fenced, and no ISR loses a replica. A broker that shuts down hands over its partitions first.",
         "controller.quorum.fetch.timeout.ms, broker.session.timeout.ms, replica.lag.time.max.ms";
     EXPIRY_PROGRESS = WhiteBox "expiry-progress",
-        "A coordinator kept what had expired",
-        "While nothing is disturbed, a coordinator deletes empty groups and idle transactional ids after their time.",
-        "offsets.retention.minutes, transactional.id.expiration.ms; KIP-211";
+        "A broker kept what had expired",
+        "While nothing is disturbed, brokers delete empty groups, idle transactional ids and idle producers after their time.",
+        "offsets.retention.minutes, transactional.id.expiration.ms, producer.id.expiration.ms; KIP-211";
     NODE_STATE = WhiteBox "node-state",
         "The state of a node contradicts its log",
         "A replica's offsets, epochs and producers follow from its log, what it counts as synced is durable, and nodes at one metadata offset have the same metadata.",

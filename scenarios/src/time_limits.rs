@@ -125,8 +125,11 @@ pub(crate) fn pace(scenario: &Scenario) -> Option<Pace> {
         retention + time("offsets.retention.check.interval.ms", 600_000),
         time("transactional.id.expiration.ms", 604_800_000)
             + time("transaction.remove.expired.transaction.cleanup.interval.ms", 3_600_000),
+        time("producer.id.expiration.ms", 86_400_000) + time("producer.id.expiration.check.interval.ms", 600_000),
     ];
-    let expiry = (!scenario.actions().any(|action| action.word().starts_with("clock-"))).then_some(lives);
+    let expiry =
+        (!scenario.actions().any(|action| action.word().starts_with("clock-") || action.word() == "alter-config"))
+            .then_some(lives);
     (network.loss.ppm == 0 && network.bandwidth.is_none()).then_some(Pace {
         round,
         replicates_at_once,

@@ -61,6 +61,7 @@ pub struct Pace {
     pub replicates_at_once: bool,
     /// The timeouts of nodes leave enough time for their heartbeats and fetches.
     pub has_slack: bool,
-    /// The longest life of an empty group and of an idle transactional id, with a search for them. `None` if clocks jump.
-    pub expiry: Option<[Duration; 2]>,
+    /// The longest life of an empty group, an idle transactional id and an idle producer, with a search for them. `None` if
+    /// clocks or settings change.
+    pub expiry: Option<[Duration; 3]>,
 }

@@ -3,7 +3,7 @@
 use super::WhiteBox;
 use crate::evidence::context::{LossKind, seconds};
 use crate::evidence::history::SimTime;
-use crate::registry::NODE_STATE;
+use crate::registry::{EXPIRY_PROGRESS, NODE_STATE};
 use crate::steps::node_state::difference;
 use crate::verdict::about;
 use broker_types::observation::ReplicaState;
@@ -20,6 +20,20 @@ impl WhiteBox {
         // As on Linux, a failed sync leaves pages that no later one writes.
         let unsynced =
             unsynced.filter(|_| !ctx.losses.iter().any(|loss| (loss.node, loss.kind) == (node, LossKind::SyncError)));
+        if let Some(expired) = self.calm.producers_expired(ctx, partition, at) {
+            let written = |id| lineage.log(&replica.log).last_of(id)?.1.written().filter(|written| *written < expired);
+            let mut closed = state.producers.iter().filter(|(_, entry)| entry.transaction_start.is_none());
+            self.findings.opportunity(EXPIRY_PROGRESS, 1);
+            if let Some((id, written)) = closed.find_map(|(id, _)| Some((id, written(*id)?))) {
+                let what = format!(
+                    "{} still has producer {id} at {}, which last wrote at {}",
+                    ctx.node_name(node),
+                    seconds(at),
+                    seconds(written)
+                );
+                self.findings.find(EXPIRY_PROGRESS, ctx, None, Some(at), || about(ctx, partition, None, vec![what]));
+            }
+        }
         self.findings.opportunity(NODE_STATE, 1);
         if let Some([own, right]) = difference(ctx, lineage.log(&replica.log), replica.horizons, state, unsynced) {
             let what =

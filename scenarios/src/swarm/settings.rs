@@ -61,7 +61,8 @@ const TOGETHER: &[(u64, &[&str])] = &[
     (40, &["log.roll.ms", "log.index.interval.bytes", "log.flush.offset.checkpoint.interval.ms"]),
     (40, &["group.consumer.heartbeat.interval.ms", "group.consumer.min.heartbeat.interval.ms"]),
     (45, &["offsets.retention.minutes", "offsets.retention.check.interval.ms"]),
-    (20, &["transactional.id.expiration.ms", "transaction.remove.expired.transaction.cleanup.interval.ms"]),
+    (25, &["producer.id.expiration.ms", "producer.id.expiration.check.interval.ms"]),
+    (35, &["transactional.id.expiration.ms", "transaction.remove.expired.transaction.cleanup.interval.ms"]),
     (25, &["log.cleaner.dedupe.buffer.size", "controller.quorum.fetch.snapshot.max.bytes"]),
     (30, &["unclean.leader.election.enable", "unclean.leader.election.interval.ms"]),
 ];

@@ -1,7 +1,7 @@
-//! Groups and transactional ids that a coordinator has to forget.
+//! Groups, transactional ids and producers that a broker has to forget.
 
 use super::{Calm, between};
-use crate::evidence::context::seconds;
+use crate::evidence::context::{Context, seconds};
 use crate::evidence::history::SimTime;
 use crate::findings::{Findings, Source};
 use crate::registry::EXPIRY_PROGRESS;
@@ -37,9 +37,20 @@ impl Calm {
         }
     }
 
+    /// The replicas of a partition must have forgotten the producers that were last seen before this time.
+    pub(crate) fn producers_expired(&self, ctx: &Context, partition: TopicIdPartition, at: SimTime) -> Option<SimTime> {
+        let limit = ctx.pace.filter(|pace| pace.replicates_at_once)?.expiry?[2] + ctx.patience?.commit * 2;
+        let known = self
+            .partitions
+            .get(&partition)
+            .filter(|known| known.registration.isr.len() == known.registration.replicas.len())?;
+        (self.is_calm(ctx, at, limit) && between(known.changed, at) > limit)
+            .then(|| SimTime(at.0 - limit.as_nanos() as u64))
+    }
+
     fn find_overdue(&mut self, source: Source<'_>, out: &mut Findings) {
         let ctx = source.ctx;
-        let Some(([of_groups, of_ids], patience)) = ctx.pace.and_then(|pace| pace.expiry).zip(ctx.patience) else {
+        let Some(([of_groups, of_ids, _], patience)) = ctx.pace.and_then(|pace| pace.expiry).zip(ctx.patience) else {
             return;
         };
         if !self.is_calm(ctx, source.at, of_groups.min(of_ids))

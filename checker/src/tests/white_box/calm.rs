@@ -51,7 +51,7 @@ fn watch(story: &[Event]) -> WhiteBox {
         round: Duration::from_millis(10),
         replicates_at_once: true,
         has_slack: true,
-        expiry: Some([Duration::from_secs(2); 2]),
+        expiry: Some([Duration::from_secs(2); 3]),
     });
     observe(Context { pace, ..ctx() }, story)
 }
