@@ -8,7 +8,7 @@ use broker_core::raft::VoterChange;
 use broker_types::NodeId;
 use broker_types::lean::LeanCollect;
 use broker_wire::records::control::{RecordedVoter, VoterListener, Voters};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, MutexGuard};
 
 /// The largest number of addresses that are kept besides those of the voters.
@@ -31,6 +31,8 @@ struct Known {
     is_upgraded: bool,
     /// The addresses of leaders, and of former voters, one of which may still lead.
     learned: BTreeMap<NodeId, VoterEndpoint>,
+    /// The voters whose configured address has failed last.
+    unreachable: BTreeSet<NodeId>,
 }
 
 impl Controllers {
@@ -109,8 +111,20 @@ impl Controllers {
                 let recorded = || self.choose(id, &record.voters.iter().find(|voter| voter.id == id)?.listeners);
                 learned().or_else(recorded).or_else(configured)
             }
+            None if known.unreachable.contains(&id) => learned().or_else(configured),
             None => configured().or_else(learned),
         })
+    }
+
+    /// A request to this address has failed. Without a Voters record, the configured and the learned address take turns: the leader
+    /// may have moved, and only it can send the record that says so.
+    pub(crate) fn failed(&self, address: &VoterEndpoint) {
+        let unreachable = &mut self.known().unreachable;
+        if self.configured.contains(address) {
+            unreachable.insert(address.id)
+        } else {
+            unreachable.remove(&address.id)
+        };
     }
 
     /// Another node has sent the address of a leader.
@@ -152,4 +166,22 @@ fn own_address(config: &Config) -> Option<VoterEndpoint> {
     });
     let known = among(&config.voters).filter(|_| !has_host).map(|known| VoterEndpoint { port: own.port, ..known });
     listed.or(known).or(Some(own))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn without_recorded_voters_a_learned_address_is_tried_after_the_configured_one() {
+        let text = "node.id=1\nprocess.roles=broker\ncontroller.listener.names=C\ncontroller.quorum.voters=2@old:9093\nlog.dirs=/d";
+        let controllers =
+            Controllers::new(&Config::from_properties(&crate::config::parse_properties(text)).unwrap().config);
+        controllers.tell(VoterEndpoint { id: NodeId(2), host: "new".to_owned(), port: 9093 });
+        for host in ["old", "new", "old"] {
+            let address = controllers.address(NodeId(2)).unwrap();
+            assert_eq!(address.host, host);
+            controllers.failed(&address);
+        }
+    }
 }

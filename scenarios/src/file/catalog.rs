@@ -286,6 +286,7 @@ const CATALOG: &[(&str, &str)] = embedded![
     "regressions/uncommitted-downgrade",
     "regressions/unreadable-directory-dropped",
     "regressions/unsynced-voter",
+    "regressions/voter-misses-new-address",
     "regressions/voter-sync-error",
     "regressions/voter-sync-error-then-power-loss",
     "regressions/voter-wiped",

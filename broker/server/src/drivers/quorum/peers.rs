@@ -49,13 +49,19 @@ async fn ask(
     channel.take_if(|channel| !channel.leads_to(&address.host, address.port));
     let name = || format!("raft-client-{}", config.node_id);
     let channel = channel.get_or_insert_with(|| {
-        Channel::new(node.env.clone(), &node.security.to_controllers, name(), address.host, address.port)
+        Channel::new(node.env.clone(), &node.security.to_controllers, name(), address.host.clone(), address.port)
     });
     let max_bytes = i32::try_from(config.settings.quorum_fetch_max_bytes).unwrap_or(i32::MAX);
     let mut message = quorum_api::to_wire(request, &config.cluster_id, peer, max_bytes);
     leader_address::add_to_request(&node.controllers, &mut message);
     let asked = channel.ask(message.api_key().versions().max, &message, config.settings.quorum_request_timeout);
-    let response = asked.await.inspect_err(|error| tracing::debug!(%peer, %error, "quorum request failed")).ok()?;
+    let response = asked
+        .await
+        .inspect_err(|error| {
+            tracing::debug!(%peer, %error, "quorum request failed");
+            node.controllers.failed(&address);
+        })
+        .ok()?;
     leader_address::read_response(&node.controllers, &response);
     quorum_api::reply_from_wire(response)
 }
