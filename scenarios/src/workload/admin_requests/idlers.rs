@@ -41,7 +41,12 @@ impl Countdown {
 /// Gets a member id, and joins with it.
 async fn join(round: &mut Round<'_>, first: &JoinGroupRequest) -> Option<JoinGroupResponse> {
     let member = classic_group::join(round, "without a member id", first.clone(), E::MemberIdRequired).await?.member;
-    classic_group::join(round, "with a new member id", JoinGroupRequest { member, ..first.clone() }, E::None).await
+    let joined = ask!(round, JoinGroup, JoinGroupRequest { member, ..first.clone() });
+    // The search for expired groups deletes an empty one, and with it the ids that it has given out.
+    let may_expire = round.setting("offsets.retention.check.interval.ms").is_some()
+        || round.caller.scenario.run.duration.0.as_secs() > 500;
+    (joined.error != E::UnknownMemberId || !may_expire).then_some(())?;
+    round.expect("JoinGroup with a new member id", joined.error, E::None).map(|()| joined)
 }
 
 pub(super) async fn in_classic_group(round: &mut Round<'_>) -> Option<()> {
