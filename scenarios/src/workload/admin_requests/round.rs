@@ -159,8 +159,10 @@ impl<'a> Round<'a> {
         const TIMERS: Duration = Duration::from_secs(4);
         const ROUNDS: u32 = 40;
         let scene = &self.caller.scene;
-        if let Some(pace) = scene.shared.judge(|judge| judge.pace_since(since))?.filter(|pace| pace.replicates_at_once)
-        {
+        // The limit follows from the timers of our broker.
+        let is_ours = self.caller.scenario.cluster.software.apache.is_none();
+        let pace = scene.shared.judge(|judge| judge.pace_since(since))?;
+        if let Some(pace) = pace.filter(|pace| is_ours && pace.replicates_at_once) {
             let limit = TIMERS + pace.round * ROUNDS;
             let is_late = Duration::from_nanos(self.caller.call.sent.0.saturating_sub(since.0)) > limit;
             self.caller.expect(
