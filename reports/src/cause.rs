@@ -4,7 +4,7 @@ use crate::account::Kind;
 use crate::allowed::MISSING;
 use crate::fault::{merged, phrase};
 use crate::life::{Step, life};
-use crate::story::{Concern, Replicas};
+use crate::story::{Concern, Replicas, is_general};
 use crate::text::{counted, moment};
 use crate::timeline::partition;
 use crate::{RunReport, Timeline, story};
@@ -132,12 +132,6 @@ fn state_at(timeline: &Timeline, partition: TopicIdPartition, violation: &Violat
     let at = violation.at_ns.map(Duration::from_nanos);
     let state = Replicas::of(timeline).state(partition, at.unwrap_or(Duration::MAX))?;
     Some(format!("{} at {}: {state}", timeline.partition_name(partition), at.map_or("the end".to_owned(), moment)))
-}
-
-/// Whether almost any bug can fail this check, so that its name does not point to a cause.
-#[must_use]
-pub fn is_general(check: &str) -> bool {
-    CheckInfo::find(check).is_none() || matches!(check, "canaries" | "converges" | "unresolved-op" | "groups-stable")
 }
 
 /// The limit of Kafka that a violation of this run shows, in a sentence.

@@ -38,7 +38,7 @@ pub mod verify;
 
 pub use campaign::{AllowedRuns, CampaignReport, FailureReport, Guarantee, ScenarioRuns};
 pub use campaign_page::campaign_page;
-pub use cause::{documented_reason, failure, first_check, first_record, is_general, known_limit, life_of};
+pub use cause::{documented_reason, failure, first_check, first_record, known_limit, life_of};
 pub use checked::{Checked, check_json};
 pub use html::page;
 pub use json::run_json;
@@ -47,5 +47,6 @@ pub use observations::Observations;
 pub use printable::printable;
 pub use recorded_run::add_recorded_run;
 pub use run_report::{CheckLine, RunReport};
+pub use story::is_general;
 pub use timeline::{ClientResults, Event, FaultLine, Lag, Observed, Outcomes, ProcessChange, Remark, Timeline, What};
 pub use traffic::{Flow, Message, MessageKind, Traffic};

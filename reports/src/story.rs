@@ -10,6 +10,7 @@ mod replicas;
 mod rules;
 
 pub(crate) use concern::Concern;
+pub use concern::is_general;
 pub(crate) use moments::{Moment, moments};
 pub(crate) use owners::Owners;
 pub(crate) use replicas::Replicas;

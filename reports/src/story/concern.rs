@@ -4,12 +4,18 @@ use crate::fault::is_operation;
 use crate::{Event, FaultLine, Timeline, What};
 use broker_types::lean::LeanCollect;
 use broker_types::{CoordinatorKind, NodeId, Observation, TopicIdPartition};
-use checker::{Lost, Violation};
+use checker::{CheckInfo, Lost, Violation};
 use std::collections::BTreeSet;
 use std::time::Duration;
 
 /// A story shows this many of the last states of a transactional id.
 const STATES: usize = 3;
+
+/// Whether almost any bug can fail this check, so that its name does not point to a cause.
+#[must_use]
+pub fn is_general(check: &str) -> bool {
+    CheckInfo::find(check).is_none() || matches!(check, "canaries" | "converges" | "unresolved-op" | "groups-stable")
+}
 
 pub(crate) struct Concern<'a> {
     timeline: &'a Timeline,
@@ -52,7 +58,7 @@ impl<'a> Concern<'a> {
             }
         }
         // Anything can keep a cluster from recovering.
-        if crate::is_general(&violation.check) {
+        if is_general(&violation.check) {
             nodes.clear();
         }
         Concern { timeline, partitions, coordinated, nodes }

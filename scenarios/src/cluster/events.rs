@@ -72,19 +72,6 @@ impl Events {
     }
 }
 
-impl super::View {
-    /// Call this after each change that a predicate can depend on.
-    pub(super) fn check_predicates(&self) {
-        let (predicates, runner) = &self.awaited.predicates;
-        if predicates
-            .iter()
-            .any(|predicate| self.reading(&predicate.subject).is_some_and(|value| predicate.holds(value)))
-        {
-            runner.notify_one();
-        }
-    }
-}
-
 /// Turns the points of a node's disk into events.
 pub(super) fn watch_disk(world: &World, shared: Arc<Shared>, node: NodeId, host: HostId) {
     let own = world.clone();

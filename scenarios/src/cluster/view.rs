@@ -125,6 +125,17 @@ pub struct View {
 }
 
 impl View {
+    /// Call this after each change that a predicate can depend on.
+    pub(super) fn check_predicates(&self) {
+        let (predicates, runner) = &self.awaited.predicates;
+        if predicates
+            .iter()
+            .any(|predicate| self.reading(&predicate.subject).is_some_and(|value| predicate.holds(value)))
+        {
+            runner.notify_one();
+        }
+    }
+
     /// The id of the existing topic with that name.
     #[must_use]
     pub fn topic_id(&self, name: &str) -> Option<TopicId> {

@@ -9,6 +9,7 @@ mod consume;
 mod custom;
 mod exchanges;
 mod group_member;
+mod guest;
 mod list_append;
 pub(crate) mod newcomers;
 mod produce;

@@ -3,7 +3,6 @@
 //! Each user is new, and each change is sent once, so a late request cannot give a user back what it has lost. The users stay for
 //! many turns, and so meet brokers that have just started or loaded a snapshot.
 
-pub(super) mod guest;
 mod quota;
 mod rights;
 

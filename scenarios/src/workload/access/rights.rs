@@ -1,7 +1,7 @@
 //! Users that try to use the first topic of the scenario, with and without the right.
 
-use super::guest::{Guest, create_acls, known_to_broker, metadata_end};
 use crate::workload::caller::{Caller, ask};
+use crate::workload::guest::{Guest, create_acls, known_to_broker, metadata_end};
 use broker_core::authorizer::{ALL, DENY, Operation, PREFIXED};
 use broker_types::{ErrorCode, Offset};
 use broker_wire::messages::create_acls_request::AclCreation;

@@ -1,9 +1,9 @@
 //! The ACLs of one user, and what it may do with them. Rights are checked before a name is looked up, so no topic has to exist.
 
 use super::OPERATIONS;
-use crate::workload::access::guest::Guest;
 use crate::workload::admin_requests::round::Round;
 use crate::workload::caller::ask;
+use crate::workload::guest::Guest;
 use broker_types::ErrorCode as E;
 use broker_wire::messages::convert::{text, to_topic_name};
 use broker_wire::messages::create_acls_request::AclCreation;

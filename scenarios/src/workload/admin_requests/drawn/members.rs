@@ -56,7 +56,7 @@ pub(crate) async fn play(round: &mut Round<'_>) -> Option<()> {
         let instance = (round.caller.below(2) == 0).then(|| name.as_str().into());
         match round.caller.below(7) {
             kind if chosen < members.len() && (kind == 0 || members.len() == MAX_MEMBERS) => {
-                members.remove(chosen).leave(round).await?
+                members.remove(chosen).leave(round).await?;
             }
             1 if chosen < members.len() => members[chosen].subscribe(round),
             2 | 3 if may_mix => members.push(Member::new(Protocol::Classic(

@@ -32,7 +32,7 @@ pub(crate) async fn play(round: &mut Round<'_>) -> Option<()> {
             }
             (1, Some((offset, _))) => read(round, offset).await?,
             (2, _) if round.caller.scenario.cluster.log_dirs > 1 => {
-                directory = Some((round.caller.scene.now(), begin_move(round).await?))
+                directory = Some((round.caller.scene.now(), begin_move(round).await?));
             }
             _ => {
                 let stamp = ProducerStamp {

@@ -22,14 +22,14 @@ use std::sync::LazyLock;
 /// The last version of Produce and Fetch with names of topics. Rights are checked before a name is looked up.
 const BY_NAME: i16 = 12;
 
-pub(in crate::workload) struct Guest {
+pub(super) struct Guest {
     pub(super) name: String,
-    pub(in crate::workload) client: Client,
+    pub(super) client: Client,
 }
 
 impl Guest {
     /// Creates a user with a SCRAM credential.
-    pub(in crate::workload) async fn new(caller: &mut Caller) -> Option<Guest> {
+    pub(super) async fn new(caller: &mut Caller) -> Option<Guest> {
         static SALTED: LazyLock<Bytes> =
             LazyLock::new(|| ScramKeys::salted_password(SCRAM, PASSWORD, &SALT, ITERATIONS).into());
         let name = format!("guest-{}", caller.scene.recorder.value().0);
@@ -43,7 +43,7 @@ impl Guest {
         Some(Guest { name, client: Client::new(caller.env.clone(), config) })
     }
 
-    pub(in crate::workload) fn principal(&self) -> String {
+    pub(super) fn principal(&self) -> String {
         format!("User:{}", self.name)
     }
 
@@ -56,12 +56,7 @@ impl Guest {
     }
 
     /// Writes to partition 0. Returns the error code.
-    pub(in crate::workload) async fn produce(
-        &self,
-        caller: &mut Caller,
-        topic: &str,
-        records: Option<Bytes>,
-    ) -> Option<i16> {
+    pub(super) async fn produce(&self, caller: &mut Caller, topic: &str, records: Option<Bytes>) -> Option<i16> {
         let data = vec![PartitionProduceData::default().with_records(records)];
         let topic = TopicProduceData::default().with_name(to_topic_name(&topic.into())).with_partition_data(data);
         let body = ProduceRequest::default().with_transactional_id(None).with_acks(-1).with_timeout_ms(2000);
@@ -71,7 +66,7 @@ impl Guest {
     }
 
     /// Reads partition 0. A throttled response has no partitions.
-    pub(in crate::workload) async fn fetch(
+    pub(super) async fn fetch(
         &self,
         caller: &mut Caller,
         topic: &str,
