@@ -27,7 +27,10 @@ fn produces(code: ErrorCode) -> Event {
 
 fn state() -> ReplicaState {
     let (recovery_point, epochs) = (Offset(1), vec![(LeaderEpoch(0), Offset(0))]);
-    ReplicaState { partition: data(), log_ends: [Offset(1); 2], recovery_point, epochs, producers: Vec::new() }
+    let (last_sequence, last_offset) = (Some(0), Some(Offset(0)));
+    let entry = ProducerEntry { epoch: ProducerEpoch(0), last_sequence, last_offset, transaction_start: None };
+    let producers = vec![(ProducerId(7), entry)];
+    ReplicaState { partition: data(), log_ends: [Offset(1); 2], recovery_point, epochs, producers }
 }
 
 pub(super) fn story() -> Vec<Event> {
@@ -89,7 +92,8 @@ pub(super) const CHANGES: &[(&str, &str, Change)] = &[
             last_offset: Some(Offset(1)),
             transaction_start: None,
         };
-        let state = ReplicaState { log_ends: [Offset(2); 2], producers: vec![(ProducerId(50), entry)], ..state() };
+        let mut state = ReplicaState { log_ends: [Offset(2); 2], ..state() };
+        state.producers.push((ProducerId(50), entry));
         story.extend([Says(2, 0, batch.into()), Has(state, None)]);
     }),
 ];
