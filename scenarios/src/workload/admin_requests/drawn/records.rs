@@ -78,6 +78,11 @@ async fn begin_move(round: &mut Round<'_>) -> Option<String> {
         .pop()?;
     // The replica may be opening or stopping.
     (result.error_code != E::ReplicaNotAvailable.code()).then_some(())?;
+    if result.error_code == E::LogDirNotFound.code() {
+        // An operator can take a directory out of `log.dirs`.
+        let described = ask!(round, DescribeLogDirs, DescribeLogDirsRequest { topics: Some(Vec::new()) }).results;
+        described.iter().find(|one| *one.log_dir == path)?;
+    }
     round.expect_code("AlterReplicaLogDirs", result.error_code, E::None).map(|()| path)
 }
 
