@@ -31,6 +31,8 @@ impl Countdown {
     }
 
     async fn goes_on(&mut self, round: &mut Round<'_>, what: &str) -> Option<()> {
+        // The removal of a member is a write.
+        round.has_min_isr().then_some(())?;
         self.late_answers += u32::from(round.caller.env.mono() > self.latest);
         round.caller.expect(&format!("whether {what} outlasts its rebalance timeout"), self.late_answers > 2, false)?;
         round.pause().await;

@@ -80,6 +80,15 @@ impl<'a> Round<'a> {
         })
     }
 
+    /// Whether the partition with the script's state has enough replicas in sync to take a write.
+    pub(super) fn has_min_isr(&self) -> bool {
+        let min = self.number("min.insync.replicas", 1) as usize;
+        self.caller.scene.shared.view(|view| {
+            let state = self.home.as_ref().and_then(|(topic, index)| view.partition(topic, *index));
+            state.is_none_or(|state| state.isr.len() >= min.min(state.replicas.len()))
+        })
+    }
+
     fn begin(&mut self, home: Option<(String, i32)>) {
         self.home = home;
         (self.began, self.deadline) = (self.era(), self.caller.env.mono() + Duration::from_secs(15));
