@@ -90,15 +90,15 @@ fn check_contiguity(index: &Index<'_>, ctx: &Context, view: &PartitionView, at: 
 fn is_due(index: &Index<'_>, ctx: &Context, seen: &Seen, at: u32) -> bool {
     let (op, poll) = index.poll(at);
     let reads_all = poll.isolation == Isolation::ReadUncommitted;
-    let is_committed = || {
-        let send = index.sender(poll.partition, seen.value);
-        send.is_some_and(|(send, ..)| {
-            index.transactions.of(send).is_none_or(|transaction| transaction.fate == Fate::Committed)
-        })
+    let fate = || {
+        let (send, ..) = index.sender(poll.partition, seen.value)?;
+        Some(index.transactions.of(send).map_or(Fate::Committed, |transaction| transaction.fate))
     };
+    // If another poll has returned an aborted record, that one is wrong.
+    let was_shown = seen.read_committed.is_some() && fate() != Some(Fate::Aborted);
     // Histories of other systems may have polls whose positions were derived from their records.
-    let is_visible = seen.read.is_some() && (seen.read_committed.is_some() || reads_all)
-        || ctx.ledger.is_some() && (reads_all || is_committed());
+    let is_visible = seen.read.is_some() && (was_shown || reads_all)
+        || ctx.ledger.is_some() && (reads_all || fate() == Some(Fate::Committed));
     let by = op.returned.unwrap_or(NEVER);
     is_visible && !index.was_compacted(ctx, poll.partition, (seen.value, seen.offset), Some(poll.broker), by)
 }
