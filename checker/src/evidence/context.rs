@@ -277,6 +277,9 @@ pub struct Context {
     /// When coordinators deleted groups without members. The generations of such a group start again.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub deleted_groups: Vec<(String, SimTime)>,
+    /// The groups that a coordinator has run by KIP-848. The member that caused it may never have got an assignment.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub consumer_groups: BTreeSet<String>,
     /// When each generation of a group was first reported, in order of time.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub generations: BTreeMap<String, Vec<(SimTime, i32)>>,

@@ -119,6 +119,7 @@ impl WhiteBox {
             Observation::CoordinatorWrote(fact) => deletions.wrote(fact),
             Observation::GroupChanged(fact) => {
                 let name = fact.group.as_str();
+                self.ctx.consumer_groups.extend((!fact.is_classic).then(|| name.to_owned()));
                 let generations = self.ctx.generations.entry(name.to_owned()).or_default();
                 if generations.last().is_none_or(|(_, last)| *last != fact.epoch) {
                     generations.push((at, fact.epoch));

@@ -50,7 +50,8 @@ impl Latest {
 /// each member has its own epoch, also a classic one. It may commit in an older epoch if it has kept the partitions since then
 /// (KIP-1251).
 fn check_generations(index: &Index<'_>, ctx: &Context, group: &GroupView, result: &mut CheckResult) {
-    let is_classic = group.assigns.iter().all(|at| index.assign(*at).protocol == GroupProtocol::Classic);
+    let is_classic = !ctx.consumer_groups.contains(&*group.name)
+        && group.assigns.iter().all(|at| index.assign(*at).protocol == GroupProtocol::Classic);
     let of_group = if is_classic { generations(index, ctx, group) } else { Vec::new() };
     let mut own: BTreeMap<SessionId, Latest> = BTreeMap::new();
     let mut assigns = group.assigns.iter().copied().peekable();

@@ -105,6 +105,22 @@ fn a_generation_in_a_late_response_is_not_the_newest() {
 }
 
 #[test]
+fn classic_members_of_an_upgraded_group_have_their_own_generations() {
+    let OpKind::Assign(first) = assign(Classic, 3, &[0]) else { unreachable!() };
+    let upgraded = Context { consumer_groups: [first.group.to_string()].into(), ..ctx() };
+    let story = |moves_on| {
+        Story::new().op(5, OK, assign(Classic, 3, &[0])).op(moves_on, OK, assign(Classic, 4, &[])).op(
+            5,
+            OK,
+            commit(3, 0),
+        )
+    };
+    assert!(refuses("stale-commit", &story(6), &ctx()));
+    assert!(!refuses("stale-commit", &story(6), &upgraded));
+    assert!(refuses("stale-commit", &story(5), &upgraded));
+}
+
+#[test]
 fn commits_of_read_uncommitted_members_may_overlap() {
     let mut story = transformed(0, 1, [0, 2]).op(9, OK, read(3, 0, 4, &[(0, 11), (2, 12)], true));
     assert!(refuses("stale-commit", &story, &ctx()));

@@ -142,3 +142,14 @@ fn an_aborted_record_that_the_cleaner_keeps_is_found() {
     let taken = refused(&story(&[]), &ctx);
     assert!(taken.contains(&"compacted-last-value".to_owned()), "{taken:?}");
 }
+
+#[test]
+fn of_two_polls_that_disagree_about_a_transaction_only_the_wrong_one_is_blamed() {
+    let blamed = |commits| {
+        let ended =
+            Story::new().op(1, OK, OpKind::Begin).op(1, OK, OpKind::Send(send(0, 1, 0))).op(1, OK, end(commits));
+        let polled = ended.op(5, OK, read(0, 0, 2, &[], false)).op(9, OK, read(0, 0, 2, &[(0, 1)], true));
+        refused(&polled.history, &plain())
+    };
+    assert_eq!([false, true].map(blamed), [["aborted-read"], ["contiguity"]]);
+}
