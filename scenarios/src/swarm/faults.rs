@@ -98,6 +98,7 @@ fn keep_voters_reachable(scenario: &mut Scenario) {
     scenario.steps.retain(|step| match &step.action {
         Action::Reconfigure(one) if one.change == NodeChange::Address => match one.node {
             Target::All | Target::Rack(_) => false,
+            Target::Isr(_) | Target::Replicas(_) if is_combined => false,
             Target::Broker(_) | Target::AnyBroker | Target::Leader(_) if !is_combined => true,
             _ => std::mem::take(&mut has_spare),
         },
