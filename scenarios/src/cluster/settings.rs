@@ -98,7 +98,13 @@ impl Settings {
                 self.topics.remove(fact.name.as_str());
             }
             Observation::ConfigChanged(fact) => self.changed(at, fact, view, judge),
-            Observation::PartitionChanged(fact) if self.is_followed => {
+            // The ISR of a coordinators' topic can shrink while the cluster boots.
+            Observation::PartitionChanged(fact)
+                if self.is_followed
+                    || [CoordinatorKind::Group, CoordinatorKind::Transaction]
+                        .iter()
+                        .any(|kind| view.topic_id(kind.topic()) == Some(fact.partition.topic)) =>
+            {
                 let known = judge.context().partitions.get(&fact.partition);
                 if known.is_none_or(|rules| rules.replication_factor as usize != fact.replicas.len())
                     && let Some(rules) = self.rules(view, fact.partition)
