@@ -280,9 +280,11 @@ impl Hosted {
         }
         let epochs = rows_of(self.replica.log().epochs());
         let epochs = (epochs != self.saved_epochs).then_some(epochs);
-        let flush = (self.flush_to > self.log.recovery_point()).then(|| self.log.flush());
         // After an append, the replica has not processed it yet. The snapshot is then as of the end before these batches.
         let producers = self.rolled.then(|| producer_snapshot(&self.replica));
+        // The next start takes a snapshot as proof that the records below it were synced.
+        let flush_to = producers.as_ref().map_or(self.flush_to, |(end, _)| self.flush_to.max(*end));
+        let flush = (flush_to > self.log.recovery_point()).then(|| self.log.flush());
         if epochs.is_none() && flush.is_none() && producers.is_none() {
             return None;
         }
