@@ -12,6 +12,7 @@
 mod completion;
 mod disk;
 mod network;
+mod objects;
 #[cfg(feature = "real")]
 mod real;
 mod timer;
@@ -20,6 +21,7 @@ pub mod watch;
 pub use completion::{Completer, Completion};
 pub use disk::{DirEntry, Disk, DiskSpace, File, OpenMode};
 pub use network::{Accepted, Connection, Listener, Network, ReadHalf, StreamReader, StreamWriter, WriteHalf};
+pub use objects::Objects;
 #[cfg(feature = "real")]
 pub use real::TokioEnv;
 pub use timer::{RawTimer, Timer};
@@ -57,6 +59,11 @@ pub trait Env: Send + Sync + 'static {
 
     /// The node's file system.
     fn disk(&self) -> &dyn Disk;
+
+    /// The store for tiered storage, if the node has one.
+    fn objects(&self) -> Option<&dyn Objects> {
+        None
+    }
 }
 
 /// Convenience methods for any [`Env`].

@@ -9,7 +9,7 @@
 mod disk;
 mod network;
 
-use crate::{Completion, Disk, Env, Network, RawTimer, Task, Timer};
+use crate::{Completion, Disk, Env, Network, Objects, RawTimer, Task, Timer};
 use broker_types::{MonoTime, WallTime};
 use rand_chacha::ChaCha8Rng;
 use rand_core::{Rng, SeedableRng};
@@ -27,6 +27,7 @@ pub struct TokioEnv {
     handle: Handle,
     network: network::TcpNetwork,
     disk: disk::LocalDisk,
+    objects: Option<Box<dyn Objects>>,
     /// The start of [`Env::mono`].
     zero: Instant,
     /// Seeded by the operating system. Generates the seed of each stream.
@@ -40,11 +41,18 @@ impl TokioEnv {
     /// If the operating system provides no random numbers.
     #[must_use]
     pub fn new(handle: Handle) -> Arc<TokioEnv> {
+        Self::with_objects(handle, None)
+    }
+
+    /// Like [`TokioEnv::new`], with a store for tiered storage.
+    #[must_use]
+    pub fn with_objects(handle: Handle, objects: Option<Box<dyn Objects>>) -> Arc<TokioEnv> {
         let mut seed = [0; 32];
         getrandom::fill(&mut seed).expect("the operating system provides random numbers");
         Arc::new(TokioEnv {
             network: network::TcpNetwork::new(handle.clone()),
             disk: disk::LocalDisk::new(handle.clone()),
+            objects,
             zero: Instant::now(),
             seeds: Mutex::new(ChaCha8Rng::from_seed(seed)),
             handle,
@@ -90,6 +98,10 @@ impl Env for TokioEnv {
 
     fn network(&self) -> &dyn Network {
         &self.network
+    }
+
+    fn objects(&self) -> Option<&dyn Objects> {
+        self.objects.as_deref()
     }
 
     fn disk(&self) -> &dyn Disk {
