@@ -42,6 +42,10 @@ pub trait Host: Send {
     fn digest(&mut self, hash: u64);
     /// Takes something that the user may need to read. Each notice comes at most once for each start.
     fn notice(&mut self, notice: Notice);
+    /// The folder that the guest shares with others.
+    fn shared_folder(&mut self) -> Option<crate::shared::SharedFolder> {
+        None
+    }
     /// The next signal for all processes of the guest, such as 15 for SIGTERM.
     fn poll_signal(&mut self, _: &mut Context<'_>) -> Poll<u8> {
         Poll::Pending

@@ -18,8 +18,10 @@ mod process;
 #[allow(dead_code, reason = "the loader uses the other half")]
 mod protocol;
 mod session;
+mod shared;
 
 pub use api::{End, Failure, Host, Limit, Notice, Program};
 pub use machine::{cpu_features, environment};
 pub use process::image_key;
 pub use session::{freeze, probe, run, thaw};
+pub use shared::SharedFolder;

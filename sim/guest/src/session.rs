@@ -73,6 +73,7 @@ struct Session<'a> {
     host: &'a mut dyn Host,
     sockets: Sockets,
     files: Files,
+    shared: Option<crate::shared::Member>,
     /// The messages of the world's next turn.
     news: Vec<ToGuest>,
     /// Of all bytes that the guest has sent or written, and whether the host has it.
@@ -124,6 +125,11 @@ impl Session<'_> {
                     self.absorb(u64::from(*inode) << 32, data);
                 }
                 self.files.push(work);
+            }
+            ToWorld::Shared { path, kind, content } => {
+                if let Some(member) = &mut self.shared {
+                    member.publish(path, kind, content);
+                }
             }
             ToWorld::Read { path } => self.host.notice(Notice::Read(machine::path_from(path))),
             ToWorld::Unsupported { call } => self.host.notice(Notice::Unsupported(text(&call))),
@@ -193,6 +199,7 @@ async fn simulate(
     drop(setup);
     let (sockets, refused) = (Sockets::default(), BTreeSet::new());
     let mut session = Session {
+        shared: host.shared_folder().map(crate::shared::SharedFolder::join),
         env: env.clone(),
         host,
         sockets,
@@ -225,6 +232,7 @@ async fn simulate(
         if wall_offset(&env).abs_diff(offset) > WALL_STEP {
             offset = wall_offset(&env);
         }
+        session.shared.iter_mut().for_each(|member| member.catch_up(&mut session.news));
         session.news.push(ToGuest::Step { now: env.mono().0, wall_offset: offset });
         turn = process.exchange(&session.news).map_err(Failure::Lost)?;
         session.news.clear();

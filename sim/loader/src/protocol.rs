@@ -119,6 +119,10 @@ messages! {
         8 Stored { thread: u32, errno: u8 },
         /// Save the image as soon as there is only one process.
         9 Freeze,
+        /// What the guest writes below this folder, other guests get, too.
+        10 SharedFolder { path: Vec<u8> },
+        /// See [`ToWorld::Shared`].
+        11 Shared { path: Vec<u8>, kind: u32, content: Vec<u8> },
     }
 }
 
@@ -142,6 +146,8 @@ messages! {
         13 Reached { limit: Bound },
         14 ForcedSwitch,
         15 End { ending: Ending },
+        /// What a name in the shared folder is now. `kind` is the type in its mode, or 0 if it is gone.
+        16 Shared { path: Vec<u8>, kind: u32, content: Vec<u8> },
     }
 }
 

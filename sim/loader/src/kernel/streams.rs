@@ -225,7 +225,12 @@ impl Kernel {
             | ToGuest::Finished { id }
             | ToGuest::Broken { id, .. }
             | ToGuest::Credit { id, .. } => id,
-            ToGuest::Step { .. } | ToGuest::Signal { .. } | ToGuest::Stored { .. } | ToGuest::Freeze => return,
+            ToGuest::Step { .. }
+            | ToGuest::Signal { .. }
+            | ToGuest::Stored { .. }
+            | ToGuest::Freeze
+            | ToGuest::SharedFolder { .. }
+            | ToGuest::Shared { .. } => return,
         };
         let Some(stream) = self.objects.find_stream(id) else { return };
         match (event, &mut stream.peer) {

@@ -2,6 +2,8 @@
 //!
 //! The contents are in one sparse file in memory, so that they can be mapped. The host's disk has a copy, and a journal of the names.
 
+mod shared;
+
 use super::state::mix;
 use crate::abi::{Answer, ENOENT, ENOTDIR, S_IFDIR, S_IFLNK, S_IFMT, S_IFREG, SECOND, page_up};
 use crate::protocol::{Change, MAX_FILE_BYTES, Wire};
@@ -69,6 +71,7 @@ pub(super) struct Tree {
     /// Changes and inodes that the world has not received yet.
     pub(super) journal: Vec<u8>,
     pub(super) discarded: Vec<u32>,
+    shared: shared::Folder,
 }
 
 pub(super) fn join(folder: &[u8], name: &[u8]) -> Vec<u8> {
@@ -164,6 +167,7 @@ impl Tree {
     /// Changes the names, and records that in the journal.
     pub(super) fn change(&mut self, change: Change) {
         change.put(&mut self.journal);
+        self.note_shared(&change);
         self.apply(change);
     }
 
@@ -276,6 +280,9 @@ impl Tree {
     pub(super) fn open(&mut self, path: &[u8], node: Node) -> Answer<Source> {
         let Some(inode) = node.inode else { return Ok(Source::Real { file: calls::open(path)?, status: node.status }) };
         self.inode(inode).opens += 1;
+        if inode < FIRST_GIVEN {
+            self.shared.touch(path);
+        }
         Ok(Source::Own(inode))
     }
 

@@ -133,10 +133,13 @@ impl Kernel {
 
     /// Gives the turn to the world, which returns it at `wake_at` or with news.
     pub(super) fn meet_world(&mut self, wake_at: u64) {
+        self.tree.take_shared().iter().for_each(|change| self.link.send(change));
         self.link.report(wake_at, self.scheduler.hash);
         for message in self.link.receive() {
             match message {
                 ToGuest::Step { now, wall_offset } => self.link.set_clock(now, wall_offset),
+                ToGuest::SharedFolder { path } => self.tree.share(&path),
+                ToGuest::Shared { path, kind, content } => self.tree.put_shared(&path, kind, &content),
                 ToGuest::Freeze => self.link.is_freezing = true,
                 ToGuest::Signal { signal } => self.signal_all(signal),
                 ToGuest::Stored { thread, errno } => self.stored(thread, errno),
