@@ -57,7 +57,8 @@ pub use measures::lag::{RealtimeLag, realtime_lag};
 pub use promises::convergence::converged;
 pub use registry::{CHECKS, CheckInfo, Evidence};
 pub use steps::exchanges::{Exchange, Fetched};
-pub use steps::removal::{RemovalRules, StoredBatch, StoredRecord, StoredSegment};
+pub use steps::removal::{RemovalRules, StoredBatch, StoredRecord, StoredSegment, Tiering};
+pub use steps::tiers::copies::StoredCopy;
 pub use verdict::{
     AllowedFinding, CheckOutcome, CheckResult, NO_EVIDENCE, Progress, Subject, Verdict, Violation, verdict,
 };

@@ -307,6 +307,26 @@ checks! {
         "The state of a node contradicts its log",
         "A replica's offsets, epochs and producers follow from its log, what it counts as synced is durable, and nodes at one metadata offset have the same metadata.",
         "KIP-101, KIP-98, KIP-631; recovery-point-offset-checkpoint";
+    REMOTE_COPY = WhiteBox "remote-copy",
+        "A segment in the object store differs from the log",
+        "A finished copy has the committed batches of its offsets and no open transaction. Its epochs, producers and aborted transactions follow from the log.",
+        "KIP-405";
+    LOCAL_DELETION = WhiteBox "local-deletion",
+        "Records left a disk too early",
+        "A segment of a tiered log leaves a disk only if the store has these records, of these leader epochs, and local retention allows it.",
+        "local.retention.ms, local.retention.bytes; KIP-405";
+    REMOTE_HOLE = WhiteBox "remote-hole",
+        "Records of a tiered log are in neither tier",
+        "The store has each record that a replica lacks on its disk. A log start rises only as far as retention or DeleteRecords allow, and before objects go.",
+        "KIP-405, KIP-950";
+    REMOTE_METADATA = WhiteBox "remote-metadata",
+        "The object store contradicts its metadata",
+        "A segment changes its state only forwards. Its objects come after the start of its copy, stay until the start of its deletion, and are gone at its end.",
+        "__remote_log_metadata; KIP-405";
+    REMOTE_PROGRESS = WhiteBox "remote-progress",
+        "Tiered storage leaves work undone",
+        "After faults end, closed segments are copied, both retentions hold, and the store keeps nothing that is expired, half deleted or of a deleted topic.",
+        "KIP-405, KIP-950";
     FETCH_SIZE = WhiteBox "fetch-size",
         "A fetch response is larger than requested",
         "A fetch response has no more bytes than the request allows, unless its first batch alone is larger.",

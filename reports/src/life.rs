@@ -4,7 +4,7 @@ use crate::fault::{merged, phrase};
 use crate::text::list;
 use crate::{Observed, Timeline};
 use broker_types::lean::LeanSort;
-use broker_types::observation::{Appended, ReplicaRole};
+use broker_types::observation::{Appended, RemoteSegmentChanged, RemoteState, ReplicaRole};
 use broker_types::{LeaderEpoch, NodeId, Observation, Offset, TopicIdPartition};
 use checker::{Acks, OpKind, Outcome};
 use std::collections::{BTreeMap, BTreeSet};
@@ -40,6 +40,9 @@ struct Life<'a> {
     replicas: BTreeSet<NodeId>,
     leader: Option<(LeaderEpoch, NodeId)>,
     is_committed: bool,
+    /// The finished segments in the object store that have it, and the replicas that have it only there.
+    segments: BTreeSet<broker_types::Uuid>,
+    offloaded: BTreeSet<NodeId>,
     steps: Vec<Step>,
 }
 
@@ -63,6 +66,8 @@ pub fn life(timeline: &Timeline, partition: TopicIdPartition, offset: Offset) ->
         replicas: BTreeSet::new(),
         leader: None,
         is_committed: false,
+        segments: BTreeSet::new(),
+        offloaded: BTreeSet::new(),
         steps: Vec::new(),
     };
     let mut acks = acks.into_iter().peekable();
@@ -154,6 +159,9 @@ impl Life<'_> {
     fn observe(&mut self, observed: &Observed) {
         let (at, node, offset) = (observed.at, observed.node, self.offset);
         let name = self.timeline.node_name(node);
+        if let Observation::RemoteSegmentChanged(fact) = &observed.fact {
+            return self.stored(at, fact);
+        }
         self.replicas.insert(node);
         match &observed.fact {
             Observation::Appended(fact) if covers(fact, offset) => self.appended(at, node, &name, fact),
@@ -177,6 +185,22 @@ impl Life<'_> {
                     self.step(at, node, true, format!("committed: the high watermark of {name} passes it"));
                 }
             }
+            Observation::Offloaded(fact) if fact.until > offset && self.has_it(node) && self.offloaded.insert(node) => {
+                let store = if self.segments.is_empty() {
+                    ", although the object store lacks it"
+                } else {
+                    "; it stays in the object store"
+                };
+                self.step(at, node, !self.segments.is_empty(), format!("{name} takes it off its disk{store}"));
+            }
+            Observation::LogRebuilt(fact) if self.is_among(&fact.epochs, fact.end) => {
+                self.copies.insert(node, self.batch);
+                self.offloaded.insert(node);
+                self.step(at, node, true, format!("{name} rebuilds its log, and leaves it in the object store"));
+            }
+            Observation::LogRebuilt(_) if self.lost_by(node) => {
+                self.step(at, node, false, format!("{name} replaces its log by one without it"));
+            }
             Observation::BecameLeader(fact) => {
                 let is_new = self.leader.is_none_or(|(epoch, _)| fact.leader_epoch > epoch);
                 self.leader = Some((fact.leader_epoch, node));
@@ -189,9 +213,25 @@ impl Life<'_> {
         }
     }
 
+    fn is_among(&self, epochs: &[(LeaderEpoch, Offset)], end: Offset) -> bool {
+        self.offset < end
+            && epochs.iter().rfind(|(_, start)| *start <= self.offset).is_some_and(|(epoch, _)| *epoch == self.batch.0)
+    }
+
+    fn stored(&mut self, at: Duration, fact: &RemoteSegmentChanged) {
+        let name = self.timeline.node_name(fact.by);
+        if fact.state == RemoteState::CopyFinished && self.is_among(&fact.epochs, fact.end) {
+            self.segments.insert(fact.id);
+            self.step(at, fact.by, true, format!("{name} copies it to the object store"));
+        } else if self.segments.remove(&fact.id) && self.segments.is_empty() {
+            self.step(at, fact.by, false, format!("{name} deletes it from the object store"));
+        }
+    }
+
     fn appended(&mut self, at: Duration, node: NodeId, name: &str, fact: &Appended) {
         let is_first = self.copies.values().all(|copy| *copy != self.batch);
         self.copies.insert(node, batch(fact));
+        self.offloaded.remove(&node);
         match (fact.role, batch(fact) == self.batch) {
             (ReplicaRole::Leader, true) => {
                 self.step(at, node, true, format!("{name} appends it as leader, epoch {}", fact.leader_epoch));

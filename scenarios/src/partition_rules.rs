@@ -53,7 +53,19 @@ pub(crate) fn removal(topic: &Config, brokers: &[&Config]) -> RemovalRules {
     let number = |topic_key, cluster_key| either(topic_key, cluster_key)?.to_string().parse().ok();
     let cleanup = cleanup(either, Duration::MAX);
     let signed = |ms: u64| i64::try_from(ms).unwrap_or(i64::MAX);
+    let local = |keys: [&'static str; 2], total| match number(keys[0], keys[1]) {
+        None | Some(-2_i64) => total,
+        Some(own) => u64::try_from(own).ok(),
+    };
+    let tiering = checker::Tiering {
+        local_ms: local(["local.retention.ms", "log.local.retention.ms"], cleanup.retention_ms).map(signed),
+        local_bytes: local(["local.retention.bytes", "log.local.retention.bytes"], cleanup.retention_bytes),
+        // A quota can put a copy off for any time.
+        copies: either("remote.log.copy.disable", "") != Some("true".into())
+            && number("", "remote.log.manager.copy.max.bytes.per.second").is_none_or(|rate| rate >= 1 << 20),
+    };
     RemovalRules {
+        tiering: cleanup.is_tiered.then_some(tiering),
         retention_ms: cleanup.retention_ms.map(signed),
         retention_bytes: cleanup.retention_bytes,
         is_compacted: cleanup.compaction.is_some(),
@@ -131,6 +143,7 @@ fn cleanup(either: impl Fn(&str, &str) -> Option<ConfigValue>, longest: Duration
         retention_ms: retention_ms.filter(|ms| has("delete") && u128::from(*ms) < longest.as_millis()),
         retention_bytes: number("retention.bytes", "log.retention.bytes").filter(|_| has("delete")),
         compaction: has("compact").then_some(compaction),
+        is_tiered: text("remote.storage.enable", "").as_deref() == Some("true"),
     }
 }
 
@@ -184,7 +197,12 @@ mod tests {
         let both = with(&[("cleanup.policy", "compact, delete"), ("log.retention.bytes", "5")]);
         assert_eq!(
             both,
-            Cleanup { retention_ms: None, retention_bytes: Some(5), compaction: Some(Compaction::default()) }
+            Cleanup {
+                retention_ms: None,
+                retention_bytes: Some(5),
+                compaction: Some(Compaction::default()),
+                is_tiered: false
+            }
         );
         let compacted = with(&[
             ("log.cleanup.policy", "compact"),

@@ -1,6 +1,8 @@
 //! Historic bugs of Kafka and simple mistakes, each with its story and the scenario that finds it. The wrong code is next to the
 //! correct code, behind `planted(Bug::...)`.
 
+mod tiers;
+
 use broker_types::planted::Bug;
 use checker::Violation;
 
@@ -135,6 +137,14 @@ clients waited until their connections closed. Correct: it becomes a follower an
         scenario: SWARM,
         check: "leader-per-epoch",
     },
+    tiers::D07,
+    tiers::D08,
+    tiers::D09,
+    tiers::D11,
+    tiers::D13,
+    tiers::D16,
+    tiers::D17,
+    tiers::D18,
     PlantedBug {
         bug: Bug::G01,
         section: "consumer groups",

@@ -20,6 +20,7 @@ const MAX_DRAWS: u64 = 10_000;
 /// The steps whose results the judge knows only from our broker's own reports, or that need more than its files and messages.
 const REFUSED_STEPS: &[(&[&str], &str)] = &[
     (&["read-error", "bit-rot"], "a guest reads its files from memory while it runs"),
+    (crate::file::STORE_ACTIONS, "the plug-in of Apache Kafka uses a folder, which has no faults"),
     (&["damage-file", "reconfigure", "limit-files"], "the judge knows only what our broker promises after that"),
 ];
 
@@ -68,7 +69,9 @@ impl Software {
             let draw = swarm::draw(if attempt == 0 { seed } else { xxh3_64_with_seed(&attempt.to_le_bytes(), seed) });
             self.apache.iter().fold(draw, |draw, kafka| kafka.trim(draw))
         });
-        let mut scenario = draws.into_iter().find(|one| self.refusals(one).is_empty()).expect("most draws fit");
+        // The checks of tiered storage need what only our broker reports.
+        let mut draws = draws.filter(|draw| !(self.is_derived && draw.cluster.has_store()));
+        let mut scenario = draws.find(|one| self.refusals(one).is_empty()).expect("most draws fit");
         (scenario.run.seed, scenario.cluster.software) = (Some(seed), self.clone());
         scenario
     }
@@ -119,6 +122,9 @@ impl Apache {
         }
         if let Some(rule) = crate::file::broken_rule(scenario).filter(|_| release(&self.version) >= Some((4, 0))) {
             refuse("a setting".to_owned(), &rule);
+        }
+        if let Some(Err(why)) = cluster.has_store().then(|| self.plug_in()) {
+            refuse("tiered storage".to_owned(), &why);
         }
         if cluster.log_dirs > 1 && release(&self.version) < Some((3, 7)) {
             refuse("`log-dirs`".to_owned(), "KRaft has several log directories from 3.7 on");

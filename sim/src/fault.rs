@@ -15,6 +15,8 @@ pub enum Fault {
     Disk(HostId, DiskFault),
     /// A fault of one host's clock.
     Clock(HostId, ClockFault),
+    /// A fault of one host's requests to the object store.
+    Store(HostId, crate::remote::StoreFault),
 }
 
 impl From<NetworkFault> for Fault {

@@ -68,6 +68,8 @@ pub mod network;
 #[cfg(madsim)]
 mod process;
 #[cfg(madsim)]
+mod remote;
+#[cfg(madsim)]
 mod run;
 #[cfg(madsim)]
 pub mod seed;
@@ -91,6 +93,7 @@ pub use crate::{
     fault::Fault,
     network::{ConnectionId, LinkConfig, NetworkConfig, NetworkFault, NetworkTap, Sent, TapVerdict},
     process::{Boot, HostId, Incarnation, NodePanic, ProcessState},
+    remote::StoreFault,
     run::{RunEnd, RunOutcome, run},
     seed::{DurationRange, Seed},
     thread::current,

@@ -4,7 +4,6 @@ use crate::run::{cargo, code_and_output_of, command, output_of, stage, succeed, 
 use crate::tidy;
 use anyhow::{Result, bail};
 use clap::Args;
-use std::collections::BTreeSet;
 use std::ffi::OsString;
 use std::path::Path;
 use std::process::Command;
@@ -55,7 +54,7 @@ pub(crate) fn check(root: &Path, args: &CheckArgs) -> Result<()> {
         })?;
     }
     stage("contents of the broker", || broker_contents(root))?;
-    stage("shared crates", || shared_crates(root))?;
+    stage("crates of trial", || lean_trial(root))?;
     if !args.skip_tests {
         stage("tests", || succeed(cargo(root, &["test", "--quiet", "--workspace"])))?;
     }
@@ -117,29 +116,11 @@ fn broker_contents(root: &Path) -> Result<()> {
     Ok(())
 }
 
-/// Checks that a build of `trial` has compiled all libraries of `broker`. One different feature would compile most of them again.
-fn shared_crates(root: &Path) -> Result<()> {
-    let crates = |package| -> Result<BTreeSet<String>> {
-        let tree = [
-            "tree",
-            "-p",
-            package,
-            "--edges",
-            "normal,build",
-            "--prefix",
-            "none",
-            "--color=never",
-            "--format",
-            "{p} [{f}]",
-        ];
-        Ok(output_of(cargo(root, &tree))?.lines().map(|line| line.replace(" (*)", "")).collect())
-    };
-    let different: Vec<String> = crates("broker-server")?.difference(&crates("scenarios")?).cloned().collect();
-    if !different.is_empty() {
-        bail!(
-            "`trial` has more features of these crates; add them to `server` in broker/server/Cargo.toml:\n  {}",
-            different.join("\n  ")
-        );
+/// Checks that the first build of `trial` does not wait for the libraries that only a real broker needs.
+fn lean_trial(root: &Path) -> Result<()> {
+    let tree = output_of(cargo(root, &["tree", "-p", "scenarios", "--edges", "normal,build", "--prefix", "none"]))?;
+    if tree.lines().any(|line| line.starts_with("object_store ")) {
+        bail!("`trial` depends on object_store; use broker-server without its feature `server`");
     }
     Ok(())
 }

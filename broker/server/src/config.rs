@@ -9,6 +9,7 @@ mod properties;
 pub(crate) mod run_time;
 mod secrets;
 mod security;
+mod tiering;
 mod warnings;
 
 pub use kafka_keys::{KafkaKey, KeyState};
@@ -16,6 +17,7 @@ pub use properties::{decode_properties, parse_properties};
 pub use secrets::{is_secret, shown_key};
 pub use security::SecurityConfig;
 pub(crate) use security::of_listener;
+pub use tiering::TieringConfig;
 
 use broker_core::group::{Assignor, ConsumerGroupConfig, GroupConfig, GroupDefault, MigrationPolicy};
 use broker_core::metadata::{TopicKey, check_rules};
@@ -365,6 +367,12 @@ keys! {
     metadata_retention_ms: long = "metadata.max.retention.ms", 604_800_000, i64::MIN;
     /// The most bytes of a snapshot in one response.
     quorum_fetch_snapshot_max_bytes: int = "controller.quorum.fetch.snapshot.max.bytes", 1_048_576, 1;
+    /// Whether topics can be tiered (KIP-405).
+    remote_storage: bool = "remote.log.storage.system.enable", false, 0;
+    /// The time between two searches for segments to copy, to take off the disk and to delete from the store.
+    remote_task_interval: long_ms = "remote.log.manager.task.interval.ms", 30_000, 1;
+    /// The largest number of reads of the store that run, or whose results wait for their consumers.
+    remote_max_reads: int = "remote.log.reader.max.pending.tasks", 100, 1;
 }
 
 /// A node's whole configuration.
@@ -404,6 +412,8 @@ pub struct Config {
     pub reads_from_followers: bool,
     /// TLS, SASL and ACLs.
     pub security: SecurityConfig,
+    /// The keys of tiered storage that Kafka leaves to its plug-ins.
+    pub tiering: TieringConfig,
     /// All other keys.
     pub settings: Settings,
     /// All keys and values as configured, for the defaults of topics and for DescribeConfigs.
@@ -645,6 +655,11 @@ impl Config {
                 rack: get("broker.rack").map(str::to_owned),
                 reads_from_followers,
                 security,
+                tiering: if settings.remote_storage {
+                    TieringConfig::read(properties)?
+                } else {
+                    TieringConfig::default()
+                },
                 settings,
                 given,
                 check_invariants: false,
@@ -897,7 +912,8 @@ mod tests {
         assert_eq!(
             of(KeyType::Boolean),
             "auto.create.topics.enable delete.topic.enable auto.leader.rebalance.enable \
-             controller.quorum.auto.join.enable controlled.shutdown.enable log.cleaner.enable"
+             controller.quorum.auto.join.enable controlled.shutdown.enable log.cleaner.enable \
+             remote.log.storage.system.enable"
         );
         assert_eq!(of(KeyType::Short), "offsets.topic.replication.factor transaction.state.log.replication.factor");
         assert_eq!(
@@ -907,7 +923,7 @@ mod tests {
              connections.max.idle.ms queued.max.request.bytes offsets.retention.check.interval.ms log.retention.check.interval.ms \
              log.initial.task.delay.ms metadata.log.max.record.bytes.between.snapshots \
              metadata.log.max.snapshot.interval.ms metadata.log.segment.ms metadata.max.retention.bytes \
-             metadata.max.retention.ms"
+             metadata.max.retention.ms remote.log.manager.task.interval.ms"
         );
         assert_eq!(
             of(KeyType::String),

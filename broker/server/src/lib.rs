@@ -24,6 +24,7 @@ mod node;
 mod own_directories;
 mod protocol;
 mod race;
+mod remote;
 mod requests;
 mod security;
 pub mod storage;
@@ -31,13 +32,14 @@ mod uptime;
 mod voters;
 
 pub use config::{
-    Config, ConfigError, Endpoint, KafkaKey, KeyState, Parsed, SecurityConfig, Settings, VoterEndpoint,
+    Config, ConfigError, Endpoint, KafkaKey, KeyState, Parsed, SecurityConfig, Settings, TieringConfig, VoterEndpoint,
     decode_properties, is_secret, parse_properties, shown_key,
 };
 pub use drivers::local_partitions::LocalPartitions;
 pub use inspect::{Inspector, MetadataView, PartitionCounts};
-pub use mailbox::replicas::{LogStats, ProducerCounts};
+pub use mailbox::replicas::{LogStats, ProducerCounts, RemoteStats};
 pub use node::{CleanerCounters, Counters};
+pub use remote::RemoteCounters;
 pub use voters::find_voters;
 
 use batch_rules::BatchRules;
@@ -151,6 +153,13 @@ impl Broker {
     }
 
     async fn start_node(env: SharedEnv, observer: Arc<dyn Observer>, mut config: Config) -> Result<Broker, StartError> {
+        if config.is_broker && config.settings.remote_storage && env.objects().is_none() {
+            return Err(ConfigError::new(
+                "remote.log.storage.system.enable",
+                "the environment of this node has no object store",
+            )
+            .into());
+        }
         let env = match config.open_files {
             Some(limit) => disks::with_disk(env.clone(), Arc::new(disks::OpenFiles::new(env, limit))),
             None => env,
@@ -216,6 +225,7 @@ impl Broker {
             bound: Mutex::new(BTreeMap::new()),
             batch_rules: BatchRules::default(),
             counters: Counters::default(),
+            remote: remote::Remote::new(env.clone()),
             security,
         });
 
@@ -263,6 +273,9 @@ impl Broker {
             env.go("directories", drivers::directories::run(node.clone()));
             env.go("forward", forward::run(node.clone(), forward_rx));
             env.go("peers", peers::run(node.clone(), peers_rx));
+            if node.config.settings.remote_storage {
+                drivers::remote::start(&node, replicas_tx.clone());
+            }
             let local = LocalPartitions::new(replicas_tx.clone());
             env.go("groups", groups::run(node.clone(), local.clone()));
             env.go("transactions", transactions::run(node.clone(), local));
@@ -286,7 +299,20 @@ impl Broker {
     /// # Errors
     /// The controller's reason, for people.
     pub async fn create_topic(&self, name: &str, partitions: i32) -> Result<(), String> {
-        requests::create_topic(&self.node, name, partitions).await?;
+        self.create_topic_with(name, partitions, &[]).await
+    }
+
+    /// Like [`Broker::create_topic`], with settings.
+    ///
+    /// # Errors
+    /// The controller's reason, for people.
+    pub async fn create_topic_with(
+        &self,
+        name: &str,
+        partitions: i32,
+        settings: &[(&str, &str)],
+    ) -> Result<(), String> {
+        requests::create_topic(&self.node, name, partitions, settings).await?;
         let name = TopicName::from(name);
         let leads = |image: &Arc<MetadataImage>| {
             image.topic_by_name(&name).is_some_and(|topic| topic.partitions.values().all(|one| one.leader.is_some()))

@@ -96,6 +96,7 @@ pub(crate) struct Node {
     pub(crate) batch_rules: BatchRules,
     pub(crate) counters: Counters,
     pub(crate) security: Security,
+    pub(crate) remote: crate::remote::Remote,
 }
 
 /// Counters for the metrics endpoint.
@@ -126,6 +127,7 @@ pub struct Counters {
     /// Connections closed by this node, by reason.
     closed: Mutex<BTreeMap<&'static str, u64>>,
     pub cleaner: CleanerCounters,
+    pub remote: crate::remote::RemoteCounters,
 }
 
 /// The state of the log cleaner.
@@ -238,7 +240,7 @@ impl Node {
     }
 
     /// `orders-0`, or the topic's id in place of its name if neither this node's metadata nor `changes` have the topic.
-    fn partition_name(&self, id: TopicIdPartition, changes: &[Observation]) -> String {
+    pub(crate) fn partition_name(&self, id: TopicIdPartition, changes: &[Observation]) -> String {
         if id == TopicIdPartition::METADATA {
             return format!("{}-0", TopicName::METADATA);
         }

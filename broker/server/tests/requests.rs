@@ -339,7 +339,8 @@ fn has_effect(node: &mut Node, topic: &str, key: &str) -> bool {
 #[test]
 fn every_topic_key_is_used_or_refused() {
     let mut node = Node::start("log.flush.offset.checkpoint.interval.ms=5");
-    for key in &TOPIC_KEYS {
+    // The keys of tiered storage need a store; scenarios/tests/configuration/tiers.rs shows their effect.
+    for key in TOPIC_KEYS.iter().filter(|key| !key.name.starts_with("remote.")) {
         let name = key.name;
         let value = match name {
             "cleanup.policy" => "compact",

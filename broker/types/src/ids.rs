@@ -110,6 +110,8 @@ impl TopicName {
 impl TopicName {
     /// The name of the metadata log. It is not a topic of the cluster.
     pub const METADATA: &str = "__cluster_metadata";
+    /// The topic that lists the segments in tiered storage. As in Kafka, it does not count as internal.
+    pub const REMOTE_METADATA: &str = "__remote_log_metadata";
 }
 
 impl TopicName {

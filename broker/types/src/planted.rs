@@ -45,6 +45,22 @@ bugs! {
     C11,
     /// A broker that shuts down continues to lead (KAFKA-14296).
     C12,
+    /// Retention by size counts a segment twice if it is in both tiers (KAFKA-20732).
+    D07,
+    /// A follower that is rebuilt from the store loses the producers (KAFKA-14467).
+    D08,
+    /// After a restart, a tiered log starts at its local start (KAFKA-15351).
+    D09,
+    /// A follower that is rebuilt from the store keeps a local start that is too low (KAFKA-15695).
+    D11,
+    /// A search by time uses copies that are not finished (KAFKA-15802).
+    D13,
+    /// A deletion in the store that has failed is not repeated (KAFKA-17428).
+    D16,
+    /// Local retention compares only offsets with the store, not leader epochs.
+    D17,
+    /// A truncation below the local start also moves the log start.
+    D18,
     /// When a coordinator loads committed offsets, older ones hide newer ones (KAFKA-5600).
     G01,
     /// Committed offsets expire although the group has members (KIP-211).

@@ -145,6 +145,9 @@ pub fn fuzz_metadata_record(bytes: &[u8]) {
         record.encode(&mut again);
         assert_eq!(MetadataRecord::decode(&again.freeze()), Ok(record));
     }
+    if let Ok(record) = crate::records::remote::RemoteRecord::decode(Bytes::copy_from_slice(bytes)) {
+        assert_eq!(record.encode().and_then(crate::records::remote::RemoteRecord::decode), Ok(record));
+    }
 }
 
 /// Decodes records of `__consumer_offsets` and `__transaction_state`. The first byte is the length of the key.

@@ -18,6 +18,7 @@ pub mod frame;
 #[doc(hidden)]
 pub mod fuzz;
 pub mod messages;
+mod murmur2;
 pub mod principal;
 pub mod produce_request;
 pub mod record_batch;
@@ -31,4 +32,5 @@ pub use messages::{
     ApiKey, Request, RequestHeader, Response, WireError, decode_request, decode_response, encode_request,
     encode_response,
 };
+pub use murmur2::murmur2;
 pub use spliced::Segment;

@@ -14,6 +14,8 @@ pub enum Answer {
     Log(LogAnswer),
     /// The ends of a log in a fetch response.
     Bounds { partition: TopicIdPartition, log_start: Offset, high_watermark: Offset },
+    /// OFFSET_OUT_OF_RANGE for a fetch from this offset.
+    OutOfRange { partition: TopicIdPartition, offset: Offset },
     /// DescribeProducers.
     Producers { partition: TopicIdPartition, producers: Vec<DescribedProducer> },
     /// Metadata or DescribeTopicPartitions.
@@ -55,6 +57,8 @@ pub struct LogAnswer {
 #[non_exhaustive]
 pub enum LogQuery {
     Earliest,
+    /// The first offset on the disk (KIP-405).
+    EarliestLocal,
     Latest,
     /// The first record with this timestamp or a later one.
     Time(i64),

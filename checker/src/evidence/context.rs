@@ -62,6 +62,9 @@ pub struct Cleanup {
     /// When the cleaner must run, if the policy includes compact.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub compaction: Option<Compaction>,
+    /// The limits cover the object store, too. `remote-progress` then judges them.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_tiered: bool,
 }
 
 impl Cleanup {

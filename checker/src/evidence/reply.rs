@@ -42,8 +42,8 @@ pub enum About {
 pub enum Work {
     /// Nothing but reading its own state.
     Local,
-    /// Wait until any of these offsets is committed, exclusive.
-    Fetch(Vec<(TopicIdPartition, Offset)>),
+    /// Wait until any of these ranges is committed, and read it.
+    Fetch(Vec<(TopicIdPartition, std::ops::Range<Offset>)>),
     /// Commit a record, or wait for earlier ones.
     Commit,
     /// Several commits on several nodes, as for a transaction or a forwarded change.

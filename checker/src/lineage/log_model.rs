@@ -24,6 +24,12 @@ pub(crate) struct Runs {
 }
 
 impl Runs {
+    /// A path with these epochs and their starts.
+    pub(crate) fn of(epochs: &[(LeaderEpoch, Offset)], end: Offset) -> Self {
+        let runs: Vec<_> = epochs.iter().map(|&(epoch, from)| Run { from, epoch: Some(epoch) }).collect();
+        Runs { start: runs.first().map_or(end, |first| first.from), runs, end }
+    }
+
     /// The first offset, inclusive.
     pub(crate) fn start(&self) -> Offset {
         self.start

@@ -17,6 +17,7 @@ use std::ops::Range;
 pub(crate) struct Partition {
     pub(crate) tree: Tree,
     pub(crate) replicas: Vec<Replica>,
+    pub(crate) store: super::store::Store,
     pub(crate) terms: Terms,
     pub(crate) elections: Elections,
     /// The offsets that log cleaners have removed, each with the time of the first one that did.

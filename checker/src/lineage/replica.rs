@@ -16,6 +16,8 @@ pub(crate) struct Bounds {
     /// Its broker shuts down, or its disk or its topic is gone, so it may refuse everything.
     pub(crate) is_stopping: bool,
     pub(crate) log_start: Offset,
+    /// It has taken the records below this offset off its disk. `None` if it has taken none since its log was opened.
+    pub(crate) offloaded: Option<Offset>,
     pub(crate) high_watermark: Offset,
     pub(crate) log_end: Offset,
 }
@@ -180,6 +182,13 @@ impl Replica {
         self.recovered = fact.high_watermark;
     }
 
+    /// Its log is replaced by one from the object store.
+    pub(crate) fn rebuild(&mut self, at: SimTime, path: Runs) {
+        self.branch(at, path.start());
+        (self.horizons.markers, self.recovered, self.copied_from) = (path.end(), path.end(), path.start());
+        (self.log, self.untruncated, self.truncated_to) = (path, Runs::default(), None);
+    }
+
     /// It may lack compacted records below `until` from now on.
     pub(crate) fn compacted(&mut self, at: SimTime, until: Offset) {
         if until > self.horizons.compacted {
@@ -199,10 +208,16 @@ impl Replica {
             }
             Observation::Truncated(fact) => {
                 now.log_start = now.log_start.min(fact.to);
+                now.offloaded = now.offloaded.min(Some(fact.to));
                 (now.log_end, now.high_watermark) = (fact.to, now.high_watermark.min(fact.to));
             }
             Observation::LogStart(fact) => {
                 (now.log_start, now.log_end) = (fact.log_start, now.log_end.max(fact.log_start));
+            }
+            Observation::Offloaded(fact) => now.offloaded = Some(fact.until),
+            Observation::LogRebuilt(fact) => {
+                (now.log_start, now.offloaded, now.high_watermark, now.log_end) =
+                    (fact.log_start(), Some(fact.end), fact.end, fact.end);
             }
             Observation::SnapshotLoaded(fact) if fact.replaces_log => {
                 (now.log_start, now.high_watermark, now.log_end) = (fact.end, fact.end, fact.end);

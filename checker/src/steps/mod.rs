@@ -10,4 +10,5 @@ pub(crate) mod removal;
 pub(crate) mod replication;
 pub(crate) mod stability;
 pub(crate) mod storage;
+pub(crate) mod tiers;
 pub(crate) mod timeouts;

@@ -25,6 +25,16 @@ pub(crate) fn difference(
         ]);
     }
     let known_from = log.path.known_from().max(log.path.start()).max(horizons.deleted).max(horizons.compacted);
+    wrong_state(ctx, log, known_from, state)
+}
+
+/// The same for its epochs and producers alone. The batches below `known_from` may not be part of them.
+pub(crate) fn wrong_state(
+    ctx: &Context,
+    log: Log<'_>,
+    known_from: Offset,
+    state: &ReplicaState,
+) -> Option<[String; 2]> {
     wrong_epoch(log, known_from, state).or_else(|| wrong_producer(ctx, log, known_from, state))
 }
 

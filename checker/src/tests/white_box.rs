@@ -20,6 +20,7 @@ mod progress;
 mod promises;
 mod queries;
 mod reassignments;
+mod tiers;
 mod transactions;
 mod voters;
 
@@ -201,6 +202,7 @@ fn observe(ctx: Context, story: &[Event]) -> WhiteBox {
                 }
             }
             Event::Has(state, unsynced) => judge.replica_state(at, NodeId(2), state, *unsynced),
+            Event::Tiers(step) => step.report(&mut judge, at),
             Event::Stops(node) => judge.node_stopping(NodeId(*node)),
             Event::Voters(call) => judge.voter_call_ended(call),
             Event::Under(conditions) => judge.conditions_changed(at, conditions),
@@ -270,6 +272,8 @@ fn a_legal_story_has_no_violation_and_an_opportunity_for_every_check() {
     assert_eq!(fired(&others), Vec::<&str>::new(), "{}", evidence(&others));
     let calm = calm::judge(&calm::story());
     assert_eq!(fired(&calm), Vec::<&str>::new(), "{}", evidence(&calm));
+    let results = judge(&[story(), tiers::legal()].concat());
+    assert_eq!(fired(&results), Vec::<&str>::new(), "{}", evidence(&results));
     for (((result, other), third), calm) in results.iter().zip(&others).zip(judge(&voters::legal_story())).zip(calm) {
         assert!(
             result.opportunities + other.opportunities + third.opportunities + calm.opportunities > 0,
@@ -323,6 +327,7 @@ fn all_changes() -> impl Iterator<Item = &'static (&'static str, &'static str, C
         .chain(reassignments::CHANGES)
         .chain(voters::CHANGES)
         .chain(directories::CHANGES)
+        .chain(tiers::CHANGES)
 }
 
 #[test]

@@ -6,6 +6,7 @@ mod operations;
 mod removals;
 mod replicas;
 mod states;
+mod tiers;
 mod voters;
 
 use crate::evidence::answer::Answer;
@@ -126,6 +127,7 @@ impl WhiteBox {
         self.directories.check_leaders(source, out, &self.surroundings, &self.registrations);
         self.deposed.observe(source, out, self.surroundings.conditions(), fact);
         let change = self.observe_replica(at, node, incarnation, fact);
+        self.observe_tiers(at, node, fact);
         self.observe_controller(at, node, incarnation, fact);
         self.observe_quorum(at, node, incarnation, fact);
         self.queries.observe(at, node, &mut self.partitions, fact);
@@ -437,6 +439,7 @@ impl WhiteBox {
         let reach = Reach::new(&self.ledger(), &self.coordinator_losses.links(&self.partitions.homes));
         self.findings.settle(&self.ctx, &reach);
         for partition in &end.partitions {
+            self.check_holes(partition);
             let set = self.partitions.get(partition.partition);
             set.check_disks(&self.ctx, &mut self.findings, &partition.replicas);
         }

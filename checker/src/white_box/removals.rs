@@ -22,7 +22,10 @@ impl WhiteBox {
     ) {
         let &Expired { partition, until, decided } = fact;
         self.findings.opportunity(DELETED_SEGMENTS, 1);
-        let Some(wrong) = retention::too_early(self.log(node, partition, decided, rules, segments), until) else {
+        let log = self.log(node, partition, decided, rules, segments);
+        let tiered = self.both_tiers(node, partition, log);
+        let Some(wrong) = retention::too_early(Log { segments: tiered.as_deref().unwrap_or(segments), ..log }, until)
+        else {
             return self.deletion_requested(partition, until);
         };
         let ctx = &self.ctx;
@@ -82,7 +85,7 @@ impl WhiteBox {
         });
     }
 
-    fn log<'a>(
+    pub(super) fn log<'a>(
         &mut self,
         node: NodeId,
         partition: TopicIdPartition,

@@ -59,7 +59,7 @@ fn jars_of(root: &Path) -> Vec<PathBuf> {
 }
 
 /// Lets Maven copy the jars into a new folder, which gets its name only when it is complete.
-fn fetch(version: &str, folder: &Path) -> Result<(), String> {
+fn fetch(version: &str, folder: &Path, goal: [&str; 2], check: fn(&Path) -> Result<(), String>) -> Result<(), String> {
     let by_hand = "or unpack a distribution and give its folder to --kafka";
     let maven = super::java::in_path("mvn")
         .ok_or_else(|| format!("fetching Apache Kafka {version} needs Maven; install `mvn`, {by_hand}"))?;
@@ -68,14 +68,7 @@ fn fetch(version: &str, folder: &Path) -> Result<(), String> {
     let work = tempfile::tempdir_in(cache()?).map_err(failed)?;
     std::fs::write(work.path().join("pom.xml"), POM.replace("VERSION", version)).map_err(failed)?;
     let mut command = Command::new(maven);
-    command.args([
-        "-B",
-        "-U",
-        "--strict-checksums",
-        "dependency:copy-dependencies",
-        "-DincludeScope=runtime",
-        "-DoutputDirectory=libs",
-    ]);
+    command.args(["-B", "-U", "--strict-checksums", "-DoutputDirectory=libs"]).args(goal);
     let (output, writer) = io::pipe().map_err(failed)?;
     command.current_dir(&work).stdin(Stdio::null()).stdout(writer.try_clone().map_err(failed)?).stderr(writer);
     let (mut child, mut count, mut error) = (command.spawn().map_err(failed)?, 0, None);
@@ -91,7 +84,7 @@ fn fetch(version: &str, folder: &Path) -> Result<(), String> {
     let is_unknown =
         |error: &str| error.contains("Could not find artifact org.apache.kafka") || error.contains("was not found");
     match (child.wait().map_err(failed)?.success(), error.unwrap_or_default()) {
-        (true, _) => drop(Jars::read(work.path())?),
+        (true, _) => check(work.path())?,
         (_, error) if is_unknown(&error) => {
             return Err(format!(
                 "Maven has no Apache Kafka {version}; name a released version such as 4.3.1, {by_hand}"
@@ -107,6 +100,23 @@ fn fetch(version: &str, folder: &Path) -> Result<(), String> {
     std::fs::rename(work.path(), folder).or_else(|error| if folder.is_dir() { Ok(()) } else { Err(failed(error)) })
 }
 
+impl super::Apache {
+    /// The jar of Kafka's own tests, which has its plug-in for tiered storage. It is fetched unless the given folder has it.
+    pub(crate) fn plug_in(&self) -> Result<PathBuf, String> {
+        let (version, folder) = (&self.version, cache()?.join(format!("{}-plug-in", self.version)));
+        let name = format!("kafka-storage-{version}-test.jar");
+        let own = ["libs", "storage/build/libs"].map(|place| Path::new(&self.given).join(place).join(&name));
+        if let Some(jar) = own.iter().find_map(|jar| jar.canonicalize().ok()) {
+            return Ok(jar);
+        }
+        if !folder.is_dir() {
+            let artifact = format!("-Dartifact=org.apache.kafka:kafka-storage:{version}:jar:test");
+            fetch(version, &folder, ["dependency:copy", &artifact], |_| Ok(()))?;
+        }
+        Ok(folder.join("libs").join(name))
+    }
+}
+
 impl Jars {
     /// A folder wins over a version of the same name.
     pub(super) fn find(given: &str) -> Result<Self, String> {
@@ -119,7 +129,9 @@ impl Jars {
         super::check_age(given)?;
         let folder = cache()?.join(given);
         if !folder.is_dir() {
-            fetch(given, &folder)?;
+            fetch(given, &folder, ["dependency:copy-dependencies", "-DincludeScope=runtime"], |work| {
+                Jars::read(work).map(drop)
+            })?;
         }
         Self::read(&folder).map_err(|why| format!("{why}; remove {} to fetch it again", folder.display()))
     }

@@ -128,6 +128,22 @@ const BUGS: &[Bug] = &[
         sign: &["without being a replica, or is in both"],
     },
     Bug {
+        name: "rebuilt-replica-shows-aborted-records",
+        title: "a follower that is rebuilt from the object store loses its producers",
+        fixed_in: None,
+        checks: &["aborted-read"],
+        effects: Some(&[]),
+        sign: &["Updated the epoch cache from remote tier"],
+    },
+    Bug {
+        name: "truncation-deletes-tiered-records",
+        title: "a truncation below the local start drops the records in the object store",
+        fixed_in: None,
+        checks: &["lost-write"],
+        effects: None,
+        sign: &["Deleted remote log segment", "due to leader-epoch-cache truncation"],
+    },
+    Bug {
         name: "static-member-fences-itself",
         title: "a static member that repeats its first heartbeat gets a fatal error",
         fixed_in: None,

@@ -93,7 +93,9 @@ impl Node {
             error: Vec::new(),
             failed_at: Duration::ZERO,
         };
-        let (env, program) = (self.env.clone(), self.program(kafka, properties, &directories));
+        let store = properties.get("rsm.config.dir").map(Into::into);
+        let (env, mut program) = (self.env.clone(), self.program(kafka, properties, &directories));
+        program.empty_folders.extend(store);
         let end = match &kafka.image {
             Some(image) => sim_guest::thaw(env, &program, &mut process, image).await,
             None => sim_guest::run(env, &program, &mut process).await,
@@ -119,6 +121,10 @@ impl Node {
 }
 
 impl sim_guest::Host for Process<'_> {
+    fn shared_folder(&mut self) -> Option<sim_guest::SharedFolder> {
+        Some(self.node.shared.store_folder.clone())
+    }
+
     fn connect(&mut self, to: SocketAddrV4) -> Option<Completion<Connection>> {
         let Node { world, env, hosts, .. } = self.node;
         let (node, _) = hosts.iter().find(|(_, host)| world.ip(**host) == *to.ip())?;

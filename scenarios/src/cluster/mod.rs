@@ -15,12 +15,14 @@ pub(crate) mod events;
 pub(crate) mod members;
 mod metadata_disks;
 mod node_settings;
+mod objects;
 mod removals;
 mod replica_files;
 pub(crate) mod requests;
 mod scan;
 pub(crate) mod security;
 mod settings;
+mod tiers;
 pub(crate) mod traffic;
 pub mod view;
 mod wipes;
@@ -50,6 +52,8 @@ use tokio::sync::oneshot;
 /// The first log directory of every node, each on its own disk.
 pub const DATA: &str = "/data";
 const METADATA_FOLDER: &str = "/data/__cluster_metadata-0/";
+/// The store of Apache Kafka, which all its nodes share.
+const STORE_FOLDER: &str = "/store";
 const BROKER_PORT: u16 = 9092;
 const CONTROLLER_PORT: u16 = 9093;
 
@@ -64,6 +68,7 @@ pub struct Shared {
     /// The consumers of groups.
     pub members: Members,
     sample: traffic::Sample,
+    store_folder: sim_guest::SharedFolder,
 }
 
 struct Inner {
@@ -78,6 +83,8 @@ struct Inner {
     metadata_views: BTreeMap<NodeId, MetadataView>,
     /// What the committed batches of the metadata log changed, by their first offsets.
     replayed: BTreeMap<Offset, Vec<Observation>>,
+    /// The latest state of each segment in the object store.
+    segments: BTreeMap<Uuid, broker_types::observation::RemoteSegmentChanged>,
     disks: MetadataDisks,
     replays: removals::Replays,
     settings: settings::Settings,
@@ -108,6 +115,7 @@ impl Shared {
         Arc::new(Shared {
             members: Members::default(),
             sample: traffic::Sample::default(),
+            store_folder: sim_guest::SharedFolder::new(STORE_FOLDER),
             inner: Mutex::new(Inner {
                 view: View::default(),
                 judge: Some(judge),
@@ -117,6 +125,7 @@ impl Shared {
                 stoppers: BTreeMap::new(),
                 metadata_views: BTreeMap::new(),
                 replayed: BTreeMap::new(),
+                segments: BTreeMap::new(),
                 disks: MetadataDisks::default(),
                 replays: removals::Replays::default(),
                 settings: settings::Settings::default(),
@@ -652,6 +661,9 @@ pub(crate) fn properties(scenario: &Scenario, node: NodeId) -> BTreeMap<String, 
     if let Some(rack) = cluster.rack_of(node) {
         properties.insert("broker.rack".to_owned(), rack.to_owned());
     }
+    if cluster.has_store() {
+        tiers::add_properties(scenario, &mut properties);
+    }
     security::add_properties(scenario, &mut properties);
     properties
 }
@@ -729,6 +741,17 @@ impl WorldObserver {
                     None => judge.deletion_requested(fact.partition, fact.until),
                 }
             }
+            Observation::Offloaded(ref fact) if !self.is_derived => {
+                let folder = inner.view.folder(node, fact.partition);
+                let segments = removals::segments(&logs(&folder, ".log"), &folder).unwrap_or_default();
+                judge.offloaded(at, node, fact, rules(fact.partition, fact.decided)?, &segments);
+            }
+            Observation::RemoteSegmentChanged(ref fact) => {
+                let name = inner.view.names.get(&fact.partition.topic)?;
+                let is_wanted =
+                    inner.view.topic_id(name) == Some(fact.partition.topic) && !inner.settings.was_untiered(name);
+                judge.segment_changed(at, fact, objects::read(&self.world, fact), is_wanted);
+            }
             Observation::Cleaned(ref fact) => {
                 let name = inner.view.folder(node, fact.partition);
                 let disk = logs(&name, ".log.cleaned");
@@ -777,6 +800,13 @@ impl Observer for WorldObserver {
                     self.world.metered("judge", || judge.observe(at, self.node, incarnation, &fact));
                 }
             });
+        }
+        // Every broker reads these, and again after each start.
+        if let Observation::RemoteSegmentChanged(new) = &fact {
+            if self.shared.with(|inner| inner.segments.get(&new.id).is_some_and(|known| known.state >= new.state)) {
+                return;
+            }
+            self.shared.with(|inner| inner.segments.insert(new.id, new.clone()));
         }
         self.world.metered("trace", || encode(&fact, |payload| self.world.record(self.host, OBSERVATION, payload)));
         self.shared.with(|inner| {

@@ -131,7 +131,7 @@ pub(super) fn first_unsynced(world: &sim::World, host: sim::HostId, folder: &str
     }
 }
 
-fn read_batches(bytes: Bytes) -> Result<Vec<BatchEnd>, BatchError> {
+pub(super) fn read_batches(bytes: Bytes) -> Result<Vec<BatchEnd>, BatchError> {
     Ok(split_batches(bytes)?.iter().map(|batch| batch_end(batch.summary())).collect())
 }
 
@@ -167,7 +167,7 @@ fn segment(base: Offset, batches: usize, index: &[u8], time_index: &[u8]) -> Seg
 }
 
 /// The entries of a producer snapshot, or what is wrong with the file.
-fn producers(bytes: &[u8]) -> Result<Vec<ProducerRow>, &'static str> {
+pub(super) fn producers(bytes: &[u8]) -> Result<Vec<ProducerRow>, &'static str> {
     let (Some(mut head), Some(covered)) = (bytes.get(..SNAPSHOT_HEAD), bytes.get(SNAPSHOT_CRC_FROM..)) else {
         return Err("is shorter than its header");
     };

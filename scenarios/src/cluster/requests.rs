@@ -53,7 +53,18 @@ impl RequestFault {
 
 /// The request faults of a run, in the order in which they started.
 #[derive(Clone, Default)]
-pub struct RequestFaults(Arc<Mutex<Vec<RequestFault>>>, Arc<Notify>);
+pub struct RequestFaults(Arc<Mutex<Vec<RequestFault>>>, Arc<Notify>, Arc<Mutex<BTreeMap<usize, LateReaders>>>);
+
+/// Brokers that get each response with `__remote_log_metadata` late.
+pub(crate) struct LateReaders {
+    /// Empty once the fault has ended.
+    pub(crate) hosts: Vec<HostId>,
+    pub(crate) delay: Duration,
+    pub(crate) hits: u64,
+}
+
+/// The end of the client id with which a broker reads that topic.
+const READER: &[u8] = b"-remote-metadata";
 
 impl RequestFaults {
     /// Starts to watch the network if the run can have such a fault. Call it before the first connection exists: a watcher
@@ -69,7 +80,11 @@ impl RequestFaults {
         let is_needed = scenario.actions().any(|action| {
             matches!(
                 action,
-                Action::DropRequest(_) | Action::DelayRequest(_) | Action::DropResponse(_) | Action::DelayResponse(_)
+                Action::DropRequest(_)
+                    | Action::DelayRequest(_)
+                    | Action::DropResponse(_)
+                    | Action::DelayResponse(_)
+                    | Action::LateStoreMetadata(_)
             )
         });
         if is_needed || takes_new_steps || sample.is_some() || inbox.is_some() {
@@ -101,6 +116,11 @@ impl RequestFaults {
 
     fn lock(&self) -> MutexGuard<'_, Vec<RequestFault>> {
         self.0.lock().expect("a world has one thread")
+    }
+
+    /// By the number of their fault.
+    pub(crate) fn late_readers(&self) -> MutexGuard<'_, BTreeMap<usize, LateReaders>> {
+        self.2.lock().expect("a world has one thread")
     }
 
     /// Returns the fault's index.
@@ -164,6 +184,8 @@ struct Exchange {
     responses: Frames,
     /// Correlation id and API key of each request without a response so far.
     open: VecDeque<(i32, i16)>,
+    /// Whether its first fetch was from a [`READER`].
+    is_reader: Option<bool>,
 }
 
 impl NetworkTap for Watcher {
@@ -174,7 +196,7 @@ impl NetworkTap for Watcher {
         if let Some(streams) = &mut self.streams {
             streams.add(sent);
         }
-        let Exchange { requests, responses, open } = self.connections.entry(sent.connection).or_default();
+        let Exchange { requests, responses, open, is_reader } = self.connections.entry(sent.connection).or_default();
         let api_keys = &mut self.api_keys;
         let (message, server) = if sent.by_initiator {
             requests.read(sent.bytes, |[_, _, _, _, key0, key1, _, _, id @ ..]: [u8; 12]| {
@@ -195,6 +217,15 @@ impl NetworkTap for Watcher {
         };
         let mut verdict = TapVerdict::Pass;
         for api_key in api_keys.drain(..) {
+            let names_reader =
+                || sent.bytes.iter().any(|part| part.windows(READER.len()).take(64).any(|text| text == READER));
+            if api_key == broker_wire::ApiKey::Fetch as i16
+                && *is_reader.get_or_insert_with(names_reader)
+                && !sent.by_initiator
+                && let Some(late) = self.faults.late_readers().values_mut().find(|late| late.hosts.contains(&sent.to))
+            {
+                (late.hits, verdict) = (late.hits + 1, TapVerdict::Delay(late.delay));
+            }
             if self.sample.is_some() {
                 self.sending.extend(traffic::flow(sent, api_key).map(|flow| (sent.at, flow)));
             }

@@ -57,6 +57,19 @@ impl Settings {
         partition_rules::removal(&topic, &[&own, &shared, &self.given])
     }
 
+    /// Whether a topic with this name was ever told to delete its records from the object store.
+    pub(super) fn was_untiered(&self, name: &str) -> bool {
+        let changes = self.history.values().flatten().filter_map(|fact| match fact {
+            Observation::ConfigChanged(fact)
+                if &*fact.key == "remote.storage.enable" && fact.topic.as_ref()?.as_str() == name =>
+            {
+                Some(fact.value.as_ref().is_some_and(|value| value.trim().eq_ignore_ascii_case("true")))
+            }
+            _ => None,
+        });
+        changes.skip_while(|is_on| !is_on).any(|is_on| !is_on)
+    }
+
     /// Whether a topic, a broker or else the cluster has all these values.
     pub(crate) fn has(&mut self, topic: Option<&str>, broker: Option<NodeId>, wanted: &Config) -> bool {
         let config = self.config(topic, broker);
@@ -141,7 +154,7 @@ impl Settings {
     }
 
     /// `None` for a deleted topic, and for one that a workload created.
-    fn rules(&self, view: &View, id: TopicIdPartition) -> Option<PartitionRules> {
+    pub(crate) fn rules(&self, view: &View, id: TopicIdPartition) -> Option<PartitionRules> {
         let name = view.names.get(&id.topic).filter(|name| view.topic_id(name) == Some(id.topic))?;
         let replicas = u32::try_from(view.partitions.get(&id)?.replicas.len()).ok()?;
         if let Some(kind) =
@@ -151,7 +164,7 @@ impl Settings {
         }
         let topic =
             Topic { config: self.topics.get(name).cloned().unwrap_or_default(), ..Topic::new(name, 1, replicas) };
-        (self.has_outside_clients || self.is_own(name))
+        (self.has_outside_clients || self.is_own(name) || name == broker_types::TopicName::REMOTE_METADATA)
             .then(|| partition_rules::partition(&self.scenario, Some(&topic)))
     }
 }

@@ -93,7 +93,7 @@ impl Faults<'_> {
                 Fault::Clock(host, ClockFault::Drift { ppm }) if ppm.unsigned_abs() > MAX_DRIFT_PPM => {
                     conditions.down.extend(node(host));
                 }
-                Fault::Clock(..) => {}
+                Fault::Clock(..) | Fault::Store(..) => {}
                 Fault::Network(fault) => network.push(fault),
             }
         }

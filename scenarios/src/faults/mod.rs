@@ -25,7 +25,7 @@ use broker_types::NodeId;
 use checker::LossKind;
 use clients::Client;
 use reports::FaultLine;
-use sim::{ClockFault, DiskFault, Fault, FaultId, HostId, NetworkFault, SimTime};
+use sim::{ClockFault, DiskFault, Fault, FaultId, HostId, NetworkFault, SimTime, StoreFault};
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::time::Duration;
 use targets::describe;
@@ -257,6 +257,7 @@ impl<'a> Faults<'a> {
         self.repair(record);
         self.repair_slip(record);
         self.end_interference(record);
+        self.cluster.requests.late_readers().entry(record).and_modify(|late| late.hosts.clear());
         for part in self.records[record].parts.clone() {
             self.cluster.world.remove(part);
         }
@@ -494,6 +495,21 @@ impl<'a> Faults<'a> {
                 }
                 self.disk(&step, &fault.node, DiskFault::SyncError { ppm: ALWAYS });
             }
+            Action::SlowStore(fault) => self.store(&step, &fault.node, StoreFault::Slow(range(fault.latency))),
+            Action::StallStore(fault) => self.store(&step, &fault.node, StoreFault::Stall),
+            Action::StoreOutage(fault) => self.store(&step, &fault.node, StoreFault::Outage),
+            Action::FalseStoreErrors(fault) => self.store(&step, &fault.node, StoreFault::FalseErrors),
+            Action::LatePuts(fault) => self.store(&step, &fault.node, StoreFault::LatePuts),
+            Action::CutObjects(fault) => self.store(&step, &fault.node, StoreFault::Cut),
+            Action::ObjectRot(fault) => self.store(&step, &fault.node, StoreFault::Rot),
+            Action::LoseObjects(fault) => self.store(&step, &fault.node, StoreFault::Missing),
+            Action::LateStoreMetadata(fault) => {
+                let (record, nodes) = self.record_on(&step, &fault.node);
+                let (hosts, delay) =
+                    (nodes.iter().map(|node| self.host(*node)).collect(), range(fault.latency).draw(&mut self.chance));
+                self.cluster.requests.late_readers().insert(record, requests::LateReaders { hosts, delay, hits: 0 });
+                self.end_after(record, step.lasts);
+            }
             Action::ClockSkew(fault) => self.clock(&step, &fault.node, ClockFault::Skew { by_ms: millis(fault.by) }),
             Action::ClockStep(fault) => self.clock(&step, &fault.node, ClockFault::Step { by_ms: millis(fault.by) }),
             Action::ClockDrift(fault) => {
@@ -669,6 +685,15 @@ impl<'a> Faults<'a> {
         self.end_after(record, step.lasts);
     }
 
+    fn store(&mut self, step: &Fired, target: &Target, fault: StoreFault) {
+        let (record, nodes) = self.record_on(step, target);
+        for node in nodes {
+            self.cluster.shared.judge(|judge| judge.store_disturbed(node));
+            self.install(record, Fault::Store(self.host(node), fault));
+        }
+        self.end_after(record, step.lasts);
+    }
+
     fn clock(&mut self, step: &Fired, target: &Target, fault: ClockFault) {
         let (record, nodes) = self.record_on(step, target);
         for node in nodes {
@@ -695,8 +720,16 @@ impl<'a> Faults<'a> {
         let lines: Vec<FaultLine> = self
             .records
             .iter()
-            .map(|record| {
+            .enumerate()
+            .map(|(index, record)| {
                 let mut effects = record.own.clone();
+                effects.extend(
+                    self.cluster
+                        .requests
+                        .late_readers()
+                        .get(&index)
+                        .map(|late| ("responses delayed".to_owned(), late.hits)),
+                );
                 for part in &record.parts {
                     for (name, count) in self.cluster.world.fault_effects(*part) {
                         *effects.entry(name.replace('-', " ")).or_default() += count;

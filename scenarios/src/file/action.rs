@@ -168,6 +168,15 @@ actions! {
     "damage-file" DamageFile(DamageFile) [] NodesAndPages "one file or folder is changed while the node is stopped";
     "reconfigure" Reconfigure(Reconfigure) [] Nodes "the node restarts with other directories, another address or another password";
     "limit-files" LimitFiles(LimitFiles) [] Nodes "the node restarts with a limit of open files";
+    "slow-store" SlowStore(SlowDisk) [Draw<DrawnSlowDisk>] Nothing "requests of the broker to the object store take longer";
+    "stall-store" StallStore(NodeFault) [Draw<DrawnFault>] Nothing "requests of the broker to the object store hang until the fault ends";
+    "store-outage" StoreOutage(NodeFault) [Draw<DrawnFault>] Nothing "the object store refuses the requests of the broker";
+    "false-store-errors" FalseStoreErrors(NodeFault) [Draw<DrawnFault>] Nothing "puts and deletes of the broker work, but report a failure";
+    "late-puts" LatePuts(NodeFault) [Draw<DrawnFault>] Nothing "puts of the broker report a failure, and land when the fault ends";
+    "cut-objects" CutObjects(NodeFault) [Draw<DrawnFault>] Nothing "reads of the broker from the object store end early";
+    "object-rot" ObjectRot(NodeFault) [Draw<DrawnFault>] Nothing "a bit flips in each read of the broker from the object store";
+    "lose-objects" LoseObjects(NodeFault) [Draw<DrawnFault>] Nothing "the broker finds no object, until the fault ends";
+    "late-store-metadata" LateStoreMetadata(SlowDisk) [Draw<DrawnSlowDisk>] Nothing "the broker reads `__remote_log_metadata` late";
     "clock-skew" ClockSkew(ClockShift) [Draw<DrawnShift>] Nothing "the wall clock is wrong by a fixed amount";
     "clock-step" ClockStep(ClockShift) [Draw<DrawnShift>] Nothing "the wall clock jumps once";
     "clock-drift" ClockDrift(ClockDrift) [Draw<DrawnDrift>] Nothing "the clocks run fast or slow";
@@ -207,6 +216,19 @@ actions! {
     "check" Check(NoArguments) [] Nothing "every check of the cluster's state runs now";
 }
 
+/// The faults of tiered storage.
+pub(crate) const STORE_ACTIONS: &[&str] = &[
+    "slow-store",
+    "stall-store",
+    "store-outage",
+    "false-store-errors",
+    "late-puts",
+    "cut-objects",
+    "object-rot",
+    "lose-objects",
+    "late-store-metadata",
+];
+
 impl Action {
     /// The number of the command's instance that it names.
     pub(crate) fn instance(&self) -> Option<u32> {
@@ -235,7 +257,14 @@ impl Action {
             StallDisk(one) | StallSyncs(one) | FullDisk(one) | ReadError(one) | WriteError(one) | SyncError(one)
             | BitRot(one) | Pause(one) | Isolate(one) | ClockFreeze(one) => one.directory,
             Wipe(one) | Crash(one) | PowerLoss(one) | Shutdown(one) => one.directory,
-            SlowDisk(one) => one.directory,
+            StallStore(one)
+            | StoreOutage(one)
+            | FalseStoreErrors(one)
+            | LatePuts(one)
+            | CutObjects(one)
+            | ObjectRot(one)
+            | LoseObjects(one) => one.directory,
+            SlowStore(one) | LateStoreMetadata(one) | SlowDisk(one) => one.directory,
             MoveReplicas(one) => one.directory,
             _ => None,
         }

@@ -380,7 +380,7 @@ pub struct SlowDisk {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(range(min = 1, max = 8))]
     pub directory: Option<u32>,
-    /// Added to the latency of each read and sync.
+    /// Added to the latency of each read and sync, or of each request for tiered storage.
     pub latency: DurationRange,
     /// How long it lasts. Without it, until a `heal = {}` or the end of the run.
     #[serde(rename = "for", skip_serializing_if = "Option::is_none")]

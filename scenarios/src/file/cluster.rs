@@ -58,6 +58,13 @@ impl Default for Cluster {
 }
 
 impl Cluster {
+    /// Whether its topics can be tiered.
+    pub(crate) fn has_store(&self) -> bool {
+        self.config
+            .get("remote.log.storage.system.enable")
+            .is_some_and(|value| value.to_string().trim().eq_ignore_ascii_case("true"))
+    }
+
     pub const MAX_BROKERS: u32 = 50;
     pub const MAX_CONTROLLERS: u32 = 9;
     pub(crate) const MAX_LOG_DIRS: u32 = 8;

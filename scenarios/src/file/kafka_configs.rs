@@ -59,7 +59,20 @@ static KEYS: LazyLock<Vec<ConfigKey>> = LazyLock::new(|| {
         valid: "[0,...]",
         broker_keys: "-",
     });
-    of_brokers.chain(of_throttles).chain(of_topics).collect()
+    let of_store = [
+        "rlmm.config.remote.log.metadata.topic.min.isr",
+        "rlmm.config.remote.log.metadata.topic.num.partitions",
+        "rlmm.config.remote.log.metadata.topic.replication.factor",
+    ]
+    .map(|name| ConfigKey {
+        scope: ConfigScope::Broker,
+        name,
+        kind: "SHORT",
+        default: "null",
+        valid: "[1,...]",
+        broker_keys: "-",
+    });
+    of_brokers.chain(of_throttles).chain(of_store).chain(of_topics).collect()
 });
 
 /// Keys that the simulated cluster sets itself.

@@ -56,6 +56,7 @@ mod units;
 mod words;
 mod workload;
 mod write;
+pub(crate) use action::STORE_ACTIONS;
 pub use action::{ACTIONS, Action, ActionInfo, Cost, NemesisRule, Pool, Step, Trigger};
 pub use api::Api;
 pub use arguments::*;

@@ -286,7 +286,7 @@ drawn! {
         #[serde(skip_serializing_if = "Option::is_none")]
         #[schemars(range(min = 1, max = 8))]
         directory: Option<u32> = directory(),
-        /// Added to the latency of each read and sync.
+        /// Added to the latency of each read and sync, or of each request for tiered storage.
         latency: DurationRange = range("latency"),
         /// How long it lasts, drawn each time.
         #[serde(rename = "for")]

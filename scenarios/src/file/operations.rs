@@ -79,8 +79,12 @@ pub(super) fn check(scenario: &Scenario, action: &Action) -> Result<(), String> 
         false => own(topic),
     };
     let log_dirs = scenario.cluster.log_dirs;
+    let is_of_store = super::STORE_ACTIONS.contains(&action.word());
     match action {
-        _ if action.directory().is_some() && OF_WHOLE_NODES.contains(&action.word()) => {
+        _ if is_of_store && !scenario.cluster.has_store() => {
+            Err("it needs `\"remote.log.storage.system.enable\" = true` in the `config` of `[cluster]`".to_owned())
+        }
+        _ if action.directory().is_some() && (is_of_store || OF_WHOLE_NODES.contains(&action.word())) => {
             Err("only a fault of a disk has a `directory`".to_owned())
         }
         _ if action.directory().is_some_and(|directory| directory > log_dirs) => {

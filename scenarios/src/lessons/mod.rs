@@ -9,7 +9,7 @@ use reports::text::seconds;
 use serde::Deserialize;
 use std::time::Duration;
 
-const FILES: [&str; 12] = [
+const FILES: [&str; 13] = [
     include_str!("../../lessons/1-leader-stops.toml"),
     include_str!("../../lessons/2-high-watermark.toml"),
     include_str!("../../lessons/3-acks.toml"),
@@ -22,6 +22,7 @@ const FILES: [&str; 12] = [
     include_str!("../../lessons/10-transactions.toml"),
     include_str!("../../lessons/11-compaction.toml"),
     include_str!("../../lessons/12-reassignment.toml"),
+    include_str!("../../lessons/13-tiered-storage.toml"),
 ];
 
 /// The number of lessons.

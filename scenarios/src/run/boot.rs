@@ -251,6 +251,14 @@ pub(super) async fn create_topics(setup: &Setup) -> Result<(), NotReady> {
         }
         partitions += set_coordinators_rules(setup, CoordinatorKind::Transaction);
     }
+    if scenario.cluster.has_store() {
+        let count = || shared.view(|view| view.partition_count(broker_types::TopicName::REMOTE_METADATA));
+        if !world.wait_for(deadline, Duration::from_millis(5), || count() > 0).await {
+            return Err(NotReady::late(cluster));
+        }
+        partitions += count();
+        cluster.set_store_rules();
+    }
     let all_led = || {
         cluster.shared.view(|view| {
             let led = view.partitions.iter().filter(|(id, state)| {

@@ -99,7 +99,10 @@ pub(super) fn longest_run(scenario: &Scenario) -> Duration {
 /// The time for retention and compaction at the end of a run; `None` if no topic needs it, or it would take too long.
 pub(super) fn time_for_cleanup(scenario: &Scenario) -> Option<Duration> {
     let mut topics = scenario.topics.iter();
-    let is_needed = topics.any(|topic| partition(scenario, Some(topic)).cleanup != Cleanup::default());
+    let is_needed = topics.any(|topic| {
+        let cleanup = partition(scenario, Some(topic)).cleanup;
+        cleanup != Cleanup::default() && !cleanup.is_tiered
+    });
     // As in Kafka, the cleaner gives up a damaged log until its broker restarts.
     let may_give_up = scenario.actions().any(|action| action.word() == "bit-rot")
         || scenario.cluster.config.get("log.cleaner.enable").is_some_and(|value| value.to_string().trim() == "false")

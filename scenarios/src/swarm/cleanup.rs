@@ -110,6 +110,6 @@ fn has_keys(scenario: &Scenario, topic: &str) -> bool {
     })
 }
 
-fn set(config: &mut Config, key: &str, value: u64) {
+pub(super) fn set(config: &mut Config, key: &str, value: u64) {
     config.insert(key.to_owned(), ConfigValue::Integer(value as i64));
 }

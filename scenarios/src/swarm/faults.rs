@@ -47,6 +47,7 @@ pub(super) fn add(scenario: &mut Scenario, dice: &mut Dice, safety: Safety) {
         let chance = CHANCES.iter().find(|(part, _)| step.name.contains(part));
         let chance = match (scenario.cluster.log_dirs, step.name) {
             (1, "move-replicas") => 0,
+            _ if file::STORE_ACTIONS.contains(&step.name) => continue,
             (2.., "move-replicas") => 60,
             (2.., "write-error" | "sync-error" | "full-disk" | "wipe") => 25,
             _ => chance.map_or(OTHER_CHANCE, |(_, chance)| *chance),
@@ -66,7 +67,11 @@ pub(super) fn add(scenario: &mut Scenario, dice: &mut Dice, safety: Safety) {
     }
     keep_a_majority(scenario);
     keep_voters_reachable(scenario);
-    // Otherwise the run would be inconclusive, whatever its steps do.
+    drop_idle_nemeses(scenario);
+}
+
+/// Otherwise the run would be inconclusive, whatever its steps do.
+pub(super) fn drop_idle_nemeses(scenario: &mut Scenario) {
     let schedule = crate::run::schedule(scenario, scenario.run.seed.unwrap_or_default());
     if !schedule.steps.iter().any(|step| matches!(step.origin, Origin::Nemesis { .. })) {
         scenario.nemesis.clear();

@@ -18,6 +18,7 @@ mod settings;
 mod targets;
 #[cfg(test)]
 mod tests;
+mod tiers;
 mod values;
 mod workloads;
 
@@ -52,6 +53,7 @@ pub fn draw(seed: u64) -> Scenario {
         episodes::add(&mut scenario, &mut dice("episodes"), safety);
         faults::add(&mut scenario, &mut dice("faults"), safety);
     }
+    tiers::add(&mut scenario, &mut dice("tiers"), safety, is_calm);
     let (question, allowed) = match safety {
         Safety::None => ("Is everything that these faults lose a loss that Kafka documents?", Allowed::Counted),
         _ => ("Does the cluster keep all of Kafka's guarantees under these faults?", Allowed::StaleReads),

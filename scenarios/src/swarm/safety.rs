@@ -19,7 +19,7 @@ pub(super) enum Safety {
 pub(super) const VICTIM: Target = Target::Broker(1);
 
 /// Faults that destroy data which was synced.
-const DESTROY_DISKS: [&str; 3] = ["wipe", "bit-rot", "damage-file"];
+pub(super) const DESTROY_DISKS: [&str; 3] = ["wipe", "bit-rot", "damage-file"];
 /// Faults that take a node away, and leave its process running.
 const KEEP_PROCESSES: [&str; 3] = ["pause", "partition", "isolate"];
 

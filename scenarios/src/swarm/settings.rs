@@ -171,6 +171,7 @@ pub(super) fn keys(scope: ConfigScope, safety: Safety) -> impl Iterator<Item = &
         let is_cleanup = super::cleanup::KEYS.iter().any(|ending| key.name.ends_with(ending));
         works
             && !is_cleanup
+            && !is_of_tiers(key.name)
             && (safety.allows_losses() || !DECIDE_SAFETY.iter().any(|ending| key.name.ends_with(ending)))
     })
 }
@@ -204,4 +205,9 @@ fn range(key: &ConfigKey) -> (u64, u64) {
         (Some("bytes"), _) => (64, 1 << 14),
         _ => (1, 5),
     }
+}
+
+/// Only tiers.rs draws these keys.
+fn is_of_tiers(name: &str) -> bool {
+    name.contains("remote.") || name.contains(".tiered.")
 }

@@ -229,9 +229,15 @@ fn records(
 ) -> Vec<Received> {
     let mut received = Vec::new();
     for topic in &response.responses {
-        for one in topic.partitions.iter().filter(|one| one.error_code == 0) {
+        for one in &topic.partitions {
             let partition = TopicIdPartition { topic: from_uuid(topic.topic_id), partition: one.partition_index };
             let Ok(at) = positions.binary_search_by_key(&partition, |(id, _)| *id) else { continue };
+            if one.error_code != 0 {
+                let answer = checker::Answer::OutOfRange { partition, offset: positions[at].1 };
+                received
+                    .extend((one.error_code == ErrorCode::OffsetOutOfRange.code()).then_some(Received::Answer(answer)));
+                continue;
+            }
             let aborted = one.aborted_transactions.iter().flatten();
             let returned = one.records.as_deref().map(headers).unwrap_or_default();
             let data = returned.iter().filter(|batch| read_committed && batch.is_transactional && !batch.is_control);

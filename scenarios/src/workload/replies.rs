@@ -81,7 +81,10 @@ impl Replies {
                 let Ok(first) = BatchHeader::parse(records) else { continue };
                 // The marker that makes a record visible may be the last one below the high watermark.
                 let end = if is_read_committed { Offset(one.high_watermark) } else { first.end_offset() };
-                ends.push((TopicIdPartition { topic: from_uuid(topic.topic_id), partition: one.partition_index }, end));
+                ends.push((
+                    TopicIdPartition { topic: from_uuid(topic.topic_id), partition: one.partition_index },
+                    Offset(first.base_offset)..end,
+                ));
                 reply.bytes += records.len() as u64;
             }
         }

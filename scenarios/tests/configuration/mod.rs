@@ -11,5 +11,6 @@ mod listeners;
 mod requests;
 mod run_time;
 mod table;
+mod tiers;
 
 pub use requests::new_member;

@@ -19,6 +19,8 @@ macro_rules! ask {
     };
 }
 
+pub(super) use ask;
+
 /// A batch with one record of about six bytes for each word. It compresses better with more effort.
 pub fn batch(timestamp: i64, words: usize) -> RecordBatchBuilder {
     let choices = ["offset", "leader", "epoch", "replica", "segment", "quorum", "fence"];

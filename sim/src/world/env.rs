@@ -4,10 +4,12 @@ use super::Shared;
 use crate::disk::SimDisk;
 use crate::network::SimNetwork;
 use crate::process::{HostId, Incarnation, Life};
+use crate::remote::Request;
 use crate::seed::Seed;
 use crate::timers::SimTimer;
-use broker_env::{Disk, Env, Network, RawTimer, Task, Timer};
+use broker_env::{Completion, Disk, Env, Network, Objects, RawTimer, Task, Timer};
 use broker_types::{MonoTime, WallTime};
+use bytes::Bytes;
 use rand_chacha::ChaCha8Rng;
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, Weak};
@@ -39,6 +41,12 @@ impl SimEnv {
             host_name: host.name.clone(),
             life,
             streams: Mutex::default(),
+        }
+    }
+
+    fn ask_store(&self, request: Request) {
+        if let Some(world) = self.world.upgrade().filter(|_| self.life.is_alive()) {
+            world.store.send(self.host(), request);
         }
     }
 
@@ -88,7 +96,42 @@ impl Env for SimEnv {
         &self.network
     }
 
+    fn objects(&self) -> Option<&dyn Objects> {
+        Some(self)
+    }
+
     fn disk(&self) -> &dyn Disk {
         &self.disk
+    }
+}
+
+impl Objects for SimEnv {
+    fn put(&self, name: &str, len: u64, mut parts: tokio::sync::mpsc::Receiver<Bytes>) -> Completion<()> {
+        let ((completer, completion), world, host, name) =
+            (Completion::pending(), self.world.clone(), self.host(), name.to_owned());
+        let collect = async move {
+            let mut bytes = Vec::new();
+            while (bytes.len() as u64) < len {
+                let Some(part) = parts.recv().await else { return };
+                bytes.extend_from_slice(&part);
+            }
+            if let Some(world) = world.upgrade() {
+                world.store.send(host, Request::Write(name, Some(bytes.into()), Some(completer)));
+            }
+        };
+        self.spawn("put", Box::pin(collect));
+        completion
+    }
+
+    fn get(&self, name: &str, range: std::ops::Range<u64>) -> Completion<Bytes> {
+        let (completer, completion) = Completion::pending();
+        self.ask_store(Request::Read(name.to_owned(), range, completer));
+        completion
+    }
+
+    fn delete(&self, name: &str) -> Completion<()> {
+        let (completer, completion) = Completion::pending();
+        self.ask_store(Request::Write(name.to_owned(), None, Some(completer)));
+        completion
     }
 }

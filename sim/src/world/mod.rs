@@ -14,6 +14,7 @@ use crate::host::{Host, Process};
 use crate::meter;
 use crate::network::{Departure, LinkConfig, NetworkCore, NetworkTap};
 use crate::process::{Boot, HostId, Incarnation, Life, NodePanic, ProcessState};
+use crate::remote::Store;
 use crate::seed::{Seed, below, nanos};
 use crate::thread::{panic_text, set_current};
 use crate::time::SimTime;
@@ -50,6 +51,7 @@ pub(crate) struct Shared {
     events: Arc<Timers>,
     events_task: Mutex<Option<AbortHandle>>,
     pub(crate) network: Arc<NetworkCore>,
+    store: Arc<Store>,
     pub(crate) trace: Trace,
     effects: Arc<Mutex<EffectCounters>>,
     executor: Handle,
@@ -267,6 +269,12 @@ impl World {
         self.0.record(host, kind, payload);
     }
 
+    /// The objects in the store whose names start with `prefix`.
+    #[must_use]
+    pub fn objects(&self, prefix: &str) -> BTreeMap<String, bytes::Bytes> {
+        self.0.store.objects(prefix)
+    }
+
     /// Installs a fault, which lasts until it is removed.
     pub fn install(&self, fault: impl Into<Fault>) -> FaultId {
         self.0.install(fault.into())
@@ -417,6 +425,13 @@ impl Shared {
             Arc::clone(&effects),
         );
         let shared = Arc::new(Shared {
+            store: Store::new(
+                alarm.clone(),
+                events.clone(),
+                effects.clone(),
+                trace.clone(),
+                Seed(seed).stream("store"),
+            ),
             seed: Seed(seed),
             trace,
             config,
@@ -659,7 +674,7 @@ impl Shared {
         let id = FaultId(self.next_fault.fetch_add(1, Ordering::Relaxed));
         let host = match &fault {
             Fault::Network(_) => NOWHERE,
-            Fault::Disk(host, _) | Fault::Clock(host, _) => *host,
+            Fault::Disk(host, _) | Fault::Clock(host, _) | Fault::Store(host, _) => *host,
         };
         let mut payload = id.0.to_le_bytes().to_vec();
         payload.extend_from_slice(format!("{fault:?}").as_bytes());
@@ -668,6 +683,7 @@ impl Shared {
         match fault {
             Fault::Network(fault) => self.network.install(id, fault),
             Fault::Disk(host, fault) => self.host(host).disk.install(id, fault),
+            Fault::Store(host, fault) => self.store.install(id, host, fault),
             Fault::Clock(host, fault) => {
                 let host = self.host(host);
                 host.clock.install(self.alarm.now(), id, fault);
@@ -681,11 +697,12 @@ impl Shared {
         let Some(fault) = lock(&self.faults).remove(&id) else { return false };
         let at = match &fault {
             Fault::Network(_) => NOWHERE,
-            Fault::Disk(host, _) | Fault::Clock(host, _) => *host,
+            Fault::Disk(host, _) | Fault::Clock(host, _) | Fault::Store(host, _) => *host,
         };
         self.record(at, kind::FAULT_END, &id.0.to_le_bytes());
         match fault {
             Fault::Network(_) => self.network.remove(id),
+            Fault::Store(..) => self.store.remove(id),
             Fault::Disk(host, _) => self.host(host).disk.remove(id),
             Fault::Clock(host, _) => {
                 let host = self.host(host);

@@ -8,7 +8,10 @@ use super::repeated::{refuse_repeated, repeated};
 use super::{
     Active, AlterConfigs, ConfigOp, ControllerConfig, ControllerResponse, Decision, Refusal, check_batch_size, elr,
 };
-use crate::metadata::{GROUP_KEYS, TopicKey, UNCLEAN_LEADER_ELECTION, check_group_limits, check_rules};
+use crate::metadata::{
+    GROUP_KEYS, TopicConfigs, TopicKey, UNCLEAN_LEADER_ELECTION, check_group_limits, check_local_retention,
+    check_rules, check_tiering,
+};
 use broker_types::{ErrorCode, TopicName};
 use broker_wire::records::metadata::{ConfigRecord, ConfigResource, ConfigResourceType, MetadataRecord};
 use std::collections::BTreeSet;
@@ -183,9 +186,41 @@ impl Active {
         };
         for change in changed.clone().filter(|change| change.value.is_some()) {
             check_among(config, resource.kind, &change.key, &after)?;
+            let number = |key: &str| after(key)?.trim().parse().ok();
+            if let Some(key @ ("retention.ms" | "retention.bytes")) = change.key.strip_prefix("log.local.")
+                && let Some(local) = number(&change.key)
+            {
+                let defaults = TopicConfigs::of_broker(self.image(), broker_types::NodeId(-1), &config.properties);
+                let total = number(&format!("log.{key}")).unwrap_or_else(|| defaults.number(key));
+                check_local_retention(key, local, total)
+                    .map_err(|problem| Refusal::new(ErrorCode::InvalidRequest, problem))?;
+            }
+        }
+        if resource.kind == ConfigResourceType::Topic {
+            let changes = changed.map(|change| (change.key.clone(), change.value.clone()));
+            self.check_tiering(config, &TopicName(resource.name.clone()), &changes.collect::<Vec<_>>())?;
         }
         records.iter().try_for_each(|record| elr::check_config(self.image(), record))?;
         Ok(records)
+    }
+
+    /// Checks a topic's settings after these changes. The topic need not exist yet.
+    pub(super) fn check_tiering(
+        &self,
+        config: &ControllerConfig,
+        topic: &TopicName,
+        changes: &[(Arc<str>, Option<Arc<str>>)],
+    ) -> Result<(), Refusal> {
+        let mut own = self.image().config(&ConfigResource::topic(topic)).cloned().unwrap_or_default();
+        for (key, value) in changes {
+            own = own.alter(|_| value.clone(), key.clone());
+        }
+        // No broker has this id, so only the defaults of all brokers count.
+        let old = TopicConfigs::new(self.image(), topic, broker_types::NodeId(-1), &config.properties);
+        let has_store = config.properties.get("remote.log.storage.system.enable");
+        let has_store = has_store.is_some_and(|value| value.eq_ignore_ascii_case("true"));
+        check_tiering(topic, old.with_own(&own), old.is_on("remote.storage.enable"), has_store)
+            .map_err(|problem| Refusal::new(ErrorCode::InvalidConfig, problem))
     }
 
     fn check_resource(&self, resource: &ConfigResource) -> Result<(), Refusal> {

@@ -79,6 +79,7 @@ impl Active {
             return Err(Refusal::new(ErrorCode::InvalidTopicException, message));
         }
         let configs = checked_configs(config, topic)?;
+        self.check_tiering(config, name, &topic.configs)?;
         let assignments = self.assignments(config, rng, topic)?;
         let id = draw_topic_id(rng, |id| taken.contains(&id) || self.image().topic(id).is_some());
         taken.insert(id);

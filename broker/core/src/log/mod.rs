@@ -5,12 +5,13 @@
 //! - [`ProducerState`]: the last batches of each idempotent producer (KIP-98, KIP-360)
 //!
 //! [`LogState`] contains the three, so that each append, truncation and restart changes them together. [`Retention`] and
-//! [`compaction`] decide which records are removed.
+//! [`compaction`] decide which records are removed, and [`remote`] which are in an object store.
 
 pub mod compaction;
 mod leader_epoch_cache;
 mod offsets;
 mod producer_state;
+pub mod remote;
 mod retention;
 mod state;
 

@@ -47,6 +47,8 @@ pub struct Truncation {
 #[derive(Clone, PartialEq, Eq, Hash, Debug)]
 pub struct LogState {
     offsets: LogOffsets,
+    /// Between the log start and the high watermark. The records below it are only in the object store.
+    local_start: Offset,
     epochs: LeaderEpochCache,
     producers: ProducerState,
 }
@@ -74,6 +76,7 @@ impl LogState {
                 log_end,
                 next: log_end,
             },
+            local_start: found.log_start,
             epochs,
             producers,
         }
@@ -82,6 +85,26 @@ impl LogState {
     #[must_use]
     pub fn offsets(&self) -> &LogOffsets {
         &self.offsets
+    }
+
+    /// The first offset on the disk. Without tiered storage, it is the log start.
+    #[must_use]
+    pub fn local_start(&self) -> Offset {
+        self.local_start
+    }
+
+    pub(crate) fn set_local_start(&mut self, to: Offset) {
+        self.local_start = to.clamp(self.offsets.log_start, self.offsets.high_watermark);
+    }
+
+    /// Lets the log start with the first of these epochs. The store has their records up to the local start.
+    pub(crate) fn prepend(&mut self, remote: &LeaderEpochCache) {
+        let below = remote.entries().iter().filter(|entry| entry.start < self.local_start);
+        let Some(first) = below.clone().next() else { return };
+        self.offsets.log_start = first.start;
+        self.epochs.truncate_from_end(self.offsets.log_end);
+        let all = below.chain(self.epochs.entries()).map(|entry| (entry.epoch, entry.start));
+        self.epochs = LeaderEpochCache::from_entries(all);
     }
 
     #[must_use]
@@ -156,6 +179,7 @@ impl LogState {
             return None;
         }
         self.offsets.log_start = to;
+        self.local_start = self.local_start.max(to);
         self.offsets.flushed_end = self.offsets.flushed_end.max(to);
         Some(self.epochs.truncate_from_start(to))
     }
@@ -165,7 +189,7 @@ impl LogState {
     pub(crate) fn truncate_to(&mut self, to: Offset) -> Truncation {
         let offsets = &mut self.offsets;
         assert!(
-            to >= offsets.log_start && to <= offsets.log_end && offsets.next == offsets.log_end,
+            to >= self.local_start && to <= offsets.log_end && offsets.next == offsets.log_end,
             "truncation to {to} of {offsets:?}"
         );
         let is_late = self.producers.first_unstable_offset().is_some_and(|first| first >= to) && planted(Bug::L10);
@@ -185,6 +209,7 @@ impl LogState {
     /// whether the epoch cache changed.
     pub(crate) fn truncate_fully_and_start_at(&mut self, offset: Offset) -> bool {
         self.producers.clear();
+        self.local_start = offset;
         let former = std::mem::replace(&mut self.offsets, LogOffsets::empty_at(offset));
         if former.high_watermark < offset && planted(Bug::R22) {
             self.offsets.high_watermark = former.high_watermark;
@@ -213,6 +238,8 @@ impl LogState {
 
     pub(crate) fn check_without_producers(&self) {
         self.offsets.check_invariants();
+        let (local_start, LogOffsets { log_start, high_watermark, .. }) = (self.local_start, self.offsets);
+        assert!((log_start..=high_watermark).contains(&local_start), "local start {local_start}: {:?}", self.offsets);
         self.epochs.check_invariants();
         self.producers.check_ended(self.offsets.high_watermark);
         if let (Some(first), Some(last)) = (self.epochs.entries().first(), self.epochs.entries().last()) {

@@ -12,6 +12,7 @@ mod image;
 mod topic_config;
 
 pub use config_rules::check_rules;
+pub(crate) use config_rules::{check_local_retention, check_tiering};
 pub use delta::{BrokerDelta, LocalChanges, MetadataDelta, PartitionDelta};
 pub(crate) use features::ELIGIBLE_LEADERS;
 pub use features::{FEATURES, Feature, KRAFT_VERSION, LOG_CLEANUP};

@@ -68,7 +68,6 @@ const MINUTE: i64 = 60_000;
 const HOUR: i64 = 60 * MINUTE;
 const MAX: i32 = i32::MAX;
 const FOREVER: Option<&str> = Some("9223372036854775807");
-const NO_TIERED_STORAGE: Support = DefaultOnly("there is no tiered storage");
 
 /// Kafka 4.3's topic keys, sorted by name.
 pub const TOPIC_KEYS: [TopicKey; 34] = [
@@ -92,8 +91,8 @@ pub const TOPIC_KEYS: [TopicKey; 34] = [
     // Replaces `segment.bytes`, without its minimum of 1 MiB. Kafka has it for tests.
     key("internal.segment.bytes", Int(i32::MIN, MAX), Used, None, &[]),
     key("leader.replication.throttled.replicas", Replicas, Used, Some(""), &[]),
-    key("local.retention.bytes", Long(-2), NO_TIERED_STORAGE, Some("-2"), &[("log.local.retention.bytes", 1)]),
-    key("local.retention.ms", Long(-2), NO_TIERED_STORAGE, Some("-2"), &[("log.local.retention.ms", 1)]),
+    key("local.retention.bytes", Long(-2), Used, Some("-2"), &[("log.local.retention.bytes", 1)]),
+    key("local.retention.ms", Long(-2), Used, Some("-2"), &[("log.local.retention.ms", 1)]),
     key("max.compaction.lag.ms", Long(1), Used, FOREVER, &[("log.cleaner.max.compaction.lag.ms", 1)]),
     key("max.message.bytes", Int(0, MAX), Used, Some("1048588"), &[("message.max.bytes", 1)]),
     key("message.timestamp.after.max.ms", Long(0), Used, Some("3600000"), &[("log.message.timestamp.after.max.ms", 1)]),
@@ -115,9 +114,9 @@ pub const TOPIC_KEYS: [TopicKey; 34] = [
         Some("false"),
         &[("log.preallocate", 1)],
     ),
-    key("remote.log.copy.disable", Bool, NO_TIERED_STORAGE, Some("false"), &[]),
-    key("remote.log.delete.on.disable", Bool, NO_TIERED_STORAGE, Some("false"), &[]),
-    key("remote.storage.enable", Bool, NO_TIERED_STORAGE, Some("false"), &[]),
+    key("remote.log.copy.disable", Bool, Used, Some("false"), &[]),
+    key("remote.log.delete.on.disable", Bool, Used, Some("false"), &[]),
+    key("remote.storage.enable", Bool, Used, Some("false"), &[]),
     key("retention.bytes", Long(i64::MIN), Used, Some("-1"), &[("log.retention.bytes", 1)]),
     key(
         "retention.ms",
@@ -151,11 +150,16 @@ pub const THROTTLE_KEYS: [TopicKey; 3] = [
 ];
 
 /// The other broker keys that can change while a broker runs.
-const BROKER_KEYS: [TopicKey; 4] = [
+const BROKER_KEYS: [TopicKey; 9] = [
+    broker_only(Bool, "false", &[("follower.fetch.last.tiered.offset.enable", 1)]),
     broker_only(Int(0, MAX), "1000", &[("group.consumer.assignment.interval.ms", 1)]),
     broker_only(Int(0, MAX), "2147483647", &[("max.connections", 1)]),
     broker_only(Int(0, MAX), "2147483647", &[("max.connections.per.ip", 1)]),
     broker_only(Int(1, MAX), "86400000", &[("producer.id.expiration.ms", 1)]),
+    broker_only(Int(1, MAX), "500", &[("remote.fetch.max.wait.ms", 1)]),
+    broker_only(Long(1), "30000", &[("remote.list.offsets.request.timeout.ms", 1)]),
+    broker_only(Long(1), "9223372036854775807", &[("remote.log.manager.copy.max.bytes.per.second", 1)]),
+    broker_only(Long(1), "9223372036854775807", &[("remote.log.manager.fetch.max.bytes.per.second", 1)]),
 ];
 
 const fn throttle_key(broker_key: &'static [(&'static str, i64); 1]) -> TopicKey {
@@ -409,6 +413,12 @@ impl<'a> TopicConfigs<'a> {
     #[must_use]
     pub fn text(self, name: &str) -> Cow<'a, str> {
         self.values(known(name)).next().expect("a key with a default").value
+    }
+
+    /// The value of a boolean.
+    #[must_use]
+    pub fn is_on(self, name: &str) -> bool {
+        self.text(name).eq_ignore_ascii_case("true")
     }
 
     /// Whether `cleanup.policy` contains `delete` or `compact`.

@@ -1,6 +1,7 @@
 //! The follower: fetching from the leader, appending its records, and truncating what the leader does not have.
 
 use super::{BatchId, FetchPosition, FetchResponse, FetchResult, InFlight, Output, PartitionMetadata, Replica, Role};
+use crate::log::remote::Prefix;
 use broker_types::observation::{LogStart, Mark, Truncated};
 use broker_types::planted::{Bug, planted};
 use broker_types::{BatchSummary, BrokerId, ErrorCode, LeaderEpoch, MonoTime, Observation, Offset, ReplicaRole};
@@ -105,11 +106,14 @@ impl Replica {
                 self.truncate_to_shared_end(epoch, end_offset, out);
                 self.maybe_fetch(out);
             }
-            FetchResult::Error(ErrorCode::OffsetOutOfRange) => {
+            FetchResult::Error(error @ (ErrorCode::OffsetOutOfRange | ErrorCode::OffsetMovedToTieredStorage)) => {
                 if let Role::Follower(follower) = &mut self.role {
                     follower.pending = Some(response.position);
                 }
-                out.push(Output::AskLeaderOffsets { position: response.position });
+                out.push(match error {
+                    ErrorCode::OffsetOutOfRange => Output::AskLeaderOffsets { position: response.position },
+                    _ => Output::LoadPrefix { position: response.position },
+                });
             }
             FetchResult::Error(error) => {
                 let leader_epoch = response.position.leader_epoch;
@@ -227,7 +231,7 @@ impl Replica {
         let Role::Follower(follower) = &self.role else { return };
         let Some((high_watermark, log_start)) = follower.leader_offsets else { return };
         let offsets = self.log.offsets();
-        let to = high_watermark.min(offsets.log_end).max(offsets.log_start);
+        let to = high_watermark.min(offsets.log_end).max(self.log.local_start());
         if self.log.set_high_watermark(to) {
             self.observe_high_watermark(ReplicaRole::Follower, out);
         }
@@ -257,6 +261,11 @@ impl Replica {
         let offsets = *self.log.offsets();
         if to < offsets.log_start {
             self.restart_log_at(to, out);
+            return;
+        }
+        if to < self.log.local_start() {
+            // The producers as of `to` are unknown. The records below it come again, from the leader or from the store.
+            self.restart_log(if planted(Bug::D18) { to } else { offsets.log_start }, to, out);
             return;
         }
         if to == offsets.log_end && planted(Bug::R23) {
@@ -298,6 +307,11 @@ impl Replica {
 
     /// Removes all records. The log continues at `offset`.
     fn restart_log_at(&mut self, offset: Offset, out: &mut Vec<Output>) {
+        self.restart_log(offset, offset, out);
+    }
+
+    /// The same for a log that agrees with the leader's up to `shared`.
+    fn restart_log(&mut self, offset: Offset, shared: Offset, out: &mut Vec<Output>) {
         let before = *self.log.offsets();
         let partition = self.config.partition;
         let epochs_changed = self.log.truncate_fully_and_start_at(offset);
@@ -307,7 +321,7 @@ impl Replica {
             out.push(Output::Observe(Observation::Truncated(Truncated {
                 partition,
                 from: before.log_end,
-                to: offset,
+                to: shared,
             })));
         }
         out.push(Output::TruncateFullyAndStartAt { offset });
@@ -321,6 +335,33 @@ impl Replica {
             self.observe_high_watermark(ReplicaRole::Follower, out);
         }
         self.release_all = true;
+    }
+
+    /// Replaces the log by one whose records are all in the object store (KIP-405).
+    pub(super) fn rebuild(&mut self, position: FetchPosition, prefix: Option<Box<Prefix>>, out: &mut Vec<Output>) {
+        match &mut self.role {
+            Role::Follower(follower) if follower.pending == Some(position) => follower.pending = None,
+            _ => return,
+        }
+        let former_start = self.log.local_start();
+        match prefix.filter(|prefix| prefix.end > self.log.offsets().log_end) {
+            None => self.fetch_later(),
+            Some(prefix) => {
+                self.log.truncate_fully_and_start_at(prefix.end);
+                self.log.prepend(&prefix.epochs);
+                if prefix.producers.is_empty() || !planted(Bug::D08) {
+                    self.log.restore_producers(prefix.producers);
+                }
+                if planted(Bug::D11) {
+                    self.log.set_local_start(former_start);
+                }
+                (self.flush_requested, self.release_all) = (prefix.end, true);
+                out.push(Output::TruncateFullyAndStartAt { offset: prefix.end });
+                out.push(Output::Observe(Observation::Mark(Mark::RebuiltFromStore)));
+                self.observe_high_watermark(ReplicaRole::Follower, out);
+            }
+        }
+        self.maybe_fetch(out);
     }
 
     /// Handles the leader's log start and log end after a fetch that was out of range. All records are removed only if the

@@ -4,6 +4,7 @@
 //! answers with either [`Output::Append`] (write them) or [`Output::Discard`] (drop them).
 
 use super::verification::{TransactionalWrite, Verification};
+use crate::log::remote::Prefix;
 use crate::log::{AppendOrigin, Ends, ProducerState, ReadLimit};
 use broker_types::{
     AbortedTransaction, BatchSummary, BrokerEpoch, BrokerId, ErrorCode, LeaderEpoch, MonoTime, Observation, Offset,
@@ -223,7 +224,7 @@ pub enum OffsetQuery {
     /// ListOffsets: the first record whose timestamp is not less than `timestamp`; with `None`, the first record with
     /// the largest timestamp (KIP-734). Answered with [`Output::SearchTimestamp`].
     Timestamp { timestamp: Option<i64>, limit: ReadLimit },
-    /// ListOffsets: an offset in tiered storage, which this broker does not have.
+    /// ListOffsets: the last offset in the object store (KIP-1005). The replica answers `None`, and its driver looks it up.
     Tiered,
     /// OffsetForLeaderEpoch: the largest epoch not above this one, and its end (KIP-101, KIP-279).
     EndOfEpoch(Option<LeaderEpoch>),
@@ -231,6 +232,10 @@ pub enum OffsetQuery {
     DeleteRecords { before: Option<Offset> },
     /// The lowest log start of this leader and its live followers. Deleted records cannot come back below it.
     LowWatermark,
+    /// ListOffsets: the first offset on the disk.
+    EarliestLocal,
+    /// ListOffsets: the first offset that is not in the object store (KIP-1023). Answered like [`OffsetQuery::Tiered`].
+    PendingUpload,
 }
 
 /// The answer to an [`OffsetRequest`].
@@ -351,6 +356,10 @@ pub enum Input {
     /// After [`Output::Truncate`], the log ends earlier than requested, because compaction had removed the batches in between.
     /// It must be the next input, and replaces an [`Output::FetchFrom`] that followed the truncation.
     TruncatedFurther { to: Offset },
+    /// The segments below `until` are in the object store, and leave the disk.
+    Offloaded { until: Offset },
+    /// As follower: the response to [`Output::LoadPrefix`]; `None` if that has failed.
+    Prefix { position: FetchPosition, prefix: Option<Box<Prefix>> },
 }
 
 /// How much of a replica an input can change, from least to most.
@@ -413,7 +422,7 @@ pub enum Output {
     /// Truncate the log to end at `to` (exclusive), with its indexes and snapshots. If that fails, the answer is
     /// [`Input::LogDirFailed`].
     Truncate { to: Offset },
-    /// Remove all records. The log begins and ends at `offset`.
+    /// Remove all records. The local log begins and ends at `offset`.
     TruncateFullyAndStartAt { offset: Offset },
     /// Rebuild the producers from disk as of `up_to`, the log's end after a truncation. [`Input::ProducersReloaded`]
     /// answers. Until then the replica does not fetch, and refuses producers.
@@ -471,6 +480,9 @@ pub enum Output {
     StopFetching,
     /// Log this fact and pass it to the observer.
     Observe(Observation),
+    /// The leader has the records at this position only in the object store. Ask it for its local start, and read the state as of
+    /// that offset from the store. [`Input::Prefix`] answers.
+    LoadPrefix { position: FetchPosition },
 }
 
 /// A replica leads and its log is ready. See [`Replica::leadership`](super::Replica::leadership).

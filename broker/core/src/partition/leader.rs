@@ -463,6 +463,9 @@ impl Replica {
     ) -> Result<Read, ErrorCode> {
         let index = self.check_follower_fetch(fetch)?;
         let read = self.read(fetch.offset, fetch.last_fetched_epoch, ReadLimit::LogEnd)?;
+        if fetch.offset < self.log.local_start() && matches!(read, Read::Records { .. }) {
+            return Err(ErrorCode::OffsetMovedToTieredStorage);
+        }
         if fetch.waited || matches!(read, Read::Diverging { .. }) && !planted(Bug::R10) {
             return Ok(read);
         }

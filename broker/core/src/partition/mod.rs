@@ -146,6 +146,14 @@ impl Replica {
         }
     }
 
+    /// Adds the leader epochs of the records that a new replica has only in the object store.
+    #[must_use]
+    pub fn with_remote(mut self, epochs: &crate::log::LeaderEpochCache) -> Self {
+        self.log.prepend(epochs);
+        self.reported_ends = self.log.ends();
+        self
+    }
+
     /// Applies one input and appends the resulting outputs to `out`.
     pub fn step(&mut self, now: MonoTime, input: Input, out: &mut Vec<Output>) {
         match input {
@@ -179,6 +187,8 @@ impl Replica {
                 self.advance_log_start(until, out);
                 self.report_log_start(out);
             }
+            Input::Offloaded { until } => self.log.set_local_start(until),
+            Input::Prefix { position, prefix } => self.rebuild(position, prefix, out),
             Input::TruncatedFurther { to } => self.truncated_further(to, out),
         }
         self.report_moved(out);

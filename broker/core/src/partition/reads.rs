@@ -64,8 +64,8 @@ impl Replica {
             is_unknown.then_some(ErrorCode::OffsetNotAvailable)
         };
         let found = match query {
-            OffsetQuery::Earliest => {
-                let offset = offsets.log_start;
+            OffsetQuery::Earliest | OffsetQuery::EarliestLocal => {
+                let offset = if query == OffsetQuery::Earliest { offsets.log_start } else { self.log.local_start() };
                 Some(FoundOffset { offset, leader_epoch: epochs.epoch_at(offset) })
             }
             OffsetQuery::Latest(limit) => {
@@ -78,7 +78,7 @@ impl Replica {
                 let below = self.log.ends().at(limit);
                 return Output::SearchTimestamp { timestamp, below, otherwise: unknown_end(limit) };
             }
-            OffsetQuery::Tiered => None,
+            OffsetQuery::Tiered | OffsetQuery::PendingUpload => None,
             OffsetQuery::EndOfEpoch(epoch) => {
                 let end = epoch.and_then(|epoch| epochs.end_offset_for(epoch, offsets.log_end));
                 end.map(|end| FoundOffset { offset: end.offset, leader_epoch: Some(end.epoch) })

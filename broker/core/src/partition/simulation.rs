@@ -377,6 +377,7 @@ impl World {
         let mut reload = None;
         for output in out {
             match output {
+                Output::LoadPrefix { .. } => unreachable!("no log is tiered"),
                 Output::Append { batch, at, leader_epoch, .. } => {
                     let node = &mut self.nodes[node];
                     let mut summary = node.held.remove(&batch).expect("bytes of an append");

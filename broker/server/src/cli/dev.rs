@@ -51,6 +51,9 @@ pub(super) fn run(args: &DevArgs, wanted_id: Option<&str>) -> anyhow::Result<Exi
     std::fs::create_dir_all(&root).with_context(|| format!("cannot create {}", root.display()))?;
     let _lock = directory::lock(&root)?;
     let secured = secure(args, &root, &mut reserved)?;
+    if args.tiered {
+        std::fs::create_dir_all(root.join("store"))?;
+    }
     let mut configs = plan(args, &ports, controller_ports, secured.as_ref(), &root)?;
     let runtime = runtime()?;
     for (user, mechanism) in
@@ -70,11 +73,12 @@ pub(super) fn run(args: &DevArgs, wanted_id: Option<&str>) -> anyhow::Result<Exi
         .map(str::to_owned)
         .or(cluster_id(&root, &configs)?)
         .unwrap_or_else(|| random_uuid(&runtime).to_string());
+    let envs = configs.iter().map(|config| super::store::env(&runtime, config)).collect::<anyhow::Result<Vec<_>>>()?;
     let code = runtime.block_on(async {
         let signals = Signals::listen()?;
         let mut nodes = Vec::new();
-        for config in configs {
-            let env: SharedEnv = Arc::new(log::NodeEnv::new(env(&runtime), config.node_id));
+        for (config, env) in configs.into_iter().zip(envs) {
+            let env: SharedEnv = Arc::new(log::NodeEnv::new(env, config.node_id));
             broker_server::format(&env, &config, &cluster_id).await?;
             let node = config.node_id;
             let started = Broker::start(env, Arc::new(broker_types::Silent), config).await;
@@ -115,9 +119,12 @@ async fn live(
         }
         Either::Right(Ok(())) => {}
     }
+    let own: &[_] = if args.tiered { &[("remote.storage.enable", "true")] } else { &[] };
     for (name, partitions) in &args.topics {
-        let created =
-            nodes.iter().find(|(node, _)| node.0 == 1).map(|(_, broker)| broker.create_topic(name, *partitions));
+        let created = nodes
+            .iter()
+            .find(|(node, _)| node.0 == 1)
+            .map(|(_, broker)| broker.create_topic_with(name, *partitions, own));
         if let Some(Err(problem)) = async { Some(created?.await) }.await {
             bail!("--topic {name}: {problem}");
         }
@@ -279,6 +286,19 @@ fn plan(
             properties.extend(listener.properties.clone());
         }
         properties::apply_overrides(&mut properties, &args.overrides)?;
+        if args.tiered {
+            let folder = (!properties.contains_key("rsm.config.url"))
+                .then(|| ("rsm.config.dir", root.join("store").display().to_string()));
+            let defaults = [
+                ("remote.log.storage.system.enable", "true".to_owned()),
+                ("remote.log.manager.task.interval.ms", "500".to_owned()),
+                ("rlmm.config.remote.log.metadata.topic.num.partitions", "3".to_owned()),
+                ("rlmm.config.remote.log.metadata.topic.replication.factor", replicas.clone()),
+            ];
+            for (key, value) in defaults.into_iter().chain(folder) {
+                properties.entry(key.to_owned()).or_insert(value);
+            }
+        }
         let open_files = super::open_files::share(controllers.len() + ports.len());
         properties::check(&properties).map(|config| Config { open_files, ..config })
     };

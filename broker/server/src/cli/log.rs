@@ -88,6 +88,10 @@ impl Env for NodeEnv {
         self.world.network()
     }
 
+    fn objects(&self) -> Option<&dyn broker_env::Objects> {
+        self.world.objects()
+    }
+
     fn disk(&self) -> &dyn Disk {
         self.world.disk()
     }

@@ -3,6 +3,7 @@
 //! Gauges are read from the node at each scrape. Appends are counted from the node's observations.
 
 mod logs;
+mod remote;
 
 use anyhow::Context;
 use broker_server::Inspector;
@@ -61,6 +62,7 @@ struct Scraped {
     late_transactions: Gauge,
     closed: Family<Vec<(String, String)>, Counter>,
     logs: LogMetrics,
+    remote: remote::RemoteMetrics,
 }
 
 impl Metrics {
@@ -142,6 +144,7 @@ impl Metrics {
             ),
             closed: add(r, "kafka_server_connections_closed", "Connections closed by this node, by reason"),
             logs: LogMetrics::new(r),
+            remote: remote::RemoteMetrics::new(r),
         };
         Metrics {
             messages_in: add(r, "kafka_server_brokertopicmetrics_messagesin", "Records appended as leader"),
@@ -171,7 +174,9 @@ impl Metrics {
     async fn text(&self, node: &Inspector) -> String {
         let (partitions, producers) = (node.partitions(), node.producers().await);
         let scraped = &self.scraped;
-        scraped.logs.set(&node.logs().await, &node.counters().cleaner);
+        let logs = node.logs().await;
+        scraped.remote.set(&logs, &node.counters().remote);
+        scraped.logs.set(&logs, &node.counters().cleaner);
         scraped.replicas.set(partitions.replicas.into());
         scraped.leaders.set(partitions.leaders.into());
         scraped.under_replicated.set(partitions.under_replicated.into());

@@ -11,6 +11,7 @@ mod open_files;
 mod properties;
 mod scram;
 mod start;
+mod store;
 
 use broker_env::{SharedEnv, TokioEnv};
 use broker_types::Uuid;
@@ -139,6 +140,9 @@ struct DevArgs {
     /// Lets clients log in with PLAIN or SCRAM, and no others; may be repeated
     #[arg(long = "user", value_name = "NAME:PASSWORD", value_parser = UserParser)]
     users: Vec<broker_security::TestUser>,
+    /// Turns on tiered storage, with a folder beside the data as the store. The topics of --topic are tiered
+    #[arg(long)]
+    tiered: bool,
     /// How to describe the cluster when it is ready
     #[arg(long, value_enum, default_value_t = Format::Text)]
     format: Format,

@@ -2,7 +2,7 @@
 
 use super::life::{Either, Signals, either, exit_on_panic};
 use super::metrics::{self, Counted, Metrics};
-use super::{StartArgs, directory, env, print_line, properties, runtime};
+use super::{StartArgs, directory, print_line, properties, runtime};
 use broker_server::{Broker, Config};
 use broker_types::NodeId;
 use std::process::ExitCode;
@@ -19,7 +19,7 @@ pub(super) fn serve(mut config: Config, metrics_address: Option<&str>) -> anyhow
     config.open_files = super::open_files::share(1);
     let _locks = directory::take(&config)?;
     let runtime = runtime()?;
-    let env = env(&runtime);
+    let env = super::store::env(&runtime, &config)?;
     exit_on_panic();
     runtime.block_on(async {
         let signals = Signals::listen()?;

@@ -17,7 +17,7 @@ pub(crate) type Values = BTreeMap<String, String>;
 pub(crate) fn is_custom(name: &str) -> bool {
     let is_protective = AUTHORIZER_KEYS.contains(&name)
         || super::is_secret(name)
-        || [OF_LISTENER, "ssl.", "sasl.", "security.", "authorizer.", "cluster.id"]
+        || [OF_LISTENER, "ssl.", "sasl.", "security.", "authorizer.", "cluster.id", "rsm.config.", "rlmm.config."]
             .iter()
             .any(|start| name.starts_with(start));
     !name.is_empty() && !is_protective && KafkaKey::find(name).is_none() && TopicKey::of_broker_key(name).is_none()
@@ -47,7 +47,7 @@ pub(crate) fn check(name: &str, value: &str, is_for_all: bool) -> Result<(), Con
     if TopicKey::of_broker_key(name).is_some() || is_custom(name) {
         return Ok(());
     }
-    if AUTHORIZER_KEYS.contains(&name) {
+    if AUTHORIZER_KEYS.contains(&name) || super::TieringConfig::has_key(name) {
         return refuse("cannot change while a broker runs; set it in server.properties");
     }
     let Some(key) = KafkaKey::find(name) else { return refuse("Kafka has no such key") };

@@ -10,7 +10,9 @@ const GROUP_PROTOCOLS: &str = "group.coordinator.rebalance.protocols";
 /// The keys with this state, in order. `None` selects the unknown ones.
 pub(super) fn keys_in_state(properties: &BTreeMap<String, String>, state: Option<KeyState>) -> Vec<String> {
     let has_authorizer = properties.get(AUTHORIZER).is_some_and(|class| !class.is_empty());
-    let is_read = |name: &str| name == "cluster.id" || has_authorizer && AUTHORIZER_KEYS.contains(&name);
+    let is_read = |name: &str| {
+        name == "cluster.id" || super::TieringConfig::has_key(name) || has_authorizer && AUTHORIZER_KEYS.contains(&name)
+    };
     let keys = properties.keys().filter(|name| !is_read(name));
     keys.filter(|name| KafkaKey::find(name).map(|key| key.state) == state).cloned().collect()
 }

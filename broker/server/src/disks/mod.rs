@@ -47,6 +47,10 @@ impl Env for WithDisk {
         self.env.network()
     }
 
+    fn objects(&self) -> Option<&dyn broker_env::Objects> {
+        self.env.objects()
+    }
+
     fn disk(&self) -> &dyn Disk {
         &*self.disk
     }

@@ -57,7 +57,7 @@ pub(crate) async fn run(
     let mut session = SessionEpoch { id: 0, epoch: 0 };
     let mut request = Request::Fetch(empty_fetch(&node));
     while let Some(plan) = plans.recv().await {
-        update_address(&node, leader, &mut channel);
+        update_address(&node, leader, "fetcher", &mut channel);
         let message = match plan {
             Plan::Fetch(positions) => {
                 session.epoch = if positions.begins_session { 0 } else { next_epoch(session.epoch) };
@@ -87,14 +87,14 @@ pub(crate) async fn run(
 }
 
 /// Replaces the channel if the leader's address in the metadata has changed.
-fn update_address(node: &Node, leader: NodeId, channel: &mut Option<Channel>) {
+pub(super) fn update_address(node: &Node, leader: NodeId, purpose: &str, channel: &mut Option<Channel>) {
     let image = node.metadata.borrow();
     let endpoint = image
         .broker(leader)
         .and_then(|broker| broker.endpoints.iter().find(|one| *one.name == *node.config.inter_broker_listener));
     let Some(endpoint) = endpoint else { return };
     if channel.as_ref().is_none_or(|channel| !channel.leads_to(&endpoint.host, endpoint.port)) {
-        let name = format!("broker-{}-fetcher", node.config.node_id);
+        let name = format!("broker-{}-{purpose}", node.config.node_id);
         *channel = Some(Channel::new(
             node.env.clone(),
             &node.security.to_brokers,

@@ -18,6 +18,7 @@ pub(crate) mod peers;
 pub(crate) mod producer_ids;
 pub(crate) mod quorum;
 mod rebalances;
+pub(crate) mod remote;
 pub(crate) mod replicas;
 pub(crate) mod transactions;
 pub(crate) mod uptime;

@@ -13,21 +13,23 @@ mod hosted;
 mod jobs;
 mod leaders;
 mod metadata;
+mod offsets;
 mod partitions;
+mod remote_reads;
+mod tiers;
 mod waiting;
 
 use super::deadline::Deadline;
 use crate::admission::Hold;
 use crate::log_dirs::Opened;
 use crate::mailbox::isr::Proposal;
-use crate::mailbox::replicas::{Fetched, FetchedResult, ListedOffset, OffsetAnswer, Produce, ReplicaMessage};
+use crate::mailbox::replicas::{Fetched, FetchedResult, ListedOffset, Produce, ReplicaMessage};
 use crate::node::Node;
 use crate::race::{First, first_of, race};
-use crate::storage::{LogBatch, TimeSearch};
+use crate::storage::LogBatch;
 use broker_core::metadata::{MetadataDelta, MetadataImage, PartitionRegistration};
 use broker_core::partition::{
-    self, AlterPartitionResponse, BatchId, FetchResponse, FetchResult, Input, OffsetRequest, Output, ProduceResult,
-    Read, Verification,
+    self, AlterPartitionResponse, BatchId, FetchResponse, FetchResult, Input, Output, ProduceResult, Read, Verification,
 };
 use broker_env::watch;
 use broker_types::observation::ReplicaRemoved;
@@ -37,6 +39,7 @@ use cleanup::Cleanup;
 use directories::Moves;
 use files::{Done, Files};
 use leaders::Leaders;
+use offsets::FoundOffset;
 use partitions::Partitions;
 use std::collections::{BTreeMap, VecDeque};
 use std::pin::pin;
@@ -75,6 +78,7 @@ pub(crate) struct Replicas {
     leaders: Leaders,
     cleanup: Cleanup,
     moves: Moves,
+    remote_reads: remote_reads::RemoteReads,
     /// The metadata that the replicas have.
     image: Arc<MetadataImage>,
     /// What executed outputs resulted in, for the replica that is being stepped.
@@ -124,17 +128,6 @@ struct Append {
     outputs: Vec<Output>,
 }
 
-/// The answer to one offset request, or the search that finds it.
-enum FoundOffset {
-    Known(OffsetAnswer),
-    /// As in [`Output::SearchTimestamp`].
-    Search {
-        search: TimeSearch,
-        below: Offset,
-        otherwise: Option<ErrorCode>,
-    },
-}
-
 impl Replicas {
     pub(crate) fn new(
         node: Arc<Node>,
@@ -159,6 +152,7 @@ impl Replicas {
             cleanup: Cleanup::new(now + settings.log_initial_task_delay),
             moves,
             waiting: Waiting::default(),
+            remote_reads: remote_reads::RemoteReads::default(),
             leaders: Leaders::new(node.clone(), own),
             node,
             inbox,
@@ -194,7 +188,13 @@ impl Replicas {
                             let _ = done.send(());
                             return;
                         }
-                        let hold = self.handle(message);
+                        let hold = match message {
+                            ReplicaMessage::Trim { partition, reply } => {
+                                let _ = Box::pin(self.trim(partition)).await.map(|segment| reply.send(segment));
+                                None
+                            }
+                            message => self.handle(message),
+                        };
                         self.write_appends().await;
                         self.wake_changed_partitions();
                         drop(hold);
@@ -254,6 +254,7 @@ impl Replicas {
         if now >= self.high_watermark_checkpoint_due {
             self.high_watermark_checkpoint_due = now + settings.replica_high_watermark_checkpoint_interval;
             self.waiting.remove_abandoned();
+            self.remote_reads.expire(now);
             self.partitions.checkpoint_high_watermarks();
         }
         if now >= self.recovery_point_checkpoint_due {
@@ -275,7 +276,7 @@ impl Replicas {
                 self.begin_fetch(fetch, reply);
                 return hold;
             }
-            ReplicaMessage::Offsets { requests, reply } => self.find_offsets(requests, reply),
+            ReplicaMessage::Offsets { requests, timeout, reply } => self.find_offsets(requests, timeout, reply),
             ReplicaMessage::Verify { partition, producer, reply } => {
                 let answer = match self.partitions.contains(partition) {
                     true => match self.drive(partition, Input::Verify(producer)) {
@@ -321,7 +322,9 @@ impl Replicas {
                     self.drive(partition, Input::AlterPartition(answer));
                 }
             }
-            ReplicaMessage::Shutdown { .. } => unreachable!("handled by the loop"),
+            ReplicaMessage::Tiered(reply) => _ = reply.send(self.tiered()),
+            ReplicaMessage::NextCopy { partition, reply } => self.prepare_copy(partition, reply),
+            ReplicaMessage::Trim { .. } | ReplicaMessage::Shutdown { .. } => unreachable!("handled by the loop"),
         }
         None
     }
@@ -407,7 +410,9 @@ impl Replicas {
                 }
                 Output::SearchTimestamp { timestamp, below, otherwise } => {
                     let search = self.partitions.search(partition, timestamp);
-                    answer = search.map(|search| Answer::Offset(FoundOffset::Search { search, below, otherwise }));
+                    let remote = self.span(partition, Offset::ZERO).map(|span| Box::new((partition, span)));
+                    answer =
+                        search.map(|search| Answer::Offset(FoundOffset::Search { search, remote, below, otherwise }));
                 }
                 Output::Observe(fact) => self.node.observe(fact),
                 output => self.execute(partition, output),
@@ -452,6 +457,7 @@ impl Replicas {
                     self.leaders.ask_offsets(partition, topic.clone(), position);
                 }
             }
+            Output::LoadPrefix { position } => self.load_prefix(partition, position),
             Output::StopFetching => self.leaders.stop(partition),
             output => self.partitions.execute(partition, output),
         }
@@ -473,37 +479,6 @@ impl Replicas {
                 partition::Produce { request, batch, summary, acks, origin, transaction, leader_epoch, deadline };
             self.drive(partition, Input::Produce(produce));
         }
-    }
-
-    fn find_offsets(
-        &mut self,
-        requests: Vec<(TopicIdPartition, OffsetRequest)>,
-        reply: oneshot::Sender<Vec<OffsetAnswer>>,
-    ) {
-        let mut found = Vec::with_capacity(requests.len());
-        for (partition, request) in requests {
-            if !self.partitions.contains(partition) {
-                found.push(FoundOffset::Known(Err(self.partitions.absent_in(partition, request.current_leader_epoch))));
-            } else if let Some(Answer::Offset(answer)) = self.drive(partition, Input::Offset(request)) {
-                found.push(answer);
-            }
-        }
-        if found.iter().any(|found| matches!(found, FoundOffset::Search { .. })) {
-            // Searches read old data from disk, which takes long.
-            self.node.env.go("search-by-time", async move {
-                let mut answers = Vec::with_capacity(found.len());
-                for found in found {
-                    answers.push(found.answer().await);
-                }
-                let _ = reply.send(answers);
-            });
-            return;
-        }
-        let known = found.into_iter().filter_map(|found| match found {
-            FoundOffset::Known(answer) => Some(answer),
-            FoundOffset::Search { .. } => None,
-        });
-        let _ = reply.send(known.collect());
     }
 
     // ---- completions
@@ -552,6 +527,8 @@ impl Replicas {
                 self.replace_damaged();
                 self.report_applied();
             }
+            Done::Prefix(partition, position, prefix) => _ = self.drive(partition, Input::Prefix { position, prefix }),
+            Done::RemoteRead(ended) => self.remote_read_ended(*ended),
             Done::Cleaning(ticket, progress) => self.cleaning_progressed(ticket, progress),
             Done::Moving(partition, number, moved) => {
                 self.move_progressed(partition, number, moved);
@@ -660,6 +637,7 @@ impl Replicas {
         if self.partitions.update_metadata(partition, &metadata) {
             self.drive(partition, Input::Metadata(Box::new(metadata)));
         }
+        self.drop_prefix_unless_tiered(partition);
     }
 
     /// Reports to the heartbeats how far the metadata was applied.
@@ -668,23 +646,6 @@ impl Replicas {
         let logs_are_open =
             self.applied.borrow().logs_are_open || self.partitions.are_all_here() && self.has_reported_damage();
         self.applied.send(Applied { offset, logs_are_open });
-    }
-}
-
-impl FoundOffset {
-    async fn answer(self) -> OffsetAnswer {
-        let (search, below, otherwise) = match self {
-            FoundOffset::Known(answer) => return answer,
-            FoundOffset::Search { search, below, otherwise } => (search, below, otherwise),
-        };
-        match search.run().await.map_err(|error| error.code())? {
-            Some(hit) if hit.offset < below => Ok(Some(ListedOffset {
-                timestamp: Some(hit.timestamp),
-                offset: hit.offset,
-                leader_epoch: hit.leader_epoch,
-            })),
-            _ => otherwise.map_or(Ok(None), Err),
-        }
     }
 }
 

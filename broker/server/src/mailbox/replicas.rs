@@ -1,9 +1,10 @@
 //! Messages to the driver of this broker's replicas.
 
 use crate::admission::Hold;
-use crate::storage;
+use crate::{remote, storage};
 use broker_core::fetch_sessions::SessionEpoch;
 use broker_core::log::ProducerSnapshotRow;
+use broker_core::log::remote::RemoteSegment;
 use broker_core::partition::{
     Acks, AlterPartitionResponse, AppendOrigin, FetchPosition, FetchResult, Leadership, OffsetRequest, ProduceResult,
     Read, TransactionalWrite, Verification,
@@ -37,7 +38,12 @@ pub(crate) enum ReplicaMessage {
         hold: Option<Hold>,
     },
     /// ListOffsets, OffsetForLeaderEpoch and DeleteRecords. The reply has one answer for each partition, in order.
-    Offsets { requests: Vec<(TopicIdPartition, OffsetRequest)>, reply: oneshot::Sender<Vec<OffsetAnswer>> },
+    Offsets {
+        requests: Vec<(TopicIdPartition, OffsetRequest)>,
+        /// For searches in the object store. Zero is the broker's own limit.
+        timeout: std::time::Duration,
+        reply: oneshot::Sender<Vec<OffsetAnswer>>,
+    },
     /// Asks whether the transaction coordinator must be asked before records of this producer are appended.
     Verify {
         partition: TopicIdPartition,
@@ -67,6 +73,12 @@ pub(crate) enum ReplicaMessage {
     },
     /// The controller's answers to ISR proposals.
     Altered(Vec<(TopicIdPartition, AlterPartitionResponse)>),
+    /// Asks for the partitions that tiered storage concerns, and whether this broker leads each.
+    Tiered(oneshot::Sender<Vec<(TopicIdPartition, bool)>>),
+    /// Asks for a segment to copy to the object store. Without one, `reply` is dropped.
+    NextCopy { partition: TopicIdPartition, reply: oneshot::Sender<Result<remote::Source, storage::StorageError>> },
+    /// Applies retention to a tiered log, and asks for a segment to delete from the store. Without one, `reply` is dropped.
+    Trim { partition: TopicIdPartition, reply: oneshot::Sender<std::sync::Arc<RemoteSegment>> },
     /// Closes all logs. Answered when everything is on disk.
     Shutdown { done: oneshot::Sender<()> },
 }
@@ -139,6 +151,8 @@ pub(crate) struct FetchAnswer {
     pub(crate) data: storage::Read,
     /// Finds the aborted transactions in them, for `read_committed`. `None` if there are none.
     pub(crate) aborted: Option<storage::AbortedSearch>,
+    /// Replaces both for a read below the local start.
+    pub(crate) remote: Option<Box<remote::Records>>,
     /// How the bytes count for the leader's throttle; `None` if they do not.
     pub(crate) traffic: Option<Traffic>,
 }
@@ -192,6 +206,18 @@ pub struct LogStats {
     pub log_end: Offset,
     /// The log cleaner has found a damaged batch in it.
     pub is_uncleanable: bool,
+    /// `None` unless its topic is tiered.
+    pub remote: Option<RemoteStats>,
+}
+
+/// What the object store has of a partition, and which closed segments of one replica it lacks.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+#[non_exhaustive]
+pub struct RemoteStats {
+    pub bytes: u64,
+    pub segments: usize,
+    pub uncopied_bytes: u64,
+    pub uncopied_segments: usize,
 }
 
 /// A log in a directory, or the copy of one that moves there.

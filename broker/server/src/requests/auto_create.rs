@@ -50,8 +50,14 @@ fn is_there(error_code: i16) -> bool {
 }
 
 /// Creates one topic with the default replication factor, and waits for the result.
-pub(crate) async fn create_topic(node: &Arc<Node>, name: &str, partitions: i32) -> Result<(), String> {
+pub(crate) async fn create_topic(
+    node: &Arc<Node>,
+    name: &str,
+    partitions: i32,
+    settings: &[(&str, &str)],
+) -> Result<(), String> {
     let topic = CreatableTopic::default().with_name(to_topic_name(&name.into()));
+    let topic = topic.with_configs(settings.iter().map(|(key, value)| config(key, value)).collect());
     let topics = vec![topic.with_num_partitions(partitions).with_replication_factor(-1)];
     let request = Request::CreateTopics(CreateTopicsRequest::default().with_topics(topics).with_timeout_ms(30_000));
     let (version, again) = (controller_api::version(&request), request.clone());

@@ -286,7 +286,11 @@ async fn respond(cx: &Context<'_>, error: ErrorCode, session_id: i32, topics: Ve
 }
 
 /// Where the records of one partition are.
-type RecordSlot = Vec<FileSlice>;
+enum RecordSlot {
+    Files(Vec<FileSlice>),
+    /// They were read from the object store.
+    Memory(bytes::Bytes),
+}
 
 async fn to_wire(
     node: &Node,
@@ -304,6 +308,13 @@ async fn to_wire(
             wire.high_watermark = Some(ends.high_watermark);
             wire.last_stable_offset = Some(ends.last_stable_offset);
             wire.log_start = Some(*log_start);
+            if let Some(records) = answer.remote.filter(|records| space.take(records.bytes.len())) {
+                wire.aborted_transactions =
+                    read_committed.then(|| records.aborted.iter().map(to_wire_aborted).collect());
+                wire.records =
+                    Some(fetched::Records { size: records.bytes.len(), slot: RecordSlot::Memory(records.bytes) });
+                return wire;
+            }
             match answer.data.found_within(space).await {
                 Ok(slices) => {
                     if let Some(search) = answer.aborted {
@@ -322,7 +333,7 @@ async fn to_wire(
                         let mut throttle = node.leader_throttle.lock().expect("never held across a panic");
                         throttle.record(node.env.mono(), traffic, size);
                     }
-                    wire.records = Some(fetched::Records { size, slot: slices });
+                    wire.records = Some(fetched::Records { size, slot: RecordSlot::Files(slices) });
                 }
                 Err(error) => return FetchedPartition::failed(index, error.code()),
             }
@@ -363,8 +374,8 @@ async fn parts(segments: Vec<Segment<RecordSlot>>) -> std::io::Result<Vec<ReplyP
     let mut held = 0;
     for segment in segments {
         match segment {
-            Segment::Bytes(bytes) => parts.push(ReplyPart::Bytes(bytes)),
-            Segment::Records(slices) => {
+            Segment::Bytes(bytes) | Segment::Records(RecordSlot::Memory(bytes)) => parts.push(ReplyPart::Bytes(bytes)),
+            Segment::Records(RecordSlot::Files(slices)) => {
                 for slice in slices {
                     if slice.len <= READ_MAX_BYTES && held + slice.len <= READ_TOTAL_BYTES {
                         held += slice.len;

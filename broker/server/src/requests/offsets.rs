@@ -29,6 +29,11 @@ struct Asked {
 
 /// Asks the replicas about all partitions with one message. Returns one answer for each, in order.
 async fn ask(node: &Node, asked: Vec<Asked>) -> std::vec::IntoIter<OffsetAnswer> {
+    ask_within(node, asked, Duration::ZERO).await
+}
+
+/// The same with a `timeout` for searches in the object store (KIP-1075).
+async fn ask_within(node: &Node, asked: Vec<Asked>, timeout: Duration) -> std::vec::IntoIter<OffsetAnswer> {
     let image = node.image();
     let mut seen = BTreeSet::new();
     let mut requests = Vec::new();
@@ -46,7 +51,7 @@ async fn ask(node: &Node, asked: Vec<Asked>) -> std::vec::IntoIter<OffsetAnswer>
     let answers = if requests.is_empty() {
         Ok(Vec::new())
     } else {
-        ask_replicas(node, |reply| ReplicaMessage::Offsets { requests, reply }).await
+        ask_replicas(node, |reply| ReplicaMessage::Offsets { requests, timeout, reply }).await
     };
     let mut answers = answers.map(Vec::into_iter);
     let answers = errors.into_iter().map(|error| {
@@ -70,7 +75,7 @@ pub(super) async fn list_offsets(node: &Arc<Node>, version: i16, body: ListOffse
             query: offset_query(version, asked.timestamp, limit),
         })
     });
-    let mut answers = ask(node, asked.collect()).await;
+    let mut answers = ask_within(node, asked.collect(), body.timeout).await;
     let topics = body.topics.into_iter().map(|topic| {
         let partitions = topic.partitions.iter().map(|asked| {
             let (found, error) = match answers.next().expect("one for each partition") {
@@ -96,9 +101,9 @@ fn offset_query(version: i16, timestamp: i64, limit: ReadLimit) -> Result<Offset
         timestamp::LATEST => OffsetQuery::Latest(limit),
         timestamp::EARLIEST => OffsetQuery::Earliest,
         timestamp::MAX if version >= 7 => OffsetQuery::Timestamp { timestamp: None, limit },
-        timestamp::EARLIEST_LOCAL if version >= 8 => OffsetQuery::Earliest,
+        timestamp::EARLIEST_LOCAL if version >= 8 => OffsetQuery::EarliestLocal,
         timestamp::LATEST_TIERED if version >= 9 => OffsetQuery::Tiered,
-        timestamp::EARLIEST_PENDING_UPLOAD if version >= 11 => OffsetQuery::Tiered,
+        timestamp::EARLIEST_PENDING_UPLOAD if version >= 11 => OffsetQuery::PendingUpload,
         0.. => OffsetQuery::Timestamp { timestamp: Some(timestamp), limit },
         _ => return Err(ErrorCode::UnsupportedVersion),
     })

@@ -18,8 +18,13 @@ impl AbortedSearch {
     /// `slices` are the records that were read, beginning with the batch that contains `from`. A transaction that began earlier is
     /// found as well.
     pub async fn run(self, slices: &[FileSlice]) -> Result<Vec<AbortedTransaction>, StorageError> {
+        let Some(end) = self.end_of(slices).await? else { return Ok(Vec::new()) };
+        self.below(end).await
+    }
+
+    /// Those that began below `end`, which may be in the object store.
+    pub(crate) async fn below(self, end: Offset) -> Result<Vec<AbortedTransaction>, StorageError> {
         let mut found = Vec::new();
-        let Some(end) = self.end_of(slices).await? else { return Ok(found) };
         for view in &self.segments {
             let Some(index) = &view.aborted else { continue };
             let mut at = index.partition(|entry| entry.marker < self.from).await.doing("search", &view.path)?;

@@ -10,6 +10,17 @@ pub(super) type AbortedIndexView = IndexView<AbortedTransaction>;
 
 const VERSION: i16 = 0;
 
+/// The contents of an index with these entries.
+pub(crate) fn encode_aborted(entries: &[AbortedTransaction]) -> bytes::Bytes {
+    let mut bytes = BytesMut::new();
+    entries.iter().for_each(|entry| entry.put(&mut bytes));
+    bytes.freeze()
+}
+
+pub(crate) fn decode_aborted(index: &[u8]) -> impl Iterator<Item = AbortedTransaction> {
+    index.chunks_exact(AbortedTransaction::LEN).map(AbortedTransaction::get)
+}
+
 impl Entry for AbortedTransaction {
     const LEN: usize = 34;
 

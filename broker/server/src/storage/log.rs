@@ -4,6 +4,9 @@
 
 mod cleanup;
 mod recovery;
+mod view;
+
+pub(crate) use view::LogView;
 
 use super::aborted::AbortedSearch;
 use super::checksums::{Checksums, Finished, Listing};

@@ -74,7 +74,13 @@ impl LogCopy {
         let mut names = self.names().await?;
         let is_state = |name: &str| {
             name.ends_with(".snapshot")
-                || ["partition.metadata", "leader-epoch-checkpoint", super::checksums::CHECKSUMS].contains(&name)
+                || [
+                    "partition.metadata",
+                    "leader-epoch-checkpoint",
+                    super::checksums::CHECKSUMS,
+                    super::prefix_file::CURRENT,
+                ]
+                .contains(&name)
         };
         names.retain(|name| is_of_segment(name) || is_state(name));
         for name in &names {

@@ -25,6 +25,7 @@ mod log_config;
 mod log_copy;
 mod log_dir;
 mod offset_index;
+pub(crate) mod prefix_file;
 mod producer_snapshot;
 mod quorum_state_file;
 mod read;
@@ -47,6 +48,7 @@ pub(crate) mod mem_disk;
 mod tests;
 
 pub use aborted::AbortedSearch;
+pub(crate) use aborted_index::{decode_aborted, encode_aborted};
 pub use checkpoints::{
     CleanShutdown, EpochEntry, MetaProperties, PartitionMetadata, read_clean_shutdown, read_epoch_checkpoint,
     read_meta_properties, read_offset_checkpoint, read_partition_metadata, remove_clean_shutdown, write_clean_shutdown,
@@ -56,15 +58,15 @@ pub(crate) use checksums::{Checksums, Listing};
 pub(crate) use cleaner::{CleanedSegment, Cleaning, IoLimits};
 pub(crate) use counter_file::CounterFile;
 pub use error::StorageError;
-pub(crate) use log::Recovery;
 pub use log::{Flush, Flushed, LoadedLog, Log, LogConfig, OpenLog, RemovedSegments, SegmentInfo, Truncation};
+pub(crate) use log::{LogView, Recovery};
 pub(crate) use log_copy::LogCopy;
 pub use log_dir::{LogDir, LogDirContents, PartitionDir};
 pub use producer_snapshot::{
     ProducerSnapshotEntry, list_producer_snapshots, read_producer_snapshot, remove_old_producer_snapshots,
     remove_producer_snapshots_beyond, write_producer_snapshot,
 };
-pub(crate) use producer_snapshot::{remove_producer_snapshots_below, thin_producer_snapshots};
+pub(crate) use producer_snapshot::{entry, remove_producer_snapshots_below, row, thin_producer_snapshots};
 pub use quorum_state_file::{QuorumStateFile, read_quorum_state, write_quorum_state};
 pub use read::{ColdRead, FileSlice, Read, Scan, Space, TimeSearch, TimestampedOffset, read_slices};
 pub(crate) use segment::CopiedFiles;

@@ -5,6 +5,7 @@
 use super::error::{Doing, StorageError};
 use super::segment::{file_name, parse_file_name};
 use super::whole_file::{read_whole, remove_if_there, write_whole};
+use broker_core::log::ProducerSnapshotRow;
 use broker_env::Disk;
 use broker_types::lean::LeanSort;
 use broker_types::{LeaderEpoch, Offset, ProducerEpoch, ProducerId};
@@ -162,4 +163,30 @@ pub(super) fn decode(mut bytes: &[u8]) -> Result<Vec<ProducerSnapshotEntry>, &'s
         current_txn_first_offset: offset(entry.get_i64()),
     });
     Ok(entries.collect())
+}
+
+pub(crate) fn row(entry: &ProducerSnapshotEntry) -> ProducerSnapshotRow {
+    ProducerSnapshotRow {
+        id: entry.producer_id,
+        epoch: entry.producer_epoch,
+        last_sequence: entry.last_sequence,
+        last_offset: entry.last_offset,
+        offset_delta: entry.offset_delta,
+        timestamp: entry.timestamp,
+        coordinator_epoch: entry.coordinator_epoch,
+        transaction_start: entry.current_txn_first_offset,
+    }
+}
+
+pub(crate) fn entry(row: &ProducerSnapshotRow) -> ProducerSnapshotEntry {
+    ProducerSnapshotEntry {
+        producer_id: row.id,
+        producer_epoch: row.epoch,
+        last_sequence: row.last_sequence,
+        last_offset: row.last_offset,
+        offset_delta: row.offset_delta,
+        timestamp: row.timestamp,
+        coordinator_epoch: row.coordinator_epoch,
+        current_txn_first_offset: row.transaction_start,
+    }
 }

@@ -58,11 +58,9 @@ impl Read {
             }
         };
         let size: usize = slices.iter().map(|slice| slice.len).sum();
-        if size > space.left && !space.is_unused {
+        if !space.take(size) {
             // A part of it could end inside the first batch, which would be useless. The next request begins with this log.
             slices.clear();
-        } else if size > 0 {
-            *space = Space { left: space.left.saturating_sub(size), is_unused: false };
         }
         Ok(slices)
     }
@@ -80,6 +78,15 @@ impl Space {
     #[must_use]
     pub fn new(max_bytes: usize) -> Self {
         Space { left: max_bytes, is_unused: true }
+    }
+
+    /// Returns whether so many bytes fit.
+    pub(crate) fn take(&mut self, size: usize) -> bool {
+        let fits = size <= self.left || self.is_unused;
+        if fits && size > 0 {
+            *self = Space { left: self.left.saturating_sub(size), is_unused: false };
+        }
+        fits
     }
 
     fn is_full(self) -> bool {
@@ -267,11 +274,11 @@ pub struct TimestampedOffset {
 pub struct TimeSearch {
     pub(super) segments: Vec<SegmentView>,
     /// Find the first record at or after this time; with `None`, the first one with the largest timestamp.
-    pub(super) target: Option<i64>,
+    pub(crate) target: Option<i64>,
     /// Ignore records below this offset.
     pub(super) log_start: Offset,
     /// The largest decompressed batch.
-    pub(super) max_bytes: usize,
+    pub(crate) max_bytes: usize,
 }
 
 impl TimeSearch {

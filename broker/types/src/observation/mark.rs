@@ -118,6 +118,12 @@ marks! {
         "set `log-dirs = 2` in `[cluster]`, and use `write-error` with `directory = 2`",
     "replica-moved" ReplicaMoved "a replica moved to another log directory of its broker"
         "set `log-dirs = 2` in `[cluster]`, and use `move-replicas`",
+    "segment-copied" SegmentCopied "a leader copied a segment to the object store"
+        "set `remote.storage.enable` on a topic, and `segment.ms` and `remote.log.manager.task.interval.ms` to small values",
+    "remote-read" RemoteRead "a broker read records from the object store for a consumer"
+        "set `remote.storage.enable` and a small `local.retention.ms` on a topic, and read it from its beginning",
+    "rebuilt-from-store" RebuiltFromStore "a follower skipped the records that its leader has only in the object store"
+        "set `remote.storage.enable` and a small `local.retention.ms` on a topic, and move a partition or wipe a broker",
 }
 
 impl fmt::Display for Mark {

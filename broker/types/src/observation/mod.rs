@@ -10,6 +10,7 @@ mod directories;
 mod log;
 mod mark;
 mod quorum;
+mod remote;
 mod replica;
 mod state;
 mod written;
@@ -32,6 +33,7 @@ pub use quorum::{
     MetadataContradicted, QuorumCandidate, QuorumDiskReplaced, QuorumEpoch, QuorumFollower, QuorumLeader,
     QuorumProspective, QuorumRejoined, QuorumResigned, QuorumVote, QuorumVoters,
 };
+pub use remote::{LogRebuilt, Offloaded, RemoteSegmentChanged, RemoteState};
 pub use replica::{Acknowledged, BecameFollower, BecameLeader, IsrCommitted, IsrProposed, ReplicaRemoved, ReplicaRole};
 pub use state::{ProducerEntry, ReplicaState};
 pub use written::{CoordinatorFact, CoordinatorRestored, CoordinatorWrote, StoredOffset};
@@ -57,6 +59,7 @@ macro_rules! observations {
     (
         partition { $($(#[$partition_doc:meta])* $partition_level:ident $partition_fact:ident,)* }
         node { $($(#[$node_doc:meta])* $node_level:ident $node_fact:ident,)* }
+        more_of_partition { $($(#[$more_doc:meta])* $more_level:ident $more_fact:ident,)* }
     ) => {
         /// One fact about a node, reported by that node at the moment it took effect.
         ///
@@ -66,11 +69,12 @@ macro_rules! observations {
         pub enum Observation {
             $($(#[$partition_doc])* $partition_fact($partition_fact),)*
             $($(#[$node_doc])* $node_fact($node_fact),)*
+            $($(#[$more_doc])* $more_fact($more_fact),)*
         }
 
         impl Observation {
             /// The names of all variants.
-            pub const NAMES: &[&str] = &[$(stringify!($partition_fact),)* $(stringify!($node_fact),)*];
+            pub const NAMES: &[&str] = &[$(stringify!($partition_fact),)* $(stringify!($node_fact),)* $(stringify!($more_fact),)*];
 
             /// The name of its variant: `LogLoaded`.
             #[must_use]
@@ -78,6 +82,7 @@ macro_rules! observations {
                 match self {
                     $(Observation::$partition_fact(_) => stringify!($partition_fact),)*
                     $(Observation::$node_fact(_) => stringify!($node_fact),)*
+                    $(Observation::$more_fact(_) => stringify!($more_fact),)*
                 }
             }
 
@@ -87,6 +92,7 @@ macro_rules! observations {
                 match self {
                     $(Observation::$partition_fact(_) => Level::$partition_level,)*
                     $(Observation::$node_fact(_) => Level::$node_level,)*
+                    $(Observation::$more_fact(_) => Level::$more_level,)*
                 }
             }
 
@@ -96,6 +102,7 @@ macro_rules! observations {
                 match self {
                     $(Observation::$partition_fact(fact) => Some(fact.partition),)*
                     $(Observation::$node_fact(_) => None,)*
+                    $(Observation::$more_fact(fact) => Some(fact.partition),)*
                 }
             }
         }
@@ -105,6 +112,7 @@ macro_rules! observations {
                 match self {
                     $(Observation::$partition_fact(fact) => fact.fmt(f),)*
                     $(Observation::$node_fact(fact) => fact.fmt(f),)*
+                    $(Observation::$more_fact(fact) => fact.fmt(f),)*
                 }
             }
         }
@@ -117,6 +125,11 @@ macro_rules! observations {
         $(impl From<$node_fact> for Observation {
             fn from(fact: $node_fact) -> Self {
                 Observation::$node_fact(fact)
+            }
+        })*
+        $(impl From<$more_fact> for Observation {
+            fn from(fact: $more_fact) -> Self {
+                Observation::$more_fact(fact)
             }
         })*
     };
@@ -244,6 +257,15 @@ observations! {
         Trace CoordinatorWrote,
         /// A coordinator loaded this state. Follows [`CoordinatorLoaded`].
         Trace CoordinatorRestored,
+    }
+    // Stored traces number the variants, so these follow the released ones.
+    more_of_partition {
+        /// The broker has read a change in `__remote_log_metadata`. Every broker reads all of them at each start.
+        Debug RemoteSegmentChanged,
+        /// Local retention removes segments that are in the store.
+        Info Offloaded,
+        /// A follower has rebuilt its log from the store. If a crash interrupted that, it precedes [`LogLoaded`].
+        Info LogRebuilt,
     }
 }
 

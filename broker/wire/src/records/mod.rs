@@ -61,6 +61,7 @@ macro_rules! coordinator_records {
 pub mod control;
 pub mod groups;
 pub mod metadata;
+pub mod remote;
 #[cfg(test)]
 mod tests;
 pub mod transactions;

@@ -28,7 +28,7 @@ enum Needs {
     /// A request that exceeds a setting. The judge does not have the request.
     Limit,
     InvalidRequest,
-    /// It is never right.
+    /// It is right only after a fault of the object store.
     Bug,
 }
 
@@ -167,6 +167,15 @@ impl Calm {
     fn contradiction(&self, case: Case<'_>, about: &About, code: ErrorCode) -> Option<String> {
         let Case { ctx, call, reply, .. } = case;
         match needs(code) {
+            Needs::Bug if self.tiered(case, about).is_some() => (!self.bad_stores.contains(&call.broker))
+                .then(|| "its requests to the object store have had no fault".to_owned()),
+            // The segment may have expired while it was read.
+            Needs::AnotherLeader
+                if code == ErrorCode::ReplicaNotAvailable
+                    && self.tiered(case, about).is_some_and(|id| self.expired.get(&id) >= Some(&call.sent)) =>
+            {
+                None
+            }
             Needs::Bug => Some("no request may get this error".to_owned()),
             Needs::BadDisk if reply.is_valid || code == ErrorCode::KafkaStorageError => {
                 (!self.bad_disks.contains(&call.broker) && ctx.pace.is_some())
@@ -176,6 +185,9 @@ impl Calm {
                 let is_own = matches!(about, About::Partition(_)) != (code == ErrorCode::NotCoordinator);
                 let partition = case.partition(about).filter(|_| is_own && self.was_calm(case))?;
                 self.steady(case, partition).filter(|registration| registration.leader == Some(call.broker))?;
+                // A request that names its topic can have the epoch of a former topic of that name.
+                let namesakes = ctx.topics.values().filter(|name| ctx.topics.get(&partition.topic) == Some(name));
+                (code != ErrorCode::UnknownLeaderEpoch || namesakes.count() < 2).then_some(())?;
                 Some(format!("it leads {}, and {}", ctx.partition_name(partition), self.since()))
             }
             // A request about no partition may be the first that needs a coordinators' topic.
@@ -186,8 +198,9 @@ impl Calm {
             }
             _ if !reply.is_valid => None,
             Needs::EarlierEvent => {
-                let is_whole =
-                    case.partition(about).is_none_or(|id| !ctx.rules(id).may_be_trimmed && !ctx.rules(id).compacted);
+                let is_whole = case.partition(about).is_none_or(|id| {
+                    !ctx.rules(id).may_be_trimmed && !ctx.rules(id).compacted && !self.expired.contains_key(&id)
+                });
                 let is_untouched = self.disturbed.is_none() && is_whole && ctx.producer_expiration_ms.is_none();
                 (is_untouched && self.is_steady(case)).then(|| self.since())
             }

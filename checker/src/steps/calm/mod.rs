@@ -13,7 +13,7 @@ use crate::evidence::history::SimTime;
 use crate::evidence::reply::{About, Reply};
 use crate::findings::{Findings, Source};
 use crate::registry::CALM_CLUSTER;
-use broker_types::observation::PartitionChanged;
+use broker_types::observation::{LogRebuilt, Offloaded, PartitionChanged};
 use broker_types::{CoordinatorKind, NodeId, Observation, TopicIdPartition};
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -34,6 +34,12 @@ pub(crate) struct Calm {
     is_faulty: bool,
     /// The nodes whose disks have had a fault.
     bad_disks: BTreeSet<NodeId>,
+    /// The same for their requests to the object store.
+    bad_stores: BTreeSet<NodeId>,
+    /// The offset below which a replica may have to read the store.
+    offloaded: BTreeMap<TopicIdPartition, broker_types::Offset>,
+    /// When retention last moved a log start.
+    expired: BTreeMap<TopicIdPartition, SimTime>,
     partitions: BTreeMap<TopicIdPartition, Partition>,
     /// When the partition of any coordinator last changed.
     coordinators_changed: SimTime,
@@ -92,6 +98,16 @@ impl Calm {
 
     pub(crate) fn disk_failed(&mut self, node: NodeId) {
         self.bad_disks.insert(node);
+    }
+
+    pub(crate) fn store_failed(&mut self, node: NodeId) {
+        self.bad_stores.insert(node);
+    }
+
+    /// The partition, if this part of a reply may have needed the object store.
+    fn tiered(&self, case: Case<'_>, about: &About) -> Option<TopicIdPartition> {
+        case.partition(about)
+            .filter(|id| self.offloaded.contains_key(id) && ["Fetch", "ListOffsets"].contains(&case.reply.api))
     }
 
     /// Call this after the conditions have changed.
@@ -168,6 +184,13 @@ impl Calm {
             Observation::BecameFollower(fact) => fact.partition,
             Observation::ReplicaPlaced(fact) => fact.partition,
             Observation::TopicDeleted(fact) => return self.partitions.retain(|id, _| id.topic != fact.topic),
+            &Observation::Offloaded(Offloaded { partition, until: end, .. })
+            | &Observation::LogRebuilt(LogRebuilt { partition, end, .. }) => {
+                let highest = self.offloaded.entry(partition).or_default();
+                *highest = end.max(*highest);
+                return;
+            }
+            Observation::Expired(fact) => return self.expired.extend([(fact.partition, at)]),
             Observation::MemberChanged(fact) => return self.members.changed(fact),
             _ => return,
         };

@@ -85,11 +85,14 @@ impl Calm {
         let Some(limit) = self.is_steady(case).then(|| self.longest_wait(case)).flatten() else { return };
         let began = match &reply.work {
             Work::Fetch(ends) => {
+                let local =
+                    ends.iter().filter(|(partition, range)| self.offloaded.get(partition) <= Some(&range.start));
                 let times =
-                    ends.iter().filter_map(|(partition, end)| self.traffic.committed(*partition, call.broker, *end));
+                    local.filter_map(|(partition, range)| self.traffic.committed(*partition, call.broker, range.end));
                 let Some(committed) = times.min() else { return };
                 committed.max(reply.began)
             }
+            _ if reply.results.iter().any(|(about, _)| self.tiered(case, about).is_some()) => return,
             _ => reply.began,
         };
         out.opportunity(PROMPT_ANSWER, 1);

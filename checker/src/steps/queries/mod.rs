@@ -82,7 +82,9 @@ impl Queries {
     ) {
         let (check, partition) = match answer {
             Answer::Log(answer) => (LOG_ANSWERS, Some(answer.partition)),
-            Answer::Bounds { partition, .. } | Answer::Producers { partition, .. } => (LOG_ANSWERS, Some(*partition)),
+            Answer::Bounds { partition, .. }
+            | Answer::OutOfRange { partition, .. }
+            | Answer::Producers { partition, .. } => (LOG_ANSWERS, Some(*partition)),
             Answer::Partition(answer) => (DESCRIBED_STATE, Some(answer.partition)),
             Answer::Prescribed { .. } => (REQUEST_RULES, None),
             Answer::Access { .. } => (AUTHORIZATION, None),
@@ -126,6 +128,7 @@ impl Queries {
                 replica(*partition)?.check_bounds(call, *log_start, *high_watermark)
             }
             Answer::Producers { partition, producers } => replica(*partition)?.check_producers(ctx, call, producers),
+            Answer::OutOfRange { partition, offset } => replica(*partition)?.check_out_of_range(call, *offset),
             Answer::Partition(described) => self.check_partition(described),
             Answer::Quorum { leader, voters, .. }
                 if !self.recorded_voters.contains(voters)

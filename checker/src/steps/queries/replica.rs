@@ -36,6 +36,11 @@ impl Asked<'_> {
         self.fits(call, is_right, || format!("log start {log_start} and high watermark {high_watermark} for a fetch"))
     }
 
+    pub(super) fn check_out_of_range(&self, call: Call, offset: Offset) -> Checked {
+        let is_right = |state: &Bounds| !(state.log_start..state.high_watermark).contains(&offset);
+        self.fits(call, is_right, || format!("OFFSET_OUT_OF_RANGE for a fetch from offset {offset}"))
+    }
+
     pub(super) fn check_quorum(
         &self,
         call: Call,
@@ -92,7 +97,19 @@ impl Asked<'_> {
         if matches!(result, Err(ErrorCode::UnknownTopicOrPartition | ErrorCode::KafkaStorageError)) {
             return None;
         }
+        let is_tiered = self.lineage.store.is_used();
+        // `error-reason` judges these.
+        let is_of_store = matches!(
+            result,
+            Err(ErrorCode::UnknownServerError | ErrorCode::ReplicaNotAvailable | ErrorCode::RequestTimedOut)
+        );
+        if is_tiered && is_of_store && matches!(query, LogQuery::Time(_) | LogQuery::MaxTimestamp) {
+            return None;
+        }
         let is_right = |state: &Bounds| {
+            // A crash can bring segments back to the disk, so after a start the answer shows where it begins.
+            let shown = result.ok().flatten().filter(|_| is_tiered).map(|found| found.offset.min(state.high_watermark));
+            let state = &Bounds { offloaded: state.offloaded.or(shown), ..*state };
             let mut paths = self.replica.paths_since(call.sent);
             paths.any(|(path, horizons)| {
                 fits_log(self.lineage.log(path), horizons, state, answer, ctx.cleaned_until(partition))
@@ -141,6 +158,9 @@ fn fits_log(log: Log<'_>, horizons: Horizons, state: &Bounds, answer: &LogAnswer
     };
     match (answer.query, result.ok().flatten()) {
         (LogQuery::Earliest, found) => found.is_some_and(|found| found.offset == state.log_start),
+        (LogQuery::EarliestLocal, found) => {
+            found.map(|found| found.offset) == state.offloaded.max(Some(state.log_start))
+        }
         (LogQuery::Latest, _) if nothing.is_err() => result == nothing,
         (LogQuery::Latest, found) => {
             found.is_some_and(|found| (lowest..=highest).contains(&found.offset) && found.epoch == state.epoch)

@@ -20,6 +20,27 @@ pub struct RemovalRules {
     pub min_lag_ms: i64,
     /// `delete.retention.ms`
     pub delete_retention_ms: i64,
+    /// `None` unless the topic is tiered. The limits above then cover both tiers.
+    pub tiering: Option<Tiering>,
+}
+
+/// The settings of a tiered topic (KIP-405).
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
+pub struct Tiering {
+    /// `local.retention.ms`, if there is a limit.
+    pub local_ms: Option<i64>,
+    /// `local.retention.bytes`, likewise.
+    pub local_bytes: Option<u64>,
+    /// Closed segments must be copied.
+    pub copies: bool,
+}
+
+impl RemovalRules {
+    /// The rules by which segments leave a disk for the store.
+    pub(crate) fn local(self) -> Self {
+        let Tiering { local_ms, local_bytes, .. } = self.tiering.unwrap_or_default();
+        RemovalRules { retention_ms: local_ms, retention_bytes: local_bytes, ..self }
+    }
 }
 
 /// A segment on a disk.

@@ -3,6 +3,7 @@ use super::retention::too_early;
 use super::*;
 
 const RULES: RemovalRules = RemovalRules {
+    tiering: None,
     retention_ms: None,
     retention_bytes: None,
     is_compacted: true,

@@ -11,6 +11,9 @@ pub(crate) fn segments_deleted(source: Source<'_>, out: &mut Findings, set: &mut
     let &SegmentsDeleted { from, until, active, .. } = fact;
     out.opportunity(DELETED_SEGMENTS, 1);
     let start = set.log_of(source.node).map_or(from, |log| log.start());
+    // The facts do not say where the disk of a tiered log began when it was opened.
+    let offloaded = set.lineage.find(source.node).and_then(|replica| replica.past.bounds.latest().offloaded);
+    let start = if set.lineage.store.is_used() { offloaded.unwrap_or(from).max(start) } else { start };
     let wrong = match past_limit(source, set, until, active) {
         _ if until <= from => Some("that range is empty".to_owned()),
         _ if from > start => Some(format!("its log started at offset {start}, and older records were kept")),

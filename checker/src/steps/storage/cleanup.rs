@@ -10,7 +10,7 @@ use broker_types::Offset;
 /// A replica is an opportunity if any cleanup was due, done or not.
 pub(crate) fn check(partition: &PartitionEnd, idle: Idle, end: &EndState, ctx: &Context, out: &mut Findings) {
     let rules = ctx.rules(partition.partition).cleanup;
-    for replica in &partition.replicas {
+    for replica in partition.replicas.iter().filter(|_| !rules.is_tiered) {
         let segments = segments(replica);
         // Retention can start a new segment at any moment, so the cleaner has had time only for those before this one.
         let active = end.active_when_idle.get(&(partition.partition, replica.node));

@@ -12,7 +12,12 @@ pub(super) const IDLE: Idle = Idle { since_ms: 100_000 };
 /// The configuration of the partition.
 pub(super) fn ctx() -> Context {
     let compaction = Compaction { min_dirty_ppm: 500_000, min_lag_ms: 1000, max_lag_ms: Some(50_000) };
-    let cleanup = Cleanup { retention_ms: Some(60_000), retention_bytes: Some(1000), compaction: Some(compaction) };
+    let cleanup = Cleanup {
+        retention_ms: Some(60_000),
+        retention_bytes: Some(1000),
+        compaction: Some(compaction),
+        is_tiered: false,
+    };
     let mut ctx = Context::default();
     let rules = PartitionRules { may_be_trimmed: true, compacted: true, cleanup, ..ctx.defaults };
     ctx.partitions.insert(partition(2), rules);

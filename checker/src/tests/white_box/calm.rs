@@ -119,3 +119,28 @@ fn a_broker_that_shuts_down_may_be_fenced_only_after_its_handover() {
     };
     assert_eq!([0, 1_000_000].map(fenced_after), ["calm-cluster", ""]);
 }
+
+#[test]
+fn a_former_topic_of_the_same_name_is_a_reason_only_for_an_unknown_epoch() {
+    let violations = |(code, name): (_, &str)| {
+        let mut ctx = watch(&[]).context().clone();
+        ctx.topics.insert(broker_types::Uuid(999), name.to_owned());
+        fired(&observe(ctx, &[story(), vec![produces(code)]].concat()).finish(&EndState::default())).len()
+    };
+    let cases = [
+        (ErrorCode::UnknownLeaderEpoch, "orders"),
+        (ErrorCode::UnknownLeaderEpoch, "other"),
+        (ErrorCode::NotLeaderOrFollower, "orders"),
+    ];
+    assert_eq!(cases.map(violations), [0, 1, 1]);
+}
+
+#[test]
+fn retention_is_a_reason_for_an_offset_out_of_range_only_in_its_partition() {
+    let is_blamed = |partition| {
+        let expired = broker_types::observation::Expired { partition, until: Offset(1), decided: Default::default() };
+        let events = [story(), vec![Says(2, 0, expired.into()), produces(ErrorCode::OffsetOutOfRange)]];
+        fired(&judge(&events.concat())).contains(&"error-reason")
+    };
+    assert_eq!([data(), partition(1)].map(is_blamed), [false, true]);
+}

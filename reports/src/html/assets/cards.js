@@ -155,6 +155,8 @@ function replicaRow(replica, others, { x, y, w, h }, isNamed) {
     isTall && offsets.per > 1
       ? [words(`cells of ${offsets.per} records`, x + w, strip.y + strip.h + 10, w, 'soft small end')]
       : [];
+  if (isTall && (log.local ?? 0) > log.start)
+    scale.push(words(`on disk from ${log.local}`, x, strip.y + strip.h + 10, w, 'soft small'));
   const hint = shape(
     'title',
     {},
@@ -178,7 +180,8 @@ function logCells({ log, lost }, { from, cells, per }, { x, y, w, h }) {
       const d = `M${cell.x} ${y + 2}l${cell.width} ${h - 4}m0 ${4 - h}l${-cell.width} ${h - 4}`;
       shapes.push(shape('path', { d, class: 'removed' }));
     } else if (part && log.start < end) {
-      const look = `cell e${Math.max(0, part.epoch) % 6} ${Math.min(end, log.end) <= log.high ? 'committed' : ''}`;
+      const state = first < (log.local ?? 0) ? 'remote' : Math.min(end, log.end) <= log.high ? 'committed' : '';
+      const look = `cell e${Math.max(0, part.epoch) % 6} ${state}`;
       shapes.push(shape('rect', { ...cell, class: look }));
       if (lost.some((offset) => first <= offset && offset < end)) {
         shapes.push(shape('text', { x: left + size / 2 - 0.3, y: y + h / 2 + 4, class: 'alarm middle halo' }, '!'));
@@ -189,4 +192,37 @@ function logCells({ log, lost }, { from, cells, per }, { x, y, w, h }) {
     }
   }
   return shapes;
+}
+
+/** The height of one partition in the card of the store. */
+export const STORE_ROW = 32;
+
+/**
+ * The segments in the object store, over the whole length of their log. An unfinished copy is hollow.
+ * @param {import('./scene.js').Stored[]} store @param {Box} box @param {Replica[]} replicas
+ */
+export function storeCard(store, box, replicas) {
+  const rows = store.flatMap(({ partition, segments }, index) => {
+    const [y, width] = [20 + STORE_ROW * index, box.w - 14];
+    const parts = segments.flatMap(({ parts, isFinished }) => parts.map((part) => ({ ...part, isFinished })));
+    const first = Math.min(...parts.map(({ from }) => from));
+    const ends = replicas.filter((one) => one.partition === partition).map(({ log }) => log.end);
+    const scale = width / (Math.max(...parts.map(({ to }) => to), ...ends) - first);
+    const cells = parts.map(({ from, to, epoch, isFinished }) => {
+      const place = { x: 8 + (from - first) * scale, y: y + 1, width: Math.max(1, (to - from) * scale - 3), height: 13 };
+      const hint = shape('title', {}, `offsets ${from} to ${to - 1}, epoch ${epoch}`);
+      return shape('rect', { ...place, class: `cell e${epoch % 6} ${isFinished ? 'committed' : ''}` }, hint);
+    });
+    const track = shape('rect', { x: 7, y, width, height: 15, class: 'track' });
+    return [track, ...cells, words(storedText({ partition, segments }), 7, y + 26, box.w * 1.2, 'soft small')];
+  });
+  return card(box, 'store', words('object store', 7, 15, box.w, 'name'), ...rows);
+}
+
+/** @param {import('./scene.js').Stored} stored */
+export function storedText({ partition, segments }) {
+  const parts = segments.filter(({ isFinished }) => isFinished).flatMap(({ parts }) => parts);
+  if (!parts.length) return `${partition}: no segment`;
+  const [first, end] = [Math.min(...parts.map(({ from }) => from)), Math.max(...parts.map(({ to }) => to))];
+  return `${partition}: offsets ${first} to ${end - 1}`;
 }

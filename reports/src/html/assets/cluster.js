@@ -1,6 +1,6 @@
 /** The picture of the cluster: clients on the left, brokers in the middle, controllers on the right, and messages on their links. */
 
-import { brokerCard, clientCard, controllerCard, shape, words } from './cards.js';
+import { STORE_ROW, brokerCard, clientCard, controllerCard, shape, storeCard, storedText, words } from './cards.js';
 import { element } from './older.js';
 import { prefersStill } from './player.js';
 import { CLIENTS } from './scene.js';
@@ -87,6 +87,7 @@ export function clusterLegend() {
     element('span', {}, '(a sample, slowed down)'),
     item('committed record', cell('committed')),
     item('not yet committed', cell('')),
+    item('only in the object store', cell('remote')),
     item('removed', shape('path', { d: 'M-4-6l8 12m0-12l-8 12', class: 'removed' })),
     item('next leader epoch', shape('path', { d: 'M0-8v16', class: 'edge' })),
     element('span', {}, '! acknowledged, lost later'),
@@ -194,7 +195,7 @@ export class ClusterPicture {
 
   /** @param {Scene} scene @param {number} width */
   #drawStill(scene, width) {
-    const { clients, brokers, controllers } = scene;
+    const { clients, brokers, controllers, store = [] } = scene;
     const height = this.#arrange(scene, width);
     const links = this.#links(scene).map((link) => ({ ...link, path: route(link.a, link.b) }));
     this.linked = links.map(({ a, b }) => [a, b]);
@@ -229,6 +230,7 @@ export class ClusterPicture {
     const more = clients.length - left.length;
     const shown = new Set(replicas.map(({ partition }) => partition));
     const x = middle[0]?.x ?? 0;
+    const below = { x, y: height, w: middle[0]?.w ?? width, h: store.length && 20 + STORE_ROW * store.length };
     this.layers.still.replaceChildren(
       words(more > 0 ? `Clients (${more} more)` : 'Clients', 1, 12, x, 'soft'),
       words(shown.size === 1 ? `Brokers · ${[...shown][0]}` : 'Brokers', x, 12, (right[0]?.x ?? width) - x, 'soft'),
@@ -237,8 +239,9 @@ export class ClusterPicture {
       ...left.map((place, index) => clientCard(clients[index], place)),
       ...middle.map((place, index) => brokerCard(brokers[index], place, replicas, Math.max(0, cut(place.name) - 1))),
       ...right.map((place, index) => controllerCard(controllers[index], place)),
+      ...(store.length ? [storeCard(store, below, replicas)] : []),
     );
-    this.root.setAttribute('viewBox', `0 0 ${width} ${height}`);
+    this.root.setAttribute('viewBox', `0 0 ${width} ${height + (below.h && below.h + 2)}`);
     const roles = brokers.map((one) => {
       const parts = [
         one.process,
@@ -249,6 +252,7 @@ export class ClusterPicture {
     });
     this.root.ariaLabel = [
       ...roles,
+      ...store.map((one) => `object store: ${storedText(one)}`),
       ...controllers.map(
         (one) => `${one.name}: ${one.process === 'up' ? one.role : one.process}${one.isObserver ? ', not a voter' : ''}`,
       ),

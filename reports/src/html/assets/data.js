@@ -179,6 +179,7 @@ function describe(run, i) {
   for (const [path, values] of table.columns) {
     const value = values[row];
     if (value === -1 || path.startsWith('partition.') || path.includes('*')) continue;
+    if (path === 'id' && table.kind === 'RemoteSegmentChanged') continue;
     const name = path.replaceAll(/[_.]/g, ' ').replace(/^is /, '');
     const content = table.contents.get(path);
     if (content === 'list') {

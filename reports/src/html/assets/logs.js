@@ -48,7 +48,7 @@ function offsets(logs, span) {
   // High watermarks that are far behind are only named.
   const near = logs.map((log) => log.high).filter((high) => high > last - 60);
   // So is the end of what was deleted or compacted.
-  near.push(...logs.map((log) => Math.max(log.start, log.cleaned) - 12).filter((edge) => edge > Math.max(0, last - 150)));
+  near.push(...logs.map((log) => Math.max(log.start, log.cleaned, log.local ?? 0) - 12).filter((edge) => edge > Math.max(0, last - 150)));
   const first = Math.min(last, ...near, ...logs.map((log) => log.end));
   const size = span || 40 * 2 ** Math.ceil(Math.log2(Math.max(40, 1.3 * (last - first + 8)) / 40));
   const step = Math.max(1, Math.floor(size / 5));
@@ -116,14 +116,15 @@ function drawCleanup({ context, x, view }, log, top, size) {
     label(context, `deleted below ${log.start}`, x(view.from) + 6, top + 13, room, palette.soft);
   }
   const from = Math.max(log.start, view.from);
-  if (log.cleaned <= from) return;
-  const [left, right] = [x(from), x(log.cleaned) - 1];
+  const [until, what] = log.local > from ? [log.local, 'only in the store'] : [log.cleaned, 'compacted'];
+  if (until <= from) return;
+  const [left, right] = [x(from), x(until) - 1];
   context.fillStyle = palette.card;
   context.fillRect(left, top + size - 13, right - left, 12);
   context.fillStyle = palette.ink;
   context.fillRect(left, top + size - 1, right - left, 2);
   context.fillRect(right - 2, top + size - 13, 2, 12);
-  label(context, `compacted below ${log.cleaned}`, left + 6, top + size - 7, right - left - 12, palette.ink);
+  label(context, `${what} below ${until}`, left + 6, top + size - 7, right - left - 12, palette.ink);
 }
 
 /** Consumers can read up to here. */

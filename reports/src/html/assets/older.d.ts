@@ -26,6 +26,8 @@ export interface Log {
   end: number;
   high: number;
   cleaned: number;
+  /** The records below this offset are only in the object store. */
+  local?: number;
   parts: { from: number; to: number; epoch: number }[];
   removed: { from: number; to: number } | null;
 }
@@ -52,9 +54,16 @@ export class Run {
   traffic: Run;
   get(event: number, field: string): number;
   text(event: number, field: string): string;
+  partition(event: number): number;
   partitionList(event: number, field: string): number[];
 }
+export interface Segment {
+  parts: Log['parts'];
+  isFinished: boolean;
+}
+
 export interface State {
+  store: Map<number, Segment>;
   replicas: Map<number, Log>;
   assigned: number[];
   isr: number[];

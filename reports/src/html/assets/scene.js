@@ -13,8 +13,9 @@ import { countWhile } from './pace.js';
  * @typedef {{ name: string, process: Process, standing: Standing, replicas: Replica[] }} Broker
  * @typedef {{ name: string, process: Process, role: string, epoch: number, isObserver: boolean }} Controller
  * @typedef {{ name: string, process: Process, partitions: string[] }} Client
+ * @typedef {{ partition: string, segments: import('./older.js').Segment[] }} Stored
  * @typedef {{ from: string, to: string, isCut: boolean }} BadLink
- * @typedef {{ brokers: Broker[], controllers: Controller[], clients: Client[], links: BadLink[], showsAll: boolean }} Scene
+ * @typedef {{ brokers: Broker[], controllers: Controller[], clients: Client[], links: BadLink[], showsAll: boolean, store?: Stored[] }} Scene
  * @typedef {{ from: string, to: string, kind: string, isResponse: boolean, isLost: boolean }} Flow
  * @typedef {Flow & { share: number }} Flight
  */
@@ -100,6 +101,9 @@ export class Scenes {
     /** @type {(Flow & { at: number, until: number })[]} */
     this.messages = [];
     this.brokers = run.nodes.map(({ name }) => name).filter((name) => name.startsWith('broker'));
+    /** The partitions that ever have a segment in the object store. @type {Set<string>} */
+    this.tiered = new Set();
+    eachEvent(run, ['RemoteSegmentChanged'], (event) => this.tiered.add(run.partitions[run.partition(event)].name));
     this.#readNodes();
     this.#readClients();
     /** When each client sent its first message. The runner's own client is left out. @type {Map<string, number>} */
@@ -201,6 +205,9 @@ export class Scenes {
     return {
       links,
       showsAll: this.showsAll,
+      store: this.histories
+        .filter(([partition]) => this.tiered.has(partition))
+        .map(([partition, history]) => ({ partition, segments: [...history.at(time).store.values()] })),
       brokers: this.brokers.map((name) => ({
         name,
         process: process(name),

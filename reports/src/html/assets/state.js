@@ -16,6 +16,8 @@ class State {
     this.acknowledged = -1;
     /** The last stable offset that a consumer got. */
     this.stable = -1;
+    /** The segments in the object store, by id. */
+    this.store = new Map();
     /** Transaction markers by offset. */
     this.markers = new Map();
     /** What each node last reported: `facts.get(node).get('Log end')` is `{ value, at }`. */
@@ -28,6 +30,7 @@ class State {
       [...this.replicas].map(([node, log]) => [node, { ...log, parts: log.parts.map((part) => ({ ...part })) }]),
     );
     copy.down = new Set(this.down);
+    copy.store = new Map(this.store);
     copy.markers = new Map(this.markers);
     copy.facts = new Map([...this.facts].map(([node, facts]) => [node, new Map(facts)]));
     return copy;
@@ -62,6 +65,7 @@ function cut(log, to) {
   if (last) last.to = Math.min(last.to, to);
   log.end = to;
   log.cleaned = Math.min(log.cleaned, to);
+  log.local &&= Math.min(log.local, to);
 }
 
 function append(log, from, to, epoch) {
@@ -72,6 +76,12 @@ function append(log, from, to, epoch) {
   if (!log.removed) return;
   log.removed.from = to;
   if (to >= log.removed.to) log.removed = null;
+}
+
+/** The parts of a log, from an event that has the starts of its epochs and its end. */
+function epochParts(run, i) {
+  const starts = run.list(i, 'epochs.*.1');
+  return run.list(i, 'epochs.*.0').map((epoch, at) => ({ epoch, from: starts[at], to: starts[at + 1] ?? run.get(i, 'end') }));
 }
 
 /** How each kind of event changes the state. */
@@ -105,6 +115,20 @@ const CHANGES = {
   LogStart(state, run, i, node, at) {
     state.log(node).start = run.get(i, 'log_start');
     state.set(node, 'Log start', run.get(i, 'log_start'), at);
+  },
+  Offloaded(state, run, i, node, at) {
+    state.log(node).local = run.get(i, 'until');
+    state.set(node, 'Local start', run.get(i, 'until'), at);
+  },
+  LogRebuilt(state, run, i, node, at) {
+    const [parts, end] = [epochParts(run, i), run.get(i, 'end')];
+    Object.assign(state.log(node), { parts, start: parts[0]?.from ?? end, local: end, end, high: end, removed: null });
+    for (const name of ['Local start', 'Log end']) state.set(node, name, end, at);
+  },
+  RemoteSegmentChanged(state, run, i) {
+    const [id, now] = [run.get(i, 'id'), run.text(i, 'state')];
+    if (now.startsWith('Delete')) state.store.delete(id);
+    else state.store.set(id, { parts: epochParts(run, i), isFinished: now === 'CopyFinished' });
   },
   LogLoaded(state, run, i, node, at) {
     const log = state.log(node);

@@ -381,6 +381,7 @@ impl Deriver {
     /// The log starts at `start` or later. `former` is the log before its first segments were deleted.
     pub(super) fn move_start(&mut self, key: &Key, start: Offset, former: Option<&Log>) {
         let (node, partition) = (key.0, self.replica(key).partition);
+        let is_tiered = self.shared.allow_tiered_expiry(partition, start, former.is_none());
         if start <= self.replica(key).start {
             return;
         }
@@ -389,8 +390,10 @@ impl Deriver {
         // Above that, a follower is truncating, or has a high watermark that no message has shown. Neither excuses a missing record.
         let is_committed =
             matches!(self.replicas[key].role, Role::Leader(_)) || self.committed.get(&partition) >= Some(&start);
-        let has_expired =
-            partition != TopicIdPartition::METADATA && is_committed && self.shared.judge(is_requested) == Some(false);
+        let has_expired = !is_tiered
+            && partition != TopicIdPartition::METADATA
+            && is_committed
+            && self.shared.judge(is_requested) == Some(false);
         // A replica deletes only committed records by itself.
         if has_expired || matches!(self.replica(key).role, Role::Leader(_)) {
             self.raise_high_watermark(key, start);

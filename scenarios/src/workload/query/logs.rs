@@ -75,8 +75,8 @@ impl Target {
                 LogQuery::Time(time) => time,
                 LogQuery::Latest => -1,
                 LogQuery::MaxTimestamp => -3,
-                // Without tiered storage, the earliest local offset is the earliest one.
-                _ => caller.pick(&[-2, -4])?,
+                LogQuery::EarliestLocal => -4,
+                _ => -2,
             };
             let part = ListOffsetsPartition { partition, current_leader_epoch: current_epoch, timestamp };
             let body = ListOffsetsRequest::one(-1, read_committed.into(), self.topic.clone(), part);
@@ -123,7 +123,14 @@ pub(super) async fn ends(caller: &mut Caller) -> Option<()> {
     let epoch = target.epoch.0;
     let current = from_leader_epoch(caller.pick(&[-1, -1, epoch, epoch, epoch, epoch - 1, epoch + 1])?);
     let older = LogQuery::EndOfEpoch(LeaderEpoch(caller.below(epoch as usize + 1) as i32));
-    let query = caller.pick(&[LogQuery::Earliest, LogQuery::Latest, LogQuery::Latest, older, older])?;
+    let query = caller.pick(&[
+        LogQuery::Earliest,
+        LogQuery::EarliestLocal,
+        LogQuery::Latest,
+        LogQuery::Latest,
+        older,
+        older,
+    ])?;
     target.query(caller, current, query, Vec::new()).await.map(drop)
 }
 

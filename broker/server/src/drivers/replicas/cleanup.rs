@@ -79,7 +79,7 @@ impl Replicas {
         all
     }
 
-    fn decided(&self) -> Decided {
+    pub(super) fn decided(&self) -> Decided {
         Decided { wall_ms: self.node.env.wall().0, metadata_end: self.image.end().offset }
     }
 

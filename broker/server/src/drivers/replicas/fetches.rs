@@ -96,7 +96,7 @@ impl Replicas {
         let fetch = &waiting.fetch;
         let mut answers = Vec::with_capacity(fetch.partitions.len());
         let mut bytes = 0_usize;
-        let mut answer_now = now >= fetch.deadline;
+        let (mut answer_now, mut awaits_store) = (false, false);
         for (index, wanted) in fetch.partitions.iter().enumerate() {
             let is_current = |found: &Found| Some(found.last_move) == self.partitions.last_move(wanted.partition);
             let known = waiting.found.get(index).copied().flatten().filter(is_current);
@@ -105,7 +105,7 @@ impl Replicas {
                 None => self.read(&waiting, wanted),
             };
             let mut data = storage::Read::Ready(Vec::new());
-            let mut aborted = None;
+            let (mut aborted, mut remote) = (None, None);
             let left = fetch.max_bytes.saturating_sub(bytes);
             let has_records = matches!(read, Ok(Read::Records { from, up_to, .. }) if from < up_to);
             let follower = fetch.replica.filter(|_| has_records);
@@ -114,6 +114,19 @@ impl Replicas {
                 // It is read again when the fetch has waited long enough.
                 Ok(_) if traffic == Some(Traffic::CatchingUp) && self.is_over_leader_rate(now) => {
                     self.node.observe(Observation::Mark(Mark::ReplicationThrottled));
+                }
+                Ok(Read::Records { from, up_to, .. })
+                    if from < up_to && fetch.replica.is_none() && self.is_remote(wanted.partition, from) =>
+                {
+                    let space = if bytes == 0 { usize::MAX } else { left.min(wanted.max_bytes) };
+                    match self.read_remotely(fetch, wanted, from..up_to, space) {
+                        None => awaits_store = true,
+                        Some(Ok(records)) => {
+                            bytes += records.bytes.len();
+                            (remote, answer_now) = (Some(Box::new(records)), true);
+                        }
+                        Some(Err(error)) => (read, answer_now) = (Err(error), true),
+                    }
                 }
                 Ok(Read::Records { from, up_to, .. }) if from < up_to && (left > 0 || bytes == 0) => {
                     let max_bytes = wanted.max_bytes.min(left);
@@ -137,9 +150,20 @@ impl Replicas {
                 Err(_) if self.partitions.is_away(wanted.partition) => {}
                 Ok(Read::Diverging { .. } | Read::Nearby { .. }) | Err(_) => answer_now = true,
             }
-            answers.push(FetchAnswer { partition: wanted.partition, read, data, aborted, traffic });
+            answers.push(FetchAnswer { partition: wanted.partition, read, data, aborted, remote, traffic });
         }
-        if answer_now || bytes >= fetch.min_bytes || !self.waiting.has_room(fetch.partitions.len()) {
+        if awaits_store && !waiting.has_waited {
+            // As in Kafka, this limit replaces that of the request.
+            let wait = crate::drivers::remote::setting(&self.node, "remote.fetch.max.wait.ms");
+            waiting.fetch.deadline = now + std::time::Duration::from_millis(wait.unsigned_abs());
+            waiting.fetch.min_bytes = waiting.fetch.min_bytes.max(1);
+        }
+        let fetch = &waiting.fetch;
+        if answer_now
+            || now >= fetch.deadline
+            || bytes >= fetch.min_bytes
+            || !self.waiting.has_room(fetch.partitions.len())
+        {
             self.rest_idle_partitions(&waiting, &answers);
             let _ = waiting.reply.send(answers);
             return;
@@ -173,6 +197,10 @@ impl Replicas {
         waiting.found = found.collect();
         waiting.has_waited = true;
         self.waiting.park(waiting, watches);
+    }
+
+    fn is_remote(&self, partition: TopicIdPartition, offset: Offset) -> bool {
+        self.partitions.get(partition).is_some_and(|hosted| offset < hosted.replica.log().local_start())
     }
 
     fn leader_traffic(&self, partition: TopicIdPartition, follower: BrokerId) -> Option<Traffic> {

@@ -6,6 +6,7 @@
 
 mod moving;
 mod opening;
+mod tiers;
 
 pub(super) use moving::{Copying, Moved};
 
@@ -17,16 +18,17 @@ use crate::log_dirs::Opened;
 use crate::node::Node;
 use crate::race::{First, race};
 use crate::storage::{
-    CleanShutdown, CleanedSegment, Flushed, LogDir, OpenLog, RemovedSegments, StorageError, Swap,
-    remove_producer_snapshots_below, remove_retired,
+    CleanShutdown, CleanedSegment, Flushed, LogDir, OpenLog, RemovedSegments, StorageError, Swap, prefix_file,
+    remove_producer_snapshots_below, remove_retired, write_whole,
 };
+use broker_core::log::remote::Prefix;
 use broker_core::metadata::MetadataImage;
-use broker_core::partition::{Input, Output};
+use broker_core::partition::{FetchPosition, Input, Output};
 use broker_types::lean::LeanCollect;
 use broker_types::observation::Decided;
 use broker_types::observation::ReplicaRemoved;
 use broker_types::planted::{Bug, planted};
-use broker_types::{Offset, TopicId, TopicIdPartition, TopicPartition};
+use broker_types::{ErrorCode, LeaderEpoch, Offset, TopicId, TopicIdPartition, TopicPartition};
 use std::collections::BTreeMap;
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -82,6 +84,20 @@ pub(super) enum Done {
     Cleaning(Ticket, Progress),
     /// The copy with this number has come so far.
     Moving(TopicIdPartition, u64, Moved),
+    /// See [`Input::Prefix`].
+    Prefix(TopicIdPartition, FetchPosition, Option<Box<Prefix>>),
+    RemoteRead(Box<(ReadKey, Result<crate::remote::Records, ErrorCode>)>),
+}
+
+/// Identifies a read of the object store.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) struct ReadKey {
+    pub(super) partition: TopicIdPartition,
+    /// Of the log. With another one, it can have other records.
+    pub(super) last_epoch: Option<LeaderEpoch>,
+    pub(super) from: Offset,
+    pub(super) max_bytes: usize,
+    pub(super) read_committed: bool,
 }
 
 /// A replica that can go on.
@@ -188,12 +204,15 @@ impl Files {
     }
 
     /// Writes the new start of a log, then deletes the segments below it.
-    pub(super) fn move_log_start(&mut self, hosted: &Hosted, removed: RemovedSegments) {
+    pub(super) fn move_log_start(&mut self, hosted: &Hosted, removed: RemovedSegments, prefix: Option<Prefix>) {
         let (tools, name, to) = (self.tools(hosted.directory), hosted.name.clone(), hosted.log.log_start());
         let (dir, first) = (hosted.log.dir().to_owned(), hosted.log.first_base());
         let listing = removed.start().map(|_| hosted.log.listing());
         self.jobs.start(&hosted.name, hosted.directory, async move {
             hosted::keep_producers(&tools.node.env, &dir, &removed, first).await?;
+            if let Some(prefix) = prefix {
+                prefix_file::save(tools.node.env.disk(), &dir, &prefix).await?;
+            }
             tools.checkpoints.write(vec![(OffsetFile::LogStarts, name.clone(), Some(to))]).await?;
             tools.remove_later(&name, removed.retire().await?);
             if let Some(listing) = listing {
@@ -307,11 +326,12 @@ impl Files {
             self.jobs.start(&hosted.name.clone(), index, async move {
                 let _place = syncing.acquire().await;
                 let (name, offsets) = (hosted.name.clone(), *hosted.replica.log().offsets());
+                let local_start = hosted.log.log_start();
                 let recovery_point = hosted.close(&env).await?;
                 let changes = [
                     (OffsetFile::RecoveryPoints, name.clone(), Some(recovery_point)),
                     (OffsetFile::HighWatermarks, name.clone(), Some(offsets.high_watermark)),
-                    (OffsetFile::LogStarts, name, Some(offsets.log_start)),
+                    (OffsetFile::LogStarts, name, Some(local_start)),
                 ];
                 let _ = closed.send((index, changes)).await;
                 Ok(())
@@ -369,21 +389,16 @@ impl Tools {
                 hosted.truncate_to(env, to).await?;
                 input = (hosted.log.log_end() < to).then(|| Input::TruncatedFurther { to: hosted.log.log_end() });
             }
-            Output::TruncateFullyAndStartAt { offset } => {
-                self.checkpoints
-                    .write(vec![(OffsetFile::RecoveryPoints, hosted.name.clone(), Some(Offset::ZERO))])
-                    .await?;
-                // First, so that recovery completes what a failure interrupts. Otherwise a part of the former log would remain.
-                if offset > hosted.log.log_end() {
-                    self.checkpoints.write(vec![(OffsetFile::LogStarts, hosted.name.clone(), Some(offset))]).await?;
+            Output::TruncateFullyAndStartAt { offset } => match hosted.take_new_prefix(offset) {
+                None => self.restart(&mut hosted, offset).await?,
+                Some(prefix) => {
+                    let prefix = Prefix { producers: hosted.replica.log().producers().clone(), ..prefix };
+                    write_whole(env.disk(), &hosted.log.dir().join(prefix_file::PENDING), prefix_file::encode(&prefix))
+                        .await?;
+                    Box::pin(self.rebuild(partition, &mut hosted, &prefix)).await?;
+                    hosted.show_state(&self.node, partition);
                 }
-                hosted.truncate_fully(env, offset).await?;
-                let offsets = [
-                    (OffsetFile::LogStarts, hosted.name.clone(), Some(offset)),
-                    (OffsetFile::RecoveryPoints, hosted.name.clone(), Some(hosted.log.recovery_point())),
-                ];
-                self.checkpoints.write(offsets.into()).await?;
-            }
+            },
             Output::ReloadProducers { up_to } => {
                 let mut producers = hosted::producers(env, &hosted, up_to).await?;
                 hosted::restore_idle_times(
@@ -400,6 +415,21 @@ impl Tools {
         self.limit_cleaned(&mut hosted).await?;
         self.ready(Ready { partition, job, hosted, outputs, input }).await;
         Ok(())
+    }
+
+    /// Removes all local records. The log continues at `offset`.
+    async fn restart(&self, hosted: &mut Hosted, offset: Offset) -> Result<(), StorageError> {
+        self.checkpoints.write(vec![(OffsetFile::RecoveryPoints, hosted.name.clone(), Some(Offset::ZERO))]).await?;
+        // First, so that recovery completes what a failure interrupts. Otherwise a part of the former log would remain.
+        if offset > hosted.log.log_end() {
+            self.checkpoints.write(vec![(OffsetFile::LogStarts, hosted.name.clone(), Some(offset))]).await?;
+        }
+        hosted.truncate_fully(&self.node.env, offset).await?;
+        let offsets = [
+            (OffsetFile::LogStarts, hosted.name.clone(), Some(offset)),
+            (OffsetFile::RecoveryPoints, hosted.name.clone(), Some(hosted.log.recovery_point())),
+        ];
+        self.checkpoints.write(offsets.into()).await
     }
 
     /// Lowers the cleaner's checkpoint to the end of a log. Otherwise the next records would count as clean (KAFKA-3330).

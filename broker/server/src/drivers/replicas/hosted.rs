@@ -3,19 +3,21 @@
 use crate::drivers::checks::Checks;
 use crate::storage::{
     Checksums, EpochEntry, Flush, Flushed, Listing, Log, LogBatch, LogConfig, OpenLog, ProducerSnapshotEntry, Recovery,
-    StorageError, list_producer_snapshots, read_epoch_checkpoint, remove_producer_snapshots_beyond,
+    StorageError, entry, list_producer_snapshots, prefix_file, read_epoch_checkpoint, remove_producer_snapshots_beyond,
     thin_producer_snapshots, write_epoch_checkpoint, write_producer_snapshot,
 };
 use broker_core::log::{LeaderEpochCache, RecoveredLog};
 use broker_core::partition::{BatchId, Input, PartitionMetadata, Reach, Replica, ReplicaConfig};
 use broker_env::SharedEnv;
 use broker_types::observation::{LogLoaded, ProducerEntry, ReplicaState};
+use broker_types::planted::{Bug, planted};
 use broker_types::{AbortedTransaction, BatchSummary, LeaderEpoch, MonoTime, Observation, Offset, TopicPartition};
 use broker_wire::record_batch::RecordBatch;
 use std::collections::VecDeque;
 use std::path::{Path, PathBuf};
 
 mod idle;
+mod prefix;
 #[cfg(test)]
 mod properties;
 mod rebuild;
@@ -23,8 +25,7 @@ mod rebuild;
 mod tests;
 
 pub(super) use idle::restore_idle_times;
-use rebuild::{entry, replay_producers};
-pub(super) use rebuild::{keep_producers, producers};
+pub(super) use rebuild::{keep_producers, producers, replay_producers};
 
 /// Name of the epoch checkpoint in a partition's directory.
 const EPOCHS: &str = "leader-epoch-checkpoint";
@@ -65,6 +66,8 @@ pub(super) struct Hosted {
     rolled: bool,
     /// The contents of the epoch checkpoint, as soon as no save is running.
     saved_epochs: Vec<EpochEntry>,
+    /// The offsets in the file `remote-prefix`, as soon as no job is running.
+    saved_prefix: Option<std::ops::Range<Offset>>,
 }
 
 pub(super) struct Frozen {
@@ -170,7 +173,7 @@ pub(super) async fn open(
     // an earlier release synced a snapshot before the batches below it.
     remove_producer_snapshots_beyond(disk, dir, loaded.log_end).await?;
     let (mut producers, aborted) =
-        replay_producers(env, &log, loaded.log_end, high_watermark, loaded.recovered_from).await?;
+        replay_producers(env, &log.view(), loaded.log_end, high_watermark, loaded.recovered_from).await?;
     log.restore_aborted(aborted).await?;
     log.listing().write(disk, &|base| loaded.recovered_from.is_some_and(|from| base >= from)).await?;
     restore_idle_times(disk, dir, &mut producers, uptime_ms).await?;
@@ -183,10 +186,20 @@ pub(super) async fn open(
         producers,
     };
     let partition = config.partition;
-    let replica = Replica::new(config, found, now);
+    let mut replica = Replica::new(config, found, now);
+    let remote = match prefix_file::read(&**env, &dir.join(prefix_file::CURRENT)).await {
+        Err(StorageError::Corrupt { path, .. }) if !must_be_whole => {
+            crate::storage::remove_durably(disk, &path).await.map(|()| None)
+        }
+        read => read,
+    }?;
+    // Otherwise the log start has passed it.
+    if let Some(remote) = remote.as_ref().filter(|remote| loaded.log_start <= remote.end && !planted(Bug::D09)) {
+        replica = replica.with_remote(&remote.epochs);
+    }
     let fact = Observation::LogLoaded(LogLoaded {
         partition,
-        log_start: loaded.log_start,
+        log_start: replica.log().offsets().log_start,
         log_end: loaded.log_end,
         high_watermark: replica.log().offsets().high_watermark,
         truncated_bytes: loaded.truncated_bytes,
@@ -213,6 +226,7 @@ pub(super) async fn open(
         flush_to: Offset::ZERO,
         rolled: false,
         saved_epochs,
+        saved_prefix: remote.as_ref().and_then(prefix::offsets_of),
     };
     Ok((hosted, fact))
 }
@@ -343,6 +357,9 @@ impl Hosted {
         if let Some(save) = self.save() {
             let flushed = save.run(env).await?;
             self.saved(flushed);
+        }
+        if let Some(prefix) = self.take_changed_prefix(self.log.log_start()) {
+            prefix_file::save(env.disk(), self.log.dir(), &prefix).await?;
         }
         self.log.close_listed().await
     }

@@ -57,7 +57,9 @@ pub(super) fn log_config(image: &MetadataImage, config: &Config, topic: &TopicNa
     }
 }
 
-/// What may be removed from the logs of a topic.
+const TIERED: &str = "remote.storage.enable";
+
+/// What may be removed from the logs of a topic. A tiered one has [`Tiering`] instead.
 #[derive(Clone, Copy)]
 pub(super) struct Policy {
     pub(super) retention: Retention,
@@ -66,7 +68,9 @@ pub(super) struct Policy {
 
 pub(super) fn policy(image: &MetadataImage, config: &Config, topic: &TopicName) -> Policy {
     let configs = TopicConfigs::new(image, topic, config.node_id, &config.given);
-    let limit = |key| Some(configs.number(key)).filter(|limit| *limit >= 0 && configs.has_policy("delete"));
+    if configs.is_on(TIERED) {
+        return Policy { retention: Retention::default(), compaction: None };
+    }
     let compaction = || Compaction {
         min_dirty_ppm: millionths(&configs.text("min.cleanable.dirty.ratio")),
         min_lag_ms: configs.number("min.compaction.lag.ms"),
@@ -74,9 +78,38 @@ pub(super) fn policy(image: &MetadataImage, config: &Config, topic: &TopicName) 
         delete_retention_ms: configs.number("delete.retention.ms"),
     };
     Policy {
-        retention: Retention { ms: limit("retention.ms"), bytes: limit("retention.bytes").map(not_negative) },
+        retention: retention(configs, ["retention.ms", "retention.bytes"]),
         compaction: configs.has_policy("compact").then(compaction),
     }
+}
+
+fn retention(configs: TopicConfigs<'_>, keys: [&str; 2]) -> Retention {
+    let deletes = |key: &str| key.starts_with("local.") || configs.has_policy("delete");
+    let [ms, bytes] = keys.map(|key| Some(configs.number(key)).filter(|limit| *limit >= 0 && deletes(key)));
+    Retention { ms, bytes: bytes.map(not_negative) }
+}
+
+#[derive(Clone, Copy)]
+pub(super) struct Tiering {
+    pub(super) copies: bool,
+    /// Of both tiers together.
+    pub(super) total: Retention,
+    pub(super) local: Retention,
+}
+
+pub(super) fn tiering(image: &MetadataImage, config: &Config, topic: &TopicName) -> Option<Tiering> {
+    const LIKE_TOTAL: i64 = -2;
+    let configs =
+        Some(TopicConfigs::new(image, topic, config.node_id, &config.given)).filter(|configs| configs.is_on(TIERED))?;
+    let keys = [["retention.ms", "local.retention.ms"], ["retention.bytes", "local.retention.bytes"]];
+    Some(Tiering {
+        copies: !configs.is_on("remote.log.copy.disable"),
+        total: retention(configs, keys.map(|[total, _]| total)),
+        local: retention(
+            configs,
+            keys.map(|[total, local]| if configs.number(local) == LIKE_TOTAL { total } else { local }),
+        ),
+    })
 }
 
 /// How long the files of deleted segments stay.

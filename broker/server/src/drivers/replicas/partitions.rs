@@ -6,10 +6,11 @@ use super::files::{Done, Files, Ready};
 use super::hosted::{CleaningState, Hosted};
 use super::metadata;
 use crate::drivers::checkpoints::OffsetFile;
-use crate::mailbox::replicas::{LogStats, ProducerCounts};
+use crate::mailbox::replicas::{LogStats, ProducerCounts, RemoteStats};
 use crate::node::Node;
+use crate::remote::Source;
 use crate::storage::{self, AbortedSearch, CleanedSegment, Flushed, LogBatch, TimeSearch};
-use broker_core::log::ProducerSnapshotRow;
+use broker_core::log::{ProducerSnapshotRow, SegmentFacts};
 use broker_core::metadata::MetadataImage;
 use broker_core::partition::{BatchId, FollowerFetch, Input, Leadership, Output, PartitionMetadata, Reach};
 use broker_env::watch;
@@ -187,7 +188,11 @@ impl Partitions {
         if let Some(frozen) = &mut hosted.frozen
             && matches!(
                 input,
-                Input::Produce(_) | Input::FetchResponse(_) | Input::LeaderOffsets { .. } | Input::Metadata(_)
+                Input::Produce(_)
+                    | Input::FetchResponse(_)
+                    | Input::LeaderOffsets { .. }
+                    | Input::Metadata(_)
+                    | Input::Prefix { .. }
             )
         {
             frozen.inputs.push(input);
@@ -283,11 +288,24 @@ impl Partitions {
             partition: hosted.name.clone(),
             bytes: hosted.log.size(),
             segments: hosted.log.segment_count(),
-            log_start: hosted.log.log_start(),
+            log_start: hosted.replica.log().offsets().log_start,
+            remote: self.remote_stats(hosted),
             log_end: hosted.log.log_end(),
             is_uncleanable: matches!(hosted.cleaning, CleaningState::Uncleanable),
         };
         self.hosted.values().map(stats).collect()
+    }
+
+    fn remote_stats(&self, hosted: &Hosted) -> Option<RemoteStats> {
+        metadata::tiering(&self.node.image(), &self.node.config, &hosted.name.topic)?;
+        let remote = &self.node.remote.catalog.log(hosted.replica.config().partition);
+        let tiers = broker_core::log::remote::Tiers { log: hosted.replica.log(), local: &hosted.log.facts(), remote };
+        Some(RemoteStats {
+            bytes: remote.segments().map(|segment| segment.bytes).sum(),
+            segments: remote.segments().count(),
+            uncopied_bytes: tiers.uncopied().map(|segment| segment.bytes).sum(),
+            uncopied_segments: tiers.uncopied().count(),
+        })
     }
 
     pub(super) fn read(
@@ -370,9 +388,8 @@ impl Partitions {
                 hosted.take_batch(batch);
             }
             Output::LogStartMoved { to } => {
-                if hosted.log.advance_log_start(to) {
-                    self.remove_segments(partition, true);
-                }
+                let has_moved = hosted.log.advance_log_start(to);
+                self.remove_segments(partition, has_moved);
             }
             Output::CheckpointEpochs => self.files.save(partition, hosted),
             Output::Flush { to } => {
@@ -406,8 +423,30 @@ impl Partitions {
             let (until, active) = (log.first_base(), log.active_base());
             self.node.observe(SegmentsDeleted { partition, from, until, active }.into());
         }
-        if has_moved || removed.start().is_some() {
-            self.files.move_log_start(hosted, removed);
+        let prefix = hosted.take_changed_prefix(hosted.log.log_start());
+        if has_moved || removed.start().is_some() || prefix.is_some() {
+            self.files.move_log_start(hosted, removed, prefix);
+        }
+    }
+
+    /// Deletes the segments below `until`, which are in the object store.
+    pub(super) fn offload(&mut self, partition: TopicIdPartition, until: Offset) {
+        let Some(hosted) = self.hosted.get_mut(&partition) else { return };
+        hosted.log.advance_log_start(until);
+        let (removed, prefix) = (hosted.log.remove_segments_below_start(), hosted.take_changed_prefix(until));
+        self.files.move_log_start(hosted, removed, prefix);
+    }
+
+    /// See [`Files::prepare_copy`].
+    pub(super) fn prepare_copy(
+        &mut self,
+        partition: TopicIdPartition,
+        epoch: LeaderEpoch,
+        segment: SegmentFacts,
+        reply: oneshot::Sender<Result<Source, storage::StorageError>>,
+    ) {
+        if let Some(hosted) = self.hosted.get(&partition).filter(|hosted| hosted.frozen.is_none()) {
+            self.files.prepare_copy(hosted, epoch, segment, reply);
         }
     }
 

@@ -19,6 +19,7 @@ use crate::storage::batch_scan::ScanError;
 use crate::storage::checksums::{CHECKSUMS, Checksums, Finished};
 use crate::storage::error::{Doing, StorageError};
 use crate::storage::offset_index::relative;
+use crate::storage::prefix_file;
 use crate::storage::segment::{
     FILES, INDEX, Indexed, LOG, Segment, TIME_INDEX, TXN_INDEX, file_name, parse_file_name, remove_files,
 };
@@ -34,7 +35,8 @@ use std::path::Path;
 /// Suffixes of files that an interrupted operation left behind.
 const LEFTOVERS: [&str; 4] = [TEMPORARY, DELETED, CLEANED, SWAP];
 /// The files of a log that are not named after an offset.
-const SMALL_FILES: [&str; 3] = ["leader-epoch-checkpoint", "quorum-state", CHECKSUMS];
+const SMALL_FILES: [&str; 5] =
+    ["leader-epoch-checkpoint", "quorum-state", CHECKSUMS, prefix_file::CURRENT, prefix_file::PENDING];
 
 pub(super) struct Loaded {
     /// Never empty.

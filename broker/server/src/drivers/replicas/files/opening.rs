@@ -5,7 +5,7 @@ use crate::drivers::checkpoints::OffsetFile;
 use crate::drivers::replicas::hosted::{self, Hosted, Known};
 use crate::drivers::replicas::metadata;
 use crate::log_dirs::LogDirs;
-use crate::storage::{LogDirContents, OpenLog, PartitionDir, StorageError, read_whole, remove_durably};
+use crate::storage::{LogDirContents, OpenLog, PartitionDir, StorageError, prefix_file, read_whole, remove_durably};
 use broker_core::partition::{Output, ReplicaConfig};
 use broker_types::observation::ReplicaDamaged;
 use broker_types::planted::{Bug, planted};
@@ -191,11 +191,21 @@ impl Tools {
             producer_id_expiration: settings.producer_id_expiration,
             ..ReplicaConfig::new(node.config.node_id, partition)
         };
+        if !settings.remote_storage && metadata::tiering(&node.image(), &node.config, &name.topic).is_some() {
+            tracing::error!("{name} is neither copied nor deleted: {}", crate::remote::RemoteError::NoStore);
+        }
         let log_config = metadata::log_config(&node.image(), &node.config, &name.topic);
         let known =
             Known { high_watermark: found.high_watermark, uptime_ms: node.uptime.ms(node.env.mono()), must_be_whole };
-        let (mut hosted, fact) =
-            hosted::open(&node.env, &path, name.clone(), config, log_config, found.opening, known).await?;
+        let open =
+            |opening, known| hosted::open(&node.env, &path, name.clone(), config.clone(), log_config, opening, known);
+        let mut opening = found.opening;
+        if let Some(prefix) = prefix_file::read(&*node.env, &path.join(prefix_file::PENDING)).await? {
+            let (mut former, _) = Box::pin(open(opening, Known { must_be_whole: false, ..known })).await?;
+            Box::pin(self.rebuild(partition, &mut former, &prefix)).await?;
+            opening = OpenLog { log_start: prefix.end, ..OpenLog::default() };
+        }
+        let (mut hosted, fact) = open(opening, known).await?;
         (hosted.cleaned, hosted.directory) = (found.cleaned, self.index);
         self.limit_cleaned(&mut hosted).await?;
         Ok((hosted, fact))

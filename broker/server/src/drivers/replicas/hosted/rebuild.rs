@@ -5,10 +5,10 @@
 
 use super::Hosted;
 use crate::storage::{
-    Log, ProducerSnapshotEntry, RemovedSegments, StorageError, list_producer_snapshots, read_producer_snapshot,
-    remove_producer_snapshots_below, write_producer_snapshot,
+    LogView, ProducerSnapshotEntry, RemovedSegments, StorageError, entry, list_producer_snapshots,
+    read_producer_snapshot, remove_producer_snapshots_below, row, write_producer_snapshot,
 };
-use broker_core::log::{ProducerSnapshotRow, ProducerState};
+use broker_core::log::ProducerState;
 use broker_env::SharedEnv;
 use broker_types::{AbortedTransaction, Offset};
 use std::path::Path;
@@ -20,18 +20,18 @@ pub(in crate::drivers::replicas) async fn producers(
     up_to: Offset,
 ) -> Result<ProducerState, StorageError> {
     let high_watermark = hosted.replica.log().offsets().high_watermark;
-    replay_producers(env, &hosted.log, up_to, high_watermark, None).await.map(|(producers, _)| producers)
+    replay_producers(env, &hosted.log.view(), up_to, high_watermark, None).await.map(|(producers, _)| producers)
 }
 
 /// Also returns the transactions that were aborted at or after `aborted_from`.
-pub(super) async fn replay_producers(
+pub(in crate::drivers::replicas) async fn replay_producers(
     env: &SharedEnv,
-    log: &Log,
+    log: &LogView,
     up_to: Offset,
     high_watermark: Offset,
     aborted_from: Option<Offset>,
 ) -> Result<(ProducerState, Vec<AbortedTransaction>), StorageError> {
-    let (disk, dir, now) = (env.disk(), log.dir(), env.mono());
+    let (disk, dir, now) = (env.disk(), &log.dir, env.mono());
     let (mut from, mut state, mut aborted) = (log.first_base(), None, Vec::new());
     let mut snapshots = list_producer_snapshots(disk, dir).await?;
     snapshots.retain(|end| (from..=up_to).contains(end));
@@ -39,7 +39,7 @@ pub(super) async fn replay_producers(
     for &end in snapshots.iter().rev().filter(|end| aborted_from.is_none_or(|marker| **end <= marker)) {
         let Some(entries) = whole_snapshot(env, dir, end).await? else { continue };
         // A transaction limits readers until its marker is committed, but a snapshot contains only open transactions.
-        if end <= high_watermark.max(log.log_start()) || entries.iter().all(|entry| entry.coordinator_epoch.is_none()) {
+        if end <= high_watermark.max(log.start) || entries.iter().all(|entry| entry.coordinator_epoch.is_none()) {
             (state, from) = (Some(ProducerState::from_snapshot(end, entries.iter().map(row), now)), end);
             break;
         }
@@ -125,30 +125,4 @@ pub(in crate::drivers::replicas) async fn keep_producers(
         }
     }
     write_producer_snapshot(env.disk(), dir, end, &state.rows().map(|row| entry(&row)).collect::<Vec<_>>()).await
-}
-
-fn row(entry: &ProducerSnapshotEntry) -> ProducerSnapshotRow {
-    ProducerSnapshotRow {
-        id: entry.producer_id,
-        epoch: entry.producer_epoch,
-        last_sequence: entry.last_sequence,
-        last_offset: entry.last_offset,
-        offset_delta: entry.offset_delta,
-        timestamp: entry.timestamp,
-        coordinator_epoch: entry.coordinator_epoch,
-        transaction_start: entry.current_txn_first_offset,
-    }
-}
-
-pub(super) fn entry(row: &ProducerSnapshotRow) -> ProducerSnapshotEntry {
-    ProducerSnapshotEntry {
-        producer_id: row.id,
-        producer_epoch: row.epoch,
-        last_sequence: row.last_sequence,
-        last_offset: row.last_offset,
-        offset_delta: row.offset_delta,
-        timestamp: row.timestamp,
-        coordinator_epoch: row.coordinator_epoch,
-        current_txn_first_offset: row.transaction_start,
-    }
 }
