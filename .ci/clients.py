@@ -39,6 +39,8 @@ from apache import apache_checks
 from apache_cost import apache_cost
 from guests import guest_checks, guest_cost
 from testbed import BROKER, TALLY, Dev, Failed, Processes, expect, java, run, until
+from tiered import tiered_checks
+from tiered_cost import tiered_cost
 from transactions import transaction_checks
 from upgrade import upgrade_checks
 
@@ -693,7 +695,7 @@ def main():
     parser = argparse.ArgumentParser()
     parser.add_argument("--kills", type=int, default=3)
     parser.add_argument("--records", type=int, default=100_000)
-    parser.add_argument("--only", default="bad-input,dev,processes,groups,transactions,kill,full-disk,cleanup,reassignment,quorum,security,upgrade,applications,guests,apache")
+    parser.add_argument("--only", default="bad-input,dev,processes,groups,transactions,kill,full-disk,cleanup,reassignment,quorum,tiered,security,upgrade,applications,guests,apache")
     parser.add_argument("--keep", action="store_true", help="leave the folder with data and logs")
     args = parser.parse_args()
     # A shell lets its background jobs ignore Ctrl+C, and their children with them. Our consumers need it.
@@ -722,6 +724,10 @@ def main():
                 reassignment_checks(folder)
             elif part == "quorum":
                 quorum_checks(folder)
+            elif part == "tiered":
+                tiered_checks(folder)
+            elif part == "tiered-cost":
+                tiered_cost(folder)
             elif part == "security":
                 security_checks(folder)
             elif part == "security-cost":
@@ -748,7 +754,7 @@ def main():
             elif part == "bad-input":
                 bad_input_checks(folder)
             else:
-                parser.error(f"--only {part}: bad-input, dev, processes, groups, transactions, kill, full-disk, cleanup, reassignment, quorum, security, upgrade, applications, guests, apache")
+                parser.error(f"--only {part}: bad-input, dev, processes, groups, transactions, kill, full-disk, cleanup, reassignment, quorum, tiered, security, upgrade, applications, guests, apache")
         except Exception as error:
             TALLY.failed += 1
             TALLY.failures.append(f"FAIL the rest of {part} ({type(error).__name__}: {error})")

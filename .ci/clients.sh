@@ -4,11 +4,12 @@
 #   .ci/clients.sh                     everything
 #   .ci/clients.sh --kills 20          kills more brokers
 #   .ci/clients.sh --only dev,kill     some parts: bad-input, dev, processes, groups, transactions, kill,
-#                                      full-disk, cleanup, reassignment, quorum, security, upgrade, applications,
+#                                      full-disk, cleanup, reassignment, quorum, tiered, security, upgrade, applications,
 #                                      some-applications, guests, some-guests, apache, some-apache
 #   .ci/clients.sh --only cleanup-cost a benchmark of cleaning beside Apache Kafka; set BROKER to a release build
 #   .ci/clients.sh --only apache-cost  a benchmark of a seed on Apache Kafka, beside a cold run and a real cluster
 #   .ci/clients.sh --only move-cost    the same for moving a partition
+#   .ci/clients.sh --only tiered-cost  the same for tiered storage
 #   .ci/clients.sh --only security-cost the same for TLS and ACLs; BASELINE, an earlier build, adds plain listeners
 #   .ci/clients.sh --only serve-cost   a benchmark of `trial serve` beside `broker dev`; set BROKER and TRIAL likewise
 #   .ci/clients.sh --only guest-cost   a benchmark of `trial hunt --simulated` beside plain `hunt`
@@ -68,6 +69,15 @@ export KAFKA_LIBS=$home/kafka/libs
 export JUNIT=$home/junit/junit-platform-console-standalone-1.11.4.jar
 [ -f "$JUNIT" ] || (cd "$here/kafka" && mvn -B -q dependency:copy -DoutputDirectory="$home/junit" \
   -Dartifact=org.junit.platform:junit-platform-console-standalone:1.11.4 >&2)
+
+export MINIO=${MINIO:-$home/minio/bin/minio} TIERED_PLUG_IN=$home/plug-in/kafka-storage-4.3.1-test.jar
+if [[ ! -x $MINIO && ($* = *tiered* || $* != *--only*) ]]; then
+  command -v micromamba >/dev/null || { echo 'clients.sh: install micromamba, or set MINIO to a minio server' >&2; exit 1; }
+  rm -rf "$home/minio"
+  micromamba create -q -y -p "$home/minio" -c conda-forge minio-server >&2
+fi
+[[ $* != *tiered-cost* || -f $TIERED_PLUG_IN ]] || (cd "$here/kafka" && mvn -B -q dependency:copy \
+  -DoutputDirectory="$home/plug-in" -Dartifact=org.apache.kafka:kafka-storage:4.3.1:jar:test >&2)
 
 if [ -z "${TRIAL:-}" ] && [[ $* = *applications* || $* = *guest* || $* = *apache* || $* = *serve-cost* || $* = *upgrade* || $* != *--only* ]]; then
   (cd "$here/.." && cargo build -q --release -p scenarios --bin trial)
