@@ -28,6 +28,9 @@ SHOWN = [
     ("torn-transaction", "aborted-read", "KAFKA-20734"),
     ("coordinator-forgets-assignors", "fatal-error", "coordinator-forgets-assignors"),
     ("offline-partition-forgets-its-leaders", "leader-everywhere", "offline-partition-forgets-its-leaders"),
+    ("rebuilt-replica-leads", "aborted-read", "rebuilt-replica-shows-aborted-records"),
+    ("truncation-into-the-store", "lost-write", "truncation-deletes-tiered-records"),
+    ("unclean-election-slow-copy", "nonmonotonic-poll", None),
     ("late-isr-change-loses-records", "leader-completeness", None),
     ("new-replica-repeats-deleted-record", "duplicate", None),
 ]
