@@ -12,7 +12,7 @@ use crate::recorder::wire::Details;
 use broker_types::CoordinatorKind;
 use broker_types::lean::{LeanCollect, LeanSort};
 use checker::{
-    CheckOutcome, CheckResult, Cleanup, Context, History, Isolation, OpKind, Outcome, Progress, Read, SimTime, Verdict,
+    CheckOutcome, CheckResult, Context, History, Isolation, OpKind, Outcome, Progress, Read, SimTime, Verdict,
 };
 use reports::account::{Account, Kind};
 use reports::{CheckLine, ClientResults, Lag, RunReport, Timeline};
@@ -170,7 +170,7 @@ fn history(evidence: &mut Evidence, end: SimTime) -> (History, Details, Vec<Stri
 
 /// Why a check could not fail in this run; `None` if it was on.
 fn turned_off(check: &CheckResult, scenario: &Scenario, context: &Context) -> Option<String> {
-    let needs_cleanup = || context.partitions.values().any(|rules| rules.cleanup != Cleanup::default());
+    let needs_cleanup = || context.partitions.values().any(|rules| rules::is_awaited(rules.cleanup));
     let uses = |kind| rules::coordinators(scenario).any(|used| used == kind);
     let times_a_coordinator = match check.id.as_str() {
         "session-timeout" | "rebalance-timeout" => uses(CoordinatorKind::Group),

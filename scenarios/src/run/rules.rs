@@ -99,16 +99,18 @@ pub(super) fn longest_run(scenario: &Scenario) -> Duration {
 /// The time for retention and compaction at the end of a run; `None` if no topic needs it, or it would take too long.
 pub(super) fn time_for_cleanup(scenario: &Scenario) -> Option<Duration> {
     let mut topics = scenario.topics.iter();
-    let is_needed = topics.any(|topic| {
-        let cleanup = partition(scenario, Some(topic)).cleanup;
-        cleanup != Cleanup::default() && !cleanup.is_tiered
-    });
+    let is_needed = topics.any(|topic| is_awaited(partition(scenario, Some(topic)).cleanup));
     // As in Kafka, the cleaner gives up a damaged log until its broker restarts.
     let may_give_up = scenario.actions().any(|action| action.word() == "bit-rot")
         || scenario.cluster.config.get("log.cleaner.enable").is_some_and(|value| value.to_string().trim() == "false")
         || all_values(scenario, "log.cleaner.threads", 1).contains(&0);
     let longest = |key: &str, default| all_values(scenario, key, default).into_iter().max().unwrap_or(default);
     time_limits::cleanup_rounds(longest).filter(|_| is_needed && !may_give_up)
+}
+
+/// Whether `cleanup-progress` waits for this cleanup. `remote-progress` judges that of tiered topics.
+pub(super) fn is_awaited(cleanup: Cleanup) -> bool {
+    cleanup != Cleanup::default() && !cleanup.is_tiered
 }
 
 /// The first value of a broker's setting, and those that steps give it.

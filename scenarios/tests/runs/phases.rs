@@ -114,3 +114,11 @@ fn progress_is_checked_with_packet_loss_and_limited_bandwidth() {
         assert!(report.checks.iter().any(|check| check.id == id && check.opportunities > 10), "{id}");
     }
 }
+
+#[test]
+fn tiering_turns_no_check_off() {
+    let scenario = scenarios::file::find("tiered-storage").unwrap().scenario;
+    let report = scenarios::run::run(&scenario, 1, &scenarios::run::Options::default());
+    let reasons: Vec<_> = report.checks.iter().filter_map(|check| check.turned_off.as_ref()).collect();
+    assert!(report.verdict == checker::Verdict::Pass && reasons.is_empty(), "{:?}, {reasons:?}", report.verdict);
+}
