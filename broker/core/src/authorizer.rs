@@ -7,6 +7,7 @@
 mod tests;
 
 use crate::metadata::SecurityImage;
+pub use broker_wire::messages::Operation;
 use broker_wire::records::metadata::Acl;
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -24,22 +25,6 @@ pub const ALL: i8 = 2;
 const CLUSTER_NAME: &str = "kafka-cluster";
 /// The longest name, principal or host.
 const MAX_TEXT_BYTES: usize = 32_767;
-
-/// With Kafka's numbers.
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
-#[non_exhaustive]
-pub enum Operation {
-    Read = 3,
-    Write = 4,
-    Create = 5,
-    Delete = 6,
-    Alter = 7,
-    Describe = 8,
-    ClusterAction = 9,
-    DescribeConfigs = 10,
-    AlterConfigs = 11,
-    IdempotentWrite = 12,
-}
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 #[non_exhaustive]

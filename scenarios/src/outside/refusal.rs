@@ -3,9 +3,8 @@
 use broker_types::ErrorCode;
 use broker_wire::messages::fetch_response::{FetchableTopicResponse, PartitionData};
 use broker_wire::messages::find_coordinator_response::Coordinator;
-use broker_wire::messages::list_offsets_response::{ListOffsetsPartitionResponse, ListOffsetsTopicResponse};
 use broker_wire::messages::produce_response::{PartitionProduceResponse, TopicProduceResponse};
-use broker_wire::messages::{FetchResponse, FindCoordinatorResponse, ListOffsetsResponse, ProduceResponse};
+use broker_wire::messages::{FetchResponse, FindCoordinatorResponse, ProduceResponse, Route};
 use broker_wire::{Request, Response};
 
 /// The first version of FindCoordinator that has several keys (KIP-699).
@@ -41,19 +40,6 @@ pub(super) fn response(request: &Request, version: i16, error: ErrorCode) -> Opt
             });
             Response::Fetch(FetchResponse::default().with_responses(topics.collect()))
         }
-        Request::ListOffsets(body) => {
-            let topics = body.topics.iter().map(|topic| {
-                let partitions = topic.partitions.iter().map(|one| ListOffsetsPartitionResponse {
-                    partition: one.partition,
-                    error,
-                    timestamp: None,
-                    offset: None,
-                    leader_epoch: None,
-                });
-                ListOffsetsTopicResponse { name: topic.name.clone(), partitions: partitions.collect() }
-            });
-            Response::ListOffsets(ListOffsetsResponse { throttle_time_ms: 0, topics: topics.collect() })
-        }
         Request::FindCoordinator(_) if version < SEVERAL_KEYS => {
             let response = FindCoordinatorResponse::default().with_error_code(code);
             Response::FindCoordinator(response.with_node_id((-1).into()).with_port(-1))
@@ -68,9 +54,8 @@ pub(super) fn response(request: &Request, version: i16, error: ErrorCode) -> Opt
             });
             Response::FindCoordinator(FindCoordinatorResponse::default().with_coordinators(keys.collect()))
         }
-        Request::InitProducerId(_) => broker_core::transaction::refused(request, error),
-        _ if request.is_about_transactions() => broker_core::transaction::refused(request, error),
-        _ if request.is_about_groups() => broker_core::group::refused(request, error),
+        Request::InitProducerId(_) | Request::ListOffsets(_) => request.refused(error)?,
+        _ if request.route() != Route::Node => request.refused(error)?,
         _ => return None,
     })
 }

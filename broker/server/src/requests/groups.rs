@@ -2,7 +2,7 @@
 
 use super::auto_create::{coordinators_topic, create};
 use super::metadata::endpoint;
-use super::{Context, transactions};
+use super::{Context, refusals, transactions};
 use crate::mailbox::coordinators::{self, CoordinatorMessage};
 use crate::node::Node;
 use broker_core::authorizer::{Operation, Resource};
@@ -94,66 +94,37 @@ pub(super) async fn coordinate(cx: &Context<'_>, request: Request) -> Option<Res
         return Some(refused(&request, ErrorCode::InconsistentGroupProtocol));
     }
     let response = match request {
-        Request::OffsetFetch(body) if body.groups.0.len() != 1 => {
-            let mut all = Vec::new();
-            for group in body.groups.0 {
-                let (groups, require_stable) = (OffsetFetchGroups(vec![group]), body.require_stable);
-                let request = Request::OffsetFetch(OffsetFetchRequest { groups, require_stable });
-                if let Response::OffsetFetch(response) = ask(node, &client, version, request).await? {
-                    all.extend(response.groups.0);
-                }
-            }
-            Response::OffsetFetch(OffsetFetchResponse { throttle_time_ms: 0, groups: OffsetFetchResults(all) })
-        }
-        Request::DescribeGroups(body) => {
-            let mut groups = Vec::new();
-            for group in body.groups {
-                let include_authorized_operations = body.include_authorized_operations;
-                let one = DescribeGroupsRequest { groups: vec![group], include_authorized_operations };
-                if let Response::DescribeGroups(response) =
-                    ask(node, &client, version, Request::DescribeGroups(one)).await?
-                {
-                    groups.extend(response.groups);
-                }
-            }
-            for group in groups.iter_mut().filter(|group| group.error.is_none()) {
-                group.authorized_operations =
-                    cx.operations(Resource::Group(group.group.as_str()), body.include_authorized_operations);
-            }
-            Response::DescribeGroups(DescribeGroupsResponse { throttle_time_ms: 0, groups })
-        }
-        Request::ConsumerGroupDescribe(body) => {
-            let mut groups = Vec::new();
-            for group in body.groups {
-                let include_authorized_operations = body.include_authorized_operations;
-                let one = ConsumerGroupDescribeRequest { groups: vec![group], include_authorized_operations };
-                if let Response::ConsumerGroupDescribe(response) =
-                    ask(node, &client, version, Request::ConsumerGroupDescribe(one)).await?
-                {
-                    groups.extend(response.groups);
-                }
-            }
-            for group in groups.iter_mut().filter(|group| group.error.is_none()) {
-                group.authorized_operations =
-                    cx.operations(Resource::Group(group.group.as_str()), body.include_authorized_operations);
-            }
-            Response::ConsumerGroupDescribe(ConsumerGroupDescribeResponse { throttle_time_ms: 0, groups })
-        }
-        Request::DeleteGroups(body) => {
-            let mut results = Vec::new();
-            for group in body.groups {
-                let one = Request::DeleteGroups(DeleteGroupsRequest { groups: vec![group] });
-                if let Response::DeleteGroups(response) = ask(node, &client, version, one).await? {
-                    results.extend(response.results);
-                }
-            }
-            Response::DeleteGroups(DeleteGroupsResponse { throttle_time_ms: 0, results })
-        }
         Request::ListGroups(body) => list(node, &client, version, &body).await?,
         Request::TxnOffsetCommit(body) => commit_in_transaction(node, &client, version, body).await?,
-        request => ask(node, &client, version, request).await?,
+        mut request => {
+            let parts = request.take_groups(&mut |_| false);
+            if request.group().is_some() {
+                return ask(node, &client, version, request).await;
+            }
+            let mut all = refused(&request, ErrorCode::None);
+            for part in parts {
+                refusals::merge(&mut all, ask(node, &client, version, part).await?);
+            }
+            add_operations(cx, &request, &mut all);
+            all
+        }
     };
     Some(response)
+}
+
+/// Adds to the descriptions of groups what the caller may do with them (KIP-430).
+fn add_operations(cx: &Context<'_>, request: &Request, response: &mut Response) {
+    macro_rules! descriptions {
+        ($($api:ident)*) => {$(
+            if let (Request::$api(asked), Response::$api(body)) = (request, &mut *response) {
+                for group in body.groups.iter_mut().filter(|group| group.error.is_none()) {
+                    group.authorized_operations =
+                        cx.operations(Resource::Group(group.group.as_str()), asked.include_authorized_operations);
+                }
+            }
+        )*};
+    }
+    descriptions! { DescribeGroups ConsumerGroupDescribe }
 }
 
 /// Commits offsets in a transaction. The coordinator of the transaction must know that it includes this group's partition.
@@ -205,7 +176,7 @@ async fn list(node: &Arc<Node>, client: &Client, version: i16, body: &ListGroups
 
 /// Passes a request about one group to its coordinator.
 async fn ask(node: &Arc<Node>, client: &Client, version: i16, request: Request) -> Option<Response> {
-    match group_of(&request).and_then(|group| coordinator_of(node, group)) {
+    match request.group().and_then(|group| coordinator_of(node, group)) {
         Some((_, coordinator)) => coordinators::ask(&coordinator, client, version, request).await,
         None => Some(refused(&request, ErrorCode::NotCoordinator)),
     }
@@ -220,22 +191,4 @@ fn coordinator_of(
     let topic = image.topic_by_name(&TopicName::from(CoordinatorKind::Group.topic()))?;
     let partition = partition_of(group.as_str(), i32::try_from(topic.partitions.len()).unwrap_or(1));
     Some((TopicIdPartition { topic: topic.id, partition }, node.groups.get(partition)?))
-}
-
-fn group_of(request: &Request) -> Option<&GroupId> {
-    match request {
-        Request::JoinGroup(body) => Some(&body.group),
-        Request::SyncGroup(body) => Some(&body.group),
-        Request::Heartbeat(body) => Some(&body.group),
-        Request::LeaveGroup(body) => Some(&body.group),
-        Request::OffsetCommit(body) => Some(&body.group),
-        Request::TxnOffsetCommit(body) => Some(&body.group),
-        Request::OffsetFetch(body) => body.groups.0.first().map(|group| &group.group),
-        Request::OffsetDelete(body) => Some(&body.group),
-        Request::DescribeGroups(body) => body.groups.first(),
-        Request::DeleteGroups(body) => body.groups.first(),
-        Request::ConsumerGroupHeartbeat(body) => Some(&body.group),
-        Request::ConsumerGroupDescribe(body) => body.groups.first(),
-        _ => None,
-    }
 }

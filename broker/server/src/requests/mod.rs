@@ -31,7 +31,9 @@ use broker_core::metadata::{FEATURES, KRAFT_VERSION, MetadataImage};
 use broker_env::File;
 use broker_types::{ErrorCode, TopicId, TopicName};
 use broker_wire::messages::convert::text;
-use broker_wire::messages::{EnvelopeRequest, EnvelopeResponse, api_versions_response, encode_unsupported_version};
+use broker_wire::messages::{
+    EnvelopeRequest, EnvelopeResponse, Route, api_versions_response, encode_unsupported_version,
+};
 use broker_wire::{Request, Response, WireError, api_versions, encode_response};
 use bytes::Bytes;
 use std::sync::Arc;
@@ -106,16 +108,14 @@ async fn answer_allowed(cx: &Context<'_>, mut request: Request) -> Reply {
     }
     refused.extend(alter_configs::refuse_invalid(cx, &mut request).await);
     let whole_groups = rights::whole_groups(&request);
-    let mut response = match () {
+    let mut response = match request.route() {
         // The controller would write a record to confirm even an empty answer.
-        () if !refused.is_empty() && refusals::changes_nothing(&request) => {
+        _ if !refused.is_empty() && refusals::changes_nothing(&request) => {
             Ok(refusals::refused(&request, ErrorCode::None))
         }
-        () if request.is_about_transactions() => {
-            transactions::coordinate(cx, request).await.ok_or("coordinator-stopped")
-        }
-        () if request.is_about_groups() => groups::coordinate(cx, request).await.ok_or("coordinator-stopped"),
-        () => answer(cx, request).await.ok_or("api-not-served"),
+        Route::Transaction => transactions::coordinate(cx, request).await.ok_or("coordinator-stopped"),
+        Route::Group => groups::coordinate(cx, request).await.ok_or("coordinator-stopped"),
+        _ => answer(cx, request).await.ok_or("api-not-served"),
     };
     if let Ok(response) = &mut response {
         if cx.has_authorizer() {

@@ -1,4 +1,4 @@
-//! The right that each request needs, as in Kafka. The `match` has no default, so an API cannot be added without its rule.
+//! Checks the right in the row of each API, and those that depend on the content of a request, as in Kafka.
 //!
 //! The handlers of Produce, Fetch, Metadata, DescribeTopicPartitions and FindCoordinator check their topics and keys themselves.
 
@@ -11,10 +11,10 @@ use broker_core::authorizer::Resource::{self, *};
 use broker_core::metadata::MetadataImage;
 use broker_types::lean::LeanCollect;
 use broker_types::{ErrorCode, GroupId, TopicId};
-use broker_wire::messages::DeleteTopicsRequest;
 use broker_wire::messages::convert::from_uuid;
 use broker_wire::messages::groups::{OffsetFetchResult, TopicRef};
 use broker_wire::messages::transactions::AddPartitionsToTxnRequest;
+use broker_wire::messages::{DeleteTopicsRequest, Right};
 use broker_wire::{Request, Response};
 use std::collections::BTreeSet;
 
@@ -44,47 +44,23 @@ fn rule(cx: &Context<'_>, request: &mut Request) -> Result<Vec<Response>, ErrorC
     let topic = |operation: Operation, name: &str| cx.require(operation, Topic(name));
     let group = |operation: Operation, group: &GroupId| cx.require(operation, Group(group.as_str()));
     let is_controller = cx.via.kind == ListenerKind::Controller;
+    let right = request.api_key().right();
+    match right {
+        Right::Anyone | Right::InHandler => return Ok(Vec::new()),
+        Right::OnCluster(operation) => return whole(operation, Cluster),
+        Right::OnEachGroup(operation) => {
+            let denied = request.take_groups(&mut |name| group(operation, name).is_ok());
+            return Ok(denied.iter().map(|part| refused(part, ErrorCode::GroupAuthorizationFailed)).collect());
+        }
+        Right::OnGroup(operation) => group(operation, request.group().ok_or(ErrorCode::InvalidRequest)?)?,
+        _ => {}
+    }
     Ok(match request {
-        R::ApiVersions(_) | R::SaslHandshake(_) | R::SaslAuthenticate(_) => Vec::new(),
-        R::Produce(_) | R::Metadata(_) | R::DescribeTopicPartitions(_) | R::FindCoordinator(_) => Vec::new(),
-        // Their responses are filtered.
-        R::ListGroups(_) | R::ListTransactions(_) => Vec::new(),
         R::Fetch(_) | R::DescribeCluster(_) if !is_controller => Vec::new(),
-
-        R::Fetch(_)
-        | R::FetchSnapshot(_)
-        | R::Vote(_)
-        | R::BeginQuorumEpoch(_)
-        | R::EndQuorumEpoch(_)
-        | R::UpdateRaftVoter(_)
-        | R::Envelope(_)
-        | R::BrokerRegistration(_)
-        | R::BrokerHeartbeat(_)
-        | R::ControllerRegistration(_)
-        | R::AlterPartition(_)
-        | R::AllocateProducerIds(_)
-        | R::AssignReplicasToDirs(_)
-        | R::AddPartitionsToTxn(_) => whole(ClusterAction, Cluster)?,
+        R::Fetch(_) | R::AddPartitionsToTxn(_) => whole(ClusterAction, Cluster)?,
         R::WriteTxnMarkers(_) if cx.allows(Alter, Cluster) => Vec::new(),
         R::WriteTxnMarkers(_) => whole(ClusterAction, Cluster)?,
-        R::DescribeAcls(_)
-        | R::DescribeUserScramCredentials(_)
-        | R::DescribeLogDirs(_)
-        | R::DescribeQuorum(_)
-        | R::ListPartitionReassignments(_) => whole(Describe, Cluster)?,
-        R::CreateAcls(_)
-        | R::DeleteAcls(_)
-        | R::AlterUserScramCredentials(_)
-        | R::ElectLeaders(_)
-        | R::AlterPartitionReassignments(_)
-        | R::AlterReplicaLogDirs(_)
-        | R::UpdateFeatures(_)
-        | R::UnregisterBroker(_)
-        | R::AddRaftVoter(_)
-        | R::RemoveRaftVoter(_)
-        | R::DescribeCluster(_) => whole(Alter, Cluster)?,
-        R::DescribeClientQuotas(_) | R::ListConfigResources(_) => whole(DescribeConfigs, Cluster)?,
-        R::AlterClientQuotas(_) => whole(AlterConfigs, Cluster)?,
+        R::DescribeCluster(_) => whole(Alter, Cluster)?,
 
         R::ListOffsets(body) => {
             split(body, R::ListOffsets, |body| &mut body.topics, |one| topic(Describe, one.name.as_str()))
@@ -125,17 +101,11 @@ fn rule(cx: &Context<'_>, request: &mut Request) -> Result<Vec<Response>, ErrorC
             |one| cx.require(AlterConfigs, configured(one.resource_type, &one.resource_name)),
         ),
 
-        R::JoinGroup(body) => whole(Read, Group(body.group.as_str()))?,
-        R::SyncGroup(body) => whole(Read, Group(body.group.as_str()))?,
-        R::Heartbeat(body) => whole(Read, Group(body.group.as_str()))?,
-        R::LeaveGroup(body) => whole(Read, Group(body.group.as_str()))?,
         R::ConsumerGroupHeartbeat(body) => {
-            group(Read, &body.group)?;
             body.subscribed_topics.iter().flatten().try_for_each(|name| topic(Describe, name.as_str()))?;
             Vec::new()
         }
         R::OffsetCommit(body) => {
-            group(Read, &body.group)?;
             split(body, R::OffsetCommit, |body| &mut body.topics, |one| referenced(cx, Read, &one.topic))
         }
         R::TxnOffsetCommit(body) => {
@@ -144,17 +114,8 @@ fn rule(cx: &Context<'_>, request: &mut Request) -> Result<Vec<Response>, ErrorC
             split(body, R::TxnOffsetCommit, |body| &mut body.topics, |one| topic(Read, one.topic.as_str()))
         }
         R::OffsetDelete(body) => {
-            group(Delete, &body.group)?;
             split(body, R::OffsetDelete, |body| &mut body.topics, |one| topic(Read, one.name.as_str()))
         }
-        R::OffsetFetch(body) => {
-            split(body, R::OffsetFetch, |body| &mut body.groups.0, |one| group(Describe, &one.group))
-        }
-        R::DescribeGroups(body) => split(body, R::DescribeGroups, |body| &mut body.groups, |one| group(Describe, one)),
-        R::ConsumerGroupDescribe(body) => {
-            split(body, R::ConsumerGroupDescribe, |body| &mut body.groups, |one| group(Describe, one))
-        }
-        R::DeleteGroups(body) => split(body, R::DeleteGroups, |body| &mut body.groups, |one| group(Delete, one)),
 
         R::InitProducerId(body) => match &body.transactional_id {
             Some(id) => whole(Write, TransactionalId(id))?,
@@ -172,6 +133,8 @@ fn rule(cx: &Context<'_>, request: &mut Request) -> Result<Vec<Response>, ErrorC
             |body| &mut body.transactional_ids,
             |id| cx.require(Describe, TransactionalId(id.as_str())),
         ),
+        _ if matches!(right, Right::OnGroup(_)) => Vec::new(),
+        _ => return Err(ErrorCode::ClusterAuthorizationFailed),
     })
 }
 

@@ -4,7 +4,8 @@
 //! and AddRaftVoter 0 (Kafka: 1). A snapshot test shows each change of these tables to a reviewer.
 
 use super::api_versions_response::ApiVersion;
-use super::{ApiKey, ApiVersionsResponse};
+use super::{ApiKey, ApiVersionsResponse, Listeners};
+use std::sync::LazyLock;
 
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug)]
 pub enum Listener {
@@ -29,112 +30,17 @@ impl ApiVersionRange {
     }
 }
 
-const fn all_versions(api_key: ApiKey) -> ApiVersionRange {
-    api_key.versions()
-}
+static BROKER: LazyLock<Vec<ApiVersionRange>> = LazyLock::new(|| advertised(Listener::Broker));
+static CONTROLLER: LazyLock<Vec<ApiVersionRange>> = LazyLock::new(|| advertised(Listener::Controller));
 
-/// The APIs of a broker's listener, by key.
-const BROKER: [ApiVersionRange; 57] = [
+fn advertised(listener: Listener) -> Vec<ApiVersionRange> {
+    let served = ApiKey::ALL.iter().filter(|api| is_served(listener, **api)).map(|api| api.versions());
     // Kafka advertises Produce from version 0 although it refuses 0 to 2: old versions of librdkafka derive the
     // supported codecs and message formats from the advertised range (KAFKA-18659).
-    ApiVersionRange { api_key: ApiKey::Produce, min: 0, max: ApiKey::Produce.versions().max },
-    all_versions(ApiKey::Fetch),
-    all_versions(ApiKey::ListOffsets),
-    all_versions(ApiKey::Metadata),
-    all_versions(ApiKey::OffsetCommit),
-    all_versions(ApiKey::OffsetFetch),
-    all_versions(ApiKey::FindCoordinator),
-    all_versions(ApiKey::JoinGroup),
-    all_versions(ApiKey::Heartbeat),
-    all_versions(ApiKey::LeaveGroup),
-    all_versions(ApiKey::SyncGroup),
-    all_versions(ApiKey::DescribeGroups),
-    all_versions(ApiKey::ListGroups),
-    all_versions(ApiKey::SaslHandshake),
-    all_versions(ApiKey::ApiVersions),
-    all_versions(ApiKey::CreateTopics),
-    all_versions(ApiKey::DeleteTopics),
-    all_versions(ApiKey::DeleteRecords),
-    all_versions(ApiKey::InitProducerId),
-    all_versions(ApiKey::OffsetForLeaderEpoch),
-    all_versions(ApiKey::AddPartitionsToTxn),
-    all_versions(ApiKey::AddOffsetsToTxn),
-    all_versions(ApiKey::EndTxn),
-    all_versions(ApiKey::WriteTxnMarkers),
-    all_versions(ApiKey::TxnOffsetCommit),
-    all_versions(ApiKey::DescribeAcls),
-    all_versions(ApiKey::CreateAcls),
-    all_versions(ApiKey::DeleteAcls),
-    all_versions(ApiKey::DescribeConfigs),
-    all_versions(ApiKey::AlterConfigs),
-    all_versions(ApiKey::AlterReplicaLogDirs),
-    all_versions(ApiKey::DescribeLogDirs),
-    all_versions(ApiKey::SaslAuthenticate),
-    all_versions(ApiKey::CreatePartitions),
-    all_versions(ApiKey::DeleteGroups),
-    all_versions(ApiKey::ElectLeaders),
-    all_versions(ApiKey::IncrementalAlterConfigs),
-    all_versions(ApiKey::AlterPartitionReassignments),
-    all_versions(ApiKey::ListPartitionReassignments),
-    all_versions(ApiKey::OffsetDelete),
-    all_versions(ApiKey::DescribeClientQuotas),
-    all_versions(ApiKey::AlterClientQuotas),
-    all_versions(ApiKey::DescribeUserScramCredentials),
-    all_versions(ApiKey::AlterUserScramCredentials),
-    all_versions(ApiKey::DescribeQuorum),
-    all_versions(ApiKey::UpdateFeatures),
-    all_versions(ApiKey::DescribeCluster),
-    all_versions(ApiKey::DescribeProducers),
-    all_versions(ApiKey::UnregisterBroker),
-    all_versions(ApiKey::DescribeTransactions),
-    all_versions(ApiKey::ListTransactions),
-    all_versions(ApiKey::ConsumerGroupHeartbeat),
-    all_versions(ApiKey::ConsumerGroupDescribe),
-    all_versions(ApiKey::ListConfigResources),
-    all_versions(ApiKey::DescribeTopicPartitions),
-    all_versions(ApiKey::AddRaftVoter),
-    all_versions(ApiKey::RemoveRaftVoter),
-];
-
-/// The APIs of a controller's listener, by key.
-const CONTROLLER: [ApiVersionRange; 36] = [
-    all_versions(ApiKey::Fetch),
-    all_versions(ApiKey::SaslHandshake),
-    all_versions(ApiKey::ApiVersions),
-    all_versions(ApiKey::CreateTopics),
-    all_versions(ApiKey::DeleteTopics),
-    all_versions(ApiKey::DescribeAcls),
-    all_versions(ApiKey::CreateAcls),
-    all_versions(ApiKey::DeleteAcls),
-    all_versions(ApiKey::DescribeConfigs),
-    all_versions(ApiKey::AlterConfigs),
-    all_versions(ApiKey::SaslAuthenticate),
-    all_versions(ApiKey::CreatePartitions),
-    all_versions(ApiKey::ElectLeaders),
-    all_versions(ApiKey::IncrementalAlterConfigs),
-    all_versions(ApiKey::AlterPartitionReassignments),
-    all_versions(ApiKey::ListPartitionReassignments),
-    all_versions(ApiKey::AlterClientQuotas),
-    all_versions(ApiKey::AlterUserScramCredentials),
-    all_versions(ApiKey::Vote),
-    all_versions(ApiKey::BeginQuorumEpoch),
-    all_versions(ApiKey::EndQuorumEpoch),
-    all_versions(ApiKey::DescribeQuorum),
-    all_versions(ApiKey::AlterPartition),
-    all_versions(ApiKey::UpdateFeatures),
-    all_versions(ApiKey::Envelope),
-    all_versions(ApiKey::FetchSnapshot),
-    all_versions(ApiKey::DescribeCluster),
-    all_versions(ApiKey::BrokerRegistration),
-    all_versions(ApiKey::BrokerHeartbeat),
-    all_versions(ApiKey::UnregisterBroker),
-    all_versions(ApiKey::AllocateProducerIds),
-    all_versions(ApiKey::ControllerRegistration),
-    all_versions(ApiKey::AssignReplicasToDirs),
-    all_versions(ApiKey::AddRaftVoter),
-    all_versions(ApiKey::RemoveRaftVoter),
-    all_versions(ApiKey::UpdateRaftVoter),
-];
+    served
+        .map(|range| if range.api_key == ApiKey::Produce { ApiVersionRange { min: 0, ..range } } else { range })
+        .collect()
+}
 
 /// The APIs that `listener` advertises, in the order of the keys. All of these versions can be decoded, except Produce
 /// 0 to 2, which are refused as unsupported.
@@ -148,7 +54,7 @@ pub fn supported_versions(listener: Listener) -> &'static [ApiVersionRange] {
 
 #[must_use]
 pub fn is_served(listener: Listener, api_key: ApiKey) -> bool {
-    supported_versions(listener).binary_search_by_key(&api_key, |range| range.api_key).is_ok()
+    api_key.listeners() != if listener == Listener::Broker { Listeners::Controller } else { Listeners::Broker }
 }
 
 /// The highest version that both we and a peer support, given the peer's ApiVersions response.

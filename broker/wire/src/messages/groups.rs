@@ -1,6 +1,5 @@
 //! The messages of the group coordinator. It works with them directly, so they have our own types.
 
-use super::Request;
 pub use crate::schema::Nullable;
 use crate::schema::{Field, Reader, RecordError, Writer, schema};
 use broker_types::{ErrorCode, GroupId, LeaderEpoch, MemberId, Offset, TopicId, TopicName};
@@ -9,29 +8,6 @@ use std::sync::Arc;
 use std::time::Duration;
 
 pub use crate::records::groups::TopicPartitions;
-
-impl Request {
-    /// Whether the coordinator of a group answers it.
-    #[must_use]
-    pub fn is_about_groups(&self) -> bool {
-        matches!(
-            self,
-            Request::JoinGroup(_)
-                | Request::SyncGroup(_)
-                | Request::Heartbeat(_)
-                | Request::LeaveGroup(_)
-                | Request::OffsetCommit(_)
-                | Request::OffsetFetch(_)
-                | Request::OffsetDelete(_)
-                | Request::TxnOffsetCommit(_)
-                | Request::ListGroups(_)
-                | Request::DescribeGroups(_)
-                | Request::DeleteGroups(_)
-                | Request::ConsumerGroupHeartbeat(_)
-                | Request::ConsumerGroupDescribe(_)
-        )
-    }
-}
 
 // ---- the classic protocol
 

@@ -2,7 +2,6 @@
 //!
 //! InitProducerId is not among them: idempotent producers without transactions use it too.
 
-use super::Request;
 use super::groups::PartitionResult;
 use crate::schema::{Field, Reader, RecordError, Writer, schema};
 use broker_types::{
@@ -12,22 +11,6 @@ use std::sync::Arc;
 use std::time::Duration;
 
 pub use crate::records::transactions::TransactionPartitions;
-
-impl Request {
-    /// Whether the coordinator of a transactional id answers it.
-    #[must_use]
-    pub fn is_about_transactions(&self) -> bool {
-        match self {
-            Request::InitProducerId(body) => body.transactional_id.is_some(),
-            Request::AddPartitionsToTxn(_)
-            | Request::AddOffsetsToTxn(_)
-            | Request::EndTxn(_)
-            | Request::DescribeTransactions(_)
-            | Request::ListTransactions(_) => true,
-            _ => false,
-        }
-    }
-}
 
 // ---- requests to the coordinator
 
