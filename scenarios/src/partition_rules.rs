@@ -94,20 +94,23 @@ pub(crate) fn coordinators_partition(
     let topic = Topic::new(kind.topic(), cluster.offsets_partitions(), replicas.unwrap_or(cluster.offsets_replicas()));
     // Coordinators write on timers, so the cleaner need not be done at the end.
     let rules = PartitionRules { compacted: true, cleanup: Cleanup::default(), ..partition(scenario, Some(&topic)) };
+    // The broker configures such a topic with keys of its own, not with the cluster's defaults.
+    let configured = |prefix: &str| {
+        let number = |key: &str| {
+            cluster.config.get(&format!("{prefix}.{key}")).and_then(|value| value.to_string().trim().parse().ok())
+        };
+        let min_isr = number("min.isr").unwrap_or(cluster.offsets_replicas().min(2));
+        let replication_factor = replicas.or(number("replication.factor")).unwrap_or(rules.replication_factor);
+        PartitionRules { min_isr: u32::min(min_isr, replication_factor), replication_factor, ..rules }
+    };
     match kind {
         CoordinatorKind::Group => rules,
-        // The broker configures this topic with `transaction.state.log.*`, not with the cluster's defaults.
         CoordinatorKind::Transaction => {
-            let number = |key: &str| cluster.config.get(key).and_then(|value| value.to_string().trim().parse().ok());
-            let min_isr = number("transaction.state.log.min.isr").unwrap_or(cluster.offsets_replicas().min(2));
-            let replication_factor =
-                replicas.or(number("transaction.state.log.replication.factor")).unwrap_or(rules.replication_factor);
-            PartitionRules {
-                min_isr: u32::min(min_isr, replication_factor),
-                replication_factor,
-                unclean_election: false,
-                ..rules
-            }
+            PartitionRules { unclean_election: false, ..configured("transaction.state.log") }
+        }
+        // Its coordinators move the log start.
+        CoordinatorKind::Share => {
+            PartitionRules { compacted: false, may_be_trimmed: true, ..configured("share.coordinator.state.topic") }
         }
     }
 }

@@ -96,12 +96,16 @@ impl Rights {
     }
 
     pub(crate) fn may_describe(&self, acls: &SecurityImage, topic: &str) -> bool {
+        self.may(acls, Operation::Describe, topic)
+    }
+
+    pub(crate) fn may(&self, acls: &SecurityImage, operation: Operation, topic: &str) -> bool {
         let subject = Subject {
             principal: &self.principal,
             host: &self.host,
             former_principal: self.former_principal.as_deref(),
         };
-        self.authorizer.allows(Some(acls), subject, Operation::Describe, Resource::Topic(topic))
+        self.authorizer.allows(Some(acls), subject, operation, Resource::Topic(topic))
     }
 }
 

@@ -9,6 +9,7 @@
 //! - [`controller`]: the decisions of the active controller, which it writes into that log (KIP-631, KIP-497, KIP-841, KIP-903)
 //! - [`group`]: the members of consumer groups and their committed offsets (KIP-62, KIP-345, KIP-848)
 //! - [`transaction`]: producers with a transactional id, and how their transactions end (KIP-98, KIP-360, KIP-890)
+//! - [`share`]: records that the members of a share group hold, and what is stored of them (KIP-932)
 //! - [`log`]: one log without its bytes: offsets, leader epochs and producers (KIP-101, KIP-98)
 //! - [`partition`]: one replica of one partition, as leader or follower (KIP-320, KIP-497)
 //! - [`purgatory`]: requests that wait for an offset or a deadline
@@ -26,5 +27,6 @@ pub mod partition;
 pub mod purgatory;
 pub mod quota;
 pub mod raft;
+pub mod share;
 pub mod throttle;
 pub mod transaction;

@@ -9,6 +9,7 @@ mod properties;
 pub(crate) mod run_time;
 mod secrets;
 mod security;
+mod shares;
 mod tiering;
 mod warnings;
 
@@ -316,7 +317,7 @@ keys! {
     /// A new group waits this long for more members.
     group_initial_rebalance_delay: ms = "group.initial.rebalance.delay.ms", 3000, 0;
     /// The protocols that groups can use.
-    group_protocols: names = "group.coordinator.rebalance.protocols", ["classic", "consumer"],
+    group_protocols: names = "group.coordinator.rebalance.protocols", ["classic", "consumer", "streams"],
         ["classic", "consumer", "share", "streams"];
     /// The session timeout of a KIP-848 group.
     group_consumer_session_timeout: ms = "group.consumer.session.timeout.ms", 45_000, 1;
@@ -483,6 +484,7 @@ impl Settings {
             None => KafkaKey::find(key).map_or(Ok(()), |known| known.check_supported(value)),
         };
         checked.map_err(|problem| ConfigError { key: key.to_owned(), problem })?;
+        shares::check(key, value)?;
         if key == "replica.selector.class" && !["", LEADER_SELECTOR, RACK_AWARE_SELECTOR].contains(&value) {
             return Err(refuse(key, value, format_args!("{LEADER_SELECTOR} or {RACK_AWARE_SELECTOR}")));
         }
@@ -677,7 +679,7 @@ impl Config {
         let structural = STRUCTURAL.iter();
         let structural =
             structural.map(|(name, kind, default)| Key { name, kind: *kind, default: default.map(str::to_owned) });
-        structural.chain(Settings::keys()).collect()
+        structural.chain(Settings::keys()).chain(shares::keys()).collect()
     }
 
     /// The settings of this broker's group coordinators.
@@ -694,6 +696,9 @@ impl Config {
             offsets_retention: Duration::from_secs(settings.offsets_retention_minutes.unsigned_abs() * 60),
             offsets_retention_check_interval: settings.offsets_retention_check_interval,
             consumer: self.consumer_group_config(),
+            settings: self.group_settings(),
+            share_max_size: self.share_number("group.share.max.size"),
+            streams_max_size: self.share_number("group.streams.max.size"),
         }
     }
 
@@ -915,7 +920,11 @@ mod tests {
              controller.quorum.auto.join.enable controlled.shutdown.enable log.cleaner.enable \
              remote.log.storage.system.enable"
         );
-        assert_eq!(of(KeyType::Short), "offsets.topic.replication.factor transaction.state.log.replication.factor");
+        assert_eq!(
+            of(KeyType::Short),
+            "offsets.topic.replication.factor transaction.state.log.replication.factor \
+ share.coordinator.state.topic.min.isr share.coordinator.state.topic.replication.factor"
+        );
         assert_eq!(
             of(KeyType::Long),
             "leader.imbalance.check.interval.seconds \

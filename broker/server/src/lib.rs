@@ -190,6 +190,7 @@ impl Broker {
         let (quorum_tx, quorum_rx) = mpsc::channel(mailbox::quorum::INBOX);
         let (replicas_tx, replicas_rx) = mpsc::channel(mailbox::replicas::INBOX);
         let (forward_tx, forward_rx) = mpsc::channel(mailbox::forward::INBOX);
+        let (shares_tx, shares_rx) = mpsc::channel(mailbox::shares::INBOX);
         let (peers_tx, peers_rx) = mpsc::channel(mailbox::peers::INBOX);
         let (proposals_tx, proposals_rx) = mpsc::channel(mailbox::isr::INBOX);
         let (unfenced_tx, unfenced) = watch::channel(false);
@@ -219,6 +220,9 @@ impl Broker {
             leader_throttle: Mutex::default(),
             peers: peers_tx,
             groups: Coordinators::default(),
+            share_states: Coordinators::default(),
+            shares: shares_tx,
+            share_connections: Default::default(),
             transactions: Coordinators::default(),
             producer_ids: tokio::sync::Mutex::new(None),
             creating: Mutex::default(),
@@ -278,6 +282,8 @@ impl Broker {
             }
             let local = LocalPartitions::new(replicas_tx.clone());
             env.go("groups", groups::run(node.clone(), local.clone()));
+            env.go("share-states", drivers::share_state::run(node.clone(), local.clone()));
+            env.go("shares", drivers::shares::run(node.clone(), local.clone(), shares_rx));
             env.go("transactions", transactions::run(node.clone(), local));
             let (ask, asked) = oneshot::channel();
             let standing = Standing { previous_epoch, epoch: epoch_tx, unfenced: unfenced_tx, applied };

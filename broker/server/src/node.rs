@@ -84,7 +84,12 @@ pub(crate) struct Node {
     /// Requests to other brokers.
     pub(crate) peers: mpsc::Sender<PeerRequest>,
     /// The group coordinators of this broker.
-    pub(crate) groups: Coordinators<Infallible>,
+    pub(crate) groups: Coordinators<broker_core::group::StateAnswer>,
+    /// The share coordinators of this broker.
+    pub(crate) share_states: Coordinators<Infallible>,
+    pub(crate) shares: mpsc::Sender<crate::mailbox::shares::ShareMessage>,
+    /// The number of connections that have had share sessions.
+    pub(crate) share_connections: AtomicU64,
     /// The transaction coordinators of this broker.
     pub(crate) transactions: Coordinators<transaction::Event>,
     /// The producer ids that the controller assigned to this broker: next and end.
@@ -122,6 +127,10 @@ pub struct Counters {
     pub groups_load_max_ms: AtomicI64,
     /// The longest time to load a partition of transactions, in milliseconds.
     pub transactions_load_max_ms: AtomicI64,
+    /// Share sessions on this node.
+    pub share_sessions: AtomicI64,
+    /// The partitions that it serves, counted once for each share group.
+    pub share_partitions: AtomicI64,
     /// First writes of transactions that their coordinator did not confirm.
     pub unconfirmed_writes: AtomicU64,
     /// Connections closed by this node, by reason.

@@ -118,7 +118,7 @@ impl TopicName {
     /// Whether brokers keep their own state in this topic. Clients may read it, but not write to it.
     #[must_use]
     pub fn is_internal(&self) -> bool {
-        ["__consumer_offsets", "__transaction_state"].contains(&self.as_str())
+        ["__consumer_offsets", "__transaction_state", "__share_group_state"].contains(&self.as_str())
     }
 }
 

@@ -107,6 +107,22 @@ bugs! {
     P03,
     /// A producer goes on after a commit with unknown outcome (franz-go).
     P05,
+    /// After a load, the records between stored ranges are never delivered (KAFKA-18494).
+    Q01,
+    /// A start offset inside a batch makes a leader hand out the whole batch (KAFKA-19954).
+    Q02,
+    /// A lock that ends during a failing write never ends (KAFKA-19476).
+    Q04,
+    /// A released record is acquired before its release is stored (KAFKA-18084).
+    Q05,
+    /// An available record that compaction has removed stays available (KAFKA-17351).
+    Q06,
+    /// The end of a member's old connection removes its new share session (KAFKA-19950).
+    Q07,
+    /// A partition that is added to a known topic starts at its end (KAFKA-20742).
+    Q10,
+    /// The start offset that a leader chooses is stored only with the first acknowledgement.
+    Q11,
     /// In a new leader epoch, a follower truncates its log to its own high watermark (KIP-101).
     R01,
     /// A leader does not report that it lacks an epoch (KIP-279).

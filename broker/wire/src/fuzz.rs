@@ -6,6 +6,7 @@ use crate::record_batch::{HEADER_LEN, LOG_OVERHEAD, RecordBatch, split_batches, 
 use crate::records::control::ControlRecord;
 use crate::records::groups::GroupRecord;
 use crate::records::metadata::MetadataRecord;
+use crate::records::share::ShareRecord;
 use crate::records::transactions::TransactionRecord;
 use crate::{Listener, frame};
 use broker_types::{LeaderEpoch, Offset};
@@ -150,7 +151,7 @@ pub fn fuzz_metadata_record(bytes: &[u8]) {
     }
 }
 
-/// Decodes records of `__consumer_offsets` and `__transaction_state`. The first byte is the length of the key.
+/// Decodes records of the coordinators' topics. The first byte is the length of the key.
 pub fn fuzz_coordinator_record(bytes: &[u8]) {
     let [key_len, rest @ ..] = bytes else { return };
     let (key, value) = rest.split_at(usize::from(*key_len).min(rest.len()));
@@ -160,6 +161,10 @@ pub fn fuzz_coordinator_record(bytes: &[u8]) {
         if let Ok((key, value)) = record.encode() {
             assert!(GroupRecord::decode(key, value).is_ok());
         }
+    }
+    if let Ok(record) = ShareRecord::decode(key.clone(), value.clone()) {
+        let (key, value) = record.encode().expect("its group was in the key of a record");
+        assert_eq!(ShareRecord::decode(key, value), Ok(record));
     }
     if let Ok(record) = TransactionRecord::decode(key, value) {
         let (key, value) = record.encode(1).expect("its id was the key of a record");

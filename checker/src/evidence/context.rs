@@ -388,7 +388,7 @@ impl Context {
     /// The coordinator whose state is in this topic.
     pub(crate) fn coordinator_of(&self, topic: TopicId) -> Option<CoordinatorKind> {
         let name = self.topics.get(&topic)?;
-        [CoordinatorKind::Group, CoordinatorKind::Transaction].into_iter().find(|kind| kind.topic() == name)
+        CoordinatorKind::ALL.iter().copied().find(|kind| kind.topic() == name)
     }
 
     /// Whether a broker may have forgotten a producer whose batches were written at `before` and `after`.

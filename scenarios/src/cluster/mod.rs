@@ -627,8 +627,11 @@ pub(crate) fn properties(scenario: &Scenario, node: NodeId) -> BTreeMap<String, 
     let replicas = cluster.offsets_replicas();
     for (key, value) in [
         ("transaction.state.log.num.partitions", 3),
+        ("share.coordinator.state.topic.num.partitions", 3),
         ("transaction.state.log.replication.factor", i64::from(replicas)),
+        ("share.coordinator.state.topic.replication.factor", i64::from(replicas)),
         ("transaction.state.log.min.isr", i64::from(replicas.min(2))),
+        ("share.coordinator.state.topic.min.isr", i64::from(replicas.min(2))),
     ] {
         properties.entry(key.to_owned()).or_insert(value.to_string());
     }

@@ -114,7 +114,7 @@ impl Settings {
             // The ISR of a coordinators' topic can shrink while the cluster boots.
             Observation::PartitionChanged(fact)
                 if self.is_followed
-                    || [CoordinatorKind::Group, CoordinatorKind::Transaction]
+                    || CoordinatorKind::ALL
                         .iter()
                         .any(|kind| view.topic_id(kind.topic()) == Some(fact.partition.topic)) =>
             {
@@ -157,9 +157,7 @@ impl Settings {
     pub(crate) fn rules(&self, view: &View, id: TopicIdPartition) -> Option<PartitionRules> {
         let name = view.names.get(&id.topic).filter(|name| view.topic_id(name) == Some(id.topic))?;
         let replicas = u32::try_from(view.partitions.get(&id)?.replicas.len()).ok()?;
-        if let Some(kind) =
-            [CoordinatorKind::Group, CoordinatorKind::Transaction].into_iter().find(|kind| kind.topic() == name)
-        {
+        if let Some(kind) = CoordinatorKind::ALL.iter().copied().find(|kind| kind.topic() == name) {
             return Some(partition_rules::coordinators_partition(&self.scenario, kind, Some(replicas)));
         }
         let topic =

@@ -476,8 +476,7 @@ impl View {
 
     /// The topics that exist, without Kafka's internal ones.
     pub(crate) fn topics(&self) -> Vec<crate::file::Topic> {
-        let is_internal =
-            |name: &str| [CoordinatorKind::Group, CoordinatorKind::Transaction].iter().any(|kind| kind.topic() == name);
+        let is_internal = |name: &str| CoordinatorKind::ALL.iter().any(|kind| kind.topic() == name);
         let topics = self.ids.keys().filter(|name| !is_internal(name)).filter_map(|name| {
             let (partitions, replicas) = (self.partition_count(name), self.partition(name, 0)?.replicas.len());
             Some(crate::file::Topic::new(name, partitions.try_into().ok()?, replicas.try_into().ok()?))

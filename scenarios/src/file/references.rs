@@ -48,8 +48,13 @@ pub(super) struct References<'a> {
 }
 
 /// The number of partitions of Kafka's internal topics.
-fn internal_topics(cluster: &Cluster) -> [(&'static str, u32); 3] {
-    [("__consumer_offsets", cluster.offsets_partitions()), ("__transaction_state", 50), ("__cluster_metadata", 1)]
+fn internal_topics(cluster: &Cluster) -> [(&'static str, u32); 4] {
+    [
+        ("__consumer_offsets", cluster.offsets_partitions()),
+        ("__transaction_state", 50),
+        ("__share_group_state", 50),
+        ("__cluster_metadata", 1),
+    ]
 }
 
 fn writes(workload: &Workload, topic: &String) -> bool {

@@ -111,6 +111,7 @@ pub(crate) fn unmet_needs(scenario: &Scenario, max_memory: Bytes) -> Vec<String>
     for kind in rules::coordinators(scenario) {
         let key = match kind {
             CoordinatorKind::Group => "offsets.topic.num.partitions",
+            CoordinatorKind::Share => "share.coordinator.state.topic.num.partitions",
             CoordinatorKind::Transaction => "transaction.state.log.num.partitions",
         };
         let copies = rules::coordinators_topic(scenario, kind).replication_factor;

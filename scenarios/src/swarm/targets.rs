@@ -21,7 +21,7 @@ pub(super) fn coordinators_partition(scenario: &Scenario, dice: &mut Dice) -> Op
     let configured = scenario.cluster.config.get("transaction.state.log.num.partitions");
     let partitions = match kind {
         CoordinatorKind::Group => scenario.cluster.offsets_partitions().try_into().ok()?,
-        CoordinatorKind::Transaction => configured.map_or(Some(3), |count| count.to_string().parse().ok())?,
+        _ => configured.map_or(Some(3), |count| count.to_string().parse().ok())?,
     };
     Some(TopicPartition::new(kind.topic(), broker_core::coordinator::partition_of(&name, partitions)))
 }

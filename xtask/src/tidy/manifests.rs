@@ -47,6 +47,7 @@ const ALLOWED: &[(&str, &[&str])] = &[
         &[
             "bytes",
             "imbl",
+            "rangemap",
             "rand_chacha",
             "rand_core",
             "regex-automata",

@@ -41,6 +41,7 @@ mod topics;
 pub use features::FeatureUpdate;
 pub use request::*;
 pub use security::{CredentialChange, QuotaChange};
+pub(crate) use topics::check_name;
 
 use crate::coordinator::{Batch, Coordinator};
 use crate::metadata::{FEATURES, Feature, KRAFT_VERSION, MetadataImage};

@@ -288,7 +288,7 @@ fn check_partition_count(config: &ControllerConfig, partitions: i32) -> Result<(
 }
 
 /// Kafka's rules for topic names.
-fn check_name(name: &TopicName) -> Result<(), Refusal> {
+pub(crate) fn check_name(name: &TopicName) -> Result<(), Refusal> {
     let text = name.as_str();
     if text == TopicName::METADATA {
         return Err(Refusal::new(ErrorCode::InvalidRequest, format!("the name {text} is reserved")));

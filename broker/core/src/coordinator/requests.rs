@@ -29,7 +29,7 @@ pub struct Now {
 }
 
 /// A request without its body.
-#[derive(Clone, Debug)]
+#[derive(Clone, PartialEq, Debug)]
 pub(crate) struct Call {
     pub(crate) id: RequestId,
     pub(crate) client: Client,

@@ -18,8 +18,8 @@ pub(crate) trait Coordinated: Replay + Default {
     /// The response to a request that was decided, but whose records are not committed.
     fn refused(request: &Request, version: i16, error: ErrorCode) -> Response;
 
-    /// The facts of a batch that its reports do not contain.
-    fn facts_in(_batch: &Batch<Self::Record>) -> Vec<CoordinatorFact> {
+    /// The facts of the last batch that its reports do not contain.
+    fn facts_in(&self, _batch: &Batch<Self::Record>) -> Vec<CoordinatorFact> {
         Vec::new()
     }
 
@@ -111,7 +111,7 @@ impl<S: Coordinated, T> Runtime<S, T> {
     ) {
         let batch = self.log.propose_in(transaction, records);
         let reports = reports(self.latest());
-        let facts = reports.iter().filter_map(CoordinatorFact::of).chain(S::facts_in(&batch)).collect();
+        let facts = reports.iter().filter_map(CoordinatorFact::of).chain(self.latest().facts_in(&batch)).collect();
         let Batch { base, last, epoch: leader_epoch, .. } = batch;
         let wrote = CoordinatorWrote { kind: S::KIND, partition: self.partition, leader_epoch, base, last, facts };
         out.extend([Output::Observe(wrote.into()), Output::Append(batch)]);

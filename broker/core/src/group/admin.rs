@@ -2,6 +2,7 @@
 
 use super::consumer::{CONSUMER, state_name};
 use super::state::consumer_group::ConsumerGroup;
+use super::state::{Group, with_roster};
 use super::{GroupCoordinator, Output};
 use crate::coordinator::Call;
 use broker_types::observation::GroupChanged;
@@ -13,18 +14,30 @@ use std::sync::Arc;
 
 const CLASSIC: &str = "classic";
 
+impl Group {
+    /// Kafka's name of its state. `None` for a classic group.
+    pub(super) fn state_name(&self) -> Option<&'static str> {
+        Some(match with_roster!(self, |roster| roster.state())? {
+            GroupState::Empty => "Empty",
+            _ if self.share().is_some() => "Stable",
+            _ if self.streams().is_some_and(|group| group.own.validated.is_none()) => "NotReady",
+            state => state_name(state),
+        })
+    }
+}
+
 impl GroupCoordinator {
     pub(super) fn list_groups(&self, body: &ListGroupsRequest) -> Response {
         let is_wanted = |filter: &[Arc<str>], name: &str| {
             filter.is_empty() || filter.iter().any(|wanted| wanted.eq_ignore_ascii_case(name))
         };
         let groups = self.log.committed().groups().iter().map(|(name, group)| {
-            if let Some(group) = group.consumer() {
+            if let Some((protocol, state)) = group.protocol().zip(group.state_name()) {
                 return ListedGroup {
                     group: name.clone(),
-                    protocol_type: CONSUMER.into(),
-                    state: state_name(group.state()).into(),
-                    group_type: CONSUMER.into(),
+                    protocol_type: protocol.into(),
+                    state: state.into(),
+                    group_type: protocol.into(),
                 };
             }
             let live = self.classic.get(name);
@@ -48,8 +61,8 @@ impl GroupCoordinator {
 
     fn describe_group(&self, version: i16, name: &GroupId) -> DescribedGroup {
         let live = self.classic.get(name);
-        // KIP-848 groups are described by ConsumerGroupDescribe only.
-        let exists = live.is_some() || self.log.committed().get(name).is_some_and(|group| group.consumer().is_none());
+        // The other types of groups have their own requests.
+        let exists = live.is_some() || self.log.committed().get(name).is_some_and(|group| group.protocol().is_none());
         // Before version 6, a missing group is described as dead.
         let (error, error_message) = match exists {
             false if version >= 6 => (ErrorCode::GroupIdNotFound, Some(format!("Group {name} not found.").into())),
@@ -78,11 +91,12 @@ impl GroupCoordinator {
             let error = match self.log.latest().get(name) {
                 None => ErrorCode::GroupIdNotFound,
                 Some(group)
-                    if self.classic.get(name).is_some_and(|live| live.empty_since().is_none())
-                        || group.consumer().is_some_and(|group| group.size() > 0) =>
+                    if self.classic.get(name).is_some_and(|live| live.empty_since().is_none()) || group.size() > 0 =>
                 {
                     ErrorCode::NonEmptyGroup
                 }
+                // A share group needs a request of its own, because its states are deleted first.
+                Some(group) if group.share().is_some() => ErrorCode::InvalidRequest,
                 Some(_) => {
                     self.delete_group(name, out);
                     ErrorCode::None
@@ -107,11 +121,11 @@ impl GroupCoordinator {
             })
             .collect();
         let epoch = group.epoch().unwrap_or(0);
-        records.extend(group.consumer.iter().flat_map(|group| ConsumerGroup::tombstones(group, name)));
+        records.extend(with_roster!(group, |roster| roster.tombstones(name)).unwrap_or_default());
         if group.classic.is_some() {
             records.push(GroupRecord::GroupMetadata { group: name.clone(), value: None });
         }
-        let (coordinator_epoch, is_classic, state) = (self.log.epoch(), group.consumer().is_none(), GroupState::Dead);
+        let (coordinator_epoch, is_classic, state) = (self.log.epoch(), group.protocol().is_none(), GroupState::Dead);
         let fact = GroupChanged { group: name.clone(), coordinator_epoch, is_classic, epoch, state };
         self.write(records, vec![fact.into()], out);
         self.drop_classic(name, out);

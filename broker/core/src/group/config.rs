@@ -27,6 +27,12 @@ pub struct GroupConfig {
     pub offsets_retention_check_interval: Duration,
     /// Groups of KIP-848.
     pub consumer: ConsumerGroupConfig,
+    /// The defaults and limits for share groups and streams groups.
+    pub settings: crate::metadata::GroupSettings,
+    /// `group.share.max.size`
+    pub share_max_size: usize,
+    /// `group.streams.max.size`
+    pub streams_max_size: usize,
 }
 
 /// The settings of KIP-848 groups.
@@ -146,6 +152,9 @@ impl Default for GroupConfig {
             offsets_retention: Duration::from_secs(7 * 24 * 3600),
             offsets_retention_check_interval: Duration::from_secs(600),
             consumer: ConsumerGroupConfig::default(),
+            settings: Default::default(),
+            share_max_size: 200,
+            streams_max_size: i32::MAX as usize,
         }
     }
 }

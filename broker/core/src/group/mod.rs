@@ -3,7 +3,7 @@
 //!
 //! A [`GroupCoordinator`] lives as long as one leadership of its partition. Its state has two parts:
 //!
-//! - [`Groups`] is what the log describes: committed offsets, and groups of the new protocol (KIP-848). Only records change it.
+//! - [`Groups`] is what the log describes: committed offsets, and all groups but classic ones. Only records change it.
 //! - Members of classic groups, parked requests and timers exist only in memory, as in Kafka. The log has a classic group as
 //!   of its last completed rebalance, and the next coordinator continues from there: members notice nothing.
 //!
@@ -15,12 +15,17 @@
 
 mod admin;
 mod assignors;
+mod changes;
 mod classic;
 mod config;
 mod consumer;
+mod membership;
 mod offsets;
 mod refusal;
+mod roster;
+mod share;
 mod state;
+mod streams;
 #[cfg(test)]
 mod tests;
 mod timers;
@@ -30,10 +35,12 @@ pub use crate::coordinator::{Client, Now, RequestId};
 pub use assignors::Assignor;
 pub use config::{ConsumerGroupConfig, GroupConfig, GroupDefault, MigrationPolicy};
 pub use refusal::refused;
+pub use share::{StateAnswer, StateRequest, Ticket};
 pub use state::{CommittedOffset, Groups};
 
 use crate::coordinator::{self, Batch, Call, Coordinated, Machine, Parked, Runtime, Timers, after_append};
 use crate::metadata::MetadataImage;
+use Task::Assignment;
 use broker_types::observation::{CoordinatorFact, GroupDeleting, GroupState, MemberLeaving};
 use broker_types::planted::{Bug, planted};
 use broker_types::{CoordinatorKind, ErrorCode, GroupId, LeaderEpoch, MemberId, MonoTime, Observation, Offset};
@@ -43,20 +50,26 @@ use broker_wire::{Request, Response};
 use classic::{ClassicGroup, Step};
 use rand_chacha::ChaCha8Rng;
 use rand_core::Rng;
-use state::Group;
+use state::consumer_group::Consumers;
+use state::streams_group::Streams;
+use state::{Group, with_roster};
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::convert::Infallible;
 use timers::Timer;
 
 /// An event for the coordinator.
-pub type Input = coordinator::Input<GroupRecord, Infallible>;
+pub type Input = coordinator::Input<GroupRecord, StateAnswer>;
 
 /// An action for its driver.
-pub type Output = coordinator::Output<GroupRecord, Infallible>;
+pub type Output = coordinator::Output<GroupRecord, StateRequest>;
 
-/// The members of a classic group get their assignments in this generation, once these are committed.
+/// What happens when records are committed.
 #[derive(Clone, PartialEq, Eq, Hash, Debug)]
-struct Assignment(GroupId, i32);
+enum Task {
+    /// The members of a classic group get their assignments in this generation.
+    Assignment(GroupId, i32),
+    StateJob(Ticket),
+}
 
 impl Coordinated for Groups {
     const KIND: CoordinatorKind = CoordinatorKind::Group;
@@ -71,7 +84,7 @@ impl Coordinated for Groups {
         }
     }
 
-    fn facts_in(batch: &Batch<GroupRecord>) -> Vec<CoordinatorFact> {
+    fn facts_in(&self, batch: &Batch<GroupRecord>) -> Vec<CoordinatorFact> {
         state::offsets_in(batch)
     }
 
@@ -84,7 +97,7 @@ impl Coordinated for Groups {
 #[derive(Clone, PartialEq, Debug)]
 pub struct GroupCoordinator {
     config: GroupConfig,
-    log: Runtime<Groups, Assignment>,
+    log: Runtime<Groups, Task>,
     image: MetadataImage,
     rng: ChaCha8Rng,
     /// All classic groups that have a protocol type. Others only have offsets.
@@ -98,6 +111,10 @@ pub struct GroupCoordinator {
     topics_created_at: i64,
     /// Regular expressions that are still being matched, in the order of their next turns.
     resolutions: VecDeque<consumer::Resolution>,
+    /// At most one for each share group.
+    jobs: BTreeMap<GroupId, share::Job>,
+    /// Streams groups with members.
+    streams: BTreeMap<GroupId, streams::Live>,
 }
 
 impl GroupCoordinator {
@@ -123,14 +140,16 @@ impl GroupCoordinator {
             has_current_metadata: BTreeSet::new(),
             topics_created_at,
             resolutions: VecDeque::new(),
+            jobs: BTreeMap::new(),
+            streams: BTreeMap::new(),
         }
     }
 }
 
 impl Machine for GroupCoordinator {
     type Record = GroupRecord;
-    type Event = Infallible;
-    type Action = Infallible;
+    type Event = StateAnswer;
+    type Action = StateRequest;
 
     fn step(&mut self, now: Now, input: Input, out: &mut Vec<Output>) {
         match input {
@@ -161,7 +180,7 @@ impl Machine for GroupCoordinator {
             },
             Input::Wakeup => self.wake(now, out),
             Input::Unload => self.unload(out),
-            Input::Own(never) => match never {},
+            Input::Own(answer) => self.end_job(now, &answer.ticket, &answer.errors, out),
         }
     }
 
@@ -176,15 +195,18 @@ impl Machine for GroupCoordinator {
     fn check_invariants(&self) {
         self.log.check_invariants();
         let classic = self.classic.values().map(ClassicGroup::size).sum::<usize>();
-        let consumer = self.log.latest().consumer_groups().map(|(_, group)| group.size()).sum::<usize>();
+        let consumer = self.log.latest().groups().values().map(Group::size).sum::<usize>();
         assert_eq!(self.size().1, classic + consumer, "{classic} classic and {consumer} other members");
         for (name, group) in &self.classic {
-            assert!(self.consumer_group(name).is_none(), "group {name} uses both protocols");
+            assert!(
+                self.log.latest().get(name).and_then(Group::protocol).is_none(),
+                "group {name} uses both protocols"
+            );
             group.check_invariants(name);
         }
         // Halfway through a compacted log, a group can have parts of two different times.
-        for (name, group) in self.log.latest().consumer_groups().filter(|_| self.log.is_loaded()) {
-            group.check_invariants(name);
+        for (name, group) in self.log.latest().groups().iter().filter(|_| self.log.is_loaded()) {
+            with_roster!(group, |roster| roster.check_invariants(name));
         }
     }
 }
@@ -192,7 +214,34 @@ impl Machine for GroupCoordinator {
 impl GroupCoordinator {
     fn answer(&mut self, call: &Call, request: Request, out: &mut Vec<Output>) {
         let Call { id, version, now, .. } = *call;
+        if let Err(refusal) = self.check_type(now, &request, out) {
+            return self.conclude(call, request, Err(refusal), out);
+        }
         match request {
+            Request::ShareGroupHeartbeat(ref body) => {
+                let result = self.share_heartbeat(call, body, out);
+                self.conclude(call, request, result.map(Response::ShareGroupHeartbeat), out);
+            }
+            Request::StreamsGroupHeartbeat(ref body) => {
+                let result = self.streams_heartbeat(call, body, out);
+                self.conclude(call, request, result.map(Response::StreamsGroupHeartbeat), out);
+            }
+            Request::ShareGroupDescribe(_) => {
+                out.push(Output::Reply { id, response: self.describe_share_groups(&request) });
+            }
+            Request::StreamsGroupDescribe(_) => {
+                out.push(Output::Reply { id, response: self.describe_streams_groups(&request) });
+            }
+            Request::DescribeShareGroupOffsets(body) => {
+                out.push(Output::Reply { id, response: self.share_partitions(&body) });
+            }
+            Request::AlterShareGroupOffsets(_) | Request::DeleteShareGroupOffsets(_) => {
+                self.change_share_states(call, request, out);
+            }
+            Request::DeleteGroups(ref body) if matches!(&body.groups[..], [name] if self.log.latest().get(name).and_then(Group::share).is_some()) =>
+            {
+                self.change_share_states(call, request, out);
+            }
             Request::JoinGroup(body) => self.join_group(call, body, out),
             Request::SyncGroup(body) => self.sync_group(call, body, out),
             Request::Heartbeat(ref body) => {
@@ -234,7 +283,10 @@ impl GroupCoordinator {
     fn start(&mut self, now: Now, out: &mut Vec<Output>) {
         self.log.finish_loading();
         self.log.mend(Groups::mend);
-        let loaded = |(name, group)| consumer::facts(name, &Group::default(), group, self.log.epoch(), &self.image);
+        let loaded = |(name, group): (_, &Group)| {
+            let facts = if group.streams().is_some() { changes::facts::<Streams> } else { changes::facts::<Consumers> };
+            facts(name, &Group::default(), group, self.log.epoch(), &self.image)
+        };
         let reports: Vec<_> = self.log.latest().groups().iter().flat_map(loaded).collect();
         self.log.start(&reports, out);
         out.extend(reports.into_iter().map(Output::Observe));
@@ -256,7 +308,7 @@ impl GroupCoordinator {
                 self.change(now, name, out, ClassicGroup::rebalance);
             }
         }
-        for (name, _) in groups.consumer_groups() {
+        for (name, _) in groups.groups().iter().filter(|(_, group)| group.protocol().is_some()) {
             self.drop_classic(name, out);
         }
         self.restore_timers(now);
@@ -285,8 +337,13 @@ impl GroupCoordinator {
 
     /// Handles everything that waited for the committed records.
     fn release(&mut self, now: Now, out: &mut Vec<Output>) {
-        while let Some(Assignment(name, generation)) = self.log.next_task(out) {
-            self.change(now, &name, out, |group, step| group.assigned(generation, step));
+        while let Some(task) = self.log.next_task(out) {
+            match task {
+                Assignment(name, generation) => {
+                    self.change(now, &name, out, |group, step| group.assigned(generation, step));
+                }
+                Task::StateJob(ticket) => self.send_job(ticket, out),
+            }
         }
     }
 
@@ -300,6 +357,7 @@ impl GroupCoordinator {
                     self.log.refuse(id, error, out);
                 }
                 Parked::Reply(id) => self.log.refuse(id, after_append(error), out),
+                Parked::Task(Task::StateJob(ticket)) => self.end_job(now, &ticket, &[error], out),
                 Parked::Task(Assignment(name, generation)) => {
                     let error = after_append(error);
                     self.change(now, &name, out, |group, step| group.assignment_failed(generation, error, step));
@@ -322,6 +380,7 @@ impl GroupCoordinator {
                     self.change(now, &name, out, |group, step| group.session_over(&member, step));
                 }
                 Timer::Rebalance(..) => {}
+                Timer::StateJob(name) => self.fail_job(&name, ErrorCode::CoordinatorNotAvailable, out),
                 Timer::Regexes => self.continue_resolving(now, out),
                 Timer::Offsets => {
                     self.timers.set(Timer::Offsets, now.mono + self.config.offsets_retention_check_interval);
@@ -333,6 +392,9 @@ impl GroupCoordinator {
 
     fn unload(&mut self, out: &mut Vec<Output>) {
         self.log.refuse_all(out);
+        while let Some(name) = self.jobs.keys().next().cloned() {
+            self.fail_job(&name, ErrorCode::NotCoordinator, out);
+        }
         self.log.revert(self.log.committed_end());
         self.classic_members = 0;
         for group in std::mem::take(&mut self.classic).into_values() {

@@ -3,7 +3,7 @@
 use super::classic::ClassicGroup;
 use super::consumer::{CONSUMER, relevant_changes};
 use super::refusal::{no_offset, refused};
-use super::state::{CommittedOffset, Group, Groups};
+use super::state::{CommittedOffset, Group, Groups, with_roster};
 use super::timers::Timer;
 use super::{GroupCoordinator, Now, Output};
 use crate::coordinator::Call;
@@ -70,7 +70,7 @@ impl GroupCoordinator {
 
     fn check_sender(&self, version: i16, body: &OffsetCommitRequest) -> Result<(), ErrorCode> {
         let generation = body.generation_or_member_epoch;
-        if let Some(group) = self.consumer_group(&body.group) {
+        if let Some(group) = self.log.latest().get(&body.group) {
             let partitions = body.topics.iter().flat_map(|topic| {
                 let id = match &topic.topic {
                     TopicRef::Name(name) => self.image.topic_ids().get(name).copied(),
@@ -80,7 +80,13 @@ impl GroupCoordinator {
                 id.into_iter()
                     .flat_map(move |topic| numbers.clone().map(move |partition| TopicIdPartition { topic, partition }))
             });
-            return group.check_commit(version, &body.member, generation, partitions);
+            if let Some(group) = group.consumer() {
+                return group.check_commit(version, &body.member, generation, partitions);
+            }
+            if let Some(group) = group.streams() {
+                let tasks = partitions.map(|partition| group.own.task_of(partition, &self.image));
+                return group.check_commit(version, &body.member, generation, tasks);
+            }
         }
         if let Some(group) = self.classic.get(&body.group) {
             return group.check_commit(&body.member, body.group_instance.as_deref(), generation);
@@ -165,8 +171,8 @@ impl GroupCoordinator {
             let response = refused(&Request::OffsetDelete(body), ErrorCode::NonEmptyGroup);
             return out.push(Output::Reply { id, response });
         }
-        let subscribed = match group.consumer() {
-            Some(group) => Some(Some(group.subscribed_topics())),
+        let subscribed = match group.subscribed_topics() {
+            Some(topics) => Some(Some(topics)),
             None => members.map(ClassicGroup::subscribed_topics),
         };
         let mut deleted = BTreeSet::new();
@@ -218,6 +224,7 @@ impl GroupCoordinator {
         if deleted.is_empty() {
             return;
         }
+        self.forget_share_topics(now, &former, out);
         let groups = self.log.latest().groups().iter();
         let records = groups.flat_map(|(name, group)| {
             let gone = group.partitions().filter(|(topic, _)| deleted.contains(topic));
@@ -232,7 +239,8 @@ impl GroupCoordinator {
         let mut records = Vec::new();
         let mut empty = Vec::new();
         for (name, group) in self.log.latest().groups() {
-            if !group.pending.is_empty() {
+            // A share group never expires.
+            if !group.pending.is_empty() || group.share().is_some() {
                 continue;
             }
             let live = self.classic.get(name);
@@ -240,8 +248,8 @@ impl GroupCoordinator {
             if !expired.is_empty() {
                 out.push(Output::Observe(Observation::Mark(Mark::OffsetExpired)));
             }
-            let has_members = live.is_some_and(|live| live.size() > 0 || live.empty_since().is_none())
-                || group.consumer().is_some_and(|group| group.size() > 0);
+            let has_members =
+                live.is_some_and(|live| live.size() > 0 || live.empty_since().is_none()) || group.size() > 0;
             if expired.len() == group.offsets.len() && !has_members {
                 empty.push(name.clone());
             } else {
@@ -277,9 +285,9 @@ fn is_consumer(group: &ClassicGroup) -> bool {
 /// The partitions whose offsets have expired (KIP-211).
 fn expired(group: &Group, live: Option<&ClassicGroup>, retention: Duration, now: WallTime) -> Vec<(TopicName, i32)> {
     // A group that only has offsets counts from each commit, and so does one that has members but no longer consumes a topic.
-    let (since, subscribed) = match (live, group.consumer()) {
+    let (since, subscribed) = match (live, group.subscribed_topics()) {
         // The same holds for KIP-848 groups, even without members.
-        (_, Some(group)) => (None, Some(group.subscribed_topics())),
+        (_, Some(topics)) => (None, Some(topics)),
         (None, None) => (None, None),
         (Some(live), None) => match live.empty_since() {
             Some(since) if live.protocol_type.is_some() => (Some(since), None),
@@ -312,8 +320,7 @@ fn fetch(
 ) -> OffsetFetchResult {
     let group = state.get(&asked.group);
     if let Some(Err(error)) = group
-        .and_then(|group| group.consumer())
-        .map(|group| group.check_fetch(asked.member.as_ref(), asked.member_epoch))
+        .and_then(|group| with_roster!(group, |roster| roster.check_fetch(asked.member.as_ref(), asked.member_epoch)))
     {
         return OffsetFetchResult { group: asked.group.clone(), topics: Vec::new(), error };
     }

@@ -4,19 +4,23 @@
 //! group, and tombstones of things that never existed.
 
 pub(super) mod consumer_group;
-mod mend;
 mod pending;
+pub(super) mod share_group;
+pub(super) mod streams_group;
 
+use super::roster::{Protocol, Roster};
 use crate::coordinator::{Batch, Replay, Transactional};
 use broker_types::lean::LeanCollect;
 use broker_types::observation::{CoordinatorFact, StoredOffset};
-use broker_types::{GroupId, MemberId, Observation, ProducerId, TopicPartition};
+use broker_types::{GroupId, MemberId, Observation, ProducerId, TopicName, TopicPartition};
 use broker_wire::records::groups::{GroupMetadataValue, GroupRecord, OffsetCommitValue};
-use consumer_group::ConsumerGroup;
+use consumer_group::{ConsumerGroup, Consumers};
 use imbl::{OrdMap, OrdSet};
 use pending::{Key, PendingOffsets};
+use share_group::{ShareGroup, Sharers};
 use std::collections::BTreeSet;
 use std::sync::Arc;
+use streams_group::{Streams, StreamsGroup};
 
 pub type CommittedOffset = Arc<OffsetCommitValue>;
 
@@ -26,15 +30,58 @@ pub struct Group {
     pub(super) classic: Option<Arc<GroupMetadataValue>>,
     /// All records of a KIP-848 group. Read it with [`Group::consumer`].
     pub(super) consumer: Option<Arc<ConsumerGroup>>,
+    share: Option<Arc<ShareGroup>>,
+    streams: Option<Arc<StreamsGroup>>,
     /// By topic and partition.
     pub(super) offsets: OrdMap<Key, CommittedOffset>,
     /// Offsets in open transactions.
     pub(super) pending: PendingOffsets,
 }
 
+/// A protocol with its place in a [`Group`].
+pub(super) trait Stored: Protocol {
+    fn of(group: &Group) -> Option<&Roster<Self>>;
+}
+
+impl Stored for Consumers {
+    fn of(group: &Group) -> Option<&Roster<Self>> {
+        group.consumer.as_deref().filter(|roster| roster.exists())
+    }
+}
+
+impl Stored for Sharers {
+    fn of(group: &Group) -> Option<&Roster<Self>> {
+        group.share.as_deref().filter(|roster| roster.exists())
+    }
+}
+
+impl Stored for Streams {
+    fn of(group: &Group) -> Option<&Roster<Self>> {
+        group.streams.as_deref().filter(|roster| roster.exists())
+    }
+}
+
+/// Evaluates an expression for the roster of a group, whatever its protocol. `None` for a classic group.
+macro_rules! with_roster {
+    ($group:expr, |$roster:ident| $value:expr) => {
+        match ($group.consumer(), $group.share(), $group.streams()) {
+            (Some($roster), ..) => Some($value),
+            (_, Some($roster), _) => Some($value),
+            (.., Some($roster)) => Some($value),
+            _ => None,
+        }
+    };
+}
+pub(super) use with_roster;
+
 impl Group {
     fn is_gone(&self) -> bool {
-        self.classic.is_none() && self.consumer.is_none() && self.offsets.is_empty() && self.pending.is_empty()
+        self.classic.is_none()
+            && self.consumer.is_none()
+            && self.share.is_none()
+            && self.streams.is_none()
+            && self.offsets.is_empty()
+            && self.pending.is_empty()
     }
 
     /// The partitions with a committed or a pending offset, each once.
@@ -44,29 +91,61 @@ impl Group {
 
     /// The KIP-848 group, if it is one.
     pub(super) fn consumer(&self) -> Option<&ConsumerGroup> {
-        self.consumer.as_deref().filter(|group| group.exists())
+        Consumers::of(self)
+    }
+
+    pub(super) fn share(&self) -> Option<&ShareGroup> {
+        Sharers::of(self)
+    }
+
+    pub(super) fn streams(&self) -> Option<&StreamsGroup> {
+        Streams::of(self)
+    }
+
+    /// Kafka's name of its type. `None` for a classic group, and for one that only has offsets.
+    pub(super) fn protocol(&self) -> Option<&'static str> {
+        self.consumer()
+            .map(|_| Consumers::NAME)
+            .or(self.share().map(|_| Sharers::NAME))
+            .or(self.streams().map(|_| Streams::NAME))
+    }
+
+    /// The number of members, unless it is a classic group.
+    pub(super) fn size(&self) -> usize {
+        with_roster!(self, |roster| roster.size()).unwrap_or(0)
+    }
+
+    /// The topics whose offsets are in use. `None` for a classic group.
+    pub(super) fn subscribed_topics(&self) -> Option<BTreeSet<TopicName>> {
+        let Some(group) = self.streams() else { return self.consumer().map(ConsumerGroup::subscribed_topics) };
+        Some(
+            group
+                .own
+                .subtopologies()
+                .filter(|_| group.size() > 0)
+                .flat_map(|part| part.inputs())
+                .cloned()
+                .lean_collect(),
+        )
     }
 
     /// The generation or group epoch.
     pub(super) fn epoch(&self) -> Option<i32> {
-        self.consumer().map(ConsumerGroup::epoch).or(self.classic.as_ref().map(|value| value.generation))
+        with_roster!(self, |roster| roster.epoch()).or(self.classic.as_ref().map(|value| value.generation))
     }
 
-    /// The members of either protocol.
+    /// The members of any protocol.
     pub(super) fn member_ids(&self) -> BTreeSet<MemberId> {
-        match self.consumer() {
-            Some(group) => group.member_ids().cloned().lean_collect(),
-            None => {
-                self.classic.iter().flat_map(|value| &value.members).map(|member| member.member.clone()).lean_collect()
-            }
-        }
+        with_roster!(self, |roster| roster.member_ids().cloned().lean_collect()).unwrap_or_else(|| {
+            self.classic.iter().flat_map(|value| &value.members).map(|member| member.member.clone()).lean_collect()
+        })
     }
+}
 
-    fn apply_to_consumer_group(&mut self, record: &GroupRecord) {
-        let mut group = self.consumer.take().unwrap_or_default();
-        Arc::make_mut(&mut group).apply(record);
-        self.consumer = Some(group).filter(|group| **group != ConsumerGroup::default());
-    }
+fn apply_to<P: Protocol>(place: &mut Option<Arc<Roster<P>>>, record: &GroupRecord) {
+    let mut roster = place.take().unwrap_or_default();
+    P::apply(Arc::make_mut(&mut roster), record);
+    *place = Some(roster).filter(|roster| **roster != Roster::default());
 }
 
 /// All groups of one partition. A clone shares all of its data.
@@ -79,7 +158,7 @@ pub struct Groups {
 }
 
 impl Groups {
-    /// The number of members of all KIP-848 groups.
+    /// The number of members of all groups but classic ones.
     pub(super) fn consumer_members(&self) -> usize {
         self.consumer_members
     }
@@ -93,12 +172,21 @@ impl Groups {
     }
 
     pub(super) fn classic_groups(&self) -> impl Iterator<Item = (&GroupId, &Arc<GroupMetadataValue>)> {
-        let groups = self.groups.iter().filter(|(_, group)| group.consumer().is_none());
+        let groups = self.groups.iter().filter(|(_, group)| group.protocol().is_none());
         groups.filter_map(|(name, group)| Some((name, group.classic.as_ref()?)))
     }
 
-    pub(super) fn consumer_groups(&self) -> impl Iterator<Item = (&GroupId, &ConsumerGroup)> {
-        self.groups.iter().filter_map(|(name, group)| Some((name, group.consumer()?)))
+    /// Removes contradictions from loaded groups.
+    pub(super) fn mend(&mut self) {
+        for name in self.groups.clone().keys() {
+            self.update(name, |group| {
+                group.consumer = group.consumer.take().and_then(|roster| roster.mended(name));
+                group.share =
+                    group.share.take().filter(|_| group.consumer.is_none()).and_then(|roster| roster.mended(name));
+                group.streams =
+                    group.streams.take().filter(|_| group.protocol().is_none()).and_then(|roster| roster.mended(name));
+            });
+        }
     }
 
     /// Whether the record is about an offset that was committed before.
@@ -111,6 +199,7 @@ impl Groups {
     pub(super) fn stored_offsets(&self) -> Vec<CoordinatorFact> {
         let mut facts = Vec::new();
         for (name, group) in &self.groups {
+            facts.extend(group.streams().map(|_| CoordinatorFact::Topology(name.clone())));
             let committed = group.offsets.iter().map(|(key, value)| (key, None, value));
             let pending = group.pending.values().map(|(key, producer, value)| (key, Some(producer), value));
             for ((topic, partition), producer, value) in committed.chain(pending) {
@@ -124,9 +213,9 @@ impl Groups {
     /// Changes a group. It exists as long as it has anything.
     fn update(&mut self, name: &GroupId, change: impl FnOnce(&mut Group)) {
         let mut group = self.groups.get(name).cloned().unwrap_or_default();
-        self.consumer_members -= group.consumer().map_or(0, ConsumerGroup::size);
+        self.consumer_members -= group.size();
         change(&mut group);
-        self.consumer_members += group.consumer().map_or(0, ConsumerGroup::size);
+        self.consumer_members += group.size();
         if group.is_gone() {
             self.groups.remove(name);
         } else {
@@ -173,7 +262,23 @@ impl Groups {
             | GroupRecord::ConsumerGroupTargetAssignmentMember { group, .. }
             | GroupRecord::ConsumerGroupCurrentMemberAssignment { group, .. }
             | GroupRecord::ConsumerGroupRegularExpression { group, .. } => {
-                self.update(group, |group| group.apply_to_consumer_group(record));
+                self.update(group, |group| apply_to(&mut group.consumer, record));
+            }
+            GroupRecord::ShareGroupMetadata { group, .. }
+            | GroupRecord::ShareGroupMemberMetadata { group, .. }
+            | GroupRecord::ShareGroupTargetAssignmentMetadata { group, .. }
+            | GroupRecord::ShareGroupTargetAssignmentMember { group, .. }
+            | GroupRecord::ShareGroupCurrentMemberAssignment { group, .. }
+            | GroupRecord::ShareGroupStatePartitionMetadata { group, .. } => {
+                self.update(group, |group| apply_to(&mut group.share, record));
+            }
+            GroupRecord::StreamsGroupMetadata { group, .. }
+            | GroupRecord::StreamsGroupMemberMetadata { group, .. }
+            | GroupRecord::StreamsGroupTargetAssignmentMetadata { group, .. }
+            | GroupRecord::StreamsGroupTargetAssignmentMember { group, .. }
+            | GroupRecord::StreamsGroupCurrentMemberAssignment { group, .. }
+            | GroupRecord::StreamsGroupTopology { group, .. } => {
+                self.update(group, |group| apply_to(&mut group.streams, record));
             }
         }
     }
@@ -189,6 +294,9 @@ pub(super) fn offsets_in(batch: &Batch<GroupRecord>) -> Vec<CoordinatorFact> {
         None => None,
     };
     let facts = batch.records.iter().filter_map(|record| {
+        if let GroupRecord::StreamsGroupTopology { group, value: Some(_) } = record {
+            return Some(CoordinatorFact::Topology(group.clone()));
+        }
         let GroupRecord::OffsetCommit { group, topic, partition, value } = record else { return None };
         let (group, partition) = (group.clone(), TopicPartition { topic: topic.clone(), partition: *partition });
         Some(match value {

@@ -96,6 +96,7 @@ impl World {
             self.coordinator.check_invariants();
             for output in out {
                 match output {
+                    Output::Own(asked) => panic!("no share group asks for {asked:?}"),
                     Output::Append(Batch { last, records, .. }) => {
                         let end = last + 1;
                         self.log.extend(records);

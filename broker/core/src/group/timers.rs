@@ -17,4 +17,6 @@ pub(super) enum Timer {
     Offsets,
     /// Matching regular expressions against topics continues.
     Regexes,
+    /// The record that announces a change of share states was not committed in time.
+    StateJob(GroupId),
 }

@@ -18,6 +18,12 @@ pub(crate) const ELIGIBLE_LEADERS: &str = broker_types::observation::FeatureChan
 /// Earlier releases kept every record, so their clusters delete nothing until their owner sets it.
 pub const LOG_CLEANUP: &str = "log.cleanup.version";
 
+/// The feature that turns on share groups (KIP-932).
+pub const SHARE_GROUPS: &str = "share.version";
+
+/// The feature that turns on streams groups (KIP-1071).
+pub const STREAMS_GROUPS: &str = "streams.version";
+
 /// At level 1, the voters are in the metadata log, and can change (KIP-853). The quorum records this level, not the controller.
 pub const KRAFT_VERSION: Feature = Feature { name: "kraft.version", min: 0, max: 1 };
 
@@ -28,4 +34,6 @@ pub const FEATURES: &[Feature] = &[
     Feature { name: "transaction.version", min: 0, max: 2 },
     Feature { name: ELIGIBLE_LEADERS, min: 0, max: 1 },
     Feature { name: LOG_CLEANUP, min: 0, max: 1 },
+    Feature { name: SHARE_GROUPS, min: 0, max: 1 },
+    Feature { name: STREAMS_GROUPS, min: 0, max: 1 },
 ];

@@ -9,18 +9,22 @@ mod delta;
 mod features;
 mod group_config;
 mod image;
+mod start;
 mod topic_config;
 
 pub use config_rules::check_rules;
 pub(crate) use config_rules::{check_local_retention, check_tiering};
 pub use delta::{BrokerDelta, LocalChanges, MetadataDelta, PartitionDelta};
 pub(crate) use features::ELIGIBLE_LEADERS;
-pub use features::{FEATURES, Feature, KRAFT_VERSION, LOG_CLEANUP};
-pub use group_config::{ASSIGNMENT_INTERVAL, GROUP_KEYS, HEARTBEAT_INTERVAL, SESSION_TIMEOUT, check_group_limits};
+pub use features::{FEATURES, Feature, KRAFT_VERSION, LOG_CLEANUP, SHARE_GROUPS, STREAMS_GROUPS};
+pub use group_config::{
+    ASSIGNMENT_INTERVAL, GROUP_KEYS, GroupSettings, HEARTBEAT_INTERVAL, SESSION_TIMEOUT, check_group_limits,
+};
 pub use image::{
     BrokerRegistration, ControllerRegistration, LOST_DIRECTORY, MetadataImage, PartitionRegistration, QuotaEntity,
     ReplayError, SecurityImage, TopicImage, UNASSIGNED_DIRECTORY,
 };
+pub(crate) use start::Start;
 pub(crate) use topic_config::listed_replica;
 pub use topic_config::{
     CLEANER_KEYS, ConfigSource, ConfigValue, Support, THROTTLE_KEYS, TOPIC_KEYS, TopicConfigs, TopicKey,

@@ -33,6 +33,8 @@ pub enum Values {
     AnyList,
     /// A list of `partition:broker`, or `*`.
     Replicas,
+    /// Where a share group begins.
+    Start,
 }
 
 /// What this broker does with a key.
@@ -150,9 +152,11 @@ pub const THROTTLE_KEYS: [TopicKey; 3] = [
 ];
 
 /// The other broker keys that can change while a broker runs.
-const BROKER_KEYS: [TopicKey; 9] = [
+const BROKER_KEYS: [TopicKey; 11] = [
     broker_only(Bool, "false", &[("follower.fetch.last.tiered.offset.enable", 1)]),
     broker_only(Int(0, MAX), "1000", &[("group.consumer.assignment.interval.ms", 1)]),
+    broker_only(Int(0, MAX), "1000", &[("group.share.assignment.interval.ms", 1)]),
+    broker_only(Int(0, MAX), "1000", &[("group.streams.assignment.interval.ms", 1)]),
     broker_only(Int(0, MAX), "2147483647", &[("max.connections", 1)]),
     broker_only(Int(0, MAX), "2147483647", &[("max.connections.per.ip", 1)]),
     broker_only(Int(1, MAX), "86400000", &[("producer.id.expiration.ms", 1)]),
@@ -268,6 +272,9 @@ impl Values {
                 (elements().all(|element| words.contains(&element)), format!("a list of {}", words.join(", ")))
             }
             AnyList => (true, String::new()),
+            Values::Start => {
+                (super::Start::parse(value).is_some(), "latest, earliest or by_duration:PnDTnHnMn.nS".to_owned())
+            }
             Replicas => (
                 value.trim() == "*" || elements().all(|element| listed_replica(element).is_some()),
                 "a list of `partition:broker`, or `*`".to_owned(),

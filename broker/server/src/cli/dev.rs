@@ -269,7 +269,9 @@ fn plan(
             ("default.replication.factor", replicas.clone()),
             ("offsets.topic.replication.factor", replicas.clone()),
             ("transaction.state.log.replication.factor", replicas.clone()),
+            ("share.coordinator.state.topic.replication.factor", replicas.clone()),
             ("transaction.state.log.min.isr", args.brokers.min(2).to_string()),
+            ("share.coordinator.state.topic.min.isr", args.brokers.min(2).to_string()),
             // The consumers of an application test should not wait for others.
             ("group.initial.rebalance.delay.ms", "0".to_owned()),
             // A controlled shutdown waits for every other broker's next heartbeat.

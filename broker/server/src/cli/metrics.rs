@@ -53,6 +53,8 @@ struct Scraped {
     requests: Counter,
     groups: Gauge,
     group_members: Gauge,
+    share_sessions: Gauge,
+    share_partitions: Gauge,
     transactional_ids: Gauge,
     open_transactions: Gauge,
     groups_load_max: Gauge,
@@ -107,6 +109,8 @@ impl Metrics {
                 "Groups that this broker coordinates",
             ),
             group_members: add(r, "kafka_coordinator_group_members", "Members of these groups"),
+            share_sessions: add(r, "kafka_server_sharesessioncache_sharesessionscount", "Share sessions"),
+            share_partitions: add(r, "kafka_server_share_partitions", "Partitions that are loaded for share groups"),
             transactional_ids: add(
                 r,
                 "kafka_coordinator_transaction_transactional_ids",
@@ -193,6 +197,8 @@ impl Metrics {
         self.rebalances.inner().store(counters.rebalances.load(Ordering::Relaxed), Ordering::Relaxed);
         scraped.groups.set(counters.groups.load(Ordering::Relaxed));
         scraped.group_members.set(counters.group_members.load(Ordering::Relaxed));
+        scraped.share_sessions.set(counters.share_sessions.load(Ordering::Relaxed));
+        scraped.share_partitions.set(counters.share_partitions.load(Ordering::Relaxed));
         scraped.transactional_ids.set(counters.transactional_ids.load(Ordering::Relaxed));
         scraped.open_transactions.set(counters.open_transactions.load(Ordering::Relaxed));
         scraped.groups_load_max.set(counters.groups_load_max_ms.load(Ordering::Relaxed));

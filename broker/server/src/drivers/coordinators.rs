@@ -1,4 +1,4 @@
-//! Drives the coordinators of this broker: one task for each partition of `__consumer_offsets` and of `__transaction_state`.
+//! Drives the coordinators of this broker: one task for each partition of their three topics.
 //!
 //! While the broker leads a partition, the task loads its log into a [`Machine`], and then passes on requests, commits and timers.
 //! Otherwise it refuses requests, and clients look for another coordinator.
@@ -257,6 +257,7 @@ impl<M: Driven> Active<M> {
         let longest = match M::KIND {
             CoordinatorKind::Group => &counters.groups_load_max_ms,
             CoordinatorKind::Transaction => &counters.transactions_load_max_ms,
+            CoordinatorKind::Share => return Ok(()),
         };
         longest.fetch_max(took, Ordering::Relaxed);
         Ok(())
@@ -429,7 +430,7 @@ impl<M: Driven> Active<M> {
     }
 }
 
-/// Reads one batch of the log. Record types that this broker does not know, such as those of share groups, are skipped.
+/// Reads one batch of the log. Record types that this broker does not know are skipped.
 fn decode<M: Driven>(batch: &RecordBatch) -> Result<Batch<M::Record>, LoadError> {
     let (header, summary) = (batch.header(), batch.summary());
     let (base, last) = (header.base(), Offset(header.end_offset().0 - 1));

@@ -17,6 +17,7 @@ use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::{mpsc, oneshot};
 
+#[allow(clippy::large_enum_variant)]
 enum Attempt {
     Answered(Response),
     /// It has no effect: it was not sent, or the node is not the active controller.

@@ -2,9 +2,10 @@
 
 use super::coordinators::{self, Driven};
 use super::local_partitions::LocalPartitions;
+use super::share_state;
 use crate::mailbox::coordinators::{CoordinatorMessage, Coordinators};
 use crate::node::Node;
-use broker_core::group::{self, GroupCoordinator};
+use broker_core::group::{self, GroupCoordinator, StateAnswer, StateRequest};
 use broker_core::metadata::MetadataImage;
 use broker_core::partition::Leadership;
 use broker_types::{CoordinatorKind, ErrorCode};
@@ -31,7 +32,7 @@ impl Driven for GroupCoordinator {
         GroupCoordinator::new(node.config.group_config(), partition, log, image, node.env.entropy(&stream))
     }
 
-    fn mailboxes(node: &Node) -> &Coordinators<Infallible> {
+    fn mailboxes(node: &Node) -> &Coordinators<StateAnswer> {
         &node.groups
     }
 
@@ -52,7 +53,16 @@ impl Driven for GroupCoordinator {
         GroupRecord::decode(key, value)
     }
 
-    fn act(_: &Arc<Node>, action: Infallible, _: mpsc::Sender<CoordinatorMessage<Infallible>>) {
-        match action {}
+    fn act(
+        node: &Arc<Node>,
+        StateRequest { ticket, mut request }: StateRequest,
+        coordinator: mpsc::Sender<CoordinatorMessage<StateAnswer>>,
+    ) {
+        let node = node.clone();
+        node.env.clone().go("share-state-job", async move {
+            let responses = share_state::ask_all(&node, request.take_share_partitions()).await;
+            let errors = responses.iter().filter_map(Response::share_state_error).collect();
+            let _ = coordinator.send(CoordinatorMessage::Own(StateAnswer { ticket, errors })).await;
+        });
     }
 }

@@ -7,12 +7,17 @@
 //!    passed them.
 //! 4. When the leadership ends or its epoch changes, drop the state.
 
-use crate::mailbox::replicas::{Fetch, FetchPartition, Produce, ReplicaMessage, ask};
-use crate::storage::read_slices;
-use broker_core::partition::{Acks, AppendOrigin, Leadership, TransactionalWrite};
+use crate::mailbox::replicas::{Fetch, FetchAnswer, FetchPartition, Produce, ReplicaMessage, ask};
+use crate::storage::{FileSlice, read_slices};
+use broker_core::partition::{Acks, AppendOrigin, Leadership, OffsetRequest, TransactionalWrite};
+use broker_core::share::leader::{LogBatch, LogRead};
 use broker_env::watch;
+use broker_types::lean::LeanCollect;
 use broker_types::{ErrorCode, LeaderEpoch, MonoTime, Offset, TopicIdPartition};
 use broker_wire::record_batch::{RecordBatch, split_fetched_batches};
+use bytes::Bytes;
+use std::collections::BTreeMap;
+use std::time::Duration;
 use tokio::sync::mpsc;
 
 /// See the module's documentation.
@@ -90,6 +95,59 @@ impl LocalPartitions {
         from: Offset,
         max_bytes: usize,
     ) -> Result<Vec<RecordBatch>, ErrorCode> {
+        let answer = self.find(LogRead { partition, epoch, from, max_bytes, read_committed: false }).await?;
+        let slices = answer.data.found().await.map_err(|error| error.code())?;
+        split_fetched_batches(bytes_of(&slices).await?).map_err(|error| error.code())
+    }
+
+    /// Reads for a share group, also from the object store. The bytes can end with a part of a batch, which is not listed.
+    pub(crate) async fn read_shared(&self, read: LogRead) -> Result<(Vec<LogBatch>, Bytes), ErrorCode> {
+        let answer = self.find(read).await?;
+        let slices = answer.data.found().await.map_err(|error| error.code())?;
+        let (bytes, aborted) = match (answer.remote, answer.aborted) {
+            (Some(remote), _) => (remote.bytes, remote.aborted),
+            (None, Some(search)) => {
+                (bytes_of(&slices).await?, search.run(&slices).await.map_err(|error| error.code())?)
+            }
+            (None, None) => (bytes_of(&slices).await?, Vec::new()),
+        };
+        let aborted: BTreeMap<_, _> = aborted
+            .iter()
+            .filter(|_| read.read_committed)
+            .map(|span| ((span.producer, span.first), span.marker))
+            .lean_collect();
+        // The checksums are verified, because a damaged header would make the group skip records.
+        let batches =
+            split_fetched_batches(bytes.clone()).map_err(|_| ErrorCode::CorruptMessage)?.into_iter().map(|batch| {
+                let (header, base) = (batch.header(), batch.header().base());
+                let producer = header.summary().producer.filter(|_| header.is_transactional());
+                let span = producer.and_then(|stamp| {
+                    aborted.range((stamp.id, Offset::ZERO)..=(stamp.id, base.max(Offset::ZERO))).next_back()
+                });
+                LogBatch {
+                    offsets: base..header.end_offset(),
+                    bytes: batch.size(),
+                    is_aborted: span.is_some_and(|(_, marker)| base < *marker),
+                }
+            });
+        Ok((batches.collect(), bytes))
+    }
+
+    pub(crate) async fn offset(
+        &self,
+        partition: TopicIdPartition,
+        request: OffsetRequest,
+    ) -> Result<Option<Offset>, ErrorCode> {
+        let message =
+            |reply| ReplicaMessage::Offsets { requests: vec![(partition, request)], timeout: Duration::ZERO, reply };
+        let answer = ask(&self.replicas, message).await?.pop().ok_or(ErrorCode::UnknownServerError)?;
+        Ok(answer?.map(|found| found.offset))
+    }
+
+    async fn find(
+        &self,
+        LogRead { partition, epoch, from, max_bytes, read_committed }: LogRead,
+    ) -> Result<FetchAnswer, ErrorCode> {
         let wanted = FetchPartition {
             partition,
             offset: Some(from),
@@ -100,7 +158,7 @@ impl LocalPartitions {
         };
         let fetch = Fetch {
             replica: None,
-            read_committed: false,
+            read_committed,
             from_follower: false,
             rack: None,
             min_bytes: 0,
@@ -111,9 +169,11 @@ impl LocalPartitions {
         };
         let mut answers = ask(&self.replicas, |reply| ReplicaMessage::Fetch { fetch, reply, hold: None }).await?;
         let answer = answers.pop().ok_or(ErrorCode::UnknownServerError)?;
-        answer.read?;
-        let slices = answer.data.found().await.map_err(|error| error.code())?;
-        let bytes = read_slices(&slices).await.map_err(|_| ErrorCode::KafkaStorageError)?.concat();
-        split_fetched_batches(bytes.into()).map_err(|error| error.code())
+        answer.read.map(|_| answer)
     }
+}
+
+async fn bytes_of(slices: &[FileSlice]) -> Result<Bytes, ErrorCode> {
+    let mut pieces = read_slices(slices).await.map_err(|_| ErrorCode::KafkaStorageError)?;
+    Ok(if pieces.len() == 1 { pieces.remove(0) } else { pieces.concat().into() })
 }

@@ -20,5 +20,7 @@ pub(crate) mod quorum;
 mod rebalances;
 pub(crate) mod remote;
 pub(crate) mod replicas;
+pub(crate) mod share_state;
+pub(crate) mod shares;
 pub(crate) mod transactions;
 pub(crate) mod uptime;

@@ -1,4 +1,4 @@
-//! Requests to other brokers: markers for their partitions, and questions for their transaction coordinators.
+//! Requests to other brokers: markers for their partitions, and questions for their coordinators.
 
 use super::channel::Channel;
 use crate::mailbox::peers::PeerRequest;
@@ -37,6 +37,9 @@ pub(crate) async fn run(node: Arc<Node>, mut inbox: mpsc::Receiver<PeerRequest>)
 impl Peer {
     async fn ask(&self, node: &Node, request: &PeerRequest) -> Result<Response, ErrorCode> {
         let _slot = self.slots.acquire().await.map_err(|_| ErrorCode::NetworkException)?;
+        if request.reply.is_closed() && request.request.route() == broker_wire::messages::Route::ShareState {
+            return Err(ErrorCode::NetworkException);
+        }
         let mut channel = self.channel(node).ok_or(ErrorCode::NetworkException)?;
         let answer = channel.ask(request.version, &request.request, node.config.settings.request_timeout).await;
         self.idle.lock().unwrap_or_else(PoisonError::into_inner).push(channel);

@@ -122,7 +122,7 @@ async fn write_marker(node: &Node, marker: &TxnMarker) -> Vec<ErrorCode> {
                 errors.push(Some(end_offsets(node, marker, *partition).await));
                 continue;
             }
-            if topic.topic.as_str() == CoordinatorKind::Transaction.topic() {
+            if topic.topic.is_internal() {
                 // Only its coordinator may append to this log, and it has no transactional records for a marker to end.
                 // An error would keep a stored transaction that lists the partition from ever completing.
                 let found = id.and_then(|topic| image.partition(TopicIdPartition { topic, partition: *partition }));

@@ -6,3 +6,4 @@ pub(crate) mod isr;
 pub(crate) mod peers;
 pub(crate) mod quorum;
 pub(crate) mod replicas;
+pub(crate) mod shares;

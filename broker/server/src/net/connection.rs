@@ -121,6 +121,7 @@ async fn converse(node: &Arc<Node>, entrance: &Entrance, connection: Connection)
     let mut peer = Box::pin(async { current(gate).admit(&*node.env, &users, connection, max).await }).await?;
     let mut caller = login::caller(node, &peer.session, address);
     let mut outbound = VecDeque::new();
+    let link = requests::Link::new();
     let mut idle = Idle::new(node);
     let mut gate = gate.clone();
     while let Some((frame, charge)) =
@@ -153,7 +154,7 @@ async fn converse(node: &Arc<Node>, entrance: &Entrance, connection: Connection)
                         caller.client_id = client_id.as_str().into();
                     }
                     drop(client_id);
-                    requests::handle(&Context::new(node, via, &header, &caller, &usage), request, hold).await
+                    requests::handle(&Context::new(node, via, &header, &caller, &usage).on(&link), request, hold).await
                 }
                 Err(error) => requests::undecodable(&error),
             }

@@ -11,13 +11,24 @@ use broker_wire::messages::create_topics_request::{CreatableTopic, CreatableTopi
 use broker_wire::{Request, Response};
 use std::collections::BTreeSet;
 use std::sync::Arc;
+use tokio::sync::oneshot;
 
 /// The largest number of topics that are created at the same time because clients asked for them.
 const MAX_CREATING: usize = 1000;
 
 /// Creates topics, unless they are already being created. Nothing waits for this: the controller may take long, and the client
 /// repeats its request until the topics exist.
-pub(super) fn create(node: &Arc<Node>, caller: Option<Caller>, mut missing: Vec<CreatableTopic>) {
+pub(super) fn create(node: &Arc<Node>, caller: Option<Caller>, missing: Vec<CreatableTopic>) {
+    create_reporting(node, caller, missing, oneshot::channel().0);
+}
+
+/// The same, and sends the controller's reasons for the topics that it has refused.
+pub(super) fn create_reporting(
+    node: &Arc<Node>,
+    caller: Option<Caller>,
+    mut missing: Vec<CreatableTopic>,
+    report: oneshot::Sender<String>,
+) {
     let names = missing.iter().map(|topic| from_topic_name(&topic.name)).collect();
     let names = begin_creating(&mut node.creating.lock().expect("never held across a panic"), names);
     missing.retain(|topic| names.contains(&from_topic_name(&topic.name)));
@@ -29,14 +40,16 @@ pub(super) fn create(node: &Arc<Node>, caller: Option<Caller>, mut missing: Vec<
         let body = CreateTopicsRequest::default().with_topics(missing).with_timeout_ms(10_000);
         let request = Request::CreateTopics(body);
         let version = controller_api::version(&request);
-        let again = request.clone();
+        let (again, mut problems) = (request.clone(), String::new());
         let failed = |error: ErrorCode| controller_api::refused(&again, &error.into());
         if let Response::CreateTopics(response) = forward(&node, caller, version, request, true, failed).await {
             for topic in response.topics.iter().filter(|topic| !is_there(topic.error_code)) {
                 let (topic, message) = (&*topic.name.0, topic.error_message.as_deref().unwrap_or_default());
                 tracing::warn!(topic, message, "cannot create a topic that a client needs");
+                problems += &format!(" Cannot create {topic}: {message}.");
             }
         }
+        let _ = report.send(problems);
         let mut creating = node.creating.lock().expect("never held across a panic");
         for name in &names {
             creating.remove(name);
@@ -84,6 +97,7 @@ pub(super) fn coordinators_topic(node: &Node, kind: CoordinatorKind) -> Creatabl
     match kind {
         CoordinatorKind::Group => offsets_topic(node),
         CoordinatorKind::Transaction => transactions_topic(node),
+        CoordinatorKind::Share => share_topic(node),
     }
 }
 
@@ -104,7 +118,27 @@ fn transactions_topic(node: &Node) -> CreatableTopic {
         .with_configs(configs.collect())
 }
 
-fn config(name: &str, value: &str) -> CreatableTopicConfig {
+fn share_topic(node: &Node) -> CreatableTopic {
+    let key = |end: &str| format!("share.coordinator.state.topic.{end}");
+    let [min_isr, segment_bytes]: [String; 2] =
+        ["min.isr", "segment.bytes"].map(|end| node.config.share_number(&key(end)));
+    // The coordinator moves the log start. Retention would delete states that are needed.
+    let configs = [
+        ("cleanup.policy", "delete"),
+        ("compression.type", "producer"),
+        ("min.insync.replicas", &min_isr),
+        ("retention.bytes", "-1"),
+        ("retention.ms", "-1"),
+        ("segment.bytes", &segment_bytes),
+    ];
+    CreatableTopic::default()
+        .with_name(to_topic_name(&CoordinatorKind::Share.topic().into()))
+        .with_num_partitions(node.config.share_number(&key("num.partitions")))
+        .with_replication_factor(node.config.share_number(&key("replication.factor")))
+        .with_configs(configs.iter().map(|(name, value)| config(name, value)).collect())
+}
+
+pub(super) fn config(name: &str, value: &str) -> CreatableTopicConfig {
     CreatableTopicConfig::default().with_name(text(name)).with_value(Some(text(value)))
 }
 

@@ -214,7 +214,7 @@ fn public_type_code(kind: &str) -> Option<i8> {
 fn type_code(values: Values) -> i8 {
     match values {
         Values::Bool => 1,
-        Values::OneOf(_) => 2,
+        Values::OneOf(_) | Values::Start => 2,
         Values::Int(..) | Values::IntOr(..) => 3,
         Values::Long(_) => 5,
         Values::Ratio | Values::Decimal => 6,

@@ -22,11 +22,16 @@ pub(crate) struct Context<'a> {
     pub(super) header: &'a RequestHeader,
     pub(super) caller: &'a Caller,
     pub(super) usage: &'a Usage,
+    /// `None` inside an envelope.
+    pub(super) link: Option<&'a Link>,
     /// The ACLs that decide about the whole request. `None` without an authorizer, and until the node has read them.
     acls: Option<Arc<MetadataImage>>,
     /// A request with many denied parts gets one line.
     has_logged: AtomicBool,
 }
+
+/// Lives as long as a connection. Its first request for a share session sets it.
+pub(crate) type Link = OnceLock<(broker_core::share::leader::ConnectionId, tokio::sync::oneshot::Sender<()>)>;
 
 /// What a request costs, and how long its connection must rest for that.
 #[derive(Default)]
@@ -80,7 +85,11 @@ impl<'a> Context<'a> {
         usage: &'a Usage,
     ) -> Self {
         let acls = node.config.security.authorizer.as_ref().and_then(|_| node.loaded_image());
-        Context { node, via, header, caller, usage, acls, has_logged: AtomicBool::new(false) }
+        Context { node, via, header, caller, usage, link: None, acls, has_logged: AtomicBool::new(false) }
+    }
+
+    pub(crate) fn on(self, link: &'a Link) -> Self {
+        Context { link: Some(link), ..self }
     }
 
     pub(super) fn version(&self) -> i16 {
@@ -89,15 +98,18 @@ impl<'a> Context<'a> {
 
     /// The sender, as the descriptions of groups show it.
     pub(super) fn client(&self) -> Client {
-        let authorizer = self
-            .node
+        let rights = (self.header.api_key == ApiKey::ConsumerGroupHeartbeat).then(|| self.rights()).flatten();
+        Client { id: self.caller.client_id.clone(), host: format!("/{}", self.caller.address).into(), rights }
+    }
+
+    /// For decisions in a state machine. `None` without an authorizer.
+    pub(super) fn rights(&self) -> Option<Arc<Rights>> {
+        self.node
             .config
             .security
             .authorizer
             .as_ref()
-            .filter(|_| self.header.api_key == ApiKey::ConsumerGroupHeartbeat);
-        let rights = authorizer.map(|authorizer| Arc::new(Rights::new(authorizer, self.subject())));
-        Client { id: self.caller.client_id.clone(), host: format!("/{}", self.caller.address).into(), rights }
+            .map(|authorizer| Arc::new(Rights::new(authorizer, self.subject())))
     }
 
     /// The caller, if the controller could treat it otherwise than this broker. Without one, a request needs no envelope, which

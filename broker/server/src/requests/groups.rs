@@ -2,18 +2,19 @@
 
 use super::auto_create::{coordinators_topic, create};
 use super::metadata::endpoint;
-use super::{Context, refusals, transactions};
+use super::{Context, refusals, shares, streams, transactions};
 use crate::mailbox::coordinators::{self, CoordinatorMessage};
 use crate::node::Node;
 use broker_core::authorizer::{Operation, Resource};
 use broker_core::coordinator::{Client, partition_of};
-use broker_core::group::refused;
+use broker_core::group::{StateAnswer, refused};
 use broker_core::metadata::MetadataImage;
 use broker_core::partition::TransactionalWrite;
-use broker_types::{BrokerId, CoordinatorKind, ErrorCode, GroupId, ProducerStamp, TopicIdPartition, TopicName};
+use broker_types::{BrokerId, CoordinatorKind, ErrorCode, GroupId, ProducerStamp, TopicIdPartition, TopicName, Uuid};
 use broker_wire::messages::convert::{text, to_broker_id};
 use broker_wire::messages::find_coordinator_response::Coordinator;
 use broker_wire::messages::groups::*;
+use broker_wire::messages::streams::{Status, StreamsGroupDescribeRequest};
 use broker_wire::messages::transactions::TxnOffsetCommitRequest;
 use broker_wire::messages::{FindCoordinatorRequest, FindCoordinatorResponse, StrBytes};
 use broker_wire::{Request, Response};
@@ -25,6 +26,8 @@ use tokio::sync::mpsc;
 const GROUP: i8 = 0;
 /// `key_type` of FindCoordinator for transactional ids.
 const TRANSACTION: i8 = 1;
+/// `key_type` of FindCoordinator for share partitions, from version 6.
+const SHARE: i8 = 2;
 /// The first version of SyncGroup that must name the protocol (KIP-559).
 const NAMES_PROTOCOL: i16 = 5;
 /// The first version of TxnOffsetCommit whose clients do not add the group's partition to the transaction.
@@ -66,9 +69,12 @@ fn find(
     let (kind, resource) = match key_type {
         GROUP => (CoordinatorKind::Group, Resource::Group(key)),
         TRANSACTION => (CoordinatorKind::Transaction, Resource::TransactionalId(key)),
+        SHARE if cx.version() >= 6 && is_share_key(key) => (CoordinatorKind::Share, Resource::Cluster),
+        SHARE => return Err((ErrorCode::InvalidRequest, "expected version 6, and a key `group:topic id:partition`")),
         _ => return Err((ErrorCode::InvalidRequest, "this broker has no coordinators of this type")),
     };
-    cx.require(Operation::Describe, resource).map_err(|error| (error, "not authorized"))?;
+    let operation = if kind == CoordinatorKind::Share { Operation::ClusterAction } else { Operation::Describe };
+    cx.require(operation, resource).map_err(|error| (error, "not authorized"))?;
     let Some(topic) = image.topic_by_name(&TopicName::from(kind.topic())) else {
         create(node, None, vec![coordinators_topic(node, kind)]);
         return Err((ErrorCode::CoordinatorNotAvailable, "the coordinator's topic is being created"));
@@ -84,6 +90,10 @@ fn find(
     Ok(found.with_port(i32::from(address.port)).with_error_message(Some(text(""))))
 }
 
+fn is_share_key(key: &str) -> bool {
+    matches!(key.rsplitn(3, ':').collect::<Vec<_>>()[..], [partition, topic, group] if partition.parse::<i32>().is_ok() && Uuid::parse(topic).is_some() && !group.is_empty())
+}
+
 /// Answers a request about one or several groups. `None` if a coordinator has stopped while it had the request.
 pub(super) async fn coordinate(cx: &Context<'_>, request: Request) -> Option<Response> {
     let (node, client, version) = (cx.node, cx.client(), cx.version());
@@ -93,7 +103,13 @@ pub(super) async fn coordinate(cx: &Context<'_>, request: Request) -> Option<Res
     {
         return Some(refused(&request, ErrorCode::InconsistentGroupProtocol));
     }
+    if matches!(request, Request::ShareGroupHeartbeat(_) | Request::AlterShareGroupOffsets(_))
+        && node.image().topic_by_name(&CoordinatorKind::Share.topic().into()).is_none()
+    {
+        create(node, None, vec![coordinators_topic(node, CoordinatorKind::Share)]);
+    }
     let response = match request {
+        Request::StreamsGroupHeartbeat(_) => Box::pin(streams_heartbeat(cx, &client, request)).await?,
         Request::ListGroups(body) => list(node, &client, version, &body).await?,
         Request::TxnOffsetCommit(body) => commit_in_transaction(node, &client, version, body).await?,
         mut request => {
@@ -103,12 +119,32 @@ pub(super) async fn coordinate(cx: &Context<'_>, request: Request) -> Option<Res
             }
             let mut all = refused(&request, ErrorCode::None);
             for part in parts {
-                refusals::merge(&mut all, ask(node, &client, version, part).await?);
+                let wants_all =
+                    matches!(&part, Request::DescribeShareGroupOffsets(body) if body.groups[0].topics.is_none());
+                let mut response = ask(node, &client, version, part).await?;
+                if let Response::DescribeShareGroupOffsets(body) = &mut response {
+                    Box::pin(shares::add_offsets(cx, body.groups.first_mut()?, wants_all)).await;
+                }
+                refusals::merge(&mut all, response);
             }
             add_operations(cx, &request, &mut all);
             all
         }
     };
+    Some(response)
+}
+
+async fn streams_heartbeat(cx: &Context<'_>, client: &Client, request: Request) -> Option<Response> {
+    let describe =
+        StreamsGroupDescribeRequest { groups: vec![request.group()?.clone()], include_authorized_operations: false };
+    let mut response = ask(cx.node, client, cx.version(), request).await?;
+    if let Response::StreamsGroupHeartbeat(body) = &mut response
+        && let Some(status) = body.status.iter_mut().find(|status| status.code == Status::MISSING_INTERNAL_TOPICS)
+        && let Response::StreamsGroupDescribe(described) =
+            ask(cx.node, client, 0, Request::StreamsGroupDescribe(describe)).await?
+    {
+        streams::create_topics(cx, described.groups.first()?, status).await;
+    }
     Some(response)
 }
 
@@ -124,7 +160,7 @@ fn add_operations(cx: &Context<'_>, request: &Request, response: &mut Response) 
             }
         )*};
     }
-    descriptions! { DescribeGroups ConsumerGroupDescribe }
+    descriptions! { DescribeGroups ConsumerGroupDescribe ShareGroupDescribe StreamsGroupDescribe }
 }
 
 /// Commits offsets in a transaction. The coordinator of the transaction must know that it includes this group's partition.
@@ -186,7 +222,7 @@ async fn ask(node: &Arc<Node>, client: &Client, version: i16, request: Request) 
 fn coordinator_of(
     node: &Node,
     group: &GroupId,
-) -> Option<(TopicIdPartition, mpsc::Sender<CoordinatorMessage<Infallible>>)> {
+) -> Option<(TopicIdPartition, mpsc::Sender<CoordinatorMessage<StateAnswer>>)> {
     let image = node.image();
     let topic = image.topic_by_name(&TopicName::from(CoordinatorKind::Group.topic()))?;
     let partition = partition_of(group.as_str(), i32::try_from(topic.partitions.len()).unwrap_or(1));

@@ -79,7 +79,7 @@ pub(super) fn metadata(cx: &Context<'_>, body: &MetadataRequest) -> Response {
     }
     if !missing.is_empty() {
         let with_defaults = |name: &TopicName| {
-            for kind in [CoordinatorKind::Group, CoordinatorKind::Transaction] {
+            for &kind in CoordinatorKind::ALL {
                 if name.as_str() == kind.topic() {
                     return coordinators_topic(node, kind);
                 }

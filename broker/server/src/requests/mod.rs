@@ -18,6 +18,8 @@ mod quotas;
 mod reassignments;
 mod refusals;
 mod rights;
+mod shares;
+mod streams;
 mod transactional_produce;
 mod transactions;
 mod voters;
@@ -27,7 +29,7 @@ use crate::mailbox::replicas::{self, ReplicaMessage};
 use crate::node::{ListenerKind, Node};
 use crate::protocol::{controller_api, envelope};
 use broker_core::controller::ControllerRequest;
-use broker_core::metadata::{FEATURES, KRAFT_VERSION, MetadataImage};
+use broker_core::metadata::{FEATURES, KRAFT_VERSION, MetadataImage, SHARE_GROUPS, STREAMS_GROUPS};
 use broker_env::File;
 use broker_types::{ErrorCode, TopicId, TopicName};
 use broker_wire::messages::convert::text;
@@ -99,6 +101,9 @@ async fn answer_envelope(cx: &Context<'_>, body: EnvelopeRequest) -> Reply {
 
 /// Answers the parts of a request that rights and quotas allow, and refuses the others.
 async fn answer_allowed(cx: &Context<'_>, mut request: Request) -> Reply {
+    if !is_enabled(cx.node, &request) {
+        return frame(cx, refusals::refused(&request, ErrorCode::UnsupportedVersion));
+    }
     let mut refused = match cx.has_authorizer().then(|| rights::check(cx, &mut request)).transpose() {
         Ok(refused) => refused.unwrap_or_default(),
         Err(refusal) => return frame(cx, controller_api::for_version(cx.version(), *refusal)),
@@ -114,6 +119,8 @@ async fn answer_allowed(cx: &Context<'_>, mut request: Request) -> Reply {
             Ok(refusals::refused(&request, ErrorCode::None))
         }
         Route::Transaction => transactions::coordinate(cx, request).await.ok_or("coordinator-stopped"),
+        Route::ShareLeader => Box::pin(shares::fetch(cx, request)).await.ok_or("stopping"),
+        Route::ShareState => Ok(Box::pin(shares::state(cx.node, request)).await),
         Route::Group => groups::coordinate(cx, request).await.ok_or("coordinator-stopped"),
         _ => answer(cx, request).await.ok_or("api-not-served"),
     };
@@ -124,6 +131,25 @@ async fn answer_allowed(cx: &Context<'_>, mut request: Request) -> Reply {
         refused.into_iter().for_each(|part| refusals::merge(response, part));
     }
     response.map_or_else(Reply::Close, |response| frame(cx, response))
+}
+
+/// Whether the cluster has the feature that a request needs.
+fn is_enabled(node: &Node, request: &Request) -> bool {
+    use broker_wire::ApiKey::*;
+    let has = |feature: &str| node.metadata.borrow().features().get(feature).is_some_and(|level| *level > 0);
+    match request.api_key() {
+        ShareGroupHeartbeat
+        | ShareGroupDescribe
+        | ShareFetch
+        | ShareAcknowledge
+        | DescribeShareGroupOffsets
+        | AlterShareGroupOffsets
+        | DeleteShareGroupOffsets => has(SHARE_GROUPS),
+        StreamsGroupHeartbeat | StreamsGroupDescribe => {
+            has(STREAMS_GROUPS) && node.config.settings.group_protocols.iter().any(|name| name == "streams")
+        }
+        _ => true,
+    }
 }
 
 async fn answer(cx: &Context<'_>, request: Request) -> Option<Response> {
@@ -205,7 +231,7 @@ fn frame(cx: &Context<'_>, mut response: Response) -> Reply {
 }
 
 pub(crate) use auto_create::create_topic;
-pub(crate) use context::{Context, Usage};
+pub(crate) use context::{Context, Link, Usage};
 
 /// Answers bytes that are not a valid request. ApiVersions of an unknown version gets the supported versions (KIP-511);
 /// anything else closes the connection.

@@ -52,7 +52,10 @@ pub(super) fn merge(response: &mut Response, part: Response) {
         CreateTopics: topics, CreatePartitions: results, DeleteTopics: responses, DescribeConfigs: results,
         AlterConfigs: responses, IncrementalAlterConfigs: responses, OffsetCommit: topics, TxnOffsetCommit: topics,
         OffsetDelete: topics, OffsetFetch: groups.0, DescribeGroups: groups, ConsumerGroupDescribe: groups,
-        DeleteGroups: results, DescribeTransactions: transactions,
+        DeleteGroups: results, DescribeTransactions: transactions, ShareGroupDescribe: groups,
+        StreamsGroupDescribe: groups, DescribeShareGroupOffsets: groups, AlterShareGroupOffsets: topics,
+        DeleteShareGroupOffsets: topics, InitializeShareGroupState: topics, ReadShareGroupState: topics,
+        WriteShareGroupState: topics, DeleteShareGroupState: topics, ReadShareGroupStateSummary: topics,
     }
 }
 

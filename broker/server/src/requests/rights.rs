@@ -105,6 +105,21 @@ fn rule(cx: &Context<'_>, request: &mut Request) -> Result<Vec<Response>, ErrorC
             body.subscribed_topics.iter().flatten().try_for_each(|name| topic(Describe, name.as_str()))?;
             Vec::new()
         }
+        R::ShareGroupHeartbeat(body) => {
+            body.subscribed_topics.iter().flatten().try_for_each(|name| topic(Describe, name.as_str()))?;
+            Vec::new()
+        }
+        R::StreamsGroupHeartbeat(body) => {
+            let parts = body.topology.0.iter().flat_map(|topology| &topology.subtopologies);
+            parts.flat_map(|part| part.topics()).try_for_each(|name| topic(Describe, name.as_str()))?;
+            Vec::new()
+        }
+        R::AlterShareGroupOffsets(body) => {
+            split(body, R::AlterShareGroupOffsets, |body| &mut body.topics, |asked| topic(Read, asked.name.as_str()))
+        }
+        R::DeleteShareGroupOffsets(body) => {
+            split(body, R::DeleteShareGroupOffsets, |body| &mut body.topics, |asked| topic(Read, asked.name.as_str()))
+        }
         R::OffsetCommit(body) => {
             split(body, R::OffsetCommit, |body| &mut body.topics, |one| referenced(cx, Read, &one.topic))
         }
@@ -230,6 +245,30 @@ pub(super) fn hide(cx: &Context<'_>, response: &mut Response, whole_groups: &BTr
                     group.members.iter().flat_map(|one| one.assignment.partitions.iter().chain(&one.target.partitions));
                 if !topics.all(|topic| sees(Topic(topic.name.as_str()))) {
                     (group.error, group.members) = (ErrorCode::TopicAuthorizationFailed, Vec::new());
+                }
+            }
+        }
+        Response::ShareGroupDescribe(body) => {
+            for group in &mut body.groups {
+                if !group
+                    .members
+                    .iter()
+                    .flat_map(|member| &member.assignment.partitions)
+                    .all(|topic| sees(Topic(topic.name.as_str())))
+                {
+                    (group.error, group.members) = (ErrorCode::TopicAuthorizationFailed, Vec::new());
+                }
+            }
+        }
+        Response::StreamsGroupDescribe(body) => {
+            for group in &mut body.groups {
+                let is_visible = group.subtopologies().all(|part| {
+                    let internal = part.changelogs.iter().chain(&part.repartition_sources).map(|topic| &topic.name);
+                    internal.chain(&part.sources).chain(&part.repartition_sinks).all(|name| sees(Topic(name.as_str())))
+                });
+                if !is_visible {
+                    (group.error, group.topology.0, group.members) =
+                        (ErrorCode::TopicAuthorizationFailed, None, Vec::new());
                 }
             }
         }

@@ -11,15 +11,20 @@ pub enum CoordinatorKind {
     Group,
     /// Transactions, stored in `__transaction_state`.
     Transaction,
+    /// What share groups have consumed, stored in `__share_group_state`.
+    Share,
 }
 
 impl CoordinatorKind {
+    pub const ALL: &[CoordinatorKind] = &[CoordinatorKind::Group, CoordinatorKind::Transaction, CoordinatorKind::Share];
+
     /// The topic that stores the coordinator's state.
     #[must_use]
     pub fn topic(self) -> &'static str {
         match self {
             CoordinatorKind::Group => "__consumer_offsets",
             CoordinatorKind::Transaction => "__transaction_state",
+            CoordinatorKind::Share => "__share_group_state",
         }
     }
 }

@@ -124,6 +124,18 @@ marks! {
         "set `remote.storage.enable` and a small `local.retention.ms` on a topic, and read it from its beginning",
     "rebuilt-from-store" RebuiltFromStore "a follower skipped the records that its leader has only in the object store"
         "set `remote.storage.enable` and a small `local.retention.ms` on a topic, and move a partition or wipe a broker",
+    "record-redelivered" RecordRedelivered "a share group got a record again"
+        "use `share-consume` with `release`",
+    "lock-expired" LockExpired "a member of a share group held a record for too long"
+        "use `share-consume` with `stall`, and a small `group.share.record.lock.duration.ms`",
+    "delivery-limit" DeliveryLimit "a share group gave up a record after its last delivery"
+        "use `share-consume` with a large `release`",
+    "share-write-failed" ShareWriteFailed "a leader could not store what a share group had consumed"
+        "drop WriteShareGroupState requests for more than 10 s",
+    "share-state-pruned" ShareStatePruned "a share coordinator moved the start of its log"
+        "set `share.coordinator.state.topic.prune.interval.ms` and `share.coordinator.snapshot.update.records.per.snapshot` to small values",
+    "standby-assigned" StandbyAssigned "a member of a streams group got a standby task"
+        "set `group.streams.num.standby.replicas`, and let two members consume with the protocol `streams`",
 }
 
 impl fmt::Display for Mark {

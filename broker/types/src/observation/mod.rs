@@ -12,6 +12,7 @@ mod mark;
 mod quorum;
 mod remote;
 mod replica;
+mod share;
 mod state;
 mod written;
 
@@ -35,6 +36,9 @@ pub use quorum::{
 };
 pub use remote::{LogRebuilt, Offloaded, RemoteSegmentChanged, RemoteState};
 pub use replica::{Acknowledged, BecameFollower, BecameLeader, IsrCommitted, IsrProposed, ReplicaRemoved, ReplicaRole};
+pub use share::{
+    Acknowledgement, Delivery, ShareChanged, ShareEvent, ShareGroupChanged, ShareKey, StoredRange, StoredShare, Unlock,
+};
 pub use state::{ProducerEntry, ReplicaState};
 pub use written::{CoordinatorFact, CoordinatorRestored, CoordinatorWrote, StoredOffset};
 
@@ -60,6 +64,7 @@ macro_rules! observations {
         partition { $($(#[$partition_doc:meta])* $partition_level:ident $partition_fact:ident,)* }
         node { $($(#[$node_doc:meta])* $node_level:ident $node_fact:ident,)* }
         more_of_partition { $($(#[$more_doc:meta])* $more_level:ident $more_fact:ident,)* }
+        more_of_node { $($(#[$last_doc:meta])* $last_level:ident $last_fact:ident,)* }
     ) => {
         /// One fact about a node, reported by that node at the moment it took effect.
         ///
@@ -70,11 +75,12 @@ macro_rules! observations {
             $($(#[$partition_doc])* $partition_fact($partition_fact),)*
             $($(#[$node_doc])* $node_fact($node_fact),)*
             $($(#[$more_doc])* $more_fact($more_fact),)*
+            $($(#[$last_doc])* $last_fact($last_fact),)*
         }
 
         impl Observation {
             /// The names of all variants.
-            pub const NAMES: &[&str] = &[$(stringify!($partition_fact),)* $(stringify!($node_fact),)* $(stringify!($more_fact),)*];
+            pub const NAMES: &[&str] = &[$(stringify!($partition_fact),)* $(stringify!($node_fact),)* $(stringify!($more_fact),)* $(stringify!($last_fact),)*];
 
             /// The name of its variant: `LogLoaded`.
             #[must_use]
@@ -83,6 +89,7 @@ macro_rules! observations {
                     $(Observation::$partition_fact(_) => stringify!($partition_fact),)*
                     $(Observation::$node_fact(_) => stringify!($node_fact),)*
                     $(Observation::$more_fact(_) => stringify!($more_fact),)*
+                    $(Observation::$last_fact(_) => stringify!($last_fact),)*
                 }
             }
 
@@ -93,6 +100,7 @@ macro_rules! observations {
                     $(Observation::$partition_fact(_) => Level::$partition_level,)*
                     $(Observation::$node_fact(_) => Level::$node_level,)*
                     $(Observation::$more_fact(_) => Level::$more_level,)*
+                    $(Observation::$last_fact(_) => Level::$last_level,)*
                 }
             }
 
@@ -103,6 +111,7 @@ macro_rules! observations {
                     $(Observation::$partition_fact(fact) => Some(fact.partition),)*
                     $(Observation::$node_fact(_) => None,)*
                     $(Observation::$more_fact(fact) => Some(fact.partition),)*
+                    $(Observation::$last_fact(_) => None,)*
                 }
             }
         }
@@ -113,6 +122,7 @@ macro_rules! observations {
                     $(Observation::$partition_fact(fact) => fact.fmt(f),)*
                     $(Observation::$node_fact(fact) => fact.fmt(f),)*
                     $(Observation::$more_fact(fact) => fact.fmt(f),)*
+                    $(Observation::$last_fact(fact) => fact.fmt(f),)*
                 }
             }
         }
@@ -130,6 +140,11 @@ macro_rules! observations {
         $(impl From<$more_fact> for Observation {
             fn from(fact: $more_fact) -> Self {
                 Observation::$more_fact(fact)
+            }
+        })*
+        $(impl From<$last_fact> for Observation {
+            fn from(fact: $last_fact) -> Self {
+                Observation::$last_fact(fact)
             }
         })*
     };
@@ -266,6 +281,12 @@ observations! {
         Info Offloaded,
         /// A follower has rebuilt its log from the store. If a crash interrupted that, it precedes [`LogLoaded`].
         Info LogRebuilt,
+        /// The leader has handed out records to a share group, or taken them back.
+        Debug ShareChanged,
+    }
+    more_of_node {
+        /// A share group has a new epoch.
+        Info ShareGroupChanged,
     }
 }
 

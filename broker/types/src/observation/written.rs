@@ -26,6 +26,14 @@ pub enum CoordinatorFact {
         commit: bool,
     },
     Transaction(TransactionChanged),
+    /// The whole state of a share partition after a write; `None` if it is deleted. `writer` is the epoch of the leader that wrote.
+    Share {
+        key: super::ShareKey,
+        state: Option<Box<super::StoredShare>>,
+        writer: Option<LeaderEpoch>,
+    },
+    /// This is a streams group. The partitions of its members are the sources of their active tasks, by the metadata of the moment.
+    Topology(GroupId),
 }
 
 impl CoordinatorFact {

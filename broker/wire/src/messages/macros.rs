@@ -14,21 +14,40 @@ macro_rules! cell {
     ((code) $name:ident $response:ident $body:ident $error:ident) => {
         Some(Response::$name($response::default().with_error_code($error.code())))
     };
+    ((error) $name:ident $response:ident $body:ident $error:ident) => {
+        Some(Response::$name($response { error: $error, ..$response::default() }))
+    };
+    ((own) $name:ident $response:ident $body:ident $error:ident) => {
+        Some(Response::$name($body.refused($error)))
+    };
     (($module:ident::$function:ident) $name:ident $response:ident $body:ident $error:ident) => {
         Some(refusal::$module::$function($body, $error))
     };
 }
 
-/// Exports a message, together with the module of the structs inside it. The messages of groups share a module, as do those of
-/// transactions.
+/// Exports a message. One of the codec crate comes with the module of the structs inside it, and one of ours gets its codec.
+/// `$header` is the version of its header before flexible versions.
 macro_rules! export {
-    (groups::$message:ident) => {
-        pub use groups::$message;
+    (groups::$message:ident $header:literal) => {
+        export! { ours groups::$message $header }
     };
-    (transactions::$message:ident) => {
-        pub use transactions::$message;
+    (transactions::$message:ident $header:literal) => {
+        export! { ours transactions::$message $header }
     };
-    ($module:ident::$message:ident) => {
+    (share::$message:ident $header:literal) => {
+        export! { ours share::$message $header }
+    };
+    (share_state::$message:ident $header:literal) => {
+        export! { ours share_state::$message $header }
+    };
+    (streams::$message:ident $header:literal) => {
+        export! { ours streams::$message $header }
+    };
+    (ours $module:ident::$message:ident $header:literal) => {
+        pub use $module::$message;
+        ours::messages! { $message: header $header; }
+    };
+    ($module:ident::$message:ident $header:literal) => {
         pub use source::{$message, $module};
     };
 }
@@ -39,8 +58,8 @@ macro_rules! apis {
         $throttle:ident, $refusal:tt, $request_mod:ident::$request:ident, $response_mod:ident::$response:ident;
     )*) => {
         $(
-            export! { $request_mod::$request }
-            export! { $response_mod::$response }
+            export! { $request_mod::$request 1 }
+            export! { $response_mod::$response 0 }
             const _: () = {
                 let (request, response) = (<$request as Message>::VERSIONS, <$response as Message>::VERSIONS);
                 assert!(request.min <= $min && response.min <= $min && request.max >= $max && response.max >= $max);

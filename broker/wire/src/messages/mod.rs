@@ -21,6 +21,9 @@ mod macros;
 mod ours;
 pub mod refusal;
 mod routing;
+pub mod share;
+pub mod share_state;
+pub mod streams;
 pub mod transactions;
 
 pub use codec::{
@@ -50,7 +53,8 @@ mod source {
 }
 
 // One row for each API: its number, its versions, its [`Listeners`], its [`Route`] with the field that names the group, its [`Right`],
-// whether a quota can delay it, and its error response. That is a function of `refusal`, only the `code`, or built by the `handler`.
+// whether a quota can delay it, and its error response. That is a function of `refusal`, a default with a `code` or an `error`, a
+// method of the request's `own`, or built by the `handler`.
 apis! {
     Produce = 0, 3..=13, Broker, Node, InHandler, throttled, (handler),
         produce_request::ProduceRequest, produce_response::ProduceResponse;
@@ -198,12 +202,40 @@ apis! {
     DescribeTopicPartitions = 75, 0..=0, Broker, Node, InHandler, throttled, (handler),
         describe_topic_partitions_request::DescribeTopicPartitionsRequest,
         describe_topic_partitions_response::DescribeTopicPartitionsResponse;
+    ShareGroupHeartbeat = 76, 1..=1, Broker, Group[group], OnGroup(Read), throttled, (error),
+        share::ShareGroupHeartbeatRequest, share::ShareGroupHeartbeatResponse;
+    ShareGroupDescribe = 77, 1..=1, Broker, Group[groups], OnEachGroup(Describe), throttled, (share::describe),
+        share::ShareGroupDescribeRequest, share::ShareGroupDescribeResponse;
+    ShareFetch = 78, 1..=2, Broker, ShareLeader[group], OnGroup(Read), throttled, (error),
+        share::ShareFetchRequest, share::ShareFetchResponse;
+    ShareAcknowledge = 79, 1..=2, Broker, ShareLeader[group], OnGroup(Read), throttled, (error),
+        share::ShareAcknowledgeRequest, share::ShareAcknowledgeResponse;
     AddRaftVoter = 80, 0..=0, Both, Node, OnCluster(Alter), throttled, (handler),
         add_raft_voter_request::AddRaftVoterRequest, add_raft_voter_response::AddRaftVoterResponse;
     RemoveRaftVoter = 81, 0..=0, Both, Node, OnCluster(Alter), throttled, (handler),
         remove_raft_voter_request::RemoveRaftVoterRequest, remove_raft_voter_response::RemoveRaftVoterResponse;
     UpdateRaftVoter = 82, 0..=0, Controller, Node, OnCluster(ClusterAction), throttled, (handler),
         update_raft_voter_request::UpdateRaftVoterRequest, update_raft_voter_response::UpdateRaftVoterResponse;
+    InitializeShareGroupState = 83, 0..=0, Broker, ShareState, OnCluster(ClusterAction), free, (own),
+        share_state::InitializeShareGroupStateRequest, share_state::InitializeShareGroupStateResponse;
+    ReadShareGroupState = 84, 0..=0, Broker, ShareState, OnCluster(ClusterAction), free, (own),
+        share_state::ReadShareGroupStateRequest, share_state::ReadShareGroupStateResponse;
+    WriteShareGroupState = 85, 0..=1, Broker, ShareState, OnCluster(ClusterAction), free, (own),
+        share_state::WriteShareGroupStateRequest, share_state::WriteShareGroupStateResponse;
+    DeleteShareGroupState = 86, 0..=0, Broker, ShareState, OnCluster(ClusterAction), free, (own),
+        share_state::DeleteShareGroupStateRequest, share_state::DeleteShareGroupStateResponse;
+    ReadShareGroupStateSummary = 87, 0..=1, Broker, ShareState, OnCluster(ClusterAction), free, (own),
+        share_state::ReadShareGroupStateSummaryRequest, share_state::ReadShareGroupStateSummaryResponse;
+    StreamsGroupHeartbeat = 88, 0..=0, Broker, Group[group], OnGroup(Read), throttled, (error),
+        streams::StreamsGroupHeartbeatRequest, streams::StreamsGroupHeartbeatResponse;
+    StreamsGroupDescribe = 89, 0..=0, Broker, Group[groups], OnEachGroup(Describe), throttled, (share::describe_streams),
+        streams::StreamsGroupDescribeRequest, streams::StreamsGroupDescribeResponse;
+    DescribeShareGroupOffsets = 90, 0..=1, Broker, Group[groups], OnEachGroup(Describe), throttled, (share::offsets),
+        share::DescribeShareGroupOffsetsRequest, share::DescribeShareGroupOffsetsResponse;
+    AlterShareGroupOffsets = 91, 0..=0, Broker, Group[group], OnGroup(Read), throttled, (share::alter),
+        share::AlterShareGroupOffsetsRequest, share::AlterShareGroupOffsetsResponse;
+    DeleteShareGroupOffsets = 92, 0..=0, Broker, Group[group], OnGroup(Delete), throttled, (share::delete),
+        share::DeleteShareGroupOffsetsRequest, share::DeleteShareGroupOffsetsResponse;
 }
 
 impl ApiKey {

@@ -159,19 +159,19 @@ macro_rules! messages {
                 Ok(None)
             }
 
-            fn write(&self, into: &mut BytesMut, version: i16) -> Result<(), String> {
-                schema::write(self, version, into).map_err(|error| error.to_string())
+            fn write(&self, into: &mut bytes::BytesMut, version: i16) -> Result<(), String> {
+                $crate::schema::write(self, version, into).map_err(|error| error.to_string())
             }
         }
 
         impl Message for $message {
-            const VERSIONS: VersionRange = {
-                let versions = <Self as schema::Message>::VERSIONS;
-                VersionRange { min: *versions.start(), max: *versions.end() }
+            const VERSIONS: proto_kafka::protocol::VersionRange = {
+                let versions = <Self as $crate::schema::Message>::VERSIONS;
+                proto_kafka::protocol::VersionRange { min: *versions.start(), max: *versions.end() }
             };
 
             fn header_version(version: i16) -> i16 {
-                $header + i16::from(version >= <Self as schema::Message>::FLEXIBLE)
+                $header + i16::from(version >= <Self as $crate::schema::Message>::FLEXIBLE)
             }
 
             fn read(from: &mut Reader, version: i16) -> Result<Self, String> {
@@ -181,50 +181,12 @@ macro_rules! messages {
     )*};
 }
 
+pub(super) use messages;
+
 // Flexible versions of a message have the next version of the header (KIP-482).
 messages! {
     ListOffsetsRequest: header 1;
     ListOffsetsResponse: header 0;
     DescribeLogDirsRequest: header 1;
     DescribeLogDirsResponse: header 0;
-    OffsetCommitRequest: header 1;
-    OffsetCommitResponse: header 0;
-    OffsetFetchRequest: header 1;
-    OffsetFetchResponse: header 0;
-    JoinGroupRequest: header 1;
-    JoinGroupResponse: header 0;
-    HeartbeatRequest: header 1;
-    HeartbeatResponse: header 0;
-    LeaveGroupRequest: header 1;
-    LeaveGroupResponse: header 0;
-    SyncGroupRequest: header 1;
-    SyncGroupResponse: header 0;
-    DescribeGroupsRequest: header 1;
-    DescribeGroupsResponse: header 0;
-    ListGroupsRequest: header 1;
-    ListGroupsResponse: header 0;
-    DeleteGroupsRequest: header 1;
-    DeleteGroupsResponse: header 0;
-    OffsetDeleteRequest: header 1;
-    OffsetDeleteResponse: header 0;
-    ConsumerGroupHeartbeatRequest: header 1;
-    ConsumerGroupHeartbeatResponse: header 0;
-    ConsumerGroupDescribeRequest: header 1;
-    ConsumerGroupDescribeResponse: header 0;
-    AddPartitionsToTxnRequest: header 1;
-    AddPartitionsToTxnResponse: header 0;
-    AddOffsetsToTxnRequest: header 1;
-    AddOffsetsToTxnResponse: header 0;
-    EndTxnRequest: header 1;
-    EndTxnResponse: header 0;
-    WriteTxnMarkersRequest: header 1;
-    WriteTxnMarkersResponse: header 0;
-    TxnOffsetCommitRequest: header 1;
-    TxnOffsetCommitResponse: header 0;
-    DescribeProducersRequest: header 1;
-    DescribeProducersResponse: header 0;
-    DescribeTransactionsRequest: header 1;
-    DescribeTransactionsResponse: header 0;
-    ListTransactionsRequest: header 1;
-    ListTransactionsResponse: header 0;
 }

@@ -21,6 +21,10 @@ pub enum Route {
     Group,
     /// The coordinator of a transactional id.
     Transaction,
+    /// The task that hands out the records of this broker to share groups.
+    ShareLeader,
+    /// The share coordinator of each partition in it.
+    ShareState,
 }
 
 /// The right that a request needs. Topics in a request about a group need rights of their own.
@@ -94,6 +98,18 @@ pub(super) trait OfGroups: Clone {
 impl OfGroups for GroupId {
     fn group(&self) -> Option<&GroupId> {
         Some(self)
+    }
+}
+
+impl OfGroups for Option<GroupId> {
+    fn group(&self) -> Option<&GroupId> {
+        self.as_ref()
+    }
+}
+
+impl OfGroups for super::share::ShareOffsetsQuery {
+    fn group(&self) -> Option<&GroupId> {
+        Some(&self.group)
     }
 }
 

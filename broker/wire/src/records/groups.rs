@@ -1,8 +1,9 @@
 //! The records of `__consumer_offsets`, byte for byte as Kafka writes them.
 //!
-//! [`GroupRecord::decode`] returns [`RecordError::UnknownType`] for records of share and streams groups, which a loader
-//! skips. A newer version of a known record is an error that fails the load.
+//! [`GroupRecord::decode`] returns [`RecordError::UnknownType`] for the types of newer versions of Kafka, which a loader skips.
+//! A newer version of a known record is an error that fails the load.
 
+use super::{share, streams};
 use crate::schema::{RecordError, codes, schema};
 use broker_types::{GroupId, LeaderEpoch, MemberId, Offset, TopicId, TopicName, WallTime};
 use bytes::Bytes;
@@ -35,6 +36,30 @@ coordinator_records! {
         /// The topics that match a regular expression.
         16 ConsumerGroupRegularExpression { group: GroupId, regular_expression: Arc<str> }
             => ConsumerGroupRegularExpressionValue, version |_| 0;
+        10 ShareGroupMemberMetadata { group: GroupId, member: MemberId }
+            => share::ShareGroupMemberMetadataValue, version |_| 0;
+        11 ShareGroupMetadata { group: GroupId }
+            => share::ShareGroupMetadataValue, version |_| 0;
+        12 ShareGroupTargetAssignmentMetadata { group: GroupId }
+            => ConsumerGroupTargetAssignmentMetadataValue, version |_| 0;
+        13 ShareGroupTargetAssignmentMember { group: GroupId, member: MemberId }
+            => ConsumerGroupTargetAssignmentMemberValue, version |_| 0;
+        14 ShareGroupCurrentMemberAssignment { group: GroupId, member: MemberId }
+            => share::ShareGroupCurrentMemberAssignmentValue, version |_| 0;
+        15 ShareGroupStatePartitionMetadata { group: GroupId }
+            => share::ShareGroupStatePartitionMetadataValue, version |_| 0;
+        17 StreamsGroupMetadata { group: GroupId }
+            => streams::StreamsGroupMetadataValue, version |_| 0;
+        19 StreamsGroupMemberMetadata { group: GroupId, member: MemberId }
+            => streams::StreamsGroupMemberMetadataValue, version |_| 0;
+        20 StreamsGroupTargetAssignmentMetadata { group: GroupId }
+            => ConsumerGroupTargetAssignmentMetadataValue, version |_| 0;
+        21 StreamsGroupTargetAssignmentMember { group: GroupId, member: MemberId }
+            => streams::Tasks, version |_| 0;
+        22 StreamsGroupCurrentMemberAssignment { group: GroupId, member: MemberId }
+            => streams::StreamsGroupCurrentMemberAssignmentValue, version |_| 0;
+        23 StreamsGroupTopology { group: GroupId }
+            => streams::Topology, version |_| 0;
     }
 }
 

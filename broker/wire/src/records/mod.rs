@@ -62,6 +62,8 @@ pub mod control;
 pub mod groups;
 pub mod metadata;
 pub mod remote;
+pub mod share;
+pub mod streams;
 #[cfg(test)]
 mod tests;
 pub mod transactions;

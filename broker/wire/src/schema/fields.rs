@@ -345,6 +345,12 @@ impl<T: Struct> Field for Option<T> {
 #[derive(Clone, PartialEq, Eq, Hash, Debug)]
 pub struct Nullable<T>(pub Option<T>);
 
+impl<T> Default for Nullable<T> {
+    fn default() -> Self {
+        Nullable(None)
+    }
+}
+
 impl<T: Struct> Field for Nullable<T> {
     const MIN_SIZE: usize = 1;
 

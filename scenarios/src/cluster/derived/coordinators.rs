@@ -117,6 +117,7 @@ impl Deriver {
             for record in records.filter(|_| !batch.header().is_control()) {
                 match kind {
                     CoordinatorKind::Group => self.group_record(record, epoch, &mut facts),
+                    CoordinatorKind::Share => break,
                     CoordinatorKind::Transaction => self.transaction_record(record, epoch, &mut facts),
                 };
             }

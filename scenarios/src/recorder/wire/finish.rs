@@ -104,7 +104,7 @@ impl Wire {
 }
 
 fn is_internal(name: &str) -> bool {
-    ["__consumer_offsets", "__transaction_state", "__cluster_metadata"].contains(&name)
+    ["__consumer_offsets", "__transaction_state", "__share_group_state", "__cluster_metadata"].contains(&name)
 }
 
 /// A partition, the position of a record in its batch, and a digest of that record.

@@ -5,6 +5,7 @@ use crate::world::{BROKER, CONTROLLER, Raw, Received};
 use broker_core::metadata::{TOPIC_KEYS, TopicKey};
 use broker_env::SharedEnv;
 use broker_types::ErrorCode;
+use broker_wire::messages::{ShareAcknowledgeResponse, ShareFetchResponse};
 use broker_wire::record_batch::RecordBatch;
 use broker_wire::{ApiKey, Listener, Request, Response, decode_request, decode_response};
 use rand_chacha::ChaCha8Rng;
@@ -37,6 +38,7 @@ pub struct Caller {
     pub sequence: i64,
     /// The id and next epoch of its fetch session.
     pub session: (i64, i64),
+    pub share_epoch: i64,
     pub broker_epoch: i64,
     pub quorum_epoch: i64,
     /// The last ones that were drawn.
@@ -64,6 +66,7 @@ impl Caller {
             producer: (-1, -1),
             sequence: 0,
             session: (0, 0),
+            share_epoch: 0,
             broker_epoch: -1,
             quorum_epoch: 1,
             resource_type: 0,
@@ -181,6 +184,11 @@ impl Caller {
             Response::ConsumerGroupHeartbeat(body) if body.error.is_none() => {
                 (self.member, self.generation) = (body.member.as_ref()?.as_str().to_owned(), body.member_epoch.into());
                 (body.member_epoch > 0).then_some("consumer member")
+            }
+            Response::ShareFetch(ShareFetchResponse { error, .. })
+            | Response::ShareAcknowledge(ShareAcknowledgeResponse { error, .. }) => {
+                self.share_epoch = if error.is_none() { self.share_epoch + 1 } else { 0 };
+                None
             }
             Response::JoinGroup(_) | Response::ConsumerGroupHeartbeat(_) if self.oddness == 0 => {
                 (self.member, self.generation) = (String::new(), -1);

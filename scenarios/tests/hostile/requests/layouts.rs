@@ -122,6 +122,35 @@ pub fn layout(api: ApiKey) -> (i16, &'static str) {
              !text=uniform,range ?-[ topic-id *partition ]",
         ),
         ConsumerGroupDescribe => (0, "*group bool"),
+        ShareGroupDescribe | StreamsGroupDescribe => (0, "*text=q,s bool"),
+        ShareGroupHeartbeat => (0, "text=q own-member member-epoch !text ?*topic"),
+        ShareFetch => (
+            0,
+            "?text=q ?transaction share-epoch wait i32=0,1 size i32=1,500 i32=500 2-:i8=0,1 2-:bool=0 \
+             [ topic-id [ partition -[ offset offset *i8=0,1,1,2,3,4 ] ] ] -[ topic-id *partition ]",
+        ),
+        ShareAcknowledge => (
+            0,
+            "?text=q ?transaction share-epoch 2-:bool \
+             [ topic-id [ partition [ offset offset *i8=0,1,1,2,3,4 ] ] ]",
+        ),
+        InitializeShareGroupState => (0, "text=q [ topic-id [ partition i32=9 i64=0 ] ]"),
+        ReadShareGroupState | ReadShareGroupStateSummary => (0, "text=q [ topic-id [ partition leader-epoch ] ]"),
+        WriteShareGroupState => {
+            (0, "text=q [ topic-id [ partition i32=9 leader-epoch offset 1-:i32=0 [ offset offset i8=0,2,4 i16=1 ] ] ]")
+        }
+        DeleteShareGroupState => (0, "text=q [ topic-id [ partition ] ]"),
+        DescribeShareGroupOffsets => (0, "[ text=q ?[ topic *partition ] ]"),
+        AlterShareGroupOffsets => (0, "text=q [ topic [ partition offset ] ]"),
+        DeleteShareGroupOffsets => (0, "text=q [ topic ]"),
+        StreamsGroupHeartbeat => (
+            0,
+            "text=s own-member i32=0 i32=0 !text !text i32=0,60000 present i32=0 [ text=0 *topic -*text \
+             [ text=r,c i32=0 i16=-1 -[ text text ] ] -*topic -[ text=r,c i32=0 i16=-1 -[ text text ] ] \
+             -[ *i16=0 -*i16=0 -*i16=0 ] ] end ?-[ text=0 *partition ] ?-[ text=0 *partition ] \
+             ?-[ text=0 *partition ] ?transaction present host i16=80 end ![ text text ] \
+             ![ text partition offset ] ![ text partition offset ] bool=0",
+        ),
         ControllerRegistration => (0, "node uuid bool [ text host i16=9093 i16=0 ] features"),
         AssignReplicasToDirs => (0, "i32=2 broker-epoch [ uuid [ topic-id [ partition ] ] ]"),
         SaslHandshake => (i16::MAX, "text=PLAIN"),

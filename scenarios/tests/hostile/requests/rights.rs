@@ -40,6 +40,15 @@ fn errors(listener: Listener, api: ApiKey, version: i16) -> &'static [ErrorCode]
         | DeleteGroups
         | OffsetDelete
         | ConsumerGroupHeartbeat
+        | ShareGroupHeartbeat
+        | ShareGroupDescribe
+        | ShareFetch
+        | ShareAcknowledge
+        | DescribeShareGroupOffsets
+        | AlterShareGroupOffsets
+        | DeleteShareGroupOffsets
+        | StreamsGroupHeartbeat
+        | StreamsGroupDescribe
         | ConsumerGroupDescribe => &[GroupAuthorizationFailed],
         AddPartitionsToTxn if version >= 4 => &[ClusterAuthorizationFailed],
         InitProducerId | AddPartitionsToTxn | AddOffsetsToTxn | EndTxn | TxnOffsetCommit | DescribeTransactions => {

@@ -16,6 +16,8 @@ const CLIENT_STORIES: &[&[ApiKey]] = &[
     &[JoinGroup, JoinGroup, SyncGroup, Heartbeat, OffsetCommit],
     &[JoinGroup, SyncGroup, LeaveGroup],
     &[ConsumerGroupHeartbeat, ConsumerGroupHeartbeat, OffsetCommit, ConsumerGroupHeartbeat],
+    &[AlterShareGroupOffsets, ShareGroupHeartbeat, Produce, ShareFetch, ShareFetch, ShareAcknowledge, ShareFetch],
+    &[StreamsGroupHeartbeat, StreamsGroupHeartbeat, StreamsGroupDescribe],
     &[InitProducerId, AddPartitionsToTxn, Produce, Produce, ListTransactions],
     &[AddPartitionsToTxn, Produce, AddOffsetsToTxn, TxnOffsetCommit, EndTxn],
     &[CreateTopics, FindCoordinator, Metadata, IncrementalAlterConfigs, Produce, Fetch, Fetch],

@@ -71,6 +71,7 @@ impl Caller {
             }
             "pattern" => self.text(".*", &["(", "a|b", "__.*"]),
             "session" => self.integer(32, self.session.0),
+            "share-epoch" => self.integer(32, self.share_epoch),
             "session-epoch" => self.integer(32, self.session.1),
             "group" => self.text(self.group, &["g", "h"]),
             "own-member" if self.member.is_empty() => self.text(self.name, &[]),

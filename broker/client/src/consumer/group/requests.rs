@@ -34,6 +34,7 @@ pub(super) struct Identity {
 
 /// A request to the coordinator, before its version is known.
 #[derive(Clone, PartialEq, Debug)]
+#[allow(clippy::large_enum_variant)]
 pub(super) enum Ask {
     /// Every version has the same content.
     Plain(Request),

@@ -7,6 +7,7 @@ use super::draft::Draft;
 use super::heartbeat::sorted;
 use super::{Assignment, ConsumerGroup, MemberMetadata};
 use crate::coordinator::Call;
+use crate::group::state::consumer_group::Consumers;
 use crate::group::timers::Timer;
 use crate::group::{Client, GroupCoordinator, Now, Output};
 use crate::metadata::MetadataImage;
@@ -79,7 +80,7 @@ impl GroupCoordinator {
             generation = draft.group.member_epoch(member);
             let group = draft.group.clone();
             self.write_draft(now, draft, out);
-            self.start_session(now, &body.group, member, &group.members[member]);
+            self.start_session::<Consumers>(now, &body.group, member, &group.members[member]);
             // Now it has to send SyncGroup.
             self.start_rebalance_timer(now, &body.group, member, &group);
         }
@@ -109,7 +110,7 @@ impl GroupCoordinator {
         if version >= 5 && !(fits(&body.protocol_type, Some(CONSUMER)) && fits(&body.protocol, protocol.as_deref())) {
             return Err(ErrorCode::InconsistentGroupProtocol);
         }
-        self.start_session(now, &body.group, &body.member, member);
+        self.start_session::<Consumers>(now, &body.group, &body.member, member);
         let current = group.current.get(&body.member).map(|current| (**current).clone()).unwrap_or_default();
         let must_revoke = current.state == MemberState::UnrevokedPartitions;
         if !must_revoke && current.epoch < group.assignment_epoch() {
@@ -134,7 +135,7 @@ impl GroupCoordinator {
             Ok((member, _)) => member,
             Err(error) => return error,
         };
-        self.start_session(now, &body.group, &body.member, member);
+        self.start_session::<Consumers>(now, &body.group, &body.member, member);
         if !group.must_rejoin(&body.member, &self.image) {
             return ErrorCode::None;
         }

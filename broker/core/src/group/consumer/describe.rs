@@ -70,7 +70,7 @@ fn describe_member(
 }
 
 /// Deleted topics have no name, so they are left out.
-fn describe_partitions<'a>(
+pub(in crate::group) fn describe_partitions<'a>(
     partitions: impl Iterator<Item = &'a TopicIdPartition>,
     image: &MetadataImage,
 ) -> DescribedAssignment {

@@ -5,7 +5,8 @@ use super::{AWAY, ConsumerGroup, LEAVING, MemberMetadata, Partitions, by_topic, 
 use crate::coordinator::Call;
 use crate::coordinator::{Alphabet, Pattern};
 use crate::group::assignors::Assignor;
-use crate::group::refusal::refused;
+pub(super) use crate::group::refusal::{Refusal, refuse};
+use crate::group::state::consumer_group::Consumers;
 use crate::group::{Client, GroupCoordinator, Now, Output};
 use crate::metadata::HEARTBEAT_INTERVAL;
 use broker_types::lean::{LeanCollect, LeanSort};
@@ -19,14 +20,6 @@ use broker_wire::{Request, Response};
 use rand_core::Rng;
 use std::time::Duration;
 
-/// Why a heartbeat is refused, for the client and its logs.
-#[derive(Clone, PartialEq, Eq, Debug)]
-pub(super) struct Refusal(ErrorCode, String);
-
-pub(super) fn refuse<T>(error: ErrorCode, message: impl Into<String>) -> Result<T, Refusal> {
-    Err(Refusal(error, message.into()))
-}
-
 impl GroupCoordinator {
     pub(in crate::group) fn consumer_group_heartbeat(
         &mut self,
@@ -34,7 +27,7 @@ impl GroupCoordinator {
         mut body: ConsumerGroupHeartbeatRequest,
         out: &mut Vec<Output>,
     ) {
-        let Call { id, version, now, .. } = *call;
+        let Call { version, now, .. } = *call;
         if version == 0 && body.member_epoch == 0 && body.member.as_str().is_empty() {
             let bits = u128::from(self.rng.next_u64()) << 64 | u128::from(self.rng.next_u64());
             body.member = MemberId(Uuid(bits).to_string().into());
@@ -51,18 +44,7 @@ impl GroupCoordinator {
                 self.park(call, Request::ConsumerGroupHeartbeat(body), response, out);
                 self.maybe_resolve_regexes(now, &name, rights, out);
             }
-            Err(Refusal(error, message)) => {
-                let request = Request::ConsumerGroupHeartbeat(body);
-                let mut response = refused(&request, error);
-                if let Response::ConsumerGroupHeartbeat(response) = &mut response {
-                    response.error_message = Some(message.into());
-                }
-                // This error ends the client, and the downgrade that causes it may never be committed.
-                if error == ErrorCode::GroupIdNotFound {
-                    return self.park(call, request, response, out);
-                }
-                out.push(Output::Reply { id, response });
-            }
+            Err(refusal) => self.conclude(call, Request::ConsumerGroupHeartbeat(body), Err(refusal), out),
         }
     }
 
@@ -148,7 +130,7 @@ impl GroupCoordinator {
         let member_epoch = draft.group.member_epoch(id);
         let member = draft.group.members[id].clone();
         self.write_draft(now, draft, out);
-        self.start_session(now, &body.group, id, &member);
+        self.start_session::<Consumers>(now, &body.group, id, &member);
         Ok(ConsumerGroupHeartbeatResponse {
             assignment: Nullable(assignment),
             heartbeat_interval: self.config.consumer.heartbeat_interval.of(
@@ -174,10 +156,7 @@ impl GroupCoordinator {
         self.maybe_assign(now, draft);
         let group = &draft.group;
         if has_changed || !group.has_reached_target(id) {
-            let next = group.reconcile(id, &group.wanted(id, &self.image), owned);
-            if group.current.get(id).is_none_or(|current| **current != next) {
-                draft.set_current(id, &next);
-            }
+            draft.move_towards(id, &group.wanted(id, &self.image), owned);
         }
     }
 
@@ -198,17 +177,6 @@ impl GroupCoordinator {
 
     pub(super) fn has_room(&self, group: &ConsumerGroup, id: &MemberId) -> bool {
         group.members.contains_key(id) || group.members.len() < self.config.consumer.max_size
-    }
-}
-
-impl ConsumerGroup {
-    pub(super) fn member_epoch(&self, id: &MemberId) -> i32 {
-        self.current.get(id).map_or(0, |current| current.epoch)
-    }
-
-    /// The partitions that a member may consume and need not revoke.
-    pub(super) fn assigned(&self, id: &MemberId) -> Partitions {
-        self.current.get(id).map(|current| current.assigned.keys().copied().lean_collect()).unwrap_or_default()
     }
 }
 
@@ -283,7 +251,7 @@ fn updated(former: Option<&MemberMetadata>, client: Client, body: &ConsumerGroup
     }
 }
 
-pub(super) fn sorted(mut topics: Vec<TopicName>) -> Vec<TopicName> {
+pub(in crate::group) fn sorted(mut topics: Vec<TopicName>) -> Vec<TopicName> {
     topics.lean_sort();
     topics.dedup();
     topics

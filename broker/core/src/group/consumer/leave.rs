@@ -1,9 +1,10 @@
 //! Members leave, or are removed because they were silent or too slow.
 
-use super::draft::Draft;
 use super::heartbeat::{Refusal, check_member, group_not_found, response};
 use super::target::metadata_hash;
 use super::{AWAY, ConsumerGroup};
+use crate::group::roster::Draft;
+use crate::group::state::{Group, with_roster};
 use crate::group::timers::Timer;
 use crate::group::{GroupCoordinator, Now, Output};
 use broker_types::{GroupId, MemberId};
@@ -46,13 +47,18 @@ impl GroupCoordinator {
     /// The session of a member ended, or it did not give up its partitions in time. `false` if there is no such member.
     pub(in crate::group) fn member_timer_over(&mut self, now: Now, timer: &Timer, out: &mut Vec<Output>) -> bool {
         let (Timer::Session(name, member) | Timer::Rebalance(name, member)) = timer else { return false };
-        if !self.consumer_group(name).is_some_and(|group| group.members.contains_key(member)) {
-            return false;
-        }
+        let is_member =
+            |group: &&Group| with_roster!(group, |roster| roster.members.contains_key(member)) == Some(true);
+        let Some(group) = self.log.latest().get(name).filter(is_member).cloned() else { return false };
         let reason =
             if matches!(timer, Timer::Session(..)) { "its session ended" } else { "its rebalance took too long" };
         tracing::info!(group = %name, %member, reason, "removed a group member");
-        self.remove_members(now, name, &[member], out);
+        match group.consumer() {
+            Some(_) => self.remove_members(now, name, &[member], out),
+            None => {
+                _ = with_roster!(group, |roster| self.remove_from(now, Draft::new(name, roster.clone()), member, out));
+            }
+        }
         true
     }
 

@@ -15,7 +15,6 @@
 //! - If a classic group is upgraded during a rebalance, cooperative members keep the partitions that they still read. Kafka
 //!   may have dropped these assignments, and gives the partitions to the new member at once.
 
-mod changes;
 mod classic_members;
 mod convert;
 mod describe;
@@ -23,16 +22,16 @@ mod draft;
 mod fencing;
 mod heartbeat;
 mod leave;
-mod reconcile;
 mod regex;
 mod target;
 #[cfg(test)]
 mod tests;
 
-pub(super) use changes::facts;
 pub(super) use convert::CONSUMER;
+pub(super) use describe::describe_partitions;
+pub(super) use heartbeat::sorted;
 pub(super) use regex::Resolution;
-pub(super) use target::relevant_changes;
+pub(super) use target::{relevant_changes, topics_hash};
 
 use super::assignors::Partitions;
 use super::state::consumer_group::{Assignment, ConsumerGroup, MemberMetadata, Owned, by_topic, partitions_of};

@@ -91,13 +91,13 @@ impl GroupCoordinator {
     ) {
         let Some(group) = self.consumer_group(name) else { return };
         let used: Vec<_> = group.used_regexes().cloned().collect();
-        let last = group.regexes.values().map(|resolved| resolved.timestamp).max();
+        let last = group.own.regexes.values().map(|resolved| resolved.timestamp).max();
         let was_within = |interval| last.is_some_and(|last| is_within(interval, last, now.wall));
         if used.is_empty() || was_within(MIN_INTERVAL) || self.resolutions.iter().any(|one| one.group == *name) {
             return;
         }
         let is_current = |regex| {
-            group.regexes.get(regex).is_some_and(|resolved| resolved.metadata_version >= self.topics_created_at)
+            group.own.regexes.get(regex).is_some_and(|resolved| resolved.metadata_version >= self.topics_created_at)
         };
         if used.iter().all(is_current) && was_within(self.config.consumer.regex_refresh_interval) {
             return;
@@ -134,7 +134,7 @@ impl GroupCoordinator {
         let mut draft = Draft::new(&resolution.group, group.clone());
         let mut has_changed = false;
         for (regex, topics) in resolution.done.into_iter().filter(|(regex, _)| group.uses_regex(regex)) {
-            let former = group.regexes.get(&regex).map_or(&[][..], |former| &former.topics);
+            let former = group.own.regexes.get(&regex).map_or(&[][..], |former| &former.topics);
             // Kafka or an older release may have accepted an expression that is invalid here. Its members keep their topics.
             let topics = topics.unwrap_or_else(|| former.to_vec());
             has_changed |= former != topics;

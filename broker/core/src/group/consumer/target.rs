@@ -3,6 +3,7 @@
 use super::draft::Draft;
 use super::{ConsumerGroup, Partitions};
 use crate::group::assignors::{Assignor, Subscriber, Subscriptions};
+pub(super) use crate::group::roster::is_within;
 use crate::group::{GroupCoordinator, Now};
 use crate::metadata::{MetadataImage, TopicImage};
 use broker_types::lean::LeanCollect;
@@ -32,23 +33,9 @@ impl GroupCoordinator {
     /// Computes the target assignment of the group epoch, unless the last one is too recent (KIP-1263).
     pub(super) fn maybe_assign(&self, now: Now, draft: &mut Draft) {
         let group = &draft.group;
-        if group.target.is_some() && group.assignment_epoch() >= group.epoch() {
-            return;
+        if group.needs_assignment(now.wall, || self.config.consumer.assignment_interval_of(&draft.name, &self.image)) {
+            draft.assign(now.wall, self.assignor(group).assign(&subscriptions(group, &self.image)));
         }
-        let interval = self.config.consumer.assignment_interval_of(&draft.name, &self.image);
-        if group.target.as_ref().is_some_and(|target| is_within(interval, target.assignment_timestamp, now.wall)) {
-            return;
-        }
-        let epoch = group.epoch();
-        let assigned = self.assignor(group).assign(&subscriptions(group, &self.image));
-        for (id, partitions) in assigned {
-            if draft.group.targets.get(&id).is_none_or(|former| **former != partitions) {
-                draft.set_target(&id, &partitions);
-            }
-        }
-        // A new group has no topics in epoch 1, because its regular expression is not resolved yet. This empty assignment must
-        // not delay the first real one.
-        draft.set_assignment_epoch(epoch, if epoch == 1 { WallTime(0) } else { now.wall });
     }
 
     /// The assignor that most members ask for.
@@ -63,12 +50,15 @@ impl GroupCoordinator {
     }
 }
 
-/// Whether `now` is less than `interval` after `since`. If the clock was set back, the interval counts as over.
-pub(super) fn is_within(interval: Duration, since: WallTime, now: WallTime) -> bool {
-    now.0
-        .checked_sub(since.0)
-        .and_then(|age| u64::try_from(age).ok())
-        .is_some_and(|age| Duration::from_millis(age) < interval)
+impl ConsumerGroup {
+    /// The part of a member's target that it still subscribes to.
+    pub(super) fn wanted(&self, id: &MemberId, image: &MetadataImage) -> Partitions {
+        let (Some(member), Some(target)) = (self.members.get(id), self.targets.get(id)) else {
+            return Partitions::new();
+        };
+        let topics: BTreeSet<_> = self.topics_of(member).filter_map(|name| image.topic_ids().get(name)).lean_collect();
+        target.iter().filter(|partition| topics.contains(&partition.topic)).copied().lean_collect()
+    }
 }
 
 fn subscriptions(group: &ConsumerGroup, image: &MetadataImage) -> Subscriptions {
@@ -90,10 +80,13 @@ fn subscriptions(group: &ConsumerGroup, image: &MetadataImage) -> Subscriptions 
     Subscriptions { topics: topics.lean_collect(), members }
 }
 
-/// A hash of the subscribed topics: their ids, names, partitions and racks. It is written to the log, so it must be the same
-/// in every version of this program (FNV-1a).
 pub(super) fn metadata_hash(group: &ConsumerGroup, image: &MetadataImage) -> i64 {
-    let topics = group.subscribed_topics();
+    topics_hash(&group.subscribed_topics(), image)
+}
+
+/// A hash of topics: their ids, names, partitions and racks. It is written to the log, so it must be the same
+/// in every version of this program (FNV-1a).
+pub(in crate::group) fn topics_hash(topics: &BTreeSet<TopicName>, image: &MetadataImage) -> i64 {
     let mut topics = topics.iter().filter_map(|name| image.topic_by_name(name)).peekable();
     if topics.peek().is_none() {
         return 0;

@@ -267,7 +267,7 @@ fn a_regular_expression_matches_whole_names_and_topics_that_are_created_later() 
     };
     assert_eq!(bench.beat(none), "3 []", "the old topics must be revoked first");
     assert_eq!(bench.owning("a", 3, ""), "4 [t0-3]");
-    assert!(bench.coordinator.consumer_group(&GROUP.into()).unwrap().regexes.is_empty());
+    assert!(bench.coordinator.consumer_group(&GROUP.into()).unwrap().own.regexes.is_empty());
 }
 
 #[test]

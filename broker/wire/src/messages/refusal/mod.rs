@@ -2,4 +2,5 @@
 
 pub mod groups;
 pub(super) mod node;
+pub(super) mod share;
 pub mod transactions;

@@ -146,6 +146,7 @@ impl Bench {
             self.coordinator.check_invariants();
             for output in out {
                 match output {
+                    Output::Own(asked) => panic!("no share group asks for {asked:?}"),
                     Output::Append(Batch { base, .. }) if self.breaks_append || base > self.end => {
                         if std::mem::take(&mut self.breaks_append) {
                             inputs.push_back(Input::AppendFailed { base, error: ErrorCode::NotEnoughReplicas });

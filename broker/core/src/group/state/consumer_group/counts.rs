@@ -1,6 +1,7 @@
 //! Totals over the members of a KIP-848 group, so that a request of one member need not visit all others.
 
 use super::{Assignment, MemberMetadata};
+use crate::group::roster::count;
 use broker_types::{MemberId, TopicName};
 use broker_wire::records::groups::MemberState;
 use imbl::OrdMap;
@@ -14,8 +15,6 @@ pub(super) struct Counts {
     pub(super) regexes: OrdMap<Arc<str>, isize>,
     /// Static members. Halfway through a compacted log, two can have the same instance id.
     pub(super) instances: OrdMap<(Arc<str>, MemberId), isize>,
-    /// Stable members, by their epoch.
-    pub(super) stable: OrdMap<i32, isize>,
 }
 
 impl Counts {
@@ -25,20 +24,5 @@ impl Counts {
         count(&mut self.topics, member.subscribed_topics.iter().cloned(), change);
         count(&mut self.regexes, member.subscribed_regex.clone(), change);
         count(&mut self.instances, member.instance.clone().map(|instance| (instance, id.clone())), change);
-    }
-
-    /// The same for a member's current assignment.
-    pub(super) fn assignment(&mut self, current: Option<&Arc<Assignment>>, change: isize) {
-        let stable = current.filter(|current| current.state == MemberState::Stable);
-        count(&mut self.stable, stable.map(|current| current.epoch), change);
-    }
-}
-
-fn count<K: Ord + Clone>(counts: &mut OrdMap<K, isize>, keys: impl IntoIterator<Item = K>, change: isize) {
-    for key in keys {
-        match counts.get(&key).unwrap_or(&0) + change {
-            0 => counts.remove(&key),
-            count => counts.insert(key, count),
-        };
     }
 }
