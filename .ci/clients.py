@@ -39,6 +39,8 @@ from apache import apache_checks
 from apache_cost import apache_cost
 from guests import guest_checks, guest_cost
 from testbed import BROKER, TALLY, Dev, Failed, Processes, expect, java, run, until
+from shares import share_checks, share_copies
+from shares_cost import shares_cost
 from tiered import tiered_checks
 from tiered_cost import tiered_cost
 from transactions import transaction_checks
@@ -695,7 +697,7 @@ def main():
     parser = argparse.ArgumentParser()
     parser.add_argument("--kills", type=int, default=3)
     parser.add_argument("--records", type=int, default=100_000)
-    parser.add_argument("--only", default="bad-input,dev,processes,groups,transactions,kill,full-disk,cleanup,reassignment,quorum,tiered,security,upgrade,applications,guests,apache")
+    parser.add_argument("--only", default="bad-input,dev,processes,groups,transactions,kill,full-disk,cleanup,reassignment,quorum,tiered,shares,security,upgrade,applications,guests,apache")
     parser.add_argument("--keep", action="store_true", help="leave the folder with data and logs")
     args = parser.parse_args()
     # A shell lets its background jobs ignore Ctrl+C, and their children with them. Our consumers need it.
@@ -728,6 +730,12 @@ def main():
                 tiered_checks(folder)
             elif part == "tiered-cost":
                 tiered_cost(folder)
+            elif part == "shares":
+                share_checks(folder)
+            elif part == "shares-cost":
+                shares_cost(folder)
+            elif part == "share-copies":
+                share_copies(folder)
             elif part == "security":
                 security_checks(folder)
             elif part == "security-cost":
@@ -754,7 +762,7 @@ def main():
             elif part == "bad-input":
                 bad_input_checks(folder)
             else:
-                parser.error(f"--only {part}: bad-input, dev, processes, groups, transactions, kill, full-disk, cleanup, reassignment, quorum, tiered, security, upgrade, applications, guests, apache")
+                parser.error(f"--only {part}: bad-input, dev, processes, groups, transactions, kill, full-disk, cleanup, reassignment, quorum, tiered, shares, security, upgrade, applications, guests, apache")
         except Exception as error:
             TALLY.failed += 1
             TALLY.failures.append(f"FAIL the rest of {part} ({type(error).__name__}: {error})")

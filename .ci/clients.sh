@@ -4,12 +4,13 @@
 #   .ci/clients.sh                     everything
 #   .ci/clients.sh --kills 20          kills more brokers
 #   .ci/clients.sh --only dev,kill     some parts: bad-input, dev, processes, groups, transactions, kill,
-#                                      full-disk, cleanup, reassignment, quorum, tiered, security, upgrade, applications,
+#                                      full-disk, cleanup, reassignment, quorum, tiered, shares, share-copies, security, upgrade, applications,
 #                                      some-applications, guests, some-guests, apache, some-apache
 #   .ci/clients.sh --only cleanup-cost a benchmark of cleaning beside Apache Kafka; set BROKER to a release build
 #   .ci/clients.sh --only apache-cost  a benchmark of a seed on Apache Kafka, beside a cold run and a real cluster
 #   .ci/clients.sh --only move-cost    the same for moving a partition
 #   .ci/clients.sh --only tiered-cost  the same for tiered storage
+#   .ci/clients.sh --only shares-cost  the same for share groups
 #   .ci/clients.sh --only security-cost the same for TLS and ACLs; BASELINE, an earlier build, adds plain listeners
 #   .ci/clients.sh --only serve-cost   a benchmark of `trial serve` beside `broker dev`; set BROKER and TRIAL likewise
 #   .ci/clients.sh --only guest-cost   a benchmark of `trial hunt --simulated` beside plain `hunt`

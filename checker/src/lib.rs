@@ -46,6 +46,7 @@ pub use evidence::ledger::{LedgerEntry, Lost, Reason};
 pub use evidence::registration::Registration;
 pub use evidence::reply::{About, Pace, Reply, Work};
 pub use evidence::rule::Rule;
+pub use evidence::shares::{ShareCall, ShareDuty, SharedPart};
 pub use evidence::summary::Lineage;
 pub use examples::{Example, example};
 pub use formats::jsonl::{read_history, read_recording, write_history, write_recording, write_recording_to};

@@ -60,6 +60,8 @@ const PROMISES: &[&CheckInfo] = &[
     COMPACTED_LAST_VALUE,
     CONSERVATION,
     GROUP_DELIVERY,
+    SHARE_SETTLED,
+    SHARE_SKIPPED,
     DOUBLE_OWNERSHIP,
     STALE_COMMIT,
     LOST_OFFSET,
@@ -327,6 +329,38 @@ checks! {
         "Tiered storage leaves work undone",
         "After faults end, closed segments are copied, both retentions hold, and the store keeps nothing that is expired, half deleted or of a deleted topic.",
         "KIP-405, KIP-950";
+    SHARE_HOLDER = WhiteBox "share-holder",
+        "A leader handed out a record that was not available",
+        "From its load on, a leader hands out a record again only after a stored release, the end of the session, or a full lock time.",
+        "share.record.lock.duration.ms; KIP-932, KIP-1222";
+    SHARE_COUNTS = WhiteBox "share-counts",
+        "A delivery count is wrong",
+        "Each acquisition adds one to the loaded count. A record that fails is archived exactly when it has reached the limit.",
+        "share.delivery.count.limit; KIP-932";
+    SHARE_RECORDS = WhiteBox "share-records",
+        "A share group got the wrong records",
+        "Acquired offsets come with the batches of the leader's log, between its start and its high watermark. With read_committed, they are stable and not aborted.",
+        "share.isolation.level; KIP-932";
+    SHARE_ANSWERS = WhiteBox "share-answers",
+        "A share consumer got a wrong answer",
+        "An acknowledgement succeeds only from the holder and once it is stored, or below the start. A holder is not refused, an open session stays known, and a lag fits a stored state.",
+        "ShareAcknowledge; KIP-932, KIP-1226";
+    SHARE_STATE = WhiteBox "share-state",
+        "The stored state of a share group went back",
+        "Between resets, epochs and the start never fall, settled records stay settled, and no older leader writes after a read. A leader serves from a stored state.",
+        "__share_group_state; KIP-932";
+    SHARE_PROGRESS = WhiteBox "share-progress",
+        "A share partition is stuck",
+        "In a calm cluster, a lock ends on time, and an available record reaches a waiting member unless the window is full.",
+        "share.partition.max.record.locks; KIP-932";
+    SHARE_SETTLED = WhiteBox "share-settled",
+        "A settled record was delivered again",
+        "After an accept or a reject has succeeded, no later fetch acquires the record, except at a deposed leader.",
+        "KIP-932";
+    SHARE_SKIPPED = WhiteBox "share-skipped",
+        "A share group skipped a record",
+        "After the faults, each committed record from the group's first start on was accepted, rejected or delivered up to the limit, unless it was deleted, compacted or aborted.",
+        "share.auto.offset.reset; KIP-932";
     FETCH_SIZE = WhiteBox "fetch-size",
         "A fetch response is larger than requested",
         "A fetch response has no more bytes than the request allows, unless its first batch alone is larger.",

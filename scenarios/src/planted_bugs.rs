@@ -1,6 +1,7 @@
 //! Historic bugs of Kafka and simple mistakes, each with its story and the scenario that finds it. The wrong code is next to the
 //! correct code, behind `planted(Bug::...)`.
 
+mod shares;
 mod tiers;
 
 use broker_types::planted::Bug;
@@ -401,6 +402,14 @@ sent again. Correct: first find out how the old transaction ended, or get a new 
         scenario: "unanswered-end",
         check: "fatal-error",
     },
+    shares::Q01,
+    shares::Q02,
+    shares::Q04,
+    shares::Q05,
+    shares::Q06,
+    shares::Q07,
+    shares::Q10,
+    shares::Q11,
     PlantedBug {
         bug: Bug::R01,
         section: "replication",
@@ -952,44 +961,4 @@ ACLs.",
 ];
 
 #[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn a_failure_is_compared_with_old_bugs() {
-        let of = |check: &str| {
-            vec![Violation {
-                check: check.to_owned(),
-                guarantee: String::new(),
-                subject: None,
-                by: None,
-                evidence: vec![],
-                at_ns: None,
-            }]
-        };
-        for general in ["converges", "canaries", "no-panic", "expected-by"] {
-            assert_eq!(known(None, false, &of(general)), "No.");
-        }
-        let similar = known(None, false, &of("lost-write"));
-        assert!(similar.starts_with("No. Old bugs with the same consequence: R01"), "{similar}");
-        assert!(known(None, true, &of("lost-write")).starts_with("Yes, this scenario fails on purpose"));
-        assert!(known(Some(Bug::R01), false, &[]).starts_with("Yes, bug R01 was planted: "));
-    }
-
-    #[test]
-    fn every_bug_has_a_description_a_scenario_and_a_check() {
-        assert_eq!(PLANTED_BUGS.iter().map(|planted| planted.bug).collect::<Vec<_>>(), Bug::ALL);
-        for planted in PLANTED_BUGS {
-            assert!(
-                !planted.has_scenario() || crate::file::find(planted.scenario).is_some(),
-                "{}: {}",
-                planted.bug.id(),
-                planted.scenario
-            );
-            // The runner itself adds these two to the judge's checks.
-            let is_known = checker::CheckInfo::find(planted.check).is_some();
-            let is_known = is_known || ["expected-by", "no-panic"].contains(&planted.check);
-            assert!(is_known, "{}: {}", planted.bug.id(), planted.check);
-        }
-    }
-}
+mod tests;

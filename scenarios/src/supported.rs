@@ -138,6 +138,14 @@ impl Apache {
         if has_group(GroupProtocol::Consumer) && self.level("group.version") == 0 {
             refuse("`protocol = \"consumer\"`".to_owned(), "KIP-848 is on from 4.0 on");
         }
+        for (protocol, feature, what) in [
+            (GroupProtocol::Share, "share.version", "`share-consume`"),
+            (GroupProtocol::Streams, "streams.version", "`protocol = \"streams\"`"),
+        ] {
+            if has_group(protocol) && self.level(feature) == 0 {
+                refuse(what.to_owned(), "these groups are on from 4.2 on");
+            }
+        }
         let levels = scenario.actions().filter_map(|action| match action {
             Action::SetTransactionVersion(change) => Some(change.level),
             _ => None,

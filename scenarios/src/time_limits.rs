@@ -37,11 +37,15 @@ pub(crate) fn groups(scenario: &Scenario) -> Duration {
 
 /// The longest session of a member; `None` without groups. With KIP-848, a setting of the brokers wins over the workload's.
 pub(crate) fn longest_session(scenario: &Scenario) -> Option<Duration> {
-    let sessions =
-        scenario.memberships().map(|(_, group)| match millis(scenario, "group.consumer.session.timeout.ms", 0) {
-            ms @ 1.. if group.protocol == GroupProtocol::Consumer => Duration::from_millis(ms),
-            _ => group.session_timeout.0,
-        });
+    let sessions = scenario.memberships().map(|(_, group)| {
+        let keywords = group
+            .protocol
+            .keyword()
+            .into_iter()
+            .chain((group.protocol == GroupProtocol::Streams).then_some("consumer"));
+        let mut given = keywords.map(|word| millis(scenario, &format!("group.{word}.session.timeout.ms"), 0));
+        given.find(|ms| *ms > 0).map_or(group.session_timeout.0, Duration::from_millis)
+    });
     sessions.max()
 }
 

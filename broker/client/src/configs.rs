@@ -48,6 +48,15 @@ impl Admin {
         self.set_config(BROKER, &broker.map(|id| id.to_string()).unwrap_or_default(), key, value).await
     }
 
+    /// Sets or removes one setting of a group, which need not exist.
+    ///
+    /// # Errors
+    /// INVALID_CONFIG. After `default.api.timeout.ms`, the last error.
+    pub async fn set_group_config(&self, group: &str, key: &str, value: Option<&str>) -> Result<(), ClientError> {
+        const GROUP: i8 = 32;
+        self.set_config(GROUP, group, key, value).await
+    }
+
     async fn set_config(&self, kind: i8, name: &str, key: &str, value: Option<&str>) -> Result<(), ClientError> {
         let make = |_| {
             let config = AlterableConfig::default()

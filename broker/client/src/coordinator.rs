@@ -160,6 +160,7 @@ fn error_in(response: &Response) -> ErrorCode {
             response.results.0.first().map_or(response.error, |result| first(&result.topics))
         }
         Response::AddOffsetsToTxn(response) => response.error,
+        Response::ShareGroupHeartbeat(response) => response.error,
         Response::EndTxn(response) => response.error,
         Response::TxnOffsetCommit(response) => first(&response.topics),
         _ => ErrorCode::UnknownServerError,

@@ -12,6 +12,7 @@ use broker_wire::messages::groups::{
     DescribedConsumerGroup, DescribedGroup, OffsetDeleteTopic, OffsetFetchGroup, OffsetFetchGroups, OffsetFetchResult,
     TopicRef,
 };
+use broker_wire::messages::streams::{DescribedStreamsGroup, StreamsGroupDescribeRequest};
 use broker_wire::messages::{
     ApiKey, ConsumerGroupDescribeRequest, DeleteGroupsRequest, DescribeGroupsRequest, ListGroupsRequest,
     OffsetCommitRequest, OffsetDeleteRequest, OffsetFetchRequest, Request, Response,
@@ -131,6 +132,29 @@ impl Admin {
             }
             result => result,
         }
+    }
+
+    /// Describes a streams group. The partitions of a member are the inputs of its active tasks.
+    ///
+    /// # Errors
+    /// GROUP_ID_NOT_FOUND. After `default.api.timeout.ms`, the last error.
+    pub async fn describe_streams_group(&self, group: &GroupId) -> Result<GroupDescription, ClientError> {
+        let make = |_| {
+            Request::StreamsGroupDescribe(StreamsGroupDescribeRequest {
+                groups: vec![group.clone()],
+                include_authorized_operations: false,
+            })
+        };
+        let read = |coordinator, response| {
+            let Response::StreamsGroupDescribe(body) = response else { return None };
+            let found = body.groups.first()?;
+            Some(if found.error.is_none() {
+                Verdict::Done(describe_streams_group(coordinator, found))
+            } else {
+                refused(found.error)
+            })
+        };
+        self.ask(Target::Coordinator(group), ApiKey::StreamsGroupDescribe, i16::MAX, make, read).await
     }
 
     async fn describe_classic_group(&self, group: &GroupId) -> Result<GroupDescription, ClientError> {
@@ -266,7 +290,7 @@ impl Admin {
     }
 }
 
-fn refused<T>(code: ErrorCode) -> Verdict<T> {
+pub(crate) fn refused<T>(code: ErrorCode) -> Verdict<T> {
     Verdict::Refused(code, String::new())
 }
 
@@ -317,6 +341,34 @@ fn describe_consumer_group(coordinator: NodeId, found: DescribedConsumerGroup) -
         state: found.state.to_string(),
         epoch: Some(found.epoch),
         assignor: found.assignor.to_string(),
+        members: members.collect(),
+        coordinator,
+    }
+}
+
+fn describe_streams_group(coordinator: NodeId, found: &DescribedStreamsGroup) -> GroupDescription {
+    let members = found.members.iter().map(|member| {
+        let partitions = member.assignment.active.iter().flat_map(|tasks| {
+            let parts = found.subtopologies().filter(|part| part.id == tasks.subtopology);
+            let inputs = parts
+                .flat_map(|part| part.sources.iter().chain(part.repartition_sources.iter().map(|topic| &topic.name)));
+            inputs.flat_map(|name| tasks.partitions.iter().map(|index| TopicPartition::new(name.as_str(), *index)))
+        });
+        MemberDescription {
+            member: member.member.clone(),
+            instance: None,
+            client_id: member.client_id.to_string(),
+            host: member.client_host.to_string(),
+            epoch: Some(member.member_epoch),
+            partitions: partitions.collect(),
+        }
+    });
+    GroupDescription {
+        group: found.group.clone(),
+        protocol: GroupProtocol::Streams,
+        state: found.state.to_string(),
+        epoch: Some(found.epoch),
+        assignor: "sticky".to_owned(),
         members: members.collect(),
         coordinator,
     }

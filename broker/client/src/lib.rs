@@ -31,6 +31,7 @@ mod metadata_cache;
 mod nodes;
 mod operations;
 mod producer;
+mod share;
 mod signal;
 mod transactions;
 
@@ -54,4 +55,5 @@ pub use producer::{
     Acks, AfterEpochBump, Delivery, ProduceError, Producer, ProducerConfig, ProducerState, Record, RecordHeader,
     RecordMetadata,
 };
+pub use share::{ShareConfig, ShareConsumer, SharedRecord};
 pub use transactions::{Transaction, TransactionalConfig, TransactionalProducer};

@@ -24,6 +24,10 @@ pub enum Sent {
     Instance { group: GroupId, instance: String, member: MemberId },
     /// TxnOffsetCommit.
     Offsets { group: GroupId, producer: ProducerId },
+    /// ShareFetch or ShareAcknowledge.
+    Share(super::shares::ShareCall),
+    /// A request that resets or deletes the offsets of a share group.
+    ShareReset(GroupId),
 }
 
 /// Where a request went, and when.
@@ -57,6 +61,10 @@ pub enum Received {
     Answer(Answer),
     /// OffsetFetch succeeded for a partition, with or without `require_stable`. `offset` is `None` if the group has none.
     Offset { group: GroupId, partition: TopicPartition, offset: Option<Offset> },
+    /// ShareFetch or ShareAcknowledge.
+    Share(super::shares::ShareCall),
+    /// One partition of DescribeShareGroupOffsets.
+    ShareLag { key: broker_types::observation::ShareKey, start: Offset, lag: i64 },
 }
 
 /// A response, as its client received it.

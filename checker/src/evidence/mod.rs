@@ -11,4 +11,5 @@ mod pairs;
 pub(crate) mod registration;
 pub(crate) mod reply;
 pub(crate) mod rule;
+pub(crate) mod shares;
 pub(crate) mod summary;

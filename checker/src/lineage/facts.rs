@@ -61,6 +61,8 @@ pub(crate) struct Facts {
     cleaned: Offset,
     /// A follower fetched a tombstone or a marker only after a cleaner could have removed it (`delete.retention.ms`).
     may_lack_tombstones: bool,
+    /// The records below the log start are part of the state, because snapshots repeat them.
+    pub(crate) is_pruned: bool,
 }
 
 impl Facts {
@@ -127,10 +129,11 @@ impl Facts {
     /// The batches that the leader of `epoch` has to load: all that it inherited, and its own ones below `end`. `None` if some are
     /// unknown.
     pub(crate) fn path(&self, epoch: LeaderEpoch, end: Offset) -> Option<Vec<&Batch>> {
-        let log = self.terms.get(&epoch)?.inherited.as_ref().filter(|log| log.start() == Offset::ZERO)?;
+        let log =
+            self.terms.get(&epoch)?.inherited.as_ref().filter(|log| log.start() == Offset::ZERO || self.is_pruned)?;
         let (mut path, mut next) = (Vec::new(), Offset::ZERO);
         while next < end.max(log.end()) {
-            let batch = match if next < log.end() { log.epoch_at(next) } else { Some(epoch) } {
+            let batch = match if next < log.end() { log.written_in(next) } else { Some(epoch) } {
                 Some(epoch) => self.terms.get(&epoch)?.at(next)?,
                 // The node crashed between the append and its report.
                 None => {

@@ -85,6 +85,12 @@ impl Partition {
         }
     }
 
+    pub(crate) fn was_removed(&self, offset: Offset) -> bool {
+        self.removed
+            .get(self.removed.partition_point(|(known, _)| known.end <= offset))
+            .is_some_and(|(known, _)| known.contains(&offset))
+    }
+
     /// What the checks of a history need. `None` if nothing was lost or removed.
     pub(crate) fn summary(&self, id: TopicIdPartition, ledger: &[LedgerEntry]) -> Option<PartitionSummary> {
         let losses = ledger.iter().filter_map(|entry| match &entry.lost {

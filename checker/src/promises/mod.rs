@@ -7,3 +7,4 @@ pub(crate) mod groups;
 pub(crate) mod linearizability;
 pub(crate) mod lost_write;
 pub(crate) mod ordering;
+pub(crate) mod shares;

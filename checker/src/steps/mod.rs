@@ -8,6 +8,7 @@ pub(crate) mod node_state;
 pub(crate) mod queries;
 pub(crate) mod removal;
 pub(crate) mod replication;
+pub(crate) mod shares;
 pub(crate) mod stability;
 pub(crate) mod storage;
 pub(crate) mod tiers;

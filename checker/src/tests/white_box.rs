@@ -20,6 +20,7 @@ mod progress;
 mod promises;
 mod queries;
 mod reassignments;
+mod shares;
 mod tiers;
 mod transactions;
 mod voters;
@@ -202,6 +203,7 @@ fn observe(ctx: Context, story: &[Event]) -> WhiteBox {
                 }
             }
             Event::Has(state, unsynced) => judge.replica_state(at, NodeId(2), state, *unsynced),
+            Event::Drained => shares::drain(&mut judge),
             Event::Tiers(step) => step.report(&mut judge, at),
             Event::Stops(node) => judge.node_stopping(NodeId(*node)),
             Event::Voters(call) => judge.voter_call_ended(call),
@@ -270,7 +272,7 @@ fn a_legal_story_has_no_violation_and_an_opportunity_for_every_check() {
     assert_eq!(results.len(), CHECKS.iter().filter(|check| check.evidence == Evidence::WhiteBox).count());
     let others = promises::judge(&promises::story());
     assert_eq!(fired(&others), Vec::<&str>::new(), "{}", evidence(&others));
-    let calm = calm::judge(&calm::story());
+    let calm = calm::judge(&[calm::story(), shares::legal()].concat());
     assert_eq!(fired(&calm), Vec::<&str>::new(), "{}", evidence(&calm));
     let results = judge(&[story(), tiers::legal()].concat());
     assert_eq!(fired(&results), Vec::<&str>::new(), "{}", evidence(&results));
@@ -328,6 +330,7 @@ fn all_changes() -> impl Iterator<Item = &'static (&'static str, &'static str, C
         .chain(voters::CHANGES)
         .chain(directories::CHANGES)
         .chain(tiers::CHANGES)
+        .chain(shares::CHANGES)
 }
 
 #[test]
@@ -357,7 +360,7 @@ fn every_change_is_found_by_its_check() {
     let mut examples = String::new();
     for (check, what, change) in all_changes() {
         let is_promise = promises::CHANGES.iter().any(|(id, ..)| id == check);
-        let is_calm = calm::CHANGES.iter().any(|(id, ..)| id == check);
+        let is_calm = calm::CHANGES.iter().chain(shares::CHANGES).any(|(id, ..)| id == check);
         let story = if is_promise {
             promises::story
         } else if is_calm {

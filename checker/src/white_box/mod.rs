@@ -5,6 +5,7 @@ mod metadata;
 mod operations;
 mod removals;
 mod replicas;
+mod shares;
 mod states;
 mod tiers;
 mod voters;
@@ -60,6 +61,7 @@ pub struct WhiteBox {
     coordinators: coordinators::Coordinators,
     pending_offsets: PendingOffsets,
     queries: Queries,
+    shares: shares::Shares,
     calm: Calm,
     timeouts: Timeouts,
     surroundings: Surroundings,
@@ -90,6 +92,7 @@ impl WhiteBox {
             coordinators: coordinators::Coordinators::default(),
             pending_offsets: PendingOffsets::default(),
             queries: Queries::default(),
+            shares: shares::Shares::default(),
             calm: Calm::default(),
             timeouts: Timeouts::default(),
             surroundings: Surroundings::default(),
@@ -128,6 +131,7 @@ impl WhiteBox {
         self.deposed.observe(source, out, self.surroundings.conditions(), fact);
         let change = self.observe_replica(at, node, incarnation, fact);
         self.observe_tiers(at, node, fact);
+        self.observe_shares(at, node, incarnation, fact);
         self.observe_controller(at, node, incarnation, fact);
         self.observe_quorum(at, node, incarnation, fact);
         self.queries.observe(at, node, &mut self.partitions, fact);
@@ -193,6 +197,8 @@ impl WhiteBox {
             Sent::Instance { group, instance, member } => self.fencing.claimed(at, group, instance, member),
             Sent::Offsets { group, producer } => self.coordinator_losses.offsets_sent(at, producer, group),
             Sent::Leave { group, member } => self.calm.membership_requested(&group, &member, [None; 2]),
+            Sent::Share(asked) => self.share_sent(&asked),
+            Sent::ShareReset(group) => _ = self.shares.reset.insert(group),
             request => self.timeouts.sent(at, request),
         }
     }
@@ -236,6 +242,8 @@ impl WhiteBox {
                     *offset,
                 );
             }
+            Received::Share(answer) => self.share_answered(call, answer),
+            Received::ShareLag { key, start, lag } => self.check_lag(call, key, *start, *lag),
             Received::FromCoordinator(answer) => self.coordinators.answers.check(ctx, out, call, answer),
             Received::Heartbeat { group, .. } | Received::RebalancePhase { group, .. } => {
                 let Some(home) = home(group.as_str()) else { return };
@@ -438,6 +446,7 @@ impl WhiteBox {
         self.check_progress(self.latest);
         let reach = Reach::new(&self.ledger(), &self.coordinator_losses.links(&self.partitions.homes));
         self.findings.settle(&self.ctx, &reach);
+        self.settle_shares(&reach);
         for partition in &end.partitions {
             self.check_holes(partition);
             let set = self.partitions.get(partition.partition);

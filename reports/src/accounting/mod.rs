@@ -3,9 +3,11 @@
 mod availability;
 mod errors;
 mod records;
+mod shares;
 mod spans;
 
 pub use errors::Refusals;
+pub use shares::Deliveries;
 
 use crate::account::{Account, BrokerState, Cause, Entry, Kind};
 use crate::{Observed, RunReport, Timeline};
@@ -25,11 +27,15 @@ pub struct Facts {
     /// When a node gave up a disk that was full.
     pub full_disks: Vec<(Duration, NodeId)>,
     pub refusals: Refusals,
+    pub deliveries: Deliveries,
     pub racks: BTreeMap<NodeId, String>,
 }
 
 impl Facts {
     pub fn observe(&mut self, at: Duration, node: NodeId, fact: &Observation) {
+        if let Observation::ShareChanged(fact) = fact {
+            self.deliveries.observe(fact);
+        }
         if matches!(
             fact,
             Observation::PartitionChanged(_) | Observation::BrokerUnfenced(_) | Observation::TopicDeleted(_)
@@ -45,6 +51,7 @@ impl Account {
     pub fn new(timeline: &Timeline, facts: &Facts, harmed: &[Harmed], mut entries: Vec<Entry>) -> Self {
         entries.extend(records::entries(timeline, harmed));
         entries.extend(errors::entries(timeline, facts));
+        entries.extend(facts.deliveries.entries(timeline));
         let mut account = Account { entries, ..Account::default() };
         availability::add(&mut account, timeline, facts);
         account.entries.lean_sort_by_key(|entry| (entry.kind, Reverse(entry.amount)));
@@ -52,7 +59,12 @@ impl Account {
         let of_logs = [Kind::Lost, Kind::WrittenTwice].into_iter().filter(|_| context.incomplete.is_some());
         let of_groups = [Kind::NeverDelivered, Kind::MissedDeletions, Kind::DeliveredAgain];
         let unmeasured = of_logs.chain(of_groups.into_iter().filter(|_| context.is_from_wire));
-        account.unmeasured = unmeasured.filter(|kind| account.worst(*kind).is_none()).collect();
+        let of_shares = [Kind::GivenUp, Kind::DeliveredAgain].into_iter().filter(|kind| {
+            let has_shares = timeline.topics.values().any(|name| name == broker_types::CoordinatorKind::Share.topic());
+            timeline.kafka.is_some() && has_shares && !unmeasured.clone().any(|other| other == *kind)
+        });
+        account.unmeasured =
+            unmeasured.clone().chain(of_shares).filter(|kind| account.worst(*kind).is_none()).collect();
         account
     }
 

@@ -12,6 +12,7 @@ pub(crate) mod desk;
 mod edited_files;
 mod encoding;
 pub(crate) mod events;
+mod group_settings;
 pub(crate) mod members;
 mod metadata_disks;
 mod node_settings;
@@ -32,7 +33,7 @@ pub(crate) use replica_files::batch_end;
 pub use scan::{controllers_agree, end_state, metadata_ends};
 pub use view::{PartitionView, View};
 
-use crate::file::{GroupProtocol, Scenario};
+use crate::file::Scenario;
 use broker_server::{Broker, Config, MetadataView};
 use broker_types::lean::LeanCollect;
 use broker_types::observation::{Decided, HighWatermark, ReplicaState, SnapshotLoaded, SnapshotWritten};
@@ -635,24 +636,7 @@ pub(crate) fn properties(scenario: &Scenario, node: NodeId) -> BTreeMap<String, 
     ] {
         properties.entry(key.to_owned()).or_insert(value.to_string());
     }
-    // With the new protocol, the brokers decide what classic members decide themselves.
-    let new = scenario.memberships().filter(|(_, group)| group.protocol == GroupProtocol::Consumer);
-    if let Some(session) = new.map(|(_, group)| group.session_timeout.0.as_millis()).min() {
-        let session =
-            properties.get("group.consumer.session.timeout.ms").and_then(|own| own.parse().ok()).unwrap_or(session);
-        for (key, value) in [
-            ("group.consumer.session.timeout.ms", session),
-            ("group.consumer.min.session.timeout.ms", session),
-            ("group.consumer.heartbeat.interval.ms", session.div_ceil(3).min(3000)),
-            ("group.consumer.min.heartbeat.interval.ms", session.div_ceil(3).min(3000)),
-        ] {
-            properties.entry(key.to_owned()).or_insert(value.to_string());
-        }
-        // Apache Kafka does not start with a minimum above the default of the maximum.
-        if session > 60_000 {
-            properties.entry("group.consumer.max.session.timeout.ms".to_owned()).or_insert(session.to_string());
-        }
-    }
+    group_settings::add(scenario, &mut properties);
     if scenario
         .workloads
         .iter()

@@ -46,9 +46,12 @@ pub(super) fn flow(sent: &Sent<'_>, api_key: i16) -> Option<Flow> {
         ApiKey::Fetch if [CONTROLLER_PORT, super::node_settings::MOVED_CONTROLLER_PORT].contains(&sent.port) => {
             MessageKind::MetadataFetch
         }
-        ApiKey::Fetch => MessageKind::Fetch,
+        ApiKey::Fetch | ApiKey::ShareFetch => MessageKind::Fetch,
         ApiKey::BrokerHeartbeat => MessageKind::BrokerHeartbeat,
-        ApiKey::Heartbeat | ApiKey::ConsumerGroupHeartbeat => MessageKind::MemberHeartbeat,
+        ApiKey::Heartbeat
+        | ApiKey::ConsumerGroupHeartbeat
+        | ApiKey::ShareGroupHeartbeat
+        | ApiKey::StreamsGroupHeartbeat => MessageKind::MemberHeartbeat,
         ApiKey::Vote => MessageKind::Vote,
         ApiKey::AlterPartition => MessageKind::IsrChange,
         ApiKey::JoinGroup | ApiKey::SyncGroup => MessageKind::Join,

@@ -29,7 +29,7 @@ pub(crate) const GUEST_ACTIONS: [&str; 2] = ["isolate-command", "power-off-comma
 pub(crate) const MAX_INSTANCES: u32 = 16;
 
 /// The APIs whose requests can be refused.
-const REFUSABLE: [&str; 16] = [
+const REFUSABLE: [&str; 20] = [
     "Produce",
     "Fetch",
     "ListOffsets",
@@ -39,6 +39,10 @@ const REFUSABLE: [&str; 16] = [
     "Heartbeat",
     "LeaveGroup",
     "ConsumerGroupHeartbeat",
+    "StreamsGroupHeartbeat",
+    "ShareGroupHeartbeat",
+    "ShareFetch",
+    "ShareAcknowledge",
     "OffsetCommit",
     "OffsetFetch",
     "InitProducerId",

@@ -12,7 +12,7 @@ use super::words;
 use super::workload::*;
 use toml::de::DeValue;
 
-const WORKLOADS: [&str; 9] = [
+const WORKLOADS: [&str; 10] = [
     "produce",
     "consume",
     "consume-transform-produce",
@@ -22,6 +22,7 @@ const WORKLOADS: [&str; 9] = [
     "query",
     "admin-requests",
     "access",
+    "share-consume",
 ];
 
 pub(super) fn read_workload<'a>(item: &Value<'a>, references: &References<'a>) -> Option<Workload> {
@@ -34,6 +35,7 @@ pub(super) fn read_workload<'a>(item: &Value<'a>, references: &References<'a>) -
             "consume-transform-produce" => transactional::read_transform(value, references).map(Workload::Transform),
             "transfer" => transactional::read_transfer(value, references).map(Workload::Transfer),
             "list-append" => transactional::read_list_append(value, references).map(Workload::ListAppend),
+            "share-consume" => read_share(value, references).map(Workload::ShareConsume),
             "query" => read_requests(value).map(Workload::Query),
             "admin-requests" => read_requests(value).map(Workload::AdminRequests),
             "access" => read_requests(value).map(Workload::Access),
@@ -90,6 +92,7 @@ fn read_protocol(value: &Value<'_>) -> Option<GroupProtocol> {
         ("classic", GroupProtocol::Classic),
         ("cooperative", GroupProtocol::Cooperative),
         ("consumer", GroupProtocol::Consumer),
+        ("streams", GroupProtocol::Streams),
     ])
 }
 
@@ -173,6 +176,7 @@ fn read_produce<'a>(value: &Value<'a>, references: &References<'a>) -> Option<Pr
             Some(most)
         }),
         request_timeout: fields.get("request-timeout").and_then(|value| read_time(&value, 100..=30_000)),
+        metadata_max_age: fields.get("metadata-max-age").and_then(|value| read_time(&value, 100..=300_000)),
         delivery_timeout: fields.get("delivery-timeout").and_then(|value| read_time(&value, 100..=120_000)),
         retries: fields.get("retries").and_then(|value| value.integer(i128::from(idempotence)..=i128::from(i32::MAX))),
     };
@@ -206,12 +210,7 @@ fn read_membership<'a>(
     fields: &mut Fields<'a>,
     references: &References<'a>,
 ) -> Option<GroupMembership> {
-    let group = value.text()?;
-    if group.is_empty() {
-        value.wrong("`group` is empty", "");
-    }
-    references.groups.borrow_mut().push(group.to_string());
-    let defaults = GroupMembership::of(group);
+    let defaults = GroupMembership::of(&read_group(value, references)?);
     let protocol = fields.or("protocol", defaults.protocol, read_protocol);
     Some(GroupMembership {
         members: fields.or("members", defaults.members, |value| value.integer(1..=1000)),
@@ -243,9 +242,7 @@ fn read_consume<'a>(value: &Value<'a>, references: &References<'a>) -> Option<Co
     let clients = fields.get("clients");
     let group = fields.get("group");
     let of_groups = GROUP_FIELDS.map(|key| fields.get(key));
-    let isolation = fields.or("isolation", Isolation::ReadUncommitted, |value| {
-        value.choice(&[("read_uncommitted", Isolation::ReadUncommitted), ("read_committed", Isolation::ReadCommitted)])
-    });
+    let isolation = fields.or("isolation", Isolation::ReadUncommitted, read_isolation);
     let forms = "`{ topic, clients }` reads every partition, `{ topic, group, members }` shares them";
     if let (Some(clients), Some(_)) = (&clients, &group) {
         clients.contradicts("`clients` cannot be combined with `group`", forms);
@@ -272,4 +269,43 @@ fn read_consume<'a>(value: &Value<'a>, references: &References<'a>) -> Option<Co
     let fetching = fetching::read_fetching(&mut fields, references);
     fields.finish();
     Some(Consume { topic: topic?, other_topics, fetching, clients, group: membership, isolation })
+}
+
+fn read_isolation(value: &Value<'_>) -> Option<Isolation> {
+    value.choice(&[("read_uncommitted", Isolation::ReadUncommitted), ("read_committed", Isolation::ReadCommitted)])
+}
+
+fn read_share<'a>(value: &Value<'a>, references: &References<'a>) -> Option<ShareConsume> {
+    let mut fields = value.table("`share-consume`".to_string())?;
+    let topic = read_topic_name(&mut fields, references);
+    let group = fields.need("group", "name the share group").and_then(|value| read_group(&value, references));
+    let defaults = ShareConsume::of("", "");
+    let share = ShareConsume {
+        members: fields.or("members", defaults.members, |value| value.integer(1..=1000)),
+        processing: fields.or("processing", defaults.processing, Value::parse),
+        release: fields.or("release", defaults.release, Value::parse),
+        reject: fields.or("reject", defaults.reject, Value::parse),
+        renew: fields.or("renew", defaults.renew, Value::parse),
+        stall: fields.or("stall", defaults.stall, Value::parse),
+        reconnect: fields.or("reconnect", defaults.reconnect, Value::parse),
+        max_records: fields.or("max-records", defaults.max_records, |value| value.integer(1..=10_000)),
+        record_limit: fields.or("record-limit", defaults.record_limit, Value::boolean),
+        lock: fields.or("lock", defaults.lock, |value| read_time(value, 1000..=60_000)),
+        isolation: fields.or("isolation", defaults.isolation, read_isolation),
+        auto_offset_reset: fields.or("auto-offset-reset", defaults.auto_offset_reset, |value| {
+            value.choice(&[("earliest", AutoOffsetReset::Earliest), ("latest", AutoOffsetReset::Latest)])
+        }),
+        ..defaults
+    };
+    fields.finish();
+    Some(ShareConsume { topic: topic?, group: group?, ..share })
+}
+
+fn read_group<'a>(value: &Value<'a>, references: &References<'a>) -> Option<String> {
+    let group = value.text()?;
+    if group.is_empty() {
+        value.wrong("`group` is empty", "");
+    }
+    references.groups.borrow_mut().push(group.to_string());
+    Some(group.to_owned())
 }

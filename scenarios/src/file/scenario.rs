@@ -62,6 +62,12 @@ pub struct Scenario {
 }
 
 impl Scenario {
+    pub(crate) fn share_groups(&self) -> impl Iterator<Item = &super::ShareConsume> {
+        self.workloads
+            .iter()
+            .filter_map(|workload| if let Workload::ShareConsume(share) = workload { Some(share) } else { None })
+    }
+
     /// The action of each step, then one draw of each nemesis.
     pub(crate) fn actions(&self) -> impl Iterator<Item = Action> {
         let drawn = self.nemesis.iter().map(|rule| rule.draw(Target::AnyNode, None, &mut |_| 0));

@@ -1,9 +1,11 @@
 //! What the clients of a scenario do.
 
 mod fetching;
+mod share;
 mod transactional;
 
 pub use fetching::{AutoOffsetReset, Fetching};
+pub use share::ShareConsume;
 pub use transactional::{ListAppend, Transactional, Transfer, Transform};
 
 use super::quantity::{ByteRange, Bytes, DurationRange, Proportion, Rate, SimDuration};
@@ -34,6 +36,8 @@ pub enum Workload {
     AdminRequests(Requests),
     /// Clients that create users, ACLs and quotas, and try what those users may not do. The whole cluster then has SASL and ACLs.
     Access(Requests),
+    /// Members of a share group accept, release, reject and renew records, and stall.
+    ShareConsume(ShareConsume),
 }
 
 impl Workload {
@@ -51,6 +55,7 @@ impl Workload {
         match self {
             Workload::Consume(consume) => Some((&consume.topic, consume.group.clone()?)),
             Workload::Transform(transform) => Some((&transform.from, transform.membership())),
+            Workload::ShareConsume(share) => Some((&share.topic, share.membership())),
             _ => None,
         }
     }
@@ -97,6 +102,9 @@ pub struct Produce {
     /// `request.timeout.ms`, from 100ms to 30s. By default 30s, or what `delivery-timeout` leaves after `linger`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub request_timeout: Option<SimDuration>,
+    /// `metadata.max.age.ms`, from 100ms to 5m: how often a producer looks for added partitions. By default, it does not use them.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub metadata_max_age: Option<SimDuration>,
     /// `delivery.timeout.ms`, at most 2m, which is the default.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub delivery_timeout: Option<SimDuration>,
@@ -152,6 +160,7 @@ impl Produce {
             compression: Compression::None,
             max_in_flight: default_max_in_flight(),
             request_timeout: None,
+            metadata_max_age: None,
             delivery_timeout: None,
             retries: None,
         }
@@ -421,6 +430,28 @@ pub enum GroupProtocol {
     Cooperative,
     /// The coordinator assigns the partitions (KIP-848).
     Consumer,
+    /// KIP-1071: a streams group, in which each topic is a subtopology.
+    Streams,
+    /// Only of the workload `share-consume`.
+    #[schemars(skip)]
+    Share,
+}
+
+impl GroupProtocol {
+    /// The word in the brokers' keys for its sessions. `None` if members choose them.
+    pub(crate) fn keyword(self) -> Option<&'static str> {
+        match self {
+            Self::Classic | Self::Cooperative => None,
+            Self::Consumer => Some("consumer"),
+            Self::Streams => Some("streams"),
+            Self::Share => Some("share"),
+        }
+    }
+
+    /// Whether members of other protocols can be in the same group.
+    pub(crate) fn can_mix(self) -> bool {
+        !matches!(self, Self::Streams | Self::Share)
+    }
 }
 
 /// `isolation.level`.

@@ -15,8 +15,8 @@ pub(super) const LONG_OUTAGE: std::time::Duration = std::time::Duration::from_se
 pub(super) const BEYOND_SESSION: SimDuration = SimDuration::from_secs(70);
 
 const WRITES: [ApiKey; 1] = [Produce];
-const COMMITS: [ApiKey; 3] = [OffsetCommit, TxnOffsetCommit, EndTxn];
-const WORK: [ApiKey; 4] = [Produce, OffsetCommit, TxnOffsetCommit, EndTxn];
+const COMMITS: [ApiKey; 4] = [ApiKey::ShareAcknowledge, OffsetCommit, TxnOffsetCommit, EndTxn];
+const WORK: [ApiKey; 5] = [Produce, ApiKey::ShareAcknowledge, OffsetCommit, TxnOffsetCommit, EndTxn];
 
 /// Errors that a healthy cluster returns now and then, and that clients retry.
 const PASSING_ERRORS: [(ApiKey, &str); 9] = [

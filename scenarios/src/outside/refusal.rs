@@ -54,7 +54,10 @@ pub(super) fn response(request: &Request, version: i16, error: ErrorCode) -> Opt
             });
             Response::FindCoordinator(FindCoordinatorResponse::default().with_coordinators(keys.collect()))
         }
-        Request::InitProducerId(_) | Request::ListOffsets(_) => request.refused(error)?,
+        Request::InitProducerId(_)
+        | Request::ListOffsets(_)
+        | Request::ShareFetch(_)
+        | Request::ShareAcknowledge(_) => request.refused(error)?,
         _ if request.route() != Route::Node => request.refused(error)?,
         _ => return None,
     })

@@ -78,5 +78,7 @@ pub(super) fn publish(scene: &Scene, mut news: Vec<News>) -> Vec<News> {
             News::Refused(error) => scene.shared.refused(*error),
         }
     }
+    let settled = scene.shared.view(|view| view.facts.deliveries.settled_ends());
+    news.extend((!settled.is_empty()).then_some(News::Committed(settled)));
     news
 }

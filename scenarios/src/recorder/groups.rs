@@ -26,7 +26,9 @@ impl Recorder {
             generation: rebalance.generation,
             protocol: match rebalance.protocol {
                 broker_client::GroupProtocol::Classic => GroupProtocol::Classic,
-                broker_client::GroupProtocol::Consumer => GroupProtocol::Consumer,
+                broker_client::GroupProtocol::Consumer | broker_client::GroupProtocol::Streams => {
+                    GroupProtocol::Consumer
+                }
             },
             instance: rebalance.instance.as_deref().map(str::to_owned),
             partitions,

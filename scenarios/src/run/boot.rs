@@ -251,6 +251,15 @@ pub(super) async fn create_topics(setup: &Setup) -> Result<(), NotReady> {
         }
         partitions += set_coordinators_rules(setup, CoordinatorKind::Transaction);
     }
+    if scenario.share_groups().next().is_some() {
+        if let Err(error) = super::shares::configure(scenario, &setup.scene, &client).await {
+            return Err(NotReady::refused("a share group could not be configured", &error));
+        }
+        if !super::shares::create_topic(world, &setup.scene, &client, deadline).await {
+            return Err(NotReady::late(cluster));
+        }
+        partitions += set_coordinators_rules(setup, CoordinatorKind::Share);
+    }
     if scenario.cluster.has_store() {
         let count = || shared.view(|view| view.partition_count(broker_types::TopicName::REMOTE_METADATA));
         if !world.wait_for(deadline, Duration::from_millis(5), || count() > 0).await {

@@ -73,7 +73,8 @@ impl<'a> FreshStart<'a> {
 
     async fn read(&self) -> Option<Canary> {
         let (Setup { scenario, scene, admin, .. }, name) = (self.setup, &self.topic.name);
-        let (_, settings) = scenario.memberships().next()?;
+        let (_, settings) =
+            scenario.memberships().find(|(_, group)| group.protocol != crate::file::GroupProtocol::Share)?;
         let group = GroupMembership {
             group: name.clone(),
             commit: CommitMode::AfterProcessing,

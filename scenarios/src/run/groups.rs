@@ -4,10 +4,11 @@ use super::boot::Setup;
 use super::time_limits;
 use super::wait::Wait;
 use crate::cluster::members::planned;
+use crate::file::GroupProtocol;
 use crate::recorder::moment;
-use broker_client::{Admin, ClientError, GroupDescription};
+use broker_client::{Admin, ClientError, MemberDescription};
 use broker_types::lean::LeanCollect;
-use broker_types::observation::GroupState;
+use broker_types::observation::{GroupState, ShareKey};
 use broker_types::{ErrorCode, GroupId, Offset, TopicIdPartition, TopicPartition};
 use broker_wire::ApiKey;
 use checker::{Awaited, Canary, GroupEnd, SessionId};
@@ -26,7 +27,12 @@ const LEAVE: Duration = Duration::from_secs(5);
 const COORDINATOR_MOVES: usize = 3;
 
 /// The requests that create a member.
-const JOINING: [i16; 2] = [ApiKey::JoinGroup as i16, ApiKey::ConsumerGroupHeartbeat as i16];
+const JOINING: [i16; 4] = [
+    ApiKey::ShareGroupHeartbeat as i16,
+    ApiKey::StreamsGroupHeartbeat as i16,
+    ApiKey::JoinGroup as i16,
+    ApiKey::ConsumerGroupHeartbeat as i16,
+];
 
 /// What the groups of a run end with.
 #[derive(Default)]
@@ -43,6 +49,9 @@ struct Group<'a> {
     /// Everything that it subscribes to.
     partitions: BTreeMap<TopicPartition, TopicIdPartition>,
     has_static_members: bool,
+    protocol: GroupProtocol,
+    /// A streams group assigns nothing while one of its topics is missing.
+    is_blocked: bool,
     admin: Admin,
     session: SessionId,
 }
@@ -64,12 +73,21 @@ pub(super) async fn finish(setup: &Setup) -> GroupResults {
             let _ = group.until(deadline, has_no_members).await;
             continue;
         }
+        if group.is_blocked {
+            continue;
+        }
         let end = group.until(deadline, |end| end.state == GroupState::Stable && end.unowned.is_empty()).await;
         let joined = group.has_all_members(deadline).await;
         // If that canary has failed, it says more about a group without members.
         results.ends.extend(end.ok().filter(|end| joined.error.is_none() || !has_no_members(end)));
         results.canaries.push(joined);
-        results.canaries.extend(group.read_everything(limit).await);
+        if group.protocol == GroupProtocol::Share {
+            let keys: Vec<_> =
+                group.partitions.values().map(|&partition| ShareKey { group: group.id.clone(), partition }).collect();
+            super::shares::drain(world, &setup.scene, &group.admin, &keys, limit).await;
+        } else {
+            results.canaries.extend(group.read_everything(limit).await);
+        }
     }
     wait_until_coordinators_are_found(setup).await;
     members.finish();
@@ -89,7 +107,9 @@ pub(super) async fn finish(setup: &Setup) -> GroupResults {
             Err(error) => Some(error),
         };
         results.canaries.push(Canary { what: format!("leave group {}", group.id), error, awaited: group.awaited() });
-        let _ = group.committed().await;
+        if group.protocol != GroupProtocol::Share {
+            let _ = group.committed().await;
+        }
     }
     results
 }
@@ -132,13 +152,24 @@ fn groups(setup: &Setup) -> Vec<Group<'_>> {
         *has_static_members |= group.static_members;
     }
     let client = setup.scene.client(setup.admin.clone(), "groups");
-    let groups = groups.into_iter().map(|(name, (topics, has_static_members))| Group {
-        setup,
-        id: GroupId::from(name.as_str()),
-        partitions: topics.into_iter().flat_map(|topic| partitions(setup, topic)).lean_collect(),
-        has_static_members,
-        admin: client.admin(),
-        session: setup.scene.recorder.session(),
+    let groups = groups.into_iter().map(|(name, (topics, has_static_members))| {
+        let protocol = setup
+            .scenario
+            .memberships()
+            .find(|(_, group)| group.group == name)
+            .map(|(_, group)| group.protocol)
+            .unwrap_or_default();
+        Group {
+            setup,
+            protocol,
+            is_blocked: protocol == GroupProtocol::Streams
+                && topics.iter().any(|topic| partitions(setup, topic).is_empty()),
+            id: GroupId::from(name.as_str()),
+            partitions: topics.into_iter().flat_map(|topic| partitions(setup, topic)).lean_collect(),
+            has_static_members,
+            admin: client.admin(),
+            session: setup.scene.recorder.session(),
+        }
     });
     groups.collect()
 }
@@ -155,12 +186,30 @@ fn has_no_members(group: &GroupEnd) -> bool {
     matches!(group.state, GroupState::Empty | GroupState::Dead)
 }
 
+/// The name of a group's state, and its members.
+type Description = (String, Vec<MemberDescription>);
+
 impl Group<'_> {
+    async fn describe(&self) -> Result<Description, ClientError> {
+        let described = match self.protocol {
+            GroupProtocol::Share => {
+                return self
+                    .admin
+                    .share_members(&self.id)
+                    .await
+                    .map(|members| (if members.is_empty() { "Empty" } else { "Stable" }.to_owned(), members));
+            }
+            GroupProtocol::Streams => self.admin.describe_streams_group(&self.id).await?,
+            _ => self.admin.describe_group(&self.id).await?,
+        };
+        Ok((described.state, described.members))
+    }
+
     /// Returns the state of the group when `is_expected` holds, or the last one before the deadline.
     async fn until(&self, deadline: SimTime, is_expected: impl Fn(&GroupEnd) -> bool) -> Result<GroupEnd, String> {
         let world = &self.setup.cluster.world;
         loop {
-            let end = match self.admin.describe_group(&self.id).await {
+            let end = match self.describe().await {
                 Ok(described) => self.end(&described),
                 Err(error) if error.code == ErrorCode::GroupIdNotFound => {
                     Ok(GroupEnd { group: self.id.clone(), state: GroupState::Dead, unowned: Vec::new() })
@@ -174,19 +223,18 @@ impl Group<'_> {
         }
     }
 
-    fn end(&self, described: &GroupDescription) -> Result<GroupEnd, String> {
-        let state = match &*described.state {
+    fn end(&self, (state, members): &Description) -> Result<GroupEnd, String> {
+        let state = match state.as_str() {
             "Empty" => GroupState::Empty,
             "PreparingRebalance" => GroupState::PreparingRebalance,
             "CompletingRebalance" => GroupState::CompletingRebalance,
-            "Assigning" => GroupState::Assigning,
+            "Assigning" | "NotReady" => GroupState::Assigning,
             "Reconciling" => GroupState::Reconciling,
             "Stable" => GroupState::Stable,
             "Dead" => GroupState::Dead,
             other => return Err(format!("unknown state `{other}`")),
         };
-        let owned: BTreeSet<&TopicPartition> =
-            described.members.iter().flat_map(|member| &member.partitions).lean_collect();
+        let owned: BTreeSet<&TopicPartition> = members.iter().flat_map(|member| &member.partitions).lean_collect();
         let unowned = self.partitions.iter().filter(|(partition, _)| !owned.contains(partition));
         Ok(GroupEnd { group: self.id.clone(), state, unowned: unowned.map(|(_, id)| *id).collect() })
     }
@@ -197,9 +245,9 @@ impl Group<'_> {
         let (world, members) = (&self.setup.cluster.world, &self.setup.scene.shared.members);
         let expected = members.expected(self.id.as_str());
         let found = loop {
-            let found = match self.admin.describe_group(&self.id).await {
+            let found = match self.describe().await {
                 Err(error) if error.code == ErrorCode::GroupIdNotFound => Ok(0),
-                described => described.map(|described| described.members.len()),
+                described => described.map(|described| described.1.len()),
             };
             if found == Ok(expected) || world.now() >= deadline {
                 break found;

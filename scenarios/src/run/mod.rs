@@ -21,6 +21,7 @@ mod refusals;
 mod replicas;
 mod rules;
 mod served;
+mod shares;
 #[cfg(test)]
 mod tests;
 

@@ -56,6 +56,7 @@ impl<'a> Traffic<'a> {
                 Workload::Query(one) | Workload::AdminRequests(one) | Workload::Access(one) => {
                     traffic.operations += in_turn(one.rate, one.clients);
                 }
+                Workload::ShareConsume(share) => traffic.load(&share.topic).readers += 1,
                 Workload::Transform(one) => traffic.load(&one.from).readers += 1,
                 Workload::AdminChurn(one) => traffic.operations += in_turn(one.rate, one.clients),
                 Workload::Transfer(one) => {

@@ -2,7 +2,7 @@
 
 use super::failed_boot::too_wide;
 use crate::cluster::properties;
-use crate::file::{ExpectedVerdict, GroupProtocol, Scenario, Topic, Workload};
+use crate::file::{ExpectedVerdict, GroupMembership, GroupProtocol, Scenario, Topic, Workload};
 use crate::partition_rules;
 use broker_server::Config;
 use broker_types::NodeId;
@@ -17,6 +17,10 @@ pub(crate) fn refused_workloads(scenario: &Scenario) -> Vec<String> {
     let groups = config.group_config();
     for (_, one) in scenario.memberships() {
         let mut refuse = |why: String| causes.push(format!("group {}: {why}", one.group));
+        if !one.protocol.can_mix() {
+            of_newer_group(scenario, &config, &one).into_iter().for_each(refuse);
+            continue;
+        }
         let is_classic = one.protocol != GroupProtocol::Consumer;
         let (session, min, max) = (one.session_timeout, groups.min_session_timeout, groups.max_session_timeout);
         if is_classic && !(min..=max).contains(&session.0) {
@@ -76,6 +80,48 @@ fn against_cleanup(scenario: &Scenario, workload: &Workload) -> Option<String> {
         _ => return None,
     };
     Some(format!("topic {topic}: {why}"))
+}
+
+/// Why brokers would refuse the members of a share group or a streams group.
+fn of_newer_group(scenario: &Scenario, config: &Config, own: &GroupMembership) -> Option<String> {
+    let (word, is_streams, groups) =
+        (own.protocol.keyword()?, own.protocol == GroupProtocol::Streams, config.group_config());
+    let workloads: Vec<_> = scenario
+        .workloads
+        .iter()
+        .filter_map(|workload| {
+            Some((workload.subscribed(), workload.membership().filter(|(_, group)| group.group == own.group)?.1))
+        })
+        .collect();
+    let mut settings: Vec<_> = scenario
+        .share_groups()
+        .filter(|share| share.group == own.group)
+        .map(|share| (share.lock, share.isolation, share.auto_offset_reset))
+        .collect();
+    settings.dedup();
+    let most = if is_streams { groups.streams_max_size } else { groups.share_max_size };
+    Some(match () {
+        () if workloads.iter().any(|(_, other)| other.protocol != own.protocol) => {
+            format!("a {word} group cannot have members of another protocol")
+        }
+        () if settings.len() > 1 => {
+            "its workloads need the same `lock`, `isolation` and `auto-offset-reset`".to_owned()
+        }
+        () if own.members as usize > most => {
+            format!("`members` is {}, but group.{word}.max.size is {most}", own.members)
+        }
+        () if !is_streams => return None,
+        () if workloads.iter().any(|(topics, _)| *topics != workloads[0].0) => {
+            "all members of a streams group need the same topics".to_owned()
+        }
+        () if own.static_members || own.assignor.is_some() || own.subscription != Default::default() => {
+            "a streams group has no `static-members`, `assignor` or `subscription`".to_owned()
+        }
+        () if !config.settings.group_protocols.iter().any(|name| name == word) => {
+            "`protocol` is `streams`, which is not in group.coordinator.rebalance.protocols".to_owned()
+        }
+        () => return None,
+    })
 }
 
 #[cfg(test)]

@@ -54,7 +54,7 @@ pub(super) fn coordinators(scenario: &Scenario) -> impl Iterator<Item = Coordina
     let groups = scenario.memberships().next().map(|_| CoordinatorKind::Group);
     let transactions =
         scenario.workloads.iter().find_map(Workload::transactional).map(|_| CoordinatorKind::Transaction);
-    groups.into_iter().chain(transactions)
+    groups.into_iter().chain(transactions).chain(scenario.share_groups().next().map(|_| CoordinatorKind::Share))
 }
 
 /// From the configuration that the brokers get, or else Kafka's defaults.
@@ -63,8 +63,10 @@ fn coordinator_timers(scenario: &Scenario) -> Option<CoordinatorTimers> {
     let time = |key: &str, default: u64| {
         properties.get(key).map_or(Some(default), |text| text.trim().parse().ok()).map(Duration::from_millis)
     };
-    Some(CoordinatorTimers {
-        consumer_session: time("group.consumer.session.timeout.ms", 45_000)?,
+    let consumer_session = time("group.consumer.session.timeout.ms", 45_000)?;
+    // The judge has one session timeout for both protocols.
+    (time("group.streams.session.timeout.ms", 45_000)? == consumer_session).then_some(CoordinatorTimers {
+        consumer_session,
         initial_rebalance_delay: time("group.initial.rebalance.delay.ms", 3000)?,
         transaction_check: time("transaction.abort.timed.out.transaction.cleanup.interval.ms", 10_000)?,
     })

@@ -37,6 +37,10 @@ pub(super) async fn fill(setup: &Setup, outside: &Outside) -> Result<(), String>
     setup.scene.recorder.wire(|wire| wire.take_news());
     let Some(copies) = &outside.plan.copies else { return Ok(()) };
     let client = setup.scene.client(setup.admin.clone(), "input");
+    setup.admin.spawn(
+        "share-groups",
+        Box::pin(super::shares::start_at_the_beginning(setup.admin.clone(), setup.scene.clone(), client.admin())),
+    );
     let producer = Producer::new(&client, ProducerConfig::default());
     let partitions = setup.scene.shared.view(|view| view.partition_count(&copies.input));
     let record = |partition, key: Bytes, value: Option<&Bytes>| Record {

@@ -15,6 +15,7 @@ mod faults;
 mod grammar;
 mod safety;
 mod settings;
+mod shares;
 mod targets;
 #[cfg(test)]
 mod tests;
@@ -53,6 +54,7 @@ pub fn draw(seed: u64) -> Scenario {
         episodes::add(&mut scenario, &mut dice("episodes"), safety);
         faults::add(&mut scenario, &mut dice("faults"), safety);
     }
+    shares::add(&mut scenario, &mut dice("shares"), safety, is_calm);
     tiers::add(&mut scenario, &mut dice("tiers"), safety, is_calm);
     let (question, allowed) = match safety {
         Safety::None => ("Is everything that these faults lose a loss that Kafka documents?", Allowed::Counted),

@@ -19,6 +19,7 @@ const RANGES: &[(&str, u64, u64)] = &[
     ("max.connections", 500, 1000),
     ("max.connections.per.ip", 100, 1000),
     ("max.size", 50, 100),
+("share.sessions", 100, 200),("min.record.lock.duration.ms", 1000, 1000),("share.heartbeat.interval.ms", 200, 1000),("streams.heartbeat.interval.ms", 200, 1000),
     ("max.message.bytes", 1 << 16, 1 << 20),
     ("message.max.bytes", 1 << 16, 1 << 20),
     ("request.max.bytes", 1 << 20, 1 << 22),

@@ -67,6 +67,8 @@ pub(super) fn request(scenario: &Scenario, dice: &mut Dice) -> Option<(&'static 
     let members = dice.pick(scenario.memberships()).map(|(_, members)| members);
     let of_groups: &[&str] = match members.as_ref().map(|members| members.protocol) {
         Some(GroupProtocol::Consumer) => &["ConsumerGroupHeartbeat", "ConsumerGroupHeartbeat", "OffsetCommit"],
+        Some(GroupProtocol::Streams) => &["StreamsGroupHeartbeat", "StreamsGroupHeartbeat", "OffsetCommit"],
+        Some(GroupProtocol::Share) => &["ShareGroupHeartbeat"],
         _ => &["JoinGroup", "SyncGroup", "Heartbeat", "OffsetCommit", "OffsetFetch"],
     };
     let coordinator = transaction_coordinator(scenario, dice);

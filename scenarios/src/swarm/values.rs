@@ -58,7 +58,7 @@ impl<'a> Values<'a> {
             "timeout" if is_long(self.scenario) => 90,
             "rate" | "topic" | "replication-factor" => 100,
             "for" | "down" | "protocol" | "members" | "api" => 90,
-            "request-timeout" | "delivery-timeout" | "retries" | "auto-offset-reset" => 20,
+            "metadata-max-age" | "request-timeout" | "delivery-timeout" | "retries" | "auto-offset-reset" => 20,
             _ => 45,
         };
         self.dice.percent(chance).then(|| self.by_name(field).or_else(|| self.by_type(field)))?
@@ -146,6 +146,7 @@ impl<'a> Values<'a> {
         let (least, most) = match (field.name, default.map(|range| range.max.0.as_millis() as u64)) {
             ("every", _) => (run / 32, run / 2),
             ("fetch-max-wait", _) => (100, 3000),
+            ("metadata-max-age", _) => (300, 3000),
             ("request-timeout", _) => (1000, 30_000),
             ("delivery-timeout", _) => (4000, 120_000),
             ("latency" | "resets", _) => (10, 2000),

@@ -49,6 +49,9 @@ fn with_workload(
         // The first topic always has records.
         fixed.extend(["topic", "from"].map(|field| (field, SHARED_TOPICS[0].into())));
     }
+    if word.name == "share-consume" {
+        fixed.push(("group", "workers".into()));
+    }
     if word.name == "consume" {
         fixed.push(("topic", dice.pick(&scenario.topics)?.name.clone().into()));
         // The parser rejects an empty name, which leaves consumers without a group.

@@ -2,6 +2,7 @@
 
 use super::Scene;
 use super::replies::{Expected, Replies};
+use super::share_calls;
 use broker_client::ResponseListener;
 use broker_types::lean::LeanSort;
 use broker_types::{
@@ -31,7 +32,7 @@ pub(super) fn listener(
         if let Request::OffsetCommit(body) = request {
             client.0.recorder.commit_sent(sent, body);
         }
-        for request in convert(request).into_iter().chain(claim(request)) {
+        for request in convert(request).into_iter().chain(claim(request)).chain(share_calls::resets(request)) {
             client.0.shared.judge(|judge| judge.sent(sent, request));
         }
         let (mut asked, client) = (Asked::of(request, has_log_start), client.clone());
@@ -97,6 +98,14 @@ fn convert(request: &Request) -> Option<Sent> {
             session: None,
             rebalance: body.rebalance_timeout,
         },
+        Request::StreamsGroupHeartbeat(body) if body.member_epoch <= 0 => Sent::Join {
+            group: body.group.clone(),
+            member: body.member.clone(),
+            session: None,
+            rebalance: body.rebalance_timeout,
+        },
+        Request::StreamsGroupHeartbeat(body) => contact(&body.group, &body.member),
+        Request::ShareFetch(_) | Request::ShareAcknowledge(_) => Sent::Share(share_calls::asked(request)?),
         Request::ConsumerGroupHeartbeat(body) => contact(&body.group, &body.member),
         Request::LeaveGroup(body) => {
             Sent::Leave { group: body.group.clone(), member: body.members.0.first()?.member.clone() }
@@ -134,6 +143,8 @@ enum Asked {
     Heartbeat(GroupId, i32),
     RebalancePhase(GroupId, &'static str),
     Commit(GroupId),
+    Share(checker::ShareCall),
+    Lags,
     Join(GroupId, MemberId),
     End(ProducerId, ProducerEpoch),
     PendingOffsets(GroupId, ProducerId),
@@ -162,6 +173,8 @@ impl Asked {
             Request::ConsumerGroupHeartbeat(body) if body.member_epoch == 0 => {
                 Asked::Join(body.group.clone(), body.member.clone())
             }
+            Request::ShareFetch(_) | Request::ShareAcknowledge(_) => Asked::Share(share_calls::asked(request)?),
+            Request::DescribeShareGroupOffsets(_) => Asked::Lags,
             Request::EndTxn(body) => Asked::End(body.producer_id, body.producer_epoch),
             Request::TxnOffsetCommit(body) => Asked::PendingOffsets(body.group.clone(), body.producer_id),
             Request::OffsetFetch(body) => Asked::Offsets {
@@ -180,6 +193,8 @@ impl Asked {
             (Asked::Heartbeat(group, generation), Some(Response::Heartbeat(body))) if body.error.is_none() => {
                 vec![Received::Heartbeat { group, generation }]
             }
+            (Asked::Share(call), _) => vec![share_calls::answered(call, response, headers)],
+            (Asked::Lags, Some(response)) => share_calls::lags(response),
             (Asked::RebalancePhase(group, api), _) => vec![Received::RebalancePhase { group, api }],
             (Asked::Commit(group), Some(Response::OffsetCommit(body)))
                 if body.topics.iter().flat_map(|topic| &topic.partitions).any(|one| one.error.is_none()) =>

@@ -18,11 +18,11 @@ use std::time::Duration;
 
 const POLL: Duration = Duration::from_millis(500);
 /// The pause before a consumer that has failed is replaced.
-const RESTART: Duration = Duration::from_secs(1);
+pub(super) const RESTART: Duration = Duration::from_secs(1);
 /// After so many commits, a member reads the committed offsets. This shows whether the group still has them.
 const COMMITS_PER_LOOKUP: u32 = 8;
 /// `metadata.max.age.ms`. With Kafka's 5 minutes, a run would end before a group notices new partitions.
-const METADATA_MAX_AGE: Duration = Duration::from_secs(10);
+pub(super) const METADATA_MAX_AGE: Duration = Duration::from_secs(10);
 
 /// Runs the consumer with this number in [`Members`](super::members::Members).
 pub(super) fn run(env: SharedEnv, scene: Scene, workload: Consume, group: GroupMembership, number: usize) -> Task {
@@ -38,7 +38,12 @@ pub(super) fn run(env: SharedEnv, scene: Scene, workload: Consume, group: GroupM
             if let Some(former) = members.set_session(number, session) {
                 scene.recorder.abandon(former, scene.now());
             }
-            let mut consumer = GroupConsumer::new(&client, config_of(&workload, &group, &name));
+            let changelog_replicas = scene.shared.settings(|settings| {
+                let cluster = &settings.scenario.cluster;
+                cluster.config.get("group.streams.num.standby.replicas").and(cluster.offsets_replicas().try_into().ok())
+            });
+            let mut consumer =
+                GroupConsumer::new(&client, GroupConfig { changelog_replicas, ..config_of(&workload, &group, &name) });
             let subscriber = Subscriber::new(&client, &mut consumer, &workload, &group);
             let mut member = Member::new(&env, &scene, session, consumer, &name, &group);
             member.starts_at_end = workload.fetching.auto_offset_reset == crate::file::AutoOffsetReset::Latest;
@@ -54,7 +59,8 @@ pub(super) fn config_of(workload: &Consume, group: &GroupMembership, name: &str)
         instance: group.static_members.then(|| name.into()),
         protocol: match group.protocol {
             GroupProtocol::Classic | GroupProtocol::Cooperative => broker_client::GroupProtocol::Classic,
-            GroupProtocol::Consumer => broker_client::GroupProtocol::Consumer,
+            GroupProtocol::Consumer | GroupProtocol::Share => broker_client::GroupProtocol::Consumer,
+            GroupProtocol::Streams => broker_client::GroupProtocol::Streams,
         },
         assignors: match group.protocol {
             GroupProtocol::Cooperative => vec![Assignor::CooperativeSticky],
@@ -301,7 +307,7 @@ fn record(env: &SharedEnv, scene: &Scene, session: SessionId, event: &GroupEvent
     }
 }
 
-fn draw(rng: &mut ChaCha8Rng, range: DurationRange) -> Duration {
+pub(super) fn draw(rng: &mut ChaCha8Rng, range: DurationRange) -> Duration {
     let (min, max) = (range.min.nanos(), range.max.nanos());
     Duration::from_nanos(min + rng.next_u64() % (max - min + 1))
 }

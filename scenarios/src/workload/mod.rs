@@ -17,6 +17,8 @@ mod producer_ids;
 mod query;
 mod repeats;
 mod replies;
+mod share_calls;
+mod share_member;
 mod subscription;
 mod transactional;
 mod transfer;
@@ -217,7 +219,7 @@ pub(crate) fn clients(scenario: &Scenario, scene: &Scene) -> Vec<(String, Client
                 ("guests", Box::new(main) as ClientMain)
             })),
             // The hosts of members come last.
-            Workload::Transform(_) => {}
+            Workload::Transform(_) | Workload::ShareConsume(_) => {}
             Workload::Consume(workload) if workload.group.is_some() => {}
             Workload::Consume(workload) => clients.extend((0..workload.clients.unwrap_or(1)).map(|number| {
                 let workload = workload.clone();
@@ -250,6 +252,9 @@ pub(crate) fn clients(scenario: &Scenario, scene: &Scene) -> Vec<(String, Client
             }
             Workload::Consume(workload) => {
                 Box::new(move |env, scene| group_member::run(env, scene, workload.clone(), group.clone(), number))
+            }
+            Workload::ShareConsume(workload) => {
+                Box::new(move |env, scene| share_member::run(env, scene, workload.clone(), number))
             }
             _ => continue,
         };

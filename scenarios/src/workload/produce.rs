@@ -26,12 +26,14 @@ pub fn produce(env: SharedEnv, scene: Scene, workload: Produce, number: u32) -> 
     Box::pin(async move {
         let name = format!("producer-{number}");
         let request_timeout = config(&workload).request_timeout;
-        let client = scene.client_of(env.clone(), ClientConfig { request_timeout, ..scene.client_config(&name) });
+        let usual = scene.client_config(&name);
+        let metadata_max_age = workload.metadata_max_age.map_or(usual.metadata_max_age, |age| age.0);
+        let client = scene.client_of(env.clone(), ClientConfig { request_timeout, metadata_max_age, ..usual });
         let producer = Producer::new(&client, config(&workload));
         let topic = TopicName::from(workload.topic.as_str());
         let Ok(described) = super::find_topic(&client, &topic).await else { return };
         let (Some(topic_id), partitions) = (described.id, described.partitions.len()) else { return };
-        let partitions = i32::try_from(partitions).unwrap_or(1).max(1);
+        let mut partitions = i32::try_from(partitions).unwrap_or(1).max(1);
         let mut rng = env.entropy(&format!("workload/{name}"));
         let session = scene.recorder.session();
         let mut ids = ProducerIds::new(&scene, session);
@@ -58,6 +60,13 @@ pub fn produce(env: SharedEnv, scene: Scene, workload: Produce, number: u32) -> 
                     timer.reset(next);
                     if in_flight.len() >= MAX_IN_FLIGHT {
                         continue;
+                    }
+                    // What the client knows already is ready at once.
+                    if let Some(Ok(known)) = workload
+                        .metadata_max_age
+                        .and_then(|_| futures_util::FutureExt::now_or_never(client.topic(&topic)))
+                    {
+                        partitions = partitions.max(known.partitions.len().try_into().unwrap_or(1));
                     }
                     let value = scene.recorder.value();
                     let spread = workload.value_bytes.max.0.saturating_sub(workload.value_bytes.min.0) + 1;

@@ -111,6 +111,11 @@ fn subject_and_work(request: &Request) -> (About, Work) {
         R::Heartbeat(body) => (member(&body.group, &body.member), Work::Commit),
         R::ConsumerGroupHeartbeat(body) if body.member_epoch < 0 => (group(&body.group), Work::Commit),
         R::ConsumerGroupHeartbeat(body) => (member(&body.group, &body.member), Work::Commit),
+        R::StreamsGroupHeartbeat(body) if body.member_epoch < 0 => (group(&body.group), Work::Commit),
+        // It may create topics.
+        R::StreamsGroupHeartbeat(body) => (member(&body.group, &body.member), Work::Chain),
+        R::ShareGroupHeartbeat(body) => (group(&body.group), Work::Commit),
+        R::ShareFetch(_) => (About::Other, Work::Open),
         R::OffsetCommit(body) => (member(&body.group, &body.member), Work::Commit),
         R::TxnOffsetCommit(body) => (member(&body.group, &body.member), Work::Chain),
         R::LeaveGroup(body) => (group(&body.group), Work::Commit),
@@ -219,6 +224,13 @@ fn codes(response: &Response) -> Vec<ErrorCode> {
         Heartbeat: [error];
         LeaveGroup: [error] [members / error];
         ConsumerGroupHeartbeat: [error];
+        StreamsGroupHeartbeat: [error];
+        ShareGroupHeartbeat: [error];
+        ShareFetch: [error];
+        ShareAcknowledge: [error];
+        ShareGroupDescribe: [groups / error];
+        StreamsGroupDescribe: [groups / error];
+        DescribeShareGroupOffsets: [groups / error];
         OffsetCommit: [topics / partitions / error];
         OffsetFetch: [groups.0 / error] [groups.0 / topics / partitions / error];
         OffsetDelete: [error] [topics / partitions / error];

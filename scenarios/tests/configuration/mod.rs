@@ -10,6 +10,8 @@ mod effects;
 mod listeners;
 mod requests;
 mod run_time;
+mod shares;
+mod streams;
 mod table;
 mod tiers;
 

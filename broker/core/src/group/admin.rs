@@ -1,7 +1,6 @@
 //! ListGroups, DescribeGroups and DeleteGroups.
 
-use super::consumer::{CONSUMER, state_name};
-use super::state::consumer_group::ConsumerGroup;
+use super::consumer::state_name;
 use super::state::{Group, with_roster};
 use super::{GroupCoordinator, Output};
 use crate::coordinator::Call;

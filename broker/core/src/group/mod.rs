@@ -54,7 +54,6 @@ use state::consumer_group::Consumers;
 use state::streams_group::Streams;
 use state::{Group, with_roster};
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
-use std::convert::Infallible;
 use timers::Timer;
 
 /// An event for the coordinator.

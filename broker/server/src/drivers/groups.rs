@@ -13,7 +13,6 @@ use broker_wire::records::RecordError;
 use broker_wire::records::groups::GroupRecord;
 use broker_wire::{Request, Response};
 use bytes::Bytes;
-use std::convert::Infallible;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use tokio::sync::mpsc;

@@ -18,7 +18,6 @@ use broker_wire::messages::streams::{Status, StreamsGroupDescribeRequest};
 use broker_wire::messages::transactions::TxnOffsetCommitRequest;
 use broker_wire::messages::{FindCoordinatorRequest, FindCoordinatorResponse, StrBytes};
 use broker_wire::{Request, Response};
-use std::convert::Infallible;
 use std::sync::Arc;
 use tokio::sync::mpsc;
 

@@ -4,12 +4,8 @@
 //! They use our own types, so that nothing has to be converted.
 
 use super::codec::{Body, Message};
-use super::groups::*;
-use super::transactions::*;
 use crate::schema::{self, Field, Reader, RecordError, Writer, schema};
 use broker_types::ErrorCode;
-use bytes::BytesMut;
-use proto_kafka::protocol::VersionRange;
 
 pub use describe_log_dirs_request::DescribeLogDirsRequest;
 pub use describe_log_dirs_response::DescribeLogDirsResponse;

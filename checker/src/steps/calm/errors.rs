@@ -44,6 +44,8 @@ fn needs(code: ErrorCode) -> Needs {
         | E::FetchSessionIdNotFound => Needs::Nothing,
         // See `unstable-offsets` and `log-answers`.
         E::UnstableOffsetCommit | E::FencedLeaderEpoch => Needs::Nothing,
+        // See `share-answers`.
+        E::InvalidRecordState | E::ShareSessionNotFound | E::InvalidShareSessionEpoch => Needs::Nothing,
         // See `fatal-error`.
         E::ProducerFenced
         | E::InvalidProducerEpoch
@@ -84,6 +86,7 @@ fn needs(code: ErrorCode) -> Needs {
         | E::InvalidSessionTimeout
         | E::InvalidTransactionTimeout
         | E::GroupMaxSizeReached
+        | E::ShareSessionLimitReached
         | E::InconsistentGroupProtocol
         | E::UnsupportedAssignor
         | E::UnsupportedVersion
@@ -118,7 +121,7 @@ impl Members {
     pub(super) fn replied(&mut self, call: Call, reply: &Reply) {
         let [(About::Group(group, member), code)] = &reply.results[..] else { return };
         match reply.api {
-            "Heartbeat" | "ConsumerGroupHeartbeat" if code.is_none() && reply.is_answered => {
+            "Heartbeat" | "ConsumerGroupHeartbeat" | "StreamsGroupHeartbeat" if code.is_none() && reply.is_answered => {
                 self.served.insert((group.clone(), member.clone()), call.sent)
             }
             _ if code.is_none() && reply.is_answered => None,

@@ -18,6 +18,8 @@ pub(super) struct Group {
     owners: BTreeMap<TopicIdPartition, Owner>,
     /// The epoch in which it was loaded as given. Compaction may have removed the targets of that epoch.
     given_epoch: Option<i32>,
+    /// It is a streams group.
+    pub(super) has_tasks: bool,
 }
 
 /// The member that may read a partition.
@@ -80,7 +82,7 @@ impl Group {
             let [loaded, replayed] = [self, replay].map(|group| match group.members.get(id) {
                 None => format!("no member {id} in group {name}"),
                 // Its assignment has names of topics. Their ids depend on the metadata at the time.
-                Some(member) if group.is_classic => {
+                Some(member) if group.is_classic || group.has_tasks => {
                     format!("member {id} of group {name} in generation {}", member.epoch)
                 }
                 Some(member) => member.to_string(),

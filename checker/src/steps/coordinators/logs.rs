@@ -13,7 +13,9 @@ use crate::findings::{Findings, Source};
 use crate::lineage::facts::{Batch, Facts};
 use crate::lineage::log_model::Runs;
 use crate::registry::{Evidence, LOADED_STATE};
-use broker_types::observation::{CoordinatorFact, CoordinatorRestored, TransactionChanged, TransactionMarker};
+use broker_types::observation::{
+    CoordinatorFact, CoordinatorRestored, ShareKey, StoredShare, TransactionChanged, TransactionMarker,
+};
 use broker_types::{
     CoordinatorKind, GroupId, LeaderEpoch, NodeId, Observation, Offset, ReplicaRole, TopicId, TransactionalId,
 };
@@ -27,6 +29,7 @@ pub(crate) type Home = (CoordinatorKind, i32);
 struct State {
     groups: BTreeMap<GroupId, Group>,
     transactions: BTreeMap<TransactionalId, TransactionChanged>,
+    shares: BTreeMap<ShareKey, Box<StoredShare>>,
 }
 
 impl State {
@@ -37,6 +40,13 @@ impl State {
             CoordinatorFact::Member(fact) => self.group(&fact.group).member_changed(source, out, fact),
             CoordinatorFact::MemberGone(fact) => self.group(&fact.group).member_gone(&fact.member),
             CoordinatorFact::Commit(fact) => self.group(&fact.group).check_commit(source, out, fact),
+            CoordinatorFact::Topology(name) => self.group(name).has_tasks = true,
+            CoordinatorFact::Share { key, state: None, .. } => _ = self.shares.remove(key),
+            CoordinatorFact::Share { key, state: Some(new), writer } => {
+                if let Some(old) = self.shares.insert(key.clone(), new.clone()) {
+                    crate::steps::shares::stored::check_change(source, out, key, [&old, new], *writer);
+                }
+            }
             CoordinatorFact::Transaction(new) => {
                 if let Some(old) = self.transactions.insert(new.transactional_id.clone(), new.clone()) {
                     states::check_change(source, out, deleted, &old, new);
@@ -52,6 +62,11 @@ impl State {
 
     /// The first difference between this loaded state and the replay of its log.
     fn difference(&self, replay: &State, deleted: &BTreeSet<TopicId>) -> Option<[String; 2]> {
+        if let Some(key) =
+            self.shares.keys().chain(replay.shares.keys()).find(|key| self.shares.get(key) != replay.shares.get(key))
+        {
+            return Some([self, replay].map(|state| format!("{key}: {:?}", state.shares.get(key))));
+        }
         let none = Group::default();
         let group = self.groups.keys().chain(replay.groups.keys()).find_map(|name| {
             let [loaded, replayed] = [self, replay].map(|state| state.groups.get(name).unwrap_or(&none));
@@ -101,6 +116,11 @@ impl Logs {
             Observation::BecameLeader(fact) => facts.became_leader(fact.leader_epoch, log),
             Observation::LogLoaded(fact) => facts.replica_changed(node, fact.log_end, Some(fact.high_watermark)),
             Observation::Truncated(fact) => facts.replica_changed(node, fact.to, None),
+            // A share coordinator prunes records in favor of later snapshots, like a cleaner.
+            Observation::LogStart(fact) if home.0 == CoordinatorKind::Share => {
+                facts.is_pruned = true;
+                facts.cleaned(node, fact.log_start, log);
+            }
             Observation::Cleaned(fact) => facts.cleaned(node, fact.until, log),
             Observation::Appended(fact) => {
                 facts.stored(node, fact);

@@ -172,7 +172,11 @@ impl Timeouts {
                 let longest = self.transaction_timeouts.entry(id).or_default();
                 *longest = timeout.max(*longest);
             }
-            Sent::Leave { .. } | Sent::Instance { .. } | Sent::Offsets { .. } => {}
+            Sent::Leave { .. }
+            | Sent::Instance { .. }
+            | Sent::Offsets { .. }
+            | Sent::Share(_)
+            | Sent::ShareReset(_) => {}
         }
     }
 

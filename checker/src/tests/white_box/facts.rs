@@ -17,6 +17,8 @@ pub(super) enum Event {
     Down(i32),
     Stops(i32),
     Tiers(tiers::Step),
+    /// The share group has had its time.
+    Drained,
     /// Broker 2 has this state, and has not synced this offset.
     Has(broker_types::observation::ReplicaState, Option<Offset>),
     /// Broker 2 cleans two records of one key in partition 1, and keeps the one at this offset.

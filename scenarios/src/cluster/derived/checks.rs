@@ -39,6 +39,9 @@ const JUDGED: &[&str] = &[
     "registration-agreement",
     "registration-epochs",
     "request-rules",
+    "share-records",
+    "share-settled",
+    "share-skipped",
     "truncation-point",
     "voter-changes",
 ];
@@ -48,7 +51,13 @@ const NOT_AT_THE_END: &[&str] = &["index-entries", "metadata-everywhere", "one-c
 
 /// Only a node itself knows when it reaches these.
 const UNSEEN_MARKS: &[Mark] = &[
+    Mark::DeliveryLimit,
     Mark::DuplicateBatch,
+    Mark::LockExpired,
+    Mark::RecordRedelivered,
+    Mark::ShareStatePruned,
+    Mark::ShareWriteFailed,
+    Mark::StandbyAssigned,
     Mark::FetchedBatchRefused,
     Mark::IsrRejected,
     Mark::LogDirFailed,
@@ -77,6 +86,8 @@ const UNSEEN_OBSERVATIONS: &[&str] = &[
     "ReplicaDamaged",
     "ReplicaOffline",
     "SegmentsDeleted",
+    "ShareChanged",
+    "ShareGroupChanged",
     "SnapshotLoaded",
     "SnapshotWritten",
 ];

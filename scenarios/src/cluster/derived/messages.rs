@@ -18,6 +18,7 @@ const WRITING: &[ApiKey] = &[
     ApiKey::DeleteGroups,
     ApiKey::SyncGroup,
     ApiKey::ConsumerGroupHeartbeat,
+    ApiKey::StreamsGroupHeartbeat,
     ApiKey::InitProducerId,
     ApiKey::AddPartitionsToTxn,
     ApiKey::AddOffsetsToTxn,

@@ -211,6 +211,7 @@ impl Workload {
             | Workload::AdminChurn(_)
             | Workload::Query(_)
             | Workload::Access(_)
+            | Workload::ShareConsume(_)
             | Workload::AdminRequests(_) => return None,
         };
         Some(Transactional { id, timeout, version, topics })

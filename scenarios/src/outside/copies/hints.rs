@@ -57,6 +57,7 @@ impl Copies {
             () if !asked.is_empty() => {
                 Some(format!("Its clients asked for {}, but --copies has {input} and {output}", list(&asked)))
             }
+            () if visit.requests.contains_key(&broker_wire::ApiKey::ShareFetch) => None,
             () => (firsts.is_empty() && !visit.requests.is_empty()).then(|| format!("No client fetched from {input}")),
         }
     }

@@ -133,6 +133,8 @@ pub(crate) struct Wire {
     transactions: transactions::Transactions,
     groups: groups::Groups,
     admin: admin::Admin,
+    /// The share groups that clients have joined, in that order.
+    pub(crate) share_groups: Vec<GroupId>,
     /// `None` until it is first taken.
     news: Option<Vec<News>>,
 }
@@ -162,6 +164,10 @@ impl Wire {
             Request::EndTxn(body) => entries.extend(self.end_transaction(origin, at, body)),
             Request::OffsetCommit(body) => entries.push(self.commit(origin, at, body)),
             Request::TxnOffsetCommit(body) => entries.push(self.commit_in_transaction(origin, at, body)),
+            Request::ShareGroupHeartbeat(body) if !self.share_groups.contains(&body.group) => {
+                self.share_groups.push(body.group.clone());
+                return None;
+            }
             Request::JoinGroup(_) | Request::DeleteGroups(_) | Request::OffsetDelete(_) => {
                 self.groups.note(request);
                 return None;

@@ -14,7 +14,12 @@ use std::collections::{BTreeMap, BTreeSet};
 
 /// Draws a group and one of its topics. Mostly directs the next request to its coordinator.
 fn draw_group(caller: &mut Caller) -> Option<(GroupId, String)> {
-    let all: Vec<_> = caller.scenario.memberships().map(|(topic, one)| (one.group, topic.to_owned())).collect();
+    let all: Vec<_> = caller
+        .scenario
+        .memberships()
+        .filter(|(_, one)| one.protocol.can_mix())
+        .map(|(topic, one)| (one.group, topic.to_owned()))
+        .collect();
     let (group, topic) = caller.pick(&all)?;
     if caller.below(4) > 0 {
         caller.call.broker = caller.scene.shared.view(|view| view.coordinator(CoordinatorKind::Group, &group))?;

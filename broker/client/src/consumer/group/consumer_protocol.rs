@@ -6,12 +6,14 @@
 
 use super::machine::{Context, Membership};
 use super::requests::{Ask, Identity, Output, error_of, is_temporary};
+use super::streams;
 use super::{GroupConfig, Subscribed};
 use crate::connection::Answer;
 use broker_types::lean::LeanSort;
 use broker_types::planted::{Bug, planted};
 use broker_types::{ErrorCode, MemberId, MonoTime, TopicPartition};
 use broker_wire::messages::groups::TopicPartitions;
+use broker_wire::messages::streams::{TaskIds, Tasks};
 use broker_wire::messages::{ConsumerGroupHeartbeatRequest, ConsumerGroupHeartbeatResponse, Request, Response};
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -36,6 +38,7 @@ enum State {
 struct Reported {
     subscribed: Subscribed,
     owned: Vec<TopicPartitions>,
+    standby: Vec<TaskIds>,
 }
 
 /// A member of a group with the consumer protocol.
@@ -57,6 +60,9 @@ pub(super) struct ConsumerProtocol {
     /// The number of its topics that the member already follows.
     resolved: Option<usize>,
     resolve_at: MonoTime,
+    /// In a streams group: the assigned tasks, and the partitions that were last found for them.
+    tasks: Tasks,
+    inputs: Vec<TopicPartitions>,
 }
 
 impl ConsumerProtocol {
@@ -73,6 +79,8 @@ impl ConsumerProtocol {
             unresolved: None,
             resolved: None,
             resolve_at: MonoTime(0),
+            tasks: Tasks::default(),
+            inputs: Vec::new(),
         }
     }
 
@@ -97,7 +105,7 @@ impl ConsumerProtocol {
                 .then(|| now.subscribed.topics.clone()),
             subscribed_regex: regex.filter(|_| changed(|a, b| a.subscribed.regex == b.subscribed.regex)),
             server_assignor: self.config.remote_assignor.clone().filter(|_| is_first),
-            owned: changed(|a, b| a.owned == b.owned).then(|| now.owned.clone()),
+            owned: changed(|a, b| a.owned == b.owned && a.standby == b.standby).then(|| now.owned.clone()),
         }
     }
 
@@ -111,14 +119,23 @@ impl ConsumerProtocol {
         if !ready || self.in_flight.is_some() {
             return;
         }
-        let now = Reported { subscribed: self.subscribed.clone(), owned: held(context) };
+        let now =
+            Reported { subscribed: self.subscribed.clone(), owned: held(context), standby: self.tasks.standby.clone() };
         let has_changes = self.reported.as_ref().is_some_and(|before| *before != now);
         if context.now < self.heartbeat_at && !has_changes {
             return;
         }
-        let request = self.heartbeat(&now);
-        if let Some(token) = context.send(Ask::Plain(Request::ConsumerGroupHeartbeat(request))) {
+        let request =
+            self.translated(self.heartbeat(&now), || Tasks { active: streams::held(context), ..self.tasks.clone() });
+        if let Some(token) = context.send(Ask::Plain(request)) {
             self.in_flight = Some((token, now));
+        }
+    }
+
+    fn translated(&self, plain: ConsumerGroupHeartbeatRequest, owned: impl FnOnce() -> Tasks) -> Request {
+        match self.config.protocol {
+            super::GroupProtocol::Streams => streams::heartbeat(&self.config, plain, owned()),
+            _ => Request::ConsumerGroupHeartbeat(plain),
         }
     }
 
@@ -155,11 +172,16 @@ impl ConsumerProtocol {
 
     fn expelled(&mut self, context: &mut Context<'_>) {
         (self.epoch, self.reported, self.in_flight, self.unresolved) = (0, None, None, None);
+        (self.tasks, self.inputs) = Default::default();
         context.ownership.lose_all(context.now);
     }
 
     /// Follows the last assignment, topic by topic, as soon as their names are known.
     fn resolve(&mut self, context: &mut Context<'_>) {
+        let inputs = streams::partitions(context, &self.tasks.active);
+        if inputs != self.inputs {
+            (self.unresolved, self.resolved, self.inputs) = (Some(inputs.clone()), None, inputs);
+        }
         let Some(assignment) = &self.unresolved else { return };
         let mut target = BTreeMap::new();
         let mut unknown = Vec::new();
@@ -218,6 +240,14 @@ impl Membership for ConsumerProtocol {
         let Some((_, sent)) = self.in_flight.take_if(|(sent, _)| *sent == token) else { return };
         match (error_of(answer), answer) {
             (ErrorCode::None, Ok(Response::ConsumerGroupHeartbeat(response))) => self.accepted(context, sent, response),
+            (ErrorCode::None, Ok(Response::StreamsGroupHeartbeat(response))) => {
+                (self.state, self.reported, self.epoch) = (State::Member, Some(sent), response.member_epoch);
+                self.heartbeat_at = context.now + response.heartbeat_interval;
+                if let Some((active, standby)) = response.active.clone().zip(response.standby.clone()) {
+                    self.tasks = Tasks { active, standby, warmup: Vec::new() };
+                    context.out.push(Output::Want(self.subscribed.topics.clone()));
+                }
+            }
             (code, _) => self.refused(context, code),
         }
     }
@@ -269,6 +299,6 @@ impl Membership for ConsumerProtocol {
             server_assignor: None,
             owned: None,
         };
-        (self.epoch > 0 || self.in_flight.is_some()).then_some(Request::ConsumerGroupHeartbeat(request))
+        (self.epoch > 0 || self.in_flight.is_some()).then(|| self.translated(request, Tasks::default))
     }
 }

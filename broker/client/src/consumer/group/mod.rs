@@ -11,6 +11,7 @@ mod machine;
 mod offsets;
 mod ownership;
 mod requests;
+mod streams;
 mod subscription;
 mod task;
 #[cfg(test)]
@@ -53,6 +54,8 @@ pub enum GroupProtocol {
     Classic,
     /// `consumer`: the coordinator assigns them, member by member (KIP-848).
     Consumer,
+    /// KIP-1071. Each subscribed topic is a subtopology, so that a task is one partition.
+    Streams,
 }
 
 /// The configuration of a group consumer. Names, meanings and defaults are those of Kafka.
@@ -80,6 +83,8 @@ pub struct GroupConfig {
     pub assignors: Vec<Assignor>,
     /// `group.remote.assignor`, for the consumer protocol. `None` leaves it to the group.
     pub remote_assignor: Option<Arc<str>>,
+    /// With [`GroupProtocol::Streams`]: each subtopology has a changelog with this many replicas, and thus standby tasks.
+    pub changelog_replicas: Option<i16>,
     /// The configuration of fetches, and the position of partitions without a committed offset.
     pub consumer: ConsumerConfig,
 }
@@ -99,6 +104,7 @@ impl GroupConfig {
             auto_commit_interval: Duration::from_secs(5),
             assignors: vec![Assignor::Range, Assignor::CooperativeSticky],
             remote_assignor: None,
+            changelog_replicas: None,
             consumer: ConsumerConfig::default(),
         }
     }
@@ -155,7 +161,7 @@ impl GroupConsumer {
         let requests = Requests::new(Backoff::new(core.config.retry_backoff, core.config.retry_backoff_max, rng));
         let membership: Box<dyn Membership> = match config.protocol {
             GroupProtocol::Classic => Box::new(Classic::new(config.clone())),
-            GroupProtocol::Consumer => {
+            GroupProtocol::Consumer | GroupProtocol::Streams => {
                 let mut rng = core.env.entropy("client/group/member");
                 let id = Uuid(u128::from(rng.next_u64()) << 64 | u128::from(rng.next_u64()));
                 Box::new(ConsumerProtocol::new(config.clone(), MemberId::from(id.to_string().as_str())))

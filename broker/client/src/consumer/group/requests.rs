@@ -220,6 +220,7 @@ pub(super) fn error_of(answer: &Answer) -> ErrorCode {
         Ok(Response::LeaveGroup(response)) => response.error,
         Ok(Response::DescribeGroups(response)) => first_error(response.groups.iter().map(|group| group.error)),
         Ok(Response::ConsumerGroupHeartbeat(response)) => response.error,
+        Ok(Response::StreamsGroupHeartbeat(response)) => response.error,
         Ok(Response::OffsetCommit(response)) => {
             let partitions = response.topics.iter().flat_map(|topic| &topic.partitions);
             first_error(partitions.map(|partition| partition.error))

@@ -1,11 +1,8 @@
 //! The changes that only KIP-848 groups have: regular expressions and static members.
 
-use super::{AWAY, Assignment, ConsumerGroup, MemberMetadata, Partitions, by_topic};
-use broker_types::{GroupId, MemberId, TopicName, WallTime};
-use broker_wire::records::groups::{
-    ConsumerGroupMetadataValue, ConsumerGroupRegularExpressionValue, ConsumerGroupTargetAssignmentMemberValue,
-    ConsumerGroupTargetAssignmentMetadataValue, GroupRecord,
-};
+use super::{AWAY, Assignment, MemberMetadata};
+use broker_types::{MemberId, TopicName};
+use broker_wire::records::groups::{ConsumerGroupRegularExpressionValue, GroupRecord};
 use std::sync::Arc;
 
 pub(super) type Draft = crate::group::roster::Draft<crate::group::state::consumer_group::Consumers>;

@@ -1,7 +1,7 @@
 //! Finds the sender of a request, which may be a static member.
 
-use super::{ConsumerGroup, MemberMetadata, Partitions};
-use broker_types::{ErrorCode, MemberId, TopicIdPartition};
+use super::{ConsumerGroup, MemberMetadata};
+use broker_types::{ErrorCode, MemberId};
 
 impl ConsumerGroup {
     /// Finds the sender of a request. `instance` fences the former process of a static member.

@@ -7,11 +7,10 @@ pub(super) use crate::group::roster::is_within;
 use crate::group::{GroupCoordinator, Now};
 use crate::metadata::{MetadataImage, TopicImage};
 use broker_types::lean::LeanCollect;
-use broker_types::{MemberId, NodeId, TopicName, WallTime};
+use broker_types::{MemberId, NodeId, TopicName};
 use imbl::ordmap::DiffItem;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
-use std::time::Duration;
 
 impl GroupCoordinator {
     /// Starts a new group epoch if the members want other topics (`has_changed`), or if the topics themselves changed.

@@ -7,13 +7,12 @@ pub(in crate::group) use crate::group::roster::{Assignment, Owned};
 use crate::group::roster::{Change, Protocol, Roster, set};
 use crate::metadata::MetadataImage;
 use broker_types::lean::LeanCollect;
-use broker_types::{GroupId, GroupState, MemberId, TopicId, TopicIdPartition, TopicName};
+use broker_types::{GroupId, MemberId, TopicId, TopicIdPartition, TopicName};
 use broker_wire::messages::groups::TopicPartitions;
 use broker_wire::records::groups::ConsumerGroupTargetAssignmentMemberValue;
 use broker_wire::records::groups::{
-    ConsumerGroupCurrentMemberAssignmentValue, ConsumerGroupMemberMetadataValue, ConsumerGroupMetadataValue,
-    ConsumerGroupRegularExpressionValue, ConsumerGroupTargetAssignmentMetadataValue, GroupRecord, MemberState,
-    OwnedPartitions,
+    ConsumerGroupCurrentMemberAssignmentValue, ConsumerGroupMemberMetadataValue, ConsumerGroupRegularExpressionValue,
+    GroupRecord, OwnedPartitions,
 };
 use counts::Counts;
 use imbl::OrdMap;

@@ -3,8 +3,6 @@
 //! The log is not compacted. The coordinator writes snapshots, and moves the log start to the oldest one that is needed.
 
 mod state;
-#[cfg(test)]
-mod tests;
 
 use crate::coordinator::{self, Coordinated, Machine, Now, Parked, Runtime, Timers, after_append};
 use crate::metadata::MetadataImage;

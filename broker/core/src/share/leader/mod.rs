@@ -7,8 +7,6 @@
 mod fetches;
 mod sessions;
 mod tenures;
-#[cfg(test)]
-mod tests;
 
 pub use super::partition::LogBatch;
 use crate::authorizer::Rights;

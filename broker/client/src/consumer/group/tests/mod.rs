@@ -67,7 +67,9 @@ impl Member {
         let requests = Requests::new(Backoff::new(ms(100), ms(1000), ChaCha8Rng::seed_from_u64(1)));
         let membership: Box<dyn Membership> = match config.protocol {
             GroupProtocol::Classic => Box::new(Classic::new(config.clone())),
-            GroupProtocol::Consumer => Box::new(ConsumerProtocol::new(config.clone(), "me".into())),
+            GroupProtocol::Consumer | GroupProtocol::Streams => {
+                Box::new(ConsumerProtocol::new(config.clone(), "me".into()))
+            }
         };
         let now = MonoTime::from_millis(1000);
         let mut machine = Machine::new(now, config, membership, requests, Duration::from_secs(60));

@@ -1,9 +1,8 @@
 //! Totals over the members of a KIP-848 group, so that a request of one member need not visit all others.
 
-use super::{Assignment, MemberMetadata};
+use super::MemberMetadata;
 use crate::group::roster::count;
 use broker_types::{MemberId, TopicName};
-use broker_wire::records::groups::MemberState;
 use imbl::OrdMap;
 use std::sync::Arc;
 
