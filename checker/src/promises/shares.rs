@@ -18,6 +18,8 @@ pub(crate) struct Consumption {
     settled: RangeMap<Offset, (SimTime, LeaderEpoch)>,
     /// The last delivery count that a member saw.
     pub(crate) counts: RangeMap<Offset, i16>,
+    /// The leader epoch of the record that a member last got at an offset. After a loss, the log can have another one there.
+    pub(crate) epochs: RangeMap<Offset, LeaderEpoch>,
     /// Fetches without a response. Each may have spent one delivery.
     pub(crate) unanswered: i64,
     /// The cases of `share-settled`, with the evidence of those that failed. The end of the run shows whether a loss reaches them.
@@ -64,13 +66,11 @@ impl Consumption {
                 && (!duty.read_committed || is_aborted(log, *offset) == Some(false))
                 && self.counts.get(offset) < Some(&duty.delivery_limit)
         };
-        Some(
-            self.dealt_with
-                .gaps(&(start..end.max(start)))
-                .flat_map(|gap| gap.start.0..gap.end.0)
-                .map(Offset)
-                .filter(is_due)
-                .collect(),
-        )
+        let is_replaced = |offset: &Offset| {
+            self.epochs.get(offset).is_some_and(|got| log.batch_at(*offset).is_some_and(|(epoch, _)| epoch != *got))
+        };
+        let open =
+            (start.0..end.0).map(Offset).filter(|offset| !self.dealt_with.contains(offset) || is_replaced(offset));
+        Some(open.filter(is_due).collect())
     }
 }

@@ -214,6 +214,7 @@ impl WhiteBox {
                 None => tenure.is_some_and(|tenure| tenure.read_committed && tenure.configured < call.sent),
             };
             judge(SHARE_RECORDS, records::wrong_records(lineage, replica, call.sent, part, read_committed));
+            consumed.epochs.extend(part.batches.iter().map(|batch| (batch.base..batch.last + 1, batch.leader_epoch)));
             consumed.counts.extend(part.acquired.iter().cloned());
             let again = part
                 .acquired
@@ -299,7 +300,7 @@ impl WhiteBox {
         missing.retain(|offset| i64::from(count(offset)) + consumed.unanswered < limit.into());
         let evidence = missing.first().map(|first| vec![
             format!("share group {} has neither accepted nor rejected offset {first} of {}, and its members no longer get it", key.group, self.ctx.partition_name(key.partition)),
-            format!("its last delivery count was {}, and the limit is {limit}; such records in this partition: {}", count(first), missing.len()),
+            format!("the last delivery count at that offset was {}, and the limit is {limit}; such records in this partition: {}", count(first), missing.len()),
         ]);
         if is_done || evidence.is_some() {
             self.shares.ends.push((key.clone(), evidence));

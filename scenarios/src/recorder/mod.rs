@@ -221,6 +221,11 @@ impl Recorder {
         });
     }
 
+    /// Counts the records that a member of a share group got. The history has no operation for them.
+    pub(crate) fn acquired(&self, records: usize) {
+        self.with(|inner| inner.read += records as u64);
+    }
+
     /// Records the result of a poll. Of equal polls without records, the history has the first and the last one of each second.
     pub fn polled(&self, session: SessionId, invoked: SimTime, returned: SimTime, poll: Poll) {
         let is_kept = self.with(|inner| {

@@ -54,8 +54,8 @@ pub fn draw(seed: u64) -> Scenario {
         episodes::add(&mut scenario, &mut dice("episodes"), safety);
         faults::add(&mut scenario, &mut dice("faults"), safety);
     }
-    shares::add(&mut scenario, &mut dice("shares"), safety, is_calm);
     tiers::add(&mut scenario, &mut dice("tiers"), safety, is_calm);
+    shares::add(&mut scenario, &mut dice("shares"), safety, is_calm);
     let (question, allowed) = match safety {
         Safety::None => ("Is everything that these faults lose a loss that Kafka documents?", Allowed::Counted),
         _ => ("Does the cluster keep all of Kafka's guarantees under these faults?", Allowed::StaleReads),

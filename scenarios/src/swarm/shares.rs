@@ -36,6 +36,8 @@ pub(super) fn add(scenario: &mut Scenario, dice: &mut Dice, safety: Safety, is_c
         let text = scenario.to_toml();
         if !["add-partitions", "delete-topic", "admin-churn"].iter().any(|word| text.contains(word)) {
             keys.push(("group.streams.num.standby.replicas", 1, 2));
+        } else {
+            scenario.cluster.config.remove("group.streams.num.standby.replicas");
         }
     }
     for (key, least, most) in keys {

@@ -30,7 +30,7 @@ pub(super) fn run(env: SharedEnv, scene: Scene, workload: ShareConsume, number: 
             config.member = Some(format!("{name}-{:06x}", rng.next_u32() >> 8).as_str().into());
             let mut consumer = ShareConsumer::new(&client, config.clone());
             while *orders.borrow() == order {
-                match consumer.poll().await {
+                match consumer.poll().await.inspect(|records| scene.recorder.acquired(records.len())) {
                     Ok(records) if records.is_empty() => {}
                     Ok(records) if *scene.stop.borrow() => {
                         records.iter().for_each(|record| consumer.acknowledge(record, Acknowledgement::Accept));
