@@ -54,6 +54,12 @@ async function breakByHand(page) {
   await shoot('live-menu')
   await press('Crash')
   await sees(`${first} crashes`)
+  for (const [view, text] of [['Election', 'is down, but still the leader'], ['Groups', 'Group readers'], ['Records', 'log end'], ['Keys', 'Compaction has removed 0'], ['Racks', 'offline']]) {
+    await press(view)
+    await sees(text)
+    await shoot(`live-${view}`)
+  }
+  await press('Replicas')
   await press('Continue')
   const second = await until('another leader', async () => {
     const now = await leader()

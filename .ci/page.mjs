@@ -82,6 +82,8 @@ async function checkReport(browser, name, file, problems) {
 
 // The first screen has the picture, and playing moves it together with the story.
 async function checkPicture(page, problems) {
+  await page.$eval('.views [value=replicas]', (button) => button.click())
+  await page.waitForSelector('.stage svg .card')
   for (const part of ['.verdict', '#story', '.caption', '.stage svg']) {
     const { top, bottom } = await page.$eval(part, (found) => found.getBoundingClientRect().toJSON())
     if (top >= bottom || bottom > 768) problems.push(`${part} is not on the first screen`)

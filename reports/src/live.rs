@@ -42,3 +42,11 @@ pub fn story(timeline: &Timeline) -> Value {
         "observers": observers,
     })
 }
+
+/// What the views of single subjects are drawn from.
+///
+/// # Errors
+/// If the events cannot be compressed.
+pub fn events(timeline: &Timeline) -> std::io::Result<Value> {
+    html::events(timeline)
+}

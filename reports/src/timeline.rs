@@ -61,6 +61,8 @@ pub struct Timeline {
     pub voters: Vec<NodeId>,
     /// A sample of the messages between hosts.
     pub traffic: Traffic,
+    #[serde(default)]
+    pub scenery: crate::scenery::Scenery,
     /// Further lines of the story: the subject of a lesson.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub remarks: Vec<Remark>,

@@ -59,9 +59,22 @@ pub struct Traffic {
     pub hosts: Vec<String>,
     /// In order of time.
     pub messages: Vec<Message>,
+    /// Of all heartbeats of brokers and all answers to fetches of metadata, not only of the sample.
+    #[serde(default)]
+    contacts: Vec<Contact>,
     #[serde(skip)]
     slots: Slots,
 }
+
+/// A time in which the messages of a flow arrived without a long pause.
+#[derive(Clone, Copy, Debug, Serialize, Deserialize)]
+pub(crate) struct Contact {
+    pub(crate) flow: Flow,
+    pub(crate) from_us: u64,
+    pub(crate) to_us: u64,
+}
+
+const MOST_CONTACTS: usize = 500;
 
 #[derive(Clone, Debug, Default)]
 struct Slots {
@@ -90,8 +103,30 @@ impl Slots {
 }
 
 impl Traffic {
+    /// None are known if there were too many.
+    pub(crate) fn contacts(&self) -> &[Contact] {
+        if self.contacts.len() < MOST_CONTACTS { &self.contacts } else { &[] }
+    }
+
+    fn add_contact(&mut self, Message { at_us, took_us, flow }: Message) {
+        // A little more than the default intervals.
+        let pause_us = match (flow.kind, flow.is_response) {
+            (MessageKind::BrokerHeartbeat, false) => 2_500_000,
+            (MessageKind::MetadataFetch, true) => 800_000,
+            _ => return,
+        };
+        let Some(arrival) = took_us.filter(|_| self.contacts.len() < MOST_CONTACTS).map(|took| at_us + took) else {
+            return;
+        };
+        match self.contacts.iter_mut().rfind(|contact| contact.flow == flow) {
+            Some(last) if arrival < last.to_us + pause_us => last.to_us = last.to_us.max(arrival),
+            _ => self.contacts.push(Contact { flow, from_us: arrival, to_us: arrival }),
+        }
+    }
+
     /// Offers the next message to the sample.
     pub fn add(&mut self, message: Message) {
+        self.add_contact(message);
         while self.messages.len() >= KEPT && self.slots.length() < LAST_SLOT {
             self.slots = Slots { doublings: self.slots.doublings + 1, used: BTreeMap::new() };
             self.messages.retain(|kept| self.slots.take(kept));

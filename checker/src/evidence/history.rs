@@ -234,8 +234,8 @@ pub struct Assign {
     pub partitions: Vec<TopicIdPartition>,
 }
 
-/// The member of a group gave up partitions, because they were revoked or because it was no longer a member. No check depends
-/// on this: a member may not commit offsets of lost partitions, whether it knows of the loss or not.
+/// The member of a group gave up partitions, because they were revoked or because it was no longer a member.
+/// A member may not commit offsets of lost partitions, whether it knows of the loss or not.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub struct Revoke {
     /// `group.id`.

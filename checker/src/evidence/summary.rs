@@ -74,6 +74,13 @@ pub(crate) struct Link {
     pub(crate) since: SimTime,
 }
 
+impl Lineage {
+    /// The offsets that log cleaners have removed, and when the first replica did.
+    pub fn compacted(&self) -> impl Iterator<Item = (TopicIdPartition, &[(Range<Offset>, SimTime)])> {
+        self.partitions.iter().map(|(id, summary)| (*id, &summary.removed[..]))
+    }
+}
+
 impl PartitionSummary {
     /// Whether a replica had deleted `offset` by that time.
     pub(crate) fn had_deleted(&self, offset: Offset, by: SimTime) -> bool {

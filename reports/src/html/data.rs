@@ -5,7 +5,7 @@ use super::shown::{Shown, returned};
 use super::tape::Tape;
 use crate::fault::{hosts, is_cut};
 use crate::timeline::What;
-use crate::{Observed, ProcessChange, RunReport, Timeline};
+use crate::{Observed, ProcessChange, Timeline};
 use broker_types::lean::{LeanCollect, LeanSort};
 use broker_types::{NodeId, Observation, TopicId, Uuid};
 use checker::{Op, SessionId};
@@ -22,8 +22,12 @@ enum Process {
 }
 
 /// Names and columns as JSON, and the compressed values of the columns.
-pub(super) fn data(report: &RunReport, shown: &Shown<'_>, lost: &[LostRecord]) -> std::io::Result<(Value, Vec<u8>)> {
-    let timeline = &report.timeline;
+pub(super) fn data(
+    timeline: &Timeline,
+    violations: &[checker::Violation],
+    shown: &Shown<'_>,
+    lost: &[LostRecord],
+) -> std::io::Result<(Value, Vec<u8>)> {
     let nodes: BTreeMap<NodeId, usize> =
         timeline.nodes.keys().enumerate().map(|(index, node)| (*node, index)).lean_collect();
     let sessions: BTreeMap<SessionId, usize> = BTreeMap::new();
@@ -31,7 +35,8 @@ pub(super) fn data(report: &RunReport, shown: &Shown<'_>, lost: &[LostRecord]) -
     let tape = tape(timeline, shown, &mut actors);
     let topics: Vec<Value> = tape.topics().iter().map(|id| json!(topic_name(timeline, Uuid(*id)))).collect();
     let (columns, bytes) = tape.finish()?;
-    let head = json!({
+    let mut head = json!({
+        "is_merged": !timeline.resolution.is_zero() || shown.observed.len() < timeline.observed.len(),
         "nodes": timeline.nodes.iter().map(|(id, name)| json!({ "id": id, "name": name })).collect::<Vec<_>>(),
         "sessions": actors.sessions.keys().map(|id| timeline.context.session_name(*id)).collect::<Vec<_>>(),
         "topics": topics,
@@ -40,7 +45,7 @@ pub(super) fn data(report: &RunReport, shown: &Shown<'_>, lost: &[LostRecord]) -
         "voters": voters(timeline),
         "observers": observers(timeline),
         "hosts": timeline.traffic.hosts,
-        "violations": report.violations.iter().filter_map(|violation| Some(json!({
+        "violations": violations.iter().filter_map(|violation| Some(json!({
             "check": violation.check,
             "at": violation.at_ns? / 1000,
         }))).collect::<Vec<_>>(),
@@ -52,6 +57,7 @@ pub(super) fn data(report: &RunReport, shown: &Shown<'_>, lost: &[LostRecord]) -
             "lost": record.lost.map(us),
         })).collect::<Vec<_>>(),
     });
+    super::subjects::add(&mut head, timeline);
     Ok((head, bytes))
 }
 
@@ -119,13 +125,13 @@ fn tape(timeline: &Timeline, shown: &Shown<'_>, actors: &mut Actors) -> Tape {
     }
     // All processes end with the run, which is not an event of it.
     let last = shown.observed.last().map_or(Duration::ZERO, |one| one.at);
-    let processes = timeline.processes.iter().filter(|change| change.is_running || change.at < last);
+    let processes = timeline.processes.iter().filter(|change| change.is_running || change.at < last || !shown.is_finished);
     let processes = processes.map(|change| (change.at, Event::Process(change)));
     let clients = shown.ops.iter().map(|op| (returned(op), Event::Client(op)));
     let nodes = shown.observed.iter().map(|one| (one.at, Event::Node(one)));
     let mut events: Vec<(Duration, Event<'_>)> = processes.chain(clients).chain(nodes).collect();
     events.lean_sort_by_key(|(at, _)| *at);
-    let mut tape = Tape::default();
+    let (mut tape, mut keys) = (Tape::default(), BTreeMap::new());
     for (at, event) in events {
         let node = match &event {
             Event::Process(change) => Some(change.node),
@@ -137,10 +143,16 @@ fn tape(timeline: &Timeline, shown: &Shown<'_>, actors: &mut Actors) -> Tape {
             (Event::Process(change), Some(node)) => {
                 tape.add(at, *node, if change.is_running { &Process::Started } else { &Process::Stopped });
             }
+            (Event::Node(Observed { fact: Observation::ShareChanged(fact), .. }), Some(node)) => {
+                super::subjects::share_rows(fact).iter().for_each(|row| tape.add(at, *node, row));
+            }
             (Event::Node(one), Some(node)) => tape.add(at, *node, &one.fact),
             (Event::Client(op), _) => {
                 let took = op.returned.map_or(-1, |returned| returned.0.saturating_sub(op.invoked.0) as i64 / 1000);
-                let fields = [("took", took), ("outcome", op.outcome as i64)];
+                let (key, next) =
+                    (if let checker::OpKind::Send(send) = &op.kind { send.key } else { None }, keys.len() as i64);
+                let key = key.map_or(-1, |key| *keys.entry(key).or_insert(next));
+                let fields = [("took", took), ("outcome", op.outcome as i64), ("key_number", key)];
                 tape.add_with(at, actors.sessions[&op.session], &op.kind, &fields);
             }
             // A node that is not part of the cluster.

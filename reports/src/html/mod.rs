@@ -13,6 +13,7 @@ mod picture;
 mod plots;
 pub(crate) mod scripts;
 mod shown;
+mod subjects;
 mod tape;
 mod traffic;
 
@@ -44,7 +45,12 @@ pub fn page(report: &RunReport) -> std::io::Result<String> {
     let picture = focus.and_then(|partition| picture::picture(timeline, partition, &lost, end));
     let shown = Shown::of(timeline);
     let left_out = overview::left_out(report, &shown);
-    let (mut head, events) = data::data(report, &shown, &lost)?;
+    let (mut head, events) = data::data(timeline, &report.violations, &shown, &lost)?;
+    let (view, ms) = crate::scenery::opening(report);
+    head["opening"] = json!({ "view": view, "at": ms.map(|ms| ms * 1000) });
+    let outages =
+        crate::outages::of_run(timeline).into_values().filter(|one| one.to - one.from > Duration::from_secs(1));
+    head["outages"] = outages.map(|one| json!([data::us(one.from), data::us(one.to)])).collect();
     let focus = focus.map(|partition| timeline.partition_name(partition));
     head["focus"] = focus.clone().into();
     let moments = overview::moments(report);
@@ -76,6 +82,12 @@ pub fn page(report: &RunReport) -> std::io::Result<String> {
     ]
     .into();
     Ok(fill(TEMPLATE, &parts))
+}
+
+/// The events so far, in the form that a report has.
+pub(crate) fn events(timeline: &crate::Timeline) -> std::io::Result<serde_json::Value> {
+    let (head, events) = data::data(timeline, &[], &Shown { is_finished: false, ..Shown::of(timeline) }, &[])?;
+    Ok(json!({ "head": head, "events": STANDARD.encode(events) }))
 }
 
 /// The logs of Apache Kafka. A script shows them up to the moment of the page.

@@ -16,6 +16,18 @@ const PICTURE: [&str; 8] = [
 ];
 /// What turns the events of a run into states.
 const EVENTS: [&str; 2] = [include_str!("assets/state.js"), include_str!("assets/subjects.js")];
+const VIEWS: [&str; 10] = [
+    include_str!("assets/terms.js"),
+    include_str!("assets/views/parts.js"),
+    include_str!("assets/views/election.js"),
+    include_str!("assets/views/shares.js"),
+    include_str!("assets/views/groups.js"),
+    include_str!("assets/views/records.js"),
+    include_str!("assets/views/keys.js"),
+    include_str!("assets/views/truncation.js"),
+    include_str!("assets/views/racks.js"),
+    include_str!("assets/views/views.js"),
+];
 const REPORT: [&str; 7] = [
     include_str!("assets/node-logs.js"),
     include_str!("assets/logs.js"),
@@ -27,19 +39,30 @@ const REPORT: [&str; 7] = [
 ];
 
 pub(crate) fn style() -> String {
-    joined(&[include_str!("assets/style.css"), include_str!("assets/cluster.css")])
+    joined(&[
+        include_str!("assets/style.css"),
+        include_str!("assets/cluster.css"),
+        include_str!("assets/views/views.css"),
+    ])
 }
 
 pub(super) fn of_report() -> String {
-    joined(&[&PICTURE[..], &EVENTS, &REPORT].concat())
+    with_pictures(&REPORT)
 }
 
 pub(crate) fn of_lesson() -> String {
-    joined(&[&PICTURE[..], &EVENTS, &[include_str!("assets/lesson.js")]].concat())
+    with_pictures(&[include_str!("assets/lesson.js")])
 }
 
 pub(crate) fn of_live_page() -> String {
-    joined(&[&PICTURE[..], &[include_str!("assets/live.js")]].concat())
+    with_pictures(&[include_str!("assets/live.js")])
+}
+
+fn with_pictures(own: &[&str]) -> String {
+    let terms = crate::glossary::terms().filter(|term| term.is_of_kafka);
+    let meanings = terms.flat_map(|term| term.names().map(move |name| (name.to_lowercase(), term.meaning)));
+    let terms = format!("const TERMS = {};", super::json_in_script(&meanings.collect()));
+    joined(&[&[terms.as_str()], &PICTURE[..], &EVENTS, &VIEWS, own].concat())
 }
 
 fn joined(files: &[&str]) -> String {

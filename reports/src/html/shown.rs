@@ -21,6 +21,7 @@ pub(super) struct Shown<'a> {
     pub(super) ops: Vec<&'a Op>,
     /// Routine events that are this close are shown as one. Zero if the page shows everything.
     pub(super) resolution: Duration,
+    pub(super) is_finished: bool,
 }
 
 impl<'a> Shown<'a> {
@@ -29,7 +30,7 @@ impl<'a> Shown<'a> {
         ops.lean_sort_by_key(|op| returned(op));
         let (observed, of_nodes) = observations(timeline);
         let (ops, of_clients) = operations(ops);
-        Shown { observed, ops, resolution: of_nodes.max(of_clients) }
+        Shown { observed, ops, resolution: of_nodes.max(of_clients), is_finished: true }
     }
 }
 

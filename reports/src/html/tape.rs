@@ -15,7 +15,7 @@ use std::time::Duration;
 const MISSING: i64 = -1;
 
 /// Fields that say nothing to a reader and do not compress.
-const OMITTED: &[&str] = &["crc", "digest", "records"];
+const OMITTED: &[&str] = &["crc", "digest", "key", "records"];
 
 /// Events of any kind, in the order in which they were added.
 #[derive(Default)]

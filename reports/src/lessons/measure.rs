@@ -32,6 +32,8 @@ pub enum Measure {
     ReadableRecords,
     /// The time from the first step until a broker deletes its replica, in seconds.
     Move,
+    /// Consumers that got records.
+    Workers,
 }
 
 impl Measure {
@@ -42,6 +44,7 @@ impl Measure {
         match self {
             Measure::LostRecords => lost(timeline).len() as f64,
             Measure::ReadableRecords => finally_read(timeline).len() as f64,
+            Measure::Workers => workers(timeline) as f64,
             Measure::Duplicates => duplicates(timeline) as f64,
             Measure::TruncatedRecords => truncated(timeline) as f64,
             Measure::NoWrites => report.account().total(Kind::WithoutWrites) as f64 / 1000.0,
@@ -64,6 +67,7 @@ impl Measure {
             Measure::LostRecords | Measure::Duplicates | Measure::TruncatedRecords | Measure::ReadableRecords => {
                 counted(value as u64, "record")
             }
+            Measure::Workers => counted(value as u64, "worker"),
             Measure::Delivery => format!("{value:.3} s"),
             Measure::Move if value.is_nan() => "never".to_owned(),
             Measure::NoWrites if value == 0.0 => "less than 1 s".to_owned(),
@@ -84,7 +88,7 @@ fn pauses(timeline: &Timeline) -> Vec<Duration> {
 }
 
 /// The offsets of each value that the final reads returned.
-pub(super) fn finally_read(timeline: &Timeline) -> BTreeMap<(TopicIdPartition, ValueId), BTreeSet<Offset>> {
+pub(crate) fn finally_read(timeline: &Timeline) -> BTreeMap<(TopicIdPartition, ValueId), BTreeSet<Offset>> {
     let mut found: BTreeMap<(TopicIdPartition, ValueId), BTreeSet<Offset>> = BTreeMap::new();
     for op in &timeline.history.ops {
         if let OpKind::Poll(poll) = &op.kind
@@ -107,6 +111,17 @@ pub(super) fn lost(timeline: &Timeline) -> Vec<&Op> {
     let is_lost =
         |kind: &OpKind| matches!(kind, OpKind::Send(send) if !found.contains_key(&(send.partition, send.value)));
     acked.filter(|op| is_lost(&op.kind)).collect()
+}
+
+fn workers(timeline: &Timeline) -> usize {
+    let has_records = |op: &&Op| matches!(&op.kind, OpKind::Poll(poll) if !poll.is_final && !poll.records.is_empty());
+    let readers: BTreeSet<_> = timeline.history.ops.iter().filter(has_records).map(|op| op.session).lean_collect();
+    let holders = timeline.observed.iter().filter_map(|one| {
+        let Observation::ShareChanged(fact) = &one.fact else { return None };
+        let broker_types::observation::ShareEvent::Acquired { member, .. } = &*fact.event else { return None };
+        Some(member)
+    });
+    readers.len() + holders.lean_collect::<BTreeSet<_>>().len()
 }
 
 fn moved_after(timeline: &Timeline) -> Option<Duration> {

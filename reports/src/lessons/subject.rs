@@ -23,7 +23,7 @@ impl Measure {
             }
             Measure::NoReads => no_reads(timeline),
             Measure::ReadableRecords => cleanings(timeline),
-            Measure::TruncatedRecords | Measure::PausedPartitions | Measure::Move => Vec::new(),
+            Measure::TruncatedRecords | Measure::PausedPartitions | Measure::Move | Measure::Workers => Vec::new(),
         }
     }
 }

@@ -59,3 +59,13 @@ pub(super) fn flow(sent: &Sent<'_>, api_key: i16) -> Option<Flow> {
     };
     Some(Flow { from: sent.from.0, to: sent.to.0, kind, is_response: !sent.by_initiator })
 }
+
+impl crate::file::Scenario {
+    pub(crate) fn scenery(&self) -> reports::scenery::Scenery {
+        let (mut scenery, cluster) = (reports::scenery::Scenery::default(), &self.cluster);
+        scenery.racks.extend(cluster.broker_ids().filter_map(|node| Some((node, cluster.rack_of(node)?.to_owned()))));
+        scenery.session_ms = crate::time_limits::millis(self, "broker.session.timeout.ms", 9000);
+        scenery.fetch_timeout_ms = crate::time_limits::millis(self, "controller.quorum.fetch.timeout.ms", 2000);
+        scenery
+    }
+}

@@ -9,7 +9,7 @@ use reports::text::seconds;
 use serde::Deserialize;
 use std::time::Duration;
 
-const FILES: [&str; 13] = [
+const FILES: [&str; 14] = [
     include_str!("../../lessons/1-leader-stops.toml"),
     include_str!("../../lessons/2-high-watermark.toml"),
     include_str!("../../lessons/3-acks.toml"),
@@ -23,6 +23,7 @@ const FILES: [&str; 13] = [
     include_str!("../../lessons/11-compaction.toml"),
     include_str!("../../lessons/12-reassignment.toml"),
     include_str!("../../lessons/13-tiered-storage.toml"),
+    include_str!("../../lessons/14-share-groups.toml"),
 ];
 
 /// The number of lessons.
@@ -40,6 +41,8 @@ pub struct Lesson {
     pub question: String,
     measure: Measure,
     seed: u64,
+    #[serde(rename = "key-moment")]
+    key_moment: Option<reports::scenery::KeyMoment>,
     #[serde(rename = "choice")]
     pub choices: Vec<Choice>,
     pub setting: Setting,
@@ -143,6 +146,7 @@ impl Lesson {
             let mut report = run::run(&self.scenario(value), self.seed, &Options::default());
             report.reproduce = format!("{} learn {}", crate::shell::program(), self.number);
             report.timeline.remarks = self.measure.remarks(&report.timeline);
+            report.timeline.scenery.key_moment = self.key_moment;
             let measured = self.measure.of(&report);
             Finished {
                 value: value.name().to_owned(),

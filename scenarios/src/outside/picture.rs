@@ -24,7 +24,36 @@ pub(super) struct Picture {
     story: Value,
 }
 
+/// The views of the live page get this many of the latest writes and reads.
+const RECENT_OPS: usize = 20_000;
+
 impl Picture {
+    pub(super) fn events(&self, scene: &Scene) -> std::io::Result<Value> {
+        let mut history = self.changes.clone();
+        scene.recorder.since(self.seen_ops.saturating_sub(RECENT_OPS), |ops| {
+            history.ops.extend(
+                ops.iter().filter(|op| matches!(op.kind, OpKind::Send(_) | OpKind::Poll(_) | OpKind::Stop)).cloned(),
+            );
+        });
+        let mut timeline = scene.shared.view(|view| Timeline {
+            observed: view.observed.kept.clone(),
+            resolution: view.observed.resolution,
+            processes: view.processes.clone(),
+            ..reported(view)
+        });
+        scene.shared.desk(|desk| {
+            timeline.nodes = desk.scenario.cluster.node_ids().map(|node| (node, node_name(node))).lean_collect();
+            timeline.voters = desk.scenario.cluster.controller_ids().collect();
+            (timeline.faults, timeline.scenery) = (desk.account.clone(), desk.scenario.scenery());
+        });
+        timeline.traffic = scene.shared.sample().map(|sample| sample.lock().traffic.clone()).unwrap_or_default();
+        timeline.context.lineage = scene.shared.judge(|judge| judge.lineage());
+        (timeline.context.sessions, timeline.history) = (scene.recorder.names(&history), history);
+        let mut answer = reports::live::events(&timeline)?;
+        answer["time"] = (scene.now().0 / 1000).into();
+        Ok(answer)
+    }
+
     pub(super) fn added_to(&mut self, mut state: Value, scene: &Scene) -> Value {
         let (nodes, voters, own_groups) = scene.shared.desk(|desk| {
             let cluster = &desk.scenario.cluster;

@@ -18,6 +18,7 @@ pub(super) fn answer(scene: &Scene, query: &Query, picture: &mut Picture) -> Res
     Ok(match query {
         Query::State => state(),
         Query::Picture => picture.added_to(state(), scene),
+        Query::Events => picture.events(scene).map_err(|error| error.to_string())?,
         Query::Scenario => json!({ "scenario": script::scenario(scene)? }),
         Query::Reading(predicate) => {
             let value = scene.shared.view(|view| view.reading(&predicate.subject));

@@ -100,9 +100,7 @@ pub(super) fn judge(
     let traffic = evidence.shared.sample().map(|sample| std::mem::take(&mut sample.lock().traffic)).unwrap_or_default();
     let mut view = evidence.shared.take_view();
     let mut facts = std::mem::take(&mut view.facts);
-    facts.racks.extend(
-        scenario.cluster.broker_ids().filter_map(|node| Some((node, scenario.cluster.rack_of(node)?.to_owned()))),
-    );
+    facts.racks = scenario.scenery().racks;
     let kafka = scenario.cluster.software.apache.as_ref().map(|kafka| kafka.describe(evidence.shared.take_kafka()));
     let forced = kafka.iter().filter(|kafka| kafka.has_forced_switch).map(|_| NOT_REPEATABLE.to_owned());
     let of_nodes = evidence.shared.exits().into_iter().chain(unseen).chain(forced).collect();
@@ -129,6 +127,7 @@ pub(super) fn judge(
         former_min_isr: evidence.shared.settings(|settings| std::mem::take(&mut settings.former_min_isr)),
         voters: scenario.cluster.controller_ids().collect(),
         traffic,
+        scenery: scenario.scenery(),
         remarks: Vec::new(),
         account: None,
     };

@@ -174,6 +174,7 @@ impl Door {
         let body = body.trim_start_matches('\u{feff}');
         let answer = match (head.method, path) {
             (Method::GET, "page") => return Ok(Answer::Page(self.page.clone())),
+            (Method::GET, "events") => self.ask(|reply| Event::Query(Query::Events, reply)).await,
             (Method::GET, "picture") => self.ask(|reply| Event::Query(Query::Picture, reply)).await,
             (Method::GET, "scenario") => self.ask(|reply| Event::Query(Query::Scenario, reply)).await,
             (Method::POST, "time") => {
@@ -190,7 +191,8 @@ impl Door {
             }
             _ => Err((
                 StatusCode::NOT_FOUND,
-                "expected GET state, scenario, picture or page, or POST step, heal, wait, time or stop".to_owned(),
+                "expected GET state, scenario, picture, events or page, or POST step, heal, wait, time or stop"
+                    .to_owned(),
             )),
         };
         answer.map(Answer::Json)

@@ -1,9 +1,10 @@
 /** A lesson: it opens on the cluster, and plays two of its runs side by side once the learner has chosen an answer. */
 
-import { clusterLegend } from './cluster.js';
 import { clock, element, readRun } from './older.js';
 import { Player } from './player.js';
 import { Stage, momentKey } from './stage.js';
+import { explainTerms } from './terms.js';
+import { ViewChoice } from './views/views.js';
 
 /** @typedef {{ title: string, outcome: string, run: import('./older.js').Run, story: Element }} Variant */
 
@@ -21,6 +22,7 @@ class Side {
     this.root = element('section', { className: 'side' });
     this.outcome = element('span');
     this.content = element('div');
+    this.lines = element('section', { className: 'side' });
     this.root.append(element('p', { className: 'controls after' }, this.select, this.outcome), this.content);
     this.stage = this.#load();
   }
@@ -33,9 +35,10 @@ class Side {
       ...[...lines.children].map((line) => line.cloneNode(true)),
     );
     const stage = new Stage(run, story);
-    stage.scenes.choose(run.focus ?? run.partitions[0].name);
+    stage.choose(run.focus ?? run.partitions[0].name);
     this.outcome.replaceChildren('Result: ', element('b', {}, outcome));
-    this.content.replaceChildren(stage.root, story);
+    this.content.replaceChildren(stage.root);
+    this.lines.replaceChildren(story);
     return stage;
   }
 }
@@ -45,6 +48,14 @@ class Lesson {
   constructor(variants, asked) {
     this.bar = element('p', { className: 'controls after' });
     this.clock = element('output');
+    this.views = new ViewChoice(() => this.draw());
+    this.opening = variants[asked].run.opening;
+    const onclick = () => {
+      this.views.choose(this.opening.view);
+      this.player.seek(this.opening.at ?? 0);
+      this.player.pause();
+    };
+    this.key = element('button', { id: 'key', onclick, hidden: this.opening.at === null }, 'Key moment');
     this.slider = element('input', { type: 'range', ariaLabel: 'Time', step: 'any' });
     this.slider.oninput = () => this.player.seek(Number(this.slider.value));
     const compare = () => {
@@ -52,9 +63,13 @@ class Lesson {
       this.player = this.#newPlayer();
       this.player.play();
     };
-    this.sides = [asked, asked === 0 ? 1 : 0].map((index) => new Side(variants, index, compare));
+    this.sides = [asked, asked === variants.length - 1 ? 0 : variants.length - 1].map(
+      (index) => new Side(variants, index, compare),
+    );
     const sides = element('div', { className: 'sides' }, ...this.sides.map((side) => side.root));
-    document.getElementById('runs')?.append(this.bar, sides, clusterLegend());
+    document.getElementById('runs')?.append(this.bar, sides, this.views.legend);
+    document.getElementById('stories')?.append(...this.sides.map((side) => side.lines));
+    document.querySelectorAll('.before, .choices p, .conclusion').forEach(explainTerms);
     this.player = this.#newPlayer();
     // The picture must not give the answer away.
     const firstFault = variants[asked].run.faults[0]?.from ?? 0;
@@ -63,7 +78,7 @@ class Lesson {
     for (const choice of document.querySelectorAll('.choices details'))
       choice.addEventListener('toggle', () => this.#begin());
     window.onresize = () => this.draw();
-    sides.onclick = (event) => {
+    document.body.onclick = (event) => {
       const time = /t=([\d.]+)s/.exec(event.target instanceof HTMLAnchorElement ? event.target.hash : '');
       if (!time) return;
       event.preventDefault();
@@ -74,6 +89,7 @@ class Lesson {
   #begin() {
     if (document.body.classList.contains('chosen')) return;
     document.body.classList.add('chosen');
+    this.views.choose(this.opening.view);
     this.player.play();
   }
 
@@ -88,7 +104,7 @@ class Lesson {
       () => this.draw(),
     );
     this.slider.max = `${end}`;
-    this.bar.replaceChildren(...player.controls, this.clock, this.slider);
+    this.bar.replaceChildren(...player.controls, this.key, this.clock, this.slider, this.views.root);
     return player;
   }
 
@@ -96,7 +112,7 @@ class Lesson {
     const { player } = this;
     this.clock.textContent = this.slider.ariaValueText = clock(player.time);
     this.slider.value = `${player.time}`;
-    for (const side of this.sides) side.stage.draw(player);
+    for (const side of this.sides) side.stage.draw(player, this.views.name);
   }
 }
 

@@ -1,9 +1,10 @@
 /** The page of `trial serve`: the picture of a running cluster, and buttons that break it through the control interface. */
 
-import { ClusterPicture, clusterLegend } from './cluster.js';
-import { clock, element } from './older.js';
-import { CLIENTS, FLIGHT, byName, faultsAt, shownPartitions } from './scene.js';
+import { ClusterPicture } from './cluster.js';
+import { Run, clock, element, unpack } from './older.js';
+import { CLIENTS, FLIGHT, Scenes, byName, faultsAt, shownPartitions } from './scene.js';
 import { Caption, markLine, momentKey } from './stage.js';
+import { REPLICAS, SubjectPicture, ViewChoice } from './views/views.js';
 
 /**
  * @typedef {import('./scene.js').Scene} Scene
@@ -93,6 +94,10 @@ class Live {
     this.messages = new Map();
     this.cluster = new ClusterPicture((names, event) => this.#openMenu(names, event));
     this.caption = new Caption();
+    this.subject = new SubjectPicture();
+    this.views = new ViewChoice(() => (this.eventsDue = 0));
+    /** When the events of the run are fetched again. */
+    this.eventsDue = 0;
     this.story = element('ol', { className: 'story' });
     this.storyKey = '';
     this.clock = element('output');
@@ -134,7 +139,15 @@ class Live {
     document.getElementById('lines')?.append(this.story);
     document
       .getElementById('stage')
-      ?.append(this.problem, this.caption.root, this.cluster.root, clusterLegend(), this.menu);
+      ?.append(
+        this.problem,
+        this.views.root,
+        this.caption.root,
+        this.cluster.root,
+        this.subject.root,
+        this.views.legend,
+        this.menu,
+      );
   }
 
   /** @param {string} text @param {() => Promise<unknown>} act */
@@ -199,6 +212,7 @@ class Live {
     for (;;) {
       try {
         this.#update(await control('picture'));
+        await this.#showSubject();
       } catch {
         this.problem.textContent = 'The run has ended. Its verdict is in the terminal.';
         this.picture = null;
@@ -207,6 +221,21 @@ class Live {
       }
       await new Promise((done) => setTimeout(done, document.hidden ? 2000 : POLL_MS));
     }
+  }
+
+  async #showSubject() {
+    const [{ name }, began] = [this.views, performance.now()];
+    this.subject.root.hidden = !this.cluster.root.toggleAttribute('hidden', name !== REPLICAS);
+    if (name === REPLICAS || began < this.eventsDue) return;
+    const { head, events, time } = await control('events');
+    const run = new Run(head, await unpack(events));
+    run.traffic = new Run({ columns: { events: 0, tables: [] }, nodes: [], sessions: [] }, new Uint8Array());
+    const scenes = new Scenes(run);
+    scenes.choose(this.partition.value);
+    this.subject.use(run, this.partition.value);
+    this.subject.draw(name, time, { ...scenes.at(time), clients: this.scene?.clients ?? [] });
+    // The cluster stands still while it answers, so a long run is asked less often.
+    this.eventsDue = began + 10 * (performance.now() - began);
   }
 
   /** @param {HTMLSelectElement} select @param {string[]} names */

@@ -23,12 +23,14 @@ class Explorer {
     this.player = new Player(run.moments, run.end, () => this.moved());
     this.stage = new Stage(run, document.getElementById('story'));
     this.list = new EventList(run, (time) => this.show(time));
+    this.views = new ViewChoice(() => this.moved());
     this.build();
     this.follow();
     const linked = this.fromLink();
     const focus = run.partitions.find(({ name }) => name === (linked.partition ?? run.focus)) ?? run.partitions[0];
     this.choose(focus.index);
-    this.show(linked.time ?? this.firstMoment());
+    this.views.choose(linked.view ?? (this.stage.subject.painter(run.opening.view) ? run.opening.view : REPLICAS));
+    this.show(linked.time ?? run.opening.at ?? this.firstMoment());
     this.player.isUntouched = linked.time === null;
   }
 
@@ -90,7 +92,8 @@ class Explorer {
       ),
       this.map,
     );
-    document.getElementById('stage').append(this.stage.root, clusterLegend());
+    document.getElementById('stage').append(this.views.root, this.stage.root, this.views.legend);
+    document.querySelectorAll('.reason, .account').forEach(explainTerms);
     document.getElementById('explorer').append(
       panel('The log of each replica at this moment', this.logs, this.legend),
       ...(run.plots.length ? [panel('What clients got', this.plots, this.values)] : []),
@@ -100,7 +103,7 @@ class Explorer {
       this.help,
     );
     for (const id of ['bar', 'stage', 'explorer']) document.getElementById(id).hidden = false;
-    document.getElementById('picture').hidden = true;
+    for (const still of document.querySelectorAll('#picture, .racks, p:has(+ .racks)')) still.hidden = true;
     const command = document.getElementById('command');
     const copy = button('Copy', 'Copy the command', async () => {
       await navigator.clipboard?.writeText(command.textContent);
@@ -146,9 +149,19 @@ class Explorer {
       if (chosen) this.choose(chosen.index);
       if (time !== null) this.show(time);
     };
-    window.onresize = () => this.show(this.time);
+    this.fit();
+    window.onresize = () => {
+      this.fit();
+      this.show(this.time);
+    };
     document.onkeydown = (event) => this.key(event);
     matchMedia('(prefers-color-scheme: dark)').onchange = () => this.recolor();
+  }
+
+  /** Gives the picture what the first screen leaves above its legend. */
+  fit() {
+    const room = innerHeight - scrollY - this.stage.caption.root.getBoundingClientRect().bottom - 50;
+    this.stage.root.style.setProperty('--picture', `${Math.max(260, Math.min(520, room))}px`);
   }
 
   key(event) {
@@ -196,7 +209,7 @@ class Explorer {
     this.partition = partition;
     this.select.value = partition;
     this.history = new History(run, partition);
-    this.stage.scenes.choose(name);
+    this.stage.choose(name);
     this.messages = findMessages(run, partition);
     this.groups = [
       {
@@ -297,7 +310,8 @@ class Explorer {
   /** The time and the partition in the address: `#t=12.345s&p=orders-0`. */
   fromLink() {
     const partition = /p=([^&]+)/.exec(location.hash)?.[1];
-    return { time: linkTime(location.hash), partition: partition && decodeURIComponent(partition) };
+    const view = /v=(\w+)/.exec(location.hash)?.[1];
+    return { time: linkTime(location.hash), view, partition: partition && decodeURIComponent(partition) };
   }
 
   show(time) {
@@ -328,7 +342,7 @@ class Explorer {
     this.drawTimes();
     drawLogs(this.logs, history, state, time, 0);
     fillStates(this.states, run, state, run.partitions[this.partition].name);
-    this.stage.draw(this.player);
+    this.stage.draw(this.player, this.views.name);
     this.markLife();
     // The rest follows when the movement has paused. Browsers also limit how often the address may change.
     clearTimeout(this.settling);
@@ -374,7 +388,7 @@ class Explorer {
   link() {
     const name = encodeURIComponent(this.run.partitions[this.partition].name);
     try {
-      history.replaceState(null, '', `#t=${clock(this.time).replace(' ', '')}&p=${name}`);
+      history.replaceState(null, '', `#t=${clock(this.time).replace(' ', '')}&p=${name}&v=${this.views.name}`);
     } catch {
       // Not allowed in a sandboxed frame. The page works without it.
     }

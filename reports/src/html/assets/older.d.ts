@@ -33,6 +33,7 @@ export interface Log {
 }
 
 export class Run {
+  constructor(head: object, bytes: Uint8Array);
   count: number;
   end: number;
   at: Float64Array;
@@ -43,17 +44,29 @@ export class Run {
   observers: [number, string[]][];
   hosts: string[];
   nodeIndex: Map<number, number>;
-  partitions: { index: number; name: string }[];
+  partitions: { index: number; topic: number; name: string }[];
+  scenery: { racks: Record<number, string>; session_ms: number; fetch_timeout_ms: number };
+  /** The view and the time at which the page opens. */
+  opening: { view: string; at: number | null };
+  /** Times in which messages came steadily. A flow is their kind, sender and receiver. */
+  contacts: { flow: string[]; from: number; to: number }[];
+  /** For each partition, the start and the end of each gap, and its time in milliseconds. */
+  compacted: Record<string, number[][]>;
+  duplicates: { partition: string; first: number; again: number }[];
+  is_merged: boolean;
   focus: string | null;
   faults: Fault[];
   moments: Moment[];
   plots: Plot[];
   plot_step: number;
+  outages: number[][];
   lost: { partition: string; offset: number; leader_epoch: number | null; acknowledged: number }[];
   /** The sample of the messages. Its actors are `hosts`. */
   traffic: Run;
   get(event: number, field: string): number;
   text(event: number, field: string): string;
+  list(event: number, field: string): number[];
+  kindOf(event: number): string;
   partition(event: number): number;
   partitionList(event: number, field: string): number[];
 }
@@ -71,9 +84,13 @@ export interface State {
   leader: number;
   epoch: number;
   version: number;
+  markers: Map<number, string>;
+  down: Set<number>;
+  role(node: number): string;
 }
 export class History {
   constructor(run: Run, partition: number);
+  isTransactional: boolean;
   at(time: number): State;
 }
 export class TimeView {
@@ -83,6 +100,8 @@ export class TimeView {
   x(time: number, width: number): number;
 }
 
+/** The meanings of terms in lower case. scripts.rs writes them. */
+export const TERMS: Record<string, string>;
 export const LANE_LEFT: number;
 export const BOLD: string;
 export const PLAIN: string;
@@ -105,3 +124,4 @@ export function begin(canvas: HTMLCanvasElement, height: number, width?: number)
 export function label(context: Pen, text: string, x: number, y: number, space: number, color: string): void;
 export function drawFaults(context: Pen, run: Run, view: TimeView, width: number, top: number, height: number): void;
 export function drawTicks(context: Pen, view: TimeView, width: number): void;
+export function hatch(context: Pen): CanvasPattern;

@@ -1,6 +1,6 @@
 /** Plots of what clients got, under the bands of the faults. They share the time window of the lanes; plots.rs has the values. */
 
-import { BOLD, LANE_LEFT, PLAIN, begin, drawFaults, drawTicks, label, palette } from './older.js';
+import { BOLD, LANE_LEFT, PLAIN, begin, drawFaults, drawTicks, hatch, label, palette } from './older.js';
 
 /** @typedef {import('./older.js').Run} Run */
 
@@ -20,14 +20,23 @@ export function drawPlots(canvas, width, view, run) {
   run.plots.forEach(({ title, unit, is_log: isLog, values }, index) => {
     const [top, bottom] = [42 + index * PLOT_HEIGHT, 16 + (index + 1) * PLOT_HEIGHT];
     const known = values.flatMap((value) => value ?? []);
-    const most = Math.max(1, ...known);
+    // A burst after an outage would flatten the usual rate, so it leaves the plot at the top.
+    const busy = index === 0 && !isLog ? known.filter(Boolean).sort((a, b) => a - b) : [];
+    const most = Math.max(1, Math.min(Math.max(...known), 2 * (busy[Math.floor(busy.length * 0.9)] ?? Infinity)));
     const least = isLog ? Math.max(0.01, Math.min(most / 10, ...known)) : 0;
     /** @type {(value: number) => number} */
     const y = (value) =>
       bottom -
       (bottom - top) * (isLog ? Math.log(Math.max(value, least) / least) / Math.log(most / least) : value / most);
     context.font = BOLD;
-    label(context, title, 8, top - 12, width, palette.soft);
+    label(
+      context,
+      index === 0 && run.outages.length ? `${title}. Hatched: a partition takes no writes` : title,
+      8,
+      top - 12,
+      width,
+      palette.soft,
+    );
     context.font = PLAIN;
     drawFaults(context, run, view, width, top, bottom);
     context.textAlign = 'right';
@@ -48,6 +57,9 @@ export function drawPlots(canvas, width, view, run) {
     context.beginPath();
     context.rect(LANE_LEFT, top - 2, width - LANE_LEFT - 8, bottom - top + 4);
     context.clip();
+    context.fillStyle = hatch(context);
+    for (const [from, to] of index === 0 ? run.outages : [])
+      context.fillRect(view.x(from, width), top, view.x(to, width) - view.x(from, width), bottom - top);
     context.beginPath();
     values.forEach((value, slot) => {
       if (value === null) return;

@@ -3,6 +3,8 @@
 import { ClusterPicture } from './cluster.js';
 import { clock, element } from './older.js';
 import { Scenes } from './scene.js';
+import { explainTerms } from './terms.js';
+import { REPLICAS, SubjectPicture } from './views/views.js';
 
 /** @typedef {import('./older.js').Moment} Moment */
 
@@ -26,6 +28,7 @@ export class Caption {
     this.shown = key;
     const what = moment ? `${clock(moment.at)}: ${moment.text}.` : 'The cluster works.';
     this.root.replaceChildren(element('b', {}, what), ` ${moment?.why ?? CALM}`);
+    explainTerms(this.root);
   }
 }
 
@@ -51,13 +54,20 @@ export class Stage {
     this.own = new Map(run.moments.map((moment) => [momentKey(moment), moment]));
     this.caption = new Caption();
     this.picture = new ClusterPicture();
-    this.root = element('div', { className: 'stage' }, this.caption.root, this.picture.root);
+    this.subject = new SubjectPicture();
+    this.root = element('div', { className: 'stage' }, this.caption.root, this.picture.root, this.subject.root);
     /** @type {import('./pace.js').Pace | null} */
     this.pace = null;
   }
 
-  /** @param {import('./player.js').Player} player It can have the moments of other runs, too. */
-  draw({ time, pace, moments, shown }) {
+  /** @param {string} partition */
+  choose(partition) {
+    this.scenes.choose(partition);
+    this.subject.use(this.scenes.run, partition);
+  }
+
+  /** @param {import('./player.js').Player} player It can have the moments of other runs, too. @param {string} view */
+  draw({ time, pace, moments, shown }, view) {
     if (pace !== this.pace) this.scenes.follow((this.pace = pace));
     const past = moments
       .slice(0, shown)
@@ -65,6 +75,8 @@ export class Stage {
       .reverse();
     this.caption.show(past[0]);
     markLine(this.story, past.find(({ line }) => line !== undefined)?.line ?? -1);
-    this.picture.draw(this.scenes.at(time), this.scenes.flights(time, pace));
+    this.subject.root.hidden = !this.picture.root.toggleAttribute('hidden', view !== REPLICAS);
+    if (view === REPLICAS) this.picture.draw(this.scenes.at(time), this.scenes.flights(time, pace));
+    else this.subject.draw(view, time, this.scenes.at(time));
   }
 }

@@ -1,0 +1,72 @@
+// Checks what each lesson shows at its key moment, and on which view reports open. The argument is the folder of .ci/run.
+
+import assert from 'node:assert/strict';
+import { existsSync } from 'node:fs';
+import { resolve } from 'node:path';
+import { pathToFileURL } from 'node:url';
+import puppeteer from 'puppeteer-core';
+
+// The text in each picture of a page. Where a picture has the lesson's result, the first group must equal it.
+const SHOWN = {
+  'lessons/1': [/is down, but still the leader.*session: \d\.\d s left/, /leads orders-0/],
+  'lessons/2': [/\d\d records above the high watermark/, /^\d records? above/],
+  'lessons/3': [/^(\d+) records of .*!!!/, /^[^!]*$/],
+  'lessons/4': [/eligible/, /behind/],
+  'lessons/5': [/^(\d+) records of .*!!!/, /^No replica removes/],
+  'lessons/6': [/^(\d+) records of .*000001111/, /^No replica removes/],
+  'lessons/7': [/1 of 3 voters up.*ran out/, /2 of 3 votes/],
+  'lessons/8': [/8 of 12 partitions without a consumer.*coordinator broker/, /4 of 4 members|[1-3] of 12/],
+  'lessons/9': [/^(\d+) duplicates/, /^[^×]*$/],
+  'lessons/10': [/is at \d+last stable offset \d+\?/, /last stable offset.*is at/],
+  'lessons/11': [/has \d\d records/, /has removed 0/],
+  'lessons/12': [/not in sync/, /no replica/],
+  'lessons/13': [/no replica.*object store/, /not in sync/],
+  'lessons/14': [/(\d) of 4 members/, /[2-4] members with records/],
+  'page-passed/report': [/is down, but still the leader/],
+  'page-failed/report': [/for good.*!!!/],
+  'page-racks/report': [/^30 of 90 partitions without a working leader.*rack a/],
+};
+
+async function check(page, name, patterns) {
+  const errors = [];
+  page.on('pageerror', (error) => errors.push(error.message));
+  await page.setViewport({ width: 1366, height: 768 });
+  await page.goto(pathToFileURL(resolve(process.argv[2], `${name}.html`)).href);
+  await page.waitForSelector('.caption b');
+  if (await page.$('#key')) {
+    await page.click('details.right summary');
+    await (await page.waitForSelector('#key', { visible: true })).press('Enter');
+  }
+  const texts = (selector) => page.$$eval(selector, (all) => all.map((one) => one.textContent));
+  const [pictures, results] = [await texts('.stage > :not(.caption, [hidden])'), await texts('.side .controls b')];
+  patterns.forEach((pattern, index) => {
+    assert.match(pictures[index], pattern);
+    const [, figure] = pattern.exec(pictures[index]);
+    if (figure) assert.equal(Number(figure), parseInt(results[index]));
+  });
+  const bottom = await page.$eval('.conclusion, #stage .legend', (last) => last.getBoundingClientRect().bottom);
+  assert.ok(bottom <= 768, `it ends at ${bottom} px`);
+  await page.setViewport({ width: 390, height: 800 });
+  for (const button of await page.$$('.views button')) {
+    await button.press('Enter');
+    await page.evaluate('new Promise(requestAnimationFrame)');
+    assert.ok(
+      await page.$$eval('html, .subject', (all) => all.every((one) => one.scrollWidth <= one.clientWidth)),
+      'cut off',
+    );
+  }
+  assert.deepEqual(errors, []);
+}
+
+const executablePath = ['/usr/bin/chromium', '/usr/bin/google-chrome'].find(existsSync);
+const browser = await puppeteer.launch({ executablePath, args: ['--no-sandbox'] });
+for (const [name, patterns] of Object.entries(SHOWN)) {
+  const page = await browser.newPage();
+  page.setDefaultTimeout(120_000);
+  await check(page, name, patterns).catch((error) => {
+    console.log(`FAIL ${name}: ${error.message}`);
+    process.exitCode = 1;
+  });
+  await page.close();
+}
+await browser.close();

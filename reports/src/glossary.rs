@@ -1,0 +1,47 @@
+//! The words of reports and their meanings. Pages, `trial explain` and the manual take them from here.
+
+/// A line of `glossary.tsv`.
+#[derive(Clone, Copy, Debug)]
+pub struct Term {
+    names: &'static str,
+    pub meaning: &'static str,
+    /// These stand before the empty line. Pages explain them in place.
+    pub(crate) is_of_kafka: bool,
+}
+
+impl Term {
+    pub fn names(self) -> impl Iterator<Item = &'static str> {
+        self.names.split(", ")
+    }
+}
+
+pub fn terms() -> impl Iterator<Item = Term> {
+    include_str!("glossary.tsv").split("\n\n").zip([true, false]).flat_map(|(part, is_of_kafka)| {
+        part.lines().filter_map(|line| line.split_once('\t')).map(move |(names, meaning)| Term {
+            names,
+            meaning,
+            is_of_kafka,
+        })
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use broker_types::lean::LeanSort;
+
+    #[test]
+    fn the_manual_has_this_glossary() {
+        let mut rows: Vec<_> = super::terms().map(|term| format!("| {} | {} |\n", term.names, term.meaning)).collect();
+        rows.lean_sort_by_key(|row| row.to_lowercase());
+        let text = format!(
+            "# Glossary\n\n<!-- Generated from reports/src/glossary.tsv. -->\n\n`trial explain WORD` prints these, and also knows \
+             checks, marks, faults, reasons for losses and error codes.\n\n| term | meaning |\n|---|---|\n{}",
+            rows.concat()
+        );
+        let path = concat!(env!("CARGO_MANIFEST_DIR"), "/../docs/GLOSSARY.md");
+        if std::env::var_os("UPDATE_DOCS").is_some() {
+            std::fs::write(path, &text).unwrap();
+        }
+        assert_eq!(std::fs::read_to_string(path).unwrap(), text, "run the tests with UPDATE_DOCS=1");
+    }
+}

@@ -1,0 +1,106 @@
+/** The choice between the picture of the cluster and the views of single subjects. */
+
+import { clusterLegend } from '../cluster.js';
+import { element } from '../older.js';
+import { prefersStill } from '../player.js';
+import { explainTerms } from '../terms.js';
+import { ELECTION } from './election.js';
+import { GROUPS } from './groups.js';
+import { COMPACTION } from './keys.js';
+import { box, tile } from './parts.js';
+import { RACKS } from './racks.js';
+import { RECORDS } from './records.js';
+import { TRUNCATION } from './truncation.js';
+
+/** By the names in scenery.rs. @type {Record<string, import('./parts.js').View>} */
+const VIEWS = {
+  election: ELECTION,
+  groups: GROUPS,
+  records: RECORDS,
+  keys: COMPACTION,
+  truncation: TRUNCATION,
+  racks: RACKS,
+};
+export const REPLICAS = 'replicas';
+
+/** The buttons, and the legend of the chosen view. */
+export class ViewChoice {
+  /** @param {() => void} onChange */
+  constructor(onChange) {
+    this.name = REPLICAS;
+    this.legend = box('');
+    this.buttons = [REPLICAS, ...Object.keys(VIEWS)].map((value) => {
+      const onclick = () => {
+        this.choose(value);
+        onChange();
+      };
+      return element('button', { value, onclick }, VIEWS[value]?.label ?? 'Replicas');
+    });
+    this.root = element('span', { className: 'views', role: 'group', ariaLabel: 'View' }, ...this.buttons);
+    this.choose(REPLICAS);
+  }
+
+  /** @param {string} name */
+  choose(name) {
+    this.name = Object.hasOwn(VIEWS, name) ? name : REPLICAS;
+    for (const button of this.buttons) button.ariaPressed = `${button.value === this.name}`;
+    const signs = VIEWS[this.name]?.legend.map(([look, text, meaning]) =>
+      element('span', {}, tile(look, text), ` ${meaning}`),
+    );
+    this.legend.replaceChildren(signs ? element('p', { className: 'legend' }, ...signs) : clusterLegend());
+    explainTerms(this.legend);
+  }
+}
+
+/** Shows the chosen view of one run, in place of the picture of the cluster. */
+export class SubjectPicture {
+  constructor() {
+    this.headline = box('headline');
+    this.body = box('');
+    this.root = element(
+      'div',
+      { className: 'subject', tabIndex: 0, role: 'figure', hidden: true },
+      this.headline,
+      this.body,
+    );
+    /** @type {(name: string) => import('./parts.js').Painter | null} */
+    this.painter = () => null;
+  }
+
+  /** @param {import('../older.js').Run} run @param {string} partition */
+  use(run, partition) {
+    const [index, painters] = [run.partitions.map(({ name }) => name).lastIndexOf(partition), new Map()];
+    this.painter = (name) => {
+      if (!painters.has(name)) painters.set(name, index < 0 ? null : VIEWS[name]?.prepare(run, index));
+      return painters.get(name);
+    };
+  }
+
+  /** @param {string} name @param {number} time @param {import('../scene.js').Scene} scene */
+  draw(name, time, scene) {
+    const { headline, body } = this.painter(name)?.(time, scene) ?? {
+      headline: 'This view has nothing to show for this partition.',
+      body: [],
+    };
+    if (headline !== this.headline.textContent) explainTerms(Object.assign(this.headline, { textContent: headline }));
+    const next = box('parts', ...body);
+    if (next.isEqualNode(this.body)) return;
+    const places = () =>
+      [...this.body.querySelectorAll('[data-moves]')].map((one) => ({
+        one,
+        key: one.getAttribute('data-moves'),
+        place: one.getBoundingClientRect(),
+      }));
+    const before = new Map(prefersStill() ? [] : places().map(({ key, place }) => [key, place]));
+    this.body.replaceWith(next);
+    this.body = next;
+    for (const { one, key, place } of places()) {
+      const from = before.get(key);
+      if (from)
+        one.animate(
+          { translate: [`${from.x - place.x}px ${from.y - place.y}px`, '0 0'] },
+          { duration: 500, easing: 'ease' },
+        );
+    }
+  }
+}
