@@ -2,6 +2,7 @@
 
 mod guests;
 mod outside;
+mod uses;
 
 pub(crate) use guests::GuestArgs;
 pub(crate) use outside::HostArgs;
@@ -17,6 +18,7 @@ use std::path::PathBuf;
 /// The same seed always gives the same run.
 #[derive(Parser, Debug)]
 #[command(name = "trial", version, max_term_width = 100, propagate_version = true, after_help = EXIT_CODES)]
+#[command(help_template = uses::template())]
 pub struct Cli {
     #[command(subcommand)]
     pub command: Command,
@@ -99,7 +101,7 @@ pub enum Command {
     Diff(DiffArgs),
     /// Writes a recorded run in the format of Perfetto, ShiViz or Wireshark.
     Export(ExportArgs),
-    /// Explains a check, a mark, the life of a record in a run, or why a run proved nothing.
+    /// Explains a word of a report, the life of a record in a run, or why a run proved nothing.
     ///
     /// `trial explain lost-write` prints what the check guarantees, with an example. `trial explain target/trial/... orders-0@199`
     /// prints which brokers had the record, when it was acknowledged, and who removed it.
@@ -257,8 +259,8 @@ pub struct LearnArgs {
 /// `trial explain`.
 #[derive(Args, Debug, Clone)]
 pub struct ExplainArgs {
-    /// The name of a check or a mark, or the folder of a run.
-    #[arg(value_name = "CHECK|MARK|RUN")]
+    /// A term, check, mark, fault, reason, setting or error code, or the folder of a run.
+    #[arg(value_name = "WORD|RUN")]
     pub what: String,
     /// A partition and an offset: `orders-0@199`. Default: the requirements that the run did not meet, or the record that was lost first.
     pub record: Option<String>,

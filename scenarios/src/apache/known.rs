@@ -33,6 +33,11 @@ const OUTAGE: &[&str] = &[
     "unresolved-op",
 ];
 
+/// The name and the title of each.
+pub(crate) fn known_bugs() -> impl Iterator<Item = (&'static str, &'static str)> {
+    BUGS.iter().map(|bug| (bug.name, bug.title))
+}
+
 const BUGS: &[Bug] = &[
     Bug {
         name: "KAFKA-14616",

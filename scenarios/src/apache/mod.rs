@@ -10,6 +10,7 @@ mod known;
 mod settings;
 mod warm;
 
+pub(crate) use known::known_bugs;
 pub(crate) use known::{UNEVEN_REPLICAS, WROTE_UNREGISTERED, name_known_bug};
 
 use serde::{Deserialize, Serialize};

@@ -82,7 +82,7 @@ fn show(planted: &PlantedBug, common: &Common) -> ExitCode {
     ExitCode::SUCCESS
 }
 
-fn wrapped(text: &str, width: usize) -> Vec<String> {
+pub(crate) fn wrapped(text: &str, width: usize) -> Vec<String> {
     let mut lines = vec![String::new()];
     for word in text.split_whitespace() {
         let line = lines.last_mut().expect("never empty");

@@ -17,8 +17,21 @@ use std::process::ExitCode;
 
 pub(super) fn explain(args: &ExplainArgs, common: &Common) -> ExitCode {
     let folder = &folder_of(Path::new(&args.what));
-    if folder.is_dir() {
+    // A source folder such as `broker` must not hide the term.
+    if folder.is_dir() && (super::words::meanings(&args.what).is_empty() || folder.join("scenario.toml").exists()) {
         return record(folder, args, common).map_or_else(|code| code, |()| ExitCode::SUCCESS);
+    }
+    let meanings = super::words::meanings(&args.what);
+    let has_own_page = CheckInfo::find(&args.what).is_some() || Mark::ALL.iter().any(|mark| mark.name() == args.what);
+    if !has_own_page && !meanings.is_empty() && args.record.is_none() {
+        if common.format == Format::Json {
+            let all =
+                meanings.iter().map(|(word, kind, meaning)| json!({ "word": word, "kind": kind, "meaning": meaning }));
+            outln!("{:#}", json!({ "meanings": all.collect::<Value>() }));
+        } else {
+            meanings.iter().for_each(|(word, kind, meaning)| outln!("{word} ({kind})\n{}", wrapped(meaning, 2)));
+        }
+        return ExitCode::SUCCESS;
     }
     if let Some(mark) = Mark::ALL.iter().find(|mark| mark.name() == args.what) {
         match common.format {
@@ -30,7 +43,7 @@ pub(super) fn explain(args: &ExplainArgs, common: &Common) -> ExitCode {
         return ExitCode::SUCCESS;
     }
     let Some(info) = CheckInfo::find(&args.what) else {
-        eprintln!("trial: `{}` is neither a check, a mark nor the folder of a run", args.what);
+        eprintln!("trial: `{}` is neither a check, a mark, a term nor the folder of a run", args.what);
         let near: Vec<&str> = CHECKS.iter().map(|check| check.id).filter(|id| id.contains(&args.what)).collect();
         match near.is_empty() {
             true => eprintln!("       docs/INVARIANTS.md lists all checks; `trial run NAME` prints its folder"),

@@ -2,7 +2,7 @@
 
 mod application;
 mod bench;
-mod bugs;
+pub(crate) mod bugs;
 mod check;
 mod compare;
 mod doctor;
@@ -26,6 +26,7 @@ mod stored;
 mod torture;
 mod unproven;
 mod verify;
+mod words;
 
 use crate::cli::{Cli, Command, Common, ExportArgs, Format, Progress, ReportArgs, When};
 use clap::CommandFactory;
