@@ -29,6 +29,7 @@ from applications import application_checks, serve_cost
 from blame import blame_checks
 from cleanup import cleanup_checks
 from cleanup_cost import cleanup_cost
+from manual import manual_checks
 from move_cost import move_cost
 from quorum import quorum_checks
 from reassignment import reassignment_checks
@@ -730,6 +731,8 @@ def main():
                 tiered_checks(folder)
             elif part == "tiered-cost":
                 tiered_cost(folder)
+            elif part in ("manual", "some-manual"):
+                manual_checks(folder, part == "some-manual")
             elif part == "shares":
                 share_checks(folder)
             elif part == "shares-cost":

@@ -4,7 +4,7 @@
 #   .ci/clients.sh                     everything
 #   .ci/clients.sh --kills 20          kills more brokers
 #   .ci/clients.sh --only dev,kill     some parts: bad-input, dev, processes, groups, transactions, kill,
-#                                      full-disk, cleanup, reassignment, quorum, tiered, shares, share-copies, security, upgrade, applications,
+#                                      full-disk, cleanup, reassignment, quorum, tiered, shares, share-copies, manual, security, upgrade, applications,
 #                                      some-applications, guests, some-guests, apache, some-apache
 #   .ci/clients.sh --only cleanup-cost a benchmark of cleaning beside Apache Kafka; set BROKER to a release build
 #   .ci/clients.sh --only apache-cost  a benchmark of a seed on Apache Kafka, beside a cold run and a real cluster

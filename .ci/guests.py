@@ -166,7 +166,7 @@ def guest_checks(folder, is_sample):
 
 def guest_cost(folder):
     """Prints wall times for the manual's program. No figure can fail it, because other load changes them."""
-    manual = (ROOT / "docs" / "YOUR-APPLICATION.md").read_text()
+    manual = (ROOT / "docs" / "TUTORIAL.md").read_text()
     (folder / "billing.py").write_text(re.search(r"```python\n(.*?)```", manual, re.DOTALL)[1])
     (folder / "calm.toml").write_text('name = "calm"\n')
 

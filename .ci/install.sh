@@ -59,7 +59,7 @@ for part in "$@"; do
       # The manual's program and the example test, as a user of the wheel runs them.
       venv/bin/pip install -q --disable-pip-version-check pytest confluent-kafka
       mkdir own
-      sed -n '/^import os$/,/^        consumer.commit/p' "$root/docs/YOUR-APPLICATION.md" >own/billing.py
+      sed -n '/^import os$/,/^        consumer.commit/p' "$root/docs/TUTORIAL.md" >own/billing.py
       cp "$root/scenarios/examples/tests/test_failover.py" own
       (
         cd own && ../venv/bin/pytest -q
