@@ -78,7 +78,7 @@ fn wrong_epoch_starts(
         ));
     }
     let (mut former, mut end) = (None, Offset::ZERO);
-    let from = starts.first().map_or(Offset::ZERO, |(_, start)| deleted.min(*start));
+    let from = starts.first().map_or(deleted, |(_, start)| deleted.min(*start));
     for batch in replica.batches.iter().filter(|batch| batch.last >= from) {
         let gap = std::mem::replace(&mut end, batch.last + 1)..batch.base.min(cleaned);
         if former == Some(batch.leader_epoch) {

@@ -63,3 +63,15 @@ fn disks_may_have_other_records_only_at_deleted_offsets() {
     let commits = [Says(3, 0, watermark(data(), 2, 4, 5, Leader))];
     assert_eq!([4, 3].map(|deleted| fires("committed-on-disk", deleted, &commits, &disk())), [false, true]);
 }
+
+#[test]
+fn a_checkpoint_may_be_empty_only_if_all_records_are_deleted() {
+    let is_refused = |left: i64| {
+        let (mut judge, mut end) = (observe(ctx(), &story()), disk());
+        let replica = &mut end.partitions[0].replicas[0];
+        replica.epoch_starts = Some(Vec::new());
+        judge.deletion_requested(data(), Offset(replica.log_end.0 - left));
+        fired(&crate::converged(&end, judge.context())).contains(&"epoch-cache")
+    };
+    assert_eq!([0, 1].map(is_refused), [false, true]);
+}
