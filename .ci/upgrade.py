@@ -5,6 +5,8 @@ import subprocess
 import time
 from pathlib import Path
 
+from confluent_kafka.admin import AdminClient
+from shares import start_at_the_beginning, tool, write
 from testbed import BROKER, TALLY, Process, Processes, expect, run, until
 
 RELEASE = "55cbfc5"
@@ -50,10 +52,19 @@ def upgrade(cluster: Processes) -> str:
     return output.splitlines()[0].rsplit("·", 1)[-1].strip()
 
 
+def new_groups(cluster: Processes) -> None:
+    tool(cluster, "features", "upgrade", "--feature", "share.version=1", "--feature", "streams.version=1")
+    start_at_the_beginning(AdminClient({"bootstrap.servers": cluster.bootstrap}), "workers")
+    write(cluster, "jobs", [4711])
+    printed = tool(cluster, "console-share-consumer", "--topic", "jobs", "--group", "workers", "--max-messages", "1")
+    expect("4711" in printed, printed)
+
+
 def upgrade_checks(folder: Path) -> None:
     cluster = Processes(folder, binary=released_broker())
     cluster.start()
     try:
         TALLY.check(f"upgrade: a cluster of {RELEASE} loses nothing in a rolling upgrade", upgrade, cluster)
+        TALLY.check("upgrade: kafka-features then turns on share groups", new_groups, cluster)
     finally:
         cluster.kill()

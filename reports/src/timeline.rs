@@ -256,3 +256,22 @@ pub(crate) fn partition(timeline: &Timeline, name: &str) -> Option<TopicIdPartit
     let index: i32 = index.parse().ok()?;
     known.find(|known| known.partition == index && timeline.topics.get(&known.topic).is_some_and(|name| name == topic))
 }
+
+/// The offsets of each value that the final reads returned.
+pub(crate) fn finally_read(
+    timeline: &Timeline,
+) -> BTreeMap<(TopicIdPartition, checker::ValueId), std::collections::BTreeSet<broker_types::Offset>> {
+    let mut found = BTreeMap::<_, std::collections::BTreeSet<_>>::new();
+    for op in &timeline.history.ops {
+        if let checker::OpKind::Poll(poll) = &op.kind
+            && poll.is_final
+        {
+            for read in &poll.records {
+                if let Some(value) = read.value {
+                    found.entry((poll.partition, value)).or_default().insert(read.offset);
+                }
+            }
+        }
+    }
+    found
+}

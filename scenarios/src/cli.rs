@@ -7,6 +7,7 @@ mod uses;
 pub(crate) use guests::GuestArgs;
 pub(crate) use outside::HostArgs;
 pub use outside::{ApplicationArgs, Expectation, HuntArgs, ServeArgs};
+pub(crate) use uses::wrapped;
 
 use clap::{Args, Parser, Subcommand, ValueEnum};
 use std::num::NonZeroUsize;

@@ -346,7 +346,7 @@ fn a_rule_that_is_off_hides_only_its_own_violation() {
     ] {
         let hidden = all_changes().filter(|(check, _, change)| {
             let mut changed = story();
-            !promises::CHANGES.iter().chain(calm::CHANGES).any(|(id, ..)| id == check) && {
+            !promises::CHANGES.iter().chain(calm::CHANGES).chain(shares::CHANGES).any(|(id, ..)| id == check) && {
                 change(&mut changed);
                 !fired(&observe(Context { rules_off: vec![rule], ..ctx() }, &changed).finish(&disk())).contains(check)
             }

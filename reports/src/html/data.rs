@@ -125,7 +125,8 @@ fn tape(timeline: &Timeline, shown: &Shown<'_>, actors: &mut Actors) -> Tape {
     }
     // All processes end with the run, which is not an event of it.
     let last = shown.observed.last().map_or(Duration::ZERO, |one| one.at);
-    let processes = timeline.processes.iter().filter(|change| change.is_running || change.at < last || !shown.is_finished);
+    let processes =
+        timeline.processes.iter().filter(|change| change.is_running || change.at < last || !shown.is_finished);
     let processes = processes.map(|change| (change.at, Event::Process(change)));
     let clients = shown.ops.iter().map(|op| (returned(op), Event::Client(op)));
     let nodes = shown.observed.iter().map(|one| (one.at, Event::Node(one)));

@@ -8,6 +8,7 @@ mod account;
 mod data;
 mod escape;
 mod lost;
+mod opening;
 mod overview;
 mod picture;
 mod plots;
@@ -46,7 +47,7 @@ pub fn page(report: &RunReport) -> std::io::Result<String> {
     let shown = Shown::of(timeline);
     let left_out = overview::left_out(report, &shown);
     let (mut head, events) = data::data(timeline, &report.violations, &shown, &lost)?;
-    let (view, ms) = crate::scenery::opening(report);
+    let (view, ms) = opening::opening(report);
     head["opening"] = json!({ "view": view, "at": ms.map(|ms| ms * 1000) });
     let outages =
         crate::outages::of_run(timeline).into_values().filter(|one| one.to - one.from > Duration::from_secs(1));

@@ -16,7 +16,7 @@ pub(super) fn add(head: &mut Value, timeline: &Timeline) {
     let contacts = timeline.traffic.contacts().iter().map(|one| {
         json!({ "flow": [one.flow.kind, host(one.flow.from), host(one.flow.to)], "from": one.from_us, "to": one.to_us })
     });
-    let duplicates = crate::lessons::finally_read(timeline).into_iter().flat_map(|((partition, _), offsets)| {
+    let duplicates = crate::timeline::finally_read(timeline).into_iter().flat_map(|((partition, _), offsets)| {
         let first = offsets.first().copied();
         offsets.into_iter().skip(1).map(
             move |again| json!({ "partition": timeline.partition_name(partition), "first": first, "again": again }),

@@ -2,6 +2,7 @@
 
 use crate::account::Kind;
 use crate::text::{counted, seconds};
+use crate::timeline::finally_read;
 use crate::{RunReport, Timeline};
 use broker_types::lean::{LeanCollect, LeanSort};
 use broker_types::{Observation, Offset, TopicIdPartition};
@@ -85,23 +86,6 @@ fn pauses(timeline: &Timeline) -> Vec<Duration> {
         gaps.map(|gap| Duration::from_nanos(gap.to.0.saturating_sub(gap.from.0))).max()
     };
     partitions.filter_map(|partition| longest(&partition.gaps)).collect()
-}
-
-/// The offsets of each value that the final reads returned.
-pub(crate) fn finally_read(timeline: &Timeline) -> BTreeMap<(TopicIdPartition, ValueId), BTreeSet<Offset>> {
-    let mut found: BTreeMap<(TopicIdPartition, ValueId), BTreeSet<Offset>> = BTreeMap::new();
-    for op in &timeline.history.ops {
-        if let OpKind::Poll(poll) = &op.kind
-            && poll.is_final
-        {
-            for read in &poll.records {
-                if let Some(value) = read.value {
-                    found.entry((poll.partition, value)).or_default().insert(read.offset);
-                }
-            }
-        }
-    }
-    found
 }
 
 /// The acknowledged sends whose records are missing in the end.

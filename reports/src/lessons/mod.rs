@@ -6,7 +6,6 @@ mod subject;
 use crate::html::{Text, fill, scripts};
 use crate::{RunReport, page};
 pub use measure::Measure;
-pub(crate) use measure::finally_read;
 use std::collections::BTreeMap;
 
 const TEMPLATE: &str = include_str!("lesson.html");

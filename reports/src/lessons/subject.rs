@@ -49,7 +49,7 @@ fn appended(timeline: &Timeline, partition: TopicIdPartition, offset: Offset) ->
 }
 
 fn duplicates(timeline: &Timeline) -> Vec<Remark> {
-    let twice = measure::finally_read(timeline).into_iter().filter_map(|((partition, _), offsets)| {
+    let twice = crate::timeline::finally_read(timeline).into_iter().filter_map(|((partition, _), offsets)| {
         let (first, second) = (offsets.first()?, offsets.iter().nth(1)?);
         let text = format!(
             "the record at offset {first} of {} is appended again, at offset {second}",

@@ -1,7 +1,6 @@
 //! The list of commands in `trial --help`, by what they are used for.
 
 use super::Command;
-use crate::commands::bugs::wrapped;
 use clap::Subcommand;
 use std::fmt::Write;
 
@@ -36,6 +35,22 @@ pub(super) fn template() -> String {
         }
     }
     format!("{text}\n{heading}Options:{heading:#}\n{{options}}{{after-help}}")
+}
+
+pub(crate) fn wrapped(text: &str, width: usize) -> Vec<String> {
+    let mut lines = vec![String::new()];
+    for word in text.split_whitespace() {
+        let line = lines.last_mut().expect("never empty");
+        if !line.is_empty() && line.len() + 1 + word.len() > width {
+            lines.push(word.to_owned());
+        } else {
+            if !line.is_empty() {
+                line.push(' ');
+            }
+            line.push_str(word);
+        }
+    }
+    lines
 }
 
 #[cfg(test)]

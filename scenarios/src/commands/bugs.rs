@@ -5,7 +5,7 @@ mod search;
 
 use super::selection::{bug_named, selected_bug};
 use super::{VIOLATED, progress};
-use crate::cli::{BugsCommand, Common, Format, Progress};
+use crate::cli::{BugsCommand, Common, Format, Progress, wrapped};
 use crate::explore::{Campaign, Done, Ending, Named, Plan, Summary};
 use crate::planted_bugs::{PLANTED_BUGS, PlantedBug};
 use crate::run::Options;
@@ -80,22 +80,6 @@ fn show(planted: &PlantedBug, common: &Common) -> ExitCode {
     }
     outln!("cargo museum run {}", planted.bug.id());
     ExitCode::SUCCESS
-}
-
-pub(crate) fn wrapped(text: &str, width: usize) -> Vec<String> {
-    let mut lines = vec![String::new()];
-    for word in text.split_whitespace() {
-        let line = lines.last_mut().expect("never empty");
-        if !line.is_empty() && line.len() + 1 + word.len() > width {
-            lines.push(word.to_owned());
-        } else {
-            if !line.is_empty() {
-                line.push(' ');
-            }
-            line.push_str(word);
-        }
-    }
-    lines
 }
 
 /// Runs the bug's scenario until its check fails with a seed that passes without the bug.

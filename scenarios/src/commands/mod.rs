@@ -2,7 +2,7 @@
 
 mod application;
 mod bench;
-pub(crate) mod bugs;
+mod bugs;
 mod check;
 mod compare;
 mod doctor;

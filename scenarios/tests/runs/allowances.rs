@@ -207,3 +207,10 @@ fn every_allowed_finding_needs_the_ledger_and_fails_where_none_is_allowed() {
         assert!(allowed.iter().all(|id| without.contains(id)), "{allowed:?}, {without:?}");
     }
 }
+
+#[test]
+fn a_share_group_is_seen_to_skip_the_records_that_replace_lost_ones() {
+    let text = include_str!("../../catalog/groups/share-start-beyond-the-end.toml");
+    let scenario = scenarios::file::parse("strict.toml", &text.replace("\"counted\"", "\"none\"")).unwrap();
+    assert!(run(&scenario, 1, &Options::default()).violations.iter().any(|one| one.check == "share-skipped"));
+}

@@ -57,7 +57,7 @@ const ALLOWED: &[(&str, &[&str])] = &[
             "xxhash-rust",
         ],
     ),
-    ("checker", &["serde", "serde_json"]),
+    ("checker", &["rangemap", "serde", "serde_json"]),
     ("checker-histories", &["petgraph", "serde"]),
 ];
 

@@ -278,7 +278,7 @@ fn each_refusal_has_its_reason() {
     for len in 8..good.len() {
         assert_eq!(refused(Listener::Broker, &good[..len]).reason(), "malformed-message", "cut at {len}");
     }
-    for key in [-1, 4, 7, 76, 93, i16::MAX] {
+    for key in [-1, 4, 7, 93, i16::MAX] {
         assert_eq!(refused(Listener::Broker, &with(0, key)).reason(), "unknown-api-key", "{key}");
     }
     for key in [52, 56, 62] {

@@ -3,8 +3,9 @@
 //! [`GroupRecord::decode`] returns [`RecordError::UnknownType`] for the types of newer versions of Kafka, which a loader skips.
 //! A newer version of a known record is an error that fails the load.
 
+pub use super::members::{MemberState, TopicPartitions};
 use super::{share, streams};
-use crate::schema::{RecordError, codes, schema};
+use crate::schema::{RecordError, schema};
 use broker_types::{GroupId, LeaderEpoch, MemberId, Offset, TopicId, TopicName, WallTime};
 use bytes::Bytes;
 use std::sync::Arc;
@@ -159,12 +160,6 @@ schema! {
         pub partitions: Vec<TopicPartitions>,
     }
 
-    /// Partitions of one topic.
-    pub struct TopicPartitions {
-        pub topic: TopicId,
-        pub partitions: Vec<i32>,
-    }
-
     pub struct ConsumerGroupCurrentMemberAssignmentValue [0..=0, flexible 0..] {
         /// The epoch that the next heartbeat must carry. -2 for a static member that left temporarily.
         pub member_epoch: i32,
@@ -192,16 +187,3 @@ schema! {
         pub timestamp: WallTime,
     }
 }
-
-/// How far a member is on its way to the target assignment.
-#[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
-pub enum MemberState {
-    /// The member has its target assignment.
-    Stable,
-    /// The member must revoke partitions first.
-    UnrevokedPartitions,
-    /// The member waits for partitions that other members still own.
-    UnreleasedPartitions,
-}
-
-codes! { MemberState { Stable = 0 UnrevokedPartitions = 1 UnreleasedPartitions = 2 } }

@@ -60,6 +60,7 @@ macro_rules! coordinator_records {
 
 pub mod control;
 pub mod groups;
+mod members;
 pub mod metadata;
 pub mod remote;
 pub mod share;

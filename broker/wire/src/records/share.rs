@@ -1,7 +1,7 @@
 //! The records of share groups (KIP-932), byte for byte as Kafka writes them: those of `__share_group_state`, and the values of
 //! their records in `__consumer_offsets`.
 
-use super::groups::{MemberState, TopicPartitions};
+use super::members::{MemberState, TopicPartitions};
 use crate::schema::{RecordError, schema};
 use broker_types::observation::{Delivery, StoredRange};
 use broker_types::{GroupId, LeaderEpoch, Offset, TopicId, TopicName, WallTime};

@@ -281,8 +281,8 @@ fn unknown_types_and_versions_are_distinct_errors() {
     let decode = |key: &'static [u8], value: &'static [u8]| {
         GroupRecord::decode(Bytes::from_static(key), Some(Bytes::from_static(value))).unwrap_err()
     };
-    // A share group's member: a loader skips it.
-    assert_eq!(decode(b"\0\x0a\0\x01g\0\x01m", b"\0\0"), RecordError::UnknownType(10));
+    // A record of a later Kafka: a loader skips it.
+    assert_eq!(decode(b"\0\x63\0\x01g\0\x01m", b"\0\0"), RecordError::UnknownType(99));
     let newer = RecordError::UnknownVersion { record: "GroupMetadataValue", version: 5 };
     assert_eq!(decode(b"\0\x02\0\x01g", b"\0\x05"), newer);
     assert_eq!(decode(b"\0", b""), RecordError::Truncated { have: 1, need: 1 });

@@ -189,11 +189,11 @@ impl ShareLeader {
             // A transaction is open, the object store is slow, or the log start has moved.
             Ok([]) | Err(ErrorCode::OffsetOutOfRange) => {
                 tenure.unreadable = Some((from, high_watermark));
-                self.timers.set(Timer::Reread(of), now + super::tenures::BACKOFF);
+                self.timers.set(Timer::Reread(of), now + super::BACKOFF);
                 false
             }
             Err(error) => {
-                fetch.fail(partition, super::tenures::for_clients(*error));
+                fetch.fail(partition, super::for_clients(*error));
                 true
             }
         };

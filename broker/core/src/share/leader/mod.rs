@@ -22,6 +22,7 @@ use sessions::Session;
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 use std::sync::Arc;
+use std::time::Duration;
 use tenures::Tenure;
 
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
@@ -185,5 +186,24 @@ impl ShareLeader {
         for (id, fetch) in &self.fetches {
             assert!(fetch.is_busy() || self.timers.contains(&Timer::Fetch(*id)), "nothing ends {fetch:?}");
         }
+    }
+}
+
+/// The pause after a failed write, or after a read that found nothing.
+const BACKOFF: Duration = Duration::from_millis(500);
+
+/// The error of a share coordinator or of a replica, as Kafka's clients expect it.
+fn for_clients(error: ErrorCode) -> ErrorCode {
+    use ErrorCode as E;
+    match error {
+        E::FencedLeaderEpoch | E::FencedStateEpoch | E::UnknownLeaderEpoch | E::OffsetNotAvailable => {
+            E::NotLeaderOrFollower
+        }
+        E::NotCoordinator | E::CoordinatorLoadInProgress | E::NetworkException | E::RequestTimedOut => {
+            E::CoordinatorNotAvailable
+        }
+        // The group has no state for this partition.
+        E::InvalidRequest => E::UnknownServerError,
+        other => other,
     }
 }

@@ -1,7 +1,7 @@
 //! Loads share partitions, stores their changes, and drops them.
 
 use super::fetches::Reading;
-use super::{Output, ShareLeader, TenureId, Timer};
+use super::{BACKOFF, Output, ShareLeader, TenureId, Timer, for_clients};
 use crate::coordinator::RequestId;
 use crate::log::ReadLimit;
 use crate::metadata::{MetadataImage, Start};
@@ -15,10 +15,6 @@ use broker_wire::messages::share_state::*;
 use broker_wire::records::share::StateBatch;
 use broker_wire::{Request, Response};
 use std::collections::BTreeSet;
-use std::time::Duration;
-
-/// The pause after a failed write, or after a read that found nothing.
-pub(super) const BACKOFF: Duration = Duration::from_millis(500);
 
 #[derive(Clone, PartialEq, Debug)]
 pub(super) struct Tenure {
@@ -62,22 +58,6 @@ impl Tenure {
             topics: OfTopic::list([(self.key.partition.topic, state)]),
         };
         Output::AskCoordinator(id, self.key.clone(), Request::WriteShareGroupState(body))
-    }
-}
-
-/// The error of a share coordinator or of a replica, as Kafka's clients expect it.
-pub(super) fn for_clients(error: ErrorCode) -> ErrorCode {
-    use ErrorCode as E;
-    match error {
-        E::FencedLeaderEpoch | E::FencedStateEpoch | E::UnknownLeaderEpoch | E::OffsetNotAvailable => {
-            E::NotLeaderOrFollower
-        }
-        E::NotCoordinator | E::CoordinatorLoadInProgress | E::NetworkException | E::RequestTimedOut => {
-            E::CoordinatorNotAvailable
-        }
-        // The group has no state for this partition.
-        E::InvalidRequest => E::UnknownServerError,
-        other => other,
     }
 }
 
