@@ -12,6 +12,8 @@ const KEYS = [
   ['?', 'this list'],
 ];
 
+const LEAST_PICTURE = 260;
+
 class Explorer {
   constructor(run, nodeLogs) {
     this.run = run;
@@ -32,6 +34,8 @@ class Explorer {
     this.views.choose(linked.view ?? (this.stage.subject.painter(run.opening.view) ? run.opening.view : REPLICAS));
     this.show(linked.time ?? run.opening.at ?? this.firstMoment());
     this.player.isUntouched = linked.time === null;
+    this.drawTimes();
+    if (this.fit() < LEAST_PICTURE) this.shortenAccount();
   }
 
   build() {
@@ -149,7 +153,6 @@ class Explorer {
       if (chosen) this.choose(chosen.index);
       if (time !== null) this.show(time);
     };
-    this.fit();
     window.onresize = () => {
       this.fit();
       this.show(this.time);
@@ -158,10 +161,23 @@ class Explorer {
     matchMedia('(prefers-color-scheme: dark)').onchange = () => this.recolor();
   }
 
-  /** Gives the picture what the first screen leaves above its legend. */
+  /** Gives the picture what the first screen leaves above its legend, and returns that height. */
   fit() {
     const room = innerHeight - scrollY - this.stage.caption.root.getBoundingClientRect().bottom - 50;
-    this.stage.root.style.setProperty('--picture', `${Math.max(260, Math.min(520, room))}px`);
+    this.stage.root.style.setProperty('--picture', `${Math.max(LEAST_PICTURE, Math.min(520, room))}px`);
+    return room;
+  }
+
+  /** Leaves the two worst lines of a long account above the picture, and moves the rest below it. */
+  shortenAccount() {
+    const lines = [...document.querySelectorAll('.account li')].slice(2);
+    const others = document.querySelectorAll('.account table, header .allowed');
+    if (!lines.length && !others.length) return;
+    const rest = element('section', { className: 'account', id: 'rest' }, element('ul', {}, ...lines), ...others);
+    const link = element('a', { href: '#rest' }, ' More of what happened is below.');
+    (document.querySelector('.account li:last-child') ?? document.querySelector('.reason')).append(link);
+    document.querySelector('.answer').after(rest);
+    this.fit();
   }
 
   key(event) {

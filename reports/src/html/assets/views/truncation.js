@@ -70,7 +70,7 @@ export const TRUNCATION = {
       return {
         headline: cut
           ? `${counted(cut.before.end - first, 'record')} of ${run.actors[cut.node]}: ${cut.at <= time ? '' : 'to be '}removed for good at ${clock(cut.at)}.`
-          : 'No replica removes a record for good.',
+          : 'No truncation removes a record for good.',
         body: [
           box('soft', `${name}, offsets ${offsets[0]} to ${offsets.at(-1)}. The space is before offset ${first}.`),
           ...rows,
