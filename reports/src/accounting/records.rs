@@ -13,6 +13,11 @@ pub(super) fn entries(timeline: &Timeline, harmed: &[Harmed]) -> Vec<Entry> {
     harmed.chunk_by(is_same).map(|same| entry(timeline, same)).collect()
 }
 
+/// Ends a sentence about repeated deliveries, which can be more than the topic has records.
+pub(super) fn again(repeats: u64) -> &'static str {
+    if repeats == 1 { " again" } else { " again, counting each repeat" }
+}
+
 fn entry(timeline: &Timeline, same: &[Harmed]) -> Entry {
     let Harmed { harm, group, partition, .. } = &same[0];
     let topic = timeline.topics.get(&partition.topic).cloned().unwrap_or_else(|| partition.topic.to_string());
@@ -26,7 +31,7 @@ fn entry(timeline: &Timeline, same: &[Harmed]) -> Entry {
             Kind::MissedDeletions,
             format!("Group {name} missed tombstones of {topic}, so it keeps {}.", counted(count, "deleted key")),
         ),
-        _ => (Kind::DeliveredAgain, format!("Group {name} got {records} of {topic} again.")),
+        _ => (Kind::DeliveredAgain, format!("Group {name} got {records} of {topic}{}.", again(count))),
     };
     let mut by_cause: Vec<_> = same.iter().collect();
     by_cause.lean_sort_by_key(|one| one.why);

@@ -1,5 +1,6 @@
 //! What share groups were given more than once, and what they gave up.
 
+use super::records;
 use crate::Timeline;
 use crate::account::{Cause, Entry, Kind};
 use crate::text::counted;
@@ -106,9 +107,12 @@ impl Deliveries {
                 )
             };
             again.retain(|_, count| *count > 0);
+            let repeats = again.values().sum();
             entries.push(Entry {
                 causes: again.iter().map(|((why, cure), count)| Cause::new(*count, why, *cure)).collect(),
-                ..entry(Kind::DeliveredAgain, again.values().sum(), ["acquired", " again"], |one| !one.again.is_empty())
+                ..entry(Kind::DeliveredAgain, repeats, ["acquired", records::again(repeats)], |one| {
+                    !one.again.is_empty()
+                })
             });
             let limited = entry(Kind::GivenUp, given_up, ["gave up", ""], |one| !one.given_up.is_empty());
             entries.push(limited.because(
@@ -143,5 +147,16 @@ mod tests {
         // The next leader has not heard that offset 0 was given up.
         one.observe(&acquired(1));
         assert_eq!(one.given_up, [Offset(1)..Offset(4)].into());
+    }
+
+    #[test]
+    fn the_sentence_says_that_a_record_can_count_several_times() {
+        for (repeats, end) in [(1, "1 record of jobs again."), (4, "4 records of jobs again, counting each repeat.")] {
+            let (topic, mut timeline) = (TopicId::default(), Timeline::default());
+            timeline.topics.insert(topic, "jobs".to_owned());
+            let one = Delivered { again: vec![(Offset(0)..Offset(1), RELEASED); repeats], ..Delivered::default() };
+            let entries = Deliveries([(("g".into(), topic), [(0, one)].into())].into()).entries(&timeline);
+            assert_eq!(entries[0].sentence, format!("Share group g acquired {end}"));
+        }
     }
 }
