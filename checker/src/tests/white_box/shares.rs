@@ -151,7 +151,7 @@ pub(super) const CHANGES: &[(&str, &str, Change)] = &[
     ("share-answers", "an acknowledgement succeeds before it is stored", |story| {
         story.extend(loaded_and(&[acquires("a", 1), accepts("a"), is_confirmed()]));
     }),
-    ("share-state", "a leader starts where nobody has stored a start", |story| {
+    ("share-state", "a leader loads a start offset that was never stored", |story| {
         story.extend(loaded_and(&[leader(ShareEvent::Loaded(state(1)))]));
     }),
     ("share-progress", "an available record is withheld", |story| {
