@@ -15,10 +15,6 @@ impl Cluster {
         let (before, in_first) = (self.folders(node, ""), self.folders(node, &format!("{}/", log_dir(1))));
         self.world.wipe_directory(host, &log_dir(directory));
         let gone = &before - &self.folders(node, "");
-        // During a move, both directories list a log, so the other one proves that it is missing.
-        for folder in gone.intersection(&self.listed(node)) {
-            self.shared.judge(|judge| judge.folder_lost(node, folder));
-        }
         // An older copy in a directory that has left `log.dirs` saves nothing.
         let has_dropped = self.shared.node_settings(node, |own| own.changes.contains(&NodeChange::DropDirectory));
         let mut hit: BTreeSet<TopicIdPartition> = self.shared.view(|view| {
@@ -38,17 +34,6 @@ impl Cluster {
             }
         });
         self.shared.judge(|judge| judge.replicas_lost(node, moment(now), LossKind::DiskWipe, &|id| hit.contains(&id)));
-    }
-
-    /// The folders that have a recovery point in a directory of the node. The lines of a checkpoint are `topic partition offset`.
-    fn listed(&self, node: NodeId) -> BTreeSet<String> {
-        let (disk, mut folders) = (self.world.disk_snapshot(self.hosts[&node]), BTreeSet::new());
-        for (path, _) in disk.files().filter(|(path, _)| path.ends_with("/recovery-point-offset-checkpoint")) {
-            let bytes = disk.read(path).unwrap_or_default();
-            let text = String::from_utf8_lossy(&bytes);
-            folders.extend(text.lines().filter_map(|line| Some(line.rsplit_once(' ')?.0.replace(' ', "-"))));
-        }
-        folders
     }
 
     /// The folders whose paths have this start. While a log moves, it is briefly in two directories.

@@ -4,6 +4,7 @@ mod allowances;
 mod edited_histories;
 mod fresh_start;
 mod groups;
+mod moves;
 mod phases;
 mod request_faults;
 mod throttles;

@@ -2,6 +2,7 @@
 //!
 //! The files are copied to a directory whose name ends in `-future`, while the replica goes on. Its writes wait only for the last
 //! bytes and the renames. The new log gets its name before the old one loses it, so a crash leaves one log, or two equal ones.
+//! A directory has the log's recovery point only while it has the log. Otherwise it would miss the log if the other disk is replaced.
 
 use super::{Done, Files, Hosted, Tools, metadata};
 use crate::drivers::checkpoints::{Change, OffsetFile};
@@ -93,6 +94,7 @@ impl Files {
     ) {
         let (old, new, number) = (self.tools(hosted.directory), self.tools(copying.to), copying.number);
         let (name, offsets) = (hosted.name.clone(), checkpoints_of(hosted));
+        let recovery_point = (OffsetFile::RecoveryPoints, name.clone(), Some(hosted.log.recovery_point()));
         self.jobs.start(&hosted.name, hosted.directory, async move {
             let completing = async {
                 let files = copy.complete().await?;
@@ -106,11 +108,16 @@ impl Files {
                     return new.dir.finish_delete(copy.path()).await;
                 }
             };
-            if let Err(error) = new.dir.promote(copy.path(), &name).await {
+            let promoting = async {
+                new.dir.promote(copy.path(), &name).await?;
+                new.checkpoints.write(vec![recovery_point]).await
+            };
+            if let Err(error) = promoting.await {
                 new.node.fail_log_dir(&error);
                 new.report(partition, number, Moved::Perhaps).await;
                 return Ok(());
             }
+            old.checkpoints.unlist(&name).await?;
             let renamed = old.dir.begin_delete(&name, old.unique(partition.topic)).await?;
             new.report(partition, number, Moved::Wholly(new.dir.partition_path(&name), files)).await;
             old.checkpoints.forget(&name).await?;
@@ -122,7 +129,6 @@ impl Files {
 fn checkpoints_of(hosted: &Hosted) -> Vec<Change> {
     let change = |name: &TopicPartition, (file, offset)| (file, name.clone(), Some(offset));
     let offsets = [
-        (OffsetFile::RecoveryPoints, hosted.log.recovery_point()),
         (OffsetFile::HighWatermarks, hosted.replica.log().offsets().high_watermark),
         (OffsetFile::LogStarts, hosted.log.log_start()),
         (OffsetFile::Cleaned, hosted.cleaned),
