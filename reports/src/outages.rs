@@ -1,8 +1,8 @@
 //! How long partitions took no writes although producers had records for them.
 
-use crate::Timeline;
-use broker_types::TopicIdPartition;
+use crate::{Observed, Timeline};
 use broker_types::lean::{LeanCollect, LeanSort};
+use broker_types::{Observation, TopicIdPartition};
 use checker::{History, OpKind, Outcome};
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -20,17 +20,32 @@ pub struct Outage {
 /// The longest outage of each partition that had a notable one.
 #[must_use]
 pub fn outages(history: &History) -> BTreeMap<TopicIdPartition, Outage> {
-    without_abandoned(history, &[])
+    without_abandoned(history, &[], &[])
 }
 
-/// The same for a run in which faults may have ended the application.
+/// The same for a run in which faults may have ended the application, or deleted a topic.
 pub(crate) fn of_run(timeline: &Timeline) -> BTreeMap<TopicIdPartition, Outage> {
-    let ends = timeline.faults.iter().filter(|one| matches!(one.kind.as_str(), "kill-command" | "power-off-command"));
-    without_abandoned(&timeline.history, &ends.map(|fault| fault.from).collect::<Vec<_>>())
+    with_facts(timeline, &timeline.observed)
 }
 
-/// Nobody waits for a request that had no answer at one of the times in `ends`.
-fn without_abandoned(history: &History, ends: &[Duration]) -> BTreeMap<TopicIdPartition, Outage> {
+/// The same if the timeline may lack its observations.
+pub(crate) fn with_facts(timeline: &Timeline, observed: &[Observed]) -> BTreeMap<TopicIdPartition, Outage> {
+    let ends = timeline.faults.iter().filter(|one| matches!(one.kind.as_str(), "kill-command" | "power-off-command"));
+    without_abandoned(&timeline.history, &ends.map(|fault| fault.from).collect::<Vec<_>>(), observed)
+}
+
+/// Nobody waits for a request that had no answer at one of the times in `ends`. An outage ends with its topic.
+fn without_abandoned(
+    history: &History,
+    ends: &[Duration],
+    observed: &[Observed],
+) -> BTreeMap<TopicIdPartition, Outage> {
+    let mut deleted = BTreeMap::new();
+    for one in observed {
+        if let Observation::TopicDeleted(fact) = &one.fact {
+            deleted.entry(fact.topic).or_insert(one.at.as_nanos() as u64);
+        }
+    }
     // By partition: when each request was sent and answered, and whether it was acknowledged.
     let mut sends: BTreeMap<TopicIdPartition, Vec<(u64, u64, bool)>> = BTreeMap::new();
     for op in &history.ops {
@@ -40,6 +55,7 @@ fn without_abandoned(history: &History, ends: &[Duration]) -> BTreeMap<TopicIdPa
             if op.outcome == Outcome::Unknown && ends.iter().any(|end| open.contains(end)) {
                 continue;
             }
+            let returned = deleted.get(&send.partition.topic).map_or(returned, |at| returned.min(*at));
             sends.entry(send.partition).or_default().push((returned, op.invoked.0, op.outcome == Outcome::Ok));
         }
     }

@@ -34,7 +34,7 @@ struct Cluster<'a> {
 }
 
 pub(super) fn add(account: &mut Account, timeline: &Timeline, facts: &Facts) {
-    let (cluster, outages) = (Cluster::new(timeline, facts), outages::of_run(timeline));
+    let (cluster, outages) = (Cluster::new(timeline, facts), outages::with_facts(timeline, &facts.observed));
     let mut longest = (Duration::ZERO, Duration::ZERO);
     for (topic, name) in timeline.topics.iter().filter(|(_, name)| !TopicName::from(name.as_str()).is_internal()) {
         let own =

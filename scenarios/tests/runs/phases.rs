@@ -122,3 +122,15 @@ fn tiering_turns_no_check_off() {
     let reasons: Vec<_> = report.checks.iter().filter_map(|check| check.turned_off.as_ref()).collect();
     assert!(report.verdict == checker::Verdict::Pass && reasons.is_empty(), "{:?}, {reasons:?}", report.verdict);
 }
+
+#[test]
+fn a_time_without_writes_ends_when_the_topic_is_deleted() {
+    let text = |more: &str| {
+        let report = run_with(&format!("{more}\n[[step]]\nat = '5s'\ndelete-topic = {{ topic = 'orders' }}"));
+        reports::terminal::render(&report, false, false)
+    };
+    assert!(!text("").contains("took no writes"));
+    let after_crash = text("[[step]]\nat = '2s'\ncrash = { node = 'leader(orders-0)' }");
+    let outage = after_crash.lines().find(|line| line.contains("took no writes"));
+    assert!(outage.is_some_and(|line| line.contains(" to 5.")), "{after_crash}");
+}
