@@ -93,6 +93,11 @@ impl Terms {
         self.terms.entry(epoch).or_insert(term).ended = NEVER;
     }
 
+    /// The leader of `epoch` began with this high watermark. The records below it are committed, even if an earlier leader lacked them.
+    pub(crate) fn restored(&mut self, epoch: LeaderEpoch, high_watermark: Offset) {
+        self.terms.entry(epoch).and_modify(|term| term.high_watermark = term.high_watermark.max(high_watermark));
+    }
+
     pub(crate) fn ended(&mut self, epoch: LeaderEpoch, at: SimTime) {
         self.terms.entry(epoch).and_modify(|term| term.ended = at);
     }

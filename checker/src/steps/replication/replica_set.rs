@@ -199,7 +199,9 @@ impl ReplicaSet {
         if risk.is_some() && self.gave_up.is_some() {
             // It brings back what an earlier leader gave up, and serves that without moving its high watermark.
             let replica = &self.lineage.replicas[at];
-            self.committed.extend_from(&replica.log, replica.high_watermark.max(replica.recovered).min(end));
+            let served = replica.high_watermark.max(replica.recovered).min(end);
+            self.committed.extend_from(&replica.log, served);
+            self.lineage.terms.restored(epoch, served);
         }
         // A deposed leader does not need this one to commit.
         let own = risk.filter(|_| missing.is_some() || self.leaders.len() > 1).map(|reason| (epoch, reason));

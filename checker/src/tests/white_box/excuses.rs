@@ -254,10 +254,13 @@ fn a_record_that_an_unclean_election_brought_back_can_be_lost_again() {
         story.extend(elect(2, 2, 2).into_iter().chain([Down(2)]).chain(elect(1, 3, 1)));
         let mut unclean = ctx();
         unclean.defaults = PartitionRules { unclean_election: true, min_isr: 1, ..unclean.defaults };
-        let results = observe(unclean, &story).finish(&EndState::default());
-        results.iter().find(|result| result.id == "leader-completeness").unwrap().allowed.values().sum::<u64>()
+        let judge = observe(unclean, &story);
+        let listed = judge.ledger().iter().filter(|entry| entry.reason.loses_committed()).count();
+        let results = judge.finish(&EndState::default());
+        let step = results.iter().find(|result| result.id == "leader-completeness").unwrap();
+        (step.allowed.values().sum::<u64>(), listed)
     };
-    assert_eq!([2, 1].map(losses_of), [2, 0]);
+    assert_eq!([2, 1].map(losses_of), [(2, 2), (0, 0)], "a record that was never committed excuses no reader");
 }
 
 #[test]
