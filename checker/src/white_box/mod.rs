@@ -289,7 +289,7 @@ impl WhiteBox {
         }
     }
 
-    /// A fault has destroyed a folder such as `orders-0`, or the topic id in it. A checkpoint lists the log only by that name, so
+    /// A fault has destroyed or hidden a folder such as `orders-0`, or the topic id in it. A checkpoint lists the log only by that name, so
     /// the broker may report the replica of any topic with the name as damaged, until it opens one. That allows no loss.
     pub fn folder_lost(&mut self, node: NodeId, folder: &str) {
         self.calm.disk_failed(node);

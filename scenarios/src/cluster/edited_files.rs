@@ -250,10 +250,13 @@ impl Cluster {
     pub(crate) fn directories_changed(&self, node: NodeId) {
         self.shared.with(|inner| {
             inner.unclean.insert(node);
-            for ((_, log), _) in
-                inner.view.directories.extract_if(.., |(other, _), directory| *other == node && *directory > 1)
-            {
-                inner.judge.iter_mut().for_each(|judge| judge.files_damaged(node, log));
+            let hidden =
+                inner.view.directories.extract_if(.., |(other, _), directory| *other == node && *directory > 1);
+            for ((_, log), _) in hidden.collect::<Vec<_>>() {
+                if let Some(judge) = &mut inner.judge {
+                    judge.files_damaged(node, log);
+                    judge.folder_lost(node, &inner.view.partition_name(log));
+                }
             }
         });
     }

@@ -223,6 +223,7 @@ const CATALOG: &[(&str, &str)] = embedded![
     "regressions/disk-lost-at-end-of-move",
     "regressions/dropped-directory-forgotten",
     "regressions/dropped-directory-never-had-log",
+    "regressions/dropped-directory-of-former-topic",
     "regressions/dropped-directory-returns",
     "regressions/epochs-while-a-log-restarts",
     "regressions/expiry-before-committed-removal",
