@@ -34,17 +34,22 @@ pub(crate) fn with_facts(timeline: &Timeline, observed: &[Observed]) -> BTreeMap
     without_abandoned(&timeline.history, &ends.map(|fault| fault.from).collect::<Vec<_>>(), observed)
 }
 
-/// Nobody waits for a request that had no answer at one of the times in `ends`. An outage ends with its topic.
+/// Nobody waits for a request that had no answer at one of the times in `ends`. An outage lies within the life of its partition.
 fn without_abandoned(
     history: &History,
     ends: &[Duration],
     observed: &[Observed],
 ) -> BTreeMap<TopicIdPartition, Outage> {
-    let mut deleted = BTreeMap::new();
+    let (mut created, mut deleted) = (BTreeMap::new(), BTreeMap::new());
     for one in observed {
-        if let Observation::TopicDeleted(fact) = &one.fact {
-            deleted.entry(fact.topic).or_insert(one.at.as_nanos() as u64);
-        }
+        let at = one.at.as_nanos() as u64;
+        match &one.fact {
+            Observation::PartitionChanged(fact) if fact.partition_epoch.0 == 0 => {
+                created.entry(fact.partition).or_insert(at)
+            }
+            Observation::TopicDeleted(fact) => deleted.entry(fact.topic).or_insert(at),
+            _ => continue,
+        };
     }
     // By partition: when each request was sent and answered, and whether it was acknowledged.
     let mut sends: BTreeMap<TopicIdPartition, Vec<(u64, u64, bool)>> = BTreeMap::new();
@@ -56,7 +61,8 @@ fn without_abandoned(
                 continue;
             }
             let returned = deleted.get(&send.partition.topic).map_or(returned, |at| returned.min(*at));
-            sends.entry(send.partition).or_default().push((returned, op.invoked.0, op.outcome == Outcome::Ok));
+            let invoked = created.get(&send.partition).map_or(op.invoked.0, |at| op.invoked.0.max(*at));
+            sends.entry(send.partition).or_default().push((returned, invoked, op.outcome == Outcome::Ok));
         }
     }
     let longest = |sends: Vec<(u64, u64, bool)>| longest(sends).filter(|outage| outage.to - outage.from > NOTABLE);

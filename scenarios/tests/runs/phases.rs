@@ -134,3 +134,10 @@ fn a_time_without_writes_ends_when_the_topic_is_deleted() {
     let outage = after_crash.lines().find(|line| line.contains("took no writes"));
     assert!(outage.is_some_and(|line| line.contains(" to 5.")), "{after_crash}");
 }
+
+#[test]
+fn a_time_without_writes_does_not_begin_before_the_topic_is_created() {
+    let scenario = file::find("dropped-directory-of-former-topic").unwrap().scenario;
+    let text = reports::terminal::render(&run(&scenario, 1, &Options::default()), false, false);
+    assert!(text.contains("had no working leader") && !text.contains("with the leader and its ISR up"), "{text}");
+}
