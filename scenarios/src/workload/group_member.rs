@@ -78,6 +78,13 @@ pub(super) fn config_of(workload: &Consume, group: &GroupMembership, name: &str)
     }
 }
 
+/// Lets a member work for `time`, or until the traffic ends. After that, it only reads what is left, so that any delay is the cluster's.
+/// A member that needs longer than max.poll.interval.ms could also leave and return with the same partitions forever.
+pub(super) async fn keep_busy(env: &SharedEnv, scene: &Scene, time: Duration) {
+    let mut stop = scene.stop.clone();
+    let _ = env.until(env.mono() + time, stop.wait_for(|stop| *stop)).await;
+}
+
 /// A member from its first JoinGroup until it leaves.
 pub(super) struct Member<'a> {
     env: &'a SharedEnv,
@@ -143,14 +150,11 @@ impl<'a> Member<'a> {
             subscriber.update(&mut self.consumer);
             let records = self.poll(&id).await.len();
             if !self.revoking.is_empty() && !group.revoke_delay.max.0.is_zero() {
-                let (until, mut stop) = (self.env.mono() + draw(rng, group.revoke_delay), self.scene.stop.clone());
-                let _ = self.env.until(until, stop.wait_for(|stop| *stop)).await;
+                keep_busy(self.env, self.scene, draw(rng, group.revoke_delay)).await;
             }
             let time: Duration = (0..records).map(|_| draw(rng, group.processing)).sum();
-            // Once the traffic has ended, members only read what is left. One that needs longer than max.poll.interval.ms for that
-            // could leave and return with the same partitions forever.
-            if !time.is_zero() && !*self.scene.stop.borrow() {
-                self.env.sleep(time).await;
+            if !time.is_zero() {
+                keep_busy(self.env, self.scene, time).await;
             }
             // Markers move a position without records, and a failed commit has to be repeated.
             if group.commit == CommitMode::AfterProcessing {

@@ -1,7 +1,7 @@
 //! A member of a share group. The judge gets its requests and responses.
 
 use super::Scene;
-use super::group_member::{METADATA_MAX_AGE, RESTART, draw};
+use super::group_member::{METADATA_MAX_AGE, RESTART, draw, keep_busy};
 use crate::cluster::members::{Members, next_membership};
 use crate::file::ShareConsume;
 use broker_client::{ClientConfig, ShareConfig, ShareConsumer, SharedRecord};
@@ -35,7 +35,7 @@ pub(super) fn run(env: SharedEnv, scene: Scene, workload: ShareConsume, number: 
                     Ok(records) if *scene.stop.borrow() => {
                         records.iter().for_each(|record| consumer.acknowledge(record, Acknowledgement::Accept));
                     }
-                    Ok(records) => process(&env, &workload, &mut rng, &mut consumer, &records).await,
+                    Ok(records) => process(&env, &scene, &workload, &mut rng, &mut consumer, &records).await,
                     Err(error) => {
                         tracing::warn!(%error, "a member of a share group failed");
                         env.sleep(RESTART).await;
@@ -52,6 +52,7 @@ pub(super) fn run(env: SharedEnv, scene: Scene, workload: ShareConsume, number: 
 
 async fn process(
     env: &SharedEnv,
+    scene: &Scene,
     workload: &ShareConsume,
     rng: &mut ChaCha8Rng,
     consumer: &mut ShareConsumer,
@@ -62,16 +63,16 @@ async fn process(
         consumer.reconnect().await;
     }
     if workload.renew.draw(rng) {
-        env.sleep(lock * 3 / 5).await;
+        keep_busy(env, scene, lock * 3 / 5).await;
         records.iter().for_each(|record| consumer.acknowledge(record, Acknowledgement::Renew));
         let _ = consumer.commit().await;
-        env.sleep(lock * 3 / 5).await;
+        keep_busy(env, scene, lock * 3 / 5).await;
     }
     if workload.stall.draw(rng) {
-        env.sleep(lock * 6 / 5).await;
+        keep_busy(env, scene, lock * 6 / 5).await;
     }
     for record in records {
-        env.sleep(draw(rng, workload.processing)).await;
+        keep_busy(env, scene, draw(rng, workload.processing)).await;
         let kind = match () {
             () if workload.release.draw(rng) => Acknowledgement::Release,
             () if workload.reject.draw(rng) => Acknowledgement::Reject,

@@ -31,3 +31,20 @@ fn a_run_with_a_zombie_has_cases_for_every_check_of_groups() {
         assert_eq!(check.outcome, CheckOutcome::Pass, "{name}");
     }
 }
+
+#[test]
+fn a_member_that_is_busy_when_the_traffic_ends_reads_what_is_left() {
+    for workload in ["consume", "share-consume"] {
+        let text = format!(
+            "name = 'busy'
+            topic = [{{ name = 'orders' }}]
+            workload = [
+                {{ produce = {{ topic = 'orders', rate = '5/s' }} }},
+                {{ {workload} = {{ topic = 'orders', group = 'audit', processing = '20m' }} }},
+            ]
+            run = {{ duration = '10s' }}"
+        );
+        let report = run(&file::parse("test", &text).unwrap(), 1, &Options::default());
+        assert_eq!(report.verdict, Verdict::Pass, "{workload}: {:?}", report.violations);
+    }
+}
