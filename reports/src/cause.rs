@@ -91,15 +91,23 @@ pub fn first_record(report: &RunReport) -> Option<&Subject> {
 /// The life of a record, by the name of its partition; `None` if there is no such partition.
 #[must_use]
 pub fn life_of(timeline: &Timeline, subject: &Subject) -> Option<Vec<Step>> {
-    let (partition, offset) = record(timeline, subject)?;
+    let (partition, offset) = record(timeline, subject, None)?;
     Some(life(timeline, partition, offset))
+}
+
+/// Like [`life_of`], but the record of the first violation is in the topic that had its name at that time.
+#[must_use]
+pub fn life_in(report: &RunReport, subject: &Subject) -> Option<Vec<Step>> {
+    let violation = first(report).filter(|first| first.subject.as_ref() == Some(subject));
+    let (partition, offset) = record(&report.timeline, subject, violation.and_then(|violation| violation.at_ns))?;
+    Some(life(&report.timeline, partition, offset))
 }
 
 /// Returns `None` if nothing was violated.
 pub(crate) fn cause(report: &RunReport, verbose: bool) -> Option<Cause> {
     let first = first(report)?;
     let subject = first.subject.as_ref();
-    let record = subject.and_then(|subject| record(&report.timeline, subject));
+    let record = subject.and_then(|subject| record(&report.timeline, subject, first.at_ns));
     let mut lines = record.map_or(Vec::new(), |(partition, offset)| of_record(report, partition, offset));
     let mut shows_violation = lines.iter().any(|line| line.is_violation);
     if !shows_violation && !lines.is_empty() && CheckInfo::find(&first.check).is_some_and(|check| check.is_loss) {
@@ -212,8 +220,8 @@ fn sentence(report: &RunReport, first: &Violation) -> String {
     }
 }
 
-fn record(timeline: &Timeline, subject: &Subject) -> Option<(TopicIdPartition, Offset)> {
-    Some((partition(timeline, &subject.log)?, Offset(subject.offset?)))
+fn record(timeline: &Timeline, subject: &Subject, at_ns: Option<u64>) -> Option<(TopicIdPartition, Offset)> {
+    Some((partition(timeline, &subject.log, at_ns)?, Offset(subject.offset?)))
 }
 
 /// The life of a record, with the checks that were violated on the way.

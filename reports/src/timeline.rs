@@ -245,16 +245,25 @@ impl Timeline {
     }
 }
 
-/// The partition with that name: `orders-0`.
-pub(crate) fn partition(timeline: &Timeline, name: &str) -> Option<TopicIdPartition> {
+/// The partition that had this name at `at_ns`, or else at the end: `orders-0`. A deleted topic keeps its name until another one gets it.
+pub(crate) fn partition(timeline: &Timeline, name: &str, at_ns: Option<u64>) -> Option<TopicIdPartition> {
     if name == timeline.partition_name(TopicIdPartition::METADATA) {
         return Some(TopicIdPartition::METADATA);
     }
-    // Of partitions with the same name, the last one existed at the end.
-    let mut known = timeline.observed.iter().rev().filter_map(|observed| observed.fact.partition());
     let (topic, index) = name.rsplit_once('-')?;
     let index: i32 = index.parse().ok()?;
-    known.find(|known| known.partition == index && timeline.topics.get(&known.topic).is_some_and(|name| name == topic))
+    let is_it = |id: &TopicIdPartition| {
+        id.partition == index && timeline.topics.get(&id.topic).is_some_and(|name| name == topic)
+    };
+    // In the order of their first facts, because a late broker can still report a deleted topic.
+    let mut bearers = Vec::new();
+    for one in &timeline.observed {
+        if !bearers.is_empty() && at_ns.is_some_and(|at| one.at > Duration::from_nanos(at)) {
+            break;
+        }
+        bearers.extend(one.fact.partition().filter(|id| !bearers.contains(id) && is_it(id)));
+    }
+    bearers.pop()
 }
 
 /// The offsets of each value that the final reads returned.

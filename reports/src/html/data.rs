@@ -34,12 +34,14 @@ pub(super) fn data(
     let mut actors = Actors { nodes, sessions };
     let tape = tape(timeline, shown, &mut actors);
     let topics: Vec<Value> = tape.topics().iter().map(|id| json!(topic_name(timeline, Uuid(*id)))).collect();
+    let topic_ids: Vec<String> = tape.topics().iter().map(|id| Uuid(*id).to_string()).collect();
     let (columns, bytes) = tape.finish()?;
     let mut head = json!({
         "is_merged": !timeline.resolution.is_zero() || shown.observed.len() < timeline.observed.len(),
         "nodes": timeline.nodes.iter().map(|(id, name)| json!({ "id": id, "name": name })).collect::<Vec<_>>(),
         "sessions": actors.sessions.keys().map(|id| timeline.context.session_name(*id)).collect::<Vec<_>>(),
         "topics": topics,
+        "topic_ids": topic_ids,
         "columns": columns,
         "faults": faults(timeline),
         "voters": voters(timeline),

@@ -19,6 +19,7 @@ mod tape;
 mod traffic;
 
 use crate::RunReport;
+use crate::story::Concern;
 pub(crate) use account::table;
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
@@ -52,6 +53,7 @@ pub fn page(report: &RunReport) -> std::io::Result<String> {
     let outages =
         crate::outages::of_run(timeline).into_values().filter(|one| one.to - one.from > Duration::from_secs(1));
     head["outages"] = outages.map(|one| json!([data::us(one.from), data::us(one.to)])).collect();
+    head["shown_topic"] = focus.map(|partition| partition.topic.to_string()).into();
     let focus = focus.map(|partition| timeline.partition_name(partition));
     head["focus"] = focus.clone().into();
     let moments = overview::moments(report);
@@ -140,12 +142,9 @@ fn focus(report: &RunReport, lost: &[LostRecord]) -> Option<TopicIdPartition> {
         *changes.entry(partition).or_default() += 1;
     }
     changes.retain(|partition, _| timeline.is_user_topic(*partition));
-    let evidence = report.violations.iter().flat_map(|violation| &violation.evidence);
-    for line in evidence {
-        let named = changes.keys().find(|partition| line.contains(&timeline.partition_name(**partition)));
-        if named.is_some() {
-            return named.copied();
-        }
+    let mut named = report.violations.iter().flat_map(|violation| Concern::of(timeline, violation).partitions);
+    if let Some(partition) = named.find(|partition| changes.contains_key(partition)) {
+        return Some(partition);
     }
     // Of equal ones, the first.
     changes.into_iter().rev().max_by_key(|(_, count)| *count).map(|(partition, _)| partition)

@@ -101,7 +101,7 @@ pub(super) fn left_out(report: &RunReport, shown: &Shown<'_>) -> String {
 /// The life of the record that the first violation is about.
 pub(super) fn life(report: &RunReport) -> String {
     let Some(record) = crate::first_record(report) else { return String::new() };
-    let steps = crate::life_of(&report.timeline, record).unwrap_or_default();
+    let steps = crate::life_in(report, record).unwrap_or_default();
     if steps.is_empty() {
         return String::new();
     }

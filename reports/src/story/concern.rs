@@ -30,13 +30,18 @@ impl<'a> Concern<'a> {
     /// The subject of the violation, and whatever its evidence names.
     pub(crate) fn of(timeline: &'a Timeline, violation: &Violation) -> Self {
         let is_named = |name: &str| violation.evidence.iter().any(|line| mentions(line, name));
+        let bearer = |name: &str| crate::timeline::partition(timeline, name, violation.at_ns);
         // The subject can also be a group or a transactional id.
-        let subject = violation.subject.as_ref().and_then(|subject| crate::timeline::partition(timeline, &subject.log));
+        let subject = violation.subject.as_ref().and_then(|subject| bearer(&subject.log));
         let mut partitions: Vec<TopicIdPartition> = match subject {
             Some(partition) => vec![partition],
             None => {
                 let all: BTreeSet<_> = timeline.observed.iter().filter_map(|one| one.fact.partition()).lean_collect();
-                all.into_iter().filter(|partition| is_named(&timeline.partition_name(*partition))).collect()
+                let is_meant = |partition: &TopicIdPartition| {
+                    let name = timeline.partition_name(*partition);
+                    is_named(&name) && bearer(&name).is_none_or(|bearer| bearer == *partition)
+                };
+                all.into_iter().filter(is_meant).collect()
             }
         };
         let mut coordinated = Vec::new();

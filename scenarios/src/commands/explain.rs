@@ -130,7 +130,7 @@ fn record(folder: &Path, args: &ExplainArgs, common: &Common) -> Result<(), Exit
         eprintln!("trial: name a record of this run: `{} explain {} orders-0@199`", program(), quote_path(folder));
         return Err(ExitCode::from(USAGE));
     };
-    let steps = subject(&name).and_then(|subject| reports::life_of(&report.timeline, &subject));
+    let steps = subject(&name).and_then(|subject| reports::life_in(&report, &subject));
     let Some(steps) = steps else {
         eprintln!(
             "trial: `{name}` is not a record of this run; expected a partition and an offset, such as orders-0@199"

@@ -141,3 +141,23 @@ fn a_time_without_writes_does_not_begin_before_the_topic_is_created() {
     let text = reports::terminal::render(&run(&scenario, 1, &Options::default()), false, false);
     assert!(text.contains("had no working leader") && !text.contains("with the leader and its ISR up"), "{text}");
 }
+
+#[test]
+fn a_violation_is_explained_with_the_topic_that_had_its_name() {
+    let mut report = run_with(
+        "[[step]]\nat = '5s'\ndelete-topic = { topic = 'orders' }\n\
+         [[step]]\nat = '6s'\ncreate-topic = { name = 'orders', replication-factor = 1 }\n\
+         [expect]\nby = { 3s = 'orders-0.acked < 1' }",
+    );
+    let record = checker::Subject { log: "orders-0".to_owned(), offset: Some(0) };
+    for (at_ns, is_former) in [(Some(3_000_000_000), true), (Some(9_000_000_000), false), (None, false)] {
+        for subject in [None, Some(checker::Subject { offset: None, ..record.clone() })] {
+            (report.violations[0].at_ns, report.violations[0].subject) = (at_ns, subject);
+            let text = reports::terminal::render(&report, false, false);
+            let state = text.lines().find(|line| line.contains("orders-0 at ") && line.contains("; ISR: "));
+            assert_eq!(state.map(|line| line.contains(" and broker-")), Some(is_former), "{text}");
+        }
+        report.violations[0].subject = Some(record.clone());
+        assert_eq!(reports::life_in(&report, &record).unwrap()[0].at.as_secs() < 5, is_former);
+    }
+}

@@ -51,6 +51,12 @@ class Run {
     return index;
   }
 
+  /** Of partitions with the same name, that of the shown topic, or else the last one. */
+  partitionNamed(name) {
+    const named = this.partitions.filter((one) => one.name === name);
+    return named.find(({ topic }) => this.topic_ids[topic] === this.shown_topic) ?? named.at(-1);
+  }
+
   /** The name of an event's kind, such as `Appended`. */
   kindOf(i) {
     return this.tables[this.kind[i]].kind;

@@ -29,7 +29,7 @@ class Explorer {
     this.build();
     this.follow();
     const linked = this.fromLink();
-    const focus = run.partitions.find(({ name }) => name === (linked.partition ?? run.focus)) ?? run.partitions[0];
+    const focus = run.partitionNamed(linked.partition ?? run.focus) ?? run.partitions[0];
     this.choose(focus.index);
     this.views.choose(linked.view ?? (this.stage.subject.painter(run.opening.view) ? run.opening.view : REPLICAS));
     this.show(linked.time ?? run.opening.at ?? this.firstMoment());
@@ -149,7 +149,7 @@ class Explorer {
     );
     window.onhashchange = () => {
       const { time, partition } = this.fromLink();
-      const chosen = this.run.partitions.find(({ name }) => name === partition);
+      const chosen = this.run.partitionNamed(partition);
       if (chosen) this.choose(chosen.index);
       if (time !== null) this.show(time);
     };
@@ -221,7 +221,8 @@ class Explorer {
   /** Shows another partition. */
   choose(partition) {
     const { run } = this;
-    const { name } = run.partitions[partition];
+    const { name, topic } = run.partitions[partition];
+    run.shown_topic = run.topic_ids[topic];
     this.partition = partition;
     this.select.value = partition;
     this.history = new History(run, partition);

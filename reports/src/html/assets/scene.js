@@ -160,11 +160,10 @@ export class Scenes {
   /** @param {string} selected The name of a partition. */
   choose(selected) {
     const { run } = this;
-    // Of partitions with the same name, the last one existed at the end.
-    const indexes = new Map(run.partitions.map(({ name, index }) => [name, index]));
-    const names = shownPartitions([...indexes.keys()], selected, this.brokers.length);
-    this.showsAll = [...indexes.keys()].every((name) => name.startsWith('__') || names.includes(name));
-    this.histories = names.map((name) => [name, new History(run, indexes.get(name) ?? 0)]);
+    const all = [...new Set(run.partitions.map(({ name }) => name))];
+    const names = shownPartitions(all, selected, this.brokers.length);
+    this.showsAll = all.every((name) => name.startsWith('__') || names.includes(name));
+    this.histories = names.map((name) => [name, new History(run, run.partitionNamed(name)?.index ?? 0)]);
   }
 
   /** @param {import('./pace.js').Pace} pace */

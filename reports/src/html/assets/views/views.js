@@ -69,7 +69,7 @@ export class SubjectPicture {
 
   /** @param {import('../older.js').Run} run @param {string} partition */
   use(run, partition) {
-    const [index, painters] = [run.partitions.map(({ name }) => name).lastIndexOf(partition), new Map()];
+    const [index, painters] = [run.partitionNamed(partition)?.index ?? -1, new Map()];
     this.painter = (name) => {
       if (!painters.has(name)) painters.set(name, index < 0 ? null : VIEWS[name]?.prepare(run, index));
       return painters.get(name);
