@@ -76,6 +76,8 @@ pub(crate) struct Replica {
     pub(crate) is_lossy: bool,
     /// A reassignment has removed it, so its next log may be a new one.
     pub(crate) is_removed: bool,
+    /// Its writes wait for the syncs at the end of its move to another directory.
+    pub(crate) is_frozen: bool,
     /// Its own cleaner has removed records because of newer ones below this offset.
     pub(crate) cleaned: Offset,
     /// It skipped the records below this offset, because its leader had deleted them.
@@ -111,6 +113,7 @@ impl Replica {
             is_end_known: false,
             is_lossy: false,
             is_removed: false,
+            is_frozen: false,
             cleaned: Offset::ZERO,
             copied_from: Offset::ZERO,
             verified_to: Offset::ZERO,
@@ -166,7 +169,7 @@ impl Replica {
 
     pub(crate) fn load(&mut self, at: SimTime, fact: &LogLoaded, is_first: bool) {
         self.branch(at, fact.log_end);
-        (self.is_end_known, self.is_lossy, self.is_removed) = (true, false, false);
+        (self.is_end_known, self.is_lossy, self.is_removed, self.is_frozen) = (true, false, false, false);
         // The process may have ended before it executed a truncation. An offset and its epoch identify all records below them.
         let untruncated = std::mem::take(&mut self.untruncated);
         if fact.last_epoch.is_some() && fact.last_epoch == untruncated.epoch_at(fact.log_end + -1) {

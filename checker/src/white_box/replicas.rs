@@ -89,6 +89,10 @@ impl WhiteBox {
                 self.reassignments.replica_removed(source, out, fact);
                 partitions.get(fact.partition).replica_removed(source);
             }
+            Observation::ReplicaFrozen(fact) => partitions.get(fact.partition).set_frozen(node, true),
+            Observation::ReplicaPlaced(fact) if fact.has_moved => {
+                partitions.get(fact.partition).set_frozen(node, false)
+            }
             Observation::ReplicaOffline(fact) => partitions.get(fact.partition).node_down(node, at),
             Observation::ReplicaDamaged(fact) => {
                 self.eligible.node_started(node, false);

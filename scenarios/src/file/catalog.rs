@@ -299,6 +299,7 @@ const CATALOG: &[(&str, &str)] = embedded![
     "regressions/static-leader-misses-partitions",
     "regressions/static-member-forgets-revocation",
     "regressions/static-member-restarts",
+    "regressions/syncs-hang-at-end-of-move",
     "regressions/throttle-outlasts-its-end",
     "regressions/throttled-follower-blocks-commits",
     "regressions/transaction-retry-after-deletion",

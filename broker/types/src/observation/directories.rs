@@ -20,6 +20,18 @@ impl fmt::Display for ReplicaPlaced {
     }
 }
 
+/// The writes of a replica wait until its move to another directory is durable.
+#[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
+pub struct ReplicaFrozen {
+    pub partition: TopicIdPartition,
+}
+
+impl fmt::Display for ReplicaFrozen {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("holds its writes until its move to another log directory is durable")
+    }
+}
+
 /// A replica neither leads nor follows until its broker restarts.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 pub struct ReplicaOffline {

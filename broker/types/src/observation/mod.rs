@@ -24,7 +24,7 @@ pub use coordinator::{
     CoordinatorKind, CoordinatorLoaded, CoordinatorUnloaded, GroupChanged, GroupDeleting, GroupState, MemberChanged,
     MemberGone, MemberLeaving, OffsetCommitted, TransactionChanged, TransactionMarker, TransactionState,
 };
-pub use directories::{DirectoryOffline, ReplicaDamaged, ReplicaOffline, ReplicaPlaced};
+pub use directories::{DirectoryOffline, ReplicaDamaged, ReplicaFrozen, ReplicaOffline, ReplicaPlaced};
 pub use log::{
     Appended, Cleaned, Decided, Expired, HighWatermark, LogDirFailed, LogLoaded, LogStart, SegmentsDeleted,
     SnapshotLoaded, SnapshotWritten, Truncated,
@@ -283,6 +283,8 @@ observations! {
         Info LogRebuilt,
         /// The leader has handed out records to a share group, or taken them back.
         Debug ShareChanged,
+        /// A move to another log directory lacks only its last syncs. [`ReplicaPlaced`] follows, unless a directory fails.
+        Debug ReplicaFrozen,
     }
     more_of_node {
         /// A share group has a new epoch.

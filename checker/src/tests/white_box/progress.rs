@@ -3,6 +3,7 @@
 use super::*;
 use crate::evidence::conditions::Conditions;
 use ReplicaRole::{Follower, Leader};
+use broker_types::observation::{ReplicaFrozen, ReplicaPlaced};
 
 /// A cluster of brokers 1 to 3 and controllers 101 to 103. Broker 1 leads a partition, and all brokers are in its ISR.
 pub(super) struct Cluster(pub(super) WhiteBox);
@@ -109,6 +110,25 @@ fn a_disk_must_sync_if_acknowledgements_need_it() {
     let mut ctx = ctx();
     ctx.defaults.flush_before_ack = true;
     assert!(may_take(ctx, 1000, &Conditions { without_syncs: some(&[1]), ..Conditions::default() }));
+}
+
+#[test]
+fn a_replica_needs_syncs_only_at_the_end_of_its_move() {
+    let late = |facts: &[&Observation], without_syncs: &[i32], seconds: u64| {
+        let mut cluster = Cluster::new(ctx());
+        facts.iter().for_each(|fact| cluster.says(5, 3, (*fact).clone()));
+        cluster.conditions(10, &Conditions { without_syncs: some(without_syncs), ..Conditions::default() });
+        cluster.says(20, 1, appended(data(), 0, 0, 20, Leader));
+        cluster.says(20 + seconds, 1, appended(data(), 1, 0, 21, Leader));
+        cluster.fired().contains(&"commit-progress".to_owned())
+    };
+    let frozen = ReplicaFrozen { partition: data() }.into();
+    assert!(!late(&[&frozen], &[3], 30));
+    assert!(late(&[&frozen], &[3], 31), "it must leave the ISR");
+    assert!(late(&[&frozen], &[2], 6), "its own syncs work");
+    assert!(late(&[&frozen, &ReplicaPlaced { partition: data(), directory: 2, has_moved: true }.into()], &[3], 6));
+    assert!(late(&[&frozen, &loaded(0)], &[3], 6));
+    assert!(late(&[&ReplicaFrozen { partition: partition(2) }.into()], &[3], 6));
 }
 
 #[test]

@@ -83,6 +83,13 @@ impl ReplicaSet {
         }
     }
 
+    /// The replica of `node` begins or ends the last step of its move to another directory.
+    pub(crate) fn set_frozen(&mut self, node: NodeId, is_frozen: bool) {
+        if let Some(replica) = self.lineage.find_mut(node) {
+            replica.is_frozen = is_frozen;
+        }
+    }
+
     /// Whether `node` follows `leader` in the registered epoch.
     fn follows(&self, node: NodeId, leader: NodeId) -> bool {
         let is_it = |one: &Replica| one.node == node && one.following == Some((leader, self.progress.leader_epoch));
@@ -100,7 +107,10 @@ impl ReplicaSet {
         }
         // A follower that is cut off from the controllers keeps fetching from its former leader, or in a former epoch.
         let follows = |node: NodeId| node == leader || self.follows(node, leader);
-        let can_follow = |node: NodeId| follows(node) || around.gets_metadata(ctx, node);
+        let is_frozen = |node: NodeId| self.lineage.find(node).is_some_and(|replica| replica.is_frozen);
+        let can_follow = |node: NodeId| {
+            (follows(node) || around.gets_metadata(ctx, node)) && around.conditions().can_write(node, is_frozen(node))
+        };
         let usual = around.patience(ctx, ctx.strictest_rules(self.id, leader), leader, isr, replicas, can_follow)?;
         // The controller stopped before they had fetched the registration. Its successor has as long as for a silent broker.
         let lacks_controller = around.may_elect() || isr.iter().any(|node| around.is_searching(*node));

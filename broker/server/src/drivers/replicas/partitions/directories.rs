@@ -6,7 +6,7 @@ use crate::drivers::replicas::hosted::{CleaningState, Frozen};
 use crate::log_dirs::number;
 use crate::storage::{CopiedFiles, LogCopy};
 use broker_core::partition::Input;
-use broker_types::observation::{ReplicaOffline, ReplicaPlaced};
+use broker_types::observation::{ReplicaFrozen, ReplicaOffline, ReplicaPlaced};
 use broker_types::planted::{Bug, planted};
 use broker_types::{DirectoryId, TopicIdPartition, TopicPartition};
 use std::path::PathBuf;
@@ -100,6 +100,7 @@ impl Partitions {
         let hosted = self.hosted.get_mut(&partition).expect("it is being copied");
         hosted.frozen = Some(Frozen { to: copying.to, inputs: Vec::new() });
         self.files.switch(partition, hosted, copying, copy);
+        self.node.observe(ReplicaFrozen { partition }.into());
     }
 
     /// Continues a frozen log in its copy.
