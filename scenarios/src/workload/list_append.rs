@@ -14,8 +14,8 @@ use std::time::Duration;
 /// How long one read waits for records.
 const READ: Duration = Duration::from_millis(20);
 
-/// Runs client `number` of a workload, from 0.
-pub(super) fn run(env: SharedEnv, scene: Scene, workload: ListAppend, number: u32) -> Task {
+/// Runs client `number`, from 0, with the transactional id `id`.
+pub(super) fn run(env: SharedEnv, scene: Scene, workload: ListAppend, id: String, number: u32) -> Task {
     Box::pin(async move {
         let name = format!("appender-{}", number + 1);
         let client = transactional::client(&env, &scene, &name);
@@ -24,7 +24,7 @@ pub(super) fn run(env: SharedEnv, scene: Scene, workload: ListAppend, number: u3
             let Some(found) = Output::find(&client, topic).await else { return };
             topics.push(found);
         }
-        let id = format!("{}-{}", workload.transactional_id, number + 1).as_str().into();
+        let id = id.as_str().into();
         let (timeout, version) = (workload.timeout.0, workload.transaction_version);
         let producers =
             Producers { env: &env, scene: &scene, client: &client, id, timeout, version, worked_at: 0.into() };

@@ -185,6 +185,13 @@ pub(crate) fn add_hosts(world: &World, scenario: &Scenario, custom: &[CustomClie
 /// The clients of the scenario, with unique names.
 pub(crate) fn clients(scenario: &Scenario, scene: &Scene) -> Vec<(String, ClientMain)> {
     let mut clients: Vec<(&str, ClientMain)> = Vec::new();
+    // The numbers go on from one workload to the next. Otherwise their producers would fence each other, or share accounts.
+    let (mut banks, mut appenders, mut accounts, mut producers) = (0, 0, 0, BTreeMap::<String, u32>::new());
+    let mut next_id = |prefix: &str| {
+        let count = producers.entry(prefix.to_owned()).or_default();
+        *count += 1;
+        format!("{prefix}-{count}")
+    };
     for workload in &scenario.workloads {
         match workload.clone() {
             Workload::Produce(workload) => clients.extend((0..workload.clients).map(|number| {
@@ -192,14 +199,17 @@ pub(crate) fn clients(scenario: &Scenario, scene: &Scene) -> Vec<(String, Client
                 let main = move |env, scene| produce::produce(env, scene, workload.clone(), number);
                 ("producer", Box::new(main) as ClientMain)
             })),
-            Workload::Transfer(workload) => clients.extend((0..workload.clients).map(|number| {
-                let workload = workload.clone();
-                let main = move |env, scene| transfer::run(env, scene, workload.clone(), number);
+            Workload::Transfer(workload) => clients.extend((0..workload.clients).map(|_| {
+                let (workload, id, number, first) =
+                    (workload.clone(), next_id(&workload.transactional_id), banks, accounts);
+                (banks, accounts) = (banks + 1, accounts + u64::from(workload.accounts));
+                let main = move |env, scene| transfer::run(env, scene, workload.clone(), id.clone(), number, first);
                 ("bank", Box::new(main) as ClientMain)
             })),
-            Workload::ListAppend(workload) => clients.extend((0..workload.clients).map(|number| {
-                let workload = workload.clone();
-                let main = move |env, scene| list_append::run(env, scene, workload.clone(), number);
+            Workload::ListAppend(workload) => clients.extend((0..workload.clients).map(|_| {
+                let (workload, id, number) = (workload.clone(), next_id(&workload.transactional_id), appenders);
+                appenders += 1;
+                let main = move |env, scene| list_append::run(env, scene, workload.clone(), id.clone(), number);
                 ("appender", Box::new(main) as ClientMain)
             })),
             Workload::Query(workload) => clients.extend((0..workload.clients).map(|_| {
@@ -238,16 +248,13 @@ pub(crate) fn clients(scenario: &Scenario, scene: &Scene) -> Vec<(String, Client
             })),
         }
     }
-    let mut producers: BTreeMap<usize, u32> = BTreeMap::new();
     let is_controlled = scene.shared.desk(|desk| !desk.ports.is_empty());
     for (index, order) in planned_with(scenario, if is_controlled { JOINING_BY_HAND } else { 0 }) {
         let Some((_, group)) = scenario.workloads[index].membership() else { continue };
         let number = scene.shared.members.add(&group.group, order);
         let main: ClientMain = match scenario.workloads[index].clone() {
             Workload::Transform(workload) => {
-                let producer = producers.entry(index).or_default();
-                *producer += 1;
-                let id = format!("{}-{producer}", workload.transactional_id);
+                let id = next_id(&workload.transactional_id);
                 Box::new(move |env, scene| transform::run(env, scene, workload.clone(), id.clone(), number))
             }
             Workload::Consume(workload) => {

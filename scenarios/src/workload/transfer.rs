@@ -17,18 +17,17 @@ use std::collections::BTreeMap;
 /// The most tokens in one transfer.
 const MOST: i64 = 20;
 
-/// Runs client `number` of a workload, from 0.
-pub(super) fn run(env: SharedEnv, scene: Scene, workload: Transfer, number: u32) -> Task {
+/// Runs client `number`, from 0, with the transactional id `id` and the accounts from `first`.
+pub(super) fn run(env: SharedEnv, scene: Scene, workload: Transfer, id: String, number: u32, first: u64) -> Task {
     Box::pin(async move {
         let name = format!("bank-{}", number + 1);
         let client = transactional::client(&env, &scene, &name);
         let Some(topic) = Output::find(&client, &workload.topic).await else { return };
-        let id = format!("{}-{}", workload.transactional_id, number + 1).as_str().into();
+        let id = id.as_str().into();
         let (timeout, version) = (workload.timeout.0, workload.transaction_version);
         let producers =
             Producers { env: &env, scene: &scene, client: &client, id, timeout, version, worked_at: 0.into() };
         let mut rng = env.entropy(&format!("workload/{name}"));
-        let first = u64::from(number) * u64::from(workload.accounts);
         let accounts = first..first + u64::from(workload.accounts);
         let interval = workload.rate.interval() * workload.clients.max(1);
         let mut stop = scene.stop.clone();

@@ -8,3 +8,4 @@ mod moves;
 mod phases;
 mod request_faults;
 mod throttles;
+mod workloads;
