@@ -69,6 +69,7 @@ export class Run {
   kindOf(event: number): string;
   partition(event: number): number;
   partitionList(event: number, field: string): number[];
+  partitionNamed(name: string): Run['partitions'][number] | undefined;
 }
 export interface Segment {
   parts: Log['parts'];
