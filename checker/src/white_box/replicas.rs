@@ -91,7 +91,7 @@ impl WhiteBox {
             }
             Observation::ReplicaFrozen(fact) => partitions.get(fact.partition).set_frozen(node, true),
             Observation::ReplicaPlaced(fact) if fact.has_moved => {
-                partitions.get(fact.partition).set_frozen(node, false)
+                partitions.get(fact.partition).set_frozen(node, false);
             }
             Observation::ReplicaOffline(fact) => partitions.get(fact.partition).node_down(node, at),
             Observation::ReplicaDamaged(fact) => {
