@@ -114,6 +114,7 @@ def apache_checks(folder, is_sample):
         for sentence, *command in [
             ("has 2 of 3 partitions", "java", "-cp", f"{KAFKA_LIBS}/*", FINDINGS / "StaticLeader.java"),
             ("which another member owns", sys.executable, FINDINGS / "removed_member.py"),
+            ("was reported as delivered", sys.executable, FINDINGS / "first_batch.py"),
         ]:
             TALLY.check(f"{command[-1].name} shows its finding", program_shows, folder, sentence, *command)
         for scenario in PASSING:
