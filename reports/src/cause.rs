@@ -95,7 +95,8 @@ pub fn life_of(timeline: &Timeline, subject: &Subject) -> Option<Vec<Step>> {
     Some(life(timeline, partition, offset))
 }
 
-/// Like [`life_of`], but the record of the first violation is in the topic that had its name at that time.
+/// Like [`life_of`], but handles a name that several topics had. For the subject of the first violation, it uses the topic
+/// that existed at the time of that violation.
 #[must_use]
 pub fn life_in(report: &RunReport, subject: &Subject) -> Option<Vec<Step>> {
     let violation = first(report).filter(|first| first.subject.as_ref() == Some(subject));

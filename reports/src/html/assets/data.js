@@ -51,7 +51,7 @@ class Run {
     return index;
   }
 
-  /** Of partitions with the same name, that of the shown topic, or else the last one. */
+  /** Finds a partition. If several topics had its name, prefers the shown topic, and then the last one. */
   partitionNamed(name) {
     const named = this.partitions.filter((one) => one.name === name);
     return named.find(({ topic }) => this.topic_ids[topic] === this.shown_topic) ?? named.at(-1);
