@@ -1,6 +1,7 @@
 """Shows that a refused first batch is lost. KAFKA_BOOTSTRAP_SERVERS names a single broker.
 
-A proxy changes the topic's name in the first Produce request, so that the broker does not know the partition yet.
+A proxy directs the Produce requests to a topic that is created after the first of them. It delays the refusal until the second
+request is sent.
 """
 
 import contextlib
@@ -12,12 +13,14 @@ import time
 from collections.abc import Callable
 
 from confluent_kafka import Consumer, Producer, TopicPartition
+from confluent_kafka.admin import AdminClient
+from confluent_kafka.cimpl import NewTopic
 
 BROKER = os.environ["KAFKA_BOOTSTRAP_SERVERS"]
 HOST, PORT = BROKER.split(":")
 proxy = socket.create_server(("127.0.0.1", 0))
 PROXY_PORT: int = proxy.getsockname()[1]
-first_sent, second_sent = threading.Event(), threading.Event()
+first_refused, second_sent = threading.Event(), threading.Event()
 
 
 def address(host: str, port: int) -> bytes:
@@ -27,16 +30,14 @@ def address(host: str, port: int) -> bytes:
 def request(frame: bytes) -> bytes:
     if b"record-2" in frame:
         second_sent.set()
-    if b"record-1" in frame and not first_sent.is_set():
-        first_sent.set()
-        return frame.replace(b"orders", b"absent")
-    return frame
+    return frame.replace(b"orders", b"recent") if b"record-" in frame else frame
 
 
 def response(frame: bytes) -> bytes:
-    if b"absent" in frame:
-        second_sent.wait(5)
-    return frame.replace(b"absent", b"orders").replace(address(HOST, int(PORT)), address("127.0.0.1", PROXY_PORT))
+    if b"recent" in frame:
+        first_refused.set()
+        second_sent.wait(20)
+    return frame.replace(b"recent", b"orders").replace(address(HOST, int(PORT)), address("127.0.0.1", PROXY_PORT))
 
 
 def forward(source: socket.socket, target: socket.socket, change: Callable[[bytes], bytes]) -> None:
@@ -58,12 +59,17 @@ producer = Producer({"bootstrap.servers": f"127.0.0.1:{PROXY_PORT}", "enable.ide
 producer.list_topics("orders", 20)
 time.sleep(3)
 errors: dict[bytes | None, object] = {}
+admin = AdminClient({"bootstrap.servers": BROKER})
 for value in b"record-1", b"record-2":
     producer.produce("orders", value, partition=0, on_delivery=lambda error, sent: errors.update({sent.value(): error}))
-    first_sent.wait(20)
+    if value == b"record-1" and first_refused.wait(20):
+        admin.create_topics([NewTopic("recent", 1, 1)])["recent"].result()
+        time.sleep(3)
 producer.flush(20)
 consumer = Consumer({"bootstrap.servers": BROKER, "group.id": "reader", "enable.auto.commit": False})
-consumer.assign([TopicPartition("orders", 0, 0)])
+consumer.assign([TopicPartition("recent", 0, 0)])
 stored = [message.value() for message in consumer.consume(2, 5)]
 if lost := [sent for sent, error in errors.items() if error is None and sent not in stored]:
     sys.exit(f"{lost} was reported as delivered, but the log has {stored}")
+if stored != [b"record-1", b"record-2"]:
+    sys.exit(f"the log has {stored}, and the producer reported {errors}")
