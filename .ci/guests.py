@@ -144,6 +144,13 @@ def faulty_programs(programs):
         yield f"copier.py: {habits}", [*FIELD, promise], [sys.executable, HERE / "copier.py", *habits.split()], phrase
 
 
+def keeps_first_batch(folder):
+    findings = ROOT / "docs" / "findings"
+    command = [sys.executable, findings / "first_batch.py"]
+    code, report, _ = trial(folder, "run", findings / "one-broker.toml", "--seed", 1, "--no-files", "--", *command)
+    expect(code == 0, report["verdict"], report["reasons"], report["violations"])
+
+
 def guest_checks(folder, is_sample):
     programs = build(folder)
     seeds, times = (1, 1) if is_sample else (20, 3)
@@ -154,6 +161,7 @@ def guest_checks(folder, is_sample):
         command, options = [*programs["Java"][1][:-1], "StoredBilling"], ["--instances", 2, "--tls", "--user", "billing:secret"]
         TALLY.check("two instances of Kafka Streams with RocksDB and TLS: 4 of 4 seeds repeat on a busy machine",
                     repeats, folder, "exactly-once", command, 4, options)
+    TALLY.check("no batch of librdkafka overtakes its refused first one", keeps_first_batch, folder)
     TALLY.check("a user without root gets the same run", without_root, folder)
     TALLY.check("no guest outlives a trial that is killed", ends_with_trial, folder)
     for name, arguments, command, phrase in faulty_programs(programs):

@@ -1,6 +1,8 @@
 //! Single requests to a real node, and its responses.
 #![allow(clippy::disallowed_methods, clippy::disallowed_types)] // The real world is the point.
 
+#[path = "requests/first_batches.rs"]
+mod first_batches;
 mod ports;
 
 use broker_core::metadata::{Support, TOPIC_KEYS, Values};
@@ -128,18 +130,21 @@ impl Node {
         body.topics[0].topic_id
     }
 
-    /// Produces a batch with acks=all. Repeats the request until the partition has a leader.
-    fn produce(&mut self, topic: &str, batch: &RecordBatch) -> produce_response::PartitionProduceResponse {
+    /// Produces a batch with acks=all.
+    fn produce_once(&mut self, topic: &str, batch: &RecordBatch) -> produce_response::PartitionProduceResponse {
         let partition = produce_request::PartitionProduceData::default().with_records(Some(batch.bytes().clone()));
         let data = produce_request::TopicProduceData::default()
             .with_name(TopicName(text(topic)))
             .with_partition_data(vec![partition]);
         let body = ProduceRequest::default().with_acks(-1).with_timeout_ms(10_000).with_topic_data(vec![data]);
+        let Response::Produce(mut response) = self.ask(PRODUCE_BY_NAME, Request::Produce(body)) else { panic!() };
+        response.responses.remove(0).partition_responses.remove(0)
+    }
+
+    /// Repeats the request until the partition has a leader.
+    fn produce(&mut self, topic: &str, batch: &RecordBatch) -> produce_response::PartitionProduceResponse {
         loop {
-            let Response::Produce(mut response) = self.ask(PRODUCE_BY_NAME, Request::Produce(body.clone())) else {
-                panic!()
-            };
-            let result = response.responses.remove(0).partition_responses.remove(0);
+            let result = self.produce_once(topic, batch);
             if !from_error_code(result.error_code).is_retriable() {
                 return result;
             }

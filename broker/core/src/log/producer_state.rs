@@ -325,7 +325,7 @@ impl ProducerState {
     }
 
     /// The state of a producer as if the appends in flight were in the log.
-    fn entry_after<'a>(
+    pub(crate) fn entry_after<'a>(
         &self,
         producer: ProducerStamp,
         in_flight: impl Iterator<Item = (Offset, &'a BatchSummary)>,

@@ -138,6 +138,9 @@ pub struct Produce {
     pub batch: BatchId,
     /// The header of the batch. `base_offset` is ignored.
     pub summary: BatchSummary,
+    /// The error of the producer's previous batch, if that was refused and will be sent again. This batch gets it too, unless
+    /// the log knows the producer and so can check the order itself.
+    pub error_before: Option<ErrorCode>,
     pub acks: Acks,
     pub origin: AppendOrigin,
     /// For a batch of records that belongs to a transaction.

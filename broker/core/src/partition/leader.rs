@@ -360,6 +360,11 @@ impl Replica {
         }
         check_batch(&produce.summary, produce.origin, &self.topic)?;
         let in_flight = self.in_flight.iter().map(|append| (append.base, &append.summary));
+        if let (Some(error), Some(producer)) = (produce.error_before, produce.summary.producer)
+            && self.log.producers().entry_after(producer, in_flight.clone()).is_none()
+        {
+            return Err(error);
+        }
         self.log.producers().check(&produce.summary, produce.origin, in_flight)
     }
 

@@ -605,8 +605,17 @@ impl World {
         self.requests.insert((to, request.0), (producer, sequence, attempt));
         let deadline = MonoTime(self.now + 50 * MS);
         let (acks, origin) = (Acks::All, AppendOrigin::Client);
-        let produce =
-            Produce { request, batch, summary, acks, origin, transaction: None, leader_epoch: None, deadline };
+        let produce = Produce {
+            request,
+            batch,
+            summary,
+            error_before: None,
+            acks,
+            origin,
+            transaction: None,
+            leader_epoch: None,
+            deadline,
+        };
         self.step(to, Input::Produce(produce));
     }
 

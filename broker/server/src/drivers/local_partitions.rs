@@ -69,6 +69,7 @@ impl LocalPartitions {
     ) -> Result<Offset, ErrorCode> {
         let produce = Produce {
             batches: vec![(partition, batch)],
+            errors_before: BTreeMap::new(),
             acks: Acks::Leader,
             origin,
             transaction: transaction.map(|write| vec![write]),

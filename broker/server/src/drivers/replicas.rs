@@ -466,7 +466,7 @@ impl Replicas {
     // ---- requests
 
     fn produce(&mut self, produce: Produce, max_waiting: Option<i64>, reply: oneshot::Sender<Vec<ProduceResult>>) {
-        let Produce { batches, acks, origin, transaction, leader_epoch, deadline } = produce;
+        let Produce { batches, errors_before, acks, origin, transaction, leader_epoch, deadline } = produce;
         let Some(requests) = self.waiting.add_produce(batches.len(), max_waiting, reply) else { return };
         for (index, (request, (partition, bytes))) in requests.zip(batches).enumerate() {
             let transaction = transaction.as_ref().and_then(|writes| writes.get(index).copied());
@@ -475,8 +475,17 @@ impl Replicas {
                 self.waiting.produced(request, ProduceResult::failed(error));
                 continue;
             };
-            let produce =
-                partition::Produce { request, batch, summary, acks, origin, transaction, leader_epoch, deadline };
+            let produce = partition::Produce {
+                request,
+                batch,
+                summary,
+                error_before: errors_before.get(&partition).copied(),
+                acks,
+                origin,
+                transaction,
+                leader_epoch,
+                deadline,
+            };
             self.drive(partition, Input::Produce(produce));
         }
     }

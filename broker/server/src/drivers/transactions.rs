@@ -25,6 +25,7 @@ use broker_wire::records::control::ControlRecord;
 use broker_wire::records::transactions::TransactionRecord;
 use broker_wire::{Request, Response};
 use bytes::Bytes;
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use tokio::sync::mpsc;
@@ -142,6 +143,7 @@ async fn write_marker(node: &Node, marker: &TxnMarker) -> Vec<ErrorCode> {
     let count = batches.len();
     let produce = Produce {
         batches,
+        errors_before: BTreeMap::new(),
         acks: Acks::All,
         origin: AppendOrigin::Marker { version: marker.transaction_version },
         transaction: None,

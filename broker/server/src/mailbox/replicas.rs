@@ -17,6 +17,7 @@ use broker_types::{
 };
 use broker_wire::messages::StrBytes;
 use broker_wire::record_batch::RecordBatch;
+use std::collections::BTreeMap;
 use tokio::sync::{mpsc, oneshot};
 
 /// The largest number of queued messages; senders wait beyond it.
@@ -105,6 +106,8 @@ pub(crate) async fn ask<T>(
 /// Batches to append, at most one for each partition.
 pub(crate) struct Produce {
     pub(crate) batches: Vec<(TopicIdPartition, RecordBatch)>,
+    /// See [`broker_core::partition::Produce::error_before`].
+    pub(crate) errors_before: BTreeMap<TopicIdPartition, ErrorCode>,
     pub(crate) acks: Acks,
     pub(crate) origin: AppendOrigin,
     /// For each batch, if they belong to a transaction.

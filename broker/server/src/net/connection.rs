@@ -121,7 +121,7 @@ async fn converse(node: &Arc<Node>, entrance: &Entrance, connection: Connection)
     let mut peer = Box::pin(async { current(gate).admit(&*node.env, &users, connection, max).await }).await?;
     let mut caller = login::caller(node, &peer.session, address);
     let mut outbound = VecDeque::new();
-    let link = requests::Link::new();
+    let link = requests::Link::default();
     let mut idle = Idle::new(node);
     let mut gate = gate.clone();
     while let Some((frame, charge)) =

@@ -1,5 +1,6 @@
 //! What every handler knows about its request: where it arrived, who sent it, what that principal may do, and its quotas.
 
+use super::refused_batches::RefusedBatches;
 use crate::node::{Node, Via};
 use crate::security::Caller;
 use broker_core::authorizer::{Operation, Resource, Rights, Subject};
@@ -30,8 +31,13 @@ pub(crate) struct Context<'a> {
     has_logged: AtomicBool,
 }
 
-/// Lives as long as a connection. Its first request for a share session sets it.
-pub(crate) type Link = OnceLock<(broker_core::share::leader::ConnectionId, tokio::sync::oneshot::Sender<()>)>;
+/// Lives as long as a connection.
+#[derive(Default)]
+pub(crate) struct Link {
+    /// The first request for a share session sets it.
+    pub(super) shares: OnceLock<(broker_core::share::leader::ConnectionId, tokio::sync::oneshot::Sender<()>)>,
+    pub(super) refused: RefusedBatches,
+}
 
 /// What a request costs, and how long its connection must rest for that.
 #[derive(Default)]

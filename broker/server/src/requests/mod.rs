@@ -17,6 +17,7 @@ mod quorum;
 mod quotas;
 mod reassignments;
 mod refusals;
+mod refused_batches;
 mod rights;
 mod shares;
 mod streams;

@@ -1,5 +1,6 @@
 //! Produce. Checks the batches, and changes them where the topic's configuration demands it.
 
+use super::refused_batches::Numbered;
 use super::{Context, Reply, ask_replicas, frame, max_wait, resolve, throttle_time, transactional_produce};
 use crate::admission::Hold;
 use crate::batch_rules::{DECOMPRESSED_MAX_BYTES, Invalid};
@@ -15,6 +16,7 @@ use broker_wire::messages::produce_response::{self, BatchIndexAndErrorMessage, P
 use broker_wire::messages::{ProduceRequest, ProduceResponse, StrBytes};
 use broker_wire::record_batch::{BatchHeader, RecordBatch, TimestampType};
 use bytes::Bytes;
+use std::collections::BTreeMap;
 
 pub(super) async fn produce(cx: &Context<'_>, mut body: ProduceRequest, hold: Hold) -> Reply {
     let (node, header) = (cx.node, cx.header);
@@ -39,6 +41,8 @@ pub(super) async fn produce(cx: &Context<'_>, mut body: ProduceRequest, hold: Ho
     let mut batches: Vec<(TopicIdPartition, RecordBatch)> = Vec::new();
     // For each partition of the request, in order: the index of its batch in `batches`, or why it is refused.
     let mut indexes: Vec<Result<usize, Invalid>> = Vec::new();
+    // The batches of idempotent producers, each with its position in `indexes`.
+    let mut numbered: Vec<(usize, Numbered)> = Vec::new();
     {
         // A copy, not a borrow: decompressing records takes long and would block the next metadata update.
         let image = node.image();
@@ -59,6 +63,8 @@ pub(super) async fn produce(cx: &Context<'_>, mut body: ProduceRequest, hold: Ho
             topic.name = to_topic_name(&name);
             for partition in &mut topic.partition_data {
                 let records = partition.records.take();
+                let batch = records.as_ref().and_then(|records| Numbered::of(id, &name, partition.index, records));
+                numbered.extend(batch.map(|batch| (indexes.len(), batch)));
                 indexes.push(topic_id.map_err(Invalid::from).and_then(|topic| {
                     let batch = single_batch(records)?;
                     let batch = match &rules {
@@ -78,7 +84,14 @@ pub(super) async fn produce(cx: &Context<'_>, mut body: ProduceRequest, hold: Ho
     } else {
         let count = batches.len();
         let origin = AppendOrigin::Client;
-        let produce = Produce { batches, acks, origin, transaction: None, leader_epoch: None, deadline };
+        let mut errors_before = BTreeMap::new();
+        for (at, batch) in &numbered {
+            if let (Ok(index), Some(error)) = (&indexes[*at], cx.link.and_then(|link| link.refused.error_before(batch)))
+            {
+                errors_before.insert(batches[*index].0, error);
+            }
+        }
+        let produce = Produce { batches, errors_before, acks, origin, transaction: None, leader_epoch: None, deadline };
         let results = match transactional_id.filter(|_| is_transactional) {
             // Boxed, because most connections never need it.
             Some(id) => Box::pin(transactional_produce::append(node, header.api_version, &id, produce, hold)).await,
@@ -90,6 +103,11 @@ pub(super) async fn produce(cx: &Context<'_>, mut body: ProduceRequest, hold: Ho
         Ok(index) => results[*index],
         Err(invalid) => failed(invalid.error),
     };
+    if let Some(link) = cx.link {
+        for (at, batch) in numbered {
+            link.refused.answered(batch, result(&indexes[at]).error);
+        }
+    }
     if acks == Acks::None {
         // The client reads no response. Closing the connection is the only way to report an error.
         throttle_time(cx, 0);

@@ -67,7 +67,7 @@ pub(super) async fn fetch(cx: &Context<'_>, request: Request) -> Option<Response
 
 /// Identifies the connection of a request, and has its end reported.
 fn connection(cx: &Context<'_>) -> Option<ConnectionId> {
-    let (id, _) = cx.link?.get_or_init(|| {
+    let (id, _) = cx.link?.shares.get_or_init(|| {
         let id = ConnectionId(cx.node.share_connections.fetch_add(1, Ordering::Relaxed));
         let (shares, (open, closed)) = (cx.node.shares.clone(), oneshot::channel());
         cx.node.env.go("share-connection", async move {

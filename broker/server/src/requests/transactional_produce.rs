@@ -24,9 +24,17 @@ pub(super) async fn append(
 ) -> Result<Vec<ProduceResult>, ErrorCode> {
     let adds = version >= ADDS_PARTITIONS;
     let write = TransactionalWrite { has_own_epoch: adds, verified: None };
-    let Produce { batches, acks, origin, leader_epoch, deadline, .. } = produce;
+    let Produce { batches, errors_before, acks, origin, leader_epoch, deadline, .. } = produce;
     let send = |batches: Vec<_>, transaction, hold| {
-        let produce = Produce { batches, acks, origin, transaction: Some(transaction), leader_epoch, deadline };
+        let produce = Produce {
+            batches,
+            errors_before: errors_before.clone(),
+            acks,
+            origin,
+            transaction: Some(transaction),
+            leader_epoch,
+            deadline,
+        };
         ask_replicas(node, |reply| ReplicaMessage::Produce { produce, reply, hold })
     };
     let mut results = send(batches.clone(), vec![write; batches.len()], Some(hold)).await?;

@@ -37,6 +37,7 @@ impl Lab {
             request: RequestId(self.next),
             batch: BatchId(self.next),
             summary,
+            error_before: None,
             acks: Acks::Leader,
             origin,
             transaction: write,
@@ -156,7 +157,17 @@ fn only_an_abort_with_records_is_indexed_with_its_first_offset() {
         };
         let (request, batch) = (RequestId(1000 + lab.next), BatchId(1000 + lab.next));
         let (acks, deadline) = (Acks::Leader, MonoTime::NEVER);
-        let produce = Produce { request, batch, summary, acks, origin, transaction, leader_epoch: None, deadline };
+        let produce = Produce {
+            request,
+            batch,
+            summary,
+            error_before: None,
+            acks,
+            origin,
+            transaction,
+            leader_epoch: None,
+            deadline,
+        };
         aborts.extend(lab.step(Input::Produce(produce)).into_iter().filter_map(|output| match output {
             Output::Append { aborted, .. } => {
                 Some(aborted.map(|one| (one.first.0, one.marker.0, one.last_stable_offset.0)))
