@@ -1,7 +1,7 @@
 //! Any response that a client got: its error codes, and what it had to wait for.
 
 use super::history::SimTime;
-use broker_types::{ErrorCode, GroupId, MemberId, Offset, TopicIdPartition};
+use broker_types::{ErrorCode, GroupId, MemberId, Offset, ProducerStamp, TopicId, TopicIdPartition, TopicName};
 use std::time::Duration;
 
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -14,6 +14,8 @@ pub struct Reply {
     pub is_answered: bool,
     /// Each result in the response, also those without an error.
     pub results: Vec<(About, ErrorCode)>,
+    /// The batches of idempotent producers, each with the index of its result.
+    pub batches: Vec<(usize, NumberedBatch)>,
     /// The client keeps to the protocol, so its request was valid.
     pub is_valid: bool,
     pub work: Work,
@@ -21,6 +23,16 @@ pub struct Reply {
     pub bytes: u64,
     /// How long the request lets the broker wait.
     pub timeout: Option<Duration>,
+}
+
+/// A batch in a Produce request.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub struct NumberedBatch {
+    /// As in the request, because the topic may not exist yet. One of the two can be empty.
+    pub topic: (TopicId, TopicName),
+    pub partition: i32,
+    pub producer: ProducerStamp,
+    pub last_sequence: i32,
 }
 
 /// The subject of one result.

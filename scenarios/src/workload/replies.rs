@@ -3,11 +3,13 @@
 use super::Scene;
 use broker_client::Limits;
 use broker_types::{ErrorCode, GroupId, MemberId, NodeId, Offset, TopicIdPartition};
-use broker_wire::messages::convert::{from_error_code, from_uuid};
+use broker_wire::messages::ProduceResponse;
+use broker_wire::messages::convert::{from_error_code, from_topic_name, from_uuid};
+use broker_wire::messages::produce_request::TopicProduceData;
 use broker_wire::record_batch::BatchHeader;
 use broker_wire::{Request, Response};
-use checker::{About, Reply, SimTime, Work};
-use std::collections::BTreeMap;
+use checker::{About, NumberedBatch, Reply, SimTime, Work};
+use std::collections::{BTreeMap, VecDeque};
 use std::sync::Mutex;
 
 /// The hosts of the workloads that only produce and consume. Other clients make mistakes, or guess at the state of the cluster.
@@ -23,6 +25,7 @@ pub(super) struct Replies {
 pub(super) struct Expected {
     reply: Reply,
     about: About,
+    batches: VecDeque<NumberedBatch>,
     is_read_committed: bool,
 }
 
@@ -35,6 +38,7 @@ impl Expected {
             api: request.api_key().name(),
             began: scene.now(),
             results: Vec::new(),
+            batches: Vec::new(),
             is_answered: true,
             is_valid: scene
                 .recorder
@@ -48,6 +52,7 @@ impl Expected {
         Expected {
             reply,
             about,
+            batches: topics.iter().flat_map(numbered_batches).collect(),
             is_read_committed: matches!(request, Request::Fetch(body) if body.isolation_level == 1),
         }
     }
@@ -61,7 +66,7 @@ impl Replies {
         expected: Expected,
         response: Option<&Response>,
     ) -> Reply {
-        let Expected { mut reply, about, is_read_committed } = expected;
+        let Expected { mut reply, about, batches, is_read_committed } = expected;
         let before = self.last_answers.lock().expect("a world has one thread").insert(broker, scene.now());
         reply.began = reply.began.max(before.unwrap_or_default());
         let Some(response) = response else {
@@ -70,6 +75,9 @@ impl Replies {
             return Reply { results: vec![(about, ErrorCode::None)], is_answered: false, work, ..reply };
         };
         reply.results = of_partitions(scene, response);
+        if let Response::Produce(body) = response {
+            reply.batches = with_results(batches, body);
+        }
         let mut codes = codes(response);
         codes.dedup();
         reply.results.extend(codes.into_iter().map(|code| (about.clone(), code)));
@@ -90,6 +98,36 @@ impl Replies {
         }
         reply
     }
+}
+
+fn numbered_batches(topic: &TopicProduceData) -> impl Iterator<Item = NumberedBatch> {
+    topic.partition_data.iter().filter_map(|one| {
+        let summary = BatchHeader::parse(one.records.as_ref()?).ok()?.summary();
+        Some(NumberedBatch {
+            producer: summary.producer?,
+            last_sequence: summary.producer?.last_sequence(summary.last_offset_delta)?,
+            topic: (from_uuid(topic.topic_id), from_topic_name(&topic.name)),
+            partition: one.index,
+        })
+    })
+}
+
+/// Adds the index of its result to each batch. A response can have another order than its request.
+fn with_results(mut batches: VecDeque<NumberedBatch>, response: &ProduceResponse) -> Vec<(usize, NumberedBatch)> {
+    let results =
+        response.responses.iter().flat_map(|topic| topic.partition_responses.iter().map(move |one| (topic, one)));
+    let found = results.enumerate().filter_map(|(index, (topic, one))| {
+        let position = batches.iter().position(|NumberedBatch { topic: (id, name), partition, .. }| {
+            let is_topic = if topic.topic_id.is_nil() {
+                name.as_str() == topic.name.as_str()
+            } else {
+                *id == from_uuid(topic.topic_id)
+            };
+            is_topic && *partition == one.index
+        })?;
+        Some((index, batches.remove(position)?))
+    });
+    found.collect()
 }
 
 fn subject_and_work(request: &Request) -> (About, Work) {

@@ -141,7 +141,8 @@ impl Calm {
 
     pub(super) fn check_errors(&mut self, case: Case<'_>, out: &mut Findings) {
         let Case { ctx, call, reply, .. } = case;
-        for (about, code) in reply.results.iter().filter(|(_, code)| !code.is_none()) {
+        let repeated = self.refusals.replied(call.broker, reply);
+        for (index, (about, code)) in reply.results.iter().enumerate().filter(|(_, (_, code))| !code.is_none()) {
             match needs(*code) {
                 Needs::Nothing => continue,
                 Needs::Limit if reply.is_valid => {
@@ -152,7 +153,9 @@ impl Calm {
                 }
                 _ => out.opportunity(ERROR_REASON, 1),
             }
-            let Some(why) = self.contradiction(case, about, *code) else { continue };
+            let Some(why) = self.contradiction(case, about, *code).filter(|_| !repeated.contains(&index)) else {
+                continue;
+            };
             out.find(ERROR_REASON, ctx, None, Some(call.ended), || {
                 let subject = match about {
                     About::Partition(partition) => format!(" for {}", ctx.partition_name(*partition)),

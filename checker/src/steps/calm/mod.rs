@@ -4,6 +4,7 @@
 
 mod errors;
 mod expiry;
+mod refusals;
 mod waits;
 
 use crate::evidence::calls::Call;
@@ -49,6 +50,7 @@ pub(crate) struct Calm {
     /// The brokers that were asked to stop, and are not in their controlled shutdown yet. With the time of their last lost leadership.
     stopping: BTreeMap<NodeId, Option<SimTime>>,
     members: errors::Members,
+    refusals: refusals::Refusals,
     traffic: waits::Traffic,
 }
 

@@ -1,7 +1,7 @@
 //! An undisturbed cluster, and the state of its replicas.
 
 use super::*;
-use crate::{About, Conditions, Pace, Received, Reply, Work};
+use crate::{About, Conditions, NumberedBatch, Pace, Received, Reply, Work};
 use Event::{Gets, Has, Under, Waits};
 use broker_types::ErrorCode;
 use broker_types::observation::{ProducerEntry, ReplicaState};
@@ -12,6 +12,7 @@ fn reply(code: ErrorCode, began: SimTime) -> Received {
         api: "Produce",
         began,
         results,
+        batches: Vec::new(),
         is_valid: true,
         is_answered: true,
         work: Work::Commit,
@@ -106,6 +107,36 @@ fn a_fault_is_a_reason_only_for_the_errors_that_it_can_cause() {
     };
     let codes = [ErrorCode::RequestTimedOut, ErrorCode::KafkaStorageError, ErrorCode::UnknownServerError];
     assert_eq!(codes.map(under_fault), [0, 1, 1]);
+}
+
+#[test]
+fn a_refused_batch_is_a_reason_only_for_the_same_error_of_the_next_batch() {
+    const REFUSED: ErrorCode = ErrorCode::NotLeaderOrFollower;
+    let batch = |&(topic, producer, sequence, code): &(&str, _, i32, ErrorCode)| {
+        let Received::Reply(plain) = reply(code, SimTime(u64::MAX)) else { unreachable!() };
+        let (topic, producer) = ((broker_types::Uuid::ZERO, topic.into()), stamp(producer, 0, Some(sequence)));
+        let batches = vec![(0, NumberedBatch { topic, partition: 0, producer, last_sequence: sequence + 1 })];
+        Gets(1, Received::Reply(Reply { batches, ..plain }))
+    };
+    let violations = |later: &[_]| {
+        let mut story = story();
+        let before_it_leads = story.iter().position(|event| matches!(event, Gets(..))).unwrap();
+        story.insert(before_it_leads, batch(&("orders", 7, 0, REFUSED)));
+        story.extend(later.iter().map(batch));
+        fired(&judge(&story)).join(" ")
+    };
+    assert_eq!(violations(&[("orders", 7, 2, REFUSED), ("orders", 7, 4, REFUSED)]), "");
+    for wrong in [
+        &[("orders", 7, 0, REFUSED)][..],
+        &[("orders", 7, 4, REFUSED)],
+        &[("orders", 8, 2, REFUSED)],
+        &[("others", 7, 2, REFUSED)],
+        &[("orders", 7, 2, ErrorCode::NotEnoughReplicas)],
+        &[("orders", 7, 2, REFUSED), ("orders", 7, 2, REFUSED)],
+        &[("orders", 7, 0, ErrorCode::None), ("orders", 7, 2, REFUSED)],
+    ] {
+        assert_eq!(violations(wrong), "error-reason", "{wrong:?}");
+    }
 }
 
 #[test]
