@@ -1,4 +1,4 @@
-//! The batches that one connection was told to send again.
+//! Remembers which batches got a retriable error on one connection.
 //!
 //! A leader accepts any sequence number from a producer that its log does not know. The batch behind a refused one would then
 //! overtake it, and the refused one could never be appended (KAFKA-14359, KAFKA-15591). So that batch gets the same error
