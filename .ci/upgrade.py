@@ -9,7 +9,7 @@ from confluent_kafka.admin import AdminClient
 from shares import start_at_the_beginning, tool, write
 from testbed import BROKER, TALLY, Process, Processes, expect, run, until
 
-RELEASE = "55cbfc5"
+RELEASE = "7e3fd76"
 ROOT = Path(__file__).resolve().parent.parent
 SECONDS = 90
 
@@ -53,7 +53,6 @@ def upgrade(cluster: Processes) -> str:
 
 
 def new_groups(cluster: Processes) -> None:
-    tool(cluster, "features", "upgrade", "--feature", "share.version=1", "--feature", "streams.version=1")
     start_at_the_beginning(AdminClient({"bootstrap.servers": cluster.bootstrap}), "workers")
     write(cluster, "jobs", [4711])
     printed = tool(cluster, "console-share-consumer", "--topic", "jobs", "--group", "workers", "--max-messages", "1")
@@ -65,6 +64,6 @@ def upgrade_checks(folder: Path) -> None:
     cluster.start()
     try:
         TALLY.check(f"upgrade: a cluster of {RELEASE} loses nothing in a rolling upgrade", upgrade, cluster)
-        TALLY.check("upgrade: kafka-features then turns on share groups", new_groups, cluster)
+        TALLY.check("upgrade: share groups work afterwards", new_groups, cluster)
     finally:
         cluster.kill()

@@ -1,18 +1,23 @@
-"""Lets the broker of a release write the data directories that broker/server/tests/real_world/released.rs expects."""
+"""Lets the broker of a release write the data directories that the tests of broker/server expect."""
 
 import json
+import os
 import signal
 import socket
 import subprocess
+import tempfile
 import time
 from collections.abc import Callable
 from pathlib import Path
 from typing import Any
 
-from confluent_kafka import Consumer, Producer, TopicPartition
+from confluent_kafka import AcknowledgeType, Consumer, Producer, ShareConsumer, TopicPartition
 from confluent_kafka.admin import (
     AclBinding,
     AdminClient,
+    AlterConfigOpType,
+    ConfigEntry,
+    ConfigResource,
     NewTopic,
     ScramCredentialInfo,
     ScramMechanism,
@@ -114,6 +119,46 @@ def fill_secured(servers: str, data: Path) -> None:
     assert len({log.parent for log in data.glob("*/orders-*")}) == 2
 
 
+def fill_tiered(servers: str, data: Path) -> None:
+    """The first records are only in the store. A share group has accepted two, and released the third."""
+    base = {"bootstrap.servers": servers, "log_level": 0}
+    admin, producer = AdminClient(base), Producer(base)
+    kept = {"retention.ms": "-1"}
+    tiered = kept | {"remote.storage.enable": "true", "local.retention.ms": "1", "internal.segment.bytes": "150"}
+    for name, config in [("orders", tiered), ("words", kept), ("counts", kept)]:
+        admin.create_topics([NewTopic(name, 1, 1, config=config)])[name].result()
+    producer.produce("words", key="key", value="word")
+    for value in ("first", "second", "third", "last"):
+        send(producer, value)
+
+    earliest = ConfigEntry("share.auto.offset.reset", "earliest", incremental_operation=AlterConfigOpType.SET)
+    group = ConfigResource("group", "workers", incremental_configs=[earliest])
+    admin.incremental_alter_configs([group])[group].result()
+    with ShareConsumer(base | {"group.id": "workers", "share.acknowledgement.mode": "explicit"}) as worker:
+        worker.subscribe(["orders"])
+        seen: set[bytes] = set()
+        while b"third" not in seen:
+            for message in worker.poll(0.5):
+                is_done = message.offset() < 2
+                worker.acknowledge(message, AcknowledgeType.ACCEPT if is_done else AcknowledgeType.RELEASE)
+                seen.add(message.value())
+            assert not any(worker.commit_sync().values())
+
+    wait_until(lambda: min(int(log.stem) for log in data.glob("broker-1/orders-0/*.log")) >= 3)
+
+
+def fill_streams(servers: str) -> None:
+    """A streams group has committed an offset. Its member is killed, so it stays in the group."""
+    source = Path(__file__).resolve().parent.parent / ".ci/tutorials/Counter.java"
+    java = ["java", "-cp", f"{os.environ['KAFKA_LIBS']}/*", str(source), servers]
+    reader = Consumer({"bootstrap.servers": servers, "log_level": 0, "group.id": "counter"})
+    with tempfile.TemporaryDirectory() as state, subprocess.Popen([*java, state, "streams"]) as counter:
+        try:
+            wait_until(lambda: reader.committed([TopicPartition("words", 0)])[0].offset == 1)
+        finally:
+            counter.kill()
+
+
 def free_port() -> int:
     with socket.create_server(("127.0.0.1", 0)) as listener:
         return int(listener.getsockname()[1])
@@ -155,6 +200,22 @@ def freeze_dev(broker: Path, data: Path, ending: signal.Signals, version: int) -
         (data.parent / "dev.json").write_text(json.dumps(json.loads(ready) | {"data": "data"}))
 
 
+def freeze_tiered(broker: Path, data: Path, ending: signal.Signals) -> None:
+    topics = ["offsets.topic", "transaction.state.log", "share.coordinator.state.topic"]
+    settings = [*(f"{topic}.num.partitions=1" for topic in topics), "log.segment.delete.delay.ms=100"]
+    command = [str(broker), "dev", "--tiered", "--brokers", "1", "--port", "0", "--format", "json", "--dir", data.name]
+    command += [f"--override={setting}" for setting in settings]
+    with subprocess.Popen(command, stdout=subprocess.PIPE, cwd=data.parent) as cluster:
+        try:
+            assert cluster.stdout is not None
+            servers = json.loads(cluster.stdout.readline())["bootstrap_servers"]
+            fill_tiered(servers, data)
+            fill_streams(servers)
+        finally:
+            cluster.send_signal(ending)
+        cluster.communicate()
+
+
 def freeze_broker(broker: Path, out: Path, version: int) -> None:
     def record_end(data: Path) -> None:
         (data / "ended-ms.txt").write_text(str(time.time_ns() // 1_000_000))
@@ -165,3 +226,5 @@ def freeze_broker(broker: Path, out: Path, version: int) -> None:
         if version >= 3:
             freeze_secured(broker, out / f"secured-{name}", ending)
             record_end(out / f"secured-{name}")
+        if version >= 4:
+            freeze_tiered(broker, out / f"tiered-{name}", ending)

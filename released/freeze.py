@@ -1,7 +1,8 @@
 #!/usr/bin/env python3
 """Records what a release offers and writes: `released/freeze.py COMMIT FOLDER_WITH_ITS_BINARIES`.
 
-Needs confluent-kafka. The tests that read the result are listed in CONTRIBUTING.md.
+Needs confluent-kafka, kcat, Java, Maven, and in KAFKA_LIBS the folder with the jars of .ci/kafka/pom.xml.
+The tests that read the result are listed in CONTRIBUTING.md.
 """
 
 import json
@@ -18,8 +19,10 @@ from data_directories import freeze_broker
 
 HERE = Path(__file__).resolve().parent
 # The version of the data directories and run folders that a release writes, if it is not the latest.
-VERSIONS = {"7e41871": 1, "154ba51": 2}
-LATEST = 3
+VERSIONS = {"7e41871": 1, "154ba51": 2, "55cbfc5": 3}
+LATEST = 4
+# The first version that can run the scenarios whose names begin with this word.
+FIRST_VERSIONS = {"transactions": 2, "tiered": 4}
 
 
 def output(*command: str | Path) -> str:
@@ -45,6 +48,7 @@ def freeze_trial(trial: Path, out: Path, version: int) -> None:
     def run(*words: str) -> subprocess.CompletedProcess[str]:
         # A run records its command, which must not contain a path of this machine.
         path = {"PATH": os.pathsep.join([str(trial.parent), str(Path(sys.executable).parent), os.defpath])}
+        path |= {"HOME": str(Path.home())} if "--kafka" in words else {}
         done = subprocess.run(["trial", *words], capture_output=True, text=True, cwd=out, env=path, check=False)
         assert done.returncode in (0, 10), done
         return done
@@ -61,7 +65,7 @@ def freeze_trial(trial: Path, out: Path, version: int) -> None:
     for listed in json.loads(output(trial, "scenario", "list", "--format", "json")):
         write(out / "catalog" / f"{listed['name']}.toml", output(trial, "scenario", "show", listed["name"]))
     for file in sorted((HERE / "scenarios").glob("*.toml")):
-        if version >= 2 or not file.name.startswith("transactions"):
+        if version >= FIRST_VERSIONS.get(file.stem.split("-")[0], 1):
             write(out / file.name, file.read_text())
             record(file.stem, "run", file.name)
     if version >= 3:
@@ -73,6 +77,13 @@ def freeze_trial(trial: Path, out: Path, version: int) -> None:
             run(*campaign, "--shard", shard, "--out", "shards")
         write(out / "merged.json", run("merge", "shards", "--out", "merged", "--format", "json").stdout)
         shutil.rmtree(out / "merged")
+    if version >= 4:
+        write(out / "one-broker.toml", 'name = "one-broker"\ncluster = { brokers = 1, controllers = 0 }\n')
+        kcat = "kcat -b 127.0.0.1:9092 -K :"
+        copier = ["sh", "-c", f"{kcat} -C -e -t orders | {kcat} -P -t invoices"]
+        record("simulated", "run", "one-broker.toml", "--instances", "2", *copies, "--", *copier)
+        record("kafka", "run", "leader-change.toml", "--kafka", "4.3.1")
+        record("kafka-known-bug", "run", "late-registration", "--kafka", "4.3.1")
     # Pages are large, and no command reads them.
     for page in out.rglob("*.html"):
         page.unlink()

@@ -9,7 +9,7 @@ use std::process::Command;
 use tempfile::TempDir;
 
 /// Each release, with the version of its data directories and run folders. Of version 1, only the data is kept.
-const RELEASES: [(&str, u8); 3] = [("7e41871", 1), ("154ba51", 2), ("55cbfc5", 3)];
+const RELEASES: [(&str, u8); 4] = [("7e41871", 1), ("154ba51", 2), ("55cbfc5", 3), ("7e3fd76", 4)];
 
 /// The root of the repository.
 pub fn root() -> &'static Path {

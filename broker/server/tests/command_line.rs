@@ -11,6 +11,8 @@ mod operation;
 #[path = "command_line/output.rs"]
 mod output;
 mod ports;
+#[path = "command_line/released.rs"]
+mod released;
 
 use broker_types::Uuid;
 use std::io::{BufRead, BufReader};

@@ -30,3 +30,23 @@ mod release_55cbfc5 {
     #[path = "transaction_load.rs"]
     mod transaction_load;
 }
+
+#[path = "../../../released/7e3fd76/examples"]
+mod release_7e3fd76 {
+    #[path = "echo.rs"]
+    mod echo;
+    #[path = "group_load.rs"]
+    mod group_load;
+    #[path = "one_guest.rs"]
+    mod one_guest;
+    #[path = "one_run.rs"]
+    mod one_run;
+    #[path = "own_workload.rs"]
+    mod own_workload;
+    #[path = "round_trips.rs"]
+    mod round_trips;
+    #[path = "project/tests/settings.rs"]
+    mod settings;
+    #[path = "transaction_load.rs"]
+    mod transaction_load;
+}

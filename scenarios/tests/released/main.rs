@@ -215,6 +215,32 @@ fn the_recording_of_outside_clients_is_replayed() {
     }
 }
 
+/// With another command the run differs (13), but its options must apply.
+#[test]
+#[cfg(all(target_os = "linux", target_arch = "x86_64"))]
+fn the_options_of_a_simulated_command_are_replayed() {
+    for dir in unpacked("trial", 4..) {
+        let replayed = trial(dir.path(), "--format json replay runs/simulated -- true", &[13]);
+        let current: Value = serde_json::from_slice(&replayed.stdout).unwrap();
+        let line = current["reproduce"].as_str().unwrap();
+        assert!(line.contains("--copies orders:invoices") && line.contains("--instances 2"), "{line}");
+    }
+}
+
+#[test]
+fn the_folder_of_a_run_on_apache_kafka_keeps_its_version_and_its_log() {
+    for dir in unpacked("trial", 4..) {
+        let refused = String::from_utf8(trial(dir.path(), "replay runs/kafka", &[2]).stderr).unwrap();
+        assert!(refused.contains("replay runs/kafka --kafka 4.3.1"), "{refused}");
+
+        let folder = dir.path().join("runs/kafka");
+        let timeline = std::fs::File::open(folder.join("timeline.jsonl.gz")).unwrap();
+        let timeline = reports::stored::read(&mut &timeline, u64::MAX).unwrap().timeline;
+        let log = timeline.kafka.as_ref().unwrap().text(|node| timeline.node_name(node));
+        assert_eq!(log, std::fs::read_to_string(folder.join("kafka.log")).unwrap());
+    }
+}
+
 #[test]
 fn shards_are_merged_with_the_same_results() {
     for dir in unpacked("trial", 3..) {

@@ -19,7 +19,7 @@ pub(super) struct Running(pub(super) Child);
 
 impl Running {
     /// Starts `broker` with a soft limit of 256 open files. Returns its first line.
-    fn start(args: &[&str]) -> (Running, String) {
+    pub(super) fn start(args: &[&str]) -> (Running, String) {
         Running::limited("-Sn 256", args)
     }
 
