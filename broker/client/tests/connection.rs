@@ -1,6 +1,8 @@
 //! Tests the client with a faulty broker over loopback TCP.
 
 mod scripted;
+#[path = "../../env/tests/watchdog/mod.rs"]
+mod watchdog;
 
 use broker_client::{ClientConfig, Outcome};
 use broker_types::{ErrorCode, TopicName};

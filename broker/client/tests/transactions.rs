@@ -1,6 +1,8 @@
 //! The requests of transactional producers, with a broker that answers each of them.
 
 mod scripted;
+#[path = "../../env/tests/watchdog/mod.rs"]
+mod watchdog;
 
 use broker_client::{ClientConfig, Outcome, ProducerConfig, Record, TransactionalConfig, TransactionalProducer};
 use broker_types::{ErrorCode, ProducerEpoch, ProducerId};

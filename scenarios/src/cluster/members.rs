@@ -24,9 +24,7 @@ pub(crate) async fn next_membership(orders: &mut watch::Receiver<Order>) -> Opti
         match order {
             Order::Finish => return None,
             Order::Join(_) => return Some(order),
-            Order::StayOutside => {
-                let _ = orders.changed().await;
-            }
+            Order::StayOutside => orders.changed().await.ok()?,
         }
     }
 }

@@ -5,11 +5,10 @@ mod histories;
 mod stored;
 
 use std::path::Path;
-use std::process::Command;
 
 /// Returns what `trial` prints to stdout and stderr, and its exit code.
 fn trial(folder: &Path, words: &[&str]) -> (String, String, Option<i32>) {
-    let mut command = Command::new(env!("CARGO_BIN_EXE_trial"));
+    let mut command = crate::watchdog::command(env!("CARGO_BIN_EXE_trial"));
     let output = command
         .env_remove("CARGO_MANIFEST_DIR")
         .args(["--progress", "none"])

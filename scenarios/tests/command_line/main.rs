@@ -10,4 +10,6 @@ mod pipes;
 mod schemas;
 mod serve;
 mod user;
+#[path = "../../../broker/env/tests/watchdog/mod.rs"]
+mod watchdog;
 mod what_if;

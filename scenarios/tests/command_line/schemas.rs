@@ -1,12 +1,11 @@
 //! The output of `--format json` matches the schemas in `reports/schemas/`.
 
 use serde_json::Value;
-use std::process::Command;
 
 /// Returns the output of `trial` and its exit code.
 fn trial(words: &[&str]) -> (Value, i32) {
     let out = tempfile::tempdir().expect("a folder");
-    let output = Command::new(env!("CARGO_BIN_EXE_trial"))
+    let output = crate::watchdog::command(env!("CARGO_BIN_EXE_trial"))
         .args(["--quiet", "--format", "json"])
         .args(words)
         .current_dir(out.path())

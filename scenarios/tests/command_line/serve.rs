@@ -19,7 +19,7 @@ use std::process::{Child, Command, Output, Stdio};
 use std::time::Duration;
 
 fn trial(dir: &Path, args: &[&str]) -> Command {
-    let mut command = Command::new(env!("CARGO_BIN_EXE_trial"));
+    let mut command = crate::watchdog::command(env!("CARGO_BIN_EXE_trial"));
     command
         .current_dir(dir)
         .args(["--format", "json"])

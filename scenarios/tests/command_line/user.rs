@@ -16,7 +16,7 @@ impl User {
     }
 
     pub fn command(&self, words: &str) -> Command {
-        let mut trial = Command::new(env!("CARGO_BIN_EXE_trial"));
+        let mut trial = crate::watchdog::command(env!("CARGO_BIN_EXE_trial"));
         trial.args(words.split_whitespace()).current_dir(&self.0).env_remove("GITHUB_STEP_SUMMARY");
         trial
     }

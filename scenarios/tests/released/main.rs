@@ -4,18 +4,20 @@
 mod examples;
 #[path = "../../../released/mod.rs"]
 mod frozen;
+#[path = "../../../broker/env/tests/watchdog/mod.rs"]
+mod watchdog;
 
 use frozen::{assert_kept, json, unpacked};
 use serde_json::Value;
 use std::collections::BTreeSet;
 use std::path::Path;
-use std::process::{Command, Output};
+use std::process::Output;
 
 const TRIAL: &str = env!("CARGO_BIN_EXE_trial");
 
 /// Runs `trial` in `dir`, and expects one of these exit codes.
 fn trial(dir: &Path, words: &str, codes: &[i32]) -> Output {
-    let output = Command::new(TRIAL).args(words.split(' ')).current_dir(dir).output().unwrap();
+    let output = crate::watchdog::command(TRIAL).args(words.split(' ')).current_dir(dir).output().unwrap();
     assert!(codes.contains(&output.status.code().unwrap()), "trial {words}: {output:?}");
     output
 }

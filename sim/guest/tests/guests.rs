@@ -9,3 +9,5 @@ mod guests {
     mod like_linux;
     mod repeating;
 }
+#[path = "../../../broker/env/tests/watchdog/mod.rs"]
+mod watchdog;

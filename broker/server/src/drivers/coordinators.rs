@@ -75,7 +75,8 @@ pub(super) async fn run<M: Driven>(node: Arc<Node>, partitions: LocalPartitions)
             }
             known = MetadataImage::clone(&image);
         }
-        if let First::Left(_) = race(stopping.wait_for(|stop| *stop), metadata.changed()).await {
+        // The channel closes without a stop if the runtime drops the quorum's task first.
+        if let First::Left(_) | First::Right(Err(_)) = race(stopping.wait_for(|stop| *stop), metadata.changed()).await {
             return M::mailboxes(&node).replace(BTreeMap::new());
         }
     }

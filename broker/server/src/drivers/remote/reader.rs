@@ -63,11 +63,12 @@ async fn read_from(node: Arc<Node>, broker: BrokerId) {
             });
             applied.min().flatten()
         };
-        let changed = async { _ = metadata.wait_for(|image| led_by(image, broker) != led).await };
+        let changed = metadata.wait_for(|image| led_by(image, broker) != led);
         match race(fetching, changed).await {
             First::Left(Some(())) => backoff.reset(),
             First::Left(None) => backoff.pause(&*node.env).await,
-            First::Right(()) => channel = None,
+            First::Right(Ok(())) => channel = None,
+            First::Right(Err(_)) => return,
         }
     }
 }

@@ -30,7 +30,7 @@ impl Folder {
     }
 
     fn command(&self, words: &str) -> Command {
-        let mut command = Command::new(env!("CARGO_BIN_EXE_trial"));
+        let mut command = crate::watchdog::command(env!("CARGO_BIN_EXE_trial"));
         command.args(words.split(' ')).env("TRIAL_JOBS", "1").current_dir(&self.0);
         command
     }

@@ -1,7 +1,6 @@
 //! `--set`, `--config` and `--max-memory`, from the command line to the stored run.
 
 use std::path::Path;
-use std::process::Command;
 
 const SCENARIO: &str = "name = 'own'\ncluster = { brokers = 1, controllers = 0 }\nrun.duration = '1sec'\n\
                         [[topic]]\nname = 'a'\nreplication-factor = 1\n[[workload]]\nproduce.topic = 'a'\n";
@@ -18,7 +17,7 @@ fn folder(more: &str) -> tempfile::TempDir {
 
 /// Returns all output, without the shell's quotes.
 fn trial(folder: &Path, arguments: &str, code: i32) -> String {
-    let mut command = Command::new(env!("CARGO_BIN_EXE_trial"));
+    let mut command = crate::watchdog::command(env!("CARGO_BIN_EXE_trial"));
     let output = command.args(arguments.split(' ')).current_dir(folder).output().expect("trial runs");
     let text = String::from_utf8_lossy(&[output.stdout, output.stderr].concat()).replace('\'', "");
     assert_eq!(output.status.code(), Some(code), "{arguments}: {text}");

@@ -24,7 +24,7 @@ fn folder() -> TempDir {
 }
 
 fn trial(folder: &TempDir, words: &str) -> Command {
-    let mut trial = Command::new(env!("CARGO_BIN_EXE_trial"));
+    let mut trial = crate::watchdog::command(env!("CARGO_BIN_EXE_trial"));
     trial.args(words.split(' ')).current_dir(folder);
     trial
 }
@@ -78,7 +78,7 @@ fn a_signal_leaves_a_file_that_fails() {
     let mut command = trial(&folder, "shrink loss.toml --seed 1 --out out --jobs 1");
     let mut child = command.stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().expect("trial starts");
     let progress = BufReader::new(child.stderr.take().expect("a pipe")).lines().nth(1);
-    Command::new("sh").args(["-c", &format!("kill -INT {}", child.id())]).status().expect("sh runs");
+    crate::watchdog::command("sh").args(["-c", &format!("kill -INT {}", child.id())]).status().expect("sh runs");
     let output = child.wait_with_output().expect("trial ends");
     assert!(progress.expect("a line").expect("text").starts_with("shrinking"));
     // On a busy machine, the search may end before the signal arrives.
