@@ -24,6 +24,7 @@ pub enum Kind {
     MissedDeletions,
     OutOfOrder,
     DeliveredAgain,
+    NeverSent,
     FullDisks,
     #[serde(rename = "without_writes_ms")]
     WithoutWrites,
@@ -47,6 +48,7 @@ impl Kind {
             MissedDeletions,
             OutOfOrder,
             DeliveredAgain,
+            NeverSent,
             FullDisks,
             WithoutWrites,
             WithoutLeader,
@@ -65,6 +67,7 @@ impl Kind {
             Kind::MissedDeletions => "missed deletions",
             Kind::OutOfOrder => "keys out of order",
             Kind::DeliveredAgain => "delivered again",
+            Kind::NeverSent => "never sent",
             Kind::FullDisks => "full disks",
             Kind::WithoutWrites => "without writes",
             Kind::WithoutLeader => "without a leader",
@@ -158,6 +161,8 @@ pub struct Account {
     pub entries: Vec<Entry>,
     /// What the run could not measure.
     pub unmeasured: Vec<Kind>,
+    /// False in the accounts of 7e3fd76, whose producers skipped records without counting them.
+    pub(crate) counts_unsent: bool,
     /// A moment of the longest time without a leader.
     pub worst_moment_ms: Option<u64>,
     pub brokers: Vec<BrokerState>,
@@ -177,6 +182,7 @@ impl Account {
         totals.extend(
             Kind::ALL.iter().filter(|kind| !self.unmeasured.contains(kind)).map(|kind| (*kind, self.total(*kind))),
         );
+        totals.retain(|kind, _| *kind != Kind::NeverSent || self.counts_unsent);
         totals
     }
 

@@ -25,9 +25,10 @@ impl Refusals {
 
 pub(super) fn entries(timeline: &Timeline, facts: &Facts) -> Vec<Entry> {
     let [mut records, mut commits, mut transactions] = <[Refusals; 3]>::default();
+    let is_unsent = super::unsent::is_full_buffer(timeline);
     for op in &timeline.history.ops {
         let (errors, error) = match &op.kind {
-            OpKind::Send(send) => (&mut records, &send.error),
+            OpKind::Send(send) if !is_unsent(op) => (&mut records, &send.error),
             OpKind::CommitOffsets(commit) => (&mut commits, &commit.error),
             OpKind::EndTransaction(end) => (&mut transactions, &end.error),
             OpKind::InitProducer(init) => (&mut transactions, &init.error),

@@ -5,6 +5,7 @@ mod errors;
 mod records;
 mod shares;
 mod spans;
+mod unsent;
 
 pub use errors::Refusals;
 pub use shares::Deliveries;
@@ -52,7 +53,8 @@ impl Account {
         entries.extend(records::entries(timeline, harmed));
         entries.extend(errors::entries(timeline, facts));
         entries.extend(facts.deliveries.entries(timeline));
-        let mut account = Account { entries, ..Account::default() };
+        entries.extend(unsent::entries(timeline));
+        let mut account = Account { entries, counts_unsent: !timeline.context.is_from_wire, ..Account::default() };
         availability::add(&mut account, timeline, facts);
         account.entries.lean_sort_by_key(|entry| (entry.kind, Reverse(entry.amount)));
         let context = &timeline.context;
@@ -72,7 +74,8 @@ impl Account {
     pub(crate) fn from_timeline(timeline: &Timeline) -> Self {
         let mut facts = Facts::default();
         timeline.observed.iter().for_each(|one| facts.observe(one.at, one.node, &one.fact));
-        Account::new(timeline, &facts, &checker::judge_and_count(&timeline.history, &timeline.context).1, Vec::new())
+        let (_, harmed) = checker::judge_and_count(&timeline.history, &timeline.context);
+        Account { counts_unsent: false, ..Account::new(timeline, &facts, &harmed, Vec::new()) }
     }
 }
 

@@ -17,10 +17,7 @@ use std::pin::Pin;
 use std::task::Poll;
 use std::time::Duration;
 
-/// The most unanswered records of one producer.
-const MAX_IN_FLIGHT: usize = 1000;
-
-/// Runs producer `number` of a workload, from 0.
+/// Runs producer `number` of a workload, from 0. A record that does not fit into its `buffer.memory` fails at once.
 #[must_use]
 pub fn produce(env: SharedEnv, scene: Scene, workload: Produce, number: u32) -> Task {
     Box::pin(async move {
@@ -58,9 +55,6 @@ pub fn produce(env: SharedEnv, scene: Scene, workload: Produce, number: u32) -> 
                 Event::Tick => {
                     next += interval;
                     timer.reset(next);
-                    if in_flight.len() >= MAX_IN_FLIGHT {
-                        continue;
-                    }
                     // What the client knows already is ready at once.
                     if let Some(Ok(known)) = workload
                         .metadata_max_age

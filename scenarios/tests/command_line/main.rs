@@ -6,6 +6,7 @@ mod crash_points;
 mod cures;
 mod explain;
 mod guests;
+mod omissions;
 mod pipes;
 mod schemas;
 mod serve;

@@ -1,0 +1,16 @@
+//! Nothing that a user has asked for is left out in silence.
+
+use crate::user::User;
+
+#[test]
+fn an_offline_partition_does_not_stop_the_writes_to_others() {
+    User::new().sees("run starved.toml --seed 1 --no-files", 10, &["gone", "orders-1"]);
+}
+
+#[test]
+fn records_that_do_not_fit_into_the_buffer_are_counted() {
+    let run = User::new().json("run buffer-fills.toml --seed 1 --no-files");
+    // 67 records fill the buffer after 3.4 s. The first of them expires after 5 s.
+    let unsent = run["account"]["totals"]["never_sent"].as_u64().unwrap();
+    assert!((30..40).contains(&unsent), "{}", run["account"]);
+}
