@@ -57,6 +57,7 @@ impl Overrides {
     pub(crate) fn add_properties(&mut self, bytes: &[u8]) -> Result<Vec<String>, String> {
         let properties = super::read_properties(bytes)?;
         let known = |name: &str| KafkaKey::all().iter().find(|key| key.name == name);
+        check_is_for_nodes(&properties)?;
         if !properties.keys().any(|name| known(name).is_some()) {
             return Err("the file has none of Kafka's broker keys; expected a server.properties".to_owned());
         }
@@ -72,11 +73,7 @@ impl Overrides {
                 None if ["super.users", "allow.everyone.if.no.acl.found"].contains(&name.as_str()) => {
                     "left out, keys of security"
                 }
-                None if client_keys::KEYS.iter().any(|(key, ..)| key == name)
-                    || config_keys(ConfigScope::Topic).any(|key| key.name == name) =>
-                {
-                    "left out, keys of clients or topics, which --set takes"
-                }
+                None if is_for_set(name) => "left out, keys of clients or topics, which --set takes",
                 None => "left out, unknown to Kafka 4",
                 _ if known(name).is_some_and(KafkaKey::is_for_security) => {
                     if is_supported {
@@ -148,6 +145,46 @@ impl Overrides {
         }
         lines
     }
+}
+
+/// Whether `--set` takes this key for clients or topics.
+fn is_for_set(name: &str) -> bool {
+    client_keys::KEYS.iter().any(|(key, ..)| *key == name)
+        || config_keys(ConfigScope::Topic).any(|key| key.name == name)
+}
+
+/// Refuses the file of a client or a topic. Its own keys would be dropped, and those that brokers have too would go to the brokers.
+fn check_is_for_nodes(properties: &BTreeMap<String, String>) -> Result<(), String> {
+    const OF_NODES: [&str; 5] = ["node.id", "broker.id", "process.roles", "listeners", "log.dirs"];
+    const OF_CLIENTS: [&str; 7] = [
+        "bootstrap.servers",
+        "client.id",
+        "group.id",
+        "transactional.id",
+        "batch.size",
+        "buffer.memory",
+        "max.block.ms",
+    ];
+
+    // In the file of a real node, Kafka ignores such keys as well.
+    if OF_NODES.iter().any(|key| properties.contains_key(*key)) {
+        return Ok(());
+    }
+    let is_foreign = |name: &&str| {
+        (is_for_set(name) || OF_CLIENTS.contains(name)) && KafkaKey::all().iter().all(|key| key.name != *name)
+    };
+    let foreign: Vec<&str> = properties.keys().map(String::as_str).filter(is_foreign).collect();
+    if foreign.is_empty() {
+        return Ok(());
+    }
+
+    let flag = |name: &&str| format!(" --set {}", crate::shell::quote(&format!("{name}={}", properties[*name].trim())));
+    let flags: String = foreign.iter().filter(|name| is_for_set(name)).map(flag).collect();
+    let remedy = if flags.is_empty() { "set clients in `[[workload]]`".to_owned() } else { format!("use{flags}") };
+    Err(format!(
+        "--config takes the settings of brokers, but this file has keys of clients or topics ({}); {remedy}",
+        foreign.join(", ")
+    ))
 }
 
 const UNSUPPORTED: &str = "left out, not supported in a simulated cluster";

@@ -14,3 +14,11 @@ fn records_that_do_not_fit_into_the_buffer_are_counted() {
     let unsent = run["account"]["totals"]["never_sent"].as_u64().unwrap();
     assert!((30..40).contains(&unsent), "{}", run["account"]);
 }
+
+#[test]
+fn the_file_of_a_client_or_a_topic_is_refused_with_the_flags_that_replace_it() {
+    let (user, run) = (User::new(), "run acks-one.toml --seed 1 --config producer.properties");
+    user.sees(run, 14, &["keys of clients or topics", "use --set", "acks=1", "enable.idempotence=false"]);
+    std::fs::write(user.0.path().join("producer.properties"), "min.insync.replicas=2\nflush.messages=1").unwrap();
+    user.sees(run, 14, &["(flush.messages); use --set"]);
+}
