@@ -65,9 +65,25 @@ pub struct CampaignReport {
     pub compared: Vec<(String, String)>,
     /// The number of runs that were asked for.
     pub planned: Option<u64>,
+    /// The selected scenarios that had no run.
+    pub without_run: Vec<String>,
 }
 
 impl CampaignReport {
+    /// If they are needed, the campaign cannot pass.
+    pub fn add_scenarios_without_run(&mut self, names: Vec<String>, are_needed: bool) {
+        if names.is_empty() {
+            return;
+        }
+        let (named, others) = names.split_at(names.len().min(2 * NAMED));
+        let more = if others.is_empty() { String::new() } else { format!(" and {} more", others.len()) };
+        let count = counted(names.len() as u64, "scenario");
+        let line = format!("{count} had no run: {}{more}. All scenarios share --seeds and --time.", named.join(", "));
+
+        if are_needed { &mut self.gaps } else { &mut self.remarks }.push(line);
+        self.without_run = names;
+    }
+
     pub(crate) fn faults_without_effect(&self) -> Vec<&str> {
         self.faults.iter().filter(|(_, runs)| runs.took_effect == 0).map(|(kind, _)| kind.as_str()).collect()
     }

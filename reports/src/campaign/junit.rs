@@ -75,6 +75,11 @@ pub fn junit(report: &CampaignReport) -> String {
         }
         let _ = writeln!(xml, "  </testsuite>");
     }
+    for name in report.without_run.iter().map(|name| escaped(name)) {
+        let case =
+            format!("<testcase classname=\"{name}\" name=\"run\"><skipped message=\"it had no run\"/></testcase>");
+        let _ = writeln!(xml, "  <testsuite name=\"{name}\" tests=\"1\" failures=\"0\">{case}</testsuite>");
+    }
     if !report.gaps.is_empty() {
         let failure = format!("<failure message=\"{}\"/>", escaped(&report.gaps.join(" ")));
         xml.push_str("  <testsuite name=\"campaign\" tests=\"1\" failures=\"1\">\n");

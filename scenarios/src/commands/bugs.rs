@@ -90,6 +90,7 @@ fn find(planted: &PlantedBug, seeds: u64, common: &Common) -> Result<ExitCode, E
         None => Named::swarm(),
     };
     let plan = Arc::new(Plan {
+        needs_each: false,
         seed: None,
         settings: Vec::new(),
         scenarios: vec![named],

@@ -10,7 +10,7 @@ pub(super) use choose::{runnable, select};
 
 use super::selection::selected_bug;
 use super::signals::signals;
-use super::{NOTHING_SELECTED, TRY_AGAIN, USAGE};
+use super::{INCONCLUSIVE, NOTHING_SELECTED, TRY_AGAIN, USAGE};
 use crate::cli::{Common, ExploreArgs};
 use crate::explore::shard::Writer;
 use crate::explore::{Plan, Record, Summary, crash_points};
@@ -19,6 +19,7 @@ use crate::outside::guests::Application;
 use execute::{Execution, signal_code};
 use keep::Keeper;
 use reports::text::counted;
+use std::path::Path;
 use std::process::ExitCode;
 use std::sync::Arc;
 use std::sync::atomic::AtomicUsize;
@@ -47,6 +48,7 @@ pub(super) fn explore(args: &ExploreArgs, common: &Common) -> Result<ExitCode, E
         keeper.as_ref().map(|keeper| keeper.keep(&summary, |witness| plan.run(witness.k).0)).unwrap_or_default();
     let mut report = summary.report(&folders, ended_early.is_some());
     (report.planned, report.compared) = (plan.own_runs(), plan.identity().compared);
+    report.add_scenarios_without_run(plan.identity().without_run(&summary.finished), plan.needs_each);
     keeper.iter().for_each(|keeper| keeper.keep_worst(&mut report));
     publish::print(&report, &summary.json_of(&plan.identity(), &folders, ended_early.is_some()), common.format);
     if let Some(dir) = dir {
@@ -57,7 +59,10 @@ pub(super) fn explore(args: &ExploreArgs, common: &Common) -> Result<ExitCode, E
         };
         publish::save_page(dir, &title, &reports::campaign_page(&publish::title(&plan.identity()), &report), common);
     }
-    Ok(ExitCode::from(ended_early.unwrap_or_else(|| summary.exit_code())))
+    Ok(ExitCode::from(ended_early.unwrap_or(match summary.exit_code() {
+        0 if !report.gaps.is_empty() => INCONCLUSIVE,
+        code => code,
+    })))
 }
 
 fn plan(args: &ExploreArgs, application: Option<&Application>, common: &Common) -> Result<Plan, ExitCode> {
@@ -74,8 +79,21 @@ fn plan(args: &ExploreArgs, application: Option<&Application>, common: &Common) 
     };
     let shard = args.shard.unwrap_or((0, 1));
     let jobs = jobs_for(args.jobs, scenarios.iter().map(|one| &one.scenario));
-    let mut plan =
-        Plan { scenarios, campaign: args.campaign, runs, shard, jobs, bug, compare: true, settings, seed: None };
+    // A few runs over the catalog, or over one of its folders, are a sample.
+    let needs_each =
+        args.scenarios.iter().any(|name| Path::new(name).is_dir() || scenarios.iter().any(|one| one.named == *name));
+    let mut plan = Plan {
+        scenarios,
+        campaign: args.campaign,
+        runs,
+        shard,
+        jobs,
+        bug,
+        compare: true,
+        settings,
+        seed: None,
+        needs_each,
+    };
     if args.crash_points {
         aim_at_crash_points(&mut plan, args, application.is_some(), common)
             .map_err(|why| super::guests::refuse(&why))?;

@@ -248,6 +248,7 @@ fn finish(
     let lines = if is_unproven { &mut report.gaps } else { &mut report.remarks };
     lines.push(format!("Faults had an effect in {}.", counted(tally.hit, "run")));
     let identity = Identity {
+        needs_each: false,
         seed: None,
         kafka: hunter.scenario.cluster.software.identity(),
         compared: Vec::new(),

@@ -54,6 +54,8 @@ pub(super) fn merge(args: &MergeArgs, common: &Common) -> Result<ExitCode, ExitC
     report.gaps.extend(sentence(&missing, plan.shard.1, "missing"));
     report.gaps.extend(sentence(&unfinished, plan.shard.1, "unfinished; the same `explore` command continues a shard"));
     (report.planned, report.compared) = (plan.runs, plan.compared.clone());
+    let plan = Identity { shard: (0, 1), ..plan };
+    report.add_scenarios_without_run(plan.without_run(&summary.finished), plan.needs_each);
     let of_sides = report.accounts.values_mut().filter(|_| !plan.compared.is_empty());
     for side in of_sides.chain([&mut report.account]) {
         side.folder = side
@@ -63,7 +65,7 @@ pub(super) fn merge(args: &MergeArgs, common: &Common) -> Result<ExitCode, ExitC
     }
     let heading = publish::title(&plan);
     let title = format!("campaign {:016x}", plan.campaign);
-    let mut value = summary.json_of(&Identity { shard: (0, 1), ..plan }, &folders, !unfinished.is_empty());
+    let mut value = summary.json_of(&plan, &folders, !unfinished.is_empty());
     value["missing_shards"] = json!(missing);
     value["unfinished_shards"] = json!(unfinished);
     publish::print(&report, &value, common.format);

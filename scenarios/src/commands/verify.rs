@@ -64,6 +64,7 @@ pub(super) fn verify(args: &VerifyArgs, common: &Common) -> Result<ExitCode, Exi
     let scenarios = runnable(scenarios, &software, &|_| false)?;
     let plan = Plan {
         seed: None,
+        needs_each: false,
         jobs: jobs_for(args.jobs, scenarios.iter().map(|one| &one.scenario)),
         scenarios,
         campaign: args.campaign,
@@ -119,7 +120,11 @@ pub(super) fn verify(args: &VerifyArgs, common: &Common) -> Result<ExitCode, Exi
     let verification = Verification { verdict: verdict(code), build, parts, campaign };
     match common.format {
         Format::Json => {
-            outln!("{:#}", verification.json(&summary.json_of(&plan.identity(), &folders, signal.is_some())));
+            let mut json = summary.json_of(&plan.identity(), &folders, signal.is_some());
+            // Each part numbers its own runs, so only the names show what has run.
+            let missing = plan.scenarios.iter().filter(|one| !summary.scenarios.contains_key(&one.scenario.name));
+            json["scenarios_without_run"] = missing.map(|one| one.named.as_str()).collect();
+            outln!("{:#}", verification.json(&json));
         }
         Format::Junit | Format::Github => {
             publish::print(&verification.campaign, &serde_json::Value::Null, common.format);

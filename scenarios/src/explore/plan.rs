@@ -8,7 +8,7 @@ use broker_types::lean::LeanSort;
 use broker_types::planted::Bug;
 use serde::{Deserialize, Serialize};
 use std::borrow::Cow;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
 /// The seed of run `k`: xxh3 (64 bits) over the campaign and `k`, eight bytes little-endian each.
@@ -80,6 +80,8 @@ pub struct Plan {
     pub settings: Vec<String>,
     /// The seed of all runs, if they differ only in their crash points.
     pub seed: Option<u64>,
+    /// The user has chosen the scenarios, so the campaign passes only if each of them has run.
+    pub needs_each: bool,
 }
 
 /// What the results of a campaign state about its plan.
@@ -98,6 +100,27 @@ pub(crate) struct Identity {
     pub(crate) kafka: String,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) seed: Option<u64>,
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) needs_each: bool,
+}
+
+impl Identity {
+    /// The scenarios that have none of the `finished` runs, and none in another shard.
+    pub(crate) fn without_run(&self, finished: &BTreeSet<u64>) -> Vec<String> {
+        let (count, (shard, of)) = (self.scenarios.len() as u64, self.shard);
+        let have_run: BTreeSet<u64> = finished.iter().filter_map(|k| k.checked_rem(count)).collect();
+        // If the first two runs of a scenario are in this shard, all of them are.
+        let is_elsewhere = |index: u64| {
+            [index, index + count].iter().any(|k| k % of != shard && self.runs.is_none_or(|runs| *k < runs))
+        };
+
+        let missing = (0..count).filter(|index| !have_run.contains(index) && !is_elsewhere(*index));
+        let name = |index: usize| match self.compared.get(index) {
+            Some((setting, _)) => format!("{} with {setting}", self.scenarios[index]),
+            None => self.scenarios[index].clone(),
+        };
+        missing.map(|index| name(index as usize)).collect()
+    }
 }
 
 impl Plan {
@@ -106,6 +129,7 @@ impl Plan {
             campaign: self.campaign,
             runs: self.runs,
             seed: self.seed,
+            needs_each: self.needs_each,
             shard: self.shard,
             kafka: self.scenarios.first().map(|one| one.scenario.cluster.software.identity()).unwrap_or_default(),
             bug: self.bug.map(|bug| bug.id().to_owned()),

@@ -68,6 +68,8 @@ impl Witness {
 #[derive(Clone, Debug, Default)]
 pub struct Summary {
     pub runs: u64,
+    /// Their numbers in the campaign.
+    pub finished: BTreeSet<u64>,
     /// The number of runs for each [`Done::verdict`].
     pub verdicts: BTreeMap<String, u64>,
     /// Failures by signature.
@@ -119,6 +121,7 @@ impl Summary {
     /// Adds a run. The order of runs does not matter.
     pub(crate) fn add(&mut self, record: &Record) {
         self.runs += 1;
+        self.finished.insert(record.k);
         self.drawn += u64::from(record.drawn);
         *self.verdicts.entry(record.verdict.clone()).or_default() += 1;
         let scenario = self.scenarios.entry(record.scenario.clone()).or_default();
@@ -313,6 +316,7 @@ impl Summary {
             accounts: self.accounts.clone(),
             compared: Vec::new(),
             planned: None,
+            without_run: Vec::new(),
         }
     }
 
@@ -347,6 +351,7 @@ impl Summary {
             "shard": [plan.shard.0, plan.shard.1],
             "bug": plan.bug,
             "scenarios": plan.scenarios,
+            "scenarios_without_run": plan.without_run(&self.finished),
             "runs": self.runs,
             "verdicts": self.verdicts,
             "failures": self.failures.values().map(group).collect::<Vec<_>>(),

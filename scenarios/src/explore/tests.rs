@@ -14,6 +14,7 @@ fn plan(runs: u64, shard: (u64, u64)) -> Plan {
     };
     let scenarios = vec![named("idle"), named("smoke"), named("leader-crash")];
     Plan {
+        needs_each: false,
         scenarios,
         campaign: 7,
         runs: Some(runs),

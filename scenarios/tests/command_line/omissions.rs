@@ -22,3 +22,17 @@ fn the_file_of_a_client_or_a_topic_is_refused_with_the_flags_that_replace_it() {
     std::fs::write(user.0.path().join("producer.properties"), "min.insync.replicas=2\nflush.messages=1").unwrap();
     user.sees(run, 14, &["(flush.messages); use --set"]);
 }
+
+#[test]
+fn a_campaign_does_not_pass_a_file_that_it_never_ran() {
+    let (user, explore) = (User::new(), "explore idle acks-one.toml --seeds 1");
+    for format in ["text", "junit", "github"] {
+        user.sees(&format!("--format {format} {explore} --out shard"), 11, &["1 scenario had no run: acks-one.toml."]);
+    }
+    user.sees("merge shard", 11, &["1 scenario had no run: acks-one.toml."]);
+    assert_eq!(user.json("merge shard")["scenarios_without_run"], serde_json::json!(["acks-one.toml"]));
+
+    let of_other_shard = user.sees("explore idle acks-one.toml --seeds 2 --shard 0/2", 0, &[]);
+    assert!(!of_other_shard.contains("had no run"), "{of_other_shard}");
+    user.sees("--quiet explore --seeds 1", 0, &["scenarios had no run: "]);
+}
