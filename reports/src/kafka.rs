@@ -20,6 +20,10 @@ pub struct Kafka {
     pub version: String,
     /// A hash of the names and the contents of the jars.
     pub jars: String,
+    /// The words of `--patch`, `--jvm-option` and `--kafka-log`.
+    pub flags: Vec<String>,
+    /// The number of Kafka's classes that `--patch` has changed.
+    pub patched_classes: usize,
     /// The version of Java.
     pub java: String,
     /// The nodes were copies of a JVM that had run Kafka before.
@@ -85,6 +89,8 @@ impl Kafka {
             "version": self.version,
             "jars": self.jars,
             "java": self.java,
+            "flags": self.flags,
+            "patched_classes": self.patched_classes,
             "warm_jvm": self.has_warm_jvm,
             "known_bug": self.known_bug,
             "repeatable": !self.has_forced_switch,

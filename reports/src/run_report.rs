@@ -127,7 +127,9 @@ impl From<&CheckResult> for CheckLine {
 impl RunReport {
     /// The scenario, and the broker if that is not ours.
     pub(crate) fn title(&self) -> String {
-        let broker = self.timeline.kafka.as_ref().map(|kafka| format!(" on Apache Kafka {}", kafka.version));
+        let broker = self.timeline.kafka.as_ref().map(|kafka| {
+            format!(" on {}Apache Kafka {}", if kafka.patched_classes > 0 { "a patched " } else { "" }, kafka.version)
+        });
         format!("{}{}", self.scenario, broker.unwrap_or_default())
     }
 

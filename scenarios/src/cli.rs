@@ -163,6 +163,8 @@ pub struct ReplayArgs {
     /// The Apache Kafka of a run that had one. A folder never chooses it by itself.
     #[arg(long, value_name = "VERSION|DIR")]
     pub(crate) kafka: Option<String>,
+    #[command(flatten)]
+    pub(crate) tuning: crate::apache::Tuning,
     /// The command of a run that had one inside the simulated world. A folder never starts a command by itself.
     #[arg(last = true, value_name = "COMMAND")]
     pub(crate) command: Vec<std::ffi::OsString>,
@@ -537,6 +539,8 @@ pub(crate) struct BrokerArgs {
     /// Starts a new JVM for each node of Apache Kafka, not a copy of one that has run Kafka before. That is slower, and another run.
     #[arg(long, requires = "kafka")]
     pub(crate) cold_jvm: bool,
+    #[command(flatten)]
+    pub(crate) tuning: crate::apache::Tuning,
     /// Judges our broker as it would Apache Kafka: by its files and messages, without its own reports.
     #[arg(long, conflicts_with = "kafka")]
     pub(crate) derive_facts: bool,

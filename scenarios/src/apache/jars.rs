@@ -1,23 +1,23 @@
 //! The jars of a version, of a distribution or of a checkout.
 
+use super::classes::Classes;
 use broker_types::lean::LeanSort;
 use std::io::{self, BufRead, BufReader, IsTerminal};
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
-use xxhash_rust::xxh3::Xxh3;
 
 /// `VERSION` is replaced.
 const POM: &str = include_str!("pom.xml");
 const MAX_JARS: usize = 1000;
 /// Linux's limit for one argument.
 const MAX_CLASS_PATH: usize = 128 << 10;
-/// A zip file has this record among its last bytes.
-const ZIP_END: &[u8] = b"PK\x05\x06";
 
 pub(super) struct Jars {
     pub(super) version: String,
     pub(super) class_path: String,
     pub(super) hash: String,
+    /// The number of Kafka's classes that the patches change.
+    pub(super) patched_classes: usize,
 }
 
 /// The folder for downloads and for what was found out about them.
@@ -33,11 +33,11 @@ fn is_version(text: &str) -> bool {
     super::release(text).is_some() && text.chars().all(|one| one.is_ascii_alphanumeric() || ".-".contains(one))
 }
 
-fn name_of(path: &Path) -> &str {
+pub(super) fn name_of(path: &Path) -> &str {
     path.file_name().and_then(|name| name.to_str()).unwrap_or_default()
 }
 
-fn entries(folder: &Path) -> Vec<PathBuf> {
+pub(super) fn entries(folder: &Path) -> Vec<PathBuf> {
     let mut all: Vec<PathBuf> = folder.read_dir().into_iter().flatten().flatten().map(|entry| entry.path()).collect();
     all.lean_sort();
     all
@@ -119,9 +119,9 @@ impl super::Apache {
 
 impl Jars {
     /// A folder wins over a version of the same name.
-    pub(super) fn find(given: &str) -> Result<Self, String> {
+    pub(super) fn find(given: &str, patches: &Classes) -> Result<Self, String> {
         if Path::new(given).is_dir() {
-            return Self::read(Path::new(given));
+            return Self::read(Path::new(given), patches);
         }
         if !is_version(given) {
             return Err(format!("`{given}` is neither a version such as 4.3.1 nor a folder"));
@@ -130,13 +130,13 @@ impl Jars {
         let folder = cache()?.join(given);
         if !folder.is_dir() {
             fetch(given, &folder, ["dependency:copy-dependencies", "-DincludeScope=runtime"], |work| {
-                Jars::read(work).map(drop)
+                Jars::read(work, &Classes::default()).map(drop)
             })?;
         }
-        Self::read(&folder).map_err(|why| format!("{why}; remove {} to fetch it again", folder.display()))
+        Self::read(&folder, patches).map_err(|why| format!("{why}; remove {} to fetch it again", folder.display()))
     }
 
-    fn read(root: &Path) -> Result<Self, String> {
+    fn read(root: &Path, patches: &Classes) -> Result<Self, String> {
         let shown = root.display();
         let jars = jars_of(&root.canonicalize().map_err(|error| format!("{shown}: {error}"))?);
         let brokers =
@@ -159,22 +159,28 @@ impl Jars {
             }
         };
         super::check_age(&version)?;
-        let paths: Option<Vec<&str>> = jars.iter().map(|jar| jar.to_str().filter(|path| !path.contains(':'))).collect();
-        let class_path = paths
-            .ok_or_else(|| format!("Java cannot use the path of {shown}; move it to one without a colon"))?
-            .join(":");
+
+        let own: Vec<&PathBuf> = jars.iter().filter(|jar| !patches.paths.contains(jar)).collect();
+        let paths = patches.paths.iter().chain(own.iter().copied()).map(|path| {
+            let usable = path.to_str().filter(|path| !path.contains(':'));
+            usable.ok_or_else(|| format!("Java cannot use the path {}; move it to one without a colon", path.display()))
+        });
+        let class_path = paths.collect::<Result<Vec<_>, _>>()?.join(":");
         if jars.len() > MAX_JARS || class_path.len() >= MAX_CLASS_PATH {
             return Err(format!("{shown} has more than {MAX_JARS} jars, or their paths have more than 128 KiB"));
         }
-        let mut hash = Xxh3::new();
-        for jar in &jars {
-            let bytes = std::fs::read(jar).map_err(|error| format!("{}: {error}", jar.display()))?;
-            if !bytes.windows(ZIP_END.len()).rev().take(1 << 17).any(|window| window == ZIP_END) {
-                return Err(format!("{} is cut off or is not a jar; get that file again", jar.display()));
-            }
-            hash.update(name_of(jar).as_bytes());
-            hash.update(&bytes);
+
+        // Java takes the first copy of a class, so the names of the jars would decide whether a fix is tested.
+        let mut classes = Classes::default();
+        own.into_iter().try_for_each(|jar| classes.add_jar(jar))?;
+        if let Some(conflict) = &classes.conflict {
+            return Err(format!("{conflict}; give the one that must count to --patch, or remove the other"));
         }
-        Ok(Jars { version, class_path, hash: format!("{:016x}", hash.digest()) })
+
+        if !patches.paths.is_empty() {
+            classes.hash.update(&patches.hash.digest().to_le_bytes());
+        }
+        let hash = format!("{:016x}", classes.hash.digest());
+        Ok(Jars { version, class_path, hash, patched_classes: patches.changes_of(&classes) })
     }
 }

@@ -39,6 +39,22 @@ impl Java {
         Ok(Java { path: format!("{}/bin/java", property("java.home")?), version: property("java.version")?.to_owned() })
     }
 
+    /// Lets Java refuse the options. It starts no agent, because that would run outside the simulated world.
+    pub(super) fn check_options(&self, options: &[&str]) -> Result<(), String> {
+        let failed = |error| format!("cannot run {}: {error}", self.path);
+        let (work, mut command) = (tempfile::tempdir().map_err(failed)?, Command::new(&self.path));
+        let is_agent = |option: &str| ["-agent", "-javaagent", "-Xrun"].iter().any(|start| option.starts_with(start));
+        command.args(options.iter().filter(|option| !is_agent(option) && !option.starts_with("-D"))).arg("-version");
+        let output = command.current_dir(&work).stdin(Stdio::null()).output().map_err(failed)?;
+        if output.status.success() {
+            return Ok(());
+        }
+
+        let printed = String::from_utf8_lossy(&[output.stdout, output.stderr].concat()).into_owned();
+        let causes: Vec<&str> = printed.lines().filter(|line| !line.starts_with("Error: ")).collect();
+        Err(format!("Java refuses a --jvm-option: {:.300}", causes.join("; ")))
+    }
+
     pub(super) fn check(&self, kafka: &str) -> Result<(), String> {
         let (needed, Java { path, version }) = (if super::release(kafka) >= Some((4, 0)) { 17 } else { 11 }, self);
         if major(version) >= Some(needed) {

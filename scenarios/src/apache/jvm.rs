@@ -1,6 +1,7 @@
 //! The command and the files of a JVM that runs Kafka.
 
 use super::Apache;
+use super::tuning::{ROOT_LOGGER, Tuning};
 use broker_types::lean::LeanCollect;
 use sim_guest::Program;
 use std::collections::BTreeMap;
@@ -12,11 +13,13 @@ const HOME: &str = "/kafka";
 /// The file with a node's settings.
 pub(crate) const SETTINGS: &str = "server.properties";
 
+const COLLECTOR: &str = "-XX:+UseSerialGC";
+
 /// One core, and no compiler or collector whose threads could spin. A small heap is enough for the traffic of a scenario.
 const JAVA_OPTIONS: &[&str] = &[
     "-Xms64m",
     "-Xmx256m",
-    "-XX:+UseSerialGC",
+    COLLECTOR,
     "-XX:TieredStopAtLevel=1",
     "-XX:+UnlockDiagnosticVMOptions",
     "-XX:-BytecodeVerificationRemote",
@@ -24,6 +27,8 @@ const JAVA_OPTIONS: &[&str] = &[
     "-Djava.io.tmpdir=/kafka",
     "-Dlog4j2.configurationFile=/kafka/log4j2.properties",
     "-Dlog4j2.disableJmx=true",
+    // Otherwise Log4j stops at SIGTERM, before Kafka has shut down.
+    "-Dlog4j2.shutdownHookEnabled=false",
     "-Dlog4j.configuration=file:/kafka/log4j.properties",
 ];
 
@@ -34,20 +39,31 @@ const QUIET: &[&str] = &["kafka.server.KafkaConfig", "org.apache.kafka.common.co
 const SMALLER: &[(&str, &str)] =
     &[("log.index.size.max.bytes", "262144"), ("log.cleaner.dedupe.buffer.size", "8388608")];
 
+/// Ours, and then the user's. Java takes the last value of an option, but refuses two collectors.
+pub(super) fn options(tuning: &Tuning) -> Vec<&str> {
+    let own = tuning.jvm_options.iter().map(String::as_str);
+    let has_collector = own.clone().any(|option| option.starts_with("-XX:+Use") && option.ends_with("GC"));
+    JAVA_OPTIONS.iter().copied().filter(|option| !has_collector || *option != COLLECTOR).chain(own).collect()
+}
+
 /// The settings of Log4j 2, and of its predecessor in distributions before 4.0.
-fn logging() -> [String; 2] {
+fn logging(tuning: &Tuning) -> [String; 2] {
+    let mut levels: BTreeMap<&str, &str> = QUIET.iter().map(|name| (*name, "WARN")).lean_collect();
+    levels.extend(tuning.log_levels.iter().map(|(name, level)| (name.as_str(), level.as_str())));
+    let root = levels.remove(ROOT_LOGGER).unwrap_or("INFO");
+
     let pattern = "%p %m (%c{1})%n";
     let mut new = format!(
         "appender.c.type=Console\nappender.c.name=c\nappender.c.layout.type=PatternLayout\nappender.c.layout.pattern={pattern}\n\
-         rootLogger.level=INFO\nrootLogger.appenderRef.c.ref=c\n"
+         rootLogger.level={root}\nrootLogger.appenderRef.c.ref=c\n"
     );
     let mut old = format!(
-        "log4j.rootLogger=INFO,c\nlog4j.appender.c=org.apache.log4j.ConsoleAppender\n\
+        "log4j.rootLogger={root},c\nlog4j.appender.c=org.apache.log4j.ConsoleAppender\n\
          log4j.appender.c.layout=org.apache.log4j.PatternLayout\nlog4j.appender.c.layout.ConversionPattern={pattern}\n"
     );
-    for (index, name) in QUIET.iter().enumerate() {
-        let _ = write!(new, "logger.l{index}.name={name}\nlogger.l{index}.level=WARN\n");
-        let _ = writeln!(old, "log4j.logger.{name}=WARN");
+    for (index, (name, level)) in levels.iter().enumerate() {
+        let _ = write!(new, "logger.l{index}.name={name}\nlogger.l{index}.level={level}\n");
+        let _ = writeln!(old, "log4j.logger.{name}={level}");
     }
     [new, old]
 }
@@ -72,10 +88,10 @@ pub(crate) fn settings(properties: impl IntoIterator<Item = (String, String)>) -
 
 /// `files` are in its working folder, which is also on the class path.
 pub(crate) fn program(kafka: &Apache, class: &str, host: (String, Ipv4Addr), files: Vec<(&str, Vec<u8>)>) -> Program {
-    let logging = ["log4j2.properties", "log4j.properties"].into_iter().zip(logging().map(Vec::from));
+    let logging = ["log4j2.properties", "log4j.properties"].into_iter().zip(logging(&kafka.tuning).map(Vec::from));
     let arguments = ["-cp", &format!("{}:.", kafka.class_path), class, SETTINGS];
     Program {
-        command: [&*kafka.java].iter().chain(JAVA_OPTIONS).chain(&arguments).map(Into::into).collect(),
+        command: [&*kafka.java].into_iter().chain(options(&kafka.tuning)).chain(arguments).map(Into::into).collect(),
         environment: sim_guest::environment([]),
         folder: HOME.into(),
         host,

@@ -2,16 +2,19 @@
 //!
 //! [`crate::cluster`] runs its nodes. docs/APACHE-KAFKA.md is the manual.
 
+mod classes;
 mod inspect;
 mod jars;
 mod java;
 pub(crate) mod jvm;
 mod known;
 mod settings;
+mod tuning;
 mod warm;
 
 pub(crate) use known::known_bugs;
 pub(crate) use known::{UNEVEN_REPLICAS, WROTE_UNREGISTERED, name_known_bug};
+pub(crate) use tuning::Tuning;
 
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
@@ -34,6 +37,9 @@ pub struct Software {
 pub(crate) struct Apache {
     /// The value of `--kafka`.
     given: String,
+    tuning: Tuning,
+    /// The number of classes that `--patch` changes.
+    patched_classes: usize,
     pub(crate) version: String,
     /// A hash of the names and the contents of the jars.
     pub(crate) jars: String,
@@ -55,6 +61,11 @@ pub(crate) fn release(version: &str) -> Option<(u32, u32)> {
     Some((numbers.next()?.ok()?, numbers.next()?.ok()?))
 }
 
+/// A path as the value of a flag.
+fn as_value(path: &str) -> String {
+    if path.starts_with('-') { format!("./{path}") } else { path.to_owned() }
+}
+
 fn check_age(version: &str) -> Result<(), String> {
     match release(version) {
         Some(release) if release >= OLDEST => Ok(()),
@@ -67,16 +78,24 @@ impl Apache {
     ///
     /// # Errors
     /// A sentence with the cause and the remedy.
-    pub(crate) fn find(given: &str) -> Result<Self, String> {
+    pub(crate) fn find(given: &str, tuning: &Tuning) -> Result<Self, String> {
         sim_guest::probe().map_err(|why| format!("{why}; `trial torture` tests a real cluster"))?;
         let java = java::Java::find()?;
-        let jars = jars::Jars::find(given)?;
+        let jars = jars::Jars::find(given, &classes::Classes::of_patches(&tuning.patches)?)?;
         java.check(&jars.version)?;
+        if !tuning.jvm_options.is_empty() {
+            java.check_options(&jvm::options(tuning))?;
+        }
+        if !tuning.patches.is_empty() && jars.patched_classes == 0 {
+            eprintln!("warning: --patch changes no class of Apache Kafka {}", jars.version);
+        }
+
         let inspect::Defaults { bootstrap, features, keys } = inspect::defaults(&java, &jars)?;
-        let (jars::Jars { version, class_path, hash }, given) =
-            (jars, if given.starts_with('-') { format!("./{given}") } else { given.to_owned() });
+        let jars::Jars { version, class_path, hash, patched_classes } = jars;
         Ok(Apache {
-            given,
+            given: as_value(given),
+            tuning: tuning.clone(),
+            patched_classes,
             version,
             jars: hash,
             class_path,
@@ -98,6 +117,7 @@ impl Apache {
     /// Completes what its nodes have logged.
     pub(crate) fn describe(&self, mut logs: reports::kafka::Kafka) -> reports::kafka::Kafka {
         (logs.version, logs.jars, logs.java) = (self.version.clone(), self.jars.clone(), self.java_version.clone());
+        (logs.flags, logs.patched_classes) = (self.tuning.flags(), self.patched_classes);
         logs.has_warm_jvm = self.image.is_some();
         logs
     }
@@ -113,7 +133,12 @@ impl Software {
         match &self.apache {
             Some(kafka) => {
                 let cold = kafka.image.is_none().then_some("--cold-jvm");
-                ["--kafka", &kafka.given].into_iter().chain(cold).map(str::to_owned).collect()
+                ["--kafka", &kafka.given]
+                    .into_iter()
+                    .chain(cold)
+                    .map(str::to_owned)
+                    .chain(kafka.tuning.flags())
+                    .collect()
             }
             None => self.is_derived.then(|| "--derive-facts".to_owned()).into_iter().collect(),
         }
@@ -121,8 +146,9 @@ impl Software {
 
     /// Tells builds of Apache Kafka apart. Empty for our broker.
     pub(crate) fn identity(&self) -> String {
-        let Some(Apache { version, jars, image, .. }) = self.apache.as_deref() else { return String::new() };
-        format!("{version} with the jars {jars}{}", if image.is_some() { "" } else { " and cold JVMs" })
+        let Some(Apache { version, jars, image, tuning, .. }) = self.apache.as_deref() else { return String::new() };
+        let jars = format!("{version} with the jars {jars}{}", if image.is_some() { "" } else { " and cold JVMs" });
+        [vec![jars], tuning.jvm_flags()].concat().join(" ")
     }
 
     /// The level of `transaction.version` in a new cluster of Apache Kafka.

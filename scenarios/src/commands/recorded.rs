@@ -133,6 +133,12 @@ fn read_guests(folder: &Path, results: &Value) -> Result<Option<(Terms, Inputs)>
     Ok(Some((terms, inputs)))
 }
 
+/// The further flags in the object `kafka` of a run's results, for a shell. They are only printed, and never applied.
+fn tuning_flags(kafka: &Value) -> String {
+    let words = kafka["flags"].as_array().into_iter().flatten().filter_map(Value::as_str);
+    words.fold(String::new(), |line, word| format!("{line} {}", crate::shell::quote(word)))
+}
+
 fn replay_command(folder: &Path) -> String {
     format!("{} replay {}", crate::shell::program(), crate::shell::quote_path(folder))
 }
@@ -252,19 +258,26 @@ impl Recorded {
     ///
     /// # Errors
     /// The exit code, after the error was printed. Without `--kafka`, that has the line to type.
-    pub(super) fn broker(&self, (verb, folder): (&str, &Path), kafka: Option<String>) -> Result<BrokerArgs, ExitCode> {
-        let Some(version) = self.kafka["version"].as_str().filter(|_| kafka.is_none()) else {
-            return Ok(BrokerArgs { derive_facts: self.is_derived, cold_jvm: self.kafka["warm_jvm"] == false, kafka });
+    pub(super) fn broker(&self, (verb, folder): (&str, &Path), typed: BrokerArgs) -> Result<BrokerArgs, ExitCode> {
+        let Some(version) = self.kafka["version"].as_str().filter(|_| typed.kafka.is_none()) else {
+            return Ok(BrokerArgs {
+                derive_facts: self.is_derived,
+                cold_jvm: self.kafka["warm_jvm"] == false,
+                ..typed
+            });
         };
         let (program, folder, version) =
             (crate::shell::program(), crate::shell::quote_path(folder), crate::shell::quote(version));
         let why = "this run had Apache Kafka, which only runs if you name its version or its folder";
-        Err(guests::refuse(&format!("{why}:\n       {program} {verb} {folder} --kafka {version}")))
+        Err(guests::refuse(&format!(
+            "{why}:\n       {program} {verb} {folder} --kafka {version}{}",
+            tuning_flags(&self.kafka)
+        )))
     }
 
     /// Lets later runs use that broker.
-    pub(super) fn choose_broker(&mut self, command: (&str, &Path), kafka: Option<String>) -> Result<(), ExitCode> {
-        let software = super::settings::software(&self.broker(command, kafka)?)?;
+    pub(super) fn choose_broker(&mut self, command: (&str, &Path), typed: BrokerArgs) -> Result<(), ExitCode> {
+        let software = super::settings::software(&self.broker(command, typed)?)?;
         if let Some(why) = software.refusals(&self.scenario).first() {
             return Err(invalid(command.1, SCENARIO, why));
         }
@@ -284,7 +297,14 @@ impl Recorded {
             format!("{what} was {before}, and is {after}")
         });
         let is_forced = [&self.kafka, &now].iter().any(|kafka| kafka["repeatable"] == false);
-        changed.chain(is_forced.then(|| FORCED.to_owned())).collect()
+        let flags = tuning_flags(&self.kafka);
+        let tuned = (flags != tuning_flags(&now)).then(|| {
+            format!(
+                "the recorded run had{}",
+                if flags.is_empty() { " no --patch, --jvm-option or --kafka-log" } else { &flags }
+            )
+        });
+        changed.chain(tuned).chain(is_forced.then(|| FORCED.to_owned())).collect()
     }
 
     /// Why a later run of guests can differ from the recorded one, in phrases.

@@ -2,7 +2,7 @@
 
 use super::recorded::{Recorded, folder_of};
 use super::{STALE, color, guests};
-use crate::cli::{Common, ReplayArgs, parse_time};
+use crate::cli::{BrokerArgs, Common, ReplayArgs, parse_time};
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 use std::time::Duration;
@@ -13,7 +13,8 @@ pub(super) fn replay(args: &ReplayArgs, common: &Common) -> Result<ExitCode, Exi
     let folder = folder_of(&folder);
     let until = args.until.or(at);
     let mut recorded = Recorded::load(&folder)?;
-    recorded.choose_broker(("replay", &folder), args.kafka.clone())?;
+    let typed = BrokerArgs { kafka: args.kafka.clone(), tuning: args.tuning.clone(), ..BrokerArgs::default() };
+    recorded.choose_broker(("replay", &folder), typed)?;
     if until.is_some() && recorded.has_guests() {
         return Err(guests::refuse("--until and @TIME do not apply to a run with a command"));
     }

@@ -66,7 +66,8 @@ impl Settings {
 /// # Errors
 /// The exit code, after the error was printed.
 pub(super) fn software(args: &BrokerArgs) -> Result<Software, ExitCode> {
-    let apache = args.kafka.as_deref().map(Apache::find).transpose().map_err(|why| refuse("--kafka", &[why], USAGE))?;
+    let apache = args.kafka.as_deref().map(|given| Apache::find(given, &args.tuning));
+    let apache = apache.transpose().map_err(|why| refuse("--kafka", &[why], USAGE))?;
     let apache = apache.map(|kafka| if args.cold_jvm { kafka } else { kafka.warmed() });
     Ok(Software { is_derived: args.derive_facts || apache.is_some(), apache: apache.map(Into::into) })
 }

@@ -89,7 +89,7 @@ fn with_stored_run(args: &ShrinkArgs) -> Result<(ShrinkArgs, Option<Application>
     }
     let application = recorded.application(("shrink", &folder), &hosts.users, command)?;
     let mut settings = args.settings.clone();
-    settings.broker = recorded.broker(("shrink", &folder), settings.broker.kafka)?;
+    settings.broker = recorded.broker(("shrink", &folder), settings.broker)?;
     let args = ShrinkArgs {
         settings,
         scenario,

@@ -4,8 +4,8 @@ use crate::user::User;
 use std::fs;
 use std::os::unix::fs::PermissionsExt;
 
-/// The last record of a zip file.
-const JAR: &str = "PK\x05\x06";
+/// An empty zip file.
+const JAR: &str = "PK\x05\x06\0\0\0\0\0\0\0\0\0\0\0\0\0\0\0\0\0\0";
 
 fn file(user: &User, name: &str, text: &str) {
     let path = user.0.path().join(name);
@@ -50,6 +50,48 @@ fn a_missing_or_old_java_and_a_wrong_folder_get_their_remedies() {
         file(&user, &format!("checkout/core/build/libs/kafka_2.13-{name}.jar"), JAR);
     }
     refuses(&user, "checkout", "several versions: 4.2.0, 4.4.0-SNAPSHOT; remove");
+}
+
+/// Writes a jar with one class of Kafka.
+fn jar(user: &User, name: &str, class: &str) {
+    file(user, name, "");
+    let mut archive = rawzip::ZipArchiveWriter::new(fs::File::create(user.0.path().join(name)).unwrap());
+    let (mut entry, config) = archive.new_file("kafka/Log.class").start().unwrap();
+    let mut writer = config.wrap(&mut entry);
+    std::io::Write::write_all(&mut writer, class.as_bytes()).unwrap();
+    let (_, written) = writer.finish().unwrap();
+    entry.finish(written).unwrap();
+    archive.finish().unwrap();
+}
+
+#[test]
+fn a_patch_counts_or_is_refused() {
+    // The script that stands for Java fails only after the classes were accepted.
+    const ACCEPTED: &str = "StorageTool fails";
+    let user = User::new();
+    java(&user, "17");
+    jar(&user, "kafka/libs/kafka_2.13-4.3.1.jar", "old");
+    jar(&user, "kafka/libs/copy.jar", "old");
+    refuses(&user, "kafka", ACCEPTED);
+    refuses(&user, "kafka --patch kafka/libs/copy.jar", "--patch changes no class");
+
+    jar(&user, "kafka/libs/patch.jar", "new");
+    refuses(&user, "kafka", "patch.jar have different copies of kafka.Log; give the one that must count to --patch");
+    refuses(&user, "kafka --patch kafka/libs/patch.jar", ACCEPTED);
+
+    file(&user, "build/main/kafka/Log.class", "\x01\0\x09kafka/Log");
+    refuses(&user, "kafka --patch build/main --patch kafka/libs/patch.jar", "give only one of them");
+    refuses(&user, "kafka --patch build", "the folder in which the packages begin");
+    refuses(&user, "kafka --patch bin", "has no classes");
+    refuses(&user, "kafka --patch missing.jar", "the patch missing.jar: ");
+}
+
+#[test]
+fn no_option_hides_the_log_from_the_judge() {
+    let user = User::new();
+    user.sees("run idle --kafka 4.3.1 --kafka-log kafka=OFF", 2, &["the judge needs the warnings"]);
+    user.sees("run idle --kafka 4.3.1 --jvm-option -Dlog4j2.configurationFile=x", 2, &["use --kafka-log"]);
+    user.sees("run idle --patch x.jar", 2, &["--kafka"]);
 }
 
 #[test]
