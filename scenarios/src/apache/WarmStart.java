@@ -1,3 +1,4 @@
+import java.io.File;
 import java.lang.reflect.Field;
 import java.nio.file.Files;
 import java.nio.file.Path;
@@ -58,12 +59,22 @@ public final class WarmStart {
         return field.get(null);
     }
 
+    private static void copy(File from, Path to) throws Exception {
+        if (from.isFile()) {
+            Files.write(to, Files.readAllBytes(from.toPath()));
+            return;
+        }
+        Files.createDirectory(to);
+        for (File file : from.listFiles()) {
+            copy(file, to.resolve(file.getName()));
+        }
+    }
+
     private static KafkaRaftServer start(int id) throws Exception {
         Path data = Path.of("/kafka/data-" + id);
         if (!Files.exists(data)) {
-            Files.createDirectory(data);
+            copy(new File("formatted"), data);
             Files.writeString(data.resolve("meta.properties"), "version=1\ncluster.id=AAAAAAAAAAAAAAAAAAAAAg\nnode.id=" + id);
-            Files.write(data.resolve("bootstrap.checkpoint"), Files.readAllBytes(Path.of("bootstrap.checkpoint")));
         }
         Properties settings = new Properties();
         settings.load(Files.newBufferedReader(Path.of("warm.properties")));

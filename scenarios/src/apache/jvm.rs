@@ -87,8 +87,11 @@ pub(crate) fn settings(properties: impl IntoIterator<Item = (String, String)>) -
 }
 
 /// `files` are in its working folder, which is also on the class path.
-pub(crate) fn program(kafka: &Apache, class: &str, host: (String, Ipv4Addr), files: Vec<(&str, Vec<u8>)>) -> Program {
-    let logging = ["log4j2.properties", "log4j.properties"].into_iter().zip(logging(&kafka.tuning).map(Vec::from));
+pub(crate) fn program(kafka: &Apache, class: &str, host: (String, Ipv4Addr), files: Vec<(String, Vec<u8>)>) -> Program {
+    let logging = ["log4j2.properties", "log4j.properties"]
+        .map(str::to_owned)
+        .into_iter()
+        .zip(logging(&kafka.tuning).map(Vec::from));
     let arguments = ["-cp", &format!("{}:.", kafka.class_path), class, SETTINGS];
     Program {
         command: [&*kafka.java].into_iter().chain(options(&kafka.tuning)).chain(arguments).map(Into::into).collect(),

@@ -17,7 +17,6 @@ pub(crate) use known::{UNEVEN_REPLICAS, WROTE_UNREGISTERED, name_known_bug};
 pub(crate) use tuning::Tuning;
 
 use serde::{Deserialize, Serialize};
-use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
 use std::sync::Arc;
 
@@ -46,11 +45,7 @@ pub(crate) struct Apache {
     pub(crate) class_path: String,
     pub(crate) java: String,
     java_version: String,
-    /// The file `bootstrap.checkpoint` of a new cluster, and the features in it.
-    pub(crate) bootstrap: Vec<u8>,
-    features: BTreeMap<String, i16>,
-    /// The documented settings of its brokers.
-    pub(crate) keys: BTreeSet<String>,
+    pub(crate) defaults: inspect::Defaults,
     /// A warm JVM that the nodes go on from. Without it, each start is that of a new JVM.
     pub(crate) image: Option<PathBuf>,
 }
@@ -90,7 +85,7 @@ impl Apache {
             eprintln!("warning: --patch changes no class of Apache Kafka {}", jars.version);
         }
 
-        let inspect::Defaults { bootstrap, features, keys } = inspect::defaults(&java, &jars)?;
+        let defaults = inspect::defaults(&java, &jars)?;
         let jars::Jars { version, class_path, hash, patched_classes } = jars;
         Ok(Apache {
             given: as_value(given),
@@ -101,9 +96,7 @@ impl Apache {
             class_path,
             java: java.path,
             java_version: java.version,
-            bootstrap,
-            features,
-            keys,
+            defaults,
             image: None,
         })
     }
@@ -123,7 +116,7 @@ impl Apache {
     }
 
     pub(crate) fn level(&self, feature: &str) -> u8 {
-        self.features.get(feature).and_then(|level| u8::try_from(*level).ok()).unwrap_or(0)
+        self.defaults.features.get(feature).and_then(|level| u8::try_from(*level).ok()).unwrap_or(0)
     }
 }
 

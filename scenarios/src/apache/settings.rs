@@ -57,7 +57,8 @@ impl Apache {
         let mut all = broken_rules(properties);
         let has_rule = |key: &str| !key.starts_with("group.") || release(&self.version) >= Some((4, 0));
         all.retain(|(key, _)| written.contains(&key) && has_rule(key));
-        let unknown = written.iter().filter(|key| !self.keys.contains(**key) && !INTERNAL_KEYS.contains(&key.as_str()));
+        let unknown =
+            written.iter().filter(|key| !self.defaults.keys.contains(**key) && !INTERNAL_KEYS.contains(&key.as_str()));
         let unknown = unknown.filter(|key| !key.starts_with("rlmm.config."));
         all.extend(unknown.map(|key| ((*key).clone(), "it has no such key".to_owned())));
         all

@@ -90,11 +90,10 @@ fn compile(kafka: &Apache) -> Result<Vec<u8>, Box<dyn Error>> {
 
 fn warm_up(kafka: &Apache, image: PathBuf) -> Result<Inputs, Box<dyn Error>> {
     let settings = SETTINGS.iter().map(|(key, value)| ((*key).to_owned(), (*value).to_owned()));
-    let files = vec![
-        ("warm.properties", jvm::settings(settings)),
-        ("bootstrap.checkpoint", kafka.bootstrap.clone()),
-        ("WarmStart.class", compile(kafka)?),
-    ];
+    let mut files =
+        vec![("warm.properties".to_owned(), jvm::settings(settings)), (format!("{CLASS}.class"), compile(kafka)?)];
+    let formatted = kafka.defaults.formatted(true, 0).iter();
+    files.extend(formatted.map(|(name, content)| (format!("formatted/{name}"), content.clone())));
     let mut program: Program = jvm::program(kafka, CLASS, ("warm".to_owned(), Ipv4Addr::new(10, 0, 0, 1)), files);
     let opened =
         ["lang", "util", "util.concurrent"].map(|name| format!("--add-opens=java.base/java.{name}=ALL-UNNAMED"));

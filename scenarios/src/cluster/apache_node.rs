@@ -58,13 +58,15 @@ impl Node {
     }
 
     /// Does what `kafka-storage format` does, for the directories that are new.
-    fn format(&self, kafka: &Apache, cluster_id: &str, directories: &[String]) {
+    fn format(&self, kafka: &Apache, cluster_id: &str, is_controller: bool, directories: &[String]) {
         let (disk, mut ids) = (self.world.disk_snapshot(self.host()), self.env.entropy("format"));
-        for directory in directories.iter().filter(|one| disk.len(&format!("{one}/meta.properties")).is_none()) {
+        for (index, directory) in
+            directories.iter().enumerate().filter(|(_, one)| disk.len(&format!("{one}/meta.properties")).is_none())
+        {
             let id = Uuid::draw(|| ids.next_u64());
             let meta = format!("version=1\ncluster.id={cluster_id}\nnode.id={}\ndirectory.id={id}\n", self.id);
-            for (name, content) in [("meta.properties", meta.into()), ("bootstrap.checkpoint", kafka.bootstrap.clone())]
-            {
+            let others = kafka.defaults.formatted(is_controller, index).clone();
+            for (name, content) in [("meta.properties".to_owned(), meta.into())].into_iter().chain(others) {
                 self.world.edit_file(self.host(), &format!("{directory}/{name}"), Some(content.into()));
             }
         }
@@ -75,7 +77,12 @@ impl Node {
         Program {
             names: self.hosts.keys().filter(|node| **node != self.id).map(named).collect(),
             disk_folders: directories.iter().map(Into::into).collect(),
-            ..jvm::program(kafka, "kafka.Kafka", named(&self.id), vec![(jvm::SETTINGS, jvm::settings(properties))])
+            ..jvm::program(
+                kafka,
+                "kafka.Kafka",
+                named(&self.id),
+                vec![(jvm::SETTINGS.to_owned(), jvm::settings(properties))],
+            )
         }
     }
 
@@ -83,7 +90,7 @@ impl Node {
     pub(super) async fn run(&self, kafka: &Apache, cluster_id: &str, properties: BTreeMap<String, String>) -> bool {
         let directories: Vec<String> =
             (1..).zip(properties["log.dirs"].split(',')).map(|(number, _)| log_dir(number)).collect();
-        self.format(kafka, cluster_id, &directories);
+        self.format(kafka, cluster_id, properties["process.roles"].contains("controller"), &directories);
         let (stop, stopping) = oneshot::channel();
         self.shared.with(|inner| inner.stoppers.insert(self.id, stop));
         let mut process = Process {
