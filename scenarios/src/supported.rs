@@ -98,6 +98,13 @@ impl Apache {
         while let Some((key, _)) = self.refused_in(&scenario).pop() {
             scenario.cluster.config.remove(&key);
         }
+        scenario.topics.iter_mut().for_each(|topic| topic.config.retain(|key, _| self.has_topic_key(key)));
+        for step in &mut scenario.steps {
+            if let Action::CreateTopic(topic) = &mut step.action {
+                topic.config.retain(|key, _| self.has_topic_key(key));
+            }
+        }
+
         // Kafka promises nothing if a static voter returns with an empty disk (docs/decisions/0013).
         let is_combined = scenario.cluster.is_combined();
         let may_vote = |target: &Target| is_combined || matches!(target, Target::Controller(_) | Target::AnyNode);
@@ -119,6 +126,9 @@ impl Apache {
         }
         for (key, why) in self.refused_in(scenario) {
             refuse(format!("the setting `{key}`"), &why);
+        }
+        for key in scenario.all_topics().flat_map(|topic| topic.config.keys()).filter(|key| !self.has_topic_key(key)) {
+            refuse(format!("the setting `{key}`"), "its topics have no such key");
         }
         if let Some(rule) = crate::file::broken_rule(scenario).filter(|_| release(&self.version) >= Some((4, 0))) {
             refuse("a setting".to_owned(), &rule);

@@ -6,31 +6,60 @@ use std::collections::BTreeMap;
 /// Kafka has these settings, but its manual leaves them out.
 const INTERNAL_KEYS: &[&str] = &["log.initial.task.delay.ms", "producer.id.expiration.check.interval.ms"];
 
-/// Keys with their defaults. None may be above the next one.
-const ORDERED: &[&[(&str, u64)]] = &[
-    &[
-        ("group.consumer.min.session.timeout.ms", 45_000),
-        ("group.consumer.session.timeout.ms", 45_000),
-        ("group.consumer.max.session.timeout.ms", 60_000),
-    ],
-    &[
-        ("group.consumer.min.heartbeat.interval.ms", 5000),
-        ("group.consumer.heartbeat.interval.ms", 5000),
-        ("group.consumer.max.heartbeat.interval.ms", 15_000),
-    ],
-    &[("group.consumer.heartbeat.interval.ms", 5000), ("group.consumer.session.timeout.ms", 45_000)],
-    &[("socket.request.max.bytes", 100 << 20), ("queued.max.request.bytes", u64::MAX)],
+/// A key and its default.
+type Key = (String, u64);
+
+const PROTOCOLS: &[&str] = &["consumer", "share", "streams"];
+
+/// Settings of groups that have a minimum and a maximum: the protocols, the end of the keys, and the three defaults in order.
+const BOUNDED: &[(&[&str], &str, [u64; 3])] = &[
+    (PROTOCOLS, "session.timeout.ms", [45_000, 45_000, 60_000]),
+    (PROTOCOLS, "heartbeat.interval.ms", [5000, 5000, 15_000]),
+    (PROTOCOLS, "assignment.interval.ms", [0, 1000, 15_000]),
+    (&["share"], "delivery.count.limit", [2, 5, 10]),
+    (&["share"], "partition.max.record.locks", [100, 2000, 4000]),
+    (&["share"], "record.lock.duration.ms", [15_000, 30_000, 60_000]),
 ];
 
-/// The keys that break one of Kafka's rules on a node with these settings, each with the rule.
-fn broken_rules(properties: &BTreeMap<String, String>) -> Vec<(String, String)> {
+/// Further keys with their defaults. The first must not exceed the second.
+const ORDERED: &[[(&str, u64); 2]] = &[
+    [("group.share.max.size", 200), ("group.share.max.share.sessions", 2000)],
+    [("group.streams.num.standby.replicas", 0), ("group.streams.max.standby.replicas", 2)],
+    [("socket.request.max.bytes", 100 << 20), ("queued.max.request.bytes", u64::MAX)],
+];
+
+/// All pairs of keys that must ascend, and whether they may be equal.
+fn ordered_pairs() -> Vec<([Key; 2], bool)> {
+    let mut pairs: Vec<_> =
+        ORDERED.iter().map(|pair| (pair.map(|(key, default)| (key.to_owned(), default)), true)).collect();
+    for (protocols, end, [min, usual, max]) in BOUNDED {
+        for protocol in *protocols {
+            let key = |bound, default: &u64| (format!("group.{protocol}.{bound}{end}"), *default);
+            pairs.extend([([key("min.", min), key("", usual)], true), ([key("", usual), key("max.", max)], true)]);
+        }
+    }
+    for protocol in PROTOCOLS {
+        let key = |end, default| (format!("group.{protocol}.{end}.ms"), default);
+        pairs.push(([key("heartbeat.interval", 5000), key("session.timeout", 45_000)], false));
+    }
+    pairs
+}
+
+/// The keys that break one of Kafka's rules on a node with these settings, each with the rule. A version compares only the keys
+/// that it `has`.
+fn broken_rules(properties: &BTreeMap<String, String>, has: &dyn Fn(&str) -> bool) -> Vec<(String, String)> {
     let text = |key: &str| properties.get(key).map(|value| value.trim().to_ascii_lowercase());
     let number = |(key, default): (&str, u64)| text(key).and_then(|value| value.parse().ok()).unwrap_or(default);
-    let mut all = Vec::new();
-    for pair in ORDERED.iter().flat_map(|keys| keys.windows(2)).filter(|pair| number(pair[0]) > number(pair[1])) {
-        let [low, high] = [pair[0], pair[1]].map(|one| format!("{} ({})", one.0, number(one)));
-        all.extend(pair.iter().map(|(key, _)| (*key, format!("{low} must not exceed {high}"))));
+    let (pairs, mut all) = (ordered_pairs(), Vec::new());
+    for (pair, may_be_equal) in pairs.iter().filter(|(pair, _)| pair.iter().all(|(key, _)| has(key))) {
+        let [low, high] = pair.each_ref().map(|(key, default)| number((key, *default)));
+        if low > high || low == high && !may_be_equal {
+            let relation = if *may_be_equal { "must not exceed" } else { "must be below" };
+            let rule = format!("{} ({low}) {relation} {} ({high})", pair[0].0, pair[1].0);
+            all.extend(pair.iter().map(|(key, _)| (key.as_str(), rule.clone())));
+        }
     }
+
     let (buffer, threads) = (("log.cleaner.dedupe.buffer.size", 8 << 20), ("log.cleaner.threads", 1));
     if number(buffer) / number(threads).max(1) <= 1 << 20 {
         all.extend(
@@ -48,14 +77,19 @@ fn broken_rules(properties: &BTreeMap<String, String>) -> Vec<(String, String)> 
 }
 
 impl Apache {
+    pub(crate) fn has_topic_key(&self, key: &str) -> bool {
+        self.defaults.topic_keys.contains(key)
+            || key == "internal.segment.bytes" && release(&self.version) >= Some((4, 1))
+    }
+
     /// Those of the `written` keys that do not work on a broker with these settings, each with the reason.
     pub(crate) fn refused_keys(
         &self,
         written: &[&String],
         properties: &BTreeMap<String, String>,
     ) -> Vec<(String, String)> {
-        let mut all = broken_rules(properties);
-        let has_rule = |key: &str| !key.starts_with("group.") || release(&self.version) >= Some((4, 0));
+        let mut all = broken_rules(properties, &|key| self.defaults.keys.contains(key));
+        let has_rule = |key: &str| !key.starts_with("group.") || release(&self.version) >= Some((3, 9));
         all.retain(|(key, _)| written.contains(&key) && has_rule(key));
         let unknown =
             written.iter().filter(|key| !self.defaults.keys.contains(**key) && !INTERNAL_KEYS.contains(&key.as_str()));
@@ -68,14 +102,49 @@ impl Apache {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::apache::{Software, Tuning, jvm};
+
+    #[test]
+    #[ignore = "it needs Java and Maven; .ci/run has it"]
+    fn kafkas_own_validation_accepts_the_settings_of_200_draws() {
+        let version = std::env::var("KAFKA_VERSION").unwrap_or("4.3.1".to_owned());
+        let kafka = std::sync::Arc::new(Apache::find(&version, &Tuning::default()).unwrap());
+        let (software, folder) =
+            (Software { apache: Some(kafka.clone()), is_derived: true }, tempfile::tempdir().unwrap());
+        for seed in 5000..5200 {
+            let draw = software.draw(seed);
+            for node in draw.cluster.node_ids() {
+                let settings = jvm::settings(crate::cluster::properties(&draw, node));
+                std::fs::write(folder.path().join(format!("{seed}-{node}")), settings).unwrap();
+            }
+        }
+
+        let source = concat!(env!("CARGO_MANIFEST_DIR"), "/../.ci/Validate.java");
+        let mut java = std::process::Command::new(&kafka.java);
+        let output = java
+            .args(["-XX:TieredStopAtLevel=1", "-cp", &kafka.class_path, source])
+            .arg(folder.path())
+            .output()
+            .unwrap();
+        let all = folder.path().read_dir().unwrap().count();
+        assert_eq!(
+            String::from_utf8_lossy(&output.stdout),
+            format!("{all} accepted\n"),
+            "{}",
+            String::from_utf8_lossy(&output.stderr)
+        );
+    }
 
     #[test]
     fn a_value_is_compared_with_the_defaults_of_the_other_keys() {
         let is_refused = |key: &str, value: &str| {
-            broken_rules(&[(key.to_owned(), value.to_owned())].into()).iter().any(|(own, _)| own == key)
+            broken_rules(&[(key.to_owned(), value.to_owned())].into(), &|_| true).iter().any(|(own, _)| own == key)
         };
         for (key, bad, good) in [
             ("group.consumer.session.timeout.ms", "44999", "45000"),
+            ("group.share.session.timeout.ms", "20000", "60000"),
+            ("group.streams.max.heartbeat.interval.ms", "4999", "5000"),
+            ("group.share.max.share.sessions", "199", "200"),
             ("queued.max.request.bytes", "1000", "-1"),
             ("log.cleaner.dedupe.buffer.size", "1048576", "1048577"),
             ("group.coordinator.rebalance.protocols", "consumer", "CLASSIC,consumer"),
