@@ -105,6 +105,13 @@ impl Apache {
             }
         }
 
+        // A draw that allows no loss relies on its features. A version without them gets another draw.
+        if scenario.expect.allowed != Scenario::default().expect.allowed {
+            let has_transactions = scenario.workloads.iter().any(|workload| workload.transactional().is_some());
+            let Cluster { required, eligible_leaders, .. } = &mut scenario.cluster;
+            (required.eligible_leaders, required.transaction_version) = (*eligible_leaders, has_transactions);
+        }
+
         // Kafka promises nothing if a static voter returns with an empty disk (docs/decisions/0013).
         let is_combined = scenario.cluster.is_combined();
         let may_vote = |target: &Target| is_combined || matches!(target, Target::Controller(_) | Target::AnyNode);
@@ -160,8 +167,10 @@ impl Apache {
             Action::SetTransactionVersion(change) => Some(change.level),
             _ => None,
         });
-        // The highest level is also what a file without one has.
-        let first = Some(cluster.transaction_version).filter(|level| *level < Cluster::default().transaction_version);
+        if cluster.wants_eligible_leaders() == Some(true) && release(&self.version) < Some((4, 0)) {
+            refuse("`eligible-leaders = true`".to_owned(), "that feature exists from 4.0 on");
+        }
+        let first = cluster.wanted_transaction_version();
         for level in levels.chain(first).filter(|level| *level > self.level("transaction.version")) {
             refuse(format!("transaction version {level}"), "that feature has levels from 4.0 on");
         }

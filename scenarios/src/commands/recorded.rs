@@ -212,6 +212,10 @@ impl Recorded {
             None => Clients::Own,
         };
         let Loaded { mut scenario, text: source, .. } = load_scenario_for(clients, &file, false)?;
+        // Up to 7e3fd76, the file of a folder had all features, also those that its Kafka lacked. Our broker has them all.
+        if results["kafka"]["flags"].is_null() {
+            scenario.cluster.required = Default::default();
+        }
         let in_catalog = crate::file::find(&scenario.name).filter(|found| found.scenario == scenario);
         let has_flag = |flag| {
             text("reproduce")

@@ -40,6 +40,15 @@ pub struct Cluster {
     /// Only the command line chooses it.
     #[serde(skip)]
     pub software: Software,
+    #[serde(skip)]
+    pub required: RequiredFeatures,
+}
+
+/// The features that a file sets to their defaults. On Apache Kafka, an omitted one has the default of that version instead.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
+pub struct RequiredFeatures {
+    pub(crate) transaction_version: bool,
+    pub(crate) eligible_leaders: bool,
 }
 
 impl Default for Cluster {
@@ -53,11 +62,24 @@ impl Default for Cluster {
             log_dirs: 1,
             config: Config::new(),
             software: Software::default(),
+            required: RequiredFeatures::default(),
         }
     }
 }
 
 impl Cluster {
+    /// `None` if the file leaves it to the broker.
+    pub(crate) fn wanted_transaction_version(&self) -> Option<u8> {
+        let is_set =
+            self.required.transaction_version || self.transaction_version != Cluster::default().transaction_version;
+        is_set.then_some(self.transaction_version)
+    }
+
+    /// `None` if the file leaves it to the broker.
+    pub(crate) fn wants_eligible_leaders(&self) -> Option<bool> {
+        (self.required.eligible_leaders || !self.eligible_leaders).then_some(self.eligible_leaders)
+    }
+
     /// Whether its topics can be tiered.
     pub(crate) fn has_store(&self) -> bool {
         self.config

@@ -193,8 +193,13 @@ fn read_cluster(value: &Value<'_>) -> Option<Cluster> {
     let log_dirs =
         fields.or("log-dirs", defaults.log_dirs, |value| value.integer(1..=i128::from(Cluster::MAX_LOG_DIRS)));
     let config = fields.or("config", Config::new(), |value| Some(read_config(value, ConfigScope::Broker)));
+    let required = super::cluster::RequiredFeatures {
+        transaction_version: fields.has("transaction-version") && transaction_version == defaults.transaction_version,
+        eligible_leaders: fields.has("eligible-leaders") && eligible_leaders,
+    };
     fields.finish();
     Some(Cluster {
+        required,
         brokers,
         controllers,
         racks,

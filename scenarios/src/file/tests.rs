@@ -379,3 +379,16 @@ proptest! {
         }
     }
 }
+
+#[test]
+fn a_feature_is_required_only_if_the_file_names_it_also_after_the_file_was_stored() {
+    for (fields, wanted) in [
+        ("", (None, None)),
+        ("eligible-leaders = true, transaction-version = 2", (Some(true), Some(2))),
+        ("eligible-leaders = false, transaction-version = 0", (Some(false), Some(0))),
+    ] {
+        let scenario: Scenario = format!("name = 'a'\ncluster = {{ {fields} }}").parse().unwrap();
+        let stored = scenario.to_toml().parse::<Scenario>().unwrap().cluster;
+        assert_eq!((stored.wants_eligible_leaders(), stored.wanted_transaction_version()), wanted);
+    }
+}

@@ -19,7 +19,7 @@ impl Scenario {
         if !self.tags.is_empty() {
             push(&mut out, &format!("tags = {}", inline(&self.tags)));
         }
-        table(&mut out, "[cluster]", &self.cluster);
+        write_cluster(&mut out, &self.cluster);
         for topic in &self.topics {
             table(&mut out, "[[topic]]", topic);
         }
@@ -57,6 +57,18 @@ fn inline<T: Serialize + ?Sized>(value: &T) -> String {
 fn table<T: Serialize>(out: &mut String, header: &str, value: &T) {
     push(out, &format!("\n{header}"));
     for field in fields(&braceless(&inline(value))) {
+        push(out, field);
+    }
+}
+
+/// Leaves out the features that the broker decides, because writing one requires it.
+fn write_cluster(out: &mut String, cluster: &super::Cluster) {
+    let is_omitted = |field: &str| {
+        field.starts_with("transaction-version ") && cluster.wanted_transaction_version().is_none()
+            || field.starts_with("eligible-leaders ") && cluster.wants_eligible_leaders().is_none()
+    };
+    push(out, "\n[cluster]");
+    for field in fields(&braceless(&inline(cluster))).into_iter().filter(|field| !is_omitted(field)) {
         push(out, field);
     }
 }

@@ -203,11 +203,12 @@ pub(super) async fn create_topics(setup: &Setup) -> Result<(), NotReady> {
     {
         return Err(NotReady::refused("transaction.version could not be set", &error));
     }
-    if !scenario.cluster.eligible_leaders
-        && software.has_eligible_leaders()
-        && let Err(error) = client.admin().update_feature(FeatureChanged::ELIGIBLE_LEADERS, 0).await
+    if let Some(is_on) = scenario.cluster.wants_eligible_leaders()
+        && is_on != software.has_eligible_leaders()
+        && let Err(error) = client.admin().update_feature(FeatureChanged::ELIGIBLE_LEADERS, is_on.into()).await
     {
-        return Err(NotReady::refused("eligible leader replicas could not be turned off", &error));
+        let state = if is_on { "on" } else { "off" };
+        return Err(NotReady::refused(&format!("eligible leader replicas could not be turned {state}"), &error));
     }
     let session = scene.recorder.session();
     for topic in &scenario.topics {
