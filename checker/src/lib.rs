@@ -21,6 +21,7 @@ mod steps;
 mod verdict;
 mod white_box;
 
+pub use checker_histories::Proof;
 pub use checker_histories::readers::decode as decode_history;
 pub use checker_histories::{Conventions, Level};
 pub use evidence::answer::{

@@ -67,6 +67,24 @@ pub fn first_check(report: &RunReport) -> Option<&str> {
     first(report).map(|violation| violation.check.as_str())
 }
 
+/// The checks of failures inside nodes.
+pub const NO_NODE_FAILURE: &str = "no-node-failure";
+pub const NO_EXCEPTION: &str = "no-exception";
+/// Begins the last line of their evidence.
+pub const GROUPED_AS: &str = "grouped as: ";
+
+/// What a failure inside a node has in common with others: `NullPointerException in Partition.makeLeader`.
+#[must_use]
+pub fn group_of(violation: &Violation) -> Option<&str> {
+    violation.evidence.last()?.strip_prefix(GROUPED_AS)
+}
+
+/// The group of the violation that explains a failure, if it has one.
+#[must_use]
+pub fn first_group(report: &RunReport) -> Option<&str> {
+    group_of(first(report)?)
+}
+
 /// What broke first, in one sentence; `None` if nothing was violated. It does not need the timeline.
 #[must_use]
 pub fn failure(report: &RunReport) -> Option<String> {
@@ -78,7 +96,7 @@ pub fn failure(report: &RunReport) -> Option<String> {
 /// The first error that keeps a node down at the time of a violation, as a sentence and a space. Empty without one.
 fn node_error(report: &RunReport, violation: &Violation) -> String {
     let end = violation.at_ns.filter(|_| !is_general(&violation.check)).map_or(Duration::MAX, Duration::from_nanos);
-    let error = report.timeline.node_errors.iter().filter(|(at, _)| *at <= end).min();
+    let error = report.timeline.node_errors.iter().filter(|(at, _)| *at <= end && group_of(violation).is_none()).min();
     error.map(|(at, text)| format!("At {}, {}. ", moment(*at), text.trim_end_matches('.'))).unwrap_or_default()
 }
 

@@ -52,7 +52,7 @@ pub struct CheckResult {
     pub opportunities: u64,
     /// The number of findings that are legal under the configuration, by reason.
     pub allowed: BTreeMap<String, u64>,
-    /// The first violations, at most [`CheckResult::KEPT`].
+    /// The first [`CheckResult::KEPT`] violations, and those of [`CheckResult::violate_and_keep`].
     pub violations: Vec<Violation>,
     /// The number of all violations.
     pub violations_in_all: u64,
@@ -180,6 +180,13 @@ impl CheckResult {
         if self.violations.len() < Self::KEPT {
             self.violations.push(self.finding(guarantee, proof.into(), at_ns));
         }
+    }
+
+    /// Like [`Self::violate`], but also keeps a violation beyond the first ones. The caller limits their number.
+    pub fn violate_and_keep(&mut self, guarantee: &str, proof: Proof, at_ns: Option<u64>) {
+        self.outcome = CheckOutcome::Violation;
+        self.violations_in_all += 1;
+        self.violations.push(self.finding(guarantee, proof, at_ns));
     }
 
     /// The number of legal findings, for all reasons together.

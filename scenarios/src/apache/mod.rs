@@ -3,15 +3,18 @@
 //! [`crate::cluster`] runs its nodes. docs/APACHE-KAFKA.md is the manual.
 
 mod classes;
+mod harmless;
 mod inspect;
 mod jars;
 mod java;
 pub(crate) mod jvm;
 mod known;
+pub(crate) mod log;
 mod settings;
 mod tuning;
 mod warm;
 
+pub(crate) use harmless::harmless;
 pub(crate) use known::known_bugs;
 pub(crate) use known::{UNEVEN_REPLICAS, WROTE_UNREGISTERED, name_known_bug};
 pub(crate) use tuning::Tuning;

@@ -1,6 +1,8 @@
 //! One process of Apache Kafka, as a guest on the host of its node.
 
+use super::failures::Situation;
 use super::{OBSERVATION, Shared, log_dir, node_name};
+use crate::apache::log::Level;
 use crate::apache::{Apache, jvm};
 use crate::recorder::moment;
 use broker_env::{Completion, Connection, SharedEnv};
@@ -21,9 +23,6 @@ const DIGEST: u16 = OBSERVATION + 2;
 const SIGTERM: u8 = 15;
 /// A longer line of output is broken.
 const MAX_LINE_BYTES: usize = 1 << 16;
-const MAX_ERROR_CHARS: usize = 400;
-/// How long a process may take to end after a fatal error.
-const SHUTDOWN: Duration = Duration::from_secs(5);
 
 pub(super) struct Node {
     pub(super) world: World,
@@ -31,6 +30,7 @@ pub(super) struct Node {
     pub(super) env: SharedEnv,
     pub(super) id: NodeId,
     pub(super) hosts: Arc<BTreeMap<NodeId, HostId>>,
+    pub(super) started: sim::SimTime,
 }
 
 struct Process<'a> {
@@ -39,9 +39,6 @@ struct Process<'a> {
     stopping: Option<oneshot::Receiver<()>>,
     /// The output since the end of the last line.
     line: Vec<u8>,
-    /// The error that may have ended it, the exception after that, and the time.
-    error: Vec<String>,
-    failed_at: Duration,
 }
 
 impl Node {
@@ -51,6 +48,10 @@ impl Node {
 
     fn now(&self) -> Duration {
         Duration::from_nanos(moment(self.world.now()).0)
+    }
+
+    fn situation(&self) -> Situation {
+        Situation::now(&self.world, (self.id, self.host()), self.started)
     }
 
     fn log(&self, line: &str) {
@@ -93,13 +94,7 @@ impl Node {
         self.format(kafka, cluster_id, properties["process.roles"].contains("controller"), &directories);
         let (stop, stopping) = oneshot::channel();
         self.shared.with(|inner| inner.stoppers.insert(self.id, stop));
-        let mut process = Process {
-            node: self,
-            stopping: Some(stopping),
-            line: Vec::new(),
-            error: Vec::new(),
-            failed_at: Duration::ZERO,
-        };
+        let mut process = Process { node: self, stopping: Some(stopping), line: Vec::new() };
         let store = properties.get("rsm.config.dir").map(Into::into);
         let (env, mut program) = (self.env.clone(), self.program(kafka, properties, &directories));
         program.empty_folders.extend(store);
@@ -112,14 +107,16 @@ impl Node {
             End::Failed(failure @ Failure::Disk(_)) => format!("did not start: {failure}"),
             End::Failed(failure) => {
                 self.shared.give_up(format!("{}: {failure}", node_name(self.id)));
-                format!("was ended: {failure}")
+                // That is a limit of the simulation, and no failure of Kafka.
+                self.log(&format!("The process was ended: {failure}"));
+                return false;
             }
             _ => "was ended by a signal".to_owned(),
         };
         self.log(&format!("The process {how}"));
         if process.stopping.is_some() {
-            let how = [how].into_iter().chain(process.error).filter(|part| !part.is_empty()).collect::<Vec<_>>();
-            self.shared.with(|inner| inner.exits.insert(self.id, (self.now(), how.join(": "))));
+            let situation = self.situation();
+            self.shared.failures(|failures| failures.exited(&situation, &how));
             return false;
         }
         let disk = self.world.disk_snapshot(self.host());
@@ -145,18 +142,14 @@ impl sim_guest::Host for Process<'_> {
                 continue;
             }
             let line = String::from_utf8_lossy(&std::mem::take(&mut self.line)).trim_end().to_owned();
-            let is_logged = ["INFO ", "WARN ", "ERROR "].iter().any(|level| line.starts_with(level));
-            let is_error = ["ERROR ", "Error", "Exception in "].iter().any(|start| line.starts_with(start));
-            self.node.log(&line);
-            let short = || line.chars().take(MAX_ERROR_CHARS).collect();
-            match self.error.len() {
-                1 => self.error.push(if is_logged { String::new() } else { short() }),
-                0 if is_error => self.error.push(short()),
-                // Its shutdown logs further errors, but an error that it has survived is not the cause.
-                _ if is_error && self.node.now() > self.failed_at + SHUTDOWN => self.error = vec![short()],
-                _ => continue,
+            let node = self.node;
+            node.log(&line);
+
+            let situation = Level::of(&line).filter(|level| *level != Level::Information).map(|_| node.situation());
+            node.shared.failures(|failures| failures.read(node.id, &line, situation));
+            if node.shared.failures(|failures| failures.is_full()) {
+                node.shared.give_up("the nodes have logged more different failures than the judge keeps".to_owned());
             }
-            self.failed_at = self.node.now();
         }
     }
 

@@ -12,6 +12,7 @@ pub(crate) mod desk;
 mod edited_files;
 mod encoding;
 pub(crate) mod events;
+pub(crate) mod failures;
 mod group_settings;
 pub(crate) mod members;
 mod metadata_disks;
@@ -106,8 +107,7 @@ struct Inner {
     kafka: reports::kafka::Kafka,
     /// The signs of known bugs that no node logs.
     signs: BTreeSet<&'static str>,
-    /// When and how a process of Apache Kafka has last ended by itself on each node: `exited with code 1: ...`.
-    exits: BTreeMap<NodeId, (std::time::Duration, String)>,
+    failures: failures::Failures,
 }
 
 impl Shared {
@@ -141,7 +141,7 @@ impl Shared {
                 unreadable: None,
                 kafka: reports::kafka::Kafka::default(),
                 signs: BTreeSet::new(),
-                exits: BTreeMap::new(),
+                failures: failures::Failures::default(),
             }),
         })
     }
@@ -355,15 +355,8 @@ impl Shared {
         self.with(|inner| inner.unreadable.clone())
     }
 
-    /// How a process of Apache Kafka has ended by itself, with its exception.
-    pub(crate) fn exit_of(&self, node: NodeId) -> Option<String> {
-        self.with(|inner| Some(format!("{} {}", node_name(node), inner.exits.get(&node)?.1)))
-    }
-
-    /// A sentence for each such node, unless that was before the traffic.
-    pub(crate) fn exits(&self) -> Vec<String> {
-        let exits = self.with(|inner| inner.exits.clone()).into_iter().filter(|(_, (at, _))| !at.is_zero());
-        exits.map(|(node, (at, how))| format!("At {}, {} {how}", reports::text::moment(at), node_name(node))).collect()
+    pub(crate) fn failures<T>(&self, act: impl FnOnce(&mut failures::Failures) -> T) -> T {
+        self.with(|inner| act(&mut inner.failures))
     }
 
     pub(crate) fn signs(&self) -> BTreeSet<&'static str> {
@@ -451,13 +444,14 @@ impl Cluster {
                     let (bootstrap, own) = (bootstrap.clone(), shared.node_settings(node, |own| own.clone()));
                     own.apply(node, &mut properties);
                     Box::pin(async move {
-                        let running = Running::start(&observer.world, &shared, node);
+                        let running = Running::start(&observer.world, &shared, node, host);
                         if shared.joins(node) {
                             replace_voters_by_addresses(&mut properties);
                         }
                         if let Some(kafka) = &software.apache {
                             let (world, shared) = (observer.world.clone(), shared.clone());
-                            let guest = apache_node::Node { world, shared, env, id: node, hosts };
+                            let guest =
+                                apache_node::Node { world, shared, env, id: node, hosts, started: running.since };
                             if guest.run(kafka, &cluster_id, properties).await {
                                 guest.shared.with(|inner| inner.unclean.remove(&node));
                             }
@@ -543,6 +537,8 @@ struct Running {
     world: World,
     shared: Arc<Shared>,
     node: NodeId,
+    host: HostId,
+    since: sim::SimTime,
     /// The process before this one shut down cleanly, or there was none.
     was_clean: bool,
 }
@@ -552,15 +548,17 @@ impl Running {
         tracing::error!(%error, "the node {what}");
         let (at, name) = (self.world.now().since(crate::recorder::START), node_name(self.node));
         self.shared.with(|inner| inner.view.errors.insert(self.node, (at, format!("{name} {what}: {error}"))));
+        let situation = failures::Situation::now(&self.world, (self.node, self.host), self.since);
+        self.shared.failures(|failures| failures.exited(&situation, &format!("{what}: {error}")));
     }
 
-    fn start(world: &World, shared: &Arc<Shared>, node: NodeId) -> Self {
+    fn start(world: &World, shared: &Arc<Shared>, node: NodeId, host: HostId) -> Self {
         shared.with(|inner| inner.view.process(world.now(), node, true));
         shared.with(|inner| inner.view.starts.insert(node, (world.now(), inner.view.metadata_end)));
         shared.with(|inner| inner.opened.retain(|(other, _)| *other != node));
         let is_clean = shared.with(|inner| inner.unclean.insert(node));
         shared.judge(|judge| judge.node_started(node, is_clean));
-        Running { world: world.clone(), shared: shared.clone(), node, was_clean: is_clean }
+        Running { world: world.clone(), shared: shared.clone(), node, host, since: world.now(), was_clean: is_clean }
     }
 }
 

@@ -34,6 +34,7 @@ pub(super) fn all() -> Vec<Meaning> {
     for planted in PLANTED_BUGS {
         add(planted.bug.id(), "planted bug", format!("{}. {}", planted.title, planted.story));
     }
+    crate::run::NODE_CHECKS.into_iter().for_each(|(name, guarantee)| add(name, "check", guarantee.to_owned()));
     crate::apache::known_bugs().for_each(|(name, title)| add(name, "bug of Apache Kafka", title.to_owned()));
     all
 }

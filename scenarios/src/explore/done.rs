@@ -61,7 +61,8 @@ impl Done {
             Ending::Judged(report) if report.verdict == Verdict::Violation => {
                 let known = report.timeline.kafka.as_ref().and_then(|kafka| kafka.known_bug.as_ref());
                 let check = reports::first_check(report).unwrap_or("violation");
-                known.map_or_else(|| check.to_owned(), |bug| format!("{KNOWN}{bug}"))
+                let group = reports::first_group(report).map(|group| format!(": {group}")).unwrap_or_default();
+                known.map_or_else(|| format!("{check}{group}"), |bug| format!("{KNOWN}{bug}"))
             }
             Ending::Judged(report) => match report.reasons.first() {
                 Some(reason) => format!("{}: {}", report.verdict, without_numbers(reason)),

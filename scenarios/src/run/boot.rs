@@ -188,7 +188,10 @@ pub(super) async fn create_topics(setup: &Setup) -> Result<(), NotReady> {
     let deadline = world.now() + BOOT;
     let brokers = scenario.cluster.brokers as usize;
     let unfenced = || shared.view(|view| view.unfenced.values().filter(|unfenced| **unfenced).count());
-    let exit = || cluster.hosts.keys().find_map(|node| shared.exit_of(*node));
+    let exit = || {
+        let is_apache = scenario.cluster.software.apache.is_some();
+        shared.failures(|failures| Some(failures.exits().find(|_| is_apache)?.phrase_with_error()))
+    };
     if !world.wait_for(deadline, Duration::from_millis(5), || unfenced() >= brokers || exit().is_some()).await {
         return Err(NotReady::late(cluster));
     }

@@ -2,8 +2,9 @@
 
 use super::evidence::Evidence;
 use super::options::Options;
-use super::rules;
+use super::{node_failures, rules};
 use crate::cluster::derived;
+use crate::cluster::failures::Failures;
 use crate::file::{EventKind, Scenario, Workload};
 use crate::outside::{NOT_REPEATABLE, Seen};
 use crate::planted_bugs;
@@ -52,6 +53,10 @@ pub(super) fn judge(
             .for_each(|check| *check = CheckResult::new(&check.id));
     }
     checks.push(no_panic(panics));
+    let failures = evidence.shared.failures(Failures::finish);
+    let (of_failures, tolerated) =
+        node_failures::judge(&failures, &evidence.faults, scenario.cluster.software.apache.is_some());
+    checks.extend(of_failures);
     let cluster_failed = checks.iter().any(|check| check.outcome == CheckOutcome::Violation);
     let judged = evidence.outside.as_ref().map(|outside| {
         outside.judge(&Seen { history: &history, details: &details, ctx: &evidence.context }, cluster_failed)
@@ -103,7 +108,7 @@ pub(super) fn judge(
     facts.racks = scenario.scenery().racks;
     let kafka = scenario.cluster.software.apache.as_ref().map(|kafka| kafka.describe(evidence.shared.take_kafka()));
     let forced = kafka.iter().filter(|kafka| kafka.has_forced_switch).map(|_| NOT_REPEATABLE.to_owned());
-    let of_nodes = evidence.shared.exits().into_iter().chain(unseen).chain(forced).collect();
+    let of_nodes = tolerated.into_iter().chain(unseen).chain(forced).collect();
     report.timeline = Timeline {
         coordinated: view.coordinated(),
         node_errors: view.errors.into_values().collect(),
@@ -148,7 +153,10 @@ fn known_without_bug(report: &RunReport) -> Option<String> {
             reason.prevention().map_or("No setting prevents it".to_owned(), |cure| format!("To prevent it: {cure}"));
         return Some(format!("Yes, Kafka documents this ({reason}), but the scenario does not allow it. {cure}."));
     }
-    let is_stuck = report.violations.iter().all(|one| reports::is_general(&one.check) && one.check != "no-panic");
+    let is_stuck = report
+        .violations
+        .iter()
+        .all(|one| reports::is_general(&one.check) && one.check != "no-panic" && reports::group_of(one).is_none());
     (is_stuck && report.account().worst(Kind::FullDisks).is_some())
         .then(|| "Yes, a cluster stops working when its disks are full.".to_owned())
 }

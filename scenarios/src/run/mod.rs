@@ -14,6 +14,7 @@ mod groups;
 mod heal;
 mod judge;
 mod needs;
+mod node_failures;
 mod options;
 mod outcome;
 mod readable;
@@ -29,6 +30,7 @@ mod traffic;
 mod wait;
 
 pub(crate) use needs::{MAX_MEMORY, unmet_needs};
+pub(crate) use node_failures::NODE_CHECKS;
 pub(crate) use options::{MUSEUM, thread_cpu};
 pub use options::{Options, Phase, Status};
 pub(crate) use refusals::refused_workloads;

@@ -20,7 +20,7 @@ pub(super) enum Ending {
     Pass,
     /// With the first reason.
     Inconclusive(String),
-    /// The check that explains it, and what tells its causes apart: the location of a panic, or the rule of Kafka that allows a loss.
+    /// The check that explains it, and what tells its causes apart: the location of a panic or an exception, or the rule of Kafka that allows a loss.
     Violation { check: String, cause: Option<String> },
 }
 
@@ -69,6 +69,7 @@ fn of_report(report: &RunReport) -> Outcome {
     let ending = match first {
         Some(first) => {
             let cause = first.evidence.last().filter(|_| first.check == "no-panic").cloned();
+            let cause = cause.or_else(|| reports::first_group(report).map(str::to_owned));
             let cause = cause.or_else(|| reports::documented_reason(report).map(|reason| reason.to_string()));
             Ending::Violation { check: first.check.clone(), cause }
         }

@@ -66,7 +66,7 @@ impl SimDisk {
                 let entry = state.tree.parent_and_name(path)?;
                 if let Some(id) = state.faults.full(path) {
                     self.disk.count(id, "operations-failed", 1);
-                    return Err(ErrorKind::StorageFull.into());
+                    return Err(self.disk.no_space(state, path));
                 }
                 let due = self.disk.due(state);
                 state.announce(path);
@@ -225,7 +225,7 @@ impl SimFile {
             outcome = Err(io_error());
         } else if grows > self.disk.free(state, &self.path) {
             takes = total - grows + self.disk.free(state, &self.path);
-            outcome = Err(ErrorKind::StorageFull.into());
+            outcome = Err(self.disk.no_space(state, &self.path));
             state.has_filled_up |= state.faults.full(&self.path).is_none();
             if let Some(id) = state.faults.full(&self.path) {
                 self.disk.count(id, "operations-failed", 1);
@@ -281,7 +281,7 @@ impl File for SimFile {
             let before = state.tree.file(self.inode)?.data.cache.len();
             let grows = len.saturating_sub(before);
             if grows > self.disk.free(state, &self.path) {
-                return Err(ErrorKind::StorageFull.into());
+                return Err(self.disk.no_space(state, &self.path));
             }
             let due = self.disk.due(state);
             state.tree.change_file(self.inode, |data| data.set_len(len, due))

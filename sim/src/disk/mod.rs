@@ -91,6 +91,8 @@ pub(crate) struct State {
     /// When the last operation ends that a fault has slowed down.
     slow_until: SimTime,
     has_filled_up: bool,
+    /// When a fault or the capacity last failed an operation, by the directory below the root.
+    last_errors: BTreeMap<std::path::PathBuf, SimTime>,
     open_files: u32,
     max_open_files: u32,
     listener: Option<Listener>,
@@ -139,6 +141,7 @@ impl HostDisk {
             generation: 0,
             slow_until: SimTime(0),
             has_filled_up: false,
+            last_errors: BTreeMap::new(),
             open_files: 0,
             max_open_files: u32::MAX,
             listener: None,
@@ -178,8 +181,23 @@ impl HostDisk {
         let fails = chance_ppm(&mut state.rng, ppm);
         if fails {
             self.count(id, effect, 1);
+            self.note_error(state, path);
         }
         fails
+    }
+
+    fn note_error(&self, state: &mut State, path: &Path) {
+        state.last_errors.insert(path.components().take(2).collect(), self.alarm.now());
+    }
+
+    /// The error of an operation that lacks the space.
+    fn no_space(&self, state: &mut State, path: &Path) -> io::Error {
+        self.note_error(state, path);
+        io::ErrorKind::StorageFull.into()
+    }
+
+    pub(crate) fn last_error(&self, directory: &Path) -> Option<SimTime> {
+        lock(&self.state).last_errors.get(directory).copied()
     }
 
     /// The total delay that faults add to an operation.

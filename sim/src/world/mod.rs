@@ -367,6 +367,12 @@ impl World {
         self.0.host(host).disk.has_filled_up()
     }
 
+    /// When a fault or a lack of space last failed an operation in `directory`, which is directly below the root.
+    #[must_use]
+    pub fn last_disk_error(&self, host: HostId, directory: &str) -> Option<SimTime> {
+        self.0.host(host).disk.last_error(Path::new(directory))
+    }
+
     /// When the last operation of a disk ends that a fault has slowed down. That can be after the end of the fault.
     #[must_use]
     pub fn disk_slow_until(&self, host: HostId) -> SimTime {
