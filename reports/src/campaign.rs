@@ -159,7 +159,13 @@ fn scenarios<'a>(keys: impl Iterator<Item = &'a (String, String)>) -> String {
 pub(crate) fn notes(report: &CampaignReport) -> Vec<String> {
     let checks: BTreeSet<&str> = report.turned_off.keys().map(|(_, check)| check.as_str()).lean_collect();
     let off = (!checks.is_empty()).then(|| {
-        format!("Turned off in {}: {}.", scenarios(report.turned_off.keys()), Vec::from_iter(checks).join(", "))
+        let checks = Vec::from_iter(checks);
+        let subjects = crate::coverage::names(checks.clone(), &|_| true);
+        let names = match checks.len() > 2 * NAMED {
+            true => format!("{} ({})", subjects.join(", "), checks.join(", ")),
+            false => checks.join(", "),
+        };
+        format!("Turned off in {}: {names}.", scenarios(report.turned_off.keys()))
     });
     off.into_iter()
         .chain(report.not_judged.summary())

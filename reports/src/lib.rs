@@ -11,6 +11,7 @@ pub mod campaign;
 mod campaign_page;
 mod cause;
 mod checked;
+mod coverage;
 pub mod diff;
 pub mod export;
 mod fault;

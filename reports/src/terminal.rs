@@ -47,6 +47,9 @@ pub fn render(report: &RunReport, color: bool, verbose: bool) -> String {
             if let Some(answer) = answer::answer(report) {
                 let _ = writeln!(text, "{}", wrapped(&printable_line(&answer), 2));
             }
+            if let Some(sentence) = crate::coverage::sentence(report).filter(|_| report.verdict == Verdict::Pass) {
+                let _ = writeln!(text, "{}", paint.warn(&wrapped(&sentence, 2)));
+            }
             for reason in &report.reasons {
                 let _ = writeln!(text, "{}", wrapped(reason, 2));
             }

@@ -54,7 +54,11 @@ pub(super) fn verdict(report: &RunReport) -> String {
         }
         html.push_str("</p>");
     }
-    for sentence in crate::not_judged::sentences(&report.checks) {
+    for sentence in crate::coverage::sentence(report)
+        .filter(|_| report.verdict == Verdict::Pass)
+        .into_iter()
+        .chain(crate::not_judged::sentences(&report.checks))
+    {
         let _ = write!(html, "<p class=\"notice allowed\">{}</p>", Text(&sentence));
     }
     html
