@@ -6,6 +6,8 @@ use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 use std::collections::VecDeque;
 use std::fmt::Write;
+use std::fs::File;
+use std::io::{self, Seek, Write as _};
 use std::time::Duration;
 
 /// A longer log keeps half as many lines of its beginning, and of its end.
@@ -47,6 +49,12 @@ pub(crate) struct NodeLine {
     pub(crate) text: String,
 }
 
+impl NodeLine {
+    fn shown(&self, name: &impl Fn(NodeId) -> String) -> String {
+        format!("{:>9} {:<12} {}\n", moment(self.at), name(self.node), self.text)
+    }
+}
+
 impl Kafka {
     /// Adds a line that a node has printed.
     pub fn log(&mut self, at: Duration, node: NodeId, text: &str) {
@@ -75,13 +83,28 @@ impl Kafka {
     #[must_use]
     pub fn text(&self, name: impl Fn(NodeId) -> String) -> String {
         let mut text = String::new();
-        for (index, NodeLine { at, node, text: line }) in self.lines().enumerate() {
+        for (index, line) in self.lines().enumerate() {
             if index == self.first_lines.len() && self.lines_dropped > 0 {
                 let _ = writeln!(text, "Left out here: {}", counted(self.lines_dropped, "line"));
             }
-            let _ = writeln!(text, "{:>9} {:<12} {line}", moment(*at), name(*node));
+            text += &line.shown(&name);
         }
         crate::printable::printable(&text, false)
+    }
+
+    /// Keeps a file up to date after each [`Kafka::log`]. It gets at most twice the lines of [`Kafka::text`].
+    ///
+    /// # Errors
+    /// Those of the file.
+    pub fn append_last_line(&self, file: &mut File, name: impl Fn(NodeId) -> String) -> io::Result<()> {
+        if self.lines_dropped > 0 && self.lines_dropped.is_multiple_of(MAX_LINES as u64) {
+            let text = self.text(name);
+            file.rewind()?;
+            file.write_all(text.as_bytes())?;
+            return file.set_len(text.len() as u64);
+        }
+        let last = self.last_lines.back().or(self.first_lines.last()).map(|line| line.shown(&name));
+        file.write_all(crate::printable::printable(&last.unwrap_or_default(), false).as_bytes())
     }
 
     pub(crate) fn json(&self) -> Value {

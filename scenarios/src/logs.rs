@@ -4,7 +4,6 @@ use crate::recorder::START;
 use broker_types::OneLine;
 use sim::World;
 use std::fs::File;
-use std::io::BufWriter;
 use std::path::Path;
 use std::sync::Mutex;
 use tracing_subscriber::field::MakeExt;
@@ -24,14 +23,7 @@ pub(crate) fn start(filter: &str, path: &Path, world: &World) -> Option<tracing:
             return None;
         }
     };
-    let folder = path.parent().map_or(Ok(()), std::fs::create_dir_all);
-    let file = match folder.and_then(|()| File::create(path)) {
-        Ok(file) => Mutex::new(BufWriter::new(file)),
-        Err(error) => {
-            eprintln!("trial: {}: {error}", path.display());
-            return None;
-        }
-    };
+    let file = Mutex::new(create(path)?);
     let fields = debug_fn(|out, field, value| match field.name() {
         "message" => write!(out, "{}", OneLine(format_args!("{value:?}"))),
         name => write!(out, "{name}={}", OneLine(format_args!("{value:?}"))),
@@ -42,6 +34,22 @@ pub(crate) fn start(filter: &str, path: &Path, world: &World) -> Option<tracing:
         .with_timer(TimeAndNode(world.clone()))
         .with_writer(file);
     Some(tracing::subscriber::set_default(tracing_subscriber::registry().with(filter).with(lines)))
+}
+
+/// What a command printed.
+pub(crate) const COMMAND_LOG: &str = "command.log";
+/// What the nodes of Apache Kafka logged.
+pub(crate) const KAFKA_LOG: &str = "kafka.log";
+
+/// Creates a log that grows while its run goes on. Returns `None` after printing an error.
+pub(crate) fn create(path: &Path) -> Option<File> {
+    let file = path.parent().map_or(Ok(()), std::fs::create_dir_all).and_then(|()| File::create(path));
+    file.inspect_err(|error| eprintln!("trial: {}: {error}", path.display())).ok()
+}
+
+/// The folder for the logs of a campaign's run. It stays only if that run does not finish.
+pub(crate) fn unfinished(dir: &Path, scenario: &str, seed: u64) -> std::path::PathBuf {
+    dir.join(format!("{scenario}-{seed:016x}-unfinished"))
 }
 
 /// Starts each line with the simulated time and the node.

@@ -55,7 +55,11 @@ impl Node {
     }
 
     fn log(&self, line: &str) {
-        self.shared.with(|inner| inner.kafka.log(self.now(), self.id, line));
+        self.shared.with(|inner| {
+            inner.kafka.log(self.now(), self.id, line);
+            // The end of the run writes the file again, and reports its errors.
+            inner.kafka_log.take_if(|file| inner.kafka.append_last_line(file, node_name).is_err());
+        });
     }
 
     /// Does what `kafka-storage format` does, for the directories that are new.

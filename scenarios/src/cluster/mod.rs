@@ -105,6 +105,7 @@ struct Inner {
     /// Why derived facts are incomplete.
     unreadable: Option<String>,
     kafka: reports::kafka::Kafka,
+    kafka_log: Option<std::fs::File>,
     /// The signs of known bugs that no node logs.
     signs: BTreeSet<&'static str>,
     failures: failures::Failures,
@@ -140,6 +141,7 @@ impl Shared {
                 features: BTreeMap::new(),
                 unreadable: None,
                 kafka: reports::kafka::Kafka::default(),
+                kafka_log: None,
                 signs: BTreeSet::new(),
                 failures: failures::Failures::default(),
             }),
@@ -361,6 +363,10 @@ impl Shared {
 
     pub(crate) fn signs(&self) -> BTreeSet<&'static str> {
         self.with(|inner| inner.signs.clone())
+    }
+
+    pub(crate) fn copy_kafka_log_to(&self, file: Option<std::fs::File>) {
+        self.with(|inner| inner.kafka_log = file);
     }
 
     /// Takes the logs of Apache Kafka, after the run.

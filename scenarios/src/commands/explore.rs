@@ -130,6 +130,7 @@ fn run(
 ) -> Result<(Summary, Option<u8>), ExitCode> {
     let (mut summary, mut execution) = (Summary::default(), Execution::new(plan, args.failures.hang_after));
     (execution.fails_fast, execution.application) = (args.fail_fast, application.cloned());
+    execution.dir = publish::folder(args.out.as_deref(), common).map(Path::to_owned);
     let arguments = application.map(|application| application.arguments()).unwrap_or_default();
     let path = args.out.as_ref().map(|dir| Writer::path(dir, plan)).unwrap_or_default();
     let in_file = |error| std::io::Error::other(format!("{}: {error}", path.display()));

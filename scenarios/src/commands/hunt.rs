@@ -80,7 +80,8 @@ fn hunter(args: &HuntArgs, common: &Common) -> Result<Hunter, ExitCode> {
     let named = given.scenario.as_deref().unwrap_or("hunt");
     guests::adapt(&mut scenario, named, &application, common)?;
     Settings::read(&given.settings)?.apply(named, &mut scenario, None)?;
-    let options = Options { bug: selected_bug(given.bug.as_deref())?, ..Options::default() };
+    let guest_logs = Some(args.out.clone().unwrap_or("target/trial".into()));
+    let options = Options { bug: selected_bug(given.bug.as_deref())?, guest_logs, ..Options::default() };
     args.out.as_deref().map_or(Ok(()), guests::create_out)?;
     application.signal = signals();
     let jobs = super::explore::jobs_for(args.jobs, [&scenario].into_iter());

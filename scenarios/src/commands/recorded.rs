@@ -39,11 +39,7 @@ pub(super) const TEXT: &str = "report.txt";
 /// The whole run in the format of [`reports::stored`]. Folders of versions 1 and 2 do not have it.
 pub(super) const TIMELINE: &str = "timeline.jsonl.gz";
 
-/// What the command printed.
-pub(super) const LOG: &str = "command.log";
-
-/// What the nodes of Apache Kafka logged.
-pub(super) const KAFKA_LOG: &str = "kafka.log";
+pub(super) use crate::logs::{COMMAND_LOG as LOG, KAFKA_LOG};
 
 /// The largest text file of a folder that is read.
 const MAX_TEXT_MIB: u64 = 256;

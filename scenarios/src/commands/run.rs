@@ -61,13 +61,15 @@ pub(super) fn run(args: &RunArgs, common: &Common) -> Result<ExitCode, ExitCode>
     let seed = args.seed.or(scenario.run.seed).unwrap_or_else(random_seed);
     let bug = selected_bug(args.bug.as_deref())?;
     let out = if args.no_files { PathBuf::new() } else { new_folder(args.out.as_deref(), &scenario.name, seed)? };
-    if application.is_some() && !args.no_files {
+    let has_guest_logs = !args.no_files && (application.is_some() || settings.software.apache.is_some());
+    if has_guest_logs {
         guests::create_out(&out)?;
         // The line that a hunt prints reads the scenario from the folder that was just replaced. It must still work after Ctrl+C.
         let _ = std::fs::write(out.join(recorded::SCENARIO), scenario.to_toml());
     }
     if !common.quiet {
-        eprintln!("{} · seed {seed:016x}", scenario.name);
+        let logs = if has_guest_logs { format!(" · logs in {}", out.display()) } else { String::new() };
+        eprintln!("{} · seed {seed:016x}{logs}", scenario.name);
     }
     let options = Options {
         until: args.until,
@@ -76,6 +78,7 @@ pub(super) fn run(args: &RunArgs, common: &Common) -> Result<ExitCode, ExitCode>
         named: args.scenario.clone(),
         flags: settings.flags.into_iter().chain(args.from_wire.then(|| "--from-wire".to_owned())).collect(),
         from_wire: args.from_wire,
+        guest_logs: has_guest_logs.then(|| out.clone()),
         log: args.log.clone().map(|filter| (filter, out.join("all.log"))),
         bug,
         ..Options::default()

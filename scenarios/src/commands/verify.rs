@@ -159,6 +159,7 @@ fn run(
         }
         let (mut summary, mut execution) = (Summary::default(), Execution::new(&plan, args.failures.hang_after));
         (execution.compare_all, execution.own_seeds) = (name == DETERMINISM, name == REGRESSIONS);
+        execution.dir = publish::folder(args.out.as_deref(), common).map(ToOwned::to_owned);
         let store = |record: &Record| {
             total.add(record);
             Ok(())

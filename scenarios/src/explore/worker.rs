@@ -64,6 +64,8 @@ pub(crate) struct Job {
     pub(crate) bug: Option<String>,
     /// Whether the run keeps what a story needs.
     pub(crate) observes: bool,
+    /// See [`Options::guest_logs`]. The folder is removed when the run has finished.
+    pub(crate) guest_logs: Option<std::ffi::OsString>,
     /// `None`: run the seed once.
     pub(crate) shrink: Option<Shrinking>,
 }
@@ -115,6 +117,7 @@ impl Worker {
             match process.receive(hang_after, &|| false) {
                 Ok(record) => {
                     self.0 = Some(process);
+                    job.guest_logs.iter().for_each(|folder| _ = std::fs::remove_dir_all(folder));
                     return Ok(record);
                 }
                 Err(Loss::Interrupted) => {}
@@ -134,7 +137,11 @@ impl Worker {
             took_us: u64::try_from((real_time() - begun).as_micros()).unwrap_or(u64::MAX),
             ..Record::default()
         };
-        record.fail(verdict, why);
+        let logs = job.guest_logs.as_ref().map(std::path::Path::new).filter(|folder| folder.is_dir());
+        record.fail(
+            verdict,
+            why + &logs.map(|folder| format!(" Its logs are in {}", folder.display())).unwrap_or_default(),
+        );
         Ok(record)
     }
 }
@@ -262,7 +269,8 @@ fn reply<T: Serialize>(message: &Message<T>) -> io::Result<()> {
 }
 
 fn run_seed(named: &Named, job: &Job) -> Record {
-    let options = Options { without_observations: !job.observes, ..job.options(named) };
+    let guest_logs = job.guest_logs.as_ref().map(Into::into);
+    let options = Options { without_observations: !job.observes, guest_logs, ..job.options(named) };
     let status = &options.status;
     std::thread::scope(|scope| {
         let (_running, ended) = mpsc::sync_channel::<()>(0);

@@ -116,7 +116,8 @@ impl Hunter {
         let mut scenario = Scenario { steps, nemesis: Vec::new(), ..self.scenario.clone() };
         (scenario.run.duration, scenario.run.seed) = (scenario.run.duration.max(DURATION), Some(seed));
         scenario.expect.marks.clear();
-        let options = Options { bug: self.options.bug, ..Options::default() };
+        let guest_logs = self.options.guest_logs.as_ref().map(|dir| crate::logs::unfinished(dir, &scenario.name, seed));
+        let options = Options { bug: self.options.bug, guest_logs, ..Options::default() };
         let began = crate::bench::real_time();
         let (report, checkpoints, requests, remains) = match &self.subject {
             Subject::Served(service, words) => {
@@ -144,6 +145,9 @@ impl Hunter {
                 (report, checkpoints, requests, Remains::Simulated { application, log })
             }
         };
+        if let Some(folder) = options.guest_logs.filter(|_| !self.is_interrupted()) {
+            let _ = std::fs::remove_dir_all(folder);
+        }
         Ok(Attempt { scenario, report, checkpoints, requests, remains, took: crate::bench::real_time() - began })
     }
 

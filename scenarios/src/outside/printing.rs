@@ -38,6 +38,8 @@ pub(crate) struct Printing {
     open: Vec<(SimTime, Vec<u8>)>,
     log: Vec<u8>,
     is_log_full: bool,
+    /// Gets each part of `log` at once.
+    pub(crate) file: Option<std::fs::File>,
     first: Vec<Line>,
     last: VecDeque<Line>,
     dropped: u64,
@@ -68,6 +70,7 @@ impl Printing {
             return;
         }
         let line = open.strip_suffix(b"\n").unwrap_or(open);
+        let written = self.log.len();
         if self.log.len() + line.len() < MAX_LOG_MIB << 20 && !self.is_log_full {
             if has_prefix {
                 self.log.extend(format!("{}: ", instance_name(instance)).bytes());
@@ -77,6 +80,8 @@ impl Printing {
         } else if !std::mem::replace(&mut self.is_log_full, true) {
             self.log.extend(format!("trial: the output after {MAX_LOG_MIB} MiB is left out\n").bytes());
         }
+        // The end of the run writes the file again, and reports its errors.
+        self.file.take_if(|file| std::io::Write::write_all(file, &self.log[written..]).is_err());
         // A program can print millions of lines, so the oldest one leaves its buffer to the next.
         let dropped = if self.last.len() == KEPT_LINES { self.last.pop_front() } else { None };
         self.dropped += u64::from(dropped.is_some());

@@ -80,6 +80,9 @@ pub(crate) fn run_with(
     if options.without_observations {
         notes.shared.keep_no_observations();
     }
+    if let Some(folder) = options.guest_logs.as_ref().filter(|_| scenario.cluster.software.apache.is_some()) {
+        notes.shared.copy_kafka_log_to(crate::logs::create(&folder.join(crate::logs::KAFKA_LOG)));
+    }
     let notes = Arc::new(Mutex::new(notes));
     let run_notes = notes.clone();
     let mut config = boot::world_config(&scenario);
@@ -127,6 +130,8 @@ pub(crate) fn schedule(scenario: &Scenario, seed: u64) -> Schedule {
 async fn until_unreadable(setup: &Setup) -> Evidence {
     loop {
         setup.cluster.world.sleep(std::time::Duration::from_millis(100)).await;
+        // On Apache Kafka, the phases after the traffic take long enough to look like a hang.
+        setup.report_progress();
         if let Some(why) = setup.scene.shared.unreadable() {
             return setup.notes().cut_off(&setup.scenario, setup.scene.now(), Default::default(), why);
         }

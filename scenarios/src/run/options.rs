@@ -26,6 +26,8 @@ pub struct Options {
     pub flags: Vec<String>,
     /// A filter for node logs, and their folder.
     pub log: Option<(String, PathBuf)>,
+    /// A folder in which the logs of Apache Kafka and of a command grow, so that a run that never finishes leaves them.
+    pub guest_logs: Option<PathBuf>,
     /// A file for all bytes between hosts, in the format of Wireshark.
     pub capture: Option<PathBuf>,
     /// Clients in addition to those of the scenario.

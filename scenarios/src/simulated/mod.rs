@@ -4,6 +4,7 @@
 mod inputs;
 
 use crate::file::Scenario;
+use crate::logs;
 use crate::outside::guests::Application;
 use crate::outside::{Copies, Outside, Plan};
 use crate::recorder::START;
@@ -53,6 +54,8 @@ pub(crate) fn run(application: &Arc<Application>, scenario: &Scenario, seed: u64
         copies: terms.copies.clone().map(|(copies, extras)| Copies { extras, ..copies }),
     };
     let outside = Outside::of_guests(plan, application.clone());
+    outside.visit().output.file =
+        options.guest_logs.as_ref().and_then(|folder| logs::create(&folder.join(logs::COMMAND_LOG)));
     let (mut report, checkpoints) = crate::run::run_with(scenario, seed, options, Some(outside.clone()));
     let visit = std::mem::take(&mut *outside.visit());
     let mut guests = Guests::default();

@@ -36,3 +36,20 @@ fn a_campaign_does_not_pass_a_file_that_it_never_ran() {
     assert!(!of_other_shard.contains("had no run"), "{of_other_shard}");
     user.sees("--quiet explore --seeds 1", 0, &["scenarios had no run: "]);
 }
+
+#[test]
+#[cfg(all(target_os = "linux", target_arch = "x86_64"))]
+#[expect(clippy::disallowed_methods, reason = "it waits for another process")]
+fn a_run_that_is_killed_keeps_its_log() {
+    let user = User::new();
+    let mut command = user.command("--quiet run idle --seed 1 --out run --time-limit 12h -- sh -c");
+    let mut trial = command.arg("echo started; while :; do sleep 0.01; done").spawn().unwrap();
+    while std::fs::read(user.0.path().join("run/command.log")).unwrap_or_default().is_empty() {
+        assert_eq!(trial.try_wait().unwrap(), None);
+        std::thread::sleep(std::time::Duration::from_millis(20));
+    }
+    trial.kill().unwrap();
+    trial.wait().unwrap();
+    assert_eq!(user.read("run/command.log"), "started\n");
+    assert!(!user.0.path().join("run/run.json").exists());
+}

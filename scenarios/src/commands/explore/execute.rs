@@ -29,6 +29,8 @@ pub(crate) struct Execution {
     pub(crate) own_seeds: bool,
     /// Whether no run starts after a failure.
     pub(crate) fails_fast: bool,
+    /// Where a run that does not finish leaves its logs.
+    pub(crate) dir: Option<std::path::PathBuf>,
     /// The command that takes the place of the workloads.
     pub(crate) application: Option<Arc<Application>>,
 }
@@ -50,6 +52,7 @@ impl Execution {
             own_seeds: false,
             fails_fast: false,
             application: None,
+            dir: None,
         }
     }
 
@@ -118,6 +121,7 @@ impl Execution {
             seed,
             bug: self.plan.bug.map(|bug| bug.id().to_owned()),
             observes: false,
+            guest_logs: self.dir.as_ref().map(|dir| crate::logs::unfinished(dir, &named.scenario.name, seed).into()),
             shrink: None,
         };
         let mut worker = self.idle().pop().unwrap_or_default();

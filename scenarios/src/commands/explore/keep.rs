@@ -108,6 +108,7 @@ impl Keeper<'_> {
                 seed: witness.seed,
                 bug: self.plan.bug.map(|bug| bug.id().to_owned()),
                 observes: false,
+                guest_logs: None,
                 shrink: Some(Shrinking { dir: self.dir.join(witness.folder()).into(), jobs: self.plan.jobs, time }),
             };
             let limit = real_time() + time + OVERTIME;

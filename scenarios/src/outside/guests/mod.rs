@@ -111,7 +111,9 @@ impl Guests {
         let entrance = Entrance::new(around.env.clone(), gate.map_err(|error| error.to_string())?, &users);
         let listener = (application.terms.tls || !users.is_empty()).then_some(&listener);
         let hosts = around.scene.shared.desk(|desk| desk.instances.clone());
-        around.outside.visit().output = Printing::new(hosts.len());
+        let mut output = Printing::new(hosts.len());
+        output.file = around.outside.visit().output.file.take();
+        around.outside.visit().output = output;
         let instances = hosts.into_iter().enumerate().map(|(index, host)| {
             let program = program(around, application, (index, host), listener);
             Instance { host, program, signals: None, kill_at: None }
