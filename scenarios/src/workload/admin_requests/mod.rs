@@ -3,6 +3,7 @@
 //! Each round creates a topic, runs one script, and deletes the topic. No other client uses the round's name, so Kafka's rules
 //! prescribe each result. A round ends early when a fault leaves the state unknown.
 
+mod barrier;
 mod classic_group;
 mod configs;
 mod consumer_group;

@@ -151,9 +151,9 @@ impl<'a> Round<'a> {
             self.caller.env.sleep(Duration::from_millis(20)).await;
             (self.caller.env.mono() < self.deadline).then_some(())?;
         }
-        // Files and messages show only that it has fetched them.
+        // Files and messages show only that it has fetched them. Apache Kafka can apply them seconds later.
         if self.caller.scenario.cluster.software.is_derived {
-            self.pause().await;
+            super::barrier::await_applied(self).await?;
         }
         Some(())
     }
