@@ -31,6 +31,9 @@ pub(crate) trait KafkaCheckResult {
 /// The key of [`CheckResult::not_judged`] for cases whose evidence the judge lacks. The other keys are names of reasons.
 pub const NO_EVIDENCE: &str = "no-evidence";
 
+/// Only this many violations of a check are examined for [`Context::keeps_each_place`].
+const MAX_PLACED: u64 = 10_000;
+
 const DOCUMENTED: &str = "Kafka documents this as possible here (";
 
 impl Reason {
@@ -103,8 +106,24 @@ fn record(
         None if result.violations.pop_if(|last| Reason::of(last).is_some()).is_some() => {
             result.violate(check.guarantee, proof(), at_ns);
         }
+        None if ctx.keeps_each_place && result.violations_in_all < MAX_PLACED => {
+            let proof = proof();
+            let is_there = |kept: &Violation| {
+                kept.by == proof.by
+                    && log_of(kept.subject.as_ref(), &kept.evidence) == log_of(proof.subject.as_ref(), &proof.evidence)
+            };
+            match result.violations.iter().any(is_there) {
+                true => result.violate(check.guarantee, proof, at_ns),
+                false => result.violate_and_keep(check.guarantee, proof, at_ns),
+            }
+        }
         None => result.violate(check.guarantee, Vec::new(), at_ns),
     }
+}
+
+/// The log that a finding is about. Without a subject, its evidence may begin with that name.
+fn log_of<'a>(subject: Option<&'a Subject>, evidence: &'a [String]) -> Option<&'a str> {
+    subject.map(|subject| subject.log.as_str()).or_else(|| evidence.first()?.split(' ').next()?.strip_suffix(':'))
 }
 
 /// The proof of a violation that is about one record, or about a whole partition.
@@ -166,6 +185,17 @@ pub fn verdict(results: &[CheckResult], progress: &Progress) -> (Verdict, Vec<St
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn many_violations_in_one_log_hide_none_in_another() {
+        let (ctx, mut result) =
+            (Context { keeps_each_place: true, ..Context::default() }, CheckResult::new("lost-write"));
+        for log in ["a-0"; 50].into_iter().chain(["a-1"; 2]) {
+            result.find(crate::registry::LOST_WRITE, &ctx, None, None, || vec![format!("{log}: lost")]);
+        }
+        assert_eq!((result.violations_in_all, result.violations.len()), (52, CheckResult::KEPT + 1));
+        assert_eq!(result.violations[CheckResult::KEPT].evidence, ["a-1: lost"]);
+    }
 
     #[test]
     fn allowing_stale_reads_allows_no_loss_and_no_read_without_a_deposed_leader() {

@@ -41,14 +41,21 @@ pub(crate) struct Line {
 /// which clients saw, and records are lost, it is their loss.
 pub(crate) fn first(report: &RunReport) -> Option<&Violation> {
     let is_documented = |violation: &Violation| Reason::of(violation).is_some();
-    let earliest = report.violations.iter().min_by_key(|violation| (is_documented(violation), rank(violation)))?;
+    let candidates = candidates(report);
+    let earliest = candidates.iter().copied().min_by_key(|violation| (is_documented(violation), rank(violation)))?;
     let is_symptom = is_documented(earliest)
         || CheckInfo::find(&earliest.check).is_some_and(|check| check.evidence == Evidence::BlackBox);
-    let losses = report
-        .violations
-        .iter()
+    let losses = candidates
+        .into_iter()
         .filter(|one| is_symptom && is_loss(one) && is_documented(one) == is_documented(earliest));
     losses.min_by_key(|violation| rank(violation)).or(Some(earliest))
+}
+
+/// If known bugs explain some violations, the report is about the others. If they explain all, it is about the bug that names the run.
+fn candidates(report: &RunReport) -> Vec<&Violation> {
+    let kafka = report.timeline.kafka.as_ref().filter(|kafka| kafka.known_violations.contains(&kafka.known_bug));
+    let is_shown = |index: usize| kafka.is_none_or(|kafka| kafka.known_violations.get(index) == Some(&kafka.known_bug));
+    report.violations.iter().enumerate().filter(|(index, _)| is_shown(*index)).map(|(_, one)| one).collect()
 }
 
 fn is_loss(violation: &Violation) -> bool {

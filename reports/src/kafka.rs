@@ -34,6 +34,8 @@ pub struct Kafka {
     pub has_forced_switch: bool,
     /// The name of the known bug that explains the run's violations.
     pub known_bug: Option<String>,
+    /// The known bug behind each of the run's violations, in their order. Empty if none is known.
+    pub known_violations: Vec<Option<String>>,
     first_lines: Vec<NodeLine>,
     last_lines: VecDeque<NodeLine>,
     /// The number of lines between those.
@@ -76,7 +78,13 @@ impl Kafka {
     /// Whether a line has all of these parts.
     #[must_use]
     pub fn has_logged(&self, parts: &[&str]) -> bool {
-        self.lines().any(|line| parts.iter().all(|part| line.text.contains(part)))
+        self.lines_with(parts).next().is_some()
+    }
+
+    /// The time, the node and the text of each line that has all of these parts.
+    pub fn lines_with(&self, parts: &[&str]) -> impl Iterator<Item = (Duration, NodeId, &str)> {
+        let found = self.lines().filter(|line| parts.iter().all(|part| line.text.contains(part)));
+        found.map(|line| (line.at, line.node, line.text.as_str()))
     }
 
     /// The logs of all nodes, with simulated times.
@@ -116,6 +124,7 @@ impl Kafka {
             "patched_classes": self.patched_classes,
             "warm_jvm": self.has_warm_jvm,
             "known_bug": self.known_bug,
+            "known_violations": self.known_violations,
             "repeatable": !self.has_forced_switch,
         })
     }

@@ -315,6 +315,9 @@ pub struct Context {
     /// What this broker does not promise, or what the evidence about it does not show.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub rules_off: Vec<Rule>,
+    /// Beyond its first violations, a check also keeps the first of each further log and node. Those may have another cause.
+    #[serde(skip)]
+    pub keeps_each_place: bool,
     /// Names of topics, for evidence.
     #[serde(with = "super::pairs")]
     pub topics: BTreeMap<TopicId, String>,

@@ -298,10 +298,18 @@ impl WhiteBox {
         let (count, is_done) =
             (|offset: &Offset| consumed.counts.get(offset).copied().unwrap_or(0), missing.is_empty());
         missing.retain(|offset| i64::from(count(offset)) + consumed.unanswered < limit.into());
-        let evidence = missing.first().map(|first| vec![
+        let mut evidence = missing.first().map(|first| vec![
             format!("share group {} has neither accepted nor rejected offset {first} of {}, and its members no longer get it", key.group, self.ctx.partition_name(key.partition)),
             format!("the last delivery count at that offset was {}, and the limit is {limit}; such records in this partition: {}", count(first), missing.len()),
         ]);
+        let are_first = consumed.counts.iter().next().is_none_or(|(got, _)| missing.last() < Some(&got.start));
+        if let Some(lines) =
+            evidence.as_mut().filter(|_| are_first && !self.shares.duties[&key.group].starts_at_beginning)
+        {
+            lines.push(
+                "the group starts at the latest offset, and had got no earlier record of this partition".to_owned(),
+            );
+        }
         if is_done || evidence.is_some() {
             self.shares.ends.push((key.clone(), evidence));
         } else {

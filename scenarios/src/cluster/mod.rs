@@ -107,7 +107,7 @@ struct Inner {
     kafka: reports::kafka::Kafka,
     kafka_log: Option<std::fs::File>,
     /// The signs of known bugs that no node logs.
-    signs: BTreeSet<&'static str>,
+    signs: crate::apache::Signs,
     failures: failures::Failures,
 }
 
@@ -142,7 +142,7 @@ impl Shared {
                 unreadable: None,
                 kafka: reports::kafka::Kafka::default(),
                 kafka_log: None,
-                signs: BTreeSet::new(),
+                signs: BTreeMap::new(),
                 failures: failures::Failures::default(),
             }),
         })
@@ -361,7 +361,7 @@ impl Shared {
         self.with(|inner| act(&mut inner.failures))
     }
 
-    pub(crate) fn signs(&self) -> BTreeSet<&'static str> {
+    pub(crate) fn signs(&self) -> crate::apache::Signs {
         self.with(|inner| inner.signs.clone())
     }
 

@@ -3,6 +3,7 @@
 use super::evidence::Evidence;
 use super::options::Options;
 use super::{node_failures, rules};
+use crate::apache::{Layout, name_known_bugs};
 use crate::cluster::derived;
 use crate::cluster::failures::Failures;
 use crate::file::{EventKind, Scenario, Workload};
@@ -107,6 +108,7 @@ pub(super) fn judge(
     let mut facts = std::mem::take(&mut view.facts);
     facts.racks = scenario.scenery().racks;
     let kafka = scenario.cluster.software.apache.as_ref().map(|kafka| kafka.describe(evidence.shared.take_kafka()));
+    let layout = kafka.as_ref().map(|_| Layout::of(&view, scenario.cluster.node_ids().collect()));
     let forced = kafka.iter().filter(|kafka| kafka.has_forced_switch).map(|_| NOT_REPEATABLE.to_owned());
     let of_nodes = tolerated.into_iter().chain(unseen).chain(forced).collect();
     report.timeline = Timeline {
@@ -143,7 +145,7 @@ pub(super) fn judge(
     if let Some(limit) = reports::known_limit(report).filter(|_| options.bug.is_none()) {
         report.known = format!("The hanging transaction is known. {limit}");
     }
-    crate::apache::name_known_bug(report, &evidence.shared.signs());
+    layout.and_then(|layout| name_known_bugs(report, &evidence.shared.signs(), &layout));
 }
 
 /// Why a failure needs no bug of the broker.

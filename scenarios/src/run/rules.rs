@@ -30,6 +30,7 @@ pub(super) fn context(scenario: &Scenario, schedule: &Schedule) -> Context {
             .filter(|limit| longest_run(scenario) > Duration::from_millis(*limit)),
         has_small_fetches: time_limits::has_small_fetches(scenario),
         ledger: Some(Vec::new()),
+        keeps_each_place: scenario.cluster.software.apache.is_some(),
         rules_off: derived::rules_off(&scenario.cluster.software),
         coordinator_timers: coordinator_timers(scenario),
         quorum_fetch_timeout: Some(Duration::from_millis(millis(scenario, "controller.quorum.fetch.timeout.ms", 2000))),

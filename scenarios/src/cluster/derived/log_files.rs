@@ -60,6 +60,11 @@ impl Log {
         self.segments.last().map_or(Offset::ZERO, Segment::end)
     }
 
+    /// The base of the last segment that does not begin where the one before it ends.
+    pub(super) fn last_hole_end(&self) -> Option<Offset> {
+        self.segments.windows(2).rfind(|pair| pair[0].end() < pair[1].base).map(|pair| pair[1].base)
+    }
+
     pub(super) fn bytes(&self) -> u64 {
         self.segments.iter().map(|segment| segment.bytes).sum()
     }

@@ -57,7 +57,7 @@ impl Deriver {
     }
 
     /// The records of our broker that have the effect of this one.
-    fn translate(&self, value: &Bytes) -> Result<Vec<MetadataRecord>, RecordError> {
+    fn translate(&self, node: NodeId, value: &Bytes) -> Result<Vec<MetadataRecord>, RecordError> {
         match MetadataRecord::decode(value) {
             Err(RecordError::UnknownType(ZK_MIGRATION_STATE)) => Ok(Vec::new()),
             Err(RecordError::UnknownType(CLEAR_ELR)) => {
@@ -71,7 +71,12 @@ impl Deriver {
                     last_known_elr: Some(Vec::new()),
                     ..PartitionChangeRecord::new(id.topic, id.partition)
                 };
-                let hit = hit.inspect(|(id, _)| _ = self.shared.judge(|judge| judge.eligible_leaders_cleared(*id)));
+                let hit = hit.inspect(|(id, known)| {
+                    self.shared.judge(|judge| judge.eligible_leaders_cleared(*id));
+                    if known.leader.is_none() {
+                        self.note_sign(crate::apache::CLEARED_WHILE_OFFLINE, node, *id);
+                    }
+                });
                 Ok(hit.map(|(id, _)| MetadataRecord::PartitionChange(cleared(id))).collect())
             }
             record => Ok(vec![record?]),
@@ -85,7 +90,7 @@ impl Deriver {
             return Err(format!("the next batch should begin at offset {}", self.replayed).into());
         }
         for record in batch.records(BATCH_BYTES)?.filter(|_| !summary.is_control) {
-            for record in self.translate(&record?.value.unwrap_or_default())? {
+            for record in self.translate(node, &record?.value.unwrap_or_default())? {
                 match &record {
                     MetadataRecord::FeatureLevel(feature) => {
                         self.shared.with(|inner| inner.features.insert((*feature.name).to_owned(), feature.level));
@@ -119,7 +124,7 @@ impl Deriver {
             let (first, count) = (TopicIdPartition { partition: 0, ..fact.partition }, fact.replicas.len());
             if fact.isr.len() < count && self.image.partition(first).is_some_and(|first| first.replicas.len() != count)
             {
-                self.shared.with(|inner| inner.signs.insert(crate::apache::UNEVEN_REPLICAS));
+                self.note_sign(crate::apache::UNEVEN_REPLICAS, node, fact.partition);
             }
             let was_elected = self.epochs.insert(fact.partition, fact.leader_epoch) == Some(fact.leader_epoch);
             self.elected.extend(

@@ -176,6 +176,12 @@ impl Deriver {
         }
     }
 
+    /// Records the first time at which a replica shows this sign of a known bug.
+    fn note_sign(&self, sign: &'static str, node: NodeId, partition: TopicIdPartition) {
+        let ((_, name), at) = (self.key(node, partition), self.world.now().since(crate::recorder::START));
+        self.shared.with(|inner| _ = inner.signs.entry((sign, node, name)).or_insert(at));
+    }
+
     fn report(&self, node: NodeId, fact: impl Into<Observation>) {
         self.observer(node).observe(fact.into());
     }

@@ -239,6 +239,10 @@ impl Deriver {
         );
         self.place(key, folder.directory);
         self.report(key.0, loaded);
+        let cleaned = self.shared.judge(|judge| judge.context().cleaned_below.get(&partition).copied()).flatten();
+        if self.replicas[key].log.last_hole_end() > cleaned {
+            self.note_sign(crate::apache::OPENED_WITH_HOLE, key.0, partition);
+        }
         // Recovery completes the work of a cleaner.
         if is_cleaned {
             self.report_cleaning(key, &former.log);
@@ -341,8 +345,9 @@ impl Deriver {
         }
         let is_follower =
             matches!(self.replica(key).role, Role::Follower(_)) || partition == TopicIdPartition::METADATA;
-        if !is_follower && self.process(key.0).is_some_and(|process| !process.is_registered) {
-            self.shared.with(|inner| inner.signs.insert(crate::apache::WROTE_UNREGISTERED));
+        // It acts on metadata from before its registration, whether or not that is committed by now.
+        if !is_follower && !leads {
+            self.note_sign(crate::apache::WROTE_UNREGISTERED, key.0, partition);
         }
         if let (true, Some(stamp), Some(marker)) = (leads, summary.producer, marker(batch)) {
             let (commit, coordinator_epoch) = (marker.commit, marker.coordinator_epoch);
