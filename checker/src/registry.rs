@@ -258,7 +258,7 @@ checks! {
         "delivery.timeout.ms, default.api.timeout.ms";
 
     LEADER_PER_EPOCH = WhiteBox "leader-per-epoch",
-        "Two brokers led a partition in the same epoch",
+        "Two processes led a partition in the same epoch",
         "Only one broker appends to a partition as leader of a leader epoch, and it does not continue after a restart.",
         "KIP-101, KIP-320; KIP-631";
     DEPOSED_LEADER = WhiteBox "deposed-leader",

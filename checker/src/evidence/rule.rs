@@ -25,7 +25,9 @@ impl Rule {
         match self {
             Rule::WatermarkNeedsMinIsr => "a high watermark stands still below min.insync.replicas",
             Rule::DeposedLeaderStops => "a deposed leader of a partition stops in time",
-            Rule::FenceBeforeRegistration => "a broker is fenced before its next process registers",
+            Rule::FenceBeforeRegistration => {
+                "a broker is fenced, and loses its leader epochs, before its next process registers"
+            }
             Rule::SingleVoterSyncsFirst => "a single voter syncs before it commits",
             Rule::CleanerKeepsEpochStarts => "compaction keeps the first batch of each leader epoch",
             Rule::GroupErrorsAwaitCommit => "a coordinator reports an unknown group only after that is committed",

@@ -339,7 +339,10 @@ fn a_rule_that_is_off_hides_only_its_own_violation() {
     for (rule, own) in [
         (Rule::WatermarkNeedsMinIsr, &["the high watermark moves while the ISR is too small"][..]),
         (Rule::DeposedLeaderStops, &["a broker ignores the election of its successor"]),
-        (Rule::FenceBeforeRegistration, &["a broker registers again before it is fenced"]),
+        (
+            Rule::FenceBeforeRegistration,
+            &["a leader restarts and continues in its epoch", "a broker registers again before it is fenced"],
+        ),
         (Rule::RemovedLeaderStopsAtOnce, &["a leader goes on after its removal"]),
         (Rule::SingleVoterSyncsFirst, &[]),
         (Rule::CleanerKeepsEpochStarts, &[]),

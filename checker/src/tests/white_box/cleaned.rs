@@ -80,3 +80,15 @@ fn a_search_by_time_may_miss_only_a_record_that_was_cleaned() {
     };
     assert_eq!([1, 0].map(finds_the_second), [false, true]);
 }
+
+#[test]
+fn a_gap_on_the_disks_may_end_exactly_where_the_cleaner_has_stopped() {
+    let fails = |cleaned: i64| {
+        let ctx = Context { cleaned_below: [(data(), Offset(cleaned))].into(), ..ctx() };
+        // The gap is offset 1, and the batch after it has another epoch.
+        let mut end = disk();
+        end.partitions[0].replicas[0].batches.remove(1);
+        fired(&observe(ctx, &story()).finish(&end)).contains(&"committed-on-disk")
+    };
+    assert_eq!([2, 1].map(fails), [false, true]);
+}

@@ -44,7 +44,8 @@ impl ReplicaSet {
             let mut log = Runs::default();
             log.reset(replica.batches.first().map_or(replica.log_start, |batch| batch.base));
             for batch in &replica.batches {
-                if batch.base < ctx.cleaned_until(self.id) {
+                // A gap can end exactly where the cleaner has stopped.
+                if batch.base <= ctx.cleaned_until(self.id) {
                     log.extend(batch.base, log.last_epoch().filter(|_| ctx.requires(Rule::CleanerKeepsEpochStarts)));
                 }
                 log.extend(batch.last + 1, Some(batch.leader_epoch));

@@ -154,7 +154,9 @@ impl ReplicaSet {
         let check = self.check_for(LEADER_PER_EPOCH, QUORUM_LEADER_PER_EPOCH);
         let (node, incarnation) = *self.appenders.entry(epoch).or_insert((source.node, source.incarnation));
         self.newest_appender = Some((epoch, source.node, source.incarnation));
-        if (node, incarnation) != (source.node, source.incarnation) {
+        // Only its fencing takes the partitions from a broker that has restarted. `log-matching` judges what it writes.
+        let may_continue = !self.is_metadata() && !source.ctx.requires(Rule::FenceBeforeRegistration);
+        if node != source.node || incarnation != source.incarnation && !may_continue {
             out.violation(check, source, || {
                 let (partition, name, at) = (source.partition(self.id), source.name(), source.time());
                 let first = match node == source.node {
