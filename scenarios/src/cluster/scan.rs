@@ -29,6 +29,11 @@ pub fn end_state(cluster: &Cluster, canaries: Vec<Canary>, convergence: Converge
             let log = state.logs.get(node).copied().unwrap_or_default();
             let folder = cluster.shared.view(|view| view.folder(*node, *id));
             let mut replica = read_replica(&disk, &folder, *node, log.high_watermark);
+            // Apache Kafka can truncate a log into a gap of compaction. Only its fetches show where that log ends.
+            let cleaned = cluster.shared.judge(|judge| judge.context().cleaned_below.get(id).copied()).flatten();
+            if cluster.inbox.is_some() && Some(log.log_end) <= cleaned {
+                replica.log_end = replica.log_end.max(log.log_end);
+            }
             if let Some(snapshots) = &mut replica.producer_snapshots {
                 snapshots
                     .retain(|one| !cluster.is_of_operator(*node, &disk, format!("{folder}{:020}.snapshot", one.end.0)));

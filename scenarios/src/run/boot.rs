@@ -121,7 +121,7 @@ pub(super) fn start_nodes(world: World, scenario: Scenario, options: &Options, n
         .capture
         .as_deref()
         .map(|file| (file, cluster.requests.capture(&world, file, scene.shared.sample(), cluster.inbox.clone())));
-    let deriving = cluster.inbox.clone().map(|inbox| derived::watch(&cluster, inbox, scenario.cluster.log_dirs));
+    let deriving = cluster.inbox.clone().map(|inbox| derived::watch(&cluster, inbox, &scenario.cluster));
     cluster.start_all();
     let mut clients = workload::add_hosts(&world, &scenario, &options.workloads, &scene);
     if let Some(count @ 1..) = outside.as_ref().map(|outside| outside.instances()) {

@@ -16,6 +16,9 @@ use broker_wire::records::groups::{GroupMetadataValue, GroupRecord, MemberState,
 use broker_wire::records::transactions::TransactionRecord;
 use std::collections::BTreeMap;
 
+/// The state of a member that has all its tasks (KIP-1071).
+const STABLE_STREAMS_MEMBER: i8 = 1;
+
 #[derive(Default)]
 pub(super) struct Coordinators {
     /// Up to where the log of each partition was read.
@@ -193,7 +196,8 @@ impl Deriver {
                 return Some(());
             }
             GroupRecord::GroupMetadata { group, value: None }
-            | GroupRecord::ConsumerGroupMetadata { group, value: None } => (group, true),
+            | GroupRecord::ConsumerGroupMetadata { group, value: None }
+            | GroupRecord::StreamsGroupMetadata { group, value: None } => (group, true),
             GroupRecord::GroupMetadata { group, value: Some(value) } => {
                 self.classic_group(&group, &value, coordinator_epoch, facts);
                 (group, false)
@@ -203,7 +207,18 @@ impl Deriver {
                 (known.is_classic, known.epoch) = (false, value.epoch);
                 (group, false)
             }
-            GroupRecord::ConsumerGroupCurrentMemberAssignment { group, member, value: None } => {
+            GroupRecord::StreamsGroupMetadata { group, value: Some(value) } => {
+                let known = groups.entry(group.clone()).or_default();
+                (known.is_classic, known.epoch) = (false, value.epoch);
+                (group, false)
+            }
+            GroupRecord::StreamsGroupCurrentMemberAssignment { group, member, value: Some(value) } => {
+                let epoch = (value.state == STABLE_STREAMS_MEMBER).then_some(value.member_epoch);
+                groups.entry(group.clone()).or_default().members.insert(member, epoch);
+                (group, false)
+            }
+            GroupRecord::ConsumerGroupCurrentMemberAssignment { group, member, value: None }
+            | GroupRecord::StreamsGroupCurrentMemberAssignment { group, member, value: None } => {
                 groups.entry(group.clone()).or_default().members.remove(&member);
                 facts.push(MemberGone { group, member }.into());
                 return Some(());

@@ -99,11 +99,11 @@ impl Log {
     /// # Errors
     /// The folder has no segment at this moment.
     pub(super) fn update(&mut self, disk: &DiskSnapshot, folder: &str) -> Result<Option<Log>, ()> {
-        let logs = named(disk, folder, ".log");
-        // A cleaner's segment counts once the first of those that it replaces is gone.
-        let swaps = named(disk, folder, ".log.swap").into_iter().filter(|base| !logs.contains(base));
+        // A broker reads a cleaner's segment from the moment when it has this name, before those that it replaces are gone.
+        let swaps = named(disk, folder, ".log.swap");
+        let logs = named(disk, folder, ".log").into_iter().filter(|base| !swaps.contains(base));
         let file = |suffix| move |base| (Offset(base), format!("{folder}{base:020}.{suffix}"));
-        let mut files: Vec<_> = logs.iter().copied().map(file("log")).chain(swaps.map(file("log.swap"))).collect();
+        let mut files: Vec<_> = logs.map(file("log")).chain(swaps.iter().copied().map(file("log.swap"))).collect();
         files.lean_sort();
         if files.is_empty() {
             return Err(());

@@ -6,6 +6,7 @@ use super::replicas::{Key, Role};
 use broker_types::observation::{Acknowledged, BecameFollower, IsrCommitted, IsrProposed};
 use broker_types::{LeaderEpoch, NodeId, Offset, PartitionEpoch, TopicIdPartition, TopicName, Uuid};
 use broker_wire::messages::convert::from_uuid;
+use broker_wire::messages::share::ShareFetchResponse;
 use broker_wire::messages::{
     AlterPartitionRequest, DeleteRecordsResponse, FetchRequest, FetchResponse, ProduceResponse,
 };
@@ -66,6 +67,7 @@ impl Deriver {
                 Some(())
             }
             (_, Some(Response::DeleteRecords(body))) => self.records_deleted(server, &body),
+            (_, Some(Response::ShareFetch(body))) => self.records_acquired(server, &body),
             (_, Some(_)) => None,
             (_, None) => self.cannot_read(server, message.call.api),
         }
@@ -96,6 +98,15 @@ impl Deriver {
             Role::Leader(epoch) => Some((key, epoch)),
             _ => None,
         }
+    }
+
+    /// A follower has begun to lead in the next epoch for which it was elected.
+    fn lead_next_epoch(&mut self, key: &Key) -> Option<()> {
+        let replica = &self.replicas[key];
+        let (partition, Role::Follower(followed)) = (replica.partition, replica.role) else { return None };
+        let mut later = self.elected.range((partition, followed.next())..).take_while(|((id, _), _)| *id == partition);
+        let (&(_, epoch), _) = later.find(|(_, elected)| **elected == key.0)?;
+        self.lead(key.0, partition, epoch)
     }
 
     fn follower_fetches(
@@ -173,6 +184,12 @@ impl Deriver {
                     self.lead(node, partition, LeaderEpoch(asked.current_leader_epoch));
                 }
                 let Some(key) = self.used(node, partition) else { continue };
+                // Only a leader answers a replica, or has a higher watermark than all others. Its files can show that later.
+                if is_from_replica(request)
+                    || self.committed.get(&partition).is_some_and(|known| known.0 < one.high_watermark)
+                {
+                    self.lead_next_epoch(&key);
+                }
                 // A follower that serves consumers has its high watermark from a message of its leader.
                 self.raise_high_watermark(&key, Offset(one.high_watermark));
                 if partition != TopicIdPartition::METADATA {
@@ -206,6 +223,19 @@ impl Deriver {
                     node,
                     Acknowledged { partition, leader_epoch, base, last: end + -1, high_watermark, isr_size },
                 );
+            }
+        }
+        Some(())
+    }
+
+    /// A share group gets only records below the high watermark. `high-watermark` judges whether it could be there.
+    fn records_acquired(&mut self, node: NodeId, response: &ShareFetchResponse) -> Option<()> {
+        for topic in &response.topics {
+            for one in &topic.partitions {
+                let leading = self.partition(topic.topic, "", one.partition).and_then(|id| self.leading(node, id));
+                if let Some(((key, _), last)) = leading.zip(one.acquired.iter().map(|records| records.last).max()) {
+                    self.raise_high_watermark(&key, last + 1);
+                }
             }
         }
         Some(())

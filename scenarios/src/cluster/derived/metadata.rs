@@ -4,8 +4,9 @@ use super::Deriver;
 use super::replicas::Key;
 use crate::cluster::log_dir;
 use broker_core::coordinator::Batch;
-use broker_types::observation::{BrokerRegistered, DirectoryOffline, IsrCommitted};
-use broker_types::{DirectoryId, NodeId, Observation, Observer, TopicIdPartition};
+use broker_core::metadata::LOST_DIRECTORY;
+use broker_types::observation::{BrokerRegistered, DirectoryOffline, IsrCommitted, IsrProposed, PartitionChanged};
+use broker_types::{DirectoryId, LeaderEpoch, NodeId, Observation, Observer, TopicIdPartition};
 use broker_wire::record_batch::RecordBatch;
 use broker_wire::records::RecordError;
 use broker_wire::records::metadata::{MetadataRecord, PartitionChangeRecord};
@@ -56,6 +57,39 @@ impl Deriver {
         Some(())
     }
 
+    /// The controller can mark the replicas of a failed directory before it changes the registration.
+    fn directories_lost(&mut self, change: &PartitionChangeRecord) -> Option<()> {
+        let partition = TopicIdPartition { topic: change.topic, partition: change.partition };
+        let old = self.image.partition(partition)?.clone();
+        for (node, directory) in
+            change.replicas.as_ref().unwrap_or(&old.replicas).iter().zip(change.directories.as_ref()?)
+        {
+            let is_new = *directory == LOST_DIRECTORY && old.directory(*node) != Some(LOST_DIRECTORY);
+            if is_new && self.process(*node).is_some() && !self.shared.view(|view| view.degraded.contains(node)) {
+                let has_failed = |number: &u32| self.world.last_disk_error(self.hosts[node], &log_dir(*number));
+                let directory =
+                    (1..=self.log_dirs).filter(|number| has_failed(number).is_some()).max_by_key(has_failed);
+                directory.into_iter().for_each(|directory| self.report(*node, DirectoryOffline { directory }));
+            }
+        }
+        Some(())
+    }
+
+    /// No message shows the proposal of a leader that is also the active controller. If a change ends a reassignment with new
+    /// members, they are judged as if that leader had proposed them: each must have all committed records.
+    fn infer_own_proposal(&mut self, quorum_epoch: LeaderEpoch, new: &PartitionChanged) -> Option<()> {
+        let old = self.shared.view(|view| view.partitions.get(&new.partition).cloned())?;
+        let leader = old.leader.filter(|leader| self.quorum_leaders.contains(&(quorum_epoch, *leader)))?;
+        let has_grown = new.isr.iter().any(|member| !old.isr.contains(member));
+        if has_grown && new.replicas.len() < old.replicas.len() && !new.unclean {
+            let removed = old.isr.iter().filter(|member| !new.replicas.contains(member));
+            let isr = removed.chain(&new.isr).copied().collect();
+            let (partition, leader_epoch, partition_epoch) = (new.partition, old.leader_epoch, old.partition_epoch);
+            self.report(leader, IsrProposed { partition, leader_epoch, partition_epoch, isr });
+        }
+        Some(())
+    }
+
     /// The records of our broker that have the effect of this one.
     fn translate(&self, node: NodeId, value: &Bytes) -> Result<Vec<MetadataRecord>, RecordError> {
         match MetadataRecord::decode(value) {
@@ -99,6 +133,7 @@ impl Deriver {
                     MetadataRecord::BrokerRegistrationChange(change) if !change.log_dirs.is_empty() => {
                         self.directories_left(change.broker, &change.log_dirs);
                     }
+                    MetadataRecord::PartitionChange(change) => _ = self.directories_lost(change),
                     _ => {}
                 }
                 // The image counts its own records.
@@ -126,6 +161,7 @@ impl Deriver {
             {
                 self.note_sign(crate::apache::UNEVEN_REPLICAS, node, fact.partition);
             }
+            self.infer_own_proposal(epoch, fact);
             let was_elected = self.epochs.insert(fact.partition, fact.leader_epoch) == Some(fact.leader_epoch);
             self.elected.extend(
                 fact.leader.filter(|_| !was_elected).map(|leader| ((fact.partition, fact.leader_epoch), leader)),

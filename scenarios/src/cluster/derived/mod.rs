@@ -79,6 +79,7 @@ struct Deriver {
     hosts: BTreeMap<NodeId, HostId>,
     voters: Arc<[(NodeId, HostId)]>,
     log_dirs: u32,
+    is_apache: bool,
     processes: BTreeMap<NodeId, Process>,
     /// By the name of their folder.
     replicas: BTreeMap<(NodeId, String), Replica>,
@@ -104,7 +105,11 @@ pub(super) fn unheard(_seed: u64, _: NodeId) -> Arc<dyn Observer> {
 }
 
 /// Returns the task that derives the facts. Call it before a node runs.
-pub(crate) fn watch(cluster: &Cluster, inbox: Inbox, log_dirs: u32) -> impl Future<Output = ()> + Send + use<> {
+pub(crate) fn watch(
+    cluster: &Cluster,
+    inbox: Inbox,
+    file: &crate::file::Cluster,
+) -> impl Future<Output = ()> + Send + use<> {
     for (&node, &host) in &cluster.hosts {
         let inbox = inbox.clone();
         cluster.world.on_disk_change(host, move |path| inbox.post(Note::Path(node, path.to_string_lossy().into())));
@@ -114,7 +119,8 @@ pub(crate) fn watch(cluster: &Cluster, inbox: Inbox, log_dirs: u32) -> impl Futu
         shared: cluster.shared.clone(),
         hosts: cluster.hosts.clone(),
         voters: cluster.voters.iter().map(|node| (*node, cluster.hosts[node])).collect(),
-        log_dirs,
+        log_dirs: file.log_dirs,
+        is_apache: file.software.apache.is_some(),
         processes: BTreeMap::new(),
         replicas: BTreeMap::new(),
         image: MetadataImage::new(),

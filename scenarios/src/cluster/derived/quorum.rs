@@ -86,7 +86,9 @@ impl Deriver {
     /// A leader that asks for votes has resigned.
     pub(super) fn vote_requested(&mut self, node: NodeId, request: &VoteRequest) -> Option<()> {
         let asked = request.topics.first()?.partitions.first()?;
-        let is_later = |(_, led): &(Key, LeaderEpoch)| asked.replica_epoch + i32::from(asked.pre_vote) > led.0;
+        // Our controller also introduces its disk with a pre-vote, in any role.
+        let wanted = asked.replica_epoch + i32::from(asked.pre_vote && self.is_apache);
+        let is_later = |(_, led): &(Key, LeaderEpoch)| wanted > led.0;
         if let Some((key, _)) = self.leading(node, TopicIdPartition::METADATA).filter(is_later) {
             self.change_role(&key, Role::None);
         }

@@ -98,6 +98,11 @@ pub(super) fn marker(batch: &RecordBatch) -> Option<broker_types::EndTransaction
     if let ControlRecord::EndTransaction(marker) = control_record(batch)? { Some(marker) } else { None }
 }
 
+/// The share coordinator deletes its own records, by no request that passes the network.
+fn is_pruned((_, folder): &Key) -> bool {
+    folder.starts_with(CoordinatorKind::Share.topic())
+}
+
 impl Deriver {
     pub(super) fn replica(&mut self, key: &Key) -> &mut Replica {
         self.replicas.get_mut(key).expect("its folder was found")
@@ -177,6 +182,11 @@ impl Deriver {
         self.process(key.0).filter(|process| process.is_registered)?;
         let folder = self.folder(key)?;
         let (partition, checkpoint) = (self.identify(key, &folder)?, folder.text("leader-epoch-checkpoint")?);
+        // Its first entry shows how far the share coordinator has pruned the log, before any message does.
+        let first = checkpoint.lines().find_map(|line| line.split_once(' ')?.1.parse().ok());
+        if let Some(start) = first.filter(|_| is_pruned(key)) {
+            self.shared.judge(|judge| judge.deletion_requested(partition, Offset(start)));
+        }
         let (epoch, _) = checkpoint.lines().last()?.split_once(' ')?;
         self.lead(key.0, partition, LeaderEpoch(epoch.parse().ok()?))
     }
@@ -208,14 +218,17 @@ impl Deriver {
         Some(key)
     }
 
-    /// Recovery may shorten a log. So it counts as open only when it is empty, when it grows, or when a message names it.
+    /// Recovery may shorten a log. So it counts as open only when it is empty, when it grows, when its records expire, or
+    /// when a message names it.
     fn follow_recovery(&mut self, key: &Key, folder: &Folder) -> Option<()> {
         let (log, _) = self.process(key.0)?.unopened.entry(key.1.clone()).or_default();
         let before = log.clone();
         log.update(&folder.disk, &folder.path).ok()?;
+        let log = log.clone();
         let opened = match () {
+            () if before.bytes() > 0 && log.start() > before.start() && self.is_own_expiry(key, log.start()) => before,
             () if log.from(before.end()).next().is_some() => before,
-            () if log.bytes() == 0 && log.start() == Offset::ZERO => log.clone(),
+            () if log.bytes() == 0 && log.start() == Offset::ZERO => log,
             () => return None,
         };
         self.open(key, folder, opened)
@@ -383,6 +396,22 @@ impl Deriver {
         Decided { wall_ms, metadata_end: self.shared.metadata_end(node).unwrap_or_default() }
     }
 
+    /// Whether only the retention of this replica explains that its log now begins at `start`.
+    fn is_own_expiry(&self, key: &Key, start: Offset) -> bool {
+        let Replica { partition, role, .. } = self.replicas[key];
+        let is_requested =
+            |judge: &mut checker::WhiteBox| judge.context().deleted_below.get(&partition) >= Some(&start);
+        let has_led_there =
+            |one: &Replica| one.partition == partition && matches!(one.role, Role::Leader(_)) && one.start >= start;
+        // Above that, a follower is truncating, or has a high watermark that no message has shown. Neither excuses a missing record.
+        let is_committed = matches!(role, Role::Leader(_)) || self.committed.get(&partition) >= Some(&start);
+        partition != TopicIdPartition::METADATA
+            && is_committed
+            && !is_pruned(key)
+            && self.shared.judge(is_requested) == Some(false)
+            && !(matches!(role, Role::Follower(_)) && self.replicas.values().any(has_led_there))
+    }
+
     /// The log starts at `start` or later. `former` is the log before its first segments were deleted.
     pub(super) fn move_start(&mut self, key: &Key, start: Offset, former: Option<&Log>) {
         let (node, partition) = (key.0, self.replica(key).partition);
@@ -390,20 +419,21 @@ impl Deriver {
         if start <= self.replica(key).start {
             return;
         }
-        let is_requested =
-            |judge: &mut checker::WhiteBox| judge.context().deleted_below.get(&partition) >= Some(&start);
-        // Above that, a follower is truncating, or has a high watermark that no message has shown. Neither excuses a missing record.
-        let is_committed =
-            matches!(self.replicas[key].role, Role::Leader(_)) || self.committed.get(&partition) >= Some(&start);
-        let has_expired = !is_tiered
-            && partition != TopicIdPartition::METADATA
-            && is_committed
-            && self.shared.judge(is_requested) == Some(false);
+        let has_expired = !is_tiered && self.is_own_expiry(key, start);
         // A replica deletes only committed records by itself.
         if has_expired || matches!(self.replica(key).role, Role::Leader(_)) {
             self.raise_high_watermark(key, start);
         }
         if has_expired {
+            // Before it has a role, it has the high watermark of its checkpoint.
+            if let Replica { role: Role::None, end: log_end, ref log, .. } = self.replicas[key] {
+                let (leader_epoch, role) =
+                    (former.unwrap_or(log).last_epoch().unwrap_or_default(), ReplicaRole::Follower);
+                self.report(
+                    node,
+                    HighWatermark { partition, leader_epoch, high_watermark: start.min(log_end), log_end, role },
+                );
+            }
             let fact = Expired { partition, until: start, decided: self.decided(node) };
             let segments = former.unwrap_or(&self.replicas[key].log).segments.iter().map(|segment| segment.stored());
             let (segments, topic) =
