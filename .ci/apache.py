@@ -2,14 +2,29 @@
 
 import os
 import re
+import subprocess
 import sys
 from concurrent.futures import ThreadPoolExecutor
 
 from applications import COPIES, EXAMPLES, trial
-from testbed import KAFKA_LIBS, TALLY, expect
+from testbed import KAFKA_LIBS, TALLY, expect, until
 
 NEWEST = "4.3.1"
 FINDINGS = EXAMPLES.parent.parent / "docs" / "findings"
+CASES = EXAMPLES.parent / "tests" / "apache"
+# A file there, a release, the exit code, and a text in the output.
+VERDICTS = [
+    ("share-timeouts", NEWEST, 14, "group.share.min.session.timeout.ms (45000) must not exceed"),
+    ("flush-meets-move", "4.0.0", 10, "KAFKA-19571"),
+    ("flush-meets-move", NEWEST, 0, "Not judged: progress in time"),
+    ("fetched-is-not-applied", NEWEST, 0, "PASS"),
+    ("share-state-pruned", NEWEST, 0, "PASS"),
+    ("eligible-leaders-asked", "4.0.0", 0, "PASS"),
+    ("eligible-leaders-asked", "4.4.0", 0, "PASS"),
+    ("eligible-leaders-asked", "3.9.1", 14, "that feature exists from 4.0 on"),
+    ("full-disk-at-recovery", "3.9.1", 0, "PASS"),
+    ("full-disk-at-recovery", NEWEST, 10, "recovery-deletes-segments"),
+]
 # The scenario, the ticket, a release with the bug, and the one that fixed it.
 BUGS = [
     ("recreated-while-down", "KAFKA-14616", "3.6.2", "3.7.0"),
@@ -30,11 +45,11 @@ SHOWN = [
     ("offline-partition-forgets-its-leaders", "leader-everywhere", "offline-partition-forgets-its-leaders"),
     ("rebuilt-replica-leads", "aborted-read", "rebuilt-replica-shows-aborted-records"),
     ("truncation-into-the-store", "lost-write", "truncation-deletes-tiered-records"),
-    ("share-start-forgotten", "share-skipped", None),
-    ("share-new-partition", "share-skipped", None),
-    ("unclean-election-slow-copy", "nonmonotonic-poll", None),
-    ("late-isr-change-loses-records", "leader-completeness", None),
-    ("new-replica-repeats-deleted-record", "duplicate", None),
+    ("share-start-forgotten", "share-skipped", "share-groups-skip-records"),
+    ("share-new-partition", "share-skipped", "share-groups-skip-records"),
+    ("unclean-election-slow-copy", "nonmonotonic-poll", "uncopied-segments-leave-the-disk"),
+    ("late-isr-change-loses-records", "leader-completeness", "late-isr-change-loses-records"),
+    ("new-replica-repeats-deleted-record", "duplicate", "new-replica-repeats-deleted-record"),
 ]
 # Each needs a rule of the derived facts that our own broker does not exercise.
 PASSING = [
@@ -94,6 +109,33 @@ def passes(folder, scenario):
     expect(code == 0, report["verdict"], report["reasons"], report["violations"])
 
 
+def run_case(case, release, *flags):
+    return [os.environ["TRIAL"], "run", CASES / f"{case}.toml", "--seed", "1", "--kafka", release, *flags]
+
+
+def gives(folder, case, release, code, text, *flags):
+    done = subprocess.run(run_case(case, release, *flags), cwd=folder, capture_output=True, text=True, check=False)
+    printed = " ".join((done.stdout + done.stderr).split())
+    expect(done.returncode == code and text in printed, done.returncode, printed)
+
+
+def with_patch(folder):
+    body = 'throw new IllegalStateException(System.getProperty("note"));'
+    source = f"package kafka; public class Kafka {{ public static void main(String[] args) {{ {body} }} }}"
+    (folder / "Kafka.java").write_text(source)
+    subprocess.run(["javac", "-d", "patch", "Kafka.java"], cwd=folder, check=True)
+    flags = ["--cold-jvm", "--patch", "patch", "--jvm-option", "-Dnote=patched"]
+    gives(folder, "full-disk-at-recovery", NEWEST, 10, "IllegalStateException: patched", *flags)
+
+
+def keeps_its_log(folder):
+    log = folder / "killed" / "kafka.log"
+    with subprocess.Popen(run_case("share-state-pruned", NEWEST, "--quiet", "--out", log.parent)) as process:
+        until(600, "the log grows", lambda: log.exists() and "INFO" in log.read_text())
+        process.kill()
+    expect("INFO" in log.read_text() and not (log.parent / "run.json").exists(), "it was written only at the end")
+
+
 def with_application(folder):
     (folder / "one.toml").write_text('name = "one"\ncluster = { brokers = 1, controllers = 0 }\n')
     arguments = ["run", "one.toml", "--seed", 1, "--kafka", NEWEST, "--no-files", "--records", 30, *COPIES, "exactly-once"]
@@ -106,7 +148,11 @@ def apache_checks(folder, is_sample):
     sentence = f"Apache Kafka {NEWEST} passes a power loss, and {seeds} of {seeds} seeds repeat"
     TALLY.check(sentence, all_repeat, folder, "power-loss-after-deletion", seeds)
     TALLY.check("an application runs beside Apache Kafka", with_application, folder)
+    for verdict in VERDICTS[:1] if is_sample else VERDICTS:
+        TALLY.check(f"{verdict[0]} on {verdict[1]} exits with {verdict[2]}", gives, folder, *verdict)
     if not is_sample:
+        TALLY.check("a patch and a JVM option count, and an exception fails the run", with_patch, folder)
+        TALLY.check("a run that is killed keeps Kafka's log", keeps_its_log, folder)
         for bug in BUGS:
             TALLY.check(f"{bug[1]} fails on {bug[2]}, and passes on {bug[3]}", finds, folder, *bug)
         for finding in SHOWN:
