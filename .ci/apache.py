@@ -45,6 +45,7 @@ SHOWN = [
     ("offline-partition-forgets-its-leaders", "leader-everywhere", "offline-partition-forgets-its-leaders"),
     ("rebuilt-replica-leads", "aborted-read", "rebuilt-replica-shows-aborted-records"),
     ("truncation-into-the-store", "lost-write", "truncation-deletes-tiered-records"),
+    ("streams-member-misses-its-tasks", "canaries", "streams-member-misses-its-tasks"),
     ("share-start-forgotten", "share-skipped", "share-groups-skip-records"),
     ("share-new-partition", "share-skipped", "share-groups-skip-records"),
     ("unclean-election-slow-copy", "nonmonotonic-poll", "uncopied-segments-leave-the-disk"),

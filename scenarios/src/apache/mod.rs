@@ -17,7 +17,8 @@ mod warm;
 pub(crate) use harmless::harmless;
 pub(crate) use known::known_bugs;
 pub(crate) use known::{
-    CLEARED_WHILE_OFFLINE, Layout, OPENED_WITH_HOLE, Signs, UNEVEN_REPLICAS, WROTE_UNREGISTERED, name_known_bugs,
+    CLEARED_WHILE_OFFLINE, Layout, OPENED_WITH_HOLE, Signs, TASKS_NOT_REPEATED, UNEVEN_REPLICAS, WROTE_UNREGISTERED,
+    name_known_bugs,
 };
 pub(crate) use tuning::Tuning;
 

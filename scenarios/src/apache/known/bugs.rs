@@ -6,6 +6,8 @@ use reports::{NO_EXCEPTION, NO_NODE_FAILURE};
 pub(crate) const WROTE_UNREGISTERED: &str = "a process wrote in a leader epoch for which it was not elected";
 pub(crate) const UNEVEN_REPLICAS: &str = "a partition lacked a member, and had not as many replicas as partition 0";
 pub(crate) const OPENED_WITH_HOLE: &str = "a log lacked offsets between two segments that no cleaner had removed";
+pub(crate) const TASKS_NOT_REPEATED: &str =
+    "a member of a streams group lacked tasks, and the response did not name them";
 pub(crate) const CLEARED_WHILE_OFFLINE: &str = "a partition without a leader lost its eligible leaders";
 
 /// The parts of one line.
@@ -322,6 +324,15 @@ pub(super) const BUGS: &[Bug] = &[
         effects: Some(&[]),
         sign: Sign::Evidence(&["NullPointerException in ReplicaAlterLogDirsThread.updateReassignmentState"]),
         reach: Reach::Node,
+    },
+    Bug {
+        name: "streams-member-misses-its-tasks",
+        title: "a streams group does not repeat the tasks of a lost response",
+        fixed_in: &[],
+        checks: &["canaries"],
+        effects: Some(&[]),
+        sign: Sign::Derived(TASKS_NOT_REPEATED),
+        reach: Reach::Partition,
     },
     // Only the programs in docs/findings can see these three.
     Bug {

@@ -5,7 +5,9 @@ mod place;
 #[cfg(test)]
 mod tests;
 
-pub(crate) use bugs::{CLEARED_WHILE_OFFLINE, OPENED_WITH_HOLE, UNEVEN_REPLICAS, WROTE_UNREGISTERED};
+pub(crate) use bugs::{
+    CLEARED_WHILE_OFFLINE, OPENED_WITH_HOLE, TASKS_NOT_REPEATED, UNEVEN_REPLICAS, WROTE_UNREGISTERED,
+};
 pub(crate) use place::Layout;
 
 use broker_types::{NodeId, TopicName};
@@ -18,7 +20,7 @@ use reports::text::list;
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-/// When the files first showed each sign, on a node and in a partition.
+/// When the files first showed each sign, on a node and in a partition or a group.
 pub(crate) type Signs = BTreeMap<(&'static str, NodeId, String), Duration>;
 
 /// The name and the title of each.
@@ -89,10 +91,12 @@ impl Run<'_> {
         let is_in_partition = self.layout.with_homes(place).any(|name| sign.subjects.contains(name));
         let has_replica_there =
             |name| self.layout.partitions.get(name).is_some_and(|nodes| !nodes.is_disjoint(&sign.nodes));
-        // Everything rests on the metadata. Promises span several logs, among them those of the coordinators.
+        // Everything rests on the quorum's metadata. Promises span several logs, among them those of the coordinators.
+        let quorum_has_lost = || self.violations.iter().any(|one| one.check == "metadata-leader-completeness");
         let is_promise = info.is_some_and(CheckInfo::is_promise);
-        let rests_on =
-            |name: &String| name.starts_with(TopicName::METADATA) || is_promise && place::is_of_coordinators(name);
+        let rests_on = |name: &String| {
+            name.starts_with(TopicName::METADATA) && quorum_has_lost() || is_promise && place::is_of_coordinators(name)
+        };
         let follows_from_loss = bug.effects.is_none() && !is_own && sign.subjects.iter().any(rests_on);
         match bug.reach {
             Reach::Node if is_own => is_on_node,

@@ -11,6 +11,7 @@ use broker_types::{
     ProducerId, TopicId, TopicIdPartition, TransactionState, TransactionalId,
 };
 use broker_wire::consumer_protocol::ConsumerProtocolAssignment;
+use broker_wire::messages::streams::StreamsGroupHeartbeatRequest;
 use broker_wire::record_batch::{Record, RecordBatch};
 use broker_wire::records::groups::{GroupMetadataValue, GroupRecord, MemberState, OwnedPartitions};
 use broker_wire::records::transactions::TransactionRecord;
@@ -35,6 +36,8 @@ struct Group {
     epoch: i32,
     /// With the epoch in which each has got all its partitions, if it has.
     members: BTreeMap<MemberId, Option<i32>>,
+    /// The number of active tasks of each member of a streams group.
+    tasks: BTreeMap<MemberId, usize>,
 }
 
 impl Group {
@@ -93,7 +96,15 @@ impl Deriver {
         }
     }
 
-    /// The same for the markers of transactions, when a leader confirms some or a coordinator goes on.
+    /// Notes it if a member has named fewer tasks than its coordinator has given it.
+    pub(super) fn answered_without_tasks(&self, node: NodeId, request: &StreamsGroupHeartbeatRequest) -> Option<()> {
+        let named: usize = request.active.as_ref()?.iter().map(|tasks| tasks.partitions.len()).sum();
+        let given = *self.coordinators.groups.get(&request.group)?.tasks.get(&request.member)?;
+        let is_lacking = request.member_epoch > 0 && named < given;
+        is_lacking.then(|| self.note_sign_in(crate::apache::TASKS_NOT_REPEATED, node, request.group.to_string()))
+    }
+
+    /// Like [`Self::coordinator_answered`], for the markers of transactions, when a leader confirms some or a coordinator goes on.
     pub(super) fn commit_markers(&mut self) {
         let waiting = self.replicas.iter().filter(|(_, replica)| replica.high_watermark < replica.end);
         let ends = waiting.filter_map(|(key, replica)| {
@@ -214,7 +225,9 @@ impl Deriver {
             }
             GroupRecord::StreamsGroupCurrentMemberAssignment { group, member, value: Some(value) } => {
                 let epoch = (value.state == STABLE_STREAMS_MEMBER).then_some(value.member_epoch);
-                groups.entry(group.clone()).or_default().members.insert(member, epoch);
+                let known = groups.entry(group.clone()).or_default();
+                known.tasks.insert(member.clone(), value.active.iter().map(|tasks| tasks.partitions.len()).sum());
+                known.members.insert(member, epoch);
                 (group, false)
             }
             GroupRecord::ConsumerGroupCurrentMemberAssignment { group, member, value: None }
@@ -267,7 +280,10 @@ impl Deriver {
     ) {
         let epoch = value.generation;
         let members = value.members.iter().map(|one| (one.member.clone(), Some(epoch))).collect();
-        let former = self.coordinators.groups.insert(group.clone(), Group { is_classic: true, epoch, members });
+        let former = self
+            .coordinators
+            .groups
+            .insert(group.clone(), Group { is_classic: true, epoch, members, ..Group::default() });
         let gone = former
             .unwrap_or_default()
             .members

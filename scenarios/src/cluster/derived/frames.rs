@@ -51,7 +51,11 @@ fn call(frame: Bytes) -> Option<Call> {
     let mut header = frame.get(..8)?;
     let (api, version, id) = (ApiKey::from_code(header.get_i16())?, header.get_i16(), header.get_i32());
     let listener = match api {
-        ApiKey::Produce | ApiKey::Fetch | ApiKey::ShareFetch | ApiKey::DeleteRecords => Some(Listener::Broker),
+        ApiKey::Produce
+        | ApiKey::Fetch
+        | ApiKey::ShareFetch
+        | ApiKey::StreamsGroupHeartbeat
+        | ApiKey::DeleteRecords => Some(Listener::Broker),
         ApiKey::Vote | ApiKey::AlterPartition => Some(Listener::Controller),
         _ => None,
     };

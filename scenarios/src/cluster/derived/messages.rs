@@ -68,6 +68,11 @@ impl Deriver {
             }
             (_, Some(Response::DeleteRecords(body))) => self.records_deleted(server, &body),
             (_, Some(Response::ShareFetch(body))) => self.records_acquired(server, &body),
+            (Request::StreamsGroupHeartbeat(beat), Some(Response::StreamsGroupHeartbeat(body)))
+                if body.error.is_none() && body.active.is_none() =>
+            {
+                self.answered_without_tasks(server, beat)
+            }
             (_, Some(_)) => None,
             (_, None) => self.cannot_read(server, message.call.api),
         }
@@ -269,7 +274,9 @@ impl Deriver {
         let known = self.image.partition(partition)?;
         let (leader, leader_epoch, partition_epoch) = (known.leader?, known.leader_epoch, known.partition_epoch);
         let fact = IsrCommitted { partition, leader_epoch, partition_epoch, isr: known.isr.clone().into() };
-        let (key, _) = self.leading(leader, partition).filter(|(_, epoch)| *epoch == leader_epoch)?;
+        // A leader that stays in the next epoch can use the new ISR before its files show that epoch.
+        let (key, _) =
+            self.leading(leader, partition).filter(|(_, epoch)| [*epoch, epoch.next()].contains(&leader_epoch))?;
         self.report(leader, fact);
         self.commit_alone(&key)
     }

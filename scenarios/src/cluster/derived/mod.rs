@@ -184,7 +184,12 @@ impl Deriver {
 
     /// Records the first time at which a replica shows this sign of a known bug.
     fn note_sign(&self, sign: &'static str, node: NodeId, partition: TopicIdPartition) {
-        let ((_, name), at) = (self.key(node, partition), self.world.now().since(crate::recorder::START));
+        self.note_sign_in(sign, node, self.key(node, partition).1);
+    }
+
+    /// The same for the name of a partition or a group.
+    fn note_sign_in(&self, sign: &'static str, node: NodeId, name: String) {
+        let at = self.world.now().since(crate::recorder::START);
         self.shared.with(|inner| _ = inner.signs.entry((sign, node, name)).or_insert(at));
     }
 
