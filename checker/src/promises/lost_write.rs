@@ -121,6 +121,9 @@ impl Write<'_> {
 
     /// The record at `offset` is lost. That shows when `reader` passes the offset without it, or else at the end.
     fn lost(&self, result: &mut CheckResult, reason: Option<Reason>, offset: Offset, reader: Option<u32>) {
+        // A poll that still returned the record shows no loss.
+        let value = Some(self.index.send(self.at).1.value);
+        let reader = reader.filter(|at| self.index.poll(*at).1.records.iter().all(|read| read.value != value));
         let at = reader.and_then(|at| self.index.op(at).returned).map(|at| at.0);
         result.find(LOST_WRITE, self.ctx, reason, at, || {
             about(self.ctx, self.partition, offset, self.evidence(offset, reader))

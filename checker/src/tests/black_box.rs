@@ -485,6 +485,25 @@ fn every_black_box_check_has_opportunities_in_a_long_history() {
 }
 
 #[test]
+fn a_poll_that_returned_a_record_is_no_evidence_of_its_loss() {
+    let mut steps = steps(600..601).new_tree(&mut TestRunner::deterministic()).unwrap().current();
+    steps.retain(|step| !matches!(step, Step::ChangeLeader { .. }));
+    let (mut history, ctx) = run(&steps);
+    let seen = read_values(&history, false);
+    let gone = durable(&history).into_iter().find(|send| seen.contains(&send.value)).unwrap();
+
+    // The final reads begin beyond it.
+    assert!(drop_from_final_reads(&mut history, gone.value));
+    for poll in history.ops.iter_mut().filter_map(poll).filter(|poll| poll.is_final) {
+        if poll.partition == gone.partition {
+            poll.position = poll.position.max(gone.offset.unwrap() + 1).min(poll.next_position);
+        }
+    }
+    let lost = judge(&history, &ctx).into_iter().find(|result| result.id == "lost-write").unwrap().violations;
+    assert!(!lost.is_empty() && lost.iter().all(|violation| violation.at_ns.is_none()), "{lost:?}");
+}
+
+#[test]
 fn an_empty_history_never_passes() {
     for result in judge(&History::default(), &Context::default()) {
         assert_eq!((result.outcome, result.opportunities), (crate::CheckOutcome::Vacuous, 0), "{}", result.id);
