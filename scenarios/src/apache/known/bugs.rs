@@ -61,6 +61,7 @@ const OUTAGE: &[&str] = &[
     "isr-full",
     "leader-everywhere",
     "replicas-equal",
+    "share-skipped",
     "unresolved-op",
 ];
 
@@ -333,6 +334,24 @@ pub(super) const BUGS: &[Bug] = &[
         effects: Some(&[]),
         sign: Sign::Derived(TASKS_NOT_REPEATED),
         reach: Reach::Partition,
+    },
+    Bug {
+        name: "voter-truncates-to-its-snapshot",
+        title: "a restarted voter exits when it truncates its log to the end of its snapshot",
+        fixed_in: &[],
+        checks: &[NO_NODE_FAILURE],
+        effects: Some(&[]),
+        sign: Sign::Evidence(&["Log doesn't have a last fetch epoch and there is a snapshot"]),
+        reach: Reach::Node,
+    },
+    Bug {
+        name: "share-fetch-has-no-range",
+        title: "a share fetch fails if its first batch begins after the last offset that it may acquire",
+        fixed_in: &[],
+        checks: &[NO_EXCEPTION],
+        effects: Some(&[]),
+        sign: Sign::Evidence(&["IllegalArgumentException in SharePartition.acquire"]),
+        reach: Reach::Node,
     },
     // Only the programs in docs/findings can see these three.
     Bug {
