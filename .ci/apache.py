@@ -110,6 +110,11 @@ def passes(folder, scenario):
     expect(code == 0, report["verdict"], report["reasons"], report["violations"])
 
 
+def draw_passes(folder, file):
+    code, report, _ = trial(folder, "run", file, "--kafka", NEWEST, "--no-files")
+    expect(code == 0, report["verdict"], report["reasons"], report["violations"])
+
+
 def run_case(case, release, *flags):
     return [os.environ["TRIAL"], "run", CASES / f"{case}.toml", "--seed", "1", "--kafka", release, *flags]
 
@@ -154,6 +159,8 @@ def apache_checks(folder, is_sample):
     if not is_sample:
         TALLY.check("a patch and a JVM option count, and an exception fails the run", with_patch, folder)
         TALLY.check("a run that is killed keeps Kafka's log", keeps_its_log, folder)
+        for file in sorted(CASES.glob("drawn/*.toml")):
+            TALLY.check(f"{NEWEST} passes {file.name}", draw_passes, folder, file)
         for bug in BUGS:
             TALLY.check(f"{bug[1]} fails on {bug[2]}, and passes on {bug[3]}", finds, folder, *bug)
         for finding in SHOWN:

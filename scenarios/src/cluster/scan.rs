@@ -7,6 +7,18 @@ use broker_types::{NodeId, Offset, TopicIdPartition};
 use checker::{BrokerEnd, Canary, ControllerEnd, Convergence, EndState, ImageEnd, PartitionEnd, Registration};
 use std::collections::BTreeMap;
 
+/// No derived fact shows the move of a log that its broker has not used since it started. Such a log is looked for.
+fn folder_of(cluster: &Cluster, disk: &sim::DiskSnapshot, node: NodeId, id: TopicIdPartition) -> String {
+    let (known, name) = cluster.shared.view(|view| (view.folder(node, id), view.partition_name(id)));
+    if cluster.inbox.is_none() || !named(disk, &known, ".log").is_empty() {
+        return known;
+    }
+
+    let name = format!("/{name}/");
+    let directory = disk.files().find_map(|(path, _)| Some(path.split_once(&name)?.0));
+    directory.map_or(known, |directory| format!("{directory}{name}"))
+}
+
 /// The state of every partition and broker, as the controller last reported it and as it is on disk. The caller fills in the rest.
 #[must_use]
 pub fn end_state(cluster: &Cluster, canaries: Vec<Canary>, convergence: Convergence) -> EndState {
@@ -27,7 +39,7 @@ pub fn end_state(cluster: &Cluster, canaries: Vec<Canary>, convergence: Converge
         let disk = if cluster.inbox.is_some() { disk.without("index") } else { disk };
         for (id, state) in partitions.iter().filter(|(.., state)| state.replicas.contains(node)) {
             let log = state.logs.get(node).copied().unwrap_or_default();
-            let folder = cluster.shared.view(|view| view.folder(*node, *id));
+            let folder = folder_of(cluster, &disk, *node, *id);
             let mut replica = read_replica(&disk, &folder, *node, log.high_watermark);
             // Apache Kafka can truncate a log into a gap of compaction. Only its fetches show where that log ends.
             let cleaned = cluster.shared.judge(|judge| judge.context().cleaned_below.get(id).copied()).flatten();

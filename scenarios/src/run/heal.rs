@@ -10,6 +10,7 @@ use crate::file::{Heal, Scenario};
 use broker_types::NodeId;
 use broker_types::lean::LeanCollect;
 use checker::{Rule, Unrecovered};
+use futures_util::future::select;
 use sim::SimTime;
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -65,6 +66,15 @@ impl Survivors {
         )
     }
 
+    /// Never returns. The end of a step can wait for a node that has exited meanwhile.
+    async fn watch(&mut self, cluster: &Cluster) {
+        while !self.0.is_empty() {
+            cluster.world.sleep(Duration::from_secs(1)).await;
+            self.restart_failed(cluster);
+        }
+        std::future::pending::<()>().await;
+    }
+
     fn restart_failed(&mut self, cluster: &Cluster) {
         let Cluster { world, shared, hosts, .. } = cluster;
         self.0.retain(|(node, process)| {
@@ -89,7 +99,7 @@ pub(super) async fn heal<'a>(setup: &'a Setup, mut faults: Faults<'a>) -> Recove
     setup.status.enter(Phase::Heal);
     let core = core(cluster, scenario);
     let mut older = Survivors::of(cluster, &core, scenario.cluster.software.apache.is_some());
-    faults.heal(&core, time_limits::STOPPING).await;
+    select(Box::pin(faults.heal(&core, time_limits::STOPPING)), Box::pin(older.watch(cluster))).await;
     setup.note_faults(&faults);
     let began = world.now();
     let limit = time_limits::recovery(scenario).max(Duration::from_secs(1));

@@ -18,7 +18,8 @@ pub(crate) const NODE_CHECKS: [(&str, &str); 2] = [
 ];
 
 /// How Apache Kafka names an error of the disk, or the failed directory that has followed from one.
-const OF_DISKS: &[&str] = &["Input/output error", "No space left on device", "KafkaStorageException", "log dir"];
+const OF_DISKS: &[&str] =
+    &["Input/output error", "No space left on device", "SyncFailedException", "KafkaStorageException", "log dir"];
 
 /// How it refuses the settings of the scenario.
 const OF_SETTINGS: &[&str] = &["config.ConfigException", "KafkaConfig$.fromProps", "KafkaConfig.<init>"];
@@ -114,7 +115,7 @@ mod tests {
             match line {
                 "exit" => failures.exited(&situation, "exited with code 1"),
                 _ => {
-                    failures.read(node, line, (Level::of(line) != Some(Level::Information)).then(|| situation.clone()))
+                    failures.read(node, line, (Level::of(line) != Some(Level::Information)).then(|| situation.clone()));
                 }
             }
         }
@@ -136,6 +137,8 @@ mod tests {
         let both = ["a dead thread after IOException in A.b", "an exit after IOException in A.b"];
         assert_eq!(violated(full, &[]), both);
         assert!(violated(full, &["/data"]).is_empty());
+        let sync = full.replace("IOException: No space left on device", "SyncFailedException: sync failed");
+        assert_eq!([violated(&sync, &[]).len(), violated(&sync, &["/data"]).len()], [2, 0]);
         assert_eq!(violated(&full.replace("No space left", "Malformed line"), &["/data"]), both);
         assert_eq!(violated("INFO bye (A)\nexit", &["/data"]), ["an exit"]);
     }

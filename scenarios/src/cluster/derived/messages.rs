@@ -153,10 +153,12 @@ impl Deriver {
                 continue;
             };
             let [own, other] = [&key, &leading].map(|key| self.replicas[key].log.epoch_at(end + -1));
-            if own.is_some() && own == other {
+            if (own.is_some() || end == Offset::ZERO && partition != TopicIdPartition::METADATA) && own == other {
                 let copied = self.replica(&leading).copied.entry(node).or_default();
                 *copied = end.max(*copied);
-                self.replica(&leading).fetching.insert(node);
+                if self.image.partition(partition).is_some_and(|known| !known.isr.contains(&node)) {
+                    self.replica(&leading).fetching.insert(node);
+                }
                 if partition == TopicIdPartition::METADATA {
                     self.advance_quorum(leader);
                 }

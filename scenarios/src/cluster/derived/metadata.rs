@@ -175,6 +175,11 @@ impl Deriver {
         }
         for (leader, fact) in changed {
             let partition = fact.partition;
+            // A follower stays about to join while another one joins before it.
+            for replica in self.replicas.values_mut().filter(|replica| replica.partition == partition) {
+                let has_grown = replica.fetching.iter().any(|node| fact.isr.contains(node));
+                replica.fetching.retain(|node| has_grown && !fact.isr.contains(node));
+            }
             // The same batch can replace a leader, which still gets this ISR in the answer to its proposal.
             if self.image.partition(partition).is_some_and(|known| known.leader_epoch > fact.leader_epoch)
                 && let Some(leader) = leader
@@ -182,8 +187,6 @@ impl Deriver {
             {
                 self.report(leader, fact);
             }
-            let replicas = self.replicas.values_mut().filter(|replica| replica.partition == partition);
-            replicas.for_each(|replica| replica.fetching.clear());
             self.report_isr(partition);
             // A broker that is the only voter can act on a record before it is synced.
             let leader =
