@@ -106,7 +106,15 @@ fn check_reassignment(partition: &PartitionEnd, ctx: &Context, out: &mut Finding
 }
 
 fn check_high_watermarks(partition: &PartitionEnd, ctx: &Context, out: &mut Findings) {
-    for replica in &partition.replicas {
+    // If the leader's epoch has no record, a follower may have been told only together with a truncation.
+    let leader = partition.replicas.iter().find(|replica| Some(replica.node) == partition.leader);
+    let is_idle = leader.and_then(|leader| Some(leader.epoch_starts.as_ref()?.last()?.1 == leader.log_end));
+    let awaits_record = |replica: &ReplicaEnd| {
+        let is_behind = Some(replica.node) != partition.leader && replica.high_watermark < replica.log_end;
+        is_behind && is_idle == Some(true) && !ctx.requires(crate::Rule::IdleFollowerLearnsWatermark)
+    };
+
+    for replica in partition.replicas.iter().filter(|replica| !awaits_record(replica)) {
         out.opportunity(HIGH_WATERMARK_AT_END, 1);
         if replica.high_watermark != replica.log_end {
             out.find(HIGH_WATERMARK_AT_END, ctx, None, None, || {

@@ -272,6 +272,18 @@ fn an_older_epoch_may_follow_only_a_batch_that_was_deleted_and_lost() {
 }
 
 #[test]
+fn only_a_follower_of_an_epoch_without_records_may_wait_for_its_high_watermark() {
+    let fails = |replica: usize, epoch_start: i64| {
+        let mut end = well();
+        end.partitions[0].replicas[0].epoch_starts = Some(vec![(LeaderEpoch(4), Offset(epoch_start))]);
+        end.partitions[0].replicas[replica].high_watermark = Offset(5);
+        let ctx = crate::Context { rules_off: [crate::Rule::IdleFollowerLearnsWatermark].into(), ..Default::default() };
+        fired(&converged(&end, &ctx)).contains(&"high-watermark-at-log-end")
+    };
+    assert_eq!([fails(1, 9), fails(1, 5), fails(0, 9)], [false, true, true]);
+}
+
+#[test]
 fn replicas_may_differ_only_in_batches_that_were_cleaned() {
     let fails = |cleaned: i64| {
         let mut end = well();
