@@ -353,6 +353,15 @@ pub(super) const BUGS: &[Bug] = &[
         sign: Sign::Evidence(&["IllegalArgumentException in SharePartition.acquire"]),
         reach: Reach::Node,
     },
+    Bug {
+        name: "group-without-protocol-is-converted",
+        title: "a member of the new protocol cannot join a classic group before that has chosen its assignor",
+        fixed_in: &[],
+        checks: &[NO_EXCEPTION],
+        effects: Some(&[]),
+        sign: Sign::Evidence(&["NoSuchElementException in ConsumerGroup.fromClassicGroup"]),
+        reach: Reach::Node,
+    },
     // Only the programs in docs/findings can see these three.
     Bug {
         name: "refused-first-batch-is-lost",
