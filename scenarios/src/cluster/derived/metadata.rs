@@ -45,6 +45,17 @@ impl Deriver {
         }
     }
 
+    /// An unfenced broker may join wherever the high watermark has stood still. Its fetch session need not name those partitions again.
+    fn may_join(&mut self, broker: NodeId) {
+        for replica in self.replicas.values_mut().filter(|replica| replica.high_watermark < replica.end) {
+            let known = self.image.partition(replica.partition);
+            if known.is_some_and(|known| known.replicas.contains(&broker) && !known.isr.contains(&broker)) {
+                replica.copied.entry(broker).or_default();
+                replica.fetching.insert(broker);
+            }
+        }
+    }
+
     fn directories_left(&mut self, node: NodeId, ids: &[DirectoryId]) -> Option<()> {
         self.process(node)?;
         let disk = self.world.disk_snapshot(self.hosts[&node]);
@@ -152,6 +163,9 @@ impl Deriver {
                 }
                 let led = self.image.partitions().filter(|(_, known)| known.leader == Some(*broker));
                 self.elected.extend(led.map(|(id, known)| ((id, known.leader_epoch), *broker)));
+            }
+            if let Observation::BrokerUnfenced(fact) = change {
+                self.may_join(fact.broker);
             }
             let Observation::PartitionChanged(fact) = change else { continue };
             // Apache Kafka goes on listing a broker that a reassignment has removed, but does not elect it.

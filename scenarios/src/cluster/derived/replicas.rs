@@ -42,7 +42,7 @@ pub(super) struct Replica {
     /// While it leads: where its epoch starts, and up to where each follower has shown that it has this log.
     pub(super) epoch_start: Offset,
     pub(super) copied: BTreeMap<NodeId, Offset>,
-    /// The followers outside the ISR that have fetched since the last change of the partition that added no member.
+    /// The followers outside the ISR that have fetched, or were unfenced, since the last change of the partition that added no member.
     pub(super) fetching: BTreeSet<NodeId>,
     /// A truncation has ended in a gap of compaction, between `end` and this offset. The files do not show where.
     gap_end: Option<Offset>,
