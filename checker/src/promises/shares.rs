@@ -32,6 +32,10 @@ impl Consumption {
         self.settled.extend(new.into_iter().map(|offsets| (offsets, (at, epoch))));
     }
 
+    pub(crate) fn first_settled(&self) -> Option<Offset> {
+        self.settled.iter().next().map(|(offsets, _)| offsets.start)
+    }
+
     /// An offset that was settled before a fetch was sent to the leader of `epoch`, and when.
     pub(crate) fn settled_before(
         &self,

@@ -302,12 +302,12 @@ impl WhiteBox {
             format!("share group {} has neither accepted nor rejected offset {first} of {}, and its members no longer get it", key.group, self.ctx.partition_name(key.partition)),
             format!("the last delivery count at that offset was {}, and the limit is {limit}; such records in this partition: {}", count(first), missing.len()),
         ]);
-        let are_first = consumed.counts.iter().next().is_none_or(|(got, _)| missing.last() < Some(&got.start));
+        let are_first = consumed.first_settled().is_none_or(|first| missing.last() < Some(&first));
         if let Some(lines) =
             evidence.as_mut().filter(|_| are_first && !self.shares.duties[&key.group].starts_at_beginning)
         {
             lines.push(
-                "the group starts at the latest offset, and had got no earlier record of this partition".to_owned(),
+                "the group starts at the latest offset, and no earlier accept or reject here has succeeded".to_owned(),
             );
         }
         if is_done || evidence.is_some() {

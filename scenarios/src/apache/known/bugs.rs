@@ -287,7 +287,7 @@ pub(super) const BUGS: &[Bug] = &[
         fixed_in: &[],
         checks: &["share-skipped"],
         effects: Some(&[]),
-        sign: Sign::Evidence(&["starts at the latest offset, and had got no earlier record"]),
+        sign: Sign::Evidence(&["starts at the latest offset, and no earlier accept or reject"]),
         reach: Reach::Partition,
     },
     Bug {

@@ -82,7 +82,10 @@ impl Run<'_> {
         if let (Sign::Evidence(parts), true) = (bug.sign, is_own) {
             return shows(violation, parts);
         }
-        let is_effect = bug.effects.map_or(reports::group_of(violation).is_none(), |effects| effects.contains(&check));
+        // A loss explains only one failure of a node: it exits rather than give up committed metadata.
+        let can_follow_loss = reports::group_of(violation).is_none()
+            || shows(violation, &["The leader requested truncation", "below the current high watermark"]);
+        let is_effect = bug.effects.map_or(can_follow_loss, |effects| effects.contains(&check));
         if !is_own && !is_effect || place.at.is_some() && place.at < sign.at {
             return false;
         }
