@@ -1,6 +1,6 @@
 //! Which copy of a class Java loads: `--patch` comes first, and no other class of Kafka may have different copies.
 
-use super::jars::{entries, name_of};
+use broker_types::lean::LeanSort;
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use xxhash_rust::xxh3::Xxh3;
@@ -8,6 +8,16 @@ use xxhash_rust::xxh3::Xxh3;
 /// The most files and folders in the folder of a patch. This also ends a loop of links.
 const MAX_FILES: usize = 50_000;
 const MAX_FILE_MIB: u64 = 512;
+
+pub(super) fn name_of(path: &Path) -> &str {
+    path.file_name().and_then(|name| name.to_str()).unwrap_or_default()
+}
+
+pub(super) fn entries(folder: &Path) -> Vec<PathBuf> {
+    let mut all: Vec<PathBuf> = folder.read_dir().into_iter().flatten().flatten().map(|entry| entry.path()).collect();
+    all.lean_sort();
+    all
+}
 
 /// Entries of a class path, with the classes of Kafka in them.
 #[derive(Default)]

@@ -1,6 +1,7 @@
 //! Lets Kafka's own tools say what a new cluster has. They run once for each set of jars, outside the simulated world.
 
-use super::jars::{Jars, cache, entries};
+use super::classes::entries;
+use super::jars::{Jars, cache};
 use super::java::Java;
 use broker_wire::record_batch::split_batches;
 use broker_wire::records::metadata::MetadataRecord;

@@ -1,7 +1,6 @@
 //! The jars of a version, of a distribution or of a checkout.
 
-use super::classes::Classes;
-use broker_types::lean::LeanSort;
+use super::classes::{Classes, entries, name_of};
 use std::io::{self, BufRead, BufReader, IsTerminal};
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
@@ -31,16 +30,6 @@ pub(super) fn cache() -> Result<PathBuf, String> {
 
 fn is_version(text: &str) -> bool {
     super::release(text).is_some() && text.chars().all(|one| one.is_ascii_alphanumeric() || ".-".contains(one))
-}
-
-pub(super) fn name_of(path: &Path) -> &str {
-    path.file_name().and_then(|name| name.to_str()).unwrap_or_default()
-}
-
-pub(super) fn entries(folder: &Path) -> Vec<PathBuf> {
-    let mut all: Vec<PathBuf> = folder.read_dir().into_iter().flatten().flatten().map(|entry| entry.path()).collect();
-    all.lean_sort();
-    all
 }
 
 fn jars_in(folder: &Path) -> Vec<PathBuf> {

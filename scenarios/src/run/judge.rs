@@ -3,7 +3,7 @@
 use super::evidence::Evidence;
 use super::options::Options;
 use super::{node_failures, rules};
-use crate::apache::{Layout, name_known_bugs};
+use crate::apache::name_known_bugs;
 use crate::cluster::derived;
 use crate::cluster::failures::Failures;
 use crate::file::{EventKind, Scenario, Workload};
@@ -108,7 +108,7 @@ pub(super) fn judge(
     let mut facts = std::mem::take(&mut view.facts);
     facts.racks = scenario.scenery().racks;
     let kafka = scenario.cluster.software.apache.as_ref().map(|kafka| kafka.describe(evidence.shared.take_kafka()));
-    let layout = kafka.as_ref().map(|_| Layout::of(&view, scenario.cluster.node_ids().collect()));
+    let layout = kafka.as_ref().map(|_| super::layout::of(&view, scenario.cluster.node_ids()));
     let forced = kafka.iter().filter(|kafka| kafka.has_forced_switch).map(|_| NOT_REPEATABLE.to_owned());
     let of_nodes = tolerated.into_iter().chain(unseen).chain(forced).collect();
     report.timeline = Timeline {

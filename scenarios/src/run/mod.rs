@@ -13,6 +13,7 @@ mod fresh_start;
 mod groups;
 mod heal;
 mod judge;
+mod layout;
 mod needs;
 mod node_failures;
 mod options;

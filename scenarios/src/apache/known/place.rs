@@ -1,8 +1,7 @@
 //! Where and when something has happened.
 
-use crate::cluster::{View, node_name};
 use broker_types::lean::LeanCollect;
-use broker_types::{CoordinatorKind, NodeId, TopicName};
+use broker_types::{CoordinatorKind, NodeId};
 use checker::Violation;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -19,11 +18,11 @@ pub(super) struct Place {
 /// The names in a cluster.
 #[derive(Default)]
 pub(crate) struct Layout {
-    pub(super) nodes: Vec<NodeId>,
+    pub(crate) nodes: BTreeMap<String, NodeId>,
     /// The nodes that have, or had, a log of each partition.
-    pub(super) partitions: BTreeMap<String, BTreeSet<NodeId>>,
+    pub(crate) partitions: BTreeMap<String, BTreeSet<NodeId>>,
     /// The partition that stores each group and each transactional id.
-    pub(super) homes: BTreeMap<String, String>,
+    pub(crate) homes: BTreeMap<String, String>,
 }
 
 /// Names can contain dots, and can end a sentence.
@@ -48,18 +47,6 @@ pub(super) fn is_of_coordinators(partition: &str) -> bool {
 }
 
 impl Layout {
-    pub(crate) fn of(view: &View, nodes: Vec<NodeId>) -> Self {
-        let mut partitions = BTreeMap::from([(format!("{}-0", TopicName::METADATA), BTreeSet::new())]);
-        for (id, state) in &view.partitions {
-            partitions
-                .entry(view.partition_name(*id))
-                .or_default()
-                .extend(state.replicas.iter().chain(state.logs.keys()));
-        }
-        let homes = view.coordinated().into_iter().map(|((_, name), home)| (name, view.partition_name(home)));
-        Layout { nodes, partitions, homes: homes.lean_collect() }
-    }
-
     fn subjects_in(&self, line: &str) -> Vec<String> {
         // That is how `Partition.toString` names one.
         let line = line.replace("; Partition: ", "-");
@@ -75,9 +62,8 @@ impl Layout {
     pub(super) fn place_of(&self, violation: &Violation) -> Place {
         let subject = violation.subject.as_ref().map(|subject| &subject.log);
         let lines = || violation.evidence.iter().chain(subject).chain(&violation.by);
-        let is_named = |node: &NodeId| lines().any(|line| words(line).any(|word| word == node_name(*node)));
         Place {
-            nodes: self.nodes.iter().copied().filter(is_named).lean_collect(),
+            nodes: lines().flat_map(|line| words(line)).filter_map(|word| self.nodes.get(word).copied()).lean_collect(),
             subjects: lines().flat_map(|line| self.subjects_in(line)).lean_collect(),
             at: violation
                 .at_ns

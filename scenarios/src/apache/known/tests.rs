@@ -6,7 +6,11 @@ fn names(version: &str, line: &str, violations: &[(&str, u64, &str)]) -> Vec<Opt
     kafka.version = version.to_owned();
     kafka.log(Duration::from_secs(5), NodeId(1), line);
     let partitions = [("a-1", 1), ("a-10", 2)].map(|(name, node)| (name.to_owned(), [NodeId(node)].into())).into();
-    let layout = Layout { nodes: vec![NodeId(1), NodeId(2)], partitions, homes: BTreeMap::new() };
+    let layout = Layout {
+        nodes: [1, 2].map(|id| (format!("broker-{id}"), NodeId(id))).into(),
+        partitions,
+        homes: BTreeMap::new(),
+    };
 
     let violation = |(check, second, evidence): &(&str, u64, &str)| {
         let mut result = checker::CheckResult::new(check);

@@ -153,7 +153,7 @@ impl<'a> Round<'a> {
         }
         // Files and messages show only that it has fetched them. Apache Kafka can apply them seconds later.
         if self.caller.scenario.cluster.software.is_derived {
-            super::barrier::await_applied(self).await?;
+            self.await_applied().await?;
         }
         Some(())
     }
