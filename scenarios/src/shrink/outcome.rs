@@ -20,7 +20,7 @@ pub(super) enum Ending {
     Pass,
     /// With the first reason.
     Inconclusive(String),
-    /// The check that explains it, and what tells its causes apart: the location of a panic or an exception, or the rule of Kafka that allows a loss.
+    /// The failed check and its cause. A cause is the place of a panic or an exception, or the rule that allows a loss.
     Violation { check: String, cause: Option<String> },
 }
 
