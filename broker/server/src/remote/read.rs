@@ -23,6 +23,7 @@ pub(crate) struct Span {
 }
 
 /// Whole batches for a consumer.
+#[derive(Clone)]
 pub(crate) struct Records {
     pub(crate) bytes: Bytes,
     /// No batch ends after this offset.

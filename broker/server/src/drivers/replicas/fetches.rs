@@ -1,6 +1,7 @@
 //! Answers fetches, or lets them wait. Partitions without news rest in their session; see [`broker_core::fetch_sessions`].
 
 use super::Replicas;
+use super::remote_reads::RemotePass;
 use super::waiting::{Found, WaitingFetch};
 use crate::mailbox::replicas::{Fetch, FetchAnswer, FetchPartition};
 use crate::storage;
@@ -96,7 +97,7 @@ impl Replicas {
         let fetch = &waiting.fetch;
         let mut answers = Vec::with_capacity(fetch.partitions.len());
         let mut bytes = 0_usize;
-        let (mut answer_now, mut awaits_store) = (false, false);
+        let (mut answer_now, mut store) = (false, RemotePass::default());
         for (index, wanted) in fetch.partitions.iter().enumerate() {
             let is_current = |found: &Found| Some(found.last_move) == self.partitions.last_move(wanted.partition);
             let known = waiting.found.get(index).copied().flatten().filter(is_current);
@@ -118,9 +119,8 @@ impl Replicas {
                 Ok(Read::Records { from, up_to, .. })
                     if from < up_to && fetch.replica.is_none() && self.is_remote(wanted.partition, from) =>
                 {
-                    let space = if bytes == 0 { usize::MAX } else { left.min(wanted.max_bytes) };
-                    match self.read_remotely(fetch, wanted, from..up_to, space) {
-                        None => awaits_store = true,
+                    match self.read_remotely(fetch, wanted, from..up_to, bytes, &mut store) {
+                        None => {}
                         Some(Ok(records)) => {
                             bytes += records.bytes.len();
                             (remote, answer_now) = (Some(Box::new(records)), true);
@@ -152,18 +152,17 @@ impl Replicas {
             }
             answers.push(FetchAnswer { partition: wanted.partition, read, data, aborted, remote, traffic });
         }
-        if awaits_store && !waiting.has_waited {
+
+        if store.is_incomplete && !waiting.has_waited {
             // As in Kafka, this limit replaces that of the request.
-            let wait = crate::drivers::remote::setting(&self.node, "remote.fetch.max.wait.ms");
-            waiting.fetch.deadline = now + std::time::Duration::from_millis(wait.unsigned_abs());
+            waiting.fetch.deadline = now + self.store_wait();
             waiting.fetch.min_bytes = waiting.fetch.min_bytes.max(1);
         }
         let fetch = &waiting.fetch;
-        if answer_now
-            || now >= fetch.deadline
-            || bytes >= fetch.min_bytes
-            || !self.waiting.has_room(fetch.partitions.len())
-        {
+        // Without the wait for its reads, a consumer would get only the partitions that are on the disk.
+        let is_ready = (answer_now || bytes >= fetch.min_bytes) && store.awaited_bytes == 0;
+        if is_ready || now >= fetch.deadline || !self.waiting.has_room(fetch.partitions.len()) {
+            self.remote_reads.delivered(&store);
             self.rest_idle_partitions(&waiting, &answers);
             let _ = waiting.reply.send(answers);
             return;
