@@ -40,6 +40,8 @@ pub enum StoreFault {
     Rot,
     /// Reads find no object.
     Missing,
+    /// They reach another store, which only this host has: a share that is not mounted, or a mistyped prefix.
+    Elsewhere,
 }
 
 pub(crate) enum Request {
@@ -58,6 +60,8 @@ pub(crate) struct Store {
 
 struct State {
     objects: BTreeMap<String, Bytes>,
+    /// See [`StoreFault::Elsewhere`].
+    elsewhere: BTreeMap<HostId, BTreeMap<String, Bytes>>,
     /// Each with the requests that wait for its end.
     faults: BTreeMap<FaultId, (HostId, StoreFault, Vec<Request>)>,
     chance: ChaCha8Rng,
@@ -71,7 +75,8 @@ impl Store {
         trace: Trace,
         chance: ChaCha8Rng,
     ) -> Arc<Self> {
-        let state = Mutex::new(State { objects: BTreeMap::new(), faults: BTreeMap::new(), chance });
+        let state =
+            Mutex::new(State { objects: BTreeMap::new(), elsewhere: BTreeMap::new(), faults: BTreeMap::new(), chance });
         Arc::new(Store { alarm, events, effects, trace, state })
     }
 
@@ -133,16 +138,16 @@ impl Store {
         for part in [name.as_bytes(), bytes.as_deref().unwrap_or_default()] {
             self.trace.absorb(self.alarm.now(), part);
         }
-        match bytes {
-            Some(bytes) => lock(&self.state).objects.insert(name, bytes),
-            None => lock(&self.state).objects.remove(&name),
-        };
+        self.with_objects(host, |objects| match bytes {
+            Some(bytes) => objects.insert(name, bytes),
+            None => objects.remove(&name),
+        });
         self.hit(host, StoreFault::FalseErrors, "answers-lost")
             .map_or(Ok(()), |_| Err(ErrorKind::ConnectionReset.into()))
     }
 
     fn read(&self, host: HostId, name: &str, range: Range<u64>) -> io::Result<Bytes> {
-        let object = lock(&self.state).objects.get(name).cloned();
+        let object = self.with_objects(host, |objects| objects.get(name).cloned());
         let object = object
             .filter(|_| self.hit(host, StoreFault::Missing, "objects-missed").is_none())
             .ok_or(ErrorKind::NotFound)?;
@@ -159,6 +164,12 @@ impl Store {
             bytes.truncate(draw(bytes.len()));
         }
         Ok(bytes)
+    }
+
+    fn with_objects<T>(&self, host: HostId, act: impl FnOnce(&mut BTreeMap<String, Bytes>) -> T) -> T {
+        let is_elsewhere = self.hit(host, StoreFault::Elsewhere, "requests-misdirected").is_some();
+        let state = &mut *lock(&self.state);
+        act(if is_elsewhere { state.elsewhere.entry(host).or_default() } else { &mut state.objects })
     }
 
     /// Counts an effect, if the host has this fault.

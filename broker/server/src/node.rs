@@ -178,6 +178,27 @@ impl Counters {
 }
 
 impl Node {
+    /// Refuses a record of a group above the `max.message.bytes` of its topic.
+    pub(crate) fn check_group_record(&self, bytes: usize) -> Result<(), broker_types::ErrorCode> {
+        /// Commits and heartbeats of this size are frequent, and need no look at the settings.
+        const ALWAYS_FITS: usize = 1024;
+        if bytes <= ALWAYS_FITS {
+            return Ok(());
+        }
+        let (image, topic) = (self.image(), broker_types::CoordinatorKind::Group.topic().into());
+        let configs = broker_core::metadata::TopicConfigs::new(&image, &topic, self.config.node_id, &self.config.given);
+        let limit = configs.number("max.message.bytes");
+        if bytes as i64 > limit {
+            tracing::warn!(
+                bytes,
+                limit,
+                "a record of a group is too large; to allow it, raise max.message.bytes of {topic}"
+            );
+            return Err(broker_types::ErrorCode::MessageTooLarge);
+        }
+        Ok(())
+    }
+
     /// Stops the node because of a failure.
     pub(crate) fn fail(&self, why: &str) {
         self.failure.get_or_init(|| why.to_owned());

@@ -13,6 +13,8 @@ mod output;
 mod ports;
 #[path = "command_line/released.rs"]
 mod released;
+#[path = "command_line/store.rs"]
+mod store;
 #[path = "../../env/tests/watchdog/mod.rs"]
 mod watchdog;
 

@@ -125,3 +125,17 @@ fn the_page_about_configuration_matches_the_table() {
         assert!(page == expected, "docs/CONFIGURATION.md is stale; run the test with UPDATE_DOCS=1");
     }
 }
+
+#[test]
+fn with_eligible_leaders_the_minimum_of_a_topic_is_described_as_that_of_the_cluster() {
+    use broker_wire::messages::describe_configs_request::{DescribeConfigsRequest, DescribeConfigsResource};
+    use broker_wire::{Request, Response, messages::convert::text};
+    const DYNAMIC_DEFAULT_BROKER_CONFIG: i8 = 3;
+    assert!(super::cluster::ONE.run("", |c| Box::pin(async {
+        let topic = DescribeConfigsResource::default().with_resource_type(2).with_resource_name(text("t"));
+        let resources = vec![topic.with_configuration_keys(Some(vec![text("min.insync.replicas")]))];
+        let body =
+            super::requests::ask!(c, DescribeConfigs, 4, DescribeConfigsRequest::default().with_resources(resources));
+        body.results[0].configs[0].config_source == DYNAMIC_DEFAULT_BROKER_CONFIG
+    })));
+}

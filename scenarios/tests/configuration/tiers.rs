@@ -20,12 +20,12 @@ macro_rules! tiered {
         ))
     };
 }
-const KEPT: Setup = tiered!(ONE, "");
-const OFFLOADED: Setup = tiered!(ONE, "log.local.retention.bytes=0");
-const TOPIC: (i8, &str) = (2, "t");
+pub(super) const KEPT: Setup = tiered!(ONE, "");
+pub(super) const OFFLOADED: Setup = tiered!(ONE, "log.local.retention.bytes=0");
+pub(super) const TOPIC: (i8, &str) = (2, "t");
 
 /// Writes four records, and returns the number of segments in the store five seconds later.
-async fn fill(c: &Cluster) -> usize {
+pub(super) async fn fill(c: &Cluster) -> usize {
     assert!(c.accepts(TOPIC, "remote.storage.enable", "true").await);
     for number in 0..4 {
         assert_eq!(c.write(number * 10, 10).await, ErrorCode::None);
@@ -34,7 +34,7 @@ async fn fill(c: &Cluster) -> usize {
     c.world.objects("").keys().filter(|name| name.ends_with(".log")).count()
 }
 
-async fn list(c: &Cluster, version: i16, timestamp: i64) -> Result<i64, ErrorCode> {
+pub(super) async fn list(c: &Cluster, version: i16, timestamp: i64) -> Result<i64, ErrorCode> {
     let asked = list_offsets_request::ListOffsetsPartition { partition: 0, current_leader_epoch: None, timestamp };
     let found = ask!(c, ListOffsets, version, ListOffsetsRequest::one(-1, 0, "t".into(), asked))
         .topics
@@ -44,7 +44,7 @@ async fn list(c: &Cluster, version: i16, timestamp: i64) -> Result<i64, ErrorCod
     if found.error.is_none() { Ok(found.offset.map_or(-1, |offset| offset.0)) } else { Err(found.error) }
 }
 
-async fn has_records(c: &Cluster, offset: i64) -> bool {
+pub(super) async fn has_records(c: &Cluster, offset: i64) -> bool {
     let partition =
         fetch_request::FetchPartition::default().with_partition_max_bytes(1 << 20).with_fetch_offset(offset);
     let topic = fetch_request::FetchTopic::default().with_topic(TopicName(text("t"))).with_partitions(vec![partition]);
@@ -138,7 +138,21 @@ fn settings_that_contradict_tiering_are_refused() {
                 assert_eq!(c.accepts(TOPIC, key, value).await, is_legal, "{key}={value}");
             }
             c.sleep(5000).await;
-            c.world.objects("").is_empty() && list(c, 7, -2).await == Ok(4)
+            c.world.objects("").keys().all(|name| name.starts_with("identity-")) && list(c, 7, -2).await == Ok(4)
         })
     }));
+}
+
+#[test]
+fn a_slow_read_waits_for_a_slow_consumer_and_holds_no_place_meanwhile() {
+    assert!(OFFLOADED.run("remote.log.reader.max.pending.tasks=1", |c| Box::pin(async {
+        fill_and_slow_down(c, 300).await;
+        assert!(!has_records(c, 0).await);
+        c.sleep(3000).await;
+        c.world.heal();
+        assert!(has_records(c, 3).await);
+        c.world.install(Fault::Store(c.host(1), StoreFault::Stall));
+        c.sleep(60_000).await;
+        has_records(c, 0).await
+    })));
 }

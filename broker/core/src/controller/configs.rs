@@ -9,8 +9,8 @@ use super::{
     Active, AlterConfigs, ConfigOp, ControllerConfig, ControllerResponse, Decision, Refusal, check_batch_size, elr,
 };
 use crate::metadata::{
-    GROUP_KEYS, TopicConfigs, TopicKey, UNCLEAN_LEADER_ELECTION, check_group_limits, check_local_retention,
-    check_rules, check_tiering,
+    GROUP_KEYS, STORE_ID, TopicConfigs, TopicKey, UNCLEAN_LEADER_ELECTION, check_group_limits, check_local_retention,
+    check_required, check_rules, check_tiering,
 };
 use broker_types::{ErrorCode, TopicName};
 use broker_wire::records::metadata::{ConfigRecord, ConfigResource, ConfigResourceType, MetadataRecord};
@@ -146,7 +146,11 @@ impl Active {
             let is_of_node = resource.kind == ConfigResourceType::Broker
                 && TopicKey::of_broker_key(key).is_none()
                 && config.node_keys.iter().any(|start| key.starts_with(start));
-            if let Some(value) = value.as_ref().filter(|_| is_of_node) {
+            let is_store_id =
+                **key == *STORE_ID && *resource == ConfigResource::topic(&TopicName::REMOTE_METADATA.into());
+            if let Some(value) = value.as_ref().filter(|_| is_store_id) {
+                refusal(resource.kind, key, self.image().check_store_id(value))?;
+            } else if let Some(value) = value.as_ref().filter(|_| is_of_node) {
                 check_with(resource.kind, key, value, Ok(None))?;
             } else if let Some(value) = &value {
                 check_value(resource.kind, key, value)?;
@@ -165,7 +169,8 @@ impl Active {
             }
         }
         if resets_others {
-            let others = own.into_iter().flat_map(|values| values.keys()).filter(|key| !keys.contains(key));
+            let others = own.into_iter().flat_map(|values| values.keys());
+            let others = others.filter(|key| !keys.contains(key) && ***key != *STORE_ID);
             records.extend(others.map(|key| {
                 let (resource, key) = (resource.clone(), key.clone());
                 MetadataRecord::Config(ConfigRecord { resource, key, value: None })
@@ -198,14 +203,14 @@ impl Active {
         }
         if resource.kind == ConfigResourceType::Topic {
             let changes = changed.map(|change| (change.key.clone(), change.value.clone()));
-            self.check_tiering(config, &TopicName(resource.name.clone()), &changes.collect::<Vec<_>>())?;
+            self.check_topic_settings(config, &TopicName(resource.name.clone()), &changes.collect::<Vec<_>>())?;
         }
         records.iter().try_for_each(|record| elr::check_config(self.image(), record))?;
         Ok(records)
     }
 
     /// Checks a topic's settings after these changes. The topic need not exist yet.
-    pub(super) fn check_tiering(
+    pub(super) fn check_topic_settings(
         &self,
         config: &ControllerConfig,
         topic: &TopicName,
@@ -213,6 +218,7 @@ impl Active {
     ) -> Result<(), Refusal> {
         let mut own = self.image().config(&ConfigResource::topic(topic)).cloned().unwrap_or_default();
         for (key, value) in changes {
+            refusal(ConfigResourceType::Topic, key, check_required(topic.as_str(), key, value.as_deref()))?;
             own = own.alter(|_| value.clone(), key.clone());
         }
         // No broker has this id, so only the defaults of all brokers count.

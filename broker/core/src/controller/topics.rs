@@ -7,7 +7,7 @@ use super::{
     Active, ControllerConfig, ControllerResponse, CreatedConfig, CreatedTopic, Decision, NewPartitions, NewTopic,
     Refusal, TopicRef, check_batch_size,
 };
-use crate::metadata::{TOPIC_KEYS, TopicConfigs, TopicImage};
+use crate::metadata::{TOPIC_KEYS, TopicConfigs, TopicImage, required_settings};
 use broker_types::lean::{LeanCollect, LeanSort};
 use broker_types::{BrokerId, ErrorCode, LeaderEpoch, PartitionEpoch, TopicId, TopicName, Uuid};
 use broker_wire::records::metadata::{
@@ -79,7 +79,7 @@ impl Active {
             return Err(Refusal::new(ErrorCode::InvalidTopicException, message));
         }
         let configs = checked_configs(config, topic)?;
-        self.check_tiering(config, name, &topic.configs)?;
+        self.check_topic_settings(config, name, &topic.configs)?;
         let assignments = self.assignments(config, rng, topic)?;
         let id = draw_topic_id(rng, |id| taken.contains(&id) || self.image().topic(id).is_some());
         taken.insert(id);
@@ -199,6 +199,15 @@ impl Active {
             };
             let result = match topic {
                 None => Err(Refusal::new(unknown, "no such topic")),
+                Some(TopicImage { name, .. })
+                    if name.as_str() == TopicName::REMOTE_METADATA
+                        && let Some(tiered) = self.image().tiered_topic() =>
+                {
+                    let message = format!(
+                        "{name} lists the segments of {tiered}; delete the tiered topics or turn their tiering off first"
+                    );
+                    Err(Refusal::new(ErrorCode::PolicyViolation, message))
+                }
                 Some(topic) if deleted.insert(topic.id) => {
                     records.push(MetadataRecord::RemoveTopic(RemoveTopicRecord { topic: topic.id }));
                     Ok((topic.id, topic.name.clone()))
@@ -244,8 +253,8 @@ impl Active {
         topic: &TopicImage,
         new: &NewPartitions,
     ) -> Result<Vec<MetadataRecord>, Refusal> {
-        // Kafka allows this, and no longer finds the stored offsets and transactions after its next restart.
-        if topic.name.is_internal() {
+        // Kafka allows this, and no longer finds the stored offsets, transactions or segments after its next restart.
+        if topic.name.is_internal() || topic.name.as_str() == TopicName::REMOTE_METADATA {
             let message = format!(
                 "{} cannot get more partitions, because their number determines where its records are stored",
                 topic.name
@@ -312,7 +321,9 @@ fn without_dots(name: &TopicName) -> String {
 }
 
 fn checked_configs(config: &ControllerConfig, topic: &NewTopic) -> Result<Vec<Setting>, Refusal> {
-    let mut configs: BTreeMap<Arc<str>, Arc<str>> = BTreeMap::new();
+    let required = required_settings(topic.name.as_str()).iter();
+    let mut configs: BTreeMap<Arc<str>, Arc<str>> =
+        required.map(|&(key, value)| (key.into(), value.into())).lean_collect();
     for (key, value) in &topic.configs {
         let Some(value) = value else {
             return Err(Refusal::new(ErrorCode::InvalidConfig, format!("{key} has no value")));

@@ -350,6 +350,9 @@ impl GroupCoordinator {
     fn revert(&mut self, now: Now, base: Offset, error: ErrorCode, out: &mut Vec<Output>) {
         self.has_current_metadata.clear();
         for (position, parked) in self.log.revert(base).into_iter().enumerate() {
+            // Only the first batch was too large. Other groups must not get that fatal error.
+            let error =
+                if position > 0 && error == ErrorCode::MessageTooLarge { ErrorCode::RequestTimedOut } else { error };
             match parked {
                 // The first request wrote the batch. The others have other producers, and must try again.
                 Parked::Reply(id) if position == 0 && transactions::is_about_producer(error) => {

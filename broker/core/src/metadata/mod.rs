@@ -9,6 +9,7 @@ mod delta;
 mod features;
 mod group_config;
 mod image;
+mod internal_topics;
 mod start;
 mod topic_config;
 
@@ -24,6 +25,8 @@ pub use image::{
     BrokerRegistration, ControllerRegistration, LOST_DIRECTORY, MetadataImage, PartitionRegistration, QuotaEntity,
     ReplayError, SecurityImage, TopicImage, UNASSIGNED_DIRECTORY,
 };
+pub(crate) use internal_topics::check_required;
+pub use internal_topics::{STORE_ID, missing_settings, required_settings};
 pub(crate) use start::Start;
 pub(crate) use topic_config::listed_replica;
 pub use topic_config::{

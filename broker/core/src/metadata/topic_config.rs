@@ -337,6 +337,7 @@ pub struct TopicConfigs<'a> {
     topic: Layer<'a>,
     broker: Layer<'a>,
     all_brokers: Layer<'a>,
+    image: &'a MetadataImage,
     file: &'a BTreeMap<String, String>,
 }
 
@@ -365,6 +366,7 @@ impl<'a> TopicConfigs<'a> {
             topic: None,
             broker: image.config(&ConfigResource::broker(broker)),
             all_brokers: image.config(&ConfigResource::all_brokers()),
+            image,
             file,
         }
     }
@@ -390,8 +392,23 @@ impl<'a> TopicConfigs<'a> {
             .into_iter()
             .chain(dynamic.and_then(|name| set(self.broker, name, ConfigSource::Broker)))
             .chain(dynamic.and_then(|name| set(self.all_brokers, name, ConfigSource::AllBrokers)))
+            .chain(self.implied_minimum(key))
             .chain(in_file)
             .chain(default)
+    }
+
+    /// With eligible leaders, Kafka always stores a `min.insync.replicas` for the cluster. We store none that is 1 (decision 0014),
+    /// so it is implied, unless the file of this broker has a higher one.
+    fn implied_minimum(self, key: &'static TopicKey) -> Option<ConfigValue<'a>> {
+        let is_implied = key.name == "min.insync.replicas"
+            && self.image.features().contains_key(super::ELIGIBLE_LEADERS)
+            && self.all_brokers.is_none_or(|values| !values.contains_key(key.name))
+            && self.file.get(key.name).is_none_or(|value| value.trim() == "1");
+        is_implied.then(|| ConfigValue {
+            value: "1".into(),
+            source: ConfigSource::AllBrokers,
+            original: Some((key.name, "1")),
+        })
     }
 
     /// The value of a number; `None` if the key has no default and is not set. A value that is not a number is skipped: the

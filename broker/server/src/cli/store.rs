@@ -1,14 +1,16 @@
 //! The real stores of tiered storage: a folder, and S3.
 
-use anyhow::{Context, bail, ensure};
+mod s3;
+
+use anyhow::{bail, ensure};
 use broker_env::{Completion, Objects, SharedEnv, TokioEnv};
 use broker_server::{Config, TieringConfig};
 use bytes::Bytes;
-use object_store::aws::AmazonS3Builder;
 use object_store::local::LocalFileSystem;
 use object_store::path::Path;
-use object_store::prefix::PrefixStore;
-use object_store::{Error, ObjectStore, ObjectStoreExt, PutPayload, RetryConfig};
+use object_store::{Error, ObjectStore, ObjectStoreExt, PutPayload};
+use rand_core::Rng;
+use s3::{URL, to_io};
 use std::io;
 use std::ops::Range;
 use std::sync::Arc;
@@ -21,7 +23,6 @@ const PART_BYTES: usize = 5 << 20;
 /// The operations that a store which hangs can hold on to. Further ones fail.
 const MAX_OPERATIONS: usize = 1024;
 const PROBE_TIME: Duration = Duration::from_secs(5);
-const URL: &str = "expected s3://BUCKET, s3://BUCKET/PREFIX or file:///FOLDER";
 
 /// The environment of a node, with its store. Fails if the store refuses it, but not if it is down: local records must stay available.
 pub(super) fn env(runtime: &Runtime, config: &Config) -> anyhow::Result<SharedEnv> {
@@ -35,30 +36,36 @@ pub(super) fn env(runtime: &Runtime, config: &Config) -> anyhow::Result<SharedEn
         .enable_all()
         .build()?;
     let store = Store {
-        inner: open(&config.tiering)?,
+        inner: threads.block_on(open(&config.tiering))?,
         threads: Some(threads),
         places: Arc::new(Semaphore::new(MAX_OPERATIONS)),
     };
-    let name = format!("probe-{}", config.node_id);
+
+    let (mut doing, place) = ("write", config.tiering.place());
     let probe = async {
-        store.put(&name, 0, mpsc::channel(1).1).await?;
-        store.delete(&name).await
+        // Clusters that share a bucket have the same node ids, and each deletes its probe.
+        let (name, (sender, parts)) =
+            (format!("probe-{:016x}", super::env(runtime).entropy("probe").next_u64()), mpsc::channel(1));
+        let _ = sender.try_send(Bytes::from_static(b"\n"));
+        store.put(&name, 1, parts).await?;
+        let (read, deleted) = (store.get(&name, 0..1).await, store.delete(&name).await);
+        doing = if read.is_err() { "read" } else { "delete" };
+        read.and(deleted)
     };
     match runtime.block_on(async { tokio::time::timeout(PROBE_TIME, probe).await? }) {
-        Err(error) if matches!(error.kind(), io::ErrorKind::NotFound | io::ErrorKind::PermissionDenied) => {
-            bail!(
-                "rsm.config.url: the store refuses to write an object; check the bucket, the keys and the clock: {error}"
-            )
-        }
+        Err(error) if matches!(error.kind(), io::ErrorKind::NotFound | io::ErrorKind::PermissionDenied) => bail!(
+            "rsm.config.url: the store refuses to {doing} an object in {place}; check the bucket, the region, the keys and the \
+             clock: {error}"
+        ),
         Err(error) => {
-            tracing::warn!(%error, "the object store does not work now; segments stay on the disk until it does");
+            tracing::warn!(%error, store = place, "the object store does not work now; segments stay on the disk until it does");
         }
         Ok(()) => {}
     }
     Ok(TokioEnv::with_objects(runtime.handle().clone(), Some(Box::new(store))))
 }
 
-fn open(config: &TieringConfig) -> anyhow::Result<Arc<dyn ObjectStore>> {
+async fn open(config: &TieringConfig) -> anyhow::Result<Arc<dyn ObjectStore>> {
     // No message repeats these values, because a URL can contain a password.
     match (config.store("url").map(|url| url.split_once("://")), config.store("dir")) {
         (Some(Some(("file", folder))), None) | (None, Some(folder)) => {
@@ -66,47 +73,11 @@ fn open(config: &TieringConfig) -> anyhow::Result<Arc<dyn ObjectStore>> {
             ensure!(std::path::Path::new(folder).is_dir(), "the folder `{folder}` for tiered storage does not exist");
             Ok(Arc::new(LocalFileSystem::new_with_prefix(folder)?.with_fsync(true)))
         }
-        (Some(Some(("s3", place))), None) => s3(config, place),
+        (Some(Some(("s3", place))), None) => s3::open(config, place).await,
         (None, None) => bail!("rsm.config.url: missing, but remote.log.storage.system.enable is true; {URL}"),
         (Some(_), None) => bail!("rsm.config.url: invalid value; {URL}"),
         (Some(_), Some(_)) => bail!("rsm.config.url and rsm.config.dir are both set; remove one"),
     }
-}
-
-fn s3(config: &TieringConfig, place: &str) -> anyhow::Result<Arc<dyn ObjectStore>> {
-    let (bucket, prefix) = place.split_once('/').unwrap_or((place, ""));
-    let is_name =
-        |name: &str| !name.is_empty() && name.chars().all(|one| one.is_ascii_alphanumeric() || ".-_".contains(one));
-    ensure!(is_name(bucket), "rsm.config.url: invalid name of a bucket; {URL}");
-    #[allow(deprecated, reason = "the other provider needs a C++ compiler and CMake")]
-    let _ = rustls::crypto::ring::default_provider().install_default();
-    // The broker repeats its operations itself.
-    let retry = RetryConfig { max_retries: 2, retry_timeout: Duration::from_secs(3), ..RetryConfig::default() };
-    let mut builder = match (config.store("access.key.id"), config.store("secret.access.key")) {
-        (Some(id), Some(secret)) => {
-            ensure!(
-                id.chars().all(|one| one.is_ascii_graphic()),
-                "rsm.config.access.key.id: expected ASCII without spaces"
-            );
-            AmazonS3Builder::new().with_access_key_id(id).with_secret_access_key(secret)
-        }
-        (None, None) => AmazonS3Builder::from_env(),
-        _ => bail!("rsm.config.access.key.id and rsm.config.secret.access.key: set both, or neither"),
-    };
-    if let Some(endpoint) = config.store("endpoint") {
-        let is_plain = |url: &reqwest::Url| {
-            ["http", "https"].contains(&url.scheme()) && !url.authority().contains('@') && url.query().is_none()
-        };
-        let url = reqwest::Url::parse(endpoint).ok().filter(is_plain);
-        let url = url.context("rsm.config.endpoint: invalid value; expected https://HOST:PORT or http://HOST:PORT")?;
-        builder = builder.with_allow_http(url.scheme() == "http").with_endpoint(url.as_str().trim_end_matches('/'));
-    }
-    if let Some(region) = config.store("region") {
-        ensure!(is_name(region), "rsm.config.region: invalid value `{region}`; expected for example eu-west-1");
-        builder = builder.with_region(region);
-    }
-    let store = builder.with_bucket_name(bucket).with_retry(retry).with_disable_bulk_delete(true).build();
-    Ok(Arc::new(PrefixStore::new(store.context("cannot set up the client for S3")?, prefix)))
 }
 
 struct Store {
@@ -139,16 +110,17 @@ impl Drop for Store {
 }
 
 impl Objects for Store {
-    fn put(&self, name: &str, mut len: u64, mut parts: mpsc::Receiver<Bytes>) -> Completion<()> {
+    fn put(&self, name: &str, len: u64, pieces: mpsc::Receiver<Bytes>) -> Completion<()> {
+        let mut parts = Parts { pieces, rest: Bytes::new(), left: len };
         let (store, path) = (self.inner.clone(), Path::from(name));
         self.run(async move {
             if len <= PART_BYTES as u64 {
-                return store.put(&path, next_part(&mut parts, &mut len).await?).await.map(drop).map_err(to_io);
+                return store.put(&path, parts.next().await?).await.map(drop).map_err(to_io);
             }
             let mut upload = store.put_multipart(&path).await.map_err(to_io)?;
             let uploading = async {
-                while len > 0 {
-                    upload.put_part(next_part(&mut parts, &mut len).await?).await.map_err(to_io)?;
+                while parts.left > 0 {
+                    upload.put_part(parts.next().await?).await.map_err(to_io)?;
                 }
                 upload.complete().await.map(drop).map_err(to_io)
             };
@@ -176,29 +148,47 @@ impl Objects for Store {
     }
 }
 
-async fn next_part(parts: &mut mpsc::Receiver<Bytes>, left: &mut u64) -> io::Result<PutPayload> {
-    let (mut all, mut size) = (Vec::new(), 0);
-    while *left > 0 && size < PART_BYTES {
-        let part = parts.recv().await.ok_or(io::ErrorKind::UnexpectedEof)?;
-        (size, *left) = (size + part.len(), left.saturating_sub(part.len() as u64));
-        all.push(part);
-    }
-    Ok(all.into_iter().collect())
+/// Cuts the pieces of an object into parts of equal size. Some stores refuse other uploads.
+struct Parts {
+    pieces: mpsc::Receiver<Bytes>,
+    /// What the last part has left of its last piece.
+    rest: Bytes,
+    /// The bytes of the object that are in no part yet.
+    left: u64,
 }
 
-/// Of an answer of S3, keeps only the code and the message. The rest can repeat the request with its token.
-fn to_io(error: Error) -> io::Error {
-    let kind = match error {
-        Error::NotFound { .. } => io::ErrorKind::NotFound,
-        Error::PermissionDenied { .. } | Error::Unauthenticated { .. } => io::ErrorKind::PermissionDenied,
-        _ => io::ErrorKind::Other,
-    };
-    let text = error.to_string();
-    let field = |name: &str| Some(text.split_once(&format!("<{name}>"))?.1.split_once('<')?.0);
-    let message = match (field("Code"), anyhow::Error::from(error).root_cause().to_string()) {
-        (Some(code), _) => format!("{code}: {}", field("Message").unwrap_or_default()),
-        (None, cause) if text.contains(&cause) => text,
-        (None, cause) => format!("{text}: {cause}"),
-    };
-    io::Error::new(kind, message.replace(char::is_control, " "))
+impl Parts {
+    async fn next(&mut self) -> io::Result<PutPayload> {
+        let (mut part, mut missing) = (Vec::new(), self.left.min(PART_BYTES as u64) as usize);
+        self.left -= missing as u64;
+        while missing > 0 {
+            if self.rest.is_empty() {
+                self.rest = self.pieces.recv().await.ok_or(io::ErrorKind::UnexpectedEof)?;
+            }
+            let piece = self.rest.split_to(missing.min(self.rest.len()));
+            missing -= piece.len();
+            part.push(piece);
+        }
+        Ok(part.into_iter().collect())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use futures_util::FutureExt;
+
+    #[test]
+    fn all_parts_of_an_upload_but_the_last_have_one_size() {
+        let object = Bytes::from(b"segment".repeat(2_000_000));
+        let (sender, pieces) = mpsc::channel(3);
+        for piece in [0..999, 999..11_000_000, 11_000_000..object.len()] {
+            sender.try_send(object.slice(piece)).unwrap();
+        }
+        let mut parts = Parts { pieces, rest: Bytes::new(), left: object.len() as u64 };
+        for expected in object.chunks(PART_BYTES) {
+            assert!(Bytes::from(parts.next().now_or_never().unwrap().unwrap()) == expected);
+        }
+        assert_eq!(parts.left, 0);
+    }
 }

@@ -8,7 +8,7 @@ use std::str::FromStr;
 const STORE: &str = "rsm.config.";
 const STORE_KEYS: [&str; 6] = ["url", "dir", "endpoint", "region", "access.key.id", "secret.access.key"];
 const TOPIC: &str = "rlmm.config.remote.log.metadata.topic.";
-const TOPIC_KEYS: [&str; 3] = ["num.partitions", "replication.factor", "min.isr"];
+const TOPIC_KEYS: [&str; 4] = ["num.partitions", "replication.factor", "min.isr", "retention.ms"];
 const CLASS: &str = "remote.log.storage.manager.class.name";
 /// Kafka's own plug-in for tests, which keeps the objects in `rsm.config.dir`.
 const FOLDER_CLASS: &str = "org.apache.kafka.server.log.remote.storage.LocalTieredStorage";
@@ -27,6 +27,7 @@ pub struct TieringConfig {
     pub(crate) partitions: i32,
     pub(crate) replicas: i16,
     pub(crate) min_isr: i16,
+    pub(crate) retention_ms: i64,
 }
 
 impl TieringConfig {
@@ -41,6 +42,12 @@ impl TieringConfig {
     #[must_use]
     pub fn store(&self, key: &str) -> Option<&str> {
         self.store.get(key).map(String::as_str)
+    }
+
+    /// The URL or folder of the store, for messages. A URL with a password is refused before any message needs it.
+    #[must_use]
+    pub fn place(&self) -> String {
+        self.store("url").or(self.store("dir")).unwrap_or("of this broker").to_owned()
     }
 
     pub(super) fn read(properties: &BTreeMap<String, String>) -> Result<Self, ConfigError> {
@@ -72,12 +79,14 @@ impl TieringConfig {
                 None => {}
             }
         }
-        let [partitions, replicas, min_isr] = TOPIC_KEYS.map(|key| format!("{TOPIC}{key}"));
+        let [partitions, replicas, min_isr, retention] = TOPIC_KEYS.map(|key| format!("{TOPIC}{key}"));
+        let is_unlimited = properties.get(&retention).is_some_and(|value| value.trim() == "-1");
         Ok(TieringConfig {
             store,
             partitions: positive(properties, &partitions, 50)?,
             replicas: positive(properties, &replicas, 3)?,
             min_isr: positive(properties, &min_isr, 2)?,
+            retention_ms: if is_unlimited { -1 } else { positive(properties, &retention, -1)? },
         })
     }
 }

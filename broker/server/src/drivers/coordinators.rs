@@ -398,7 +398,7 @@ impl<M: Driven> Active<M> {
         self.confirmed.clear();
     }
 
-    /// Encodes the first records. `None` if one of them is too large.
+    /// Encodes the first records. `None` if one of the first batch is too large.
     fn next_batch(&mut self) -> Option<RecordBatch> {
         let timestamp = self.node.env.wall().0;
         let transaction = self.proposed.front()?.transaction;
@@ -418,7 +418,11 @@ impl<M: Driven> Active<M> {
             let encoded = batch.records.iter().map(|record| self.machine.encode(record));
             let encoded = encoded.collect::<Result<Vec<_>, _>>().ok()?;
             let size: usize = encoded.iter().map(|(key, value)| key.len() + value.as_ref().map_or(0, Bytes::len)).sum();
-            if merged > 0 && (transaction.is_some() || merged + size > MERGED_BYTES) {
+            let largest = encoded.iter().filter_map(|(key, value)| Some(key.len() + value.as_ref()?.len())).max();
+            // Clients decide the size of a group's records. The others are bounded, and a transaction must always be able to end.
+            let fits =
+                || M::KIND != CoordinatorKind::Group || self.node.check_group_record(largest.unwrap_or(0)).is_ok();
+            if merged > 0 && (transaction.is_some() || merged + size > MERGED_BYTES) || !fits() {
                 break;
             }
             for (key, value) in &encoded {
@@ -427,7 +431,7 @@ impl<M: Driven> Active<M> {
             merged += size;
             self.proposed.pop_front();
         }
-        builder.build().ok()
+        (merged > 0).then(|| builder.build().ok())?
     }
 }
 

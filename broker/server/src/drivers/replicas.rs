@@ -189,8 +189,8 @@ impl Replicas {
                             return;
                         }
                         let hold = match message {
-                            ReplicaMessage::Trim { partition, reply } => {
-                                let _ = Box::pin(self.trim(partition)).await.map(|segment| reply.send(segment));
+                            ReplicaMessage::Trim { partition, readable, reply } => {
+                                let _ = Box::pin(self.trim(partition, &readable)).await.map(|left| reply.send(left));
                                 None
                             }
                             message => self.handle(message),

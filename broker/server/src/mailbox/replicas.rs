@@ -78,10 +78,22 @@ pub(crate) enum ReplicaMessage {
     Tiered(oneshot::Sender<Vec<(TopicIdPartition, bool)>>),
     /// Asks for a segment to copy to the object store. Without one, `reply` is dropped.
     NextCopy { partition: TopicIdPartition, reply: oneshot::Sender<Result<remote::Source, storage::StorageError>> },
-    /// Applies retention to a tiered log, and asks for a segment to delete from the store. Without one, `reply` is dropped.
-    Trim { partition: TopicIdPartition, reply: oneshot::Sender<std::sync::Arc<RemoteSegment>> },
+    /// Applies retention to a tiered log. Local segments go only for the copies in `readable`. `reply` can be dropped.
+    Trim {
+        partition: TopicIdPartition,
+        readable: std::collections::BTreeSet<broker_types::Uuid>,
+        reply: oneshot::Sender<Trimmed>,
+    },
     /// Closes all logs. Answered when everything is on disk.
     Shutdown { done: oneshot::Sender<()> },
+}
+
+/// The work that is left for the store after retention.
+pub(crate) struct Trimmed {
+    /// The copies that must be read back before more local segments can go.
+    pub(crate) unread: Vec<std::sync::Arc<RemoteSegment>>,
+    /// A segment to delete from the store.
+    pub(crate) obsolete: Option<std::sync::Arc<RemoteSegment>>,
 }
 
 /// What the logs of this broker know about producers.

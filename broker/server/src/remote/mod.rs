@@ -11,6 +11,7 @@
 //! offsets and epochs of batches, which their own CRC leaves out.
 
 mod blocks;
+mod presence;
 mod read;
 mod state;
 mod store;

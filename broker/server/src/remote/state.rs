@@ -1,8 +1,9 @@
 //! What a broker has read of `__remote_log_metadata`, and how much of its quotas it has used.
 
 use broker_core::log::remote::RemoteLog;
-use broker_types::observation::RemoteSegmentChanged;
-use broker_types::{LeaderEpoch, MonoTime, Offset, TopicIdPartition};
+use broker_core::metadata::MetadataImage;
+use broker_types::observation::{RemoteSegmentChanged, RemoteState};
+use broker_types::{LeaderEpoch, MonoTime, Offset, TopicIdPartition, Uuid};
 use broker_wire::records::remote::RemoteRecord;
 use std::collections::BTreeMap;
 use std::sync::{Mutex, MutexGuard};
@@ -24,7 +25,31 @@ pub(crate) struct Catalog {
 struct Replayed {
     logs: BTreeMap<TopicIdPartition, RemoteLog>,
     /// For each partition of `__remote_log_metadata`.
-    positions: BTreeMap<TopicIdPartition, Position>,
+    homes: BTreeMap<TopicIdPartition, Home>,
+}
+
+#[derive(Default)]
+struct Home {
+    position: Position,
+    /// The partition of each listed segment, and the offset of its first record here.
+    listed: BTreeMap<Uuid, (TopicIdPartition, Offset)>,
+    /// That offset for the latest expired segment of each partition. A replica that was away finds the log start by it.
+    expired: BTreeMap<TopicIdPartition, Offset>,
+}
+
+impl Home {
+    fn replay(&mut self, log: &mut RemoteLog, offset: Offset, record: &RemoteRecord) -> Option<RemoteSegmentChanged> {
+        let was_finished = log.get(record.id().id).is_some_and(|known| known.state == RemoteState::CopyFinished);
+        let change = log.replay(record)?;
+        let (_, first) = *self.listed.entry(change.id).or_insert((change.partition, offset));
+        if was_finished {
+            self.expired.insert(change.partition, first);
+        }
+        if change.state == RemoteState::DeleteFinished {
+            self.listed.remove(&change.id);
+        }
+        Some(change)
+    }
 }
 
 impl Catalog {
@@ -38,7 +63,36 @@ impl Catalog {
     }
 
     pub(crate) fn position(&self, home: TopicIdPartition) -> Position {
-        self.lock().positions.get(&home).copied().unwrap_or_default()
+        self.lock().homes.get(&home).map(|home| home.position).unwrap_or_default()
+    }
+
+    /// The first record of a partition of `__remote_log_metadata` that a starting broker may need.
+    pub(crate) fn first_needed(&self, home: TopicIdPartition, image: &MetadataImage) -> Offset {
+        let replayed = self.lock();
+        let Some(Home { position, listed, expired }) = replayed.homes.get(&home) else { return Offset::ZERO };
+        let expired = expired.iter().filter(|(partition, _)| image.topic(partition.topic).is_some());
+        listed.values().map(|(_, first)| *first).chain(expired.map(|(_, first)| *first)).fold(position.0, Offset::min)
+    }
+
+    /// Continues at the log start, if that is ahead. The segments that began before it are deleted.
+    pub(crate) fn skip_to(&self, home: TopicIdPartition, start: Offset) {
+        let Replayed { logs, homes } = &mut *self.lock();
+        let home = homes.entry(home).or_default();
+        if home.position.0 < start {
+            for (partition, _) in std::mem::take(home).listed.values() {
+                logs.remove(partition);
+            }
+            home.position = (start, None);
+            self.advanced.notify_waiters();
+        }
+    }
+
+    /// Drops what was read from a deleted `__remote_log_metadata`. No record could ever end those segments.
+    pub(crate) fn drop_deleted_homes(&self, image: &MetadataImage) {
+        let Replayed { logs, homes } = &mut *self.lock();
+        for (_, home) in homes.extract_if(.., |home, _| image.topic(home.topic).is_none()) {
+            home.listed.values().for_each(|(partition, _)| _ = logs.remove(partition));
+        }
     }
 
     /// Applies the records between two positions, unless the reader of another leader has done that meanwhile.
@@ -46,17 +100,20 @@ impl Catalog {
         &self,
         home: TopicIdPartition,
         from: Offset,
-        records: &[RemoteRecord],
+        records: &[(Offset, RemoteRecord)],
         to: Position,
     ) -> Vec<RemoteSegmentChanged> {
-        let Replayed { logs, positions } = &mut *self.lock();
-        let position = positions.entry(home).or_default();
-        if position.0 != from {
+        let Replayed { logs, homes } = &mut *self.lock();
+        let home = homes.entry(home).or_default();
+        if home.position.0 != from {
             return Vec::new();
         }
-        *position = to;
+        home.position = to;
         self.advanced.notify_waiters();
-        records.iter().filter_map(|record| logs.entry(record.id().partition()).or_default().replay(record)).collect()
+        let changes = records.iter().filter_map(|(offset, record)| {
+            home.replay(logs.entry(record.id().partition()).or_default(), *offset, record)
+        });
+        changes.collect()
     }
 
     pub(crate) async fn reaches(&self, home: TopicIdPartition, end: Offset) {

@@ -1,6 +1,7 @@
 //! The objects of a segment, with timeouts and checksums.
 
 use broker_core::log::remote::RemoteSegment;
+use broker_core::metadata::STORE_ID;
 use broker_env::{Objects, SharedEnv};
 use broker_types::{ErrorCode, Offset, Uuid};
 use broker_wire::records::remote::ObjectSum;
@@ -12,13 +13,16 @@ use std::ops::Range;
 use std::sync::Mutex;
 use std::sync::atomic::AtomicU64;
 use std::time::Duration;
-use tokio::sync::mpsc;
+use tokio::sync::{Semaphore, mpsc};
 
 /// For one request, or one part of a put.
 const TIMEOUT: Duration = Duration::from_secs(30);
 /// The limits of the cache of small objects.
 const CACHED_BYTES: usize = 32 << 20;
 const CACHED_OBJECTS: usize = 1024;
+/// The most identities and segments that are read back at the same time.
+const PROBES: usize = 32;
+const ALTER: &str = "kafka-configs --bootstrap-server HOST:PORT --alter --topic __remote_log_metadata";
 
 /// The small ones are in the order of [`Contents::objects`](broker_wire::records::remote::Contents::objects).
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -42,8 +46,35 @@ pub(crate) enum RemoteError {
     Refused(&'static str, ErrorCode),
     #[error("the topic is tiered, but remote.log.storage.system.enable is false on this broker")]
     NoStore,
+    #[error("nothing is copied or deleted until a broker has recorded the identity of the store")]
+    NoIdentity,
+    #[error("cannot record the identity of the store ({0}); this needs a running controller of version 0.3 or later")]
+    NotRecorded(String),
+    #[error(
+        "the store {0} lacks the object identity-{1}, so nothing is copied or deleted; mount the cluster's store, or correct \
+         rsm.config.url; if this store replaces it, run: {ALTER} --delete-config {STORE_ID}"
+    )]
+    OtherStore(String, Uuid),
+    #[error(
+        "the store {store} is not adopted, so nothing is copied or deleted: {cause}; mount the cluster's store, correct \
+         rsm.config.url, or restore its objects; to use it without the missing ones, run: {ALTER} --add-config {STORE_ID}={offered}"
+    )]
+    NotAdopted { store: String, offered: Uuid, cause: Box<RemoteError> },
+    #[error("__remote_log_metadata could lose records, so nothing is copied or deleted; run: {ALTER} --add-config {0}")]
+    UnsafeList(String),
+    #[error(
+        "{0}; the local segments stay until that object can be read, or retention or DeleteRecords removes its records"
+    )]
+    OnlyLocal(Box<RemoteError>),
     #[error(transparent)]
     Local(#[from] crate::storage::StorageError),
+}
+
+impl RemoteError {
+    /// Whether the store has answered that it has no such object.
+    pub(crate) fn is_missing(&self) -> bool {
+        matches!(self, RemoteError::Store { source, .. } if source.kind() == io::ErrorKind::NotFound)
+    }
 }
 
 /// The work of tiered storage. Each array has the requests, the errors and the bytes.
@@ -58,6 +89,7 @@ pub struct RemoteCounters {
 
 pub(crate) struct Store {
     pub(super) env: SharedEnv,
+    pub(super) probes: Semaphore,
     /// The oldest first.
     cache: Mutex<VecDeque<(Uuid, Object, Bytes)>>,
 }
@@ -77,7 +109,7 @@ impl Object {
 
 impl Store {
     pub(super) fn new(env: SharedEnv) -> Self {
-        Store { env, cache: Mutex::default() }
+        Store { env, probes: Semaphore::new(PROBES), cache: Mutex::default() }
     }
 
     pub(super) fn objects(&self) -> Result<&dyn Objects, RemoteError> {
@@ -141,12 +173,17 @@ impl Store {
         object: Object,
         bytes: Bytes,
     ) -> Result<ObjectSum, RemoteError> {
-        let (name, sum, (sender, parts)) = (object.name(segment), sum_of(&bytes), mpsc::channel(1));
-        if let len @ 1.. = bytes.len() as u64 {
-            let _ = sender.try_send(bytes);
-            self.wait("write", &name, self.objects()?.put(&name, len, parts)).await?;
+        let sum = sum_of(&bytes);
+        if !bytes.is_empty() {
+            self.put(&object.name(segment), bytes).await?;
         }
         Ok(sum)
+    }
+
+    pub(super) async fn put(&self, name: &str, bytes: Bytes) -> Result<(), RemoteError> {
+        let (len, (sender, parts)) = (bytes.len() as u64, mpsc::channel(1));
+        let _ = sender.try_send(bytes);
+        self.wait("write", name, self.objects()?.put(name, len, parts)).await
     }
 
     pub(crate) async fn delete(&self, segment: &RemoteSegment) -> Result<(), RemoteError> {

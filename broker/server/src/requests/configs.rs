@@ -1,11 +1,10 @@
 //! DescribeConfigs: the values in effect, where they come from, and the values that they hide (KIP-133, KIP-226).
 //! ListConfigResources: what can be described (KIP-1142).
 
-use super::metadata::distinct;
 use crate::config::{Config, KafkaKey, run_time};
 use crate::node::Node;
 use broker_core::metadata::{
-    ConfigSource, ConfigValue, GROUP_KEYS, MetadataImage, TOPIC_KEYS, TopicConfigs, TopicKey, Values,
+    ConfigSource, ConfigValue, GROUP_KEYS, MetadataImage, STORE_ID, TOPIC_KEYS, TopicConfigs, TopicKey, Values,
 };
 use broker_types::lean::LeanCollect;
 use broker_types::{ErrorCode, TopicName};
@@ -31,12 +30,12 @@ const GROUP: i8 = 32;
 
 /// The type of an unknown key.
 const UNKNOWN_TYPE: i8 = 0;
+const STRING_TYPE: i8 = 2;
 const PASSWORD_TYPE: i8 = 9;
 
 pub(super) fn describe(node: &Node, body: &DescribeConfigsRequest) -> Response {
     let image = node.image();
-    let asked = distinct(&body.resources, |resource| (resource.resource_type, resource.resource_name.clone()));
-    let results = asked.map(|resource| {
+    let results = body.resources.iter().map(|resource| {
         let wire = DescribeConfigsResult::default()
             .with_resource_type(resource.resource_type)
             .with_resource_name(resource.resource_name.clone())
@@ -98,7 +97,9 @@ fn topic(node: &Node, image: &MetadataImage, name: &TopicName) -> Option<Vec<Des
     image.topic_by_name(name)?;
     let configs = TopicConfigs::new(image, name, node.config.node_id, &node.config.given);
     let all = TOPIC_KEYS.iter().filter_map(|key| entry(key.name, key, configs.values(key)));
-    Some(all.collect())
+    let store_id = (name.as_str() == TopicName::REMOTE_METADATA).then(|| image.store_id()).flatten();
+    let store_id = store_id.map(|id| result(STORE_ID, STRING_TYPE, Some(&id.to_string()), ConfigSource::Topic));
+    Some(all.chain(store_id).collect())
 }
 
 /// All of Kafka's broker keys, and the others that are set for this broker.

@@ -8,7 +8,7 @@ use crate::storage::{FileSlice, Space};
 use broker_core::authorizer::{Operation, Resource};
 use broker_core::fetch_sessions::{PartitionState, Reader, SessionEpoch};
 use broker_core::partition::Read;
-use broker_core::quota::{Kind, WINDOW};
+use broker_core::quota::Kind;
 use broker_types::planted::{Bug, planted};
 use broker_types::{AbortedTransaction, ErrorCode, MonoTime, TopicIdPartition, TopicName};
 use broker_wire::Segment;
@@ -57,9 +57,8 @@ pub(super) async fn fetch(cx: &Context<'_>, body: FetchRequest, hold: Hold) -> R
         Ok(wanted) => wanted,
         Err(error) => return respond(cx, error, 0, Vec::new()).await,
     };
-    let quota = cx.quota(Kind::FetchedBytes).filter(|_| replica.is_none());
     // As in Kafka, a consumer above its quota gets nothing, and no new session.
-    if quota.is_some() && cx.charge(Kind::FetchedBytes, 0.0) {
+    if replica.is_none() && cx.charge(Kind::FetchedBytes, 0.0) {
         if let Some(new) = session.filter(|_| body.session_epoch <= 0) {
             node.fetch_sessions.lock().expect("never held across a panic").end(new.id);
         }
@@ -68,9 +67,7 @@ pub(super) async fn fetch(cx: &Context<'_>, body: FetchRequest, hold: Hold) -> R
     }
     let (partitions, refused) = resolve_all(cx, &listed, body.session_epoch <= 0, is_checked);
     let read_committed = body.isolation_level == 1;
-    let max_bytes = i64::from(body.max_bytes).min(node.config.settings.fetch_max_bytes);
-    let max_bytes = quota.map_or(max_bytes, |quota| max_bytes.min((quota.rate * WINDOW.as_secs_f64()) as i64));
-    let max_bytes = usize::try_from(max_bytes).unwrap_or(0);
+    let max_bytes = usize::try_from(super::limits::fetch_bytes(cx, body.max_bytes, replica.is_none())).unwrap_or(0);
     let fetch = Fetch {
         replica,
         read_committed,

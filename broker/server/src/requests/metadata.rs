@@ -16,7 +16,6 @@ use broker_wire::messages::{
     MetadataRequest, MetadataResponse, create_topics_request, describe_cluster_response,
     describe_topic_partitions_response, metadata_response,
 };
-use std::collections::BTreeSet;
 use std::sync::Arc;
 
 pub(super) fn metadata(cx: &Context<'_>, body: &MetadataRequest) -> Response {
@@ -34,7 +33,8 @@ pub(super) fn metadata(cx: &Context<'_>, body: &MetadataRequest) -> Response {
         // Null means all topics, and so does an empty list in version 0.
         None => all(),
         Some(list) if list.is_empty() && version == 0 => all(),
-        Some(list) => distinct(list, |wanted| (wanted.topic_id, wanted.name.clone()))
+        Some(list) => list
+            .iter()
             .map(|wanted| {
                 let id = from_optional_uuid(wanted.topic_id);
                 let name = wanted.name.as_ref().map(from_topic_name);
@@ -59,6 +59,8 @@ pub(super) fn metadata(cx: &Context<'_>, body: &MetadataRequest) -> Response {
                 };
                 if let (Some(name), ErrorCode::UnknownTopicOrPartition) = (&name, error)
                     && may_create
+                    // Only tiered storage has the right replicas for it.
+                    && name.as_str() != TopicName::REMOTE_METADATA
                 {
                     if !cx.allows(Operation::Create, Resource::Cluster)
                         && let Err(error) = cx.require(Operation::Create, Resource::Topic(name.as_str()))
@@ -109,12 +111,6 @@ pub(super) fn metadata(cx: &Context<'_>, body: &MetadataRequest) -> Response {
                 cx.operations(Resource::Cluster, body.include_cluster_authorized_operations),
             ),
     )
-}
-
-/// Removes duplicates, because a small request could name a large topic ten thousand times.
-pub(super) fn distinct<T, K: Ord>(asked: &[T], key: impl Fn(&T) -> K) -> impl Iterator<Item = &T> {
-    let mut seen = BTreeSet::new();
-    asked.iter().filter(move |one| seen.insert(key(one)))
 }
 
 /// Whether Kafka accepts this topic name (Topic.validate).

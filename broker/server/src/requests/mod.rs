@@ -9,6 +9,7 @@ mod configs;
 mod context;
 mod fetch;
 mod groups;
+mod limits;
 mod log_dirs;
 mod metadata;
 mod offsets;
@@ -19,6 +20,7 @@ mod reassignments;
 mod refusals;
 mod refused_batches;
 mod rights;
+mod segment_list;
 mod shares;
 mod streams;
 mod transactional_produce;
@@ -39,8 +41,8 @@ use broker_wire::messages::{
 };
 use broker_wire::{Request, Response, WireError, api_versions, encode_response};
 use bytes::Bytes;
+use limits::max_wait;
 use std::sync::Arc;
-use std::time::Duration;
 use tokio::sync::oneshot;
 
 /// The answer to a request.
@@ -109,6 +111,10 @@ async fn answer_allowed(cx: &Context<'_>, mut request: Request) -> Reply {
         Ok(refused) => refused.unwrap_or_default(),
         Err(refusal) => return frame(cx, controller_api::for_version(cx.version(), *refusal)),
     };
+    if let Err(error) = limits::apply(cx, &mut request) {
+        return frame(cx, refusals::refused(&request, error));
+    }
+    refused.extend(segment_list::refuse_deletion(cx.node, &mut request));
     if cx.via.kind == ListenerKind::Controller {
         refused.extend(quotas::limit_mutations(cx, &mut request).await);
     }
@@ -256,11 +262,6 @@ async fn ask_replicas<T>(
     message: impl FnOnce(oneshot::Sender<T>) -> ReplicaMessage,
 ) -> Result<T, ErrorCode> {
     replicas::ask(node.replicas.as_ref().ok_or(ErrorCode::NotLeaderOrFollower)?, message).await
-}
-
-/// How long a request may wait: as long as the client wants, but not longer than an idle connection stays open.
-fn max_wait(node: &Node, wire_ms: i32) -> Duration {
-    Duration::from_millis(u64::try_from(wire_ms).unwrap_or(0)).min(node.config.settings.connections_max_idle)
 }
 
 pub(crate) fn api_versions(node: &Node, kind: ListenerKind, version: i16) -> Response {

@@ -151,16 +151,16 @@ pub(super) async fn delete_records(node: &Arc<Node>, body: DeleteRecordsRequest)
     let asked = body.topics.iter().flat_map(|topic| {
         let name = from_topic_name(&topic.name);
         let allowed = check_deletable(node, &name);
-        topic.partitions.iter().map(move |partition| Asked {
-            topic: name.clone(),
-            partition: partition.partition_index,
-            current_leader_epoch: None,
-            query: allowed.and(match (partition.offset, from_offset(partition.offset)) {
+        topic.partitions.iter().map(move |asked| {
+            let before = allowed.and(match (asked.offset, from_offset(asked.offset)) {
                 // Everything up to the high watermark.
-                (-1, _) => Ok(OffsetQuery::DeleteRecords { before: None }),
-                (_, before @ Some(_)) => Ok(OffsetQuery::DeleteRecords { before }),
-                (_, None) => Err(ErrorCode::OffsetOutOfRange),
-            }),
+                (-1, _) => Ok(None),
+                (_, before) => before.map(Some).ok_or(ErrorCode::OffsetOutOfRange),
+            });
+            let partition = asked.partition_index;
+            let before = before.and_then(|before| super::segment_list::limit_deletion(node, &name, partition, before));
+            let query = before.map(|before| OffsetQuery::DeleteRecords { before });
+            Asked { topic: name.clone(), partition, current_leader_epoch: None, query }
         })
     });
     let mut answers: Vec<OffsetAnswer> = ask(node, asked.collect()).await.collect();

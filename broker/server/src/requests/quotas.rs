@@ -5,7 +5,7 @@ use super::admin::ask_own_controller;
 use super::refusals::split;
 use crate::node::Node;
 use crate::protocol::controller_api;
-use broker_core::metadata::TopicImage;
+use broker_core::metadata::{TopicImage, required_settings};
 use broker_core::quota::{CLIENT_ID, IP, Kind, USER};
 use broker_types::ErrorCode;
 use broker_types::lean::LeanCollect;
@@ -87,7 +87,7 @@ pub(super) async fn limit_mutations(cx: &Context<'_>, request: &mut Request) -> 
         Ok(())
     };
     // Brokers create the internal topics, on the connection on which they forward for all clients.
-    let is_free = |name: &TopicName| invalid.contains(name.as_str()) || from_topic_name(name).is_internal();
+    let is_free = |name: &TopicName| invalid.contains(name.as_str()) || !required_settings(name).is_empty();
     let size = |topic: &TopicImage| topic.partitions.len() as i64;
     let size_of = |name: &TopicName| image.topic_by_name(&from_topic_name(name)).map(&size);
     match request {

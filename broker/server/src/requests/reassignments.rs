@@ -17,9 +17,7 @@ pub(super) fn list(node: &Node, body: &ListPartitionReassignmentsRequest) -> Res
     let topics: Vec<OngoingTopicReassignment> = match &body.topics {
         None => image.topics().values().filter_map(|topic| ongoing(topic, |_| true)).collect(),
         Some(asked) => {
-            let mut seen = BTreeSet::new();
-            let asked = asked.iter().filter(|asked| seen.insert(asked.name.clone()));
-            let found = asked.filter_map(|asked| {
+            let found = asked.iter().filter_map(|asked| {
                 let partitions: BTreeSet<i32> = asked.partition_indexes.iter().copied().lean_collect();
                 ongoing(image.topic_by_name(&from_topic_name(&asked.name))?, |index| partitions.contains(&index))
             });

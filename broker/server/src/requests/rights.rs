@@ -8,7 +8,7 @@ use super::refusals::{refused, split};
 use crate::node::ListenerKind;
 use broker_core::authorizer::Operation::{self, *};
 use broker_core::authorizer::Resource::{self, *};
-use broker_core::metadata::MetadataImage;
+use broker_core::metadata::{MetadataImage, STORE_ID};
 use broker_types::lean::LeanCollect;
 use broker_types::{ErrorCode, GroupId, TopicId};
 use broker_wire::messages::convert::from_uuid;
@@ -98,7 +98,11 @@ fn rule(cx: &Context<'_>, request: &mut Request) -> Result<Vec<Response>, ErrorC
             body,
             R::IncrementalAlterConfigs,
             |body| &mut body.resources,
-            |one| cx.require(AlterConfigs, configured(one.resource_type, &one.resource_name)),
+            |one| match &one.configs[..] {
+                // A broker records the identity of its store.
+                [only] if *only.name == *STORE_ID && cx.allows(ClusterAction, Cluster) => Ok(()),
+                _ => cx.require(AlterConfigs, configured(one.resource_type, &one.resource_name)),
+            },
         ),
 
         R::ConsumerGroupHeartbeat(body) => {

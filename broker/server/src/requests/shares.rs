@@ -24,16 +24,14 @@ use tokio::sync::oneshot;
 
 /// ShareFetch and ShareAcknowledge. `None` if the broker stops.
 pub(super) async fn fetch(cx: &Context<'_>, request: Request) -> Option<Response> {
-    let (settings, is_fetch) = (&cx.node.config.settings, matches!(request, Request::ShareFetch(_)));
-    let mut body = match request {
+    let is_fetch = matches!(request, Request::ShareFetch(_));
+    let body = match request {
         Request::ShareFetch(body) => body,
         Request::ShareAcknowledge(ShareAcknowledgeRequest { group, member, session_epoch, renews, topics }) => {
             ShareFetchRequest { group, member, session_epoch, renews, topics, ..Default::default() }
         }
         _ => return None,
     };
-    body.max_bytes = body.max_bytes.min(settings.fetch_max_bytes.try_into().unwrap_or(i32::MAX));
-    body.max_wait = body.max_wait.min(settings.connections_max_idle);
     let (max_wait, (reply, answer)) = (body.max_wait, oneshot::channel());
     let request = ShareRequest { connection: connection(cx)?, rights: cx.rights(), is_fetch, body };
     cx.node.shares.send(ShareMessage::Request(request, reply)).await.ok()?;

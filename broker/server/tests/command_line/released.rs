@@ -7,6 +7,7 @@ use broker_client::{ShareConfig, ShareConsumer};
 use broker_env::TokioEnv;
 use broker_types::observation::Acknowledgement;
 use broker_types::{GroupId, Offset, TopicPartition};
+use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 /// A broker that was killed registers again when its old session has ended. The session of the stored member must not end.
@@ -49,13 +50,55 @@ fn the_store_and_the_newer_groups_of_a_release_are_whole() {
         for name in ["tiered-stopped", "tiered-killed"] {
             let data = dir.path().join(name);
             assert!(!data.join("broker-1/orders-0/00000000000000000000.log").exists(), "only the store has it");
-            let (_running, ready) = Running::start(&DEV.split(' ').chain(data.to_str()).collect::<Vec<_>>());
+            serve(&data, async |client| {
+                assert_whole(client).await;
+                let id = eventually(async || store_id(client).await).await;
+                assert!(data.join(format!("store/identity-{id}")).exists(), "the store is adopted");
+            });
+        }
+    }
+}
 
-            let ready: serde_json::Value = serde_json::from_str(&ready).unwrap();
-            let (host, port) = ready["bootstrap_servers"].as_str().unwrap().rsplit_once(':').unwrap();
-            let config = ClientConfig { bootstrap: vec![(host.into(), port.parse().unwrap())], ..Default::default() };
-            let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
-            runtime.block_on(assert_whole(&Client::new(TokioEnv::new(runtime.handle().clone()), config)));
+#[test]
+fn the_store_of_a_release_is_served_but_not_adopted_while_it_lacks_an_object() {
+    let entries = |folder: &Path| folder.read_dir().unwrap().map(|entry| entry.unwrap().path());
+    for dir in frozen::unpacked("broker", 4..=4) {
+        let (data, aside) = (dir.path().join("tiered-stopped"), dir.path().join("aside"));
+        let objects = entries(&data.join("store")).flat_map(|folder| entries(&folder));
+        // Only a follower would need this one.
+        let lost = objects.filter(|path| path.extension().unwrap() == "tail").min().unwrap();
+        std::fs::rename(&lost, &aside).unwrap();
+
+        serve(&data, async |client| {
+            let is_identity = |path: &PathBuf| path.to_string_lossy().contains("/identity-");
+            eventually(async || entries(&data.join("store")).find(is_identity)).await;
+            assert_whole(client).await;
+            assert_eq!(store_id(client).await, None);
+            std::fs::rename(&aside, &lost).unwrap();
+            eventually(async || store_id(client).await).await;
+        });
+    }
+}
+
+fn serve(data: &Path, test: impl AsyncFnOnce(&Client)) {
+    let (_running, ready) = Running::start(&DEV.split(' ').chain(data.to_str()).collect::<Vec<_>>());
+    let ready: serde_json::Value = serde_json::from_str(&ready).unwrap();
+    let (host, port) = ready["bootstrap_servers"].as_str().unwrap().rsplit_once(':').unwrap();
+    let config = ClientConfig { bootstrap: vec![(host.into(), port.parse().unwrap())], ..Default::default() };
+    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
+    runtime.block_on(test(&Client::new(TokioEnv::new(runtime.handle().clone()), config)));
+}
+
+async fn store_id(client: &Client) -> Option<String> {
+    client.admin().topic_config(&"__remote_log_metadata".into(), "remote.log.store.id").await.ok()?.value
+}
+
+/// The watchdog ends a test that waits in vain.
+async fn eventually<T>(look: impl AsyncFn() -> Option<T>) -> T {
+    loop {
+        match look().await {
+            Some(found) => return found,
+            None => tokio::time::sleep(Duration::from_millis(100)).await,
         }
     }
 }

@@ -110,7 +110,8 @@ impl RemoteLog {
     /// If the record of a lineage at `offset` was deleted: the end of that deletion within its epoch.
     pub(super) fn deleted_until(&self, lineage: &LeaderEpochCache, offset: Offset) -> Option<Offset> {
         let epoch = lineage.epoch_at(offset)?;
-        let end = *self.deleted.get(&epoch).filter(|end| **end > offset)?;
+        // Only the log start deletes finished segments, so a later deletion implies this one. Its own records may have expired.
+        let end = self.deleted.range(epoch..).map(|(_, end)| *end).find(|end| *end > offset)?;
         Some(lineage.end_offset_for(epoch, end)?.offset.min(end))
     }
 

@@ -1,6 +1,6 @@
 //! What a replica copies, takes off its disk, lets expire and deletes from the store.
 
-use super::{RemoteLog, RemoteSegment};
+use super::{Piece, RemoteLog, RemoteSegment};
 use crate::log::{LogState, Retention, SegmentFacts};
 use broker_types::observation::RemoteState;
 use broker_types::planted::{Bug, planted};
@@ -32,6 +32,13 @@ impl<'a> Tiers<'a> {
     /// The segment that a leader copies next. All its transactions must have ended.
     #[must_use]
     pub fn next_copy(self) -> Option<&'a SegmentFacts> {
+        // Otherwise a store that refuses puts and deletes would add a segment to every broker's list with each attempt.
+        let has_failed = |segment: &Arc<RemoteSegment>| {
+            segment.state == RemoteState::DeleteStarted && segment.contents.objects.is_empty()
+        };
+        if self.remote.segments().any(has_failed) {
+            return None;
+        }
         self.uncopied().next().filter(|segment| segment.end <= self.log.ends().last_stable_offset)
     }
 
@@ -45,6 +52,13 @@ impl<'a> Tiers<'a> {
         }
         let ends = self.closed().iter().map(|segment| segment.end);
         ends.take_while(|end| *end <= due.min(copied)).last().filter(|end| *end > self.log.local_start())
+    }
+
+    /// The copies on which the replica would depend after [`Self::offload_until`].
+    #[must_use]
+    pub fn copies_below(self, due: Offset) -> Vec<Piece> {
+        let until = self.offload_until(due).unwrap_or_default();
+        self.remote.pieces(self.log.epochs(), self.log.local_start()..until).collect()
     }
 
     /// The new log start by the retention of both tiers. Only the leader decides it.

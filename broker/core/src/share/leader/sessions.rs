@@ -14,6 +14,8 @@ const OPEN: i32 = 0;
 pub(super) const CLOSE: i32 = -1;
 /// The most partitions in one session.
 const MAX_PARTITIONS: usize = 10_000;
+/// The most partitions in all sessions together, as for fetch sessions.
+const MAX_TOTAL_PARTITIONS: usize = 1 << 19;
 
 #[derive(Clone, PartialEq, Debug)]
 pub(super) struct Session {
@@ -153,6 +155,14 @@ impl ShareLeader {
         }
         if session.partitions.len() > MAX_PARTITIONS {
             return Err((ErrorCode::InvalidRequest, "A share session can have at most 10,000 partitions."));
+        }
+        let added = session.partitions.len().saturating_sub(former.map_or(0, |former| former.partitions.len()));
+        let total = || self.sessions.values().map(|other| other.partitions.len()).sum::<usize>();
+        if added > 0 && total() + added > MAX_TOTAL_PARTITIONS {
+            return Err((
+                ErrorCode::ShareSessionLimitReached,
+                "The share sessions of a broker can have at most 524,288 partitions.",
+            ));
         }
         self.sessions.insert(key.clone(), session);
         Ok(())

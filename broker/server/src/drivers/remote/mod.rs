@@ -3,6 +3,7 @@
 //! The replicas' task decides, because it has the logs, but never waits for either. A partition has at most one task that copies and
 //! one that removes. Each first reads the metadata to its end, so that no decision rests on a segment that is long gone.
 
+mod identity;
 mod reader;
 pub(super) mod reads;
 pub(super) mod rebuild;
@@ -50,14 +51,27 @@ pub(super) fn setting(node: &Node, key: &str) -> i64 {
 }
 
 async fn run(node: Arc<Node>, replicas: mpsc::Sender<ReplicaMessage>) {
-    topic::create(&node).await;
+    let mut identifying = Weak::new();
     let interval = node.config.settings.remote_task_interval;
     let mut running: BTreeMap<(TopicIdPartition, Duty), Weak<()>> = BTreeMap::new();
     while let Ok(tiered) = ask(&replicas, ReplicaMessage::Tiered).await {
+        if topic::partitions(&node).is_err() {
+            topic::create(&node).await;
+            continue;
+        }
+
+        // Until a cluster has something to copy, any store will do, and a mistake in its settings leaves no trace.
+        let listed = node.remote.catalog.partitions();
+        if identifying.strong_count() == 0 && (!listed.is_empty() || tiered.iter().any(|(_, leads)| *leads)) {
+            let alive = Arc::new(());
+            identifying = Arc::downgrade(&alive);
+            spawn(&node, "remote-identity", identify(node.clone(), alive));
+        }
+
         running.retain(|_, task| task.strong_count() > 0);
         let copies = tiered.iter().filter(|(_, leads)| *leads).map(|(partition, _)| (*partition, Duty::Copy));
         let removals = tiered.iter().map(|(partition, _)| (*partition, Duty::Remove));
-        let purges = node.remote.catalog.partitions().into_iter().filter(|id| work::orphan(&node, *id).is_some());
+        let purges = listed.into_iter().filter(|id| work::orphan(&node, *id).is_some());
         for (partition, duty) in removals.chain(copies).chain(purges.map(|partition| (partition, Duty::Purge))) {
             running.entry((partition, duty)).or_insert_with(|| {
                 let alive = Arc::new(());
@@ -72,6 +86,21 @@ async fn run(node: Arc<Node>, replicas: mpsc::Sender<ReplicaMessage>) {
         let due = node.env.mono() + interval;
         node.env.sleep(interval.min(BACKOFF)).await;
         node.env.until(due, node.remote.catalog.missed.notified()).await;
+    }
+}
+
+/// Ends when the store of this broker is that of the cluster.
+async fn identify(node: Arc<Node>, _alive: Arc<()>) {
+    let mut backoff = Backoff::new(BACKOFF, node.config.settings.remote_task_interval.max(BACKOFF));
+    let mut claim = identity::Claim::default();
+    while let Err(error) = claim.settle(&node).await {
+        match error {
+            RemoteError::OtherStore(..) | RemoteError::NotAdopted { .. } | RemoteError::UnsafeList(_) => {
+                tracing::error!("tiered storage: {error}");
+            }
+            _ => tracing::warn!(store = node.config.tiering.place(), "tiered storage: {error}"),
+        }
+        backoff.pause(&*node.env).await;
     }
 }
 
@@ -95,7 +124,11 @@ async fn fulfill(
             Ok(false) => return,
             Ok(true) => backoff.reset(),
             Err(error) => {
-                warn(&node, partition, &error);
+                // `identify` logs these, once for all partitions.
+                if !matches!(error, RemoteError::NoIdentity | RemoteError::OtherStore(..) | RemoteError::UnsafeList(_))
+                {
+                    warn(&node, partition, &error);
+                }
                 backoff.pause(&*node.env).await;
             }
         }

@@ -25,6 +25,7 @@ const MAX_BYTES: i32 = 1 << 20;
 pub(super) async fn run(node: Arc<Node>) {
     let (mut metadata, mut known) = (node.metadata.clone(), BTreeSet::new());
     loop {
+        node.remote.catalog.drop_deleted_homes(&node.image());
         for broker in node.image().brokers().keys().filter(|broker| known.insert(**broker)) {
             spawn(&node, "remote-metadata-reader", read_from(node.clone(), *broker));
         }
@@ -57,11 +58,16 @@ async fn read_from(node: Arc<Node>, broker: BrokerId) {
             let request = Request::Fetch(body.with_max_bytes(MAX_BYTES).with_topics(topics));
             let response = channel.ask(FETCH_VERSION, &request, MAX_WAIT + node.config.settings.request_timeout).await;
             let Response::Fetch(mut body) = response.ok()? else { return None };
-            let applied = body.responses.pop()?.partitions.into_iter().map(|answer| {
-                let from = wanted.iter().find(|asked| asked.partition == answer.partition_index)?.fetch_offset;
-                apply(&node, TopicIdPartition { topic, partition: answer.partition_index }, Offset(from), answer)
-            });
-            applied.min().flatten()
+            let mut applied = Vec::new();
+            for answer in body.responses.pop()?.partitions {
+                let home = TopicIdPartition { topic, partition: answer.partition_index };
+                let from = Offset(wanted.iter().find(|asked| asked.partition == home.partition)?.fetch_offset);
+                applied.push(match from_error_code(answer.error_code) {
+                    ErrorCode::OffsetOutOfRange => skip_expired(&node, home, from).await,
+                    _ => apply(&node, home, from, answer),
+                });
+            }
+            applied.into_iter().min().flatten()
         };
         let changed = metadata.wait_for(|image| led_by(image, broker) != led);
         match race(fetching, changed).await {
@@ -82,12 +88,23 @@ fn wanted(node: &Node, home: TopicIdPartition, epoch: LeaderEpoch) -> FetchParti
         .with_last_fetched_epoch(to_leader_epoch(last_epoch))
 }
 
+/// Continues at the log start. `None` after an error.
+async fn skip_expired(node: &Node, home: TopicIdPartition, from: Offset) -> Option<()> {
+    let start = topic::offset_of(node, home, crate::protocol::timestamp::EARLIEST).await.ok()?;
+    if start <= from {
+        tracing::error!("{} ends before offset {from}, so it has lost records", node.partition_name(home, &[]));
+        return None;
+    }
+    node.remote.catalog.skip_to(home, start);
+    Some(())
+}
+
 /// `None` after an error.
 fn apply(node: &Node, home: TopicIdPartition, from: Offset, answer: PartitionData) -> Option<()> {
     let (catalog, name) = (&node.remote.catalog, || node.partition_name(home, &[]));
     match from_error_code(answer.error_code) {
         ErrorCode::None => {}
-        error @ (ErrorCode::OffsetOutOfRange | ErrorCode::TopicAuthorizationFailed) => {
+        error @ ErrorCode::TopicAuthorizationFailed => {
             tracing::error!(%error, "cannot read {} at offset {from}", name());
             return None;
         }
@@ -104,10 +121,15 @@ fn apply(node: &Node, home: TopicIdPartition, from: Offset, answer: PartitionDat
     let replay = || -> Result<(), BatchError> {
         let (batches, mut records) = (split_fetched_batches(answer.records.unwrap_or_default())?, Vec::new());
         for batch in &batches {
-            for record in batch.records(MAX_BYTES as usize)? {
+            // A client can write to this topic, and its batch must not block all later ones.
+            let Ok(readable) = batch.records(MAX_BYTES as usize) else {
+                tracing::warn!("skipping the batch at offset {} of {}", batch.header().base(), name());
+                continue;
+            };
+            for record in readable {
                 let record = record?;
                 match RemoteRecord::decode(record.value.unwrap_or_default()) {
-                    Ok(decoded) => records.push(decoded),
+                    Ok(decoded) => records.push((record.offset, decoded)),
                     Err(error) => {
                         tracing::warn!(%error, "skipping the record at offset {} of {}", record.offset, name());
                     }

@@ -84,7 +84,7 @@ async fn code_of(node: &Node, partition: TopicIdPartition, span: &Span, error: R
         RemoteError::Local(error) => return error.code(),
         RemoteError::Unlisted(_) => true,
         // Retention may have deleted the segment meanwhile.
-        RemoteError::Store { source, .. } if source.kind() == std::io::ErrorKind::NotFound => {
+        error if error.is_missing() => {
             let (is_stale, now) = (topic::catch_up(node, partition).await.is_err(), node.remote.catalog.log(partition));
             let is_gone = |id| now.get(id).is_none_or(|segment| segment.state != RemoteState::CopyFinished);
             is_stale || span.pieces().flatten().any(|piece| is_gone(piece.segment.id.id))

@@ -7,13 +7,14 @@ use crate::mailbox::peers;
 use crate::node::Node;
 use crate::protocol::{controller_api, timestamp};
 use crate::remote::RemoteError;
-use broker_core::metadata::MetadataImage;
+use broker_core::metadata::{MetadataImage, required_settings};
 use broker_types::{BrokerId, ErrorCode, LeaderEpoch, Offset, TopicIdPartition, TopicName};
 use broker_wire::messages::convert::{from_error_code, text, to_topic_name};
 use broker_wire::messages::create_topics_request::{CreatableTopic, CreatableTopicConfig};
+use broker_wire::messages::incremental_alter_configs_request::{AlterConfigsResource, AlterableConfig};
 use broker_wire::messages::list_offsets_request::ListOffsetsPartition;
 use broker_wire::messages::produce_request::{PartitionProduceData, TopicProduceData};
-use broker_wire::messages::{CreateTopicsRequest, ListOffsetsRequest, ProduceRequest};
+use broker_wire::messages::{CreateTopicsRequest, IncrementalAlterConfigsRequest, ListOffsetsRequest, ProduceRequest};
 use broker_wire::record_batch::{Compression, RecordBatchBuilder};
 use broker_wire::records::remote::{RemoteRecord, home_of};
 use broker_wire::{Request, Response};
@@ -31,18 +32,13 @@ pub(super) fn name() -> TopicName {
 /// Returns when the topic exists.
 pub(super) async fn create(node: &Arc<Node>) {
     let (settings, mut backoff) = (&node.config.tiering, Backoff::new(BACKOFF, Duration::from_secs(10)));
-    let configs = [
-        ("cleanup.policy", "delete"),
-        ("retention.ms", "-1"),
-        ("retention.bytes", "-1"),
-        ("min.insync.replicas", &settings.min_isr.to_string()),
-        // Kafka sets neither, but a lost record makes a whole segment unreadable.
-        ("flush.messages", "1"),
-        ("unclean.leader.election.enable", "false"),
-    ];
-    let configs =
-        configs.map(|(key, value)| CreatableTopicConfig::default().with_name(text(key)).with_value(Some(text(value))));
-    let topic = CreatableTopic::default().with_name(to_topic_name(&name())).with_configs(configs.into());
+    let (retention, min_isr) = (settings.retention_ms.to_string(), settings.min_isr.to_string());
+    let own = [("retention.ms", &*retention), ("retention.bytes", "-1"), ("min.insync.replicas", &min_isr)];
+    let configs = required_settings(TopicName::REMOTE_METADATA).iter().chain(&own);
+    let configs: Vec<_> = configs
+        .map(|(key, value)| CreatableTopicConfig::default().with_name(text(key)).with_value(Some(text(value))))
+        .collect();
+    let topic = CreatableTopic::default().with_name(to_topic_name(&name())).with_configs(configs);
     let topic = topic.with_num_partitions(settings.partitions).with_replication_factor(settings.replicas);
     let request =
         Request::CreateTopics(CreateTopicsRequest::default().with_topics(vec![topic]).with_timeout_ms(10_000));
@@ -68,6 +64,32 @@ pub(super) async fn create(node: &Arc<Node>) {
     }
 }
 
+/// Changes one of its settings.
+pub(super) async fn set(node: &Arc<Node>, key: &str, value: &str) -> Result<(), RemoteError> {
+    const TOPIC: i8 = 2;
+    let change = AlterableConfig::default().with_name(text(key)).with_value(Some(text(value)));
+    let resource = AlterConfigsResource::default().with_resource_type(TOPIC).with_resource_name(text(name().as_str()));
+    let body = IncrementalAlterConfigsRequest::default().with_resources(vec![resource.with_configs(vec![change])]);
+    let request = Request::IncrementalAlterConfigs(body);
+
+    let failed = |error: ErrorCode| controller_api::refused(&request, &error.into());
+    let answer = match forward(node, None, controller_api::version(&request), request.clone(), false, failed).await {
+        Response::IncrementalAlterConfigs(mut body) => body.responses.pop(),
+        _ => None,
+    };
+    let answer = answer.ok_or(refused(ErrorCode::UnknownServerError))?;
+    match from_error_code(answer.error_code) {
+        ErrorCode::None => Ok(()),
+        error => Err(RemoteError::NotRecorded(answer.error_message.as_deref().unwrap_or(error.name()).to_owned())),
+    }
+}
+
+pub(super) fn partitions(node: &Node) -> Result<Vec<TopicIdPartition>, RemoteError> {
+    let image = node.image();
+    let topic = image.topic_by_name(&name()).ok_or(refused(ErrorCode::UnknownTopicOrPartition))?;
+    Ok(topic.partitions.keys().map(|&partition| TopicIdPartition { topic: topic.id, partition }).collect())
+}
+
 /// The partition that lists the segments of `partition`, and its leader.
 pub(super) fn home(node: &Node, partition: TopicIdPartition) -> Result<(TopicIdPartition, BrokerId), RemoteError> {
     let image = node.image();
@@ -81,11 +103,21 @@ pub(super) async fn catch_up(node: &Node, partition: TopicIdPartition) -> Result
     if !node.config.settings.remote_storage {
         return Err(RemoteError::NoStore);
     }
-    let (home, leader) = home(node, partition)?;
-    let asked =
-        ListOffsetsPartition { partition: home.partition, current_leader_epoch: None, timestamp: timestamp::LATEST };
-    let end = list_offset(node, leader, ListOffsetsRequest::one(-1, 0, name(), asked)).await.map_err(refused)?;
-    read_until(node, home, end.map_or(Offset::ZERO, |(end, _)| end)).await
+    catch_up_with(node, home(node, partition)?.0).await
+}
+
+/// The same for all segments that `home` lists.
+pub(super) async fn catch_up_with(node: &Node, home: TopicIdPartition) -> Result<(), RemoteError> {
+    read_until(node, home, offset_of(node, home, timestamp::LATEST).await?).await
+}
+
+/// Asks the leader of `home` for its start or its end.
+pub(super) async fn offset_of(node: &Node, home: TopicIdPartition, timestamp: i64) -> Result<Offset, RemoteError> {
+    let leader =
+        node.image().partition(home).and_then(|home| home.leader).ok_or(refused(ErrorCode::LeaderNotAvailable))?;
+    let asked = ListOffsetsPartition { partition: home.partition, current_leader_epoch: None, timestamp };
+    let found = list_offset(node, leader, ListOffsetsRequest::one(-1, 0, name(), asked)).await.map_err(refused)?;
+    Ok(found.map_or(Offset::ZERO, |(offset, _)| offset))
 }
 
 /// Writes a record, and waits until this broker has read it. It is sent once: a repeated one could bring a deleted segment back.

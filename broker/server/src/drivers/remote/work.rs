@@ -2,7 +2,7 @@
 //!
 //! The functions return whether there may be more to do.
 
-use super::{count, setting, topic};
+use super::{count, identity, setting, topic};
 use crate::mailbox::replicas::{ReplicaMessage, ask};
 use crate::node::Node;
 use crate::remote::{RemoteError, Source};
@@ -13,6 +13,7 @@ use broker_wire::records::remote::{
     Contents, NamedPartition, RemoteRecord, SegmentAdded, SegmentEpoch, SegmentId, SegmentUpdated,
 };
 use rand_core::Rng;
+use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::mpsc;
@@ -47,15 +48,18 @@ pub(super) async fn copy_next(
 }
 
 async fn copy(node: &Node, partition: TopicIdPartition, source: &Source) -> Result<(), RemoteError> {
+    identity::confirm(node).await?;
     let added = describe(node, partition, source);
     let mut segment =
         RemoteSegment::new(&added).ok_or(RemoteError::Refused("copy a segment", ErrorCode::RecordListTooLarge))?;
     topic::record(node, &RemoteRecord::Added(added)).await?;
-    match node.remote.store.upload(&segment, source).await {
-        Ok(objects) => segment.contents.objects = objects,
+
+    if let Err(error) = upload(node, &mut segment, source).await {
         // The task that removes segments does the rest.
-        Err(error) => return update(node, &segment, RemoteState::DeleteStarted).await.or(Ok(())).and(Err(error)),
+        segment.contents.objects.clear();
+        return update(node, &segment, RemoteState::DeleteStarted).await.or(Ok(())).and(Err(error));
     }
+
     update(node, &segment, RemoteState::CopyFinished).await?;
     if node.remote.catalog.log(partition).get(segment.id.id).is_none_or(|now| now.state != RemoteState::CopyFinished) {
         // It was deleted while its objects were on their way.
@@ -63,6 +67,13 @@ async fn copy(node: &Node, partition: TopicIdPartition, source: &Source) -> Resu
     }
     node.observe(Mark::SegmentCopied.into());
     Ok(())
+}
+
+async fn upload(node: &Node, segment: &mut RemoteSegment, source: &Source) -> Result<(), RemoteError> {
+    segment.contents.objects = node.remote.store.upload(segment, source).await?;
+    // A share can go away during the upload, and can even be back by now.
+    identity::confirm(node).await?;
+    node.remote.store.find(segment).await
 }
 
 fn describe(node: &Node, TopicIdPartition { topic, partition }: TopicIdPartition, source: &Source) -> SegmentAdded {
@@ -94,7 +105,18 @@ pub(super) async fn remove_next(
     replicas: &mpsc::Sender<ReplicaMessage>,
     partition: TopicIdPartition,
 ) -> Result<bool, RemoteError> {
-    delete(node, ask(replicas, |reply| ReplicaMessage::Trim { partition, reply }).await.ok()).await
+    let trim = |readable| ask(replicas, move |reply| ReplicaMessage::Trim { partition, readable, reply });
+    let Ok(trimmed) = trim(BTreeSet::new()).await else { return Ok(false) };
+    if trimmed.unread.is_empty() {
+        return delete(node, trimmed.obsolete).await;
+    }
+
+    // Local segments go only for copies that this broker has just read back.
+    identity::confirm(node).await?;
+    let mut readable = BTreeSet::new();
+    let found = node.remote.store.find_all(trimmed.unread, &mut readable).await;
+    let has_deleted = delete(node, trim(readable).await.ok().and_then(|trimmed| trimmed.obsolete)).await?;
+    found.map(|()| has_deleted).map_err(|error| RemoteError::OnlyLocal(Box::new(error)))
 }
 
 /// A segment of a deleted topic, if this broker leads the partition that lists it. Kafka leaves these behind if the topic had no
@@ -113,12 +135,16 @@ pub(super) fn orphan(node: &Node, partition: TopicIdPartition) -> Option<Arc<Rem
 
 pub(super) async fn delete(node: &Node, segment: Option<Arc<RemoteSegment>>) -> Result<bool, RemoteError> {
     let Some(segment) = segment else { return Ok(false) };
+    identity::confirm(node).await?;
     if segment.state != RemoteState::DeleteStarted {
         update(node, &segment, RemoteState::DeleteStarted).await?;
     }
     let deleted = node.remote.store.delete(&segment).await;
     count(&node.counters.remote.deletions, deleted.is_ok().then_some(segment.bytes));
     deleted?;
+
+    // A deletion also succeeds in a store that never had the objects.
+    identity::confirm(node).await?;
     update(node, &segment, RemoteState::DeleteFinished).await.map(|()| true)
 }
 

@@ -87,8 +87,11 @@ impl Replicas {
         let decided = self.decided();
         let is_idle = |hosted: &&Hosted| !self.cleanup.running.contains(&hosted.name) && hosted.frozen.is_none();
         let Some(hosted) = self.partitions.get(partition).filter(is_idle) else { return };
-        let high_watermark = hosted.replica.log().offsets().high_watermark;
-        let expired = policy.retention.expired_until(&hosted.log.facts(), high_watermark, WallTime(decided.wall_ms));
+        let mut limit = hosted.replica.log().offsets().high_watermark;
+        if hosted.name.topic.as_str() == broker_types::TopicName::REMOTE_METADATA {
+            limit = limit.min(self.node.remote.catalog.first_needed(partition, &self.image));
+        }
+        let expired = policy.retention.expired_until(&hosted.log.facts(), limit, WallTime(decided.wall_ms));
         if let Some(until) = expired {
             self.node.observe(Expired { partition, until, decided }.into());
             if until == hosted.log.log_end()

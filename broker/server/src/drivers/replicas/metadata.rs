@@ -71,6 +71,8 @@ pub(super) fn policy(image: &MetadataImage, config: &Config, topic: &TopicName) 
     if configs.is_on(TIERED) {
         return Policy { retention: Retention::default(), compaction: None };
     }
+    // An earlier release accepted `compact` for this topic, and the cleaner drops records without a key.
+    let has_keys = topic.as_str() != TopicName::REMOTE_METADATA;
     let compaction = || Compaction {
         min_dirty_ppm: millionths(&configs.text("min.cleanable.dirty.ratio")),
         min_lag_ms: configs.number("min.compaction.lag.ms"),
@@ -79,7 +81,7 @@ pub(super) fn policy(image: &MetadataImage, config: &Config, topic: &TopicName) 
     };
     Policy {
         retention: retention(configs, ["retention.ms", "retention.bytes"]),
-        compaction: configs.has_policy("compact").then(compaction),
+        compaction: (configs.has_policy("compact") && has_keys).then(compaction),
     }
 }
 

@@ -3,14 +3,14 @@
 use super::files::Done;
 use super::{Replicas, metadata};
 use crate::drivers::remote::{self, rebuild::Rebuild};
-use crate::mailbox::replicas::ListedOffset;
+use crate::mailbox::replicas::{ListedOffset, Trimmed};
 use crate::remote::{Source, Span};
 use crate::storage::StorageError;
-use broker_core::log::remote::{RemoteSegment, Tiers};
+use broker_core::log::remote::Tiers;
 use broker_core::partition::{FetchPosition, Input, OffsetQuery};
 use broker_types::observation::{Expired, Offloaded};
-use broker_types::{LeaderEpoch, Offset, ReplicaRole, TopicIdPartition, WallTime};
-use std::sync::Arc;
+use broker_types::{LeaderEpoch, Offset, ReplicaRole, TopicIdPartition, Uuid, WallTime};
+use std::collections::BTreeSet;
 use tokio::sync::oneshot;
 
 impl Replicas {
@@ -35,10 +35,11 @@ impl Replicas {
         }
     }
 
-    /// Applies both kinds of retention. Returns a segment to delete from the store. No append may be in flight.
-    pub(super) async fn trim(&mut self, partition: TopicIdPartition) -> Option<Arc<RemoteSegment>> {
+    /// Applies both kinds of retention. No append may be in flight.
+    pub(super) async fn trim(&mut self, partition: TopicIdPartition, readable: &BTreeSet<Uuid>) -> Option<Trimmed> {
         self.partitions.get(partition).filter(|hosted| hosted.frozen.is_none() && self.image.cleans_up())?;
         let (tiering, decided, led_in) = (self.tiering(partition), self.decided(), self.led_in(partition));
+        let mut unread = Vec::new();
         if let Some(metadata::Tiering { total, local, .. }) = tiering {
             let now = WallTime(decided.wall_ms);
             let expired =
@@ -56,13 +57,19 @@ impl Replicas {
                 return None;
             }
             self.partitions.remove_old_segments(partition);
+
+            unread = self.with_tiers(partition, |tiers| Some(tiers.copies_below(due)))?;
+            unread.retain(|piece| !readable.contains(&piece.segment.id.id));
+            let due = unread.first().map_or(due, |piece| piece.offsets.start);
             if let Some(until) = self.with_tiers(partition, |tiers| tiers.offload_until(due)) {
                 self.node.observe(Offloaded { partition, until, decided }.into());
                 self.drive(partition, Input::Offloaded { until });
                 self.partitions.offload(partition, until);
             }
         }
-        self.with_tiers(partition, |tiers| tiers.next_deletion(led_in?, tiering.is_some()).cloned())
+
+        let obsolete = self.with_tiers(partition, |tiers| tiers.next_deletion(led_in?, tiering.is_some()).cloned());
+        Some(Trimmed { unread: unread.into_iter().map(|piece| piece.segment).collect(), obsolete })
     }
 
     /// Once a topic is no longer tiered, its logs start with what is on their disks (KIP-950).
