@@ -45,7 +45,7 @@ pub use evidence::history::{
 };
 pub use evidence::ledger::{LedgerEntry, Lost, Reason};
 pub use evidence::registration::Registration;
-pub use evidence::reply::{About, NumberedBatch, Pace, Reply, Work};
+pub use evidence::reply::{About, NumberedBatch, Pace, Reply, WantedPartition, Work};
 pub use evidence::rule::Rule;
 pub use evidence::shares::{ShareCall, ShareDuty, SharedPart};
 pub use evidence::summary::Lineage;

@@ -297,6 +297,10 @@ checks! {
         "An undisturbed cluster was slow",
         "While nothing is disturbed, a request or a new leader waits no longer than the network and the disks need.",
         "delayed operations complete as soon as their condition holds";
+    FETCH_PROGRESS = WhiteBox "fetch-progress",
+        "A partition of a consumer starved",
+        "While nothing is disturbed, each partition of a consumer that has records to read advances, however slow the consumer is.",
+        "KIP-74; remote.fetch.max.wait.ms";
     CALM_CLUSTER = WhiteBox "calm-cluster",
         "An undisturbed cluster acted as after a fault",
         "While nothing is disturbed, no controller is replaced, no broker is fenced, and no ISR loses a replica. A broker that shuts down hands over its partitions first.",
@@ -315,7 +319,7 @@ checks! {
         "KIP-405";
     LOCAL_DELETION = WhiteBox "local-deletion",
         "Records left a disk too early",
-        "A segment of a tiered log leaves a disk only if the store has these records, of these leader epochs, and local retention allows it.",
+        "A segment of a tiered log leaves a disk only if the store has these records, of these leader epochs, the broker can read it, and local retention allows it.",
         "local.retention.ms, local.retention.bytes; KIP-405";
     REMOTE_HOLE = WhiteBox "remote-hole",
         "Records of a tiered log are in neither tier",
@@ -583,7 +587,7 @@ checks! {
         "KIP-11, KIP-290, KIP-801";
     QUOTAS = WhiteBox "quotas",
         "A throttled client was too fast, or lost records",
-        "A connection that ignores its throttle time still keeps its quota, and reads all that was acknowledged to it.",
+        "A connection that ignores its throttle time still keeps its quota, and reads all that was acknowledged to it. A ShareFetch gets at most ten seconds of its quota, or one batch.",
         "KIP-13, KIP-219";
     COMMITTED_ON_DISK = WhiteBox "committed-on-disk" loss,
         "No disk has a committed record any more",

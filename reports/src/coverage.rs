@@ -19,7 +19,7 @@ fn subjects() -> [Subject; 10] {
         subject(
             "progress in time",
             &[],
-            "commit-progress answer-in-time prompt-answer calm-cluster expiry-progress deposed-leader",
+            "commit-progress fetch-progress answer-in-time prompt-answer calm-cluster expiry-progress deposed-leader",
         ),
         subject("error codes", &[], "error-reason"),
         subject("query answers", &[], "log-answers described-state linearizable-topic"),

@@ -108,10 +108,7 @@ pub(crate) fn coordinators_partition(
         CoordinatorKind::Transaction => {
             PartitionRules { unclean_election: false, ..configured("transaction.state.log") }
         }
-        // Its coordinators move the log start.
-        CoordinatorKind::Share => {
-            PartitionRules { compacted: false, may_be_trimmed: true, ..configured("share.coordinator.state.topic") }
-        }
+        CoordinatorKind::Share => PartitionRules { compacted: false, ..configured("share.coordinator.state.topic") },
     }
 }
 

@@ -42,6 +42,9 @@ impl Software {
                 let refused = REFUSED_STEPS.iter().find(|(words, _)| words.contains(&word));
                 all.extend(refused.map(|(_, why)| (format!("the step `{word}`"), (*why).to_owned())));
             }
+            for topic in scenario.actions().filter_map(|action| action.internal_topic().map(str::to_owned)) {
+                all.push((format!("a change of `{topic}`"), "only our broker protects its internal topics".to_owned()));
+            }
             for event in scenario.steps.iter().filter_map(|step| unseen_event(&step.trigger)) {
                 all.push((format!("a step that waits for `{event}`"), "no file or message shows that".to_owned()));
             }
@@ -116,6 +119,7 @@ impl Apache {
         let is_combined = scenario.cluster.is_combined();
         let may_vote = |target: &Target| is_combined || matches!(target, Target::Controller(_) | Target::AnyNode);
         let fits = |mut action: Action| match action.word() {
+            _ if action.internal_topic().is_some() => false,
             "wipe" => !action.targets_mut().iter().any(|target| may_vote(target)),
             word => !REFUSED_STEPS.iter().any(|(words, _)| words.contains(&word)),
         };

@@ -134,12 +134,24 @@ pub(crate) fn pace(scenario: &Scenario) -> Option<Pace> {
     let expiry =
         (!scenario.actions().any(|action| action.word().starts_with("clock-") || action.word() == "alter-config"))
             .then_some(lives);
+    let store_wait = values(scenario, "remote.fetch.max.wait.ms").fold(500, u64::max);
     (network.loss.ppm == 0 && network.bandwidth.is_none()).then_some(Pace {
+        reads_store_at_once: values(scenario, "remote.log.manager.fetch.max.bytes.per.second").next().is_none(),
+        store_wait: Duration::from_millis(store_wait),
         round,
         replicates_at_once,
         has_slack,
         expiry,
     })
+}
+
+/// The numbers that a broker key is set to, at the start or by a step.
+fn values(scenario: &Scenario, key: &str) -> impl Iterator<Item = u64> {
+    let changes = scenario.steps.iter().filter_map(|step| match &step.action {
+        crate::file::Action::AlterConfig(change) => Some(&change.config),
+        _ => None,
+    });
+    changes.chain([&scenario.cluster.config]).filter_map(move |config| config.get(key)?.to_string().trim().parse().ok())
 }
 
 /// Whether a limit on the fetches of followers is below Kafka's default for one partition.

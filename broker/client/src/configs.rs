@@ -2,6 +2,7 @@
 
 use crate::admin::{Admin, Verdict, message};
 use crate::error::ClientError;
+use crate::operations::verdict;
 use broker_types::{ErrorCode, NodeId, TopicName};
 use broker_wire::messages::convert::{from_error_code, text};
 use broker_wire::messages::describe_configs_request::DescribeConfigsResource;
@@ -46,6 +47,29 @@ impl Admin {
         value: Option<&str>,
     ) -> Result<(), ClientError> {
         self.set_config(BROKER, &broker.map(|id| id.to_string()).unwrap_or_default(), key, value).await
+    }
+
+    /// Sets a quota of a client id, such as `consumer_byte_rate`.
+    ///
+    /// # Errors
+    /// INVALID_REQUEST for an unknown key. After `default.api.timeout.ms`, the last error.
+    pub async fn set_client_quota(&self, client_id: &str, key: &str, value: u64) -> Result<(), ClientError> {
+        use broker_wire::messages::alter_client_quotas_request::{
+            AlterClientQuotasRequest, EntityData, EntryData, OpData,
+        };
+        let make = |_| {
+            let entity =
+                EntityData::default().with_entity_type(text("client-id")).with_entity_name(Some(text(client_id)));
+            let change = OpData::default().with_key(text(key)).with_value(value as f64);
+            let entry = EntryData::default().with_entity(vec![entity]).with_ops(vec![change]);
+            Request::AlterClientQuotas(AlterClientQuotasRequest::default().with_entries(vec![entry]))
+        };
+        let read = |_, response| {
+            let Response::AlterClientQuotas(response) = response else { return None };
+            let result = response.entries.into_iter().next()?;
+            Some(verdict(result.error_code, message(result.error_message), &[]))
+        };
+        self.ask_any(ApiKey::AlterClientQuotas, make, read).await?
     }
 
     /// Sets or removes one setting of a group, which need not exist.

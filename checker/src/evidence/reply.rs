@@ -8,7 +8,8 @@ use std::time::Duration;
 pub struct Reply {
     /// Kafka's name of the API.
     pub api: &'static str,
-    /// When the broker could begin: the request was sent, and it had answered the client's earlier ones.
+    /// When the broker could begin: the request was sent, and it had answered the client's earlier ones, and no
+    /// quota held the client back.
     pub began: SimTime,
     /// Otherwise the client has given up, and `results` has only the subject.
     pub is_answered: bool,
@@ -23,6 +24,21 @@ pub struct Reply {
     pub bytes: u64,
     /// How long the request lets the broker wait.
     pub timeout: Option<Duration>,
+    /// The partitions of a Fetch, with those of its session.
+    pub wanted: Vec<WantedPartition>,
+    /// The name of the client, if this is a Fetch of a consumer that lets its partitions take turns.
+    pub consumer: Option<String>,
+}
+
+/// One partition of a Fetch.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub struct WantedPartition {
+    pub partition: TopicIdPartition,
+    pub position: Offset,
+    /// The high watermark, or the last stable offset with `read_committed`. `None` if the response lacks the partition.
+    pub readable_end: Option<Offset>,
+    /// The response has records, or sends the consumer to another offset or replica.
+    pub is_served: bool,
 }
 
 /// A batch in a Produce request.
@@ -71,6 +87,10 @@ pub struct Pace {
     pub round: Duration,
     /// No setting slows down replication on purpose.
     pub replicates_at_once: bool,
+    /// No quota holds back reads of the object store.
+    pub reads_store_at_once: bool,
+    /// The highest `remote.fetch.max.wait.ms`.
+    pub store_wait: Duration,
     /// The timeouts of nodes leave enough time for their heartbeats and fetches.
     pub has_slack: bool,
     /// The longest life of an empty group, an idle transactional id and an idle producer, with a search for them. `None` if

@@ -37,4 +37,6 @@ pub struct ShareDuty {
     pub starts_at_beginning: bool,
     pub read_committed: bool,
     pub delivery_limit: i16,
+    /// The `consumer_byte_rate` of each member.
+    pub quota: Option<u64>,
 }

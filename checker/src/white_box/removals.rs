@@ -5,9 +5,9 @@ use crate::evidence::context::seconds;
 use crate::evidence::history::SimTime;
 use crate::registry::{CLEANED_RECORDS, DELETED_SEGMENTS, QUORUM_SNAPSHOT};
 use crate::steps::removal::compaction::{self, Rewrite};
-use crate::steps::removal::{Log, RemovalRules, StoredBatch, StoredSegment, retention};
+use crate::steps::removal::{Log, RemovalRules, StoredBatch, StoredSegment, pruning, retention};
 use crate::verdict::about;
-use broker_types::observation::{Cleaned, Decided, Expired};
+use broker_types::observation::{Cleaned, Decided, Expired, LogStart};
 use broker_types::{NodeId, Offset, TopicIdPartition};
 
 impl WhiteBox {
@@ -33,6 +33,35 @@ impl WhiteBox {
             let (name, node, at) = (ctx.partition_name(partition), ctx.node_name(node), seconds(at));
             let what = format!("{name}: {node} let the records below offset {until} expire at {at}");
             about(ctx, partition, Some(until + -1), vec![what, wrong])
+        });
+    }
+
+    /// Checks a new start of a partition of `__share_group_state`, before it is observed. The records below `committed` can replace
+    /// earlier ones. `segments` reads the log of `node`, unless it is damaged.
+    pub fn pruned(
+        &mut self,
+        at: SimTime,
+        node: NodeId,
+        &LogStart { partition, log_start }: &LogStart,
+        committed: Offset,
+        segments: &dyn Fn() -> Option<Vec<StoredSegment>>,
+    ) {
+        // A follower adopts the start of its leader, possibly before it has the later snapshots.
+        if log_start <= self.deleted_below(partition) {
+            return;
+        }
+        self.deletion_requested(partition, log_start);
+        let Some(mut segments) = segments() else { return self.findings.lacks_evidence(DELETED_SEGMENTS) };
+        let former = self.partitions.get(partition).log_of(node).map_or(Offset::ZERO, |log| log.start());
+        segments.iter_mut().for_each(|segment| segment.batches.retain(|batch| batch.last >= former));
+
+        self.findings.opportunity(DELETED_SEGMENTS, 1);
+        let (Some(needed), ctx) = (pruning::first_needed(&segments, log_start, committed), &self.ctx) else { return };
+        self.findings.find(DELETED_SEGMENTS, ctx, None, Some(at), || {
+            let (name, node, at) = (ctx.partition_name(partition), ctx.node_name(node), seconds(at));
+            let what = format!("{name}: {node} gave up the records below offset {log_start} at {at}");
+            let why = format!("no committed snapshot replaces the state of a share group at offset {needed}");
+            about(ctx, partition, Some(needed), vec![what, why])
         });
     }
 

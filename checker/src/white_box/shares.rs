@@ -6,7 +6,9 @@ use crate::evidence::summary::Scope;
 use crate::findings::Source;
 use crate::lineage::reach::Reach;
 use crate::promises::shares::Consumption;
-use crate::registry::{SHARE_ANSWERS, SHARE_PROGRESS, SHARE_RECORDS, SHARE_SETTLED, SHARE_SKIPPED, SHARE_STATE};
+use crate::registry::{
+    QUOTAS, SHARE_ANSWERS, SHARE_PROGRESS, SHARE_RECORDS, SHARE_SETTLED, SHARE_SKIPPED, SHARE_STATE,
+};
 use crate::steps::shares::tenure::Tenure;
 use crate::steps::shares::{records, stored};
 use crate::steps::stability::last_stable_between;
@@ -48,12 +50,6 @@ impl WhiteBox {
                     self.shares.stored.entry(key.clone()).or_default().push((**state).clone());
                 }
             }
-        }
-        // The share coordinator deletes its own records. The next load shows whether one of them was needed.
-        if let Observation::LogStart(fact) = fact
-            && self.ctx.partition_name(fact.partition).starts_with(CoordinatorKind::Share.topic())
-        {
-            self.deletion_requested(fact.partition, fact.log_start);
         }
         if let Observation::LogLoaded(fact) = fact {
             let former =
@@ -121,7 +117,28 @@ impl WhiteBox {
         }
     }
 
+    /// After a larger response, the member would have to pause until its locks have ended.
+    fn check_quota(&mut self, call: Call, answer: &ShareCall) {
+        const WINDOW_SECONDS: u64 = 10;
+        let Some(quota) = self.shares.duties.get(&answer.group).and_then(|duty| duty.quota) else { return };
+        let sizes = answer.partitions.values().flat_map(|part| &part.batches).map(|batch| u64::from(batch.size));
+        let (bytes, batches, allowed) =
+            (sizes.clone().sum::<u64>(), sizes.count(), quota.saturating_mul(WINDOW_SECONDS));
+        self.findings.opportunity(QUOTAS, u64::from(batches > 0));
+        if bytes > allowed && batches > 1 {
+            let (ctx, member) = (&self.ctx, &answer.member);
+            self.findings.find(QUOTAS, ctx, None, Some(call.ended), || {
+                let (broker, at) = (ctx.node_name(call.broker), seconds(call.ended));
+                vec![
+                    format!("{broker} returned {bytes} bytes in {batches} batches to {member} at {at}"),
+                    format!("its quota of {quota} bytes per second allows {allowed} in one fetch"),
+                ]
+            });
+        }
+    }
+
     pub(super) fn share_answered(&mut self, call: Call, answer: &ShareCall) {
+        self.check_quota(call, answer);
         self.check_session(call, answer);
         for (partition, part) in answer.partitions.iter().filter(|_| answer.error.is_some()) {
             let key = ShareKey { group: answer.group.clone(), partition: *partition };

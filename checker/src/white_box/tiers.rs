@@ -14,8 +14,20 @@ use crate::verdict::about;
 use broker_types::observation::RemoteState::{CopyFinished, CopyStarted, DeleteFinished, DeleteStarted};
 use broker_types::observation::{Decided, LogLoaded, LogStart, Offloaded, RemoteSegmentChanged};
 use broker_types::{NodeId, Observation, Offset, TopicIdPartition};
+use std::collections::{BTreeMap, BTreeSet};
+
+/// The nodes that cannot read the cluster's store: since when, and the logs that have lost segments since then.
+pub(super) type WithoutStore = BTreeMap<NodeId, (SimTime, BTreeSet<TopicIdPartition>)>;
 
 impl WhiteBox {
+    /// These nodes, and no others, cannot read the cluster's store now.
+    pub fn store_unreadable(&mut self, at: SimTime, nodes: &[NodeId]) {
+        self.without_store.retain(|node, _| nodes.contains(node));
+        for node in nodes {
+            self.without_store.entry(*node).or_insert((at, BTreeSet::new()));
+        }
+    }
+
     /// Requests of `node` to the object store can fail.
     pub fn store_disturbed(&mut self, node: NodeId) {
         self.calm.store_failed(node);
@@ -102,7 +114,12 @@ impl WhiteBox {
             self.ctx.node_name(node),
             seconds(at)
         );
-        let wrong = self.hole(node, partition, from, until).or_else(early);
+
+        // One round of deletions can rest on a read from before the fault.
+        let unread = self.without_store.get_mut(&node).and_then(|(since, logs)| {
+            (!logs.insert(partition)).then(|| (from, format!("it could not read the store since {}", seconds(*since))))
+        });
+        let wrong = self.hole(node, partition, from, until).or_else(early).or(unread);
         self.judge_tiers(LOCAL_DELETION, at, partition, wrong.map(|(offset, why)| (offset, what, why)));
     }
 
@@ -153,6 +170,11 @@ impl WhiteBox {
             Observation::Offloaded(Offloaded { partition, .. }) => (partition, Offset::ZERO),
             _ => return,
         };
+        // A log that is opened during the fault has no earlier read.
+        if let (Observation::LogLoaded(_), Some((_, logs))) = (fact, self.without_store.get_mut(&node)) {
+            logs.insert(partition);
+        }
+
         let lineage = &mut self.partitions.get(partition).lineage;
         let is_tiered = lineage.store.is_used();
         if let Some(replica) = lineage.find_mut(node) {
@@ -218,7 +240,7 @@ impl WhiteBox {
         Some((hole, format!("no finished segment in the store has offset {hole}{epoch}")))
     }
 
-    fn deleted_below(&self, partition: TopicIdPartition) -> Offset {
+    pub(super) fn deleted_below(&self, partition: TopicIdPartition) -> Offset {
         self.ctx.deleted_below.get(&partition).copied().unwrap_or_default()
     }
 

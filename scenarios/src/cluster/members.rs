@@ -93,6 +93,12 @@ impl Members {
         all.len() - 1
     }
 
+    /// The client ids of all consumers that can be members of a group.
+    pub(crate) fn names_in(&self, group: &str) -> Vec<String> {
+        let all = self.lock();
+        (0..all.len()).filter(|number| all[*number].group == group).map(Members::name).collect()
+    }
+
     /// The number of consumers, members or not.
     #[must_use]
     pub fn len(&self) -> usize {

@@ -830,6 +830,15 @@ impl Observer for WorldObserver {
                 let incarnation = u32::try_from(self.incarnation.0).unwrap_or(u32::MAX);
                 let at = crate::recorder::moment(at);
                 inner.settings.observe(at, &fact, &inner.view, judge);
+                if let Observation::LogStart(start) = &fact
+                    && inner.view.topic_id(broker_types::CoordinatorKind::Share.topic()) == Some(start.partition.topic)
+                {
+                    let folder = inner.view.folder(self.node, start.partition);
+                    let files = || self.world.files_snapshot(self.host, &folder, &|name| name.ends_with(".log"));
+                    let own = inner.view.partitions.get(&start.partition).and_then(|state| state.logs.get(&self.node));
+                    let committed = own.map_or(Offset::ZERO, |log| log.high_watermark);
+                    judge.pruned(at, self.node, start, committed, &|| removals::segments(&files(), &folder));
+                }
                 if let Observation::LogLoaded(log) = &fact
                     && inner.damaged.take(self.node, log)
                 {

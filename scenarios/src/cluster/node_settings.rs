@@ -32,6 +32,8 @@ impl NodeSettings {
                 NodeChange::DropDirectory => dirs.truncate(dirs.rfind(',').unwrap_or(dirs.len())),
                 NodeChange::Address => change_ports(&node_name(node), properties),
                 NodeChange::Password => security::use_second_user(properties),
+                // The simulated store has no address; a fault redirects the requests.
+                NodeChange::Store => {}
             }
         }
     }

@@ -162,8 +162,12 @@ impl Settings {
         }
         let topic =
             Topic { config: self.topics.get(name).cloned().unwrap_or_default(), ..Topic::new(name, 1, replicas) };
-        (self.has_outside_clients || self.is_own(name) || name == broker_types::TopicName::REMOTE_METADATA)
-            .then(|| partition_rules::partition(&self.scenario, Some(&topic)))
+        let rules = || partition_rules::partition(&self.scenario, Some(&topic));
+        if name == broker_types::TopicName::REMOTE_METADATA {
+            // Its records outlive any retention for as long as they list a segment.
+            return Some(PartitionRules { cleanup: checker::Cleanup::default(), ..rules() });
+        }
+        (self.has_outside_clients || self.is_own(name)).then(rules)
     }
 }
 

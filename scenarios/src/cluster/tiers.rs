@@ -51,6 +51,21 @@ impl super::Shared {
 }
 
 impl Cluster {
+    pub(crate) fn has_used_store(&self) -> bool {
+        self.shared.with(|inner| !inner.segments.is_empty())
+    }
+
+    /// Gives the judge the nodes that cannot read the store.
+    pub(crate) fn report_store_faults(&self) {
+        use sim::StoreFault::{Elsewhere, Missing, Outage, Stall};
+        let nodes = self.world.faults().into_iter().filter_map(|(_, fault)| match fault {
+            sim::Fault::Store(host, Elsewhere | Missing | Outage | Stall) => self.node_of(host),
+            _ => None,
+        });
+        let nodes: Vec<_> = nodes.collect();
+        self.shared.judge(|judge| judge.store_unreadable(moment(self.world.now()), &nodes));
+    }
+
     /// Gives the judge the rules with which the brokers have created `__remote_log_metadata`.
     pub(crate) fn set_store_rules(&self) {
         self.shared.with(|Inner { view, settings, judge, .. }| {

@@ -29,6 +29,7 @@ impl Faults<'_> {
         let at = crate::recorder::moment(self.cluster.world.now());
         let conditions = self.conditions();
         self.report_settings(&conditions);
+        self.cluster.report_store_faults();
         // A message that a step waits for counts from its hit, by the conditions.
         let is_at_work =
             |record: &super::Record| record.request.is_none() && record.to.is_none_or(|to| to >= self.reported);

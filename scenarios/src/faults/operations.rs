@@ -143,6 +143,10 @@ impl Faults<'_> {
                         }
                     }
                     Ok(effect) => self.count(operation.record, effect),
+                    Err(why) if operation.action.internal_topic().is_some() && is_refusal(&why) => {
+                        self.records[operation.record].target += &format!(" ({why})");
+                        self.count(operation.record, "changes refused");
+                    }
                     Err(why) => self.records[operation.record].target += &format!(" ({why})"),
                 }
                 continue;
@@ -236,6 +240,12 @@ fn effect(name: &'static str, has_happened: bool, answer: Result<(), ClientError
         Ok(()) => Err("nothing changed".to_owned()),
         Err(error) => Err(error.code.name().to_owned()),
     }
+}
+
+/// Whether a broker protects an internal topic with the error of this name.
+fn is_refusal(error: &str) -> bool {
+    use broker_types::ErrorCode::{InvalidConfig, InvalidTopicException, PolicyViolation};
+    [InvalidConfig, InvalidTopicException, PolicyViolation].iter().any(|code| code.name() == error)
 }
 
 /// The request that creates a topic of a scenario.

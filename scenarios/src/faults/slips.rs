@@ -76,7 +76,7 @@ impl Faults<'_> {
             ),
             Action::Reconfigure(one) => (
                 self.switch(node, one.change, true).map(str::to_owned),
-                matches!(one.change, NodeChange::NewFirstDirectory | NodeChange::DropDirectory),
+                matches!(one.change, NodeChange::NewFirstDirectory | NodeChange::DropDirectory | NodeChange::Store),
             ),
             Action::LimitFiles(one) => {
                 cluster.shared.node_settings(node, |own| own.open_files = Some(one.limit));
@@ -88,6 +88,10 @@ impl Faults<'_> {
         };
         self.records[record].target += &format!(": {}", what.as_deref().unwrap_or("nothing to change"));
         what.iter().for_each(|_| self.count(record, "nodes changed"));
+        if what.is_some() && matches!(&slip.action, Action::Reconfigure(one) if one.change == NodeChange::Store) {
+            cluster.shared.judge(|judge| judge.store_disturbed(node));
+            self.install(record, sim::Fault::Store(self.host(node), sim::StoreFault::Elsewhere));
+        }
         if what.is_some() && may_need_repair {
             self.slips.push(Slip { is_repair: true, starts_node: false, ..slip.clone() });
             self.end_after(record, slip.action.lasts().map(|lasts| lasts.0));
@@ -111,6 +115,9 @@ impl Faults<'_> {
                 self.cluster.directories_changed(node);
                 "without the last entry of log.dirs"
             }
+            // Until the first copy, no store is the wrong one.
+            NodeChange::Store if node.0 >= FIRST_CONTROLLER_ID || !self.cluster.has_used_store() => return None,
+            NodeChange::Store => "another, empty object store",
             NodeChange::Address => "other ports",
             NodeChange::Password => "another user and password",
         };

@@ -166,7 +166,7 @@ actions! {
     "sync-error" SyncError(NodeFault) [Draw<DrawnFault>] NodesAndPages "syncs fail and their data is lost, as on Linux";
     "bit-rot" BitRot(NodeFault) [Draw<DrawnFault>] NodesAndPages "bits flip in stored batches of the scenario's topics, until the fault ends";
     "damage-file" DamageFile(DamageFile) [] NodesAndPages "one file or folder is changed while the node is stopped";
-    "reconfigure" Reconfigure(Reconfigure) [] Nodes "the node restarts with other directories, another address or another password";
+    "reconfigure" Reconfigure(Reconfigure) [] Nodes "the node restarts with other directories, another address, another password or another object store";
     "limit-files" LimitFiles(LimitFiles) [] Nodes "the node restarts with a limit of open files";
     "slow-store" SlowStore(SlowDisk) [Draw<DrawnSlowDisk>] Nothing "requests of the broker to the object store take longer";
     "stall-store" StallStore(NodeFault) [Draw<DrawnFault>] Nothing "requests of the broker to the object store hang until the fault ends";

@@ -29,6 +29,7 @@ mod config_value;
 mod diagnostics;
 mod document;
 mod event;
+mod internal_topics;
 mod kafka_configs;
 mod marks;
 mod nemesis_rule;

@@ -70,16 +70,16 @@ fn number(config: &Config, key: &str) -> Option<i64> {
 
 /// Returns why the broker would refuse this action, or why the run could not be judged after it.
 pub(super) fn check(scenario: &Scenario, action: &Action) -> Result<(), String> {
-    let own = |topic: &str| match topic.starts_with("__") {
-        true => Err(format!("`{topic}` is an internal topic")),
-        false => Ok(()),
-    };
+    if let Some(topic) = action.internal_topic() {
+        return super::internal_topics::check(scenario, action, topic);
+    }
     let unused = |topic: &str, uses: &dyn Fn(&Workload) -> bool| match scenario.workloads.iter().any(uses) {
         true => Err(format!("the checks of a workload with transactions need the records of `{topic}`")),
-        false => own(topic),
+        false => Ok(()),
     };
     let log_dirs = scenario.cluster.log_dirs;
-    let is_of_store = super::STORE_ACTIONS.contains(&action.word());
+    let is_of_store = super::STORE_ACTIONS.contains(&action.word())
+        || matches!(action, Action::Reconfigure(one) if one.change == NodeChange::Store);
     match action {
         _ if is_of_store && !scenario.cluster.has_store() => {
             Err("it needs `\"remote.log.storage.system.enable\" = true` in the `config` of `[cluster]`".to_owned())
@@ -131,12 +131,9 @@ pub(super) fn check(scenario: &Scenario, action: &Action) -> Result<(), String> 
         {
             Err("the metadata log is on the voters, and cannot move".to_owned())
         }
-        Action::AlterConfig(change) => {
-            change.topic.as_deref().map_or(Ok(()), own)?;
-            change.config.iter().try_for_each(|(key, value)| {
-                check_change(scenario, change, key, &value.to_string()).map_err(|why| format!("`{key}`: {why}"))
-            })
-        }
+        Action::AlterConfig(change) => change.config.iter().try_for_each(|(key, value)| {
+            check_change(scenario, change, key, &value.to_string()).map_err(|why| format!("`{key}`: {why}"))
+        }),
         _ => Ok(()),
     }
 }

@@ -290,6 +290,7 @@ fn read_share<'a>(value: &Value<'a>, references: &References<'a>) -> Option<Shar
         reconnect: fields.or("reconnect", defaults.reconnect, Value::parse),
         max_records: fields.or("max-records", defaults.max_records, |value| value.integer(1..=10_000)),
         record_limit: fields.or("record-limit", defaults.record_limit, Value::boolean),
+        quota: fields.get("quota").and_then(|value| value.parse()),
         lock: fields.or("lock", defaults.lock, |value| read_time(value, 1000..=60_000)),
         isolation: fields.or("isolation", defaults.isolation, read_isolation),
         auto_offset_reset: fields.or("auto-offset-reset", defaults.auto_offset_reset, |value| {

@@ -48,11 +48,12 @@ pub(super) struct References<'a> {
 }
 
 /// The number of partitions of Kafka's internal topics.
-fn internal_topics(cluster: &Cluster) -> [(&'static str, u32); 4] {
+fn internal_topics(cluster: &Cluster) -> [(&'static str, u32); 5] {
     [
         ("__consumer_offsets", cluster.offsets_partitions()),
         ("__transaction_state", 50),
         ("__share_group_state", 50),
+        ("__remote_log_metadata", 50),
         ("__cluster_metadata", 1),
     ]
 }

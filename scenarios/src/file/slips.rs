@@ -53,6 +53,7 @@ pub enum NodeChange {
     DropDirectory,
     Address,
     Password,
+    Store,
 }
 
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, JsonSchema)]
@@ -88,6 +89,7 @@ impl Body<'_, '_> {
             ("drop-directory", DropDirectory),
             ("address", Address),
             ("password", Password),
+            ("store", Store),
         ];
         self.fields.need("change", "add `change = \"address\"`")?.choice(&all)
     }

@@ -193,7 +193,7 @@ fn turned_off(check: &CheckResult, scenario: &Scenario, context: &Context) -> Op
         id if !derived::is_judged(id, &scenario.cluster.software) => "files and messages do not show it",
         id if context.is_from_wire && checker::NOT_ON_THE_WIRE.contains(&id) => "requests and responses do not show it",
         _ if needs_patience && context.patience.is_none() => "this network can delay messages for too long",
-        "prompt-answer" | "calm-cluster" | "expiry-progress" if context.pace.is_none() => {
+        "prompt-answer" | "fetch-progress" | "calm-cluster" | "expiry-progress" if context.pace.is_none() => {
             "this network always loses or throttles packets"
         }
         "calm-cluster" if context.pace.is_some_and(|pace| !pace.has_slack) => {

@@ -21,6 +21,7 @@ pub(super) async fn configure(scenario: &Scenario, scene: &Scene, client: &Clien
             starts_at_beginning: share.auto_offset_reset == AutoOffsetReset::Earliest,
             read_committed: share.isolation == Isolation::ReadCommitted,
             delivery_limit: millis(scenario, "group.share.delivery.count.limit", 5).try_into().unwrap_or(i16::MAX),
+            quota: share.quota.map(|rate| rate.bytes_per_second),
         };
         for (key, value) in [
             ("share.auto.offset.reset", if duty.starts_at_beginning { "earliest" } else { "latest" }),
@@ -28,6 +29,11 @@ pub(super) async fn configure(scenario: &Scenario, scene: &Scene, client: &Clien
             ("share.record.lock.duration.ms", &share.lock.0.as_millis().to_string()),
         ] {
             client.admin().set_group_config(&share.group, key, Some(value)).await?;
+        }
+        if let Some(rate) = duty.quota {
+            for member in scene.shared.members.names_in(&share.group) {
+                client.admin().set_client_quota(&member, "consumer_byte_rate", rate).await?;
+            }
         }
         scene.shared.judge(|judge| judge.share_group_configured(share.group.as_str().into(), duty));
     }

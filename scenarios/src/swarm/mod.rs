@@ -13,6 +13,7 @@ mod dice;
 mod episodes;
 mod faults;
 mod grammar;
+mod internal_topics;
 mod safety;
 mod settings;
 mod shares;
@@ -56,6 +57,9 @@ pub fn draw(seed: u64) -> Scenario {
     }
     tiers::add(&mut scenario, &mut dice("tiers"), safety, is_calm);
     shares::add(&mut scenario, &mut dice("shares"), safety, is_calm);
+    if !is_calm {
+        internal_topics::add(&mut scenario, &mut dice("internal topics"));
+    }
     let (question, allowed) = match safety {
         Safety::None => ("Is everything that these faults lose a loss that Kafka documents?", Allowed::Counted),
         _ => ("Does the cluster keep all of Kafka's guarantees under these faults?", Allowed::StaleReads),

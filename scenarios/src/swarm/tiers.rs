@@ -47,7 +47,30 @@ pub(super) fn add(scenario: &mut Scenario, dice: &mut Dice, safety: Safety, is_c
         scenario.steps.retain(|step| is_harmless(&step.action));
         scenario.nemesis.retain(|rule| is_harmless(&rule.draw(VICTIM, None, &mut |_| 0)));
     }
+    if !is_calm && dice.percent(25) {
+        mistype_store(scenario, dice, safety);
+    }
+    if dice.percent(if is_calm { 60 } else { 15 }) {
+        slow_down_consumers(scenario, dice);
+    }
     faults::drop_idle_nemeses(scenario);
+}
+
+fn mistype_store(scenario: &mut Scenario, dice: &mut Dice, safety: Safety) {
+    let run = scenario.run.duration.0.as_millis() as u64;
+    let head = format!("required = false\nat = '{}ms'", dice.between(run / 4, run * 3 / 4));
+    if let Some(word) = grammar::steps().into_iter().find(|word| word.name == "reconfigure") {
+        faults::add_fault(scenario, word, &head, &[("change", "store".into())], dice, safety);
+    }
+}
+
+/// They fall behind the local retention, and then read from both tiers.
+fn slow_down_consumers(scenario: &mut Scenario, dice: &mut Dice) {
+    for workload in &mut scenario.workloads {
+        if let Workload::Consume(consume) = workload {
+            consume.fetching.poll_pause = Some(Duration::from_millis(dice.between(2000, 8000)).into());
+        }
+    }
 }
 
 fn tier(scenario: &mut Scenario, index: usize, dice: &mut Dice, safety: Safety) {

@@ -59,6 +59,8 @@ impl<'a> Values<'a> {
             "rate" | "topic" | "replication-factor" => 100,
             "for" | "down" | "protocol" | "members" | "api" => 90,
             "metadata-max-age" | "request-timeout" | "delivery-timeout" | "retries" | "auto-offset-reset" => 20,
+            "poll-pause" => 10,
+            "quota" => 25,
             _ => 45,
         };
         self.dice.percent(chance).then(|| self.by_name(field).or_else(|| self.by_type(field)))?
@@ -87,6 +89,7 @@ impl<'a> Values<'a> {
             ("config", _) => Value::try_from(settings::of_topic(dice, self.safety)).ok()?,
             // Half of it is for connections, of which a draw can have a hundred.
             ("limit", _) => dice.of([224, 256, 512]).into(),
+            ("quota", _) => format!("{}B/s", dice.spread(400, 4000)).into(),
             ("ppm", _) => (dice.spread(100, 20_000) as i64 * dice.of([1, 1, -1])).into(),
             ("groups", "array") => {
                 let mut side = vec![self.target(), targets::side(self.scenario, self.dice).to_string()];
@@ -145,6 +148,7 @@ impl<'a> Values<'a> {
         let default = field.default.as_str().and_then(|text| text.parse::<DurationRange>().ok());
         let (least, most) = match (field.name, default.map(|range| range.max.0.as_millis() as u64)) {
             ("every", _) => (run / 32, run / 2),
+            ("poll-pause", _) => (500, 8000),
             ("fetch-max-wait", _) => (100, 3000),
             ("metadata-max-age", _) => (300, 3000),
             ("request-timeout", _) => (1000, 30_000),

@@ -36,14 +36,25 @@ pub(super) fn listener(
             client.0.shared.judge(|judge| judge.sent(sent, request));
         }
         let (mut asked, client) = (Asked::of(request, has_log_start), client.clone());
-        let expected = Expected::of(&client.0, request);
+        let mut expected = Expected::of(&client.0, request);
         if let (Request::Fetch(body), Some(Asked::Records { positions, .. })) = (request, &mut asked)
             && body.session_epoch >= 0
         {
             let mut sessions = sessions.lock().expect("a world has one thread");
             let session = sessions.entry(node).or_default();
+            if body.session_epoch == 0 {
+                session.clear();
+            }
+            for topic in &body.forgotten_topics_data {
+                for &partition in &topic.partitions {
+                    session.remove(&TopicIdPartition { topic: from_uuid(topic.topic_id), partition });
+                }
+            }
             session.extend(positions.iter().copied());
             *positions = session.iter().map(|(partition, offset)| (*partition, *offset)).collect();
+        }
+        if let Some(Asked::Records { positions, .. }) = &asked {
+            expected.fetches(&client.0, positions);
         }
         let rack = if let Request::Fetch(body) = request { body.rack_id.as_str().to_owned() } else { String::new() };
         Some(Box::new(move |response: Option<&Response>| {

@@ -41,6 +41,7 @@ pub(super) fn config_of(workload: &Consume) -> ConsumerConfig {
             crate::file::AutoOffsetReset::Latest => AutoOffsetReset::Latest,
         },
         fetch_sessions: own.fetch_sessions,
+        fetches_ahead: own.poll_pause.is_none(),
         fetch_min_bytes: size(own.fetch_min_bytes, defaults.fetch_min_bytes),
         fetch_max_bytes: size(own.fetch_max_bytes, defaults.fetch_max_bytes),
         max_partition_fetch_bytes: size(own.max_partition_fetch_bytes, defaults.max_partition_fetch_bytes),
@@ -113,6 +114,13 @@ pub(super) fn at_earliest(now: checker::SimTime, ago: std::time::Duration) -> ch
     checker::SimTime(now.0.saturating_sub(u64::try_from((ago + ago / 100).as_nanos()).unwrap_or(u64::MAX)))
 }
 
+/// Lets a consumer work for `time`, or until the traffic ends. After that, it only reads what is left, so that any delay is the cluster's.
+/// A member that needs longer than max.poll.interval.ms could also leave and return with the same partitions forever.
+pub(super) async fn keep_busy(env: &SharedEnv, scene: &Scene, time: Duration) {
+    let mut stop = scene.stop.clone();
+    let _ = env.until(env.mono() + time, stop.wait_for(|stop| *stop)).await;
+}
+
 /// Runs consumer `number` of a workload, from 0.
 #[must_use]
 pub fn consume(env: SharedEnv, scene: Scene, workload: Consume, number: u32) -> Task {
@@ -135,6 +143,9 @@ pub fn consume(env: SharedEnv, scene: Scene, workload: Consume, number: u32) -> 
             let asked = asked_at(&env, &scene);
             for (invoked, poll) in polls_of(&polled, false, &seeks.of(&polled), asked) {
                 scene.recorder.polled(session, invoked, returned, poll);
+            }
+            if let Some(pause) = workload.fetching.poll_pause.filter(|_| !polled.records.is_empty()) {
+                keep_busy(&env, &scene, pause.0).await;
             }
         }
         scene.shared.client_done();

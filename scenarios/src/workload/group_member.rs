@@ -1,6 +1,6 @@
 //! Consumers that share the partitions of a topic as members of a group.
 
-use super::consume::{Seeks, asked_at, report_resets};
+use super::consume::{Seeks, asked_at, keep_busy, report_resets};
 use super::subscription::Subscriber;
 use super::{Scene, consume};
 use crate::cluster::members::{Members, next_membership};
@@ -47,6 +47,7 @@ pub(super) fn run(env: SharedEnv, scene: Scene, workload: Consume, group: GroupM
             let subscriber = Subscriber::new(&client, &mut consumer, &workload, &group);
             let mut member = Member::new(&env, &scene, session, consumer, &name, &group);
             member.starts_at_end = workload.fetching.auto_offset_reset == crate::file::AutoOffsetReset::Latest;
+            member.poll_pause = workload.fetching.poll_pause.unwrap_or_default().0;
             member.work(subscriber, &group, &mut rng, || *orders.borrow() == order).await;
         }
         members.finished(number);
@@ -78,13 +79,6 @@ pub(super) fn config_of(workload: &Consume, group: &GroupMembership, name: &str)
     }
 }
 
-/// Lets a member work for `time`, or until the traffic ends. After that, it only reads what is left, so that any delay is the cluster's.
-/// A member that needs longer than max.poll.interval.ms could also leave and return with the same partitions forever.
-pub(super) async fn keep_busy(env: &SharedEnv, scene: &Scene, time: Duration) {
-    let mut stop = scene.stop.clone();
-    let _ = env.until(env.mono() + time, stop.wait_for(|stop| *stop)).await;
-}
-
 /// A member from its first JoinGroup until it leaves.
 pub(super) struct Member<'a> {
     env: &'a SharedEnv,
@@ -104,6 +98,7 @@ pub(super) struct Member<'a> {
     /// It has exceeded `max_poll_interval` at least once.
     was_slow: bool,
     starts_at_end: bool,
+    poll_pause: Duration,
     /// It got a fatal error, and has to be replaced.
     pub(super) has_failed: bool,
 }
@@ -132,6 +127,7 @@ impl<'a> Member<'a> {
             polled_at: (env.mono(), scene.now()),
             was_slow: false,
             starts_at_end: false,
+            poll_pause: Duration::ZERO,
             has_failed: false,
         }
     }
@@ -153,6 +149,7 @@ impl<'a> Member<'a> {
                 keep_busy(self.env, self.scene, draw(rng, group.revoke_delay)).await;
             }
             let time: Duration = (0..records).map(|_| draw(rng, group.processing)).sum();
+            let time = time + self.poll_pause * u32::from(records > 0);
             if !time.is_zero() {
                 keep_busy(self.env, self.scene, time).await;
             }

@@ -2,13 +2,14 @@
 
 use super::Scene;
 use broker_client::Limits;
+use broker_types::lean::LeanSort;
 use broker_types::{ErrorCode, GroupId, MemberId, NodeId, Offset, TopicIdPartition};
-use broker_wire::messages::ProduceResponse;
 use broker_wire::messages::convert::{from_error_code, from_topic_name, from_uuid};
 use broker_wire::messages::produce_request::TopicProduceData;
+use broker_wire::messages::{FetchResponse, ProduceResponse};
 use broker_wire::record_batch::BatchHeader;
 use broker_wire::{Request, Response};
-use checker::{About, NumberedBatch, Reply, SimTime, Work};
+use checker::{About, NumberedBatch, Reply, SimTime, WantedPartition, Work};
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Mutex;
 
@@ -48,6 +49,8 @@ impl Expected {
             work: if scene.shared.desk(|desk| desk.ports.is_empty()) { work } else { Work::Open },
             bytes: batches.map(|batch| batch.len() as u64).sum(),
             timeout: Limits::of(request).map(|limits| limits.timeout),
+            wanted: Vec::new(),
+            consumer: None,
         };
         Expected {
             reply,
@@ -55,6 +58,15 @@ impl Expected {
             batches: topics.iter().flat_map(numbered_batches).collect(),
             is_read_committed: matches!(request, Request::Fetch(body) if body.isolation_level == 1),
         }
+    }
+
+    /// Adds the positions of a Fetch and of its session.
+    pub(super) fn fetches(&mut self, scene: &Scene, positions: &[(TopicIdPartition, Offset)]) {
+        let wanted =
+            |&(partition, position)| WantedPartition { partition, position, readable_end: None, is_served: false };
+        self.reply.wanted = positions.iter().map(wanted).collect();
+        self.reply.wanted.lean_sort_by_key(|wanted| wanted.partition);
+        self.reply.consumer = scene.recorder.client().filter(|_| self.reply.is_valid).map(str::to_owned);
     }
 }
 
@@ -67,8 +79,14 @@ impl Replies {
         response: Option<&Response>,
     ) -> Reply {
         let Expected { mut reply, about, batches, is_read_committed } = expected;
-        let before = self.last_answers.lock().expect("a world has one thread").insert(broker, scene.now());
-        reply.began = reply.began.max(before.unwrap_or_default());
+        // The broker reads no request of a throttled connection until the pause is over (KIP-219).
+        let pause_ms = if let Some(Response::ShareFetch(body)) = response { body.throttle_time_ms } else { 0 };
+        let free = SimTime(scene.now().0 + u64::try_from(pause_ms).unwrap_or(0) * 1_000_000);
+        let mut last_answers = self.last_answers.lock().expect("a world has one thread");
+        let last = last_answers.entry(broker).or_default();
+        (reply.began, *last) = (reply.began.max(*last), free.max(*last));
+        drop(last_answers);
+
         let Some(response) = response else {
             // Only the response would name the partitions of a Produce. `answer-in-time` judges that one.
             let work = if reply.api == "Produce" { Work::Open } else { reply.work };
@@ -77,6 +95,9 @@ impl Replies {
         reply.results = of_partitions(scene, response);
         if let Response::Produce(body) = response {
             reply.batches = with_results(batches, body);
+        }
+        if let Response::Fetch(body) = response {
+            add_outcomes(&mut reply.wanted, body, is_read_committed);
         }
         let mut codes = codes(response);
         codes.dedup();
@@ -97,6 +118,20 @@ impl Replies {
             }
         }
         reply
+    }
+}
+
+/// `wanted` is sorted by partition.
+fn add_outcomes(wanted: &mut [WantedPartition], response: &FetchResponse, is_read_committed: bool) {
+    for topic in &response.responses {
+        for one in &topic.partitions {
+            let partition = TopicIdPartition { topic: from_uuid(topic.topic_id), partition: one.partition_index };
+            let Ok(index) = wanted.binary_search_by_key(&partition, |wanted| wanted.partition) else { continue };
+            let end = if is_read_committed { one.last_stable_offset } else { one.high_watermark };
+            let is_redirected = one.preferred_read_replica.0 >= 0 || one.diverging_epoch.end_offset >= 0;
+            wanted[index].readable_end = Some(Offset(end));
+            wanted[index].is_served = is_redirected || one.records.as_ref().is_some_and(|records| !records.is_empty());
+        }
     }
 }
 

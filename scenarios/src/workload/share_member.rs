@@ -1,7 +1,8 @@
 //! A member of a share group. The judge gets its requests and responses.
 
 use super::Scene;
-use super::group_member::{METADATA_MAX_AGE, RESTART, draw, keep_busy};
+use super::consume::keep_busy;
+use super::group_member::{METADATA_MAX_AGE, RESTART, draw};
 use crate::cluster::members::{Members, next_membership};
 use crate::file::ShareConsume;
 use broker_client::{ClientConfig, ShareConfig, ShareConsumer, SharedRecord};

@@ -279,6 +279,7 @@ impl Machine {
     /// Appends the requests that can be sent now.
     pub(super) fn poll(&mut self, now: MonoTime, view: &mut dyn View, out: &mut Vec<Output>) {
         let mut fetches: BTreeMap<NodeId, Vec<FetchPart>> = BTreeMap::new();
+        let may_fetch = self.config.fetches_ahead || !self.has_something();
         let mut refresh = false;
         for (name, assigned) in &mut self.partitions {
             if assigned.asked.is_some() || assigned.buffered.is_some() || assigned.not_before > now {
@@ -351,7 +352,7 @@ impl Machine {
                     let (node, leader_epoch) = (leader.node, leader.epoch);
                     out.push(Output::EpochEnd { token, node, partition: name.clone(), leader_epoch, epoch });
                 }
-                Position::Fetching(cursor) if !assigned.is_paused => {
+                Position::Fetching(cursor) if may_fetch && !assigned.is_paused => {
                     assigned.preferred =
                         assigned.preferred.filter(|(node, until)| *until > now && !view.is_down(*node));
                     let node = assigned.preferred.map_or(leader.node, |(node, _)| node);

@@ -81,6 +81,8 @@ pub struct ConsumerConfig {
     pub client_rack: String,
     /// Whether fetches list only the partitions that have changed (KIP-227). Unlike in Kafka, it is off by default.
     pub fetch_sessions: bool,
+    /// Whether other partitions are fetched while records wait for a poll. Java's consumer does not do that.
+    pub fetches_ahead: bool,
 }
 
 impl Default for ConsumerConfig {
@@ -95,6 +97,7 @@ impl Default for ConsumerConfig {
             max_poll_records: 500,
             client_rack: String::new(),
             fetch_sessions: false,
+            fetches_ahead: true,
         }
     }
 }

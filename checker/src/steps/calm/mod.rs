@@ -5,6 +5,7 @@
 mod errors;
 mod expiry;
 mod refusals;
+mod turns;
 mod waits;
 
 use crate::evidence::calls::Call;
@@ -52,6 +53,7 @@ pub(crate) struct Calm {
     members: errors::Members,
     refusals: refusals::Refusals,
     traffic: waits::Traffic,
+    waiting: turns::Waiting,
 }
 
 #[derive(Clone, Debug)]
@@ -161,6 +163,7 @@ impl Calm {
     pub(crate) fn replied(&mut self, case: Case<'_>, out: &mut Findings) {
         self.check_errors(case, out);
         self.check_wait(case, out);
+        self.check_turns(case, out);
         self.members.replied(case.call, case.reply);
     }
 

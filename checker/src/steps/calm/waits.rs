@@ -77,7 +77,10 @@ impl Calm {
         };
         // A disk writes a byte in a nanosecond.
         let kibibytes = u32::try_from((reply.bytes + queued).div_ceil(1024)).ok()?;
-        Some(pace.round * rounds + (ctx.patience?.per_mebibyte / 1024 + Duration::from_micros(1)) * kibibytes)
+        let transfer = (ctx.patience?.per_mebibyte / 1024 + Duration::from_micros(1)) * kibibytes;
+        // Local records wait for the reads of the store in the same fetch.
+        let reads_store = reply.wanted.iter().any(|wanted| self.is_in_store(wanted.partition, wanted.position));
+        Some(pace.round * rounds + transfer + pace.store_wait * u32::from(reads_store))
     }
 
     pub(super) fn check_wait(&self, case: Case<'_>, out: &mut Findings) {
@@ -85,8 +88,7 @@ impl Calm {
         let Some(limit) = self.is_steady(case).then(|| self.longest_wait(case)).flatten() else { return };
         let began = match &reply.work {
             Work::Fetch(ends) => {
-                let local =
-                    ends.iter().filter(|(partition, range)| self.offloaded.get(partition) <= Some(&range.start));
+                let local = ends.iter().filter(|(partition, range)| !self.is_in_store(*partition, range.start));
                 let times =
                     local.filter_map(|(partition, range)| self.traffic.committed(*partition, call.broker, range.end));
                 let Some(committed) = times.min() else { return };

@@ -1,6 +1,7 @@
 //! What a broker may remove from its log, computed from the files that it has at that moment.
 
 pub(crate) mod compaction;
+pub(crate) mod pruning;
 pub(crate) mod retention;
 #[cfg(test)]
 mod tests;

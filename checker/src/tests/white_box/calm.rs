@@ -1,7 +1,7 @@
 //! An undisturbed cluster, and the state of its replicas.
 
 use super::*;
-use crate::{About, Conditions, NumberedBatch, Pace, Received, Reply, Work};
+use crate::{About, Conditions, NumberedBatch, Pace, Received, Reply, WantedPartition, Work};
 use Event::{Gets, Has, Under, Waits};
 use broker_types::ErrorCode;
 use broker_types::observation::{ProducerEntry, ReplicaState};
@@ -18,7 +18,26 @@ fn reply(code: ErrorCode, began: SimTime) -> Received {
         work: Work::Commit,
         bytes: 0,
         timeout: None,
+        wanted: Vec::new(),
+        consumer: None,
     })
+}
+
+/// A consumer fetches offset 0 this often, six seconds apart, and gets no record.
+fn fetches_in_vain(times: usize, high_watermark: i64) -> impl Iterator<Item = Event> {
+    let Received::Reply(other) = reply(ErrorCode::None, SimTime(u64::MAX)) else { unreachable!() };
+    let readable_end = Some(Offset(high_watermark));
+    let wanted = vec![WantedPartition { partition: data(), position: Offset(0), readable_end, is_served: false }];
+    let fetch = Reply { api: "Fetch", work: Work::Open, wanted, consumer: Some("consumer-1".into()), ..other };
+    (0..times).flat_map(move |_| [Waits(6), Gets(1, Received::Reply(fetch.clone()))])
+}
+
+#[test]
+fn a_partition_may_wait_for_its_turn_and_for_records() {
+    for (times, high_watermark) in [(3, 1), (9, 0)] {
+        let results = judge(&story().into_iter().chain(fetches_in_vain(times, high_watermark)).collect::<Vec<_>>());
+        assert_eq!(results.iter().find(|result| result.id == "fetch-progress").unwrap().violations, []);
+    }
 }
 
 /// The answer of broker 2 comes at once.
@@ -54,6 +73,8 @@ fn watch(story: &[Event]) -> WhiteBox {
     let pace = Some(Pace {
         round: Duration::from_millis(10),
         replicates_at_once: true,
+        reads_store_at_once: true,
+        store_wait: Duration::from_millis(500),
         has_slack: true,
         expiry: Some([Duration::from_secs(2); 3]),
     });
@@ -72,6 +93,7 @@ pub(super) const CHANGES: &[(&str, &str, Change)] = &[
         let Received::Reply(late) = reply(ErrorCode::None, SimTime(6_300_000_000)) else { unreachable!() };
         story.push(Gets(500, Received::Reply(Reply { api: "ListGroups", is_answered: false, ..late })));
     }),
+    ("fetch-progress", "a slow consumer never gets its records", |story| story.extend(fetches_in_vain(4, 1))),
     ("expiry-progress", "an idle transactional id stays", |story| {
         story.extend([
             Says(3, 0, coordinates(CoordinatorKind::Transaction, 6)),

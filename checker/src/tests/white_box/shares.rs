@@ -19,7 +19,7 @@ fn key() -> ShareKey {
 pub(super) fn drain(judge: &mut WhiteBox) {
     judge.share_group_configured(
         key().group,
-        ShareDuty { starts_at_beginning: true, read_committed: false, delivery_limit: 5 },
+        ShareDuty { starts_at_beginning: true, read_committed: false, delivery_limit: 5, quota: None },
     );
     judge.share_drained(&key());
 }

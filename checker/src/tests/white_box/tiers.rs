@@ -2,7 +2,7 @@
 
 use super::*;
 use crate::{RemovalRules, StoredCopy};
-use Step::{Deletes, Finishes, Offloads, Settles, Starts};
+use Step::{Deletes, Finishes, LosesStore, Offloads, Settles, Starts};
 use broker_types::Uuid;
 use broker_types::observation::{LogStart, Offloaded, RemoteSegmentChanged, RemoteState, SegmentsDeleted};
 
@@ -12,6 +12,7 @@ pub(super) enum Step {
     /// The object has this many batches.
     Finishes(usize),
     Deletes,
+    LosesStore,
     /// Up to this offset.
     Offloads(i64),
     /// The cluster has had its time. The topic is deleted, or not.
@@ -25,6 +26,7 @@ impl Step {
             Starts => (RemoteState::CopyStarted, None),
             Finishes(count) => (RemoteState::CopyFinished, Some(count)),
             Deletes => (RemoteState::DeleteStarted, Some(2)),
+            LosesStore => return judge.store_unreadable(at, &[by]),
             Offloads(until) => {
                 let fact = Offloaded { partition, until: Offset(until), decided: Default::default() };
                 judge.offloaded(at, by, &fact, rules, &[]);
@@ -56,7 +58,7 @@ impl Step {
 }
 
 pub(super) fn legal() -> Vec<Event> {
-    [Starts, Finishes(2), Offloads(2), Settles(false)].map(Event::Tiers).into()
+    [Starts, Finishes(2), LosesStore, Offloads(2), Settles(false)].map(Event::Tiers).into()
 }
 
 pub(super) const CHANGES: &[(&str, &str, Change)] = &[
@@ -66,6 +68,9 @@ pub(super) const CHANGES: &[(&str, &str, Change)] = &[
     }),
     ("local-deletion", "one record more leaves the disk than the store has", |story| {
         story.extend([Starts, Finishes(2), Offloads(3)].map(Event::Tiers));
+    }),
+    ("local-deletion", "a broker goes on deleting without its store", |story| {
+        story.extend([Starts, Finishes(2), LosesStore, Offloads(1), Offloads(2)].map(Event::Tiers));
     }),
     ("remote-hole", "the only copy of records is deleted", |story| {
         story.extend([Starts, Finishes(2), Offloads(2), Deletes].map(Event::Tiers));

@@ -184,11 +184,21 @@ impl Deriver {
         let (partition, checkpoint) = (self.identify(key, &folder)?, folder.text("leader-epoch-checkpoint")?);
         // Its first entry shows how far the share coordinator has pruned the log, before any message does.
         let first = checkpoint.lines().find_map(|line| line.split_once(' ')?.1.parse().ok());
-        if let Some(start) = first.filter(|_| is_pruned(key)) {
-            self.shared.judge(|judge| judge.deletion_requested(partition, Offset(start)));
+        if let Some(start) = first {
+            self.check_pruning(key, Offset(start), None);
         }
         let (epoch, _) = checkpoint.lines().last()?.split_once(' ')?;
         self.lead(key.0, partition, LeaderEpoch(epoch.parse().ok()?))
+    }
+
+    /// `former` is the log before its first segments were deleted.
+    fn check_pruning(&self, key: &Key, log_start: Offset, former: Option<&Log>) {
+        let Some(Replica { partition, log, .. }) = self.replicas.get(key).filter(|_| is_pruned(key)) else { return };
+        let deleted = former.into_iter().flat_map(|former| &former.segments);
+        let segments = || deleted.clone().chain(&log.segments).map(|segment| segment.stored()).collect();
+        // A high watermark shows only after it has moved, so each snapshot in the log counts.
+        let (fact, committed) = (LogStart { partition: *partition, log_start }, Offset(i64::MAX));
+        self.shared.judge(|judge| judge.pruned(moment(self.world.now()), key.0, &fact, committed, &segments));
     }
 
     fn removed(&mut self, key: &Key) -> Option<()> {
@@ -419,6 +429,7 @@ impl Deriver {
         if start <= self.replica(key).start {
             return;
         }
+        self.check_pruning(key, start, former);
         let has_expired = !is_tiered && self.is_own_expiry(key, start);
         // A replica deletes only committed records by itself.
         if has_expired || matches!(self.replica(key).role, Role::Leader(_)) {

@@ -33,6 +33,7 @@ pub(super) fn read_fetching<'a>(fields: &mut Fields<'a>, references: &References
             value.choice(&[("earliest", AutoOffsetReset::Earliest), ("latest", AutoOffsetReset::Latest)])
         }),
         max_poll_records: fields.get("max-poll-records").and_then(|value| value.integer(1..=10_000)),
+        poll_pause: fields.get("poll-pause").and_then(|value| read_time(&value, 1..=60_000)),
     }
 }
 

@@ -31,6 +31,9 @@ pub struct Fetching {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(range(min = 1, max = 10_000))]
     pub max_poll_records: Option<u32>,
+    /// How long a consumer works after each poll that has returned records, from 1ms to 60s.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub poll_pause: Option<SimDuration>,
     /// `auto.offset.reset`. `earliest` by default; Kafka's default is `latest`.
     #[serde(default, skip_serializing_if = "is_default")]
     pub auto_offset_reset: AutoOffsetReset,

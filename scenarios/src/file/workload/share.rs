@@ -1,7 +1,7 @@
 //! The workload of a share group.
 
 use super::{AutoOffsetReset, GroupMembership, GroupProtocol, Isolation};
-use crate::file::{DurationRange, Proportion, SimDuration};
+use crate::file::{ByteRate, DurationRange, Proportion, SimDuration};
 use schemars::JsonSchema;
 use serde::Serialize;
 
@@ -51,6 +51,9 @@ pub struct ShareConsume {
     /// `share.auto.offset.reset`. Kafka's default is `latest`.
     #[schemars(default = "auto_offset_reset")]
     pub auto_offset_reset: AutoOffsetReset,
+    /// The `consumer_byte_rate` of each member, on each broker.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub quota: Option<ByteRate>,
 }
 
 macro_rules! defaults {
@@ -61,7 +64,7 @@ macro_rules! defaults {
             /// With the defaults of scenario files.
             #[must_use]
             pub fn of(topic: &str, group: &str) -> Self {
-                ShareConsume { topic: topic.to_owned(), group: group.to_owned(), $($field: $field(),)* }
+                ShareConsume { topic: topic.to_owned(), group: group.to_owned(), quota: None, $($field: $field(),)* }
             }
         }
     };
