@@ -433,7 +433,9 @@ fn a_configuration_is_described_with_the_values_that_it_hides() {
     assert_eq!(broker["max.connections"], "9 from 4 [4:max.connections=9, 5:max.connections=2147483647]");
     assert_eq!(broker["advertised.listeners"], "null from 5 []");
     assert_eq!(broker["some.plugin.password"], "null from 4 [4:some.plugin.password=null]");
-    assert_eq!(node.describe(BROKER, "").len(), 2);
+    // With eligible leaders, Kafka has a minimum for the whole cluster.
+    assert!(topic["min.insync.replicas"].starts_with("1 from 3 "));
+    assert_eq!(node.describe(BROKER, "").len(), 3);
 }
 
 /// The types and names of the listed resources, or an error.

@@ -272,7 +272,7 @@ fn a_legal_story_has_no_violation_and_an_opportunity_for_every_check() {
     assert_eq!(results.len(), CHECKS.iter().filter(|check| check.evidence == Evidence::WhiteBox).count());
     let others = promises::judge(&promises::story());
     assert_eq!(fired(&others), Vec::<&str>::new(), "{}", evidence(&others));
-    let calm = calm::judge(&[calm::story(), shares::legal()].concat());
+    let calm = calm::judge(&[calm::story(), vec![calm::fetches(1, true)], shares::legal()].concat());
     assert_eq!(fired(&calm), Vec::<&str>::new(), "{}", evidence(&calm));
     let results = judge(&[story(), tiers::legal()].concat());
     assert_eq!(fired(&results), Vec::<&str>::new(), "{}", evidence(&results));

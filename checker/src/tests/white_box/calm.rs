@@ -23,13 +23,18 @@ fn reply(code: ErrorCode, began: SimTime) -> Received {
     })
 }
 
-/// A consumer fetches offset 0 this often, six seconds apart, and gets no record.
-fn fetches_in_vain(times: usize, high_watermark: i64) -> impl Iterator<Item = Event> {
+/// A consumer fetches offset 0.
+pub(super) fn fetches(high_watermark: i64, is_served: bool) -> Event {
     let Received::Reply(other) = reply(ErrorCode::None, SimTime(u64::MAX)) else { unreachable!() };
     let readable_end = Some(Offset(high_watermark));
-    let wanted = vec![WantedPartition { partition: data(), position: Offset(0), readable_end, is_served: false }];
+    let wanted = vec![WantedPartition { partition: data(), position: Offset(0), readable_end, is_served }];
     let fetch = Reply { api: "Fetch", work: Work::Open, wanted, consumer: Some("consumer-1".into()), ..other };
-    (0..times).flat_map(move |_| [Waits(6), Gets(1, Received::Reply(fetch.clone()))])
+    Gets(1, Received::Reply(fetch))
+}
+
+/// It does so this often, six seconds apart, and gets no record.
+fn fetches_in_vain(times: usize, high_watermark: i64) -> impl Iterator<Item = Event> {
+    (0..times).flat_map(move |_| [Waits(6), fetches(high_watermark, false)])
 }
 
 #[test]
