@@ -5,11 +5,12 @@ import os
 import re
 import signal
 import urllib.request
+from pathlib import Path
 
 import confluent_kafka
 import kafka
 from confluent_kafka.admin import AdminClient, NewTopic
-from testbed import BROKER, TALLY, Dev, Process, Processes, expect, free_ports, java, run, until
+from testbed import BROKER, JAVA, TALLY, Dev, Process, Processes, expect, free_ports, java, run, until
 
 KEY, SECRET = "trial-user", "trial-secret-1234"
 TIERED = {"remote.storage.enable": "true", "local.retention.ms": "1"}
@@ -156,7 +157,8 @@ def s3_checks(cluster, minio):
         expect(any(minio.bucket.rglob("xl.meta")), "the bucket is empty before")
         for done in admin.delete_topics(["old", "new"]).values():
             done.result(60)
-        until(120, "the objects go", lambda: not any(files for _, _, files in os.walk(minio.bucket)))
+        until(120, "only the identity stays",
+              lambda: ["/identity-" in path for path, _, files in os.walk(minio.bucket) if files] == [True])
 
     if TALLY.check("tiered: segments are copied to MinIO, and leave all disks", copies):
         TALLY.check("tiered: kafka-python and kafka-get-offsets find offsets in the store", searches)
@@ -173,6 +175,17 @@ def folder_checks(dev):
         await_offload(dev, "old", 3000)
         kcat = ["kcat", "-C", "-b", dev.bootstrap, "-t", "old", "-o", "beginning", "-e", "-q"]
         expect(run(kcat).stdout.split() == [value(number) for number in range(3000)], "kcat has read other records")
+
+    def feeds_a_slow_consumer():
+        # The fetches of both topics must go to the same broker.
+        admin = AdminClient({"bootstrap.servers": dev.bootstrap})
+        replicas = admin.list_topics("old", 60).topics["old"].partitions[0].replicas
+        topic = NewTopic("local", 1, replica_assignment=[replicas], config={"remote.storage.enable": "false"})
+        admin.create_topics([topic])["local"].result(60)
+        write(dev, "local", 6000)
+        printed = run([*JAVA, Path(__file__).with_name("SlowConsumer.java"), dev.bootstrap, "local", "old"], timeout=200)
+        from_disk, from_store = map(int, printed.stdout.split())
+        expect(from_store > 0 and from_disk < 6000, from_disk, "records from the disk, and", from_store, "from the store")
 
     def reports(topic, damage):
         create(dev, topic, TIERED)
@@ -192,6 +205,7 @@ def folder_checks(dev):
         read(dev, topic, 3000)
 
     TALLY.check("tiered: kcat reads from the folder of `broker dev --tiered`", serves)
+    TALLY.check("tiered: a slow Java consumer gets the records of both tiers", feeds_a_slow_consumer)
     damages = {"missing": None, "cut": lambda data: data[:-500], "damaged": lambda data: data[:-9] + b"x" + data[-8:]}
     for topic, damage in damages.items():
         TALLY.check(f"tiered: a {topic} object gives an error until it is restored", reports, topic, damage)
