@@ -25,27 +25,10 @@ from confluent_kafka.admin import AdminClient, ConfigResource, NewPartitions, Of
 from confluent_kafka.admin import NewTopic as ConfluentTopic
 from kafka.admin import NewTopic as PythonTopic
 
-from applications import application_checks, serve_cost
-from blame import blame_checks
-from cleanup import cleanup_checks
-from cleanup_cost import cleanup_cost
-from manual import manual_checks
-from move_cost import move_cost
-from quorum import quorum_checks
-from reassignment import reassignment_checks
-from security import security_checks
-from security_cost import security_cost
+import parts
 from groups import group_checks
-from apache import apache_checks
-from apache_cost import apache_cost
-from guests import guest_checks, guest_cost
 from testbed import BROKER, TALLY, Dev, Failed, Processes, expect, java, run, until
-from shares import share_checks, share_copies
-from shares_cost import shares_cost
-from tiered import tiered_checks
-from tiered_cost import tiered_cost
 from transactions import transaction_checks
-from upgrade import upgrade_checks
 
 CODECS = ["none", "gzip", "snappy", "lz4", "zstd"]
 EPOCH_MS = 1_700_000_000_000
@@ -721,47 +704,10 @@ def main():
                 kill_checks(folder, args.kills)
             elif part == "full-disk":
                 full_disk_checks(folder)
-            elif part == "cleanup":
-                cleanup_checks(folder)
-            elif part == "reassignment":
-                reassignment_checks(folder)
-            elif part == "quorum":
-                quorum_checks(folder)
-            elif part == "tiered":
-                tiered_checks(folder)
-            elif part == "tiered-cost":
-                tiered_cost(folder)
-            elif part in ("manual", "some-manual"):
-                manual_checks(folder, part == "some-manual")
-            elif part == "shares":
-                share_checks(folder)
-            elif part == "shares-cost":
-                shares_cost(folder)
-            elif part == "share-copies":
-                share_copies(folder)
-            elif part == "security":
-                security_checks(folder)
-            elif part == "security-cost":
-                security_cost(folder)
-            elif part == "upgrade":
-                upgrade_checks(folder)
-            elif part == "move-cost":
-                move_cost(folder)
-            elif part == "cleanup-cost":
-                cleanup_cost(folder)
-            elif part in ("applications", "some-applications"):
-                application_checks(folder, part == "some-applications")
-                blame_checks(folder, part == "some-applications")
-            elif part in ("guests", "some-guests"):
-                guest_checks(folder, part == "some-guests")
-            elif part in ("apache", "some-apache"):
-                apache_checks(folder, part == "some-apache")
-            elif part == "apache-cost":
-                apache_cost(folder)
-            elif part == "guest-cost":
-                guest_cost(folder)
-            elif part == "serve-cost":
-                serve_cost(folder)
+            elif part.removeprefix("some-") in parts.TESTS:
+                parts.run_tests(part, folder)
+            elif part in parts.BENCHMARKS:
+                parts.run_benchmark(part, folder)
             elif part == "bad-input":
                 bad_input_checks(folder)
             else:

@@ -5,7 +5,9 @@
 #   .ci/clients.sh --kills 20          kills more brokers
 #   .ci/clients.sh --only dev,kill     some parts: bad-input, dev, processes, groups, transactions, kill,
 #                                      full-disk, cleanup, reassignment, quorum, tiered, shares, share-copies, manual, security, upgrade, applications,
-#                                      some-applications, guests, some-guests, apache, some-apache
+#                                      guests, apache
+#   .ci/clients.sh --only some-guests  a part from cleanup on, without the tests that have the marker `long`
+#   .ci/clients.sh --pytest ARGS       runs pytest on those parts, which are in {broker/server,scenarios}/tests/clients
 #   .ci/clients.sh --only cleanup-cost a benchmark of cleaning beside Apache Kafka; set BROKER to a release build
 #   .ci/clients.sh --only apache-cost  a benchmark of a seed on Apache Kafka, beside a cold run and a real cluster
 #   .ci/clients.sh --only move-cost    the same for moving a partition
@@ -80,7 +82,8 @@ fi
 [[ $* != *tiered-cost* || -f $TIERED_PLUG_IN ]] || (cd "$here/kafka" && mvn -B -q dependency:copy \
   -DoutputDirectory="$home/plug-in" -Dartifact=org.apache.kafka:kafka-storage:4.3.1:jar:test >&2)
 
-if [ -z "${TRIAL:-}" ] && [[ $* = *applications* || $* = *guest* || $* = *apache* || $* = *serve-cost* || $* = *upgrade* || $* != *--only* ]]; then
+if [ -z "${TRIAL:-}" ] && [[ $* = *applications* || $* = *guest* || $* = *apache* || $* = *serve-cost* || $* = *upgrade* ||
+  $* = *blame* || $* = *manual* || $* = *share-copies* || $* != *--only* ]]; then
   (cd "$here/.." && cargo build -q --release -p scenarios --bin trial)
   TRIAL=$(cd "$here/.." && readlink -f "${CARGO_TARGET_DIR:-target}/release/trial")
 fi
@@ -92,4 +95,5 @@ if [ -z "${BROKER:-}" ]; then
   BROKER=$target/debug/broker
 fi
 export BROKER
+[ "${1:-}" != --pytest ] || exec "$home/venv/bin/python" -B "$here/parts.py" "${@:2}"
 exec "$home/venv/bin/python" -B "$here/clients.py" "$@"

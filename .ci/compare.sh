@@ -29,4 +29,4 @@ if [ -z "${BROKER:-}" ]; then
   BROKER=${CARGO_TARGET_DIR:-$here/../target}/dist/broker
 fi
 export BROKER
-exec "$home/venv/bin/python" -B "$here/compare.py" "$@"
+PYTHONPATH=$here/../broker/server/benches exec "$home/venv/bin/python" -B "$here/compare.py" "$@"

@@ -149,7 +149,7 @@ def fill_tiered(servers: str, data: Path) -> None:
 
 def fill_streams(servers: str) -> None:
     """A streams group has committed an offset. Its member is killed, so it stays in the group."""
-    source = Path(__file__).resolve().parent.parent / ".ci/tutorials/Counter.java"
+    source = Path(__file__).resolve().parent.parent / "broker/server/tests/clients/programs/Counter.java"
     java = ["java", "-cp", f"{os.environ['KAFKA_LIBS']}/*", str(source), servers]
     reader = Consumer({"bootstrap.servers": servers, "log_level": 0, "group.id": "counter"})
     with tempfile.TemporaryDirectory() as state, subprocess.Popen([*java, state, "streams"]) as counter:

@@ -1,13 +1,14 @@
-"""The CPU time of a seed on Apache Kafka, beside that of a cold run and of a real cluster; a part of clients.py."""
+"""The CPU time of a seed on Apache Kafka, beside that of a cold run and of a real cluster."""
 
 import resource
 import subprocess
 import time
+from collections.abc import Callable, Iterator
+from pathlib import Path
 
-from apache import NEWEST
-from applications import trial
 from confluent_kafka import Consumer, Producer, TopicPartition
 from testbed import KAFKA_LIBS, expect, free_ports
+from trials import NEWEST, trial
 
 SECONDS, RATE, SEEDS = 30, 10, 4
 SCENARIO = f"""name = "cost"
@@ -20,7 +21,7 @@ run = {{ duration = "{SECONDS}s" }}
 JAVA = ["java", "-Xmx256m", "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1", "-cp", f"{KAFKA_LIBS}/*"]
 
 
-def cpu_seconds(work):
+def cpu_seconds(work: Callable[[], None]) -> float:
     """Of the child processes that end during `work`."""
     before = resource.getrusage(resource.RUSAGE_CHILDREN)
     work()
@@ -28,12 +29,12 @@ def cpu_seconds(work):
     return after.ru_utime + after.ru_stime - before.ru_utime - before.ru_stime
 
 
-def simulate(folder, *arguments):
+def simulate(folder: Path, *arguments: object) -> None:
     code, _, printed = trial(folder, *arguments, "cost.toml", "--kafka", NEWEST)
     expect(code == 0 and "note:" not in printed, printed)
 
 
-def formatted(folder, ports):
+def formatted(folder: Path, ports: list[int]) -> Iterator[Path]:
     voters = ",".join(f"{node}@localhost:{ports[3 + node]}" for node in range(3))
     for node in range(3):
         file = folder / f"real-{node}.properties"
@@ -43,12 +44,12 @@ def formatted(folder, ports):
             f"controller.listener.names=CONTROLLER\nlog.dirs={folder}/real-{node}\nnum.partitions=3\n"
             "default.replication.factor=3\nlog.cleaner.dedupe.buffer.size=8388608\n"
         )
-        tool = ["kafka.tools.StorageTool", "format", "-t", "AAAAAAAAAAAAAAAAAAAAAQ", "-c", file]
+        tool = ["kafka.tools.StorageTool", "format", "-t", "AAAAAAAAAAAAAAAAAAAAAQ", "-c", str(file)]
         subprocess.run([*JAVA, *tool], check=True, capture_output=True)
         yield file
 
 
-def real_cluster(files, port):
+def real_cluster(files: list[Path], port: int) -> None:
     nodes = [subprocess.Popen([*JAVA, "kafka.Kafka", file], stdout=subprocess.DEVNULL) for file in files]
     try:
         settings = {"bootstrap.servers": f"localhost:{port}", "log_level": 0}
@@ -67,7 +68,7 @@ def real_cluster(files, port):
             node.wait()
 
 
-def apache_cost(folder):
+def apache_cost(folder: Path) -> None:
     (folder / "cost.toml").write_text(SCENARIO)
     # This warms the JVM up.
     simulate(folder, "run", "--seed", 1, "--no-files")

@@ -7,6 +7,7 @@ import shutil
 import statistics
 import struct
 import time
+from pathlib import Path
 
 import confluent_kafka
 from compare import cpu_seconds, warm_rounds
@@ -21,9 +22,9 @@ LOGS, BUFFER_MIB = 12, 32
 TEN_IDLE_DAYS = 10 * 86_400 * 2
 
 
-def cleaning(name, folder, lines):
+def cleaning(name: str, folder: Path, lines: Path) -> tuple[float | None, float]:
     """The CPU time for cleaning one of several equal logs, and the memory that cleaning added."""
-    def clean(topic):
+    def clean(topic: str) -> int:
         node.alter(topic, {"cleanup.policy": "compact"})
         node.await_cleaning(topic)
         return RECORDS
@@ -42,7 +43,7 @@ def cleaning(name, folder, lines):
     return cpu_seconds(rounds, RECORDS), added
 
 
-def coordinator_load(folder, commits):
+def coordinator_load(folder: Path, commits: int) -> float:
     """The median time from the start of a leadership until the offsets of 100 partitions are loaded."""
     node = Single("ours", folder, ["offsets.topic.segment.bytes=1048576"])
     with node:
@@ -59,10 +60,11 @@ def coordinator_load(folder, commits):
     log = (node.folder / "ours.err").read_text()
     times = [[datetime.datetime.fromisoformat(at) for at in re.findall(rf"(?m)^(\S+) .*{what}", log)][-ROUNDS:]
              for what in ("became leader.*__consumer_offsets-0", "coordinator loaded __consumer_offsets-0")]
-    return statistics.median((end - start).total_seconds() for start, end in zip(*times, strict=True))
+    starts, ends = times
+    return statistics.median((end - start).total_seconds() for start, end in zip(starts, ends, strict=True))
 
 
-def old_controller(folder):
+def old_controller(folder: Path) -> float:
     """The most memory that a node needs to start from a metadata log without snapshots."""
     node = Single("ours", folder)
     with node:
@@ -81,10 +83,10 @@ def old_controller(folder):
     (node.data / ".kafka_cleanshutdown").unlink()
     with node:
         assert segment.stat().st_size > TEN_IDLE_DAYS * len(idle), "the log has lost its end"
-        return node.peak_mib()
+        return float(node.peak_mib())
 
 
-def cleanup_cost(folder):
+def cleanup_cost(folder: Path) -> None:
     lines = folder / "records.txt"
     with lines.open("w") as file:
         file.writelines(f"key-{number * 7919 % KEYS:012}:{number:0100}\n" for number in range(RECORDS))

@@ -1,4 +1,4 @@
-"""The loads of compare.py. Each uses librdkafka, and yields measured rounds until it is closed."""
+"""The loads of .ci/compare.py. Each uses librdkafka, and yields measured rounds until it is closed."""
 
 import contextlib
 import dataclasses

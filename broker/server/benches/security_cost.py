@@ -11,8 +11,8 @@ from pathlib import Path
 import compare
 import confluent_kafka
 from confluent_kafka import admin as kafka_admin
+from credentials import AUTHORIZER, make_certificates, stores
 from loads import Round, measured
-from security import AUTHORIZER, make_certificates, stores
 from tables import print_table
 from testbed import expect, run
 
@@ -86,7 +86,8 @@ def measure(folder: Path, name: str, binary: str, is_secured: bool) -> float | N
     finally:
         cluster.stop()
     shutil.rmtree(cluster.folder)
-    return compare.cpu_seconds(rounds, RECORDS)
+    seconds: float | None = compare.cpu_seconds(rounds, RECORDS)
+    return seconds
 
 
 def security_cost(folder: Path) -> None:

@@ -1,6 +1,7 @@
 """What share groups cost, beside Apache Kafka. It prints figures and checks none, so BROKER should be a release build."""
 
 import contextlib
+import functools
 import itertools
 from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
@@ -9,7 +10,7 @@ from pathlib import Path
 import confluent_kafka
 from compare import cpu_seconds, warm_rounds
 from loads import Round, measured
-from shares import QUICK, start_at_the_beginning
+from share_groups import QUICK, start_at_the_beginning
 from single import Single
 from tables import print_table
 from testbed import expect
@@ -45,7 +46,7 @@ def accept_all(node: Single, group: str, members: int) -> int:
 
 def rounds(node: Single, members: int) -> Iterator[Round]:
     for number in itertools.count():
-        yield measured(node, lambda group=f"{members}-{number}": accept_all(node, group, members))
+        yield measured(node, functools.partial(accept_all, node, f"{members}-{number}", members))
 
 
 def cpu(name: str, folder: Path) -> list[float | None]:

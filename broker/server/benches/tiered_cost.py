@@ -1,5 +1,6 @@
 """What tiered storage costs, beside Apache Kafka. It prints figures and checks none, so BROKER should be a release build."""
 
+import functools
 import itertools
 import os
 import shutil
@@ -13,10 +14,10 @@ from pathlib import Path
 import confluent_kafka
 from compare import cpu_seconds, warm_rounds
 from loads import Round, measured
+from object_store import SETTINGS, TIERED, Minio
 from single import Single
 from tables import print_table
 from testbed import expect, run, until
-from tiered import SETTINGS, TIERED, Minio
 
 RECORD, RECORDS = 1 << 14, 1 << 16
 ONE_REPLICA = [f"rlmm.config.remote.log.metadata.topic.{key}=1" for key in ("replication.factor", "min.isr")]
@@ -61,7 +62,7 @@ def copy_and_read(node: Single, topic: str) -> int:
 def rounds(node: Single) -> Iterator[Round]:
     for topic in map("log{}".format, itertools.count()):
         fill(node, topic, 64)
-        yield measured(node, lambda topic=topic: copy_and_read(node, topic))
+        yield measured(node, functools.partial(copy_and_read, node, topic))
         node.admin.delete_topics([topic])[topic].result(60)
 
 
@@ -69,7 +70,8 @@ def cpu(name: str, folder: Path) -> float | None:
     with with_folder(name, folder) as node:
         last = warm_rounds(name, "tiering", rounds(node))
     shutil.rmtree(folder)
-    return cpu_seconds(last, RECORDS)
+    seconds: float | None = cpu_seconds(last, RECORDS)
+    return seconds
 
 
 def memory(folder: Path, segment_mib: int) -> float:
@@ -77,7 +79,7 @@ def memory(folder: Path, segment_mib: int) -> float:
         fill(node, "log", segment_mib)
     with node:
         copy_and_read(node, "log")
-        peak = node.peak_mib()
+        peak: float = node.peak_mib()
     shutil.rmtree(folder)
     return peak
 

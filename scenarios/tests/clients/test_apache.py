@@ -1,4 +1,4 @@
-"""Apache Kafka inside the simulated world: it repeats, and its historic bugs are found; a part of clients.py."""
+"""Apache Kafka inside the simulated world: it repeats, and its historic bugs are found."""
 
 import os
 import re
@@ -6,24 +6,23 @@ import subprocess
 import sys
 from concurrent.futures import ThreadPoolExecutor
 
-from applications import COPIES, EXAMPLES, trial
-from testbed import KAFKA_LIBS, TALLY, expect, until
+import pytest
+from testbed import KAFKA_LIBS, until
+from trials import COPIES, EXAMPLES, FINDINGS, NEWEST, long, trial
 
-NEWEST = "4.3.1"
-FINDINGS = EXAMPLES.parent.parent / "docs" / "findings"
 CASES = EXAMPLES.parent / "tests" / "apache"
 # A file there, a release, the exit code, and a text in the output.
 VERDICTS = [
     ("share-timeouts", NEWEST, 14, "group.share.min.session.timeout.ms (45000) must not exceed"),
-    ("flush-meets-move", "4.0.0", 10, "KAFKA-19571"),
-    ("flush-meets-move", NEWEST, 0, "Not judged: progress in time"),
-    ("fetched-is-not-applied", NEWEST, 0, "PASS"),
-    ("share-state-pruned", NEWEST, 0, "PASS"),
-    ("eligible-leaders-asked", "4.0.0", 0, "PASS"),
-    ("eligible-leaders-asked", "4.4.0", 0, "PASS"),
-    ("eligible-leaders-asked", "3.9.1", 14, "that feature exists from 4.0 on"),
-    ("full-disk-at-recovery", "3.9.1", 0, "PASS"),
-    ("full-disk-at-recovery", NEWEST, 10, "recovery-deletes-segments"),
+    long("flush-meets-move", "4.0.0", 10, "KAFKA-19571"),
+    long("flush-meets-move", NEWEST, 0, "Not judged: progress in time"),
+    long("fetched-is-not-applied", NEWEST, 0, "PASS"),
+    long("share-state-pruned", NEWEST, 0, "PASS"),
+    long("eligible-leaders-asked", "4.0.0", 0, "PASS"),
+    long("eligible-leaders-asked", "4.4.0", 0, "PASS"),
+    long("eligible-leaders-asked", "3.9.1", 14, "that feature exists from 4.0 on"),
+    long("full-disk-at-recovery", "3.9.1", 0, "PASS"),
+    long("full-disk-at-recovery", NEWEST, 10, "recovery-deletes-segments"),
 ]
 # The scenario, the ticket, a release with the bug, and the one that fixed it.
 BUGS = [
@@ -65,111 +64,110 @@ PASSING = [
 ]
 
 
-def repeats(folder, scenario, seed):
+def assert_repeats(folder, scenario, seed):
     out = folder / f"{scenario}-{seed}"
     code, first, _ = trial(folder, "run", scenario, "--seed", seed, "--kafka", NEWEST, "--out", out)
-    expect(code == 0 and first["kafka"]["version"] == NEWEST, first["verdict"], first["reasons"], first["violations"])
+    assert code == 0 and first["kafka"]["version"] == NEWEST, (first["verdict"], first["reasons"], first["violations"])
     judged = {check["id"] for check in first["checks"] if check["opportunities"]}
-    expect({"ack-rule", "log-matching", "recovered-log", "lost-write"} <= judged, "only these were judged:", judged)
+    assert {"ack-rule", "log-matching", "recovered-log", "lost-write"} <= judged, f"only these were judged: {judged}"
+
     log = (out / "kafka.log").read_text()
-    expect("Kafka Server started" in log, "kafka.log lacks the start")
+    assert "Kafka Server started" in log, "kafka.log lacks the start"
     processes = re.findall(r"Incarnation (\S+) of broker", log)
-    expect(1 < len(processes) == len(set(processes)), "processes have drawn the same id:", processes)
+    assert 1 < len(processes) == len(set(processes)), f"processes have drawn the same id: {processes}"
+
     code, second, printed = trial(folder, "replay", out, "--kafka", NEWEST)
-    expect((code, second["fingerprint"]) == (0, first["fingerprint"]), f"seed {seed}:", printed)
+    assert (code, second["fingerprint"]) == (0, first["fingerprint"]), f"seed {seed}: {printed}"
 
 
-def all_repeat(folder, scenario, seeds):
+@pytest.mark.parametrize("seeds", [1, long(50)])
+def test_the_newest_release_passes_a_power_loss_and_each_seed_repeats(tmp_path, seeds):
     with ThreadPoolExecutor(os.cpu_count()) as pool:
-        list(pool.map(lambda seed: repeats(folder, scenario, seed), range(1, seeds + 1)))
+        list(pool.map(lambda seed: assert_repeats(tmp_path, "power-loss-after-deletion", seed), range(1, seeds + 1)))
 
 
-def finds(folder, scenario, ticket, faulty, fixed):
-    code, report, _ = trial(folder, "run", scenario, "--seed", 1, "--kafka", faulty, "--no-files")
-    expect((code, report["kafka"]["known_bug"]) == (10, ticket), faulty, report["verdict"], report["violations"])
-    code, report, _ = trial(folder, "run", scenario, "--seed", 1, "--kafka", fixed, "--no-files")
-    expect(code == 0, fixed, report["verdict"], report["reasons"], report["violations"])
+@pytest.mark.long
+@pytest.mark.parametrize(("scenario", "ticket", "faulty", "fixed"), BUGS)
+def test_a_historic_bug_fails_on_its_release_and_passes_with_the_fix(tmp_path, scenario, ticket, faulty, fixed):
+    code, report, _ = trial(tmp_path, "run", scenario, "--seed", 1, "--kafka", faulty, "--no-files")
+    assert (code, report["kafka"]["known_bug"]) == (10, ticket), (faulty, report["verdict"], report["violations"])
+    code, report, _ = trial(tmp_path, "run", scenario, "--seed", 1, "--kafka", fixed, "--no-files")
+    assert code == 0, (fixed, report["verdict"], report["reasons"], report["violations"])
 
 
-def shows(folder, scenario, check, name):
+@pytest.mark.long
+@pytest.mark.parametrize(("scenario", "check", "name"), SHOWN, ids=[scenario for scenario, *_ in SHOWN])
+def test_a_scenario_shows_its_finding(tmp_path, scenario, check, name):
     file = FINDINGS / f"{scenario}.toml"
     arguments = [file if file.exists() else scenario, "--seed", 1, "--kafka", NEWEST, "--no-files"]
-    code, report, _ = trial(folder, "run", *arguments)
+    code, report, _ = trial(tmp_path, "run", *arguments)
     failed = {violation["check"] for violation in report["violations"]}
-    expect(code == 10 and check in failed and report["kafka"]["known_bug"] == name, report["kafka"], failed)
+    assert code == 10 and check in failed and report["kafka"]["known_bug"] == name, (report["kafka"], failed)
 
 
-def program_shows(folder, sentence, *command):
+@pytest.mark.long
+@pytest.mark.parametrize(("program", "sentence"), [
+    ("StaticLeader.java", "has 2 of 3 partitions"),
+    ("removed_member.py", "which another member owns"),
+    ("first_batch.py", "was reported as delivered"),
+])
+def test_a_program_shows_its_finding(tmp_path, program, sentence):
+    runtime = ["java", "-cp", f"{KAFKA_LIBS}/*"] if program.endswith(".java") else [sys.executable]
     arguments = [FINDINGS / "one-broker.toml", "--seed", 1, "--kafka", NEWEST, "--no-files"]
-    code, report, _ = trial(folder, "run", *arguments, "--", *command)
-    expect(code == 10 and sentence in str(report["violations"]), report["verdict"], report["violations"])
+    code, report, _ = trial(tmp_path, "run", *arguments, "--", *runtime, FINDINGS / program)
+    assert code == 10 and sentence in str(report["violations"]), (report["verdict"], report["violations"])
 
 
-def passes(folder, scenario):
-    code, report, _ = trial(folder, "run", scenario, "--seed", 1, "--kafka", NEWEST, "--no-files")
-    expect(code == 0, report["verdict"], report["reasons"], report["violations"])
+@pytest.mark.long
+@pytest.mark.parametrize("scenario", PASSING)
+def test_the_newest_release_passes_a_scenario(tmp_path, scenario):
+    code, report, _ = trial(tmp_path, "run", scenario, "--seed", 1, "--kafka", NEWEST, "--no-files")
+    assert code == 0, (report["verdict"], report["reasons"], report["violations"])
 
 
-def draw_passes(folder, file):
-    code, report, _ = trial(folder, "run", file, "--kafka", NEWEST, "--no-files")
-    expect(code == 0, report["verdict"], report["reasons"], report["violations"])
+@pytest.mark.long
+@pytest.mark.parametrize("file", sorted(CASES.glob("drawn/*.toml")), ids=lambda file: file.stem)
+def test_the_newest_release_passes_a_draw(tmp_path, file):
+    code, report, _ = trial(tmp_path, "run", file, "--kafka", NEWEST, "--no-files")
+    assert code == 0, (report["verdict"], report["reasons"], report["violations"])
 
 
 def run_case(case, release, *flags):
     return [os.environ["TRIAL"], "run", CASES / f"{case}.toml", "--seed", "1", "--kafka", release, *flags]
 
 
-def gives(folder, case, release, code, text, *flags):
+def assert_gives(folder, case, release, code, text, *flags):
     done = subprocess.run(run_case(case, release, *flags), cwd=folder, capture_output=True, text=True, check=False)
     printed = " ".join((done.stdout + done.stderr).split())
-    expect(done.returncode == code and text in printed, done.returncode, printed)
+    assert done.returncode == code and text in printed, (done.returncode, printed)
 
 
-def with_patch(folder):
+@pytest.mark.parametrize(("case", "release", "code", "text"), VERDICTS)
+def test_a_case_gets_its_verdict(tmp_path, case, release, code, text):
+    assert_gives(tmp_path, case, release, code, text)
+
+
+@pytest.mark.long
+def test_a_patch_and_a_jvm_option_count_and_an_exception_fails_the_run(tmp_path):
     body = 'throw new IllegalStateException(System.getProperty("note"));'
     source = f"package kafka; public class Kafka {{ public static void main(String[] args) {{ {body} }} }}"
-    (folder / "Kafka.java").write_text(source)
-    subprocess.run(["javac", "-d", "patch", "Kafka.java"], cwd=folder, check=True)
+    (tmp_path / "Kafka.java").write_text(source)
+    subprocess.run(["javac", "-d", "patch", "Kafka.java"], cwd=tmp_path, check=True)
     flags = ["--cold-jvm", "--patch", "patch", "--jvm-option", "-Dnote=patched"]
-    gives(folder, "full-disk-at-recovery", NEWEST, 10, "IllegalStateException: patched", *flags)
+    assert_gives(tmp_path, "full-disk-at-recovery", NEWEST, 10, "IllegalStateException: patched", *flags)
 
 
-def keeps_its_log(folder):
-    log = folder / "killed" / "kafka.log"
+@pytest.mark.long
+def test_a_run_that_is_killed_keeps_kafkas_log(tmp_path):
+    log = tmp_path / "killed" / "kafka.log"
     with subprocess.Popen(run_case("share-state-pruned", NEWEST, "--quiet", "--out", log.parent)) as process:
         until(600, "the log grows", lambda: log.exists() and "INFO" in log.read_text())
         process.kill()
-    expect("INFO" in log.read_text() and not (log.parent / "run.json").exists(), "it was written only at the end")
+    assert "INFO" in log.read_text() and not (log.parent / "run.json").exists(), "it was written only at the end"
 
 
-def with_application(folder):
-    (folder / "one.toml").write_text('name = "one"\ncluster = { brokers = 1, controllers = 0 }\n')
+def test_an_application_runs_beside_apache_kafka(tmp_path):
+    (tmp_path / "one.toml").write_text('name = "one"\ncluster = { brokers = 1, controllers = 0 }\n')
     arguments = ["run", "one.toml", "--seed", 1, "--kafka", NEWEST, "--no-files", "--records", 30, *COPIES, "exactly-once"]
-    code, report, _ = trial(folder, *arguments, "--", sys.executable, EXAMPLES / "applications" / "billing_once.py")
-    expect(code == 0, report["verdict"], report["reasons"], report["violations"])
-
-
-def apache_checks(folder, is_sample):
-    seeds = 1 if is_sample else 50
-    sentence = f"Apache Kafka {NEWEST} passes a power loss, and {seeds} of {seeds} seeds repeat"
-    TALLY.check(sentence, all_repeat, folder, "power-loss-after-deletion", seeds)
-    TALLY.check("an application runs beside Apache Kafka", with_application, folder)
-    for verdict in VERDICTS[:1] if is_sample else VERDICTS:
-        TALLY.check(f"{verdict[0]} on {verdict[1]} exits with {verdict[2]}", gives, folder, *verdict)
-    if not is_sample:
-        TALLY.check("a patch and a JVM option count, and an exception fails the run", with_patch, folder)
-        TALLY.check("a run that is killed keeps Kafka's log", keeps_its_log, folder)
-        for file in sorted(CASES.glob("drawn/*.toml")):
-            TALLY.check(f"{NEWEST} passes {file.name}", draw_passes, folder, file)
-        for bug in BUGS:
-            TALLY.check(f"{bug[1]} fails on {bug[2]}, and passes on {bug[3]}", finds, folder, *bug)
-        for finding in SHOWN:
-            TALLY.check(f"{NEWEST} fails {finding[0]}", shows, folder, *finding)
-        for sentence, *command in [
-            ("has 2 of 3 partitions", "java", "-cp", f"{KAFKA_LIBS}/*", FINDINGS / "StaticLeader.java"),
-            ("which another member owns", sys.executable, FINDINGS / "removed_member.py"),
-            ("was reported as delivered", sys.executable, FINDINGS / "first_batch.py"),
-        ]:
-            TALLY.check(f"{command[-1].name} shows its finding", program_shows, folder, sentence, *command)
-        for scenario in PASSING:
-            TALLY.check(f"{NEWEST} passes {scenario}", passes, folder, scenario)
+    code, report, _ = trial(tmp_path, *arguments, "--", sys.executable, EXAMPLES / "applications" / "billing_once.py")
+    assert code == 0, (report["verdict"], report["reasons"], report["violations"])

@@ -1,4 +1,4 @@
-"""Runs the commands of the tutorial and the README, and compares the output that they show; a part of clients.py.
+"""Runs the commands of the tutorial and the README, and compares the output that they show.
 
 Shown lines must appear in their order. `...` stands for any text, and a number for any number, except in counts of checks.
 """
@@ -10,25 +10,27 @@ import subprocess
 import sys
 from pathlib import Path
 
-from applications import EXAMPLES, ROOT
-from testbed import BROKER, TALLY, expect, until
+import pytest
+from testbed import BROKER, until
+from trials import EXAMPLES, ROOT
 
+PAGES = ["docs/TUTORIAL.md", "README.md"]
 SHORTER = {"--time 10m": "--seeds 10", "--seeds 500": "--seeds 10", " --open": ""}
 # What each server prints when it is ready.
 SERVERS = {"broker dev": "are ready", "trial serve": "Ctrl+C"}
 LOSSES = ("acks-1-power-loss",)
 
 
-def compare(shown, printed):
+def assert_shows(shown, printed):
     rest = " ".join(printed.split())
     for line in shown.splitlines():
         pattern = ".*?".join(re.escape(" ".join(part.split())) for part in line.split("..."))
         found = re.search(pattern if " checks " in line else re.sub(r"\d(,?\d)*", r"[\\d,]+", pattern), rest)
-        expect(found, "this line is missing:", line, "\n", printed)
+        assert found, f"this line is missing: {line}\n{printed}"
         rest = rest[found.end():]
 
 
-def runs(folder, command, shown):
+def assert_runs(folder, command, shown):
     programs = [Path(program).parent for program in (os.environ["TRIAL"], BROKER, sys.executable)]
     env, log = {**os.environ, "PATH": os.pathsep.join([*map(str, programs), os.environ["PATH"]])}, folder / "printed"
     with log.open("w") as out:
@@ -40,26 +42,34 @@ def runs(folder, command, shown):
         code = process.wait(1800)
     finally:
         process.kill()
-    compare(shown, log.read_text())
+    assert_shows(shown, log.read_text())
     # Nobody has used the served cluster, so that run is inconclusive.
     wanted = 11 if command == "trial serve" else 10 if shown.startswith("FAIL") or any(name in command for name in LOSSES) else 0
-    expect(code == wanted, "exit code", code, log.read_text()[-1500:])
+    assert code == wanted, f"exit code {code} {log.read_text()[-1500:]}"
 
 
-def follow(folder, page, is_sample):
+def commands(page):
+    """Yields each command with the output that the page shows. Other stages of CI run the commands of cargo."""
     text = (ROOT / page).read_text()
-    for name, content in re.findall(r"ave \w+ as `(\S+)`:\n\n```\w+\n(.*?)```", text, re.DOTALL):
-        (folder / name).parent.mkdir(exist_ok=True)
-        (folder / name).write_text(content)
-    # Other stages run the commands of cargo.
     for command, shown in re.findall(r"^\$ ((?:trial|broker) [^#\n]*).*\n((?:[^$`].*\n)*)", text, re.MULTILINE):
-        if not is_sample or (shown and "--kafka" not in command):
-            short = re.sub("|".join(SHORTER), lambda found: SHORTER[found[0]], command.strip())
-            TALLY.check(f"{page}: {short}", runs, folder, short, shown)
+        yield re.sub("|".join(SHORTER), lambda found: SHORTER[found[0]], command.strip()), shown
 
 
-def manual_checks(folder, is_sample):
-    follow(folder, "docs/TUTORIAL.md", is_sample)
+def cases():
+    for page in PAGES:
+        for command, shown in commands(page):
+            is_sampled = shown and "--kafka" not in command
+            yield pytest.param(page, command, shown, id=f"{page}: {command}", marks=() if is_sampled else pytest.mark.long)
+
+
+@pytest.fixture(scope="module")
+def folder(folder):
+    """Has the files that the pages ask the reader to save, and those that the README takes for granted."""
+    for page in PAGES:
+        for name, content in re.findall(r"ave \w+ as `(\S+)`:\n\n```\w+\n(.*?)```", (ROOT / page).read_text(), re.DOTALL):
+            (folder / name).parent.mkdir(exist_ok=True)
+            (folder / name).write_text(content)
+
     program = (EXAMPLES / "applications" / "billing_once.py").read_text()
     (folder / "app.py").write_text(program.replace('"orders"', '"in"').replace('"invoices"', '"out"'))
     (folder / "test_cluster.py").write_text(
@@ -68,4 +78,15 @@ def manual_checks(folder, is_sample):
         "    client = confluent_kafka.Producer({'bootstrap.servers': os.environ['KAFKA_BOOTSTRAP_SERVERS']})\n"
         "    assert len(client.list_topics(timeout=60).topics['orders'].partitions) == 3\n"
     )
-    follow(folder, "README.md", is_sample)
+    return folder
+
+
+@pytest.mark.parametrize(("page", "command", "shown"), list(cases()))
+def test_a_command_prints_what_its_page_shows(folder, page, command, shown):
+    # The command that writes this one's input may not be selected.
+    for other, its_output in commands(page):
+        written = re.search(r"(?:--out|>) (\S+)", other)
+        if other != command and written and written[1] in command.split() and not (folder / written[1]).exists():
+            assert_runs(folder, other, its_output)
+
+    assert_runs(folder, command, shown)

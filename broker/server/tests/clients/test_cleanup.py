@@ -7,8 +7,9 @@ import time
 import urllib.request
 
 import confluent_kafka
+import pytest
 from single import Single
-from testbed import BROKER, JAVA, TALLY, Dev, Process, expect, free_ports, java, run, until
+from testbed import BROKER, JAVA, Dev, Process, free_ports, java, run, until
 
 COMPACT = {"cleanup.policy": "compact", "segment.ms": "200", "min.cleanable.dirty.ratio": "0"}
 SNAPSHOTS = ["metadata.log.max.snapshot.interval.ms=1000"]
@@ -43,26 +44,29 @@ def write_history(node, topic):
 def dump(*args):
     output = java("dump-log", *args)
     for word in ["isvalid: false", "ismatch", "out of order", "Exception", "Error at"]:
-        expect(word not in output, word, "in", output[max(0, output.find(word) - 300):][:900])
+        assert word not in output, f"{word} in {output[max(0, output.find(word) - 300):][:900]}"
     return output
 
 
-def exchange(folder, cleaner, server):
-    first, second = Single(cleaner, folder, SNAPSHOTS), Single(server, folder)
+@pytest.mark.parametrize(("cleaner", "server"), [("ours", "kafka"), ("kafka", "ours")])
+def test_one_broker_serves_the_same_records_from_a_partition_that_the_other_has_cleaned(tmp_path, cleaner, server):
+    first, second = Single(cleaner, tmp_path, SNAPSHOTS), Single(server, tmp_path)
     with first:
         first.create("state", COMPACT)
         state = write_history(first, "state")
         first.await_cleaning("state")
         records = [first.read("state", isolation) for isolation in ("read_committed", "read_uncommitted")]
     last = {key: value for _, key, value, *_ in records[0]}
-    expect({key: value for key, value in last.items() if value is not None} == state, "the last values differ")
-    expect(len(records[1]) < records[1][-1][0] / 2, len(records[1]), "records are left")
+    assert {key: value for key, value in last.items() if value is not None} == state, "the last values differ"
+    assert len(records[1]) < records[1][-1][0] / 2, f"{len(records[1])} records are left"
+
     files = [path for path in (first.data / "state-0").iterdir() if path.name != "partition.metadata"]
     output = dump("--deep-iteration", "--files", ",".join(str(path) for path in files if path.suffix == ".log"))
-    expect("deleteHorizonMs: OptionalLong[" in output, "no batch has a delete horizon")
+    assert "deleteHorizonMs: OptionalLong[" in output, "no batch has a delete horizon"
     snapshot = max((first.data / "__cluster_metadata-0").glob("*.checkpoint"))
     output = dump("--cluster-metadata-decoder", "--files", str(snapshot))
-    expect('"name":"state"' in output and "SnapshotFooter" in output, output[-600:])
+    assert '"name":"state"' in output and "SnapshotFooter" in output, output[-600:]
+
     with second:
         second.create("state", {"cleanup.policy": "compact", "min.cleanable.dirty.ratio": "1"})
     for path in (second.data / "state-0").glob("0*"):
@@ -74,20 +78,19 @@ def exchange(folder, cleaner, server):
         shutil.copy(path, second.data / "state-0")
     with second:
         served = [second.read("state", isolation) for isolation in ("read_committed", "read_uncommitted")]
-    expect(served == records, [len(one) for one in served], "records instead of", [len(one) for one in records])
-    return f"{len(records[1])} records of {records[1][-1][0] + 1} offsets"
+    assert served == records, f"{[len(one) for one in served]} records instead of {[len(one) for one in records]}"
 
 
-def streams(folder):
-    with Single("ours", folder) as node:
+def test_kafka_streams_restores_its_state_from_a_compacted_changelog(tmp_path):
+    with Single("ours", tmp_path) as node:
         node.create("words", {})
         node.create("counts", {})
         producer = confluent_kafka.Producer(node.config())
-        source = pathlib.Path(__file__).with_name("tutorials") / "Counter.java"
+        source = pathlib.Path(__file__).with_name("programs") / "Counter.java"
         for turn in (1, 2):
             # Each instance begins without local state.
-            args = [*JAVA, str(source), node.bootstrap, str(folder / f"state-{turn}")]
-            counter = Process(f"counter-{turn}", args, folder)
+            args = [*JAVA, str(source), node.bootstrap, str(tmp_path / f"state-{turn}")]
+            counter = Process(f"counter-{turn}", args, tmp_path)
             try:
                 counter.wait_for("RUNNING", 120)
                 for number in range(1000):
@@ -101,20 +104,19 @@ def streams(folder):
                 counter.end()
             node.await_cleaning("counter-counts-changelog")
         left = len(node.read("counter-counts-changelog"))
-    expect(left < 1000, left, "of 2000 records are in the changelog")
-    return f"{left} of 2000 records are left"
+    assert left < 1000, f"{left} of 2000 records are in the changelog"
 
 
-def connect(folder):
-    with Single("ours", folder, ["log.roll.ms=200", "log.cleaner.min.cleanable.ratio=0"]) as node:
-        url, lines = f"http://127.0.0.1:{free_ports(1)[0]}", folder / "lines.txt"
+def test_kafka_connect_continues_from_its_compacted_topics(tmp_path):
+    with Single("ours", tmp_path, ["log.roll.ms=200", "log.cleaner.min.cleanable.ratio=0"]) as node:
+        url, lines = f"http://127.0.0.1:{free_ports(1)[0]}", tmp_path / "lines.txt"
         converter = "org.apache.kafka.connect.storage.StringConverter"
         settings = [f"bootstrap.servers={node.bootstrap}", "group.id=connect", f"listeners={url}",
                     f"key.converter={converter}", f"value.converter={converter}", "offset.flush.interval.ms=100",
                     "offset.storage.partitions=1", "plugin.discovery=service_load"]
         for topic in ("config", "offset", "status"):
             settings += [f"{topic}.storage.topic=connect-{topic}", f"{topic}.storage.replication.factor=1"]
-        (folder / "connect.properties").write_text("\n".join(settings))
+        (tmp_path / "connect.properties").write_text("\n".join(settings))
         connector = {"connector.class": "FileStreamSource", "file": str(lines), "topic": "lines"}
         node.create("lines", {})
         lines.touch()
@@ -130,7 +132,7 @@ def connect(folder):
         wanted = []
         for turn in (1, 2):
             main = "org.apache.kafka.connect.cli.ConnectDistributed"
-            worker = Process(f"connect-{turn}", [*JAVA, main, str(folder / "connect.properties")], folder)
+            worker = Process(f"connect-{turn}", [*JAVA, main, str(tmp_path / "connect.properties")], tmp_path)
             try:
                 if turn == 1:
                     until(120, "Connect takes a connector", configured)
@@ -143,31 +145,21 @@ def connect(folder):
             node.await_cleaning("connect-offset")
 
 
-def flat_disk(folder):
-    cluster = Dev(folder)
+def test_broker_dev_holds_its_disk_use_flat_with_a_short_retention(tmp_path):
+    cluster = Dev(tmp_path)
     limits = ["log.retention.ms=3000", "log.retention.check.interval.ms=500", "log.segment.bytes=1048576",
               "log.segment.delete.delay.ms=100", "log.initial.task.delay.ms=0"]
     args = [BROKER, "dev", "--port", str(cluster.ports[0]), "--dir", str(cluster.data)]
-    process = Process("dev", [*args, *(word for limit in limits for word in ("--override", limit))], folder)
+    process = Process("dev", [*args, *(word for limit in limits for word in ("--override", limit))], tmp_path)
     try:
         process.wait_for("are ready after")
         producer, sizes = confluent_kafka.Producer({"bootstrap.servers": cluster.bootstrap, "log_level": 0}), []
         for _ in range(30):
             for _ in range(1000):
                 producer.produce("load", bytes(1000))
-            expect(producer.flush(30) == 0, "records are not acknowledged")
+            assert producer.flush(30) == 0, "records are not acknowledged"
             time.sleep(1)
             sizes.append(int(run(["du", "-sm", "--apparent-size", str(cluster.data)], ok=False).stdout.split()[0]))
     finally:
         process.end()
-    expect(max(sizes[20:]) <= max(sizes[:10]) + 6, "MiB after each second:", sizes)
-    return f"{min(sizes[10:])} to {max(sizes[10:])} MiB while 30 MB were written"
-
-
-def cleanup_checks(folder):
-    for cleaner, server in [("ours", "kafka"), ("kafka", "ours")]:
-        sentence = f"cleanup: {server} serves the same records from a partition that {cleaner} has cleaned"
-        TALLY.check(sentence, exchange, folder / cleaner, cleaner, server)
-    TALLY.check("cleanup: Kafka Streams restores its state from a compacted changelog", streams, folder / "streams")
-    TALLY.check("cleanup: Kafka Connect continues from its compacted topics", connect, folder / "connect")
-    TALLY.check("cleanup: with a short retention, broker dev holds its disk use flat", flat_disk, folder)
+    assert max(sizes[20:]) <= max(sizes[:10]) + 6, f"MiB after each second: {sizes}"

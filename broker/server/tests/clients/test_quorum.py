@@ -4,10 +4,10 @@ import json
 import re
 import shutil
 import signal
-from pathlib import Path
 
+import pytest
 from confluent_kafka.admin import AdminClient, NewTopic
-from testbed import BROKER, TALLY, Process, Processes, expect, free_ports, java, java_command, run
+from testbed import BROKER, Process, Processes, free_ports, java, java_command, run
 
 
 class Operator:
@@ -35,7 +35,7 @@ class Operator:
         """The leader, and the directory id of each voter."""
         output = self.tool("metadata-quorum", "describe", "--status")
         fields = dict(re.findall(r"^(\w+):\s+(.*)$", output, re.MULTILINE))
-        expect("CurrentVoters" in fields, output)
+        assert "CurrentVoters" in fields, output
         return int(fields["LeaderId"]), {one["id"]: one.get("directoryId") for one in json.loads(fields["CurrentVoters"])}
 
     def start_joiner(self) -> None:
@@ -60,45 +60,59 @@ class Operator:
         return self.tool("metadata-quorum", "remove-controller", "-i", str(node), "-d", directory)
 
 
-def upgrade(operator: Operator) -> str:
+@pytest.fixture(scope="module")
+def operator(running_cluster):
+    with running_cluster() as cluster:
+        operator = Operator(cluster)
+        yield operator
+        operator.stop_joiner()
+
+
+@pytest.fixture(scope="module")
+def dynamic_voters(operator):
     output = operator.remove(1, "AAAAAAAAAAAAAAAAAAAAAg")
-    expect("UnsupportedVersionException" in output, output)
+    assert "UnsupportedVersionException" in output, output
     output = operator.tool("features", "upgrade", "--feature", "kraft.version=1")
-    expect("kraft.version was upgraded to 1" in output, output)
+    assert "kraft.version was upgraded to 1" in output, output
+
+
+def test_kafka_features_upgrades_static_voters(operator, dynamic_voters):
     _, voters = operator.status()
-    expect(sorted(voters) == [1, 2, 3] and all(voters.values()), voters)
-    return "each voter has a directory id"
+    assert sorted(voters) == [1, 2, 3] and all(voters.values()), voters
 
 
-def add(operator: Operator) -> str:
+@pytest.fixture(scope="module")
+def fourth_voter(operator, dynamic_voters):
     operator.start_joiner()
     output = operator.add()
-    expect("Added controller 4" in output, output)
+    assert "Added controller 4" in output, output
+
+
+def test_add_controller_makes_a_new_controller_a_voter_once(operator, fourth_voter):
     output = operator.add()
-    expect("DuplicateVoterException" in output, output)
+    assert "DuplicateVoterException" in output, output
     _, voters = operator.status()
-    expect(sorted(voters) == [1, 2, 3, 4], voters)
-    return "a second request is refused"
+    assert sorted(voters) == [1, 2, 3, 4], voters
 
 
-def replace(operator: Operator) -> str:
+def test_a_controller_that_has_lost_its_disk_is_replaced(operator, fourth_voter):
     _, before = operator.status()
     operator.start_joiner()
     output = operator.remove(4, before[4]) + operator.add()
-    expect("KRaft controller 4 with" in output and "Added controller 4" in output, output)
+    assert "KRaft controller 4 with" in output and "Added controller 4" in output, output
     output = operator.remove(4, before[4])
-    expect("VoterNotFoundException" in output, output)
+    assert "VoterNotFoundException" in output, output
     _, after = operator.status()
-    expect(sorted(after) == [1, 2, 3, 4] and after[4] != before[4], before, after)
-    return "it votes with its new disk"
+    assert sorted(after) == [1, 2, 3, 4] and after[4] != before[4], (before, after)
 
 
-def remove(operator: Operator) -> str:
+def test_remove_controller_removes_the_leader_and_kafka_cluster_a_broker(operator, fourth_voter):
     cluster = operator.cluster
     leader, voters = operator.status()
     gone = leader if leader != 4 else 1
     output = operator.remove(gone, voters.pop(gone))
-    expect(f"KRaft controller {gone}" in output, output)
+    assert f"KRaft controller {gone}" in output, output
+
     # One of the first three voters is left, so nothing is committed without controller 4.
     stopped = min(voters)
     cluster.processes[stopped].end(signal.SIGKILL)
@@ -106,24 +120,10 @@ def remove(operator: Operator) -> str:
     cluster.restart(gone)
     admin = AdminClient({"bootstrap.servers": cluster.bootstrap})
     admin.create_topics([NewTopic("later", 1, 1)], request_timeout=90)["later"].result(120)
-    expect(operator.status()[1] == voters, voters)
+    assert operator.status()[1] == voters, voters
+
     servers = ("--bootstrap-server", cluster.bootstrap)
     output = java("cluster", "unregister", *servers, "--id", str(stopped))
-    expect("no longer registered" in output, output)
+    assert "no longer registered" in output, output
     output = java("cluster", "list-endpoints", *servers, "--include-fenced-brokers")
-    expect({int(line.split()[0]) for line in output.splitlines()[1:]} == {1, 2, 3} - {stopped}, output)
-    return f"without node {gone}, the voters {sorted(voters)} outlast the loss of node {stopped}"
-
-
-def quorum_checks(folder: Path) -> None:
-    cluster = Processes(folder)
-    cluster.start()
-    operator = Operator(cluster)
-    try:
-        TALLY.check("quorum: kafka-features upgrades static voters", upgrade, operator)
-        TALLY.check("quorum: add-controller makes a new controller a voter", add, operator)
-        TALLY.check("quorum: a controller that has lost its disk is replaced", replace, operator)
-        TALLY.check("quorum: remove-controller removes the leader, and kafka-cluster a broker", remove, operator)
-    finally:
-        operator.stop_joiner()
-        cluster.kill()
+    assert {int(line.split()[0]) for line in output.splitlines()[1:]} == {1, 2, 3} - {stopped}, output

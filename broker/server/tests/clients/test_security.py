@@ -1,7 +1,7 @@
 """Real clients and Kafka's tools against a cluster with TLS, SASL, ACLs and quotas."""
 
+import contextlib
 import json
-import os
 import re
 import ssl
 import time
@@ -9,13 +9,14 @@ from pathlib import Path
 
 import confluent_kafka
 import kafka
-from testbed import BROKER, TALLY, Process, expect, free_ports, java, run, until
+import pytest
+from credentials import AUTHORIZER, PASSWORD, make_certificates, stores
+from testbed import BROKER, Process, free_ports, java, run, until
 
-AUTHORIZER = "authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer"
 SCRAM = "org.apache.kafka.common.security.scram.ScramLoginModule required"
-# Of all users and stores.
-PASSWORD = "hunter2-secret"
 SESSION_MS = 3000
+# With SSL, a client logs in with its certificate.
+PROTOCOLS = ["SASL_SSL", "SSL"]
 
 KAFKAJS = """
 const {Kafka, logLevel} = require('kafkajs'), [broker, options, value] = process.argv.slice(1);
@@ -29,34 +30,6 @@ const kafka = new Kafka({brokers: [broker], logLevel: logLevel.NOTHING, ...JSON.
   await consumer.run({eachMessage: async ({message}) => { if (`${message.value}` === value) process.exit(0); }});
 })().catch(error => { console.error(error); process.exit(1); });
 """
-
-
-def make_certificates(folder: Path) -> None:
-    """An authority, and what it signs: as PEM, as PKCS#12 from OpenSSL, and as stores from keytool."""
-    def openssl(*args: object) -> None:
-        run(["openssl", *map(str, args)])
-
-    ca, ca_key = folder / "ca.pem", folder / "ca.key"
-    openssl("req", "-x509", "-newkey", "rsa:2048", "-nodes", "-subj", "/CN=authority", "-keyout", ca_key, "-out", ca,
-            "-addext", "keyUsage=keyCertSign")
-    (folder / "names").write_text("subjectAltName=DNS:localhost,IP:127.0.0.1\nauthorityKeyIdentifier=keyid\n")
-    for name, user, days in [("admin", "admin", 2), ("renewed", "admin", 3), ("alice", "alice", 2), ("expired", "alice", 0)]:
-        key, request, pem, store = (folder / f"{name}.{end}" for end in ("key", "csr", "pem", "p12"))
-        subject = f"/O=shop/CN={user}"
-        openssl("req", "-newkey", "rsa:2048", "-nodes", "-subj", subject, "-keyout", key, "-out", request)
-        openssl("x509", "-req", "-in", request, "-CA", ca, "-CAkey", ca_key, "-CAcreateserial", "-days", days,
-                "-extfile", folder / "names", "-out", pem)
-        openssl("pkcs12", "-export", "-inkey", key, "-in", pem, "-passout", f"pass:{PASSWORD}", "-out", store)
-    for kind in ("PKCS12", "JKS"):
-        run(["keytool", "-importcert", "-noprompt", "-file", ca, "-keystore", folder / f"trusted.{kind}",
-             "-storetype", kind, "-storepass", PASSWORD])
-
-
-def stores(folder: Path, user: str) -> list[str]:
-    """The same keys serve nodes and Java clients."""
-    return ["ssl.keystore.type=PKCS12", f"ssl.keystore.location={folder}/{user}.p12",
-            "ssl.truststore.type=PKCS12", f"ssl.truststore.location={folder}/trusted.PKCS12",
-            f"ssl.keystore.password={PASSWORD}", f"ssl.truststore.password={PASSWORD}"]
 
 
 class Cluster:
@@ -125,30 +98,54 @@ def administer(cluster: Cluster) -> None:
     cluster.tool("configs", "--alter", "--user", "alice", "--add-config", f"SCRAM-SHA-256=[password={PASSWORD}]")
     cluster.tool("acls", "--add", "--allow-principal", "User:alice", "--producer", "--consumer", "--topic", "app",
                  "--group", "app", "--resource-pattern-type", "prefixed")
+
+
+@pytest.fixture(scope="module")
+def cluster(tmp_path_factory):
+    """A cluster in which the user alice may use the topic `app`, but not `private`."""
+    folder = tmp_path_factory.mktemp("secured")
+    make_certificates(folder)
+    cluster = Cluster(folder)
+    try:
+        cluster.start()
+        administer(cluster)
+        yield cluster
+    finally:
+        for node in cluster.nodes:
+            node.process.kill()
+            node.process.wait()
+
+
+def test_kafkas_tools_create_topics_a_scram_user_and_acls(cluster):
     listed = cluster.tool("acls", "--list", "--topic", "app", "--resource-pattern-type", "match")
-    expect("principal=User:alice, host=*, operation=WRITE, permissionType=ALLOW" in listed, listed)
+    assert "principal=User:alice, host=*, operation=WRITE, permissionType=ALLOW" in listed, listed
 
 
-def with_java(cluster: Cluster, protocol: str) -> None:
+@pytest.mark.parametrize("protocol", PROTOCOLS)
+def test_java_writes_and_reads_in_a_group(cluster, protocol):
     value = f"java-{protocol}"
     args = ["--bootstrap-server", cluster.address[protocol], "--topic", "app"]
     args += ["--command-config", cluster.java_settings(protocol, "alice")]
     java("console-producer", *args, stdin=value.encode())
-    read = java("console-consumer", *args, "--group", f"app-{value}", "--from-beginning", "--max-messages",
-                "1" if protocol == "SASL_SSL" else "5")
-    expect(value in read, read)
+
+    with contextlib.closing(confluent_kafka.Consumer({**cluster.librdkafka("SSL"), "group.id": "app"})) as consumer:
+        _, end = consumer.get_watermark_offsets(confluent_kafka.TopicPartition("app", 0), 60)
+    read = java("console-consumer", *args, "--group", f"app-{value}", "--from-beginning", "--max-messages", str(end))
+    assert value in read, read
 
 
-def with_librdkafka(cluster: Cluster, protocol: str) -> None:
+@pytest.mark.parametrize("protocol", PROTOCOLS)
+def test_librdkafka_writes_and_reads_in_a_group(cluster, protocol):
     value, settings = f"librdkafka-{protocol}", cluster.librdkafka(protocol)
-    expect(produce({**settings, "enable.idempotence": "true"}, "app", [value.encode()]) == {"None"})
+    assert produce({**settings, "enable.idempotence": "true"}, "app", [value.encode()]) == {"None"}
     consumer = confluent_kafka.Consumer({**settings, "group.id": f"app-{value}", "auto.offset.reset": "earliest"})
     consumer.subscribe(["app"])
     until(60, "the record is read", lambda: any(one.value() == value.encode() for one in consumer.consume(9, 0.2)))
     consumer.close()
 
 
-def with_kafka_python(cluster: Cluster, protocol: str) -> None:
+@pytest.mark.parametrize("protocol", PROTOCOLS)
+def test_kafka_python_writes_and_reads_in_a_group(cluster, protocol):
     value, folder = f"python-{protocol}", cluster.folder
     own = {"ssl_certfile": f"{folder}/alice.pem", "ssl_keyfile": f"{folder}/alice.key"}
     login = {"sasl_mechanism": "SCRAM-SHA-256", "sasl_plain_username": "alice", "sasl_plain_password": PASSWORD}
@@ -159,45 +156,19 @@ def with_kafka_python(cluster: Cluster, protocol: str) -> None:
     producer.close()
     consumer = kafka.KafkaConsumer("app", group_id=f"app-{value}", auto_offset_reset="earliest",
                                    consumer_timeout_ms=60_000, **settings)
-    expect(any(one.value == value.encode() for one in consumer), "the record is not read")
+    assert any(one.value == value.encode() for one in consumer), "the record is not read"
     consumer.close()
 
 
-def with_kafkajs(cluster: Cluster, protocol: str) -> None:
+@pytest.mark.parametrize("protocol", PROTOCOLS)
+def test_kafkajs_writes_and_reads_in_a_group(cluster, protocol):
     ca, cert, key = ((cluster.folder / name).read_text() for name in ("ca.pem", "alice.pem", "alice.key"))
     login = {"ssl": {"ca": ca}, "sasl": {"mechanism": "scram-sha-256", "username": "alice", "password": PASSWORD}}
     options = {"ssl": {"ca": ca, "cert": cert, "key": key}} if protocol == "SSL" else login
     run(["node", "-e", KAFKAJS, cluster.address[protocol], json.dumps(options), f"kafkajs-{protocol}"])
 
 
-def refusals(cluster: Cluster) -> None:
-    errors = produce(cluster.librdkafka("SASL_SSL"), "private", [b"x"])
-    expect(errors == {"TOPIC_AUTHORIZATION_FAILED"}, errors)
-    for settings, line in [
-        (cluster.librdkafka("SASL_SSL", password="wrong"), "login-failed"),
-        (cluster.librdkafka("SSL", "expired"), "tls-failed.*[Ee]xpired"),
-        ({"bootstrap.servers": cluster.address["SSL"], "log_level": "0"}, "tls-failed.*corrupt message"),
-    ]:
-        def is_logged(settings: dict[str, str] = settings, line: str = line) -> bool:
-            expect(produce(settings, "app", [b"x"], seconds=1) == {"_MSG_TIMED_OUT"}, line)
-            return bool(re.search(line, (cluster.folder / "node-1.err").read_text()))
-        until(30, f"the log has {line}", is_logged)
-    expect(all(PASSWORD not in log.read_text() for log in cluster.folder.glob("node-*.err")), "a log has the password")
-
-
-def throttled(cluster: Cluster) -> str:
-    cluster.tool("configs", "--alter", "--user", "alice", "--client", "slow", "--add-config", "producer_byte_rate=10000")
-    described = cluster.tool("configs", "--describe", "--user", "alice", "--client", "slow")
-    expect("producer_byte_rate=10000" in described, described)
-    began = time.monotonic()
-    expect(produce({**cluster.librdkafka("SSL"), "client.id": "slow"}, "app", [bytes(10_000)] * 14) == {"None"})
-    took = time.monotonic() - began
-    # The first ten seconds of the quota are free, and so is the last record.
-    expect(took > 2.9, took)
-    return f"140 kB in {took:.1f} s"
-
-
-def renew(cluster: Cluster) -> None:
+def test_kafka_configs_renews_the_certificate_of_a_running_broker(cluster):
     def change(user: str) -> None:
         cluster.tool("configs", "--alter", "--broker", "1", "--add-config",
                      f"listener.name.sasl_ssl.ssl.keystore.location={cluster.folder}/{user}.p12,"
@@ -207,63 +178,67 @@ def renew(cluster: Cluster) -> None:
         until(30, f"the certificate is {user}", lambda: ssl.get_server_certificate((host, int(port))) == wanted)
 
     change("renewed")
-    expect(produce(cluster.librdkafka("SASL_SSL"), "app", [b"x"]) == {"None"})
+    assert produce(cluster.librdkafka("SASL_SSL"), "app", [b"x"]) == {"None"}
     described = cluster.tool("configs", "--describe", "--broker", "1")
-    expect("renewed.p12" in described and PASSWORD not in described, described)
+    assert "renewed.p12" in described and PASSWORD not in described, described
     change("admin")
 
 
-def java_store(cluster: Cluster) -> None:
-    cluster.nodes.pop(0).end()
-    override = f"ssl.truststore.location={cluster.folder}/trusted.JKS"
-    done = run([BROKER, "start", "-c", f"{cluster.folder}/1.properties", "--override", override], ok=False)
-    expect(done.returncode != 0 and b"keytool -importkeystore" in done.stderr, done.stderr)
+def test_a_missing_right_a_wrong_password_an_expired_certificate_and_plain_text_are_refused(cluster):
+    errors = produce(cluster.librdkafka("SASL_SSL"), "private", [b"x"])
+    assert errors == {"TOPIC_AUTHORIZATION_FAILED"}
+    for settings, line in [
+        (cluster.librdkafka("SASL_SSL", password="wrong"), "login-failed"),
+        (cluster.librdkafka("SSL", "expired"), "tls-failed.*[Ee]xpired"),
+        ({"bootstrap.servers": cluster.address["SSL"], "log_level": "0"}, "tls-failed.*corrupt message"),
+    ]:
+        def is_logged(settings: dict[str, str] = settings, line: str = line) -> bool:
+            assert produce(settings, "app", [b"x"], seconds=1) == {"_MSG_TIMED_OUT"}, line
+            return bool(re.search(line, (cluster.folder / "node-1.err").read_text()))
+        until(30, f"the log has {line}", is_logged)
+    assert all(PASSWORD not in log.read_text() for log in cluster.folder.glob("node-*.err")), "a log has the password"
 
 
-def one_line(*start: str) -> None:
-    """`start` runs a command with the settings of both kinds of clients."""
-    script = 'kcat="kcat -q -F $KAFKA_LIBRDKAFKA_CONF -b $KAFKA_BOOTSTRAP_SERVERS -t one"; echo hello | $kcat -P && '
-    script += '$kcat -C -e && ! kcat -b $KAFKA_BOOTSTRAP_SERVERS -L -m 1 && grep -q SSL $KAFKA_CLIENT_PROPERTIES'
-    output = run([*start, "--port", "0", "--topic", "one:1", "--", "sh", "-c", script], timeout=120).stdout
-    expect(b"hello" in output, output)
+def test_a_quota_from_kafka_configs_slows_a_producer_down(cluster):
+    cluster.tool("configs", "--alter", "--user", "alice", "--client", "slow", "--add-config", "producer_byte_rate=10000")
+    described = cluster.tool("configs", "--describe", "--user", "alice", "--client", "slow")
+    assert "producer_byte_rate=10000" in described, described
+    began = time.monotonic()
+    assert produce({**cluster.librdkafka("SSL"), "client.id": "slow"}, "app", [bytes(10_000)] * 14) == {"None"}
+    took = time.monotonic() - began
+    # The first ten seconds of the quota are free, and so is the last record.
+    assert took > 2.9, took
 
 
-def serve_and_replay(trial: str, folder: Path) -> None:
-    one_line(trial, "serve", "--tls", "--user", f"alice:{PASSWORD}", "--out", str(folder / "served"))
-    run([trial, "replay", str(folder / "served")])
-    contents = run(["sh", "-c", 'gzip -cdf "$0"/*', str(folder / "served")]).stdout
-    expect(PASSWORD.encode() not in contents, "the run's folder has the password")
-
-
-def torture(trial: str, cluster: Cluster) -> None:
+def test_trial_torture_reaches_the_cluster_with_command_config(trial, cluster):
     run([trial, "torture", "--bootstrap", cluster.address["SSL"], "--time", "3s", "--out", f"{cluster.folder}/torture",
          "--command-config", cluster.java_settings("SSL", "admin")], timeout=300)
 
 
-def security_checks(folder: Path) -> None:
-    make_certificates(folder)
-    cluster, trial = Cluster(folder), os.environ.get("TRIAL")
-    try:
-        cluster.start()
-        TALLY.check("security: Kafka's tools create topics, a SCRAM user and ACLs", administer, cluster)
-        clients = {"Java": with_java, "librdkafka": with_librdkafka, "kafka-python": with_kafka_python,
-                   "kafkajs": with_kafkajs}
-        for protocol, how in [("SASL_SSL", "SASL_SSL"), ("SSL", "a client certificate")]:
-            for name, proof in clients.items():
-                TALLY.check(f"security: {name} writes, and reads in a group, with {how}", proof, cluster, protocol)
-        TALLY.check("security: kafka-configs renews the certificate of a running broker", renew, cluster)
-        TALLY.check("security: a missing right, a wrong password, an expired certificate and plain text are refused",
-                    refusals, cluster)
-        TALLY.check("security: a quota from kafka-configs slows a producer down", throttled, cluster)
-        if trial:
-            TALLY.check("security: trial torture reaches the cluster with --command-config", torture, trial, cluster)
-        TALLY.check("security: a JKS store is refused with the command that converts it", java_store, cluster)
-    finally:
-        for node in cluster.nodes:
-            node.process.kill()
-            node.process.wait()
-    for flags in (["--tls"], ["--tls", "--user", 'alice:a"b\\c']):
-        TALLY.check(f"security: broker dev {' '.join(flags[:2])} serves only clients with its settings",
-                    one_line, BROKER, "dev", *flags)
-    if trial:
-        TALLY.check("security: a run of trial serve with TLS and a user replays", serve_and_replay, trial, folder)
+# This stops a node, so it is the last test with the cluster.
+def test_a_jks_store_is_refused_with_the_command_that_converts_it(cluster):
+    cluster.nodes.pop(0).end()
+    override = f"ssl.truststore.location={cluster.folder}/trusted.JKS"
+    done = run([BROKER, "start", "-c", f"{cluster.folder}/1.properties", "--override", override], ok=False)
+    assert done.returncode != 0 and b"keytool -importkeystore" in done.stderr, done.stderr
+
+
+def assert_serves_only_its_clients(*start: str) -> None:
+    """`start` runs a command with the settings of both kinds of clients."""
+    script = 'kcat="kcat -q -F $KAFKA_LIBRDKAFKA_CONF -b $KAFKA_BOOTSTRAP_SERVERS -t one"; echo hello | $kcat -P && '
+    script += '$kcat -C -e && ! kcat -b $KAFKA_BOOTSTRAP_SERVERS -L -m 1 && grep -q SSL $KAFKA_CLIENT_PROPERTIES'
+    output = run([*start, "--port", "0", "--topic", "one:1", "--", "sh", "-c", script], timeout=120).stdout
+    assert b"hello" in output, output
+
+
+@pytest.mark.parametrize("flags", [["--tls"], ["--tls", "--user", 'alice:a"b\\c']], ids=["tls", "user"])
+def test_broker_dev_serves_only_clients_with_its_settings(flags):
+    assert_serves_only_its_clients(BROKER, "dev", *flags)
+
+
+def test_a_run_of_trial_serve_with_tls_and_a_user_replays(trial, tmp_path):
+    served = str(tmp_path / "served")
+    assert_serves_only_its_clients(trial, "serve", "--tls", "--user", f"alice:{PASSWORD}", "--out", served)
+    run([trial, "replay", served])
+    contents = run(["sh", "-c", 'gzip -cdf "$0"/*', served]).stdout
+    assert PASSWORD.encode() not in contents, "the run's folder has the password"

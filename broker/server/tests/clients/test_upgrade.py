@@ -1,16 +1,20 @@
-"""Upgrades a cluster of the last release one node at a time, while `trial torture` checks what its clients see."""
+"""Upgrades a cluster of the last release one node at a time, while `trial torture` checks what its clients see.
+
+RELEASED_BROKER can name a binary of that release. Otherwise, it is built.
+"""
 
 import os
 import subprocess
 import time
 from pathlib import Path
 
+import pytest
 from confluent_kafka.admin import AdminClient
-from shares import start_at_the_beginning, tool, write
-from testbed import BROKER, TALLY, Process, Processes, expect, run, until
+from share_groups import start_at_the_beginning, tool, write
+from testbed import BROKER, Process, run, until
 
 RELEASE = "7e3fd76"
-ROOT = Path(__file__).resolve().parent.parent
+ROOT = Path(__file__).resolve().parents[4]
 SECONDS = 90
 
 
@@ -26,7 +30,15 @@ def released_broker() -> str:
     return str(binary)
 
 
-def upgrade(cluster: Processes) -> str:
+@pytest.fixture(scope="module")
+def cluster(running_cluster):
+    with running_cluster(binary=os.environ.get("RELEASED_BROKER") or released_broker()) as cluster:
+        yield cluster
+
+
+@pytest.fixture(scope="module")
+def upgraded(cluster):
+    """Upgrades each node, and returns the process of `trial torture` when it has ended."""
     history = cluster.folder / "history"
     args = ["torture", "--bootstrap", cluster.bootstrap, "--time", f"{SECONDS}s", "--out", str(history)]
     torture = Process("torture", [os.environ["TRIAL"], *args], cluster.folder)
@@ -39,31 +51,23 @@ def upgrade(cluster: Processes) -> str:
         until(60, "groups and transactions run", lambda: {"__consumer_offsets", "__transaction_state"} <= set(topics()))
         for node in (1, 2, 3):
             time.sleep(8)
-            expect(cluster.processes[node].end() == 0, cluster.processes[node].last_error())
+            assert cluster.processes[node].end() == 0, cluster.processes[node].last_error()
             cluster.binaries[node] = BROKER
             cluster.restart(node)
             cluster.await_isr(topics())
-        expect(time.monotonic() - began < SECONDS, "the clients had ended before the last node was upgraded")
-        code = torture.end(None, seconds=600)
+        assert time.monotonic() - began < SECONDS, "the clients had ended before the last node was upgraded"
+        torture.end(None, seconds=600)
     finally:
         torture.process.kill()
-    output = (cluster.folder / "torture.out").read_text()
-    expect(code == 0, output, torture.last_error())
-    return output.splitlines()[0].rsplit("·", 1)[-1].strip()
+    return torture
 
 
-def new_groups(cluster: Processes) -> None:
+def test_a_cluster_of_the_last_release_loses_nothing_in_a_rolling_upgrade(cluster, upgraded):
+    assert upgraded.process.returncode == 0, (cluster.folder / "torture.out").read_text() + upgraded.last_error()
+
+
+def test_share_groups_work_after_the_upgrade(cluster, upgraded):
     start_at_the_beginning(AdminClient({"bootstrap.servers": cluster.bootstrap}), "workers")
     write(cluster, "jobs", [4711])
     printed = tool(cluster, "console-share-consumer", "--topic", "jobs", "--group", "workers", "--max-messages", "1")
-    expect("4711" in printed, printed)
-
-
-def upgrade_checks(folder: Path) -> None:
-    cluster = Processes(folder, binary=released_broker())
-    cluster.start()
-    try:
-        TALLY.check(f"upgrade: a cluster of {RELEASE} loses nothing in a rolling upgrade", upgrade, cluster)
-        TALLY.check("upgrade: share groups work afterwards", new_groups, cluster)
-    finally:
-        cluster.kill()
+    assert "4711" in printed, printed

@@ -1,4 +1,4 @@
-"""Copies `in` to `out`, for blame.py. Each argument turns on one habit or mistake."""
+"""Copies `in` to `out`, for test_blame.py and test_guests.py. Each argument turns on one habit or mistake."""
 
 import contextlib
 import os
