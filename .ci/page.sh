@@ -30,6 +30,6 @@ if [ "$(cat "$home/node/wanted" 2>/dev/null)" != "$wanted" ]; then
   echo "$wanted" > "$home/node/wanted"
 fi
 # Node looks for modules beside the script.
-cp "$here/page.mjs" "$here/live.mjs" "$here/views.mjs" "$home/node/"
+cp "$here/page.mjs" "$here"/../reports/tests/browser/{live,views}.mjs "$home/node/"
 if [[ ${1:-} = --live || ${1:-} = --views ]]; then exec node "$home/node/${1#--}.mjs" "${@:2}"; fi
 exec node "$home/node/page.mjs" "$@"

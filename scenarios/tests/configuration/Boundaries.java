@@ -1,7 +1,7 @@
 // Asks Apache Kafka which boundary values of its keys it accepts, and prints
 // scenarios/tests/configuration/boundaries-4.3.1.tsv. It needs a new cluster with the broker 1:
 //
-//     java -Dlog4j2.level=OFF -cp 'KAFKA/libs/*' .ci/Boundaries.java HOST:PORT
+//     java -Dlog4j2.level=OFF -cp 'KAFKA/libs/*' scenarios/tests/configuration/Boundaries.java HOST:PORT
 
 import java.math.BigInteger;
 import java.util.ArrayList;
@@ -34,7 +34,7 @@ public class Boundaries {
         "controller.quorum.bootstrap.servers", "localhost:9093");
 
     public static void main(String[] arguments) throws Exception {
-        System.out.println("# What Apache Kafka 4.3.1 answered to .ci/Boundaries.java: place, key, accepted values, refused values.");
+        System.out.println("# What Apache Kafka 4.3.1 answered to Boundaries.java: place, key, accepted values, refused values.");
         Map<String, ConfigKey> ofBrokers = KafkaConfig.configDef().configKeys();
         print("file", ofBrokers, Boundaries::isValidFile);
         try (Admin admin = Admin.create(Map.of("bootstrap.servers", arguments[0]))) {

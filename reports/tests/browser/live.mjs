@@ -1,4 +1,4 @@
-// Breaks a served cluster by hand in headless Chromium, saves that as a scenario, and runs it. See page.sh.
+// Breaks a served cluster by hand in headless Chromium, saves that as a scenario, and runs it. See .ci/page.sh.
 //
 //   node live.mjs TRIAL [FOLDER FOR SCREENSHOTS]
 
