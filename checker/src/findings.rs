@@ -55,12 +55,19 @@ pub(crate) struct Findings {
     pending: Vec<Pending>,
 }
 
+/// Those of a promise's two logs that may have lost records which it depends on.
+#[derive(Clone, PartialEq, Eq, Debug, Default)]
+pub(crate) struct AtRisk {
+    pub(crate) id: Option<TransactionalId>,
+    pub(crate) partition: Option<TopicIdPartition>,
+}
+
 /// A case of a promise, or a finding in it. A deposed leader can still commit records that are lost, so only the end of the run shows
 /// whether a loss reaches it.
 #[derive(Clone, Debug)]
 struct Pending {
     check: &'static CheckInfo,
-    id: TransactionalId,
+    at_risk: AtRisk,
     at: SimTime,
     finding: Option<(Option<Reason>, Box<Proof>)>,
 }
@@ -97,12 +104,12 @@ impl Findings {
         self.get(check).case(ctx, reach, 1)
     }
 
-    /// Counts a case of a promise. It waits for [`Self::settle`] if a loss may reach the transactional id `at_risk`.
-    pub(crate) fn promise(&mut self, check: &'static CheckInfo, at: SimTime, at_risk: Option<&TransactionalId>) {
-        match at_risk {
-            Some(id) => self.pending.push(Pending { check, id: id.clone(), at, finding: None }),
-            None => self.opportunity(check, 1),
+    /// Counts a case of a promise. It waits for [`Self::settle`] if a loss may reach it.
+    pub(crate) fn promise(&mut self, check: &'static CheckInfo, at: SimTime, at_risk: &AtRisk) {
+        if *at_risk == AtRisk::default() {
+            return self.opportunity(check, 1);
         }
+        self.pending.push(Pending { check, at_risk: at_risk.clone(), at, finding: None });
     }
 
     /// Records a finding in such a case.
@@ -110,14 +117,16 @@ impl Findings {
         &mut self,
         check: &'static CheckInfo,
         source: Source<'_>,
-        at_risk: Option<&TransactionalId>,
+        at_risk: &AtRisk,
         excuse: Option<Reason>,
         proof: Proof,
     ) {
-        let Some(id) = at_risk.cloned() else { return self.unless_excused(check, source, excuse, || proof) };
+        if *at_risk == AtRisk::default() {
+            return self.unless_excused(check, source, excuse, || proof);
+        }
         self.pending.push(Pending {
             check,
-            id,
+            at_risk: at_risk.clone(),
             at: source.at,
             finding: Some((excuse, source.attribute(proof).into())),
         });
@@ -125,8 +134,9 @@ impl Findings {
 
     /// Decides the cases that have waited.
     pub(crate) fn settle(&mut self, ctx: &Context, reach: &Reach) {
-        for Pending { check, id, at, finding } in std::mem::take(&mut self.pending) {
-            let reason = reach.of(&[Scope::TransactionalId(id.as_str())], at);
+        for Pending { check, at_risk, at, finding } in std::mem::take(&mut self.pending) {
+            let ids = at_risk.id.iter().map(|id| Scope::TransactionalId(id.as_str()));
+            let reason = reach.of(&ids.chain(at_risk.partition.map(Scope::Partition)).collect::<Vec<_>>(), at);
             match finding {
                 Some((excuse, proof)) => self.find(check, ctx, excuse.or(reason), Some(at), || *proof),
                 None => _ = self.case(check, ctx, reason),

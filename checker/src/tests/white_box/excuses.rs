@@ -162,6 +162,40 @@ fn data_outside_a_transaction_is_not_judged_only_if_its_coordinator_lost_records
 }
 
 #[test]
+fn data_after_an_abort_is_not_judged_only_if_its_leader_lost_the_marker() {
+    let judged = |kept: i64| {
+        let batches = [stamp(50, 0, Some(0)), stamp(50, 0, None), stamp(8, 0, Some(0))];
+        let state = |state| transaction("transfer", 50, 0, state, &[]);
+        let mut story = elected(CoordinatorKind::Group, 2, 3);
+        story.extend([Says(3, 0, coordinates(CoordinatorKind::Transaction, 6))]);
+        story.extend((0..).zip(batches).map(|(offset, one)| of(OFFSETS, stamped(offset, one, offset < 2))));
+        story.extend([of(OFFSETS, marker(1, 6, false)), state(CompleteAbort)]);
+        story.extend(
+            (0..kept).map(|offset| Says(1, 0, appended(OFFSETS, offset, 3, offset as u32, ReplicaRole::Follower))),
+        );
+
+        let mut late = of(OFFSETS, stamped(kept, stamp(50, 0, Some(1)), true));
+        if let Says(node, _, Observation::Appended(batch)) = &mut late {
+            (*node, batch.leader_epoch) = (1, LeaderEpoch(4));
+        }
+        story.extend([
+            of(OFFSETS, Says(101, 0, changed(Some(2), 3, 4, &[2]))),
+            Says(2, 0, watermark(OFFSETS, 3, 3, 3, ReplicaRole::Leader)),
+            Down(2),
+            of(OFFSETS, Says(101, 0, changed(Some(1), 4, 5, &[1]))),
+            of(OFFSETS, Says(1, 0, leads(4, kept, &[1]))),
+            late,
+        ]);
+
+        let mut unclean = ctx();
+        unclean.defaults = PartitionRules { unclean_election: true, min_isr: 1, ..unclean.defaults };
+        let results = observe(unclean, &story).finish(&EndState::default());
+        results.iter().find(|result| result.id == "transaction-data").unwrap().violations_in_all
+    };
+    assert_eq!([1, 2].map(judged), [0, 1]);
+}
+
+#[test]
 fn only_the_last_round_of_a_truncation_may_end_in_a_gap_of_a_cleaned_log() {
     use ReplicaRole::{Follower, Leader};
     use broker_types::observation::{Cleaned, Decided};

@@ -20,6 +20,7 @@ pub(super) fn of(partition: TopicIdPartition, mut event: Event) -> Event {
         Says(.., Observation::IsrCommitted(fact)) => fact.partition = partition,
         Says(.., Observation::LogLoaded(fact)) => fact.partition = partition,
         Says(.., Observation::Appended(fact)) => fact.partition = partition,
+        Says(.., Observation::TransactionMarker(fact)) => fact.partition = partition,
         other => panic!("{other:?}"),
     }
     event

@@ -3,14 +3,12 @@
 use super::{Key, states::States};
 use crate::evidence::history::SimTime;
 use crate::evidence::ledger::Reason;
-use crate::findings::{Findings, Source};
+use crate::findings::{AtRisk, Findings, Source};
 use crate::lineage::coordinator_losses::CoordinatorLosses;
 use crate::registry::{CheckInfo, TRANSACTION_DATA, TRANSACTION_MARKERS};
 use crate::verdict::about;
 use broker_types::observation::{Appended, TransactionChanged, TransactionMarker};
-use broker_types::{
-    LeaderEpoch, Offset, ProducerEpoch, ProducerId, ProducerStamp, TopicIdPartition, TransactionState, TransactionalId,
-};
+use broker_types::{LeaderEpoch, Offset, ProducerEpoch, ProducerId, ProducerStamp, TopicIdPartition, TransactionState};
 use checker_histories::Proof;
 use std::collections::BTreeMap;
 
@@ -29,6 +27,8 @@ struct Latest {
     open: Option<OpenData>,
     marker: Option<TransactionMarker>,
     marked_at: SimTime,
+    /// The present leader lacks that marker, so it may take a transaction for open, and not ask the coordinator about new data.
+    is_marker_lost: bool,
 }
 
 #[derive(Clone, Debug, Default)]
@@ -39,30 +39,26 @@ pub(crate) struct Markers {
 }
 
 /// One comparison of a partition with the coordinator of a producer. It spans two logs, so it is a promise.
-#[derive(Clone, Copy)]
 struct Case<'a> {
     check: &'static CheckInfo,
     source: Source<'a>,
     key: Key,
-    /// The transactional id, if its coordinator may have lost records.
-    at_risk: Option<&'a TransactionalId>,
+    at_risk: AtRisk,
+}
+
+/// The transactional id of a producer, if its coordinator may have lost records.
+fn of_coordinator(key: Key, losses: &CoordinatorLosses) -> AtRisk {
+    AtRisk { id: losses.at_risk(key.1).cloned(), partition: None }
 }
 
 impl<'a> Case<'a> {
-    fn new(
-        out: &mut Findings,
-        check: &'static CheckInfo,
-        source: Source<'a>,
-        key: Key,
-        losses: &'a CoordinatorLosses,
-    ) -> Self {
-        let at_risk = losses.at_risk(key.1);
-        out.promise(check, source.at, at_risk);
+    fn new(out: &mut Findings, check: &'static CheckInfo, source: Source<'a>, key: Key, at_risk: AtRisk) -> Self {
+        out.promise(check, source.at, &at_risk);
         Case { check, source, key, at_risk }
     }
 
-    fn fail(self, out: &mut Findings, excuse: Option<Reason>, did: &str, wrong: String) {
-        out.broken_promise(self.check, self.source, self.at_risk, excuse, evidence(self.source, self.key, did, wrong));
+    fn fail(&self, out: &mut Findings, excuse: Option<Reason>, did: &str, wrong: String) {
+        out.broken_promise(self.check, self.source, &self.at_risk, excuse, evidence(self.source, self.key, did, wrong));
     }
 }
 
@@ -88,7 +84,7 @@ impl Markers {
         let (key, base) = ((batch.partition, id), batch.base);
         if !batch.is_transactional {
             let Some(latest) = self.latest.get(&key) else { return };
-            let case = Case::new(out, TRANSACTION_DATA, source, key, losses);
+            let case = Case::new(out, TRANSACTION_DATA, source, key, of_coordinator(key, losses));
             if latest.open.is_some() {
                 let did = || format!("wrote offset {base} outside a transaction");
                 let wrong = "its transaction in this partition was still open".to_owned();
@@ -98,7 +94,8 @@ impl Markers {
         }
         let did = || format!("wrote transactional data at offset {base} in epoch {epoch}");
         let latest = self.latest.entry(key).or_default();
-        let case = Case::new(out, TRANSACTION_DATA, source, key, losses);
+        let at_risk = AtRisk { partition: latest.is_marker_lost.then_some(key.0), ..of_coordinator(key, losses) };
+        let case = Case::new(out, TRANSACTION_DATA, source, key, at_risk);
         if let Some(open) = latest.open.filter(|open| open.epoch != epoch) {
             let wrong = format!("its open transaction has data of epoch {}", open.epoch);
             case.fail(out, None, &did(), wrong);
@@ -131,7 +128,7 @@ impl Markers {
         losses: &CoordinatorLosses,
     ) {
         let key = (marker.partition, marker.producer);
-        let case = Case::new(out, TRANSACTION_MARKERS, source, key, losses);
+        let case = Case::new(out, TRANSACTION_MARKERS, source, key, of_coordinator(key, losses));
         let latest = self.latest.entry(key).or_default();
         let decided = if marker.commit { "committed" } else { "aborted" };
         let did = || format!("had its transaction {decided} by the marker at offset {}", marker.offset);
@@ -165,13 +162,16 @@ impl Markers {
                 format!("the marker has producer epoch {}; the data has {}", marker.producer_epoch, open.epoch),
             );
         }
-        *latest = Latest { open: None, marker: Some(*marker), marked_at: source.at };
+        *latest = Latest { open: None, marker: Some(*marker), marked_at: source.at, is_marker_lost: false };
     }
 
     /// A new leader lacks the records from `lost` on, so it cannot know the coordinator epochs of their markers.
     pub(super) fn forget_from(&mut self, partition: TopicIdPartition, lost: Offset) {
         for (_, epochs) in self.coordinators.iter_mut().filter(|(key, _)| key.0 == partition) {
             epochs.retain(|(offset, _)| *offset < lost);
+        }
+        for (_, latest) in self.latest.iter_mut().filter(|(key, _)| key.0 == partition) {
+            latest.is_marker_lost |= latest.marker.is_some_and(|marker| marker.offset >= lost);
         }
     }
 
@@ -193,7 +193,7 @@ impl Markers {
         };
         for partition in &fact.partitions {
             let key = (*partition, ended);
-            let case = Case::new(out, TRANSACTION_MARKERS, source, key, losses);
+            let case = Case::new(out, TRANSACTION_MARKERS, source, key, of_coordinator(key, losses));
             let latest = self.latest.get(&key).copied().unwrap_or_default();
             let wrong = match (latest.open, latest.marker) {
                 (None, Some(marker)) if marker.commit == commit => continue,
