@@ -16,6 +16,7 @@ import tempfile
 from pathlib import Path
 
 from data_directories import freeze_broker
+from public_paths import freeze_paths
 
 HERE = Path(__file__).resolve().parent
 # The version of the data directories and run folders that a release writes, if it is not the latest.
@@ -98,6 +99,7 @@ def anonymous(entry: tarfile.TarInfo) -> tarfile.TarInfo:
 def main(commit: str, binaries: Path) -> None:
     release, version = HERE / commit, VERSIONS.get(commit, LATEST)
     release.mkdir()
+    freeze_paths(commit)
     for file in output("git", "ls-tree", "-r", "--name-only", commit).splitlines():
         kept = re.search(r"/(examples/.*\.(?:rs|py|java|mjs)|schemas/.*\.json)$", file)
         # The interfaces of 154ba51 replaced those of the first release, so only its data is kept.

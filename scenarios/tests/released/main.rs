@@ -4,6 +4,7 @@
 mod examples;
 #[path = "../../../released/mod.rs"]
 mod frozen;
+mod paths;
 #[path = "../../../broker/env/tests/watchdog/mod.rs"]
 mod watchdog;
 

@@ -1,0 +1,10 @@
+use broker_env::{Accepted as _, Completer as _, Completion as _, Connection as _, DirEntry as _, Disk as _, DiskSpace as _, Env as _, File as _, Listener as _, Network as _, Objects as _, OpenMode as _, RawTimer as _, ReadHalf as _, SharedEnv as _, StreamReader as _, StreamWriter as _, Task as _, Timer as _, TokioEnv as _, WriteHalf as _, watch as _};
+const _: fn() = || { use broker_env::Connection as T; _ = |T { reader: _, writer: _, peer: _, local: _, .. }: &T| (); };
+const _: fn() = || { use broker_env::DirEntry as T; _ = |T { name: _, is_dir: _, len: _, .. }: &T| (); };
+const _: fn() = || { use broker_env::DiskSpace as T; _ = |T { total: _, free: _, .. }: &T| (); };
+const _: fn() = || { use broker_env::OpenMode as T; use T::{Read as _, Write as _, Create as _, CreateNew as _}; };
+const _: fn() = || { use broker_env::ReadHalf as T; _ = |T { 0: _, .. }: &T| (); _ = T::read; };
+const _: fn() = || { use broker_env::Timer as T; _ = T::new; _ = T::reset; };
+const _: fn() = || { use broker_env::TokioEnv as T; _ = T::new; _ = T::with_objects; _ = T::adopt; };
+const _: fn() = || { use broker_env::WriteHalf as T; _ = |T { 0: _, .. }: &T| (); _ = T::write_all; _ = T::write; _ = T::send_file; _ = T::shutdown; };
+use broker_env::watch::{Closed as _, Receiver as _, Ref as _, Sender as _, channel as _};

@@ -1,0 +1,15 @@
+use broker_security::{Admitted as _, ClientSettings as _, Connector as _, Credentials as _, Gate as _, LOGIN_TIMEOUT as _, ListenerSettings as _, Mechanism as _, Protocol as _, Refused as _, ScramKeys as _, Session as _, SettingError as _, TestCertificates as _, TestListener as _, TestUser as _};
+const _: fn() = || { use broker_security::Admitted as T; _ = |T { connection: _, frames: _, session: _, .. }: &T| (); };
+const _: fn() = || { use broker_security::ClientSettings as T; _ = T::from_properties; _ = T::read; };
+const _: fn() = || { use broker_security::Connector as T; _ = T::new; _ = T::check_replaces; _ = T::take_stores_of; _ = T::with_login; _ = T::protocol; _ = T::round_trips; _ = T::connect; };
+const _: fn() = || { use broker_security::Gate as T; _ = T::new; _ = T::with_provider; _ = T::check_replaces; _ = T::admit; _ = T::renew; };
+const _: fn() = || { use broker_security::ListenerSettings as T; _ = T::read; _ = T::protocol; };
+const _: fn() = || { use broker_security::Mechanism as T; use T::{Plain as _, ScramSha256 as _, ScramSha512 as _}; _ = T::ALL; _ = T::ITERATIONS; _ = T::name; _ = T::named; _ = T::scram_code; };
+const _: fn() = || { use broker_security::Protocol as T; use T::{Plaintext as _, Ssl as _, SaslPlaintext as _, SaslSsl as _}; _ = T::ALL; _ = T::with; _ = T::name; _ = T::named; };
+const _: fn() = || { use broker_security::Refused as T; use T::{Gone as _, Closed as _}; };
+const _: fn() = || { use broker_security::ScramKeys as T; _ = |T { salt: _, iterations: _, stored_key: _, server_key: _, .. }: &T| (); _ = T::of_password; _ = T::salted_password; _ = T::of_salted; };
+const _: fn() = || { use broker_security::Session as T; _ = |T { principal: _, former_principal: _, ends: _, .. }: &T| (); _ = T::is_renewable; };
+const _: fn() = || { use broker_security::SettingError as T; _ = |T { key: _, problem: _, .. }: &T| (); };
+const _: fn() = || { use broker_security::TestCertificates as T; _ = |T { authority: _, server: _, client: _, .. }: &T| (); _ = T::new; _ = T::of_keys; };
+const _: fn() = || { use broker_security::TestListener as T; _ = |T { protocol: _, properties: _, files: _, .. }: &T| (); _ = T::JAVA; _ = T::LIBRDKAFKA; _ = T::new; _ = T::with_certificates; _ = T::settings; _ = T::describe; };
+const _: fn() = || { use broker_security::TestUser as T; _ = |T { name: _, password: _, .. }: &T| (); };

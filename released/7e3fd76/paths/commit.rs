@@ -1,0 +1,1 @@
+use commit::{id as _, version as _};
