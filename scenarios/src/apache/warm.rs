@@ -44,14 +44,14 @@ fn stamp(path: &Path) -> Option<(u64, SystemTime)> {
 }
 
 #[derive(Default)]
-struct Witness {
+struct WarmUpHost {
     inputs: Inputs,
     /// The last line that names an exception.
     exception: String,
     has_forced_switch: bool,
 }
 
-impl sim_guest::Host for Witness {
+impl sim_guest::Host for WarmUpHost {
     fn connect(&mut self, _: SocketAddrV4) -> Option<Completion<Connection>> {
         None
     }
@@ -101,11 +101,12 @@ fn warm_up(kafka: &Apache, image: PathBuf) -> Result<Inputs, Box<dyn Error>> {
     let outcome = sim::run(0_u64, sim::Config::default(), |world: sim::World| async move {
         let host = world.add_node("warm", Arc::new(|_, _| Box::pin(std::future::pending())));
         world.start(host);
-        let (env, mut witness) = (world.env(host).expect("the host has started"), Witness::default());
-        let freezing = sim_guest::freeze(env.clone(), &program, &mut witness, &image, LAST_WORDS);
-        (env.until(env.mono() + TIME_LIMIT, freezing).await, witness)
+        let (env, mut host) = (world.env(host).expect("the host has started"), WarmUpHost::default());
+        let freezing = sim_guest::freeze(env.clone(), &program, &mut host, &image, LAST_WORDS);
+        (env.until(env.mono() + TIME_LIMIT, freezing).await, host)
     });
-    let (end, Witness { inputs, exception, has_forced_switch }) = outcome.finished().ok_or("its world has stopped")?;
+    let (end, WarmUpHost { inputs, exception, has_forced_switch }) =
+        outcome.finished().ok_or("its world has stopped")?;
     match end {
         _ if has_forced_switch => Err(format!("in its warm-up, {}", Notice::ForcedSwitch).into()),
         Some(End::Frozen) => Ok(inputs),

@@ -2,7 +2,7 @@
 
 use super::outside::{HostArgs, first_given, parse_copies, parse_size, parse_time_limit, parse_topic};
 use super::{ApplicationArgs, Expectation, SettingArgs};
-use crate::outside::guests::Terms;
+use crate::outside::guests::CommandOptions;
 use clap::Args;
 use std::ffi::OsString;
 use std::path::PathBuf;
@@ -78,7 +78,7 @@ impl GuestArgs {
             records,
             restarts: self.restarts.unwrap_or(0),
             time_limit,
-            max_size: self.max_size.unwrap_or(crate::file::Bytes(Terms::MAX_BYTES)),
+            max_size: self.max_size.unwrap_or(crate::file::Bytes(CommandOptions::MAX_BYTES)),
             bug: None,
             settings: SettingArgs::default(),
         }

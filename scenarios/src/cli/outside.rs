@@ -199,7 +199,7 @@ pub(super) fn parse_copies(text: &str) -> Result<(String, String), String> {
 
 pub(super) fn parse_time_limit(text: &str) -> Result<Duration, String> {
     Some(parse_limit(text)?)
-        .filter(|time| *time <= crate::outside::LONGEST_VISIT)
+        .filter(|time| *time <= crate::outside::MAX_TIME_LIMIT)
         .ok_or_else(|| "the maximum is 12h".to_owned())
 }
 

@@ -8,12 +8,12 @@ pub(crate) mod capture;
 pub mod core;
 mod damage;
 pub(crate) mod derived;
-pub(crate) mod desk;
 mod edited_files;
 mod encoding;
 pub(crate) mod events;
 pub(crate) mod failures;
 mod group_settings;
+pub(crate) mod mailbox;
 pub(crate) mod members;
 mod metadata_disks;
 mod node_settings;
@@ -90,7 +90,7 @@ struct Inner {
     disks: MetadataDisks,
     replays: removals::Replays,
     settings: settings::Settings,
-    desk: desk::Desk,
+    mailbox: mailbox::BridgeMailbox,
     damaged: damage::Damage,
     edited: edited_files::EditedFiles,
     node_settings: BTreeMap<NodeId, NodeSettings>,
@@ -131,7 +131,7 @@ impl Shared {
                 disks: MetadataDisks::default(),
                 replays: removals::Replays::default(),
                 settings: settings::Settings::default(),
-                desk: desk::Desk::default(),
+                mailbox: mailbox::BridgeMailbox::default(),
                 damaged: damage::Damage::default(),
                 edited: edited_files::EditedFiles::default(),
                 node_settings: BTreeMap::new(),
@@ -165,8 +165,8 @@ impl Shared {
         self.with(|inner| act(inner.node_settings.entry(node).or_default()))
     }
 
-    pub(crate) fn desk<T>(&self, act: impl FnOnce(&mut desk::Desk) -> T) -> T {
-        self.with(|inner| act(&mut inner.desk))
+    pub(crate) fn mailbox<T>(&self, act: impl FnOnce(&mut mailbox::BridgeMailbox) -> T) -> T {
+        self.with(|inner| act(&mut inner.mailbox))
     }
 
     /// Records that the recovery of a log may end it at this batch.
@@ -410,7 +410,7 @@ impl Cluster {
     /// Adds the scenario's nodes to the world without starting them.
     #[must_use]
     pub fn build(world: World, scenario: &Scenario, shared: Arc<Shared>) -> Cluster {
-        let ports = shared.desk(|desk| desk.ports.clone());
+        let ports = shared.mailbox(|mailbox| mailbox.ports.clone());
         shared.settings(|settings| settings.begin(scenario, !ports.is_empty()));
         let mut cluster_id = world.entropy("cluster-id");
         use rand_core::Rng;
@@ -679,7 +679,7 @@ fn add_outside_listener(properties: &mut BTreeMap<String, String>, node: NodeId,
     let map =
         properties.remove(security::PROTOCOL_MAP).unwrap_or("PLAINTEXT:PLAINTEXT,CONTROLLER:PLAINTEXT".to_owned());
     for (key, value) in [
-        ("listeners", format!("{},OUTSIDE://{name}:{}", properties["listeners"], desk::OUTSIDE_PORT)),
+        ("listeners", format!("{},OUTSIDE://{name}:{}", properties["listeners"], mailbox::OUTSIDE_PORT)),
         ("advertised.listeners", format!("PLAINTEXT://{name}:{BROKER_PORT},OUTSIDE://127.0.0.1:{port}")),
         (security::PROTOCOL_MAP, format!("{map},OUTSIDE:PLAINTEXT")),
         ("inter.broker.listener.name", "PLAINTEXT".to_owned()),

@@ -5,8 +5,8 @@ use super::settings::Settings;
 use super::signals::signals;
 use super::{INVALID_FILE, USAGE, color};
 use crate::cli::{ApplicationArgs, Common, Expectation};
-use crate::file::{self, Clients, Expect, Scenario};
-use crate::outside::{Copies, Extras, Guarantee, furnish, generated_records, read_records};
+use crate::file::{self, ClientKind, Expect, Scenario};
+use crate::outside::{Copies, Extras, Guarantee, add_defaults, generated_records, read_records};
 use crate::run::Options;
 use crate::serve::Service;
 use std::io::Read;
@@ -54,14 +54,14 @@ pub(super) fn prepare(
     keeps_workloads: bool,
 ) -> Result<Application, ExitCode> {
     let mut scenario = match &args.scenario {
-        Some(named) => load_scenario_for(Clients::Outside, named, color(common))?.scenario,
+        Some(named) => load_scenario_for(ClientKind::Outside, named, color(common))?.scenario,
         None if keeps_workloads => [HEALTHY, DEMO].concat().parse().expect("it is valid"),
         None => healthy(),
     };
     let named = args.scenario.as_deref().unwrap_or("serve");
     replace_workloads(&mut scenario, args.scenario.as_deref().filter(|_| !common.quiet), keeps_workloads);
     let copies = copies(args)?;
-    furnish(&mut scenario, &args.topic, copies.as_ref(), args.max_size.0);
+    add_defaults(&mut scenario, &args.topic, copies.as_ref(), args.max_size.0);
     check_topics(&scenario)?;
     if args.settings.broker.kafka.is_some() || args.settings.broker.derive_facts {
         eprintln!("trial: --kafka and --derive-facts do not apply in real time; use `run` or `hunt --simulated`");
@@ -110,7 +110,7 @@ pub(super) fn replace_workloads(scenario: &mut Scenario, named: Option<&str>, ke
 
 pub(super) fn check_topics(scenario: &Scenario) -> Result<(), ExitCode> {
     // The grammar knows which names and sizes are valid.
-    let errors = file::parse_for(Clients::Outside, "", &scenario.to_toml()).err().map(|errors| errors.errors);
+    let errors = file::parse_for(ClientKind::Outside, "", &scenario.to_toml()).err().map(|errors| errors.errors);
     let Some(error) = errors.iter().flatten().next() else { return Ok(()) };
     eprintln!(
         "trial: --topic or --copies: {}",

@@ -4,8 +4,8 @@ use super::application::{check_topics, copies, copy_flags, replace_workloads};
 use super::selection::load_scenario_for;
 use super::{TRY_AGAIN, USAGE, color};
 use crate::cli::{ApplicationArgs, Common, GuestArgs, HostArgs};
-use crate::file::{Clients, Loaded, Scenario};
-use crate::outside::guests::{Application, Terms};
+use crate::file::{ClientKind, Loaded, Scenario};
+use crate::outside::guests::{Application, CommandOptions};
 use broker_security::{TestListener, TestUser};
 use std::ffi::OsString;
 use std::path::Path;
@@ -34,7 +34,7 @@ pub(super) fn application(
     hosts: &HostArgs,
     command: &[OsString],
 ) -> Result<Application, ExitCode> {
-    let terms = Terms {
+    let options = CommandOptions {
         instances: hosts.instances.unwrap_or(1),
         topics: args.topic.clone(),
         copies: copies(args)?.map(|copies| {
@@ -42,17 +42,21 @@ pub(super) fn application(
             (copies, extras)
         }),
         restarts: args.restarts,
-        time_limit: args.time_limit.unwrap_or(Terms::TIME_LIMIT),
+        time_limit: args.time_limit.unwrap_or(CommandOptions::TIME_LIMIT),
         max_bytes: args.max_size.0,
         tls: hosts.tls,
         users: hosts.users.iter().map(|user| user.name.clone()).collect(),
         copy_flags: copy_flags(args),
     };
-    with_terms(terms, &hosts.users, command)
+    with_options(options, &hosts.users, command)
 }
 
 /// Adds the command, and the folder and the environment of this process.
-pub(super) fn with_terms(terms: Terms, users: &[TestUser], command: &[OsString]) -> Result<Application, ExitCode> {
+pub(super) fn with_options(
+    options: CommandOptions,
+    users: &[TestUser],
+    command: &[OsString],
+) -> Result<Application, ExitCode> {
     sim_guest::probe().map_err(|why| refuse(&format!("{why}\n       {}", in_real_time())))?;
     TestListener::new(false, users, Path::new("")).map_err(|why| refuse(&format!("--user: {why}")))?;
     let command: Option<Vec<String>> = command.iter().map(|word| Some(word.to_str()?.to_owned())).collect();
@@ -68,7 +72,7 @@ pub(super) fn with_terms(terms: Terms, users: &[TestUser], command: &[OsString])
         environment: sim_guest::environment(variables),
         folder: folder.into(),
         passwords: users.iter().map(|user| user.password.clone()).collect(),
-        terms,
+        options,
         signal: Arc::default(),
     })
 }
@@ -90,7 +94,7 @@ pub(super) fn load(named: &str, application: &Application, common: &Common) -> R
     if named == crate::swarm::NAME && !Path::new(named).is_file() {
         return Err(refuse("the swarm takes no command; `hunt --simulated` draws faults for one"));
     }
-    load_scenario_for(Clients::Guests(application.terms.instances), named, color(common))
+    load_scenario_for(ClientKind::Guests(application.options.instances), named, color(common))
 }
 
 pub(super) fn adapt(
@@ -100,7 +104,7 @@ pub(super) fn adapt(
     common: &Common,
 ) -> Result<(), ExitCode> {
     replace_workloads(scenario, (!common.quiet).then_some(named), false);
-    application.furnish(scenario);
+    application.add_defaults(scenario);
     check_topics(scenario)
 }
 

@@ -10,7 +10,7 @@ use crate::cli::{Common, HuntArgs, Progress};
 use crate::explore::{Done, Ending, Identity, Summary, seed_of};
 use crate::file::{Scenario, Step, Trigger};
 use crate::hunt::{Attempt, Hunter, Rate, Remains, Subject};
-use crate::outside::{LONGEST_VISIT, NOT_REPEATABLE, STOPPED};
+use crate::outside::{MAX_TIME_LIMIT, NOT_REPEATABLE, STOPPED};
 use crate::run::Options;
 use crate::shell::{program, quote, quote_path};
 use broker_types::planted::Bug;
@@ -224,7 +224,7 @@ fn command(args: &HuntArgs, attempt: &Attempt, folder: &Path) -> String {
     };
     let flags = [
         ("restarts", (restarts > 0).then(|| restarts.to_string())),
-        ("time-limit", given.time_limit.map(|_| format!("{}ms", time_limit.min(LONGEST_VISIT).as_millis()))),
+        ("time-limit", given.time_limit.map(|_| format!("{}ms", time_limit.min(MAX_TIME_LIMIT).as_millis()))),
         ("bug", given.bug.as_deref().map(quote)),
     ];
     let flags = flags.into_iter().filter_map(|(name, value)| Some(format!(" --{name} {}", value?)));

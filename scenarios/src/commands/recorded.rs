@@ -5,8 +5,8 @@
 use super::selection::{load_scenario_for, selected_bug};
 use super::{INVALID_FILE, STALE, guests};
 use crate::cli::BrokerArgs;
-use crate::file::{Clients, Loaded, Scenario};
-use crate::outside::guests::{Application, TERMS, Terms, after_dashes};
+use crate::file::{ClientKind, Loaded, Scenario};
+use crate::outside::guests::{Application, COMMAND_OPTIONS, CommandOptions, after_dashes};
 use crate::outside::{MAX_SIZE, Outside, RECORDING, Recording};
 use crate::rerun::{checkpoints_text, first_difference, read_checkpoints};
 use crate::run::Options;
@@ -65,7 +65,7 @@ pub(super) struct Recorded {
     outside: Option<(Recording, String)>,
     from_wire: bool,
     /// The options of a command that ran inside the world, and what its run depended on.
-    guests: Option<(Terms, Inputs)>,
+    guests: Option<(CommandOptions, Inputs)>,
     has_forced_switch: bool,
     /// The object `kafka` of its results; null for our broker.
     kafka: Value,
@@ -115,18 +115,22 @@ pub(super) fn save_served(
 
 /// Adds the files of a command that ran inside the world.
 pub(super) fn save_guests(application: &Application, log: &[u8], out: &Path) -> std::io::Result<()> {
-    std::fs::write(out.join(TERMS), application.terms.encode())?;
+    std::fs::write(out.join(COMMAND_OPTIONS), application.options.encode())?;
     std::fs::write(out.join(LOG), log)
 }
 
 /// Returns `None` if no command ran inside the world.
-fn read_guests(folder: &Path, results: &Value) -> Result<Option<(Terms, Inputs)>, ExitCode> {
+fn read_guests(folder: &Path, results: &Value) -> Result<Option<(CommandOptions, Inputs)>, ExitCode> {
     let Some(guests) = results.get("guests") else { return Ok(None) };
     let inputs = serde_json::from_value(guests["inputs"].clone()).map_err(|error| invalid(folder, RESULTS, error))?;
     let mut bytes = Vec::new();
-    let read = open(folder, TERMS)?.take(MAX_TEXT_MIB << 20).read_to_end(&mut bytes).map_err(|error| error.to_string());
-    let terms = read.and_then(|_| Terms::decode(&bytes)).map_err(|why| invalid(folder, TERMS, why))?;
-    Ok(Some((terms, inputs)))
+    let read = open(folder, COMMAND_OPTIONS)?
+        .take(MAX_TEXT_MIB << 20)
+        .read_to_end(&mut bytes)
+        .map_err(|error| error.to_string());
+    let options =
+        read.and_then(|_| CommandOptions::decode(&bytes)).map_err(|why| invalid(folder, COMMAND_OPTIONS, why))?;
+    Ok(Some((options, inputs)))
 }
 
 /// The further flags in the object `kafka` of a run's results, for a shell. They are only printed, and never applied.
@@ -203,9 +207,9 @@ impl Recorded {
         let outside = read_recording(folder, &results)?.map(|recording| (recording, replay_command(folder)));
         let guests = read_guests(folder, &results)?;
         let clients = match &guests {
-            Some((terms, _)) => Clients::Guests(terms.instances),
-            None if outside.is_some() => Clients::Outside,
-            None => Clients::Own,
+            Some((options, _)) => ClientKind::Guests(options.instances),
+            None if outside.is_some() => ClientKind::Outside,
+            None => ClientKind::Own,
         };
         let Loaded { mut scenario, text: source, .. } = load_scenario_for(clients, &file, false)?;
         // Up to 7e3fd76, the file of a folder had all features, also those that its Kafka lacked. Our broker has them all.
@@ -310,7 +314,7 @@ impl Recorded {
     /// Why a later run of guests can differ from the recorded one, in phrases.
     pub(super) fn causes(&self, later: &RunReport) -> Vec<String> {
         let mut causes = self.changes_of_kafka(later);
-        let Some(((terms, inputs), later)) = self.guests.as_ref().zip(later.timeline.guests.as_ref()) else {
+        let Some(((options, inputs), later)) = self.guests.as_ref().zip(later.timeline.guests.as_ref()) else {
             return causes;
         };
         causes.extend(inputs.changes(&later.inputs));
@@ -318,7 +322,7 @@ impl Recorded {
             causes.push(FORCED.to_owned());
         }
         if causes.is_empty() {
-            let unknown = if terms.users.is_empty() { "" } else { "; a password may have" };
+            let unknown = if options.users.is_empty() { "" } else { "; a password may have" };
             causes.push(format!(
                 "the command, its files, its variables and the CPU's features have not changed{unknown}"
             ));
@@ -336,17 +340,17 @@ impl Recorded {
         users: &[TestUser],
         command: &[OsString],
     ) -> Result<Option<Application>, ExitCode> {
-        let Some((terms, inputs)) = &self.guests else {
+        let Some((options, inputs)) = &self.guests else {
             let why = format!("{} had no command inside the simulated world; remove `-- COMMAND`", folder.display());
             return if command.is_empty() { Ok(None) } else { Err(guests::refuse(&why)) };
         };
         let why = match () {
             () if command.is_empty() => "this run had a command, which only runs if you type it",
-            () if !users.iter().map(|user| &user.name).eq(&terms.users) => "--user must name the users of this run",
-            () => return guests::with_terms(terms.clone(), users, command).map(Some),
+            () if !users.iter().map(|user| &user.name).eq(&options.users) => "--user must name the users of this run",
+            () => return guests::with_options(options.clone(), users, command).map(Some),
         };
         let (program, folder) = (crate::shell::program(), crate::shell::quote_path(folder));
-        let line = format!("{program} {verb} {folder}{}{}", terms.user_flags(), after_dashes(&inputs.command));
+        let line = format!("{program} {verb} {folder}{}{}", options.user_flags(), after_dashes(&inputs.command));
         Err(guests::refuse(&format!("{why}. Read this line before you run it:\n       {line}")))
     }
 

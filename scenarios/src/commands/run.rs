@@ -84,7 +84,7 @@ pub(super) fn run(args: &RunArgs, common: &Common) -> Result<ExitCode, ExitCode>
         ..Options::default()
     };
     let begun = crate::bench::real_time();
-    let longest = application.as_ref().map_or(scenario.run.duration.0, |application| application.terms.time_limit);
+    let longest = application.as_ref().map_or(scenario.run.duration.0, |application| application.options.time_limit);
     let Simulated { report, checkpoints, log, .. } = with_status(progress(common), &options.status, longest, || {
         simulate(application.as_ref(), scenario, seed, &options)
     });

@@ -1,7 +1,7 @@
 //! The scenario and the planted bug that the command line names.
 
 use super::{INVALID_FILE, NOTHING_SELECTED, USAGE};
-use crate::file::{self, Clients, Diagnostics, Loaded};
+use crate::file::{self, ClientKind, Diagnostics, Loaded};
 use crate::planted_bugs::PLANTED_BUGS;
 use crate::run::MUSEUM;
 use broker_types::planted::{BUILT_IN, Bug};
@@ -13,10 +13,10 @@ use std::process::ExitCode;
 /// # Errors
 /// The exit code, after the error was printed.
 pub(super) fn load_scenario(named: &str, color: bool) -> Result<Loaded, ExitCode> {
-    load_scenario_for(Clients::Own, named, color)
+    load_scenario_for(ClientKind::Own, named, color)
 }
 
-pub(super) fn load_scenario_for(clients: Clients, named: &str, color: bool) -> Result<Loaded, ExitCode> {
+pub(super) fn load_scenario_for(clients: ClientKind, named: &str, color: bool) -> Result<Loaded, ExitCode> {
     let path = Path::new(named);
     let is_file = path.extension().is_some() || path.components().count() > 1 || path.is_file();
     if !is_file {

@@ -4,7 +4,7 @@ use super::application::{Application, prepare};
 use super::run::{new_folder, open_in_browser, publish, random_seed};
 use super::{TRY_AGAIN, USAGE, recorded};
 use crate::cli::{Common, Format, ServeArgs};
-use crate::outside::LONGEST_VISIT;
+use crate::outside::MAX_TIME_LIMIT;
 use crate::serve::{Addresses, Command, Destination};
 use reports::text::seconds;
 use std::io::Write;
@@ -25,7 +25,7 @@ pub(super) fn serve(args: &ServeArgs, common: &Common) -> Result<ExitCode, ExitC
     let has_command = !args.command.is_empty();
     let keeps_workloads = args.open && !has_command && args.application.copies.is_none();
     let Application { scenario, mut options, mut service } =
-        prepare(&args.application, common, if has_command { COMMAND_TIME } else { LONGEST_VISIT }, keeps_workloads)?;
+        prepare(&args.application, common, if has_command { COMMAND_TIME } else { MAX_TIME_LIMIT }, keeps_workloads)?;
     let seed = args.seed.or(scenario.run.seed).unwrap_or_else(random_seed);
     let out = new_folder(args.out.as_deref(), &scenario.name, seed)?;
     options.history = Some(out.join(super::check::HISTORY));

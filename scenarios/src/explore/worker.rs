@@ -5,7 +5,7 @@
 
 use super::{Named, Record};
 use crate::bench::real_time;
-use crate::file::Clients;
+use crate::file::ClientKind;
 use crate::outside::guests::Application;
 use crate::run::Options;
 use broker_types::planted::Bug;
@@ -44,7 +44,7 @@ impl Source {
         Source { toml, named: named.named.clone(), flags: named.flags.clone(), software }
     }
 
-    fn read(&self, clients: Clients) -> io::Result<Named> {
+    fn read(&self, clients: ClientKind) -> io::Result<Named> {
         let software = serde_json::from_str(&self.software)?;
         let Some(toml) = &self.toml else { return Ok(Named::swarm().on(&software)) };
         let mut scenario = crate::file::parse_for(clients, &self.named, toml)
@@ -253,7 +253,7 @@ pub(crate) fn serve() -> io::Result<()> {
         let mut job: Job = serde_json::from_str(&line)?;
         application = application.or(job.application.take());
         job.application.clone_from(&application);
-        let clients = if application.is_some() { Clients::Outside } else { Clients::Own };
+        let clients = if application.is_some() { ClientKind::Outside } else { ClientKind::Own };
         let named = scenarios.remove(&job.source).map_or_else(|| job.source.read(clients), Ok)?;
         match &job.shrink {
             None => reply(&Message::Finished(run_seed(&named, &job)))?,

@@ -3,10 +3,10 @@
 mod clients;
 mod conditions;
 mod features;
+mod node_edits;
 mod operations;
 mod outside;
 mod rot;
-mod slips;
 mod targets;
 mod triggers;
 
@@ -98,7 +98,7 @@ enum Due {
         host: HostId,
     },
     /// A node may be down, so that an operator can change it.
-    Slip(slips::Slip),
+    NodeEdit(node_edits::NodeEdit),
     /// Operations may have ended.
     Operations,
     /// The brokers have the requested `transaction.version`.
@@ -141,7 +141,7 @@ pub struct Faults<'a> {
     have_ended: bool,
     rotting: Vec<rot::Rot>,
     /// The repairs that wait for the ends of their faults.
-    slips: Vec<slips::Slip>,
+    edits: Vec<node_edits::NodeEdit>,
     /// Since when each node has worked with the metadata that changed `min.insync.replicas` at this offset.
     informed: BTreeMap<NodeId, (broker_types::Offset, SimTime)>,
     fired: Vec<bool>,
@@ -179,7 +179,7 @@ impl<'a> Faults<'a> {
             departures: operations::Departures::default(),
             have_ended: false,
             rotting: Vec::new(),
-            slips: Vec::new(),
+            edits: Vec::new(),
             cut: conditions::CutLinks::default(),
             informed: BTreeMap::new(),
             records: Vec::new(),
@@ -245,7 +245,7 @@ impl<'a> Faults<'a> {
                 self.cluster.world.start(host);
                 self.records[record].to = Some(self.cluster.world.now());
             }
-            Due::Slip(slip) => self.change_node(slip),
+            Due::NodeEdit(edit) => self.change_node(edit),
             Due::Operations => self.advance_operations(),
             Due::Finalized { record, level } => self.check_transaction_version(record, level),
             Due::Roll { record, nodes, pause } => self.roll(record, nodes, pause),
@@ -255,7 +255,7 @@ impl<'a> Faults<'a> {
     fn end(&mut self, record: usize) {
         let now = self.cluster.world.now();
         self.repair(record);
-        self.repair_slip(record);
+        self.repair_edit(record);
         self.end_interference(record);
         self.cluster.requests.late_readers().entry(record).and_modify(|late| late.hosts.clear());
         for part in self.records[record].parts.clone() {
@@ -278,7 +278,7 @@ impl<'a> Faults<'a> {
         if shared.view(|view| view.degraded.contains(&node)) && shared.ask_to_stop(node) {
             shared.stopped(node);
         }
-        let is_awaited = self.due.values().any(|due| matches!(due, Due::Slip(slip) if slip.node == node));
+        let is_awaited = self.due.values().any(|due| matches!(due, Due::NodeEdit(edit) if edit.node == node));
         if is_awaited || world.is_up(host) && !self.cluster.shared.is_running(node) {
             self.plan(now + ENDING, Due::Start { record, node });
             return;
@@ -302,7 +302,9 @@ impl<'a> Faults<'a> {
     /// Ends every fault and starts every node of the core. All other nodes stop for good. Returns when all nodes of the core
     /// have started and all operations have ended, but at the latest after `patience`.
     pub async fn heal(&mut self, core: &BTreeSet<NodeId>, patience: Duration) {
-        self.due.retain(|_, due| matches!(due, Due::Operations | Due::Slip(slips::Slip { is_repair: true, .. })));
+        self.due.retain(|_, due| {
+            matches!(due, Due::Operations | Due::NodeEdit(node_edits::NodeEdit { is_repair: true, .. }))
+        });
         self.have_ended = true;
         self.waiting.clear();
         self.watch_predicates();
@@ -524,7 +526,7 @@ impl<'a> Faults<'a> {
                 }
                 self.start_clients();
             }
-            Action::DamageFile(_) | Action::Reconfigure(_) | Action::LimitFiles(_) => self.slip(&step, action),
+            Action::DamageFile(_) | Action::Reconfigure(_) | Action::LimitFiles(_) => self.edit_node(&step, action),
             Action::BitRot(fault) => self.rot(&step, &fault.node),
             Action::SetTransactionVersion(change) => self.set_transaction_version(&step, change.level),
             Action::JoinGroup(GroupOnly { group }) => {
@@ -742,7 +744,9 @@ impl<'a> Faults<'a> {
                     effects.insert(fault.effect().to_owned(), 1);
                     to = Some(hit_at + fault.delay.unwrap_or_default());
                 }
-                if let Some(fault) = record.outside.map(|index| self.cluster.shared.desk(|desk| desk.faults[index])) {
+                if let Some(fault) =
+                    record.outside.map(|index| self.cluster.shared.mailbox(|mailbox| mailbox.faults[index]))
+                {
                     effects.insert(fault.effect().to_owned(), fault.hits);
                     to = fault.ended;
                 }

@@ -139,7 +139,7 @@ impl Faults<'_> {
                     Ok(_) if matches!(operation.action, Action::Reconfigure(_)) => {
                         if !self.have_ended {
                             self.records[operation.record].to = None;
-                            self.begin_slip(operation.record, operation.brokers[0], operation.action);
+                            self.begin_edit(operation.record, operation.brokers[0], operation.action);
                         }
                     }
                     Ok(effect) => self.count(operation.record, effect),

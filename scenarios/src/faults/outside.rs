@@ -1,7 +1,7 @@
 //! Faults of outside clients and of their command. The bridge carries them out.
 
 use super::{Faults, Fired};
-use crate::cluster::desk::{Desk, Interference, Order, OutsideFault, instance_name};
+use crate::cluster::mailbox::{BridgeMailbox, Interference, Order, OutsideFault, instance_name};
 use crate::file::{Action, OUTSIDE_ACTIONS};
 use crate::nemesis::ScheduledStep;
 use rand_core::Rng;
@@ -12,9 +12,10 @@ use std::time::Duration;
 impl Faults<'_> {
     /// Starts `action` if it hits outside clients. Without workloads, faults of their clients hit the command, which takes their place.
     pub(super) fn interfere(&mut self, step: &Fired, action: &Action) -> bool {
-        let is_for_workloads =
-            |desk: &mut Desk| !desk.scenario.workloads.is_empty() && !OUTSIDE_ACTIONS.contains(&step.word);
-        if self.cluster.shared.desk(|desk| desk.ports.is_empty() || is_for_workloads(desk)) {
+        let is_for_workloads = |mailbox: &mut BridgeMailbox| {
+            !mailbox.scenario.workloads.is_empty() && !OUTSIDE_ACTIONS.contains(&step.word)
+        };
+        if self.cluster.shared.mailbox(|mailbox| mailbox.ports.is_empty() || is_for_workloads(mailbox)) {
             return false;
         }
         let now = self.cluster.world.now();
@@ -43,12 +44,12 @@ impl Faults<'_> {
             _ => return false,
         };
         let record = self.record(step, target);
-        self.records[record].outside = Some(self.cluster.shared.desk(|desk| {
-            desk.faults.push(OutsideFault { what, instance, is_new: true, ended: None, hits: 0 });
-            desk.wake_bridge();
-            desk.faults.len() - 1
+        self.records[record].outside = Some(self.cluster.shared.mailbox(|mailbox| {
+            mailbox.faults.push(OutsideFault { what, instance, is_new: true, ended: None, hits: 0 });
+            mailbox.wake_bridge();
+            mailbox.faults.len() - 1
         }));
-        let host = self.cluster.shared.desk(|desk| desk.instances.get(instance).copied());
+        let host = self.cluster.shared.mailbox(|mailbox| mailbox.instances.get(instance).copied());
         if let Some(host) = host.filter(|_| what == Interference::Isolate) {
             self.install(record, NetworkFault::Isolate { hosts: vec![host] });
         }
@@ -59,7 +60,7 @@ impl Faults<'_> {
     /// The index and the name of the instance that a fault of the command hits: the one that the step names, the one whose message
     /// has fired the step, or one that runs.
     fn instance(&mut self, action: &Action) -> (usize, String) {
-        let has_process = self.cluster.shared.desk(|desk| desk.has_process.clone());
+        let has_process = self.cluster.shared.mailbox(|mailbox| mailbox.has_process.clone());
         if has_process.len() < 2 {
             return (0, "the command".to_owned());
         }
@@ -73,9 +74,9 @@ impl Faults<'_> {
     pub(super) fn end_interference(&self, record: usize) {
         if let Some(index) = self.records[record].outside {
             let now = self.cluster.world.now();
-            self.cluster.shared.desk(|desk| {
-                desk.faults[index].ended.get_or_insert(now);
-                desk.wake_bridge();
+            self.cluster.shared.mailbox(|mailbox| {
+                mailbox.faults[index].ended.get_or_insert(now);
+                mailbox.wake_bridge();
             });
         }
     }
@@ -85,7 +86,7 @@ impl Faults<'_> {
         let waits = |word| {
             ["refuse-requests", "drop-request", "drop-response", "delay-request", "delay-response"].contains(word)
         };
-        let has_ended = |index: usize| self.cluster.shared.desk(|desk| desk.faults[index].ended.is_some());
+        let has_ended = |index: usize| self.cluster.shared.mailbox(|mailbox| mailbox.faults[index].ended.is_some());
         self.records
             .iter()
             .all(|record| record.to.is_some() || waits(&record.word) || record.outside.is_some_and(has_ended))
@@ -94,7 +95,7 @@ impl Faults<'_> {
 
     /// The number of faults that have ended.
     pub(crate) fn ended(&self) -> usize {
-        let has_ended = |index: usize| self.cluster.shared.desk(|desk| desk.faults[index].ended.is_some());
+        let has_ended = |index: usize| self.cluster.shared.mailbox(|mailbox| mailbox.faults[index].ended.is_some());
         self.records.iter().filter(|record| record.to.is_some() || record.outside.is_some_and(has_ended)).count()
     }
 

@@ -1,6 +1,6 @@
 //! The scenarios that come with the program, and loading scenarios for the command line.
 
-use super::clients::Clients;
+use super::clients::ClientKind;
 use super::diagnostics::{Diagnostic, DiagnosticKind, Diagnostics};
 use super::read::{MAX_FILE_BYTES, parse, parse_bytes_for};
 use super::scenario::Scenario;
@@ -409,10 +409,10 @@ fn name_of(path: &'static str) -> &'static str {
 ///
 /// Every error in the file. A file that cannot be read is one error without a position.
 pub fn check(path: &Path) -> Result<Loaded, Diagnostics> {
-    check_for(Clients::Own, path)
+    check_for(ClientKind::Own, path)
 }
 
-pub(crate) fn check_for(clients: Clients, path: &Path) -> Result<Loaded, Diagnostics> {
+pub(crate) fn check_for(clients: ClientKind, path: &Path) -> Result<Loaded, Diagnostics> {
     let file = path.display().to_string();
     let unreadable = |why: std::io::Error| {
         Diagnostics::new(

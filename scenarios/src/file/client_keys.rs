@@ -1,6 +1,6 @@
 //! Kafka's keys for clients, as `--set` takes them. Each stands for a field of some workloads.
 
-use super::{Clients, Scenario, parse_for};
+use super::{ClientKind, Scenario, parse_for};
 use std::collections::BTreeMap;
 use toml::{Table, Value};
 
@@ -71,7 +71,7 @@ pub(super) fn apply(values: &BTreeMap<String, String>, scenario: &mut Scenario) 
         }
         lines.extend((!is_used).then(|| format!("{key} has no effect on clients: no workload has `{field}`")));
     }
-    let changed = parse_for(Clients::Outside, "", &file.to_string()).map_err(|errors| {
+    let changed = parse_for(ClientKind::Outside, "", &file.to_string()).map_err(|errors| {
         let parts = errors.errors.iter().take(1).flat_map(|error| [&error.message].into_iter().chain(&error.help));
         format!("--set: {}", parts.cloned().collect::<Vec<_>>().join("; "))
     })?;

@@ -2,7 +2,7 @@
 
 /// The clients that a scenario is read for.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
-pub(crate) enum Clients {
+pub(crate) enum ClientKind {
     /// Its workloads.
     #[default]
     Own,

@@ -1,6 +1,6 @@
 //! Reads a scenario file.
 
-use super::clients::Clients;
+use super::clients::ClientKind;
 use super::cluster::{Cluster, Config, Topic};
 use super::diagnostics::{Diagnostic, DiagnosticKind, Diagnostics};
 use super::kafka_configs::ConfigScope;
@@ -28,10 +28,10 @@ pub const MAX_FILE_BYTES: usize = 1 << 20;
 ///
 /// Every error in the file.
 pub fn parse(file: &str, text: &str) -> Result<Scenario, Diagnostics> {
-    parse_for(Clients::Own, file, text)
+    parse_for(ClientKind::Own, file, text)
 }
 
-pub(crate) fn parse_for(clients: Clients, file: &str, text: &str) -> Result<Scenario, Diagnostics> {
+pub(crate) fn parse_for(clients: ClientKind, file: &str, text: &str) -> Result<Scenario, Diagnostics> {
     if text.len() > MAX_FILE_BYTES {
         let message = format!("the file is too long: {} bytes, at most {MAX_FILE_BYTES} are allowed", text.len());
         return Err(Diagnostics::new(file, "", vec![Diagnostic::new(DiagnosticKind::Syntax, None, message)]));
@@ -63,10 +63,10 @@ pub(crate) fn parse_for(clients: Clients, file: &str, text: &str) -> Result<Scen
 ///
 /// As [`parse`]; also if the bytes are not UTF-8.
 pub fn parse_bytes(file: &str, bytes: &[u8]) -> Result<Scenario, Diagnostics> {
-    parse_bytes_for(Clients::Own, file, bytes)
+    parse_bytes_for(ClientKind::Own, file, bytes)
 }
 
-pub(super) fn parse_bytes_for(clients: Clients, file: &str, bytes: &[u8]) -> Result<Scenario, Diagnostics> {
+pub(super) fn parse_bytes_for(clients: ClientKind, file: &str, bytes: &[u8]) -> Result<Scenario, Diagnostics> {
     match std::str::from_utf8(bytes) {
         Ok(text) => parse_for(clients, file, text),
         Err(error) => {
@@ -99,7 +99,7 @@ fn line_of(text: &str, span: Range<usize>) -> Range<usize> {
     start..end
 }
 
-fn read_scenario(mut fields: Fields<'_>, clients: Clients) -> Scenario {
+fn read_scenario(mut fields: Fields<'_>, clients: ClientKind) -> Scenario {
     let references = References::of(clients);
     let name = fields.need("name", "give it a name: `name = \"leader-crash\"`").and_then(|value| read_name(&value));
     let question = fields.or("question", String::new(), |value| value.text().map(str::to_string));

@@ -2,7 +2,7 @@
 
 use super::action::{ACTIONS, Action, NemesisRule, Step, Trigger};
 use super::body::Body;
-use super::clients::Clients;
+use super::clients::ClientKind;
 use super::diagnostics::{Diagnostic, DiagnosticKind};
 use super::event::Event;
 use super::predicate::{Predicate, Subject};
@@ -85,7 +85,7 @@ fn read_trigger<'a>(fields: &mut Fields<'a>, run: &Run, references: &References<
         }
         (Some(at), None) => {
             let time: SimDuration = at.parse()?;
-            if time > run.duration && references.clients != Clients::Running {
+            if time > run.duration && references.clients != ClientKind::Running {
                 let help =
                     format!("the run takes {}: increase `[run] duration`, or choose an earlier time", run.duration);
                 at.contradicts("this step fires after the end of the run", help);

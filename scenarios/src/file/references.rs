@@ -2,7 +2,7 @@
 //!
 //! The reader notes each name, and looks them up after it has read the whole file. So the order of sections does not matter.
 
-use super::clients::Clients;
+use super::clients::ClientKind;
 use super::cluster::{Cluster, Topic};
 use super::diagnostics::{Diagnostic, DiagnosticKind};
 use super::table::Value;
@@ -39,7 +39,7 @@ pub(super) enum Reference {
 /// The names that the file uses, and those that it defines.
 #[derive(Default)]
 pub(super) struct References<'a> {
-    pub(super) clients: Clients,
+    pub(super) clients: ClientKind,
     noted: RefCell<Vec<(Value<'a>, Reference)>>,
     /// Includes topics that steps create.
     pub(super) topics: RefCell<Vec<Topic>>,
@@ -66,7 +66,7 @@ fn writes(workload: &Workload, topic: &String) -> bool {
 }
 
 impl<'a> References<'a> {
-    pub(super) fn of(clients: Clients) -> Self {
+    pub(super) fn of(clients: ClientKind) -> Self {
         References { clients, ..References::default() }
     }
 
@@ -87,7 +87,7 @@ impl<'a> References<'a> {
                 }
                 Reference::Group(group) => self.check_group(value, group),
                 Reference::Written(topic) => {
-                    if self.clients == Clients::Own && !workloads.iter().any(|workload| writes(workload, topic)) {
+                    if self.clients == ClientKind::Own && !workloads.iter().any(|workload| writes(workload, topic)) {
                         let message = format!("no workload writes to topic `{}`", words::shortened(topic));
                         value.contradicts(message, "name the topic of a producer");
                     }
@@ -105,7 +105,7 @@ impl<'a> References<'a> {
         if let Some((_, partitions)) = internal_topics(cluster).into_iter().find(|(internal, _)| *internal == name) {
             return Some((u32::MAX, partitions));
         }
-        if matches!(self.clients, Clients::Outside | Clients::Guests(_)) {
+        if matches!(self.clients, ClientKind::Outside | ClientKind::Guests(_)) {
             return None;
         }
         let mut names: Vec<&str> = topics.iter().map(|topic| topic.name.as_str()).collect();
@@ -139,7 +139,7 @@ impl<'a> References<'a> {
 
     fn check_group(&self, value: &Value<'a>, group: &str) {
         let groups = self.groups.borrow();
-        if self.clients != Clients::Own || groups.iter().any(|known| known == group) {
+        if self.clients != ClientKind::Own || groups.iter().any(|known| known == group) {
             return;
         }
         let help = if groups.is_empty() {

@@ -1,7 +1,7 @@
 //! Finds the parts of a scenario that this version cannot run.
 
 use super::action::Trigger;
-use super::clients::Clients;
+use super::clients::ClientKind;
 use super::cluster::Config;
 use super::diagnostics::{Diagnostic, DiagnosticKind, Diagnostics};
 use super::event::EventKind;
@@ -24,20 +24,20 @@ enum At<'a> {
 ///
 /// Every step and setting that cannot run, with its position.
 pub fn check_supported(file: &str, text: &str, scenario: &Scenario) -> Result<(), Diagnostics> {
-    check_supported_for(Clients::Own, file, text, scenario)
+    check_supported_for(ClientKind::Own, file, text, scenario)
 }
 
 pub(crate) fn check_supported_for(
-    clients: Clients,
+    clients: ClientKind,
     file: &str,
     text: &str,
     scenario: &Scenario,
 ) -> Result<(), Diagnostics> {
     let mut found = find_unsupported(scenario);
     match clients {
-        Clients::Own => found.extend(needs_outside_clients(scenario)),
-        Clients::Outside | Clients::Running => found.extend(needs_guests(scenario, 0)),
-        Clients::Guests(instances) => found.extend(needs_guests(scenario, instances)),
+        ClientKind::Own => found.extend(needs_outside_clients(scenario)),
+        ClientKind::Outside | ClientKind::Running => found.extend(needs_guests(scenario, 0)),
+        ClientKind::Guests(instances) => found.extend(needs_guests(scenario, instances)),
     }
     if found.is_empty() {
         return Ok(());

@@ -1,6 +1,6 @@
 //! The faults of one run. They fire at requests that the application sent in a run without faults.
 
-use crate::file::{self, Clients, SimDuration, Step};
+use crate::file::{self, ClientKind, SimDuration, Step};
 use crate::swarm::Dice;
 use broker_wire::ApiKey::{self, *};
 use std::collections::BTreeMap;
@@ -82,7 +82,9 @@ pub(super) fn steps(
         .pick(&drawn)
         .filter(|second| k >= drawn.len() as u64 && Some(*second) != first && draw.dice.percent(60));
     let text: String = first.into_iter().chain(second).map(String::as_str).collect();
-    file::parse_for(Clients::Outside, "hunt", &format!("name = 'hunt'\n{text}")).expect("the episodes are valid").steps
+    file::parse_for(ClientKind::Outside, "hunt", &format!("name = 'hunt'\n{text}"))
+        .expect("the episodes are valid")
+        .steps
 }
 
 fn step(event: &str, api: ApiKey, nth: u64, action: &str) -> String {

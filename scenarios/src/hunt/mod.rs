@@ -8,7 +8,7 @@ mod draw;
 use crate::explore::{in_parallel, seed_of};
 use crate::file::{Action, NoArguments, Scenario, SimDuration, Step, Trigger};
 use crate::outside::guests::Application;
-use crate::outside::{LONGEST_VISIT, Recording};
+use crate::outside::{MAX_TIME_LIMIT, Recording};
 use crate::run::Options;
 use crate::serve::{Command, Destination, Served, Service};
 use crate::simulated::{self, Simulated};
@@ -94,7 +94,7 @@ impl Hunter {
 
     /// The number of instances inside the simulated world; 0 in real time.
     pub(crate) fn guests(&self) -> u32 {
-        if let Subject::Simulated(application) = &self.subject { application.terms.instances } else { 0 }
+        if let Subject::Simulated(application) = &self.subject { application.options.instances } else { 0 }
     }
 
     /// Runs the application once, with these faults only.
@@ -136,9 +136,9 @@ impl Hunter {
             }
             Subject::Simulated(application) => {
                 let mut application = application.clone();
-                let terms = &mut application.terms;
-                terms.restarts = terms.restarts.max(restarts);
-                terms.time_limit = LONGEST_VISIT.min(terms.time_limit + outage);
+                let own = &mut application.options;
+                own.restarts = own.restarts.max(restarts);
+                own.time_limit = MAX_TIME_LIMIT.min(own.time_limit + outage);
                 let application = Arc::new(application);
                 let Simulated { report, checkpoints, requests, log } =
                     simulated::run(&application, &scenario, seed, &options);

@@ -1,7 +1,7 @@
 //! The loop that connects outside clients with the brokers.
 //!
 //! It does the same in every tick, live and in a replay: each poll of a task draws from the executor's random numbers. Only the calls
-//! of the gate differ, and they block the whole world.
+//! of the event loop differ, and they block the whole world.
 
 mod simulated;
 
@@ -9,8 +9,8 @@ use super::commands::Commands;
 use super::link::{Link, Surroundings};
 use super::picture::Picture;
 use super::progress::Progress;
-use super::{Exchange, Exit, Grant, Input, LONGEST_VISIT, Output, Outside, Source, Stop, state};
-use crate::cluster::desk::Interference;
+use super::{Exchange, Exit, Grant, Input, MAX_TIME_LIMIT, Output, Outside, Source, Stop, state};
+use crate::cluster::mailbox::Interference;
 use crate::recorder::wire::News;
 use crate::workload::Scene;
 use broker_env::SharedEnv;
@@ -37,9 +37,9 @@ struct Bridge {
     links: BTreeMap<u64, Link>,
     outputs: Vec<Output>,
     recorded_bytes: u64,
-    /// The gate is not asked before this tick, unless there are outputs.
+    /// The event loop is not asked before this tick, unless there are outputs.
     granted: u64,
-    /// The gate is not asked at all before this time.
+    /// The event loop is not asked at all before this time.
     skips_until: SimTime,
     has_skipped: bool,
 }
@@ -51,7 +51,7 @@ pub(crate) async fn run(world: World, (host, env): (HostId, SharedEnv), scene: S
         return;
     }
     let start = world.now();
-    outside.visit().has_workloads = scene.shared.desk(|desk| !desk.scenario.workloads.is_empty());
+    outside.activity().has_workloads = scene.shared.mailbox(|mailbox| !mailbox.scenario.workloads.is_empty());
     let mut bridge = Bridge {
         picture: Picture::default(),
         commands: Commands::new(outside.instances().max(1), outside.plan.has_command, outside.plan.restarts),
@@ -70,8 +70,8 @@ pub(crate) async fn run(world: World, (host, env): (HostId, SharedEnv), scene: S
         bridge.run_ticks(source, start).await;
     }
     std::mem::take(&mut bridge.links).into_values().for_each(|link| link.close(&bridge.around));
-    outside.visit().committed = bridge.progress.as_ref().map(Progress::committed).unwrap_or_default();
-    bridge.commands.finish(&mut outside.visit());
+    outside.activity().committed = bridge.progress.as_ref().map(Progress::committed).unwrap_or_default();
+    bridge.commands.finish(&mut outside.activity());
 }
 
 impl Bridge {
@@ -116,13 +116,13 @@ impl Bridge {
                 _ => 0,
             };
             self.recorded_bytes += INPUT_BYTES + bytes as u64;
-            self.around.outside.visit().inputs.push((tick, input.clone()));
+            self.around.outside.activity().inputs.push((tick, input.clone()));
             self.apply(input);
         }
         if has_inputs {
             self.advance_links(cx);
         }
-        self.around.outside.visit().last_tick = tick;
+        self.around.outside.activity().last_tick = tick;
         if let Some(why) = self.reason_to_stop(tick, !self.commands.work()) {
             self.commands.stop(why, &mut self.outputs);
         }
@@ -130,8 +130,8 @@ impl Bridge {
 
     fn follow_faults(&mut self) {
         let (now, mut rebalances) = (self.around.world.now(), Vec::new());
-        self.around.scene.shared.desk(|desk| {
-            for (index, fault) in desk.faults.iter_mut().enumerate().filter(|(_, fault)| fault.is_new) {
+        self.around.scene.shared.mailbox(|mailbox| {
+            for (index, fault) in mailbox.faults.iter_mut().enumerate().filter(|(_, fault)| fault.is_new) {
                 rebalances.extend((fault.what == Interference::Rebalance).then_some(index));
                 fault.is_new = false;
                 if let Interference::Skip(time) = fault.what {
@@ -140,10 +140,12 @@ impl Bridge {
                 self.commands.fault_started(fault, &mut self.outputs);
             }
             // No client can tell how fast the time passes while the command is down.
-            if let Some(until) = self.commands.advance(now, desk, &mut self.outputs).filter(|_| self.links.is_empty()) {
+            if let Some(until) =
+                self.commands.advance(now, mailbox, &mut self.outputs).filter(|_| self.links.is_empty())
+            {
                 self.skips_until = self.skips_until.max(until);
             }
-            self.outputs.extend(desk.answers.drain(..).map(|(id, answer)| Output::Answer(id, answer)));
+            self.outputs.extend(mailbox.answers.drain(..).map(|(id, answer)| Output::Answer(id, answer)));
         });
         for index in rebalances {
             let Surroundings { world, host, env, scene, .. } = &self.around;
@@ -151,7 +153,7 @@ impl Bridge {
                 (super::idle_member::run(env.clone(), scene.clone(), index), world.clone(), scene.shared.clone());
             let task = async move {
                 member.await;
-                shared.desk(|desk| _ = desk.faults[index].ended.get_or_insert(clock.now()));
+                shared.mailbox(|mailbox| _ = mailbox.faults[index].ended.get_or_insert(clock.now()));
             };
             world.spawn_on(*host, "idle member", Box::pin(task));
         }
@@ -173,16 +175,16 @@ impl Bridge {
                 let due = std::iter::from_fn(|| inputs.pop_front_if(|(at, _)| *at <= tick));
                 Grant { inputs: due.map(|(_, input)| input).collect(), ..unasked }
             }
-            Source::Gate(..) if self.around.world.now() + TICK <= self.skips_until => {
+            Source::RealTime(..) if self.around.world.now() + TICK <= self.skips_until => {
                 self.has_skipped = true;
                 unasked
             }
-            Source::Gate(..) if tick < self.granted && self.outputs.is_empty() => unasked,
-            Source::Gate(to_gate, from_gate) => {
+            Source::RealTime(..) if tick < self.granted && self.outputs.is_empty() => unasked,
+            Source::RealTime(to_loop, from_loop) => {
                 let (outputs, has_skipped) = (std::mem::take(&mut self.outputs), std::mem::take(&mut self.has_skipped));
                 // A plain `recv`: the clock of this thread is the simulated one.
                 let grant =
-                    to_gate.send(Exchange { tick, outputs, has_skipped }).ok().and_then(|()| from_gate.recv().ok());
+                    to_loop.send(Exchange { tick, outputs, has_skipped }).ok().and_then(|()| from_loop.recv().ok());
                 grant.unwrap_or_else(|| Grant {
                     inputs: vec![Input::Stop(Stop::Asked), Input::Exited(Exit::Code(0))],
                     ..unasked
@@ -195,13 +197,13 @@ impl Bridge {
         let (now, shared) = (self.around.world.now(), &self.around.scene.shared);
         match input {
             Input::Open(id, broker) => {
-                shared.desk(|desk| *desk.first_contact.get_or_insert(now));
-                self.around.outside.visit().has_connected = true;
+                shared.mailbox(|mailbox| *mailbox.first_contact.get_or_insert(now));
+                self.around.outside.activity().has_connected = true;
                 self.links.insert(id, Link::open(&self.around, id, broker));
             }
             Input::Frame(id, frame) => self.receive(id, frame),
             Input::Close(id) => self.links.get_mut(&id).into_iter().for_each(Link::hang_up),
-            Input::Step(id, step) => shared.desk(|desk| desk.steps.push((id, step))),
+            Input::Step(id, step) => shared.mailbox(|mailbox| mailbox.steps.push((id, step))),
             Input::Exited(exit) => self.commands.exited(0, now, exit, &mut self.outputs),
             Input::Stop(why) => self.commands.stop(why, &mut self.outputs),
         }
@@ -221,14 +223,14 @@ impl Bridge {
         let (news, history_bytes) = scene.recorder.wire(|wire| (wire.take_news(), wire.bytes()))?;
         let news = state::publish(scene, news);
         if news.iter().any(|news| matches!(news, News::Acked(..))) {
-            outside.visit().notices.progressed();
+            outside.activity().notices.progressed();
         }
         if self.recorded_bytes + history_bytes > outside.plan.max_bytes {
             // What comes from now on would only take more.
             self.links.values_mut().for_each(Link::hang_up);
             return Some(Stop::SizeLimit);
         }
-        if Duration::from_millis(tick) > LONGEST_VISIT {
+        if Duration::from_millis(tick) > MAX_TIME_LIMIT {
             return Some(Stop::TimeLimit);
         }
         let progress = self.progress.as_mut()?;
@@ -239,7 +241,7 @@ impl Bridge {
             || scene.shared.view(|view| view.has_open_transactions())
             || self.around.world.now() < self.skips_until
             || self.links.values().any(Link::is_busy);
-        let is_calm = scene.shared.desk(|desk| desk.is_calm);
+        let is_calm = scene.shared.mailbox(|mailbox| mailbox.is_calm);
         let has_caught_up = progress.has_caught_up(tick, &news, is_busy, is_calm);
         (has_caught_up && outside.plan.has_command).then_some(Stop::CaughtUp)
     }

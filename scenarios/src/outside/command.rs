@@ -1,7 +1,7 @@
-//! Decides when one instance of the command starts, stands still and ends. The gate or a guest has its process.
+//! Decides when one instance of the command starts, stands still and ends. The event loop or a guest has its process.
 
-use super::{Ending, Exit, Order, Output, Stop, Visit};
-use crate::cluster::desk::{Desk, Interference, OutsideFault};
+use super::{Activity, Ending, Exit, Order, Output, Stop};
+use crate::cluster::mailbox::{BridgeMailbox, Interference, OutsideFault};
 use crate::file::LONGEST_SKIP;
 use crate::recorder::moment;
 use sim::SimTime;
@@ -70,9 +70,9 @@ impl Command {
         self.ending.as_ref().filter(|_| matches!(self.state, State::Down | State::Absent))
     }
 
-    pub(super) fn finish(&mut self, visit: &mut Visit) {
-        visit.ending = Some(self.ending.take().unwrap_or(Ending::Stopped(Stop::Asked)));
-        visit.exited = self.exited;
+    pub(super) fn finish(&mut self, activity: &mut Activity) {
+        activity.ending = Some(self.ending.take().unwrap_or(Ending::Stopped(Stop::Asked)));
+        activity.exited = self.exited;
     }
 
     pub(super) fn fault_started(&mut self, fault: &mut OutsideFault, out: &mut Vec<Output>) {
@@ -93,14 +93,19 @@ impl Command {
     }
 
     /// Follows the faults that last. If the command is down for a known time, returns when that ends.
-    pub(super) fn advance(&mut self, now: SimTime, desk: &mut Desk, out: &mut Vec<Output>) -> Option<SimTime> {
+    pub(super) fn advance(
+        &mut self,
+        now: SimTime,
+        mailbox: &mut BridgeMailbox,
+        out: &mut Vec<Output>,
+    ) -> Option<SimTime> {
         let (mut is_paused, mut down_until) = (false, Some(self.not_before));
         let mut is_down = now < self.not_before;
-        if let Some(has_process) = desk.has_process.get_mut(self.instance) {
+        if let Some(has_process) = mailbox.has_process.get_mut(self.instance) {
             *has_process = self.has_process();
         }
-        let is_guest = !desk.instances.is_empty();
-        for fault in desk.active() {
+        let is_guest = !mailbox.instances.is_empty();
+        for fault in mailbox.active() {
             match fault.what {
                 // A guest has the cluster's clock, so it can only be kept from using that time.
                 Interference::Skip(_) => is_paused |= is_guest,
@@ -156,13 +161,13 @@ impl Command {
 mod tests {
     use super::*;
 
-    fn orders(command: &mut Command, seconds: u64, desk: &mut Desk) -> Vec<Order> {
+    fn orders(command: &mut Command, seconds: u64, mailbox: &mut BridgeMailbox) -> Vec<Order> {
         let mut out = Vec::new();
-        for fault in desk.faults.iter_mut().filter(|fault| fault.is_new) {
+        for fault in mailbox.faults.iter_mut().filter(|fault| fault.is_new) {
             fault.is_new = false;
             command.fault_started(fault, &mut out);
         }
-        command.advance(SimTime::from_secs(seconds), desk, &mut out);
+        command.advance(SimTime::from_secs(seconds), mailbox, &mut out);
         out.into_iter()
             .filter_map(|output| if let Output::Order(_, order) = output { Some(order) } else { None })
             .collect()
@@ -170,25 +175,25 @@ mod tests {
 
     #[test]
     fn a_killed_command_starts_again_when_the_fault_ends_and_its_next_failure_counts() {
-        let (mut command, mut desk) = (Command::new(0, true, 0), Desk::default());
-        assert_eq!(orders(&mut command, 0, &mut desk), [Order::Start]);
+        let (mut command, mut mailbox) = (Command::new(0, true, 0), BridgeMailbox::default());
+        assert_eq!(orders(&mut command, 0, &mut mailbox), [Order::Start]);
         let what = Interference::Stop { order: Order::Kill, until: None };
-        desk.faults.push(OutsideFault { what, instance: 0, is_new: true, ended: None, hits: 0 });
-        assert_eq!(orders(&mut command, 1, &mut desk), [Order::Kill]);
+        mailbox.faults.push(OutsideFault { what, instance: 0, is_new: true, ended: None, hits: 0 });
+        assert_eq!(orders(&mut command, 1, &mut mailbox), [Order::Kill]);
         command.exited(SimTime::from_secs(1), Exit::Signal(9));
-        assert_eq!((orders(&mut command, 2, &mut desk), command.ending()), (vec![], None));
-        desk.faults[0].ended = Some(SimTime::from_secs(3));
-        assert_eq!(orders(&mut command, 3, &mut desk), [Order::Start]);
+        assert_eq!((orders(&mut command, 2, &mut mailbox), command.ending()), (vec![], None));
+        mailbox.faults[0].ended = Some(SimTime::from_secs(3));
+        assert_eq!(orders(&mut command, 3, &mut mailbox), [Order::Start]);
         command.exited(SimTime::from_secs(4), Exit::Code(3));
         assert_eq!(command.ending(), Some(&Ending::Exited(Exit::Code(3))));
     }
 
     #[test]
     fn a_failed_command_is_started_only_as_often_as_allowed() {
-        let (mut command, mut desk) = (Command::new(0, true, 1), Desk::default());
-        orders(&mut command, 0, &mut desk);
+        let (mut command, mut mailbox) = (Command::new(0, true, 1), BridgeMailbox::default());
+        orders(&mut command, 0, &mut mailbox);
         command.exited(SimTime::from_secs(1), Exit::Code(1));
-        assert_eq!([50, 51].map(|at| orders(&mut command, at, &mut desk)), [vec![], vec![Order::Start]]);
+        assert_eq!([50, 51].map(|at| orders(&mut command, at, &mut mailbox)), [vec![], vec![Order::Start]]);
         command.exited(SimTime::from_secs(52), Exit::Code(1));
         assert_eq!(command.ending(), Some(&Ending::Exited(Exit::Code(1))));
     }

@@ -1,8 +1,8 @@
 //! All instances of a command. Under `trial serve` there is one.
 
 use super::command::Command;
-use super::{Ending, Exit, Output, Stop, Visit};
-use crate::cluster::desk::{Desk, OutsideFault};
+use super::{Activity, Ending, Exit, Output, Stop};
+use crate::cluster::mailbox::{BridgeMailbox, OutsideFault};
 use broker_types::lean::LeanSort;
 use sim::SimTime;
 use std::time::Duration;
@@ -45,8 +45,13 @@ impl Commands {
     }
 
     /// Follows the faults that last. If all instances are down for a known time, returns when the first one starts.
-    pub(super) fn advance(&mut self, now: SimTime, desk: &mut Desk, out: &mut Vec<Output>) -> Option<SimTime> {
-        self.0.iter_mut().map(|command| command.advance(now, desk, out)).min()?
+    pub(super) fn advance(
+        &mut self,
+        now: SimTime,
+        mailbox: &mut BridgeMailbox,
+        out: &mut Vec<Output>,
+    ) -> Option<SimTime> {
+        self.0.iter_mut().map(|command| command.advance(now, mailbox, out)).min()?
     }
 
     /// An instance that has failed for good ends the others.
@@ -76,11 +81,11 @@ impl Commands {
         (0..self.0.len()).min_by_key(rank).unwrap_or(0)
     }
 
-    pub(super) fn finish(&mut self, visit: &mut Visit) {
-        visit.instance = self.decisive();
-        visit.survived = self.0.iter_mut().flat_map(|command| std::mem::take(&mut command.survived)).collect();
-        visit.survived.lean_sort_by_key(|(at, ..)| *at);
-        self.0[visit.instance].finish(visit);
+    pub(super) fn finish(&mut self, activity: &mut Activity) {
+        activity.instance = self.decisive();
+        activity.survived = self.0.iter_mut().flat_map(|command| std::mem::take(&mut command.survived)).collect();
+        activity.survived.lean_sort_by_key(|(at, ..)| *at);
+        self.0[activity.instance].finish(activity);
     }
 }
 
@@ -91,7 +96,7 @@ mod tests {
 
     fn three() -> Commands {
         let mut commands = Commands::new(3, true, 0);
-        commands.advance(SimTime(0), &mut Desk::default(), &mut Vec::new());
+        commands.advance(SimTime(0), &mut BridgeMailbox::default(), &mut Vec::new());
         commands
     }
 

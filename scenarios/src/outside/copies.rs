@@ -1,8 +1,8 @@
 //! What `--copies` expects: each record of one topic must get into another one, with its key.
 
-mod fates;
 mod hints;
 mod judge;
+mod traces;
 
 pub(super) use judge::Due;
 

@@ -33,7 +33,7 @@ struct Member {
 
 pub(super) async fn run(env: SharedEnv, scene: Scene, fault: usize) {
     let member = Member { client: scene.client(env.clone(), "idle-member"), env, scene, fault };
-    match member.scene.shared.desk(|desk| desk.join.clone()) {
+    match member.scene.shared.mailbox(|mailbox| mailbox.join.clone()) {
         Some(Request::JoinGroup(first)) => member.classic(first).await,
         Some(Request::ConsumerGroupHeartbeat(first)) => member.consumer(first).await,
         _ => None,
@@ -47,7 +47,7 @@ impl Member {
     }
 
     fn count(&self) {
-        self.scene.shared.desk(|desk| desk.faults[self.fault].hits = 1);
+        self.scene.shared.mailbox(|mailbox| mailbox.faults[self.fault].hits = 1);
     }
 
     async fn classic(&self, first: JoinGroupRequest) -> Option<Response> {

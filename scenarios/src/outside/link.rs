@@ -3,12 +3,12 @@
 //! Requests and responses keep their order, so a held request holds those behind it, and a refusal waits for earlier responses.
 
 use super::{Output, Outside, refusal};
-use crate::cluster::desk::{Interference, OUTSIDE_PORT};
 use crate::cluster::events::Happened;
+use crate::cluster::mailbox::{Interference, OUTSIDE_PORT};
 use crate::cluster::node_name;
 use crate::file::EventKind;
 use crate::recorder::wire::{Origin, Pending};
-use crate::workload::{Scene, Witness};
+use crate::workload::{RequestWatcher, Scene};
 use broker_env::{Completion, Connection, SharedEnv};
 use broker_types::NodeId;
 use broker_wire::{
@@ -44,7 +44,7 @@ struct Call {
     /// `None` if it is invalid. The broker gets it anyway, and decides what happens.
     decoded: Option<(RequestHeader, Request)>,
     pending: Option<Pending>,
-    witnessed: Option<crate::workload::Witnessed>,
+    watched: Option<crate::workload::WatchedRequest>,
     /// With its length.
     response: Option<Bytes>,
     /// The steps that wait for it, or for its response, have had their turn.
@@ -70,13 +70,13 @@ impl Call {
         !std::mem::replace(&mut self.is_announced, true) && around.scene.shared.events(|events| events.announce(event))
     }
 
-    fn end(self, around: &Surroundings, witness: &mut Witness, response: Option<Response>) {
+    fn end(self, around: &Surroundings, watcher: &mut RequestWatcher, response: Option<Response>) {
         around.scene.shared.count_refusals(around.scene.now(), response.as_ref());
         if let Some(pending) = &self.pending {
             around.scene.answered_on_wire(pending, response.as_ref());
         }
-        if let Some(witnessed) = self.witnessed {
-            witness.answered(witnessed, response);
+        if let Some(watched) = self.watched {
+            watcher.answered(watched, response);
         }
     }
 }
@@ -92,7 +92,7 @@ pub(super) struct Link {
     pub(super) instance: usize,
     broker: NodeId,
     socket: Socket,
-    witness: Witness,
+    watcher: RequestWatcher,
     waiting: VecDeque<Call>,
     unwritten: VecDeque<Bytes>,
     sent: VecDeque<Call>,
@@ -117,7 +117,7 @@ impl Link {
             instance,
             broker,
             socket,
-            witness: Witness::new(around.scene.clone(), broker),
+            watcher: RequestWatcher::new(around.scene.clone(), broker),
             waiting: VecDeque::new(),
             unwritten: VecDeque::new(),
             sent: VecDeque::new(),
@@ -133,16 +133,16 @@ impl Link {
         }
         let decoded = decode_request(Listener::Broker, frame.clone()).ok();
         let pending = decoded.as_ref().and_then(|(header, request)| {
-            let client = around.outside.visit().count(header.client_id.as_deref(), header.api_key);
+            let client = around.outside.activity().count(header.client_id.as_deref(), header.api_key);
             if let Request::Metadata(body) = request {
                 body.topics
                     .iter()
                     .flatten()
                     .filter_map(|topic| topic.name.as_ref())
-                    .for_each(|name| around.outside.visit().asked_for(name));
+                    .for_each(|name| around.outside.activity().asked_for(name));
             }
             if super::idle_member::is_join(request) {
-                around.scene.shared.desk(|desk| _ = desk.join.get_or_insert_with(|| request.clone()));
+                around.scene.shared.mailbox(|mailbox| _ = mailbox.join.get_or_insert_with(|| request.clone()));
             }
             let origin = Origin { peer: FIRST_PEER + self.id, broker: self.broker, client, is_final: false };
             let now = around.scene.now();
@@ -153,7 +153,7 @@ impl Link {
             frame,
             decoded,
             pending,
-            witnessed: None,
+            watched: None,
             response: None,
             is_announced: false,
             is_held: false,
@@ -175,7 +175,7 @@ impl Link {
     }
 
     pub(super) fn close(mut self, around: &Surroundings) {
-        self.sent.into_iter().chain(self.waiting).for_each(|call| call.end(around, &mut self.witness, None));
+        self.sent.into_iter().chain(self.waiting).for_each(|call| call.end(around, &mut self.watcher, None));
     }
 
     /// Moves what can move now. Returns false when the connection has ended.
@@ -214,7 +214,7 @@ impl Link {
             if call.response.is_none() {
                 let length = u32::try_from(call.frame.len()).unwrap_or(u32::MAX).to_be_bytes();
                 self.unwritten.extend([Bytes::copy_from_slice(&length), call.frame.clone()]);
-                call.witnessed = call.decoded.as_ref().map(|(header, request)| self.witness.sent(header, request));
+                call.watched = call.decoded.as_ref().map(|(header, request)| self.watcher.sent(header, request));
             }
             if !matches!(&call.decoded, Some((_, Request::Produce(produce))) if produce.acks == 0) {
                 self.sent.push_back(call);
@@ -252,7 +252,7 @@ impl Link {
             let decoded =
                 header.and_then(|header| decode_response(header.api_key, header.api_version, frame.slice(4..)).ok());
             if let Some(call) = self.sent.pop_front() {
-                call.end(around, &mut self.witness, decoded.map(|(_, response)| response));
+                call.end(around, &mut self.watcher, decoded.map(|(_, response)| response));
             }
             around.world.record(around.host, RESPONSE, [self.id, xxh3_64(&frame)].map(u64::to_le_bytes).as_flattened());
             out.push(Output::Frame(self.id, frame));
@@ -263,13 +263,14 @@ impl Link {
 
 fn may_pass(around: &Surroundings, call: &mut Call, broker: NodeId) -> bool {
     let shared = &around.scene.shared;
-    if !shared.desk(|desk| desk.has_schedule) || call.announce(around, EventKind::Request, broker) {
+    if !shared.mailbox(|mailbox| mailbox.has_schedule) || call.announce(around, EventKind::Request, broker) {
         return false;
     }
     let key = call.api().map(ApiKey::code);
-    shared.desk(|desk| {
-        let mut holds =
-            desk.active().filter(|fault| matches!(fault.what, Interference::Hold(api) if api < 0 || Some(api) == key));
+    shared.mailbox(|mailbox| {
+        let mut holds = mailbox
+            .active()
+            .filter(|fault| matches!(fault.what, Interference::Hold(api) if api < 0 || Some(api) == key));
         let hold = holds.next();
         let was_held = std::mem::replace(&mut call.is_held, hold.is_some());
         hold.map(|hold| hold.hits += u64::from(!was_held)).is_none()
@@ -279,8 +280,8 @@ fn may_pass(around: &Surroundings, call: &mut Call, broker: NodeId) -> bool {
 /// The response that a fault gives instead of the broker.
 fn refuse(around: &Surroundings, call: &Call) -> Option<Bytes> {
     let ((header, request), now) = (call.decoded.as_ref()?, around.world.now());
-    around.scene.shared.desk(|desk| {
-        desk.active().find_map(|fault| {
+    around.scene.shared.mailbox(|mailbox| {
+        mailbox.active().find_map(|fault| {
             let Interference::Refuse { api, error, times } = fault.what else { return None };
             let response =
                 (api == header.api_key.code()).then(|| refusal::response(request, header.api_version, error))??;

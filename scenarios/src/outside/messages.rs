@@ -1,6 +1,6 @@
-//! What the gate and the bridge tell each other. A connection is a number that the gate chooses.
+//! What the event loop and the bridge tell each other. A connection is a number that the event loop chooses.
 
-use crate::cluster::desk::Order;
+use crate::cluster::mailbox::Order;
 use crate::file::Predicate;
 use broker_types::NodeId;
 use bytes::Bytes;

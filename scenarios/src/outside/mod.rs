@@ -1,17 +1,18 @@
 //! Outside clients in the simulated world: the half that is deterministic.
 //!
 //! The [`bridge`] is the process of one simulated host. Each simulated millisecond, it hands its outputs to a [`Source`] and gets
-//! inputs. The source is either the gate in [`crate::serve`], which has the sockets and the real clock, or a [`Recording`] of its
+//! inputs. The source is either the event loop in [`crate::serve`], which has the sockets and the real clock, or a [`Recording`] of its
 //! inputs. The world cannot tell them apart, so a recording replays exactly.
 //!
 //! With [`guests`], the clients run inside the world, too. The bridge then has no source, and no ticks.
 
+mod activity;
+pub(crate) mod authentication;
 mod bridge;
 mod command;
 mod commands;
 mod copies;
-pub(crate) mod entrance;
-mod furnish;
+mod defaults;
 pub(crate) mod guests;
 mod idle_member;
 mod input;
@@ -26,50 +27,49 @@ mod refusal;
 mod script;
 mod state;
 mod summary;
-mod visit;
 
-pub(crate) use crate::cluster::desk::Order;
+pub(crate) use crate::cluster::mailbox::Order;
+pub(crate) use activity::{Activity, Ending, Seen};
 pub(crate) use bridge::run;
 pub(crate) use command::GRACE;
 pub(crate) use copies::{Copies, Extras, Guarantee};
-pub(crate) use furnish::furnish;
+pub(crate) use defaults::add_defaults;
 pub(crate) use input::{MAX_RECORDS, generated_records, read_records};
 pub(crate) use messages::{Exchange, Exit, Grant, Input, Output, Query, Stop};
 pub(crate) use notices::MAX_FILES;
-pub(crate) use recording::{LONGEST_VISIT, MAX_SIZE, Plan, RECORDING, Recording};
+pub(crate) use recording::{ClientSetup, MAX_SIZE, MAX_TIME_LIMIT, RECORDING, Recording};
 pub(crate) use summary::{NOT_REPEATABLE, STOPPED};
-pub(crate) use visit::{Ending, Seen, Visit};
 
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, mpsc};
 
 /// Where the inputs of the bridge come from.
 pub(crate) enum Source {
-    Gate(tokio::sync::mpsc::UnboundedSender<Exchange>, mpsc::Receiver<Grant>),
+    RealTime(tokio::sync::mpsc::UnboundedSender<Exchange>, mpsc::Receiver<Grant>),
     /// The inputs that are still to come with their ticks, and the last tick.
     Replay(std::collections::VecDeque<(u64, Input)>, u64),
 }
 
 /// The outside clients of one run.
 pub(crate) struct Outside {
-    pub(crate) plan: Plan,
+    pub(crate) plan: ClientSetup,
     /// The command, if it runs inside the world.
     pub(crate) application: Option<Arc<guests::Application>>,
     source: Mutex<Option<Source>>,
-    visit: Mutex<Visit>,
+    activity: Mutex<Activity>,
 }
 
 impl Outside {
-    pub(crate) fn new(plan: Plan, source: Source) -> Arc<Self> {
-        Arc::new(Outside { plan, application: None, source: Mutex::new(Some(source)), visit: Mutex::default() })
+    pub(crate) fn new(plan: ClientSetup, source: Source) -> Arc<Self> {
+        Arc::new(Outside { plan, application: None, source: Mutex::new(Some(source)), activity: Mutex::default() })
     }
 
-    pub(crate) fn of_guests(plan: Plan, application: Arc<guests::Application>) -> Arc<Self> {
-        Arc::new(Outside { plan, application: Some(application), source: Mutex::default(), visit: Mutex::default() })
+    pub(crate) fn of_guests(plan: ClientSetup, application: Arc<guests::Application>) -> Arc<Self> {
+        Arc::new(Outside { plan, application: Some(application), source: Mutex::default(), activity: Mutex::default() })
     }
 
     /// The number of hosts for guests.
     pub(crate) fn instances(&self) -> usize {
-        self.application.as_ref().map_or(0, |application| application.terms.instances as usize)
+        self.application.as_ref().map_or(0, |application| application.options.instances as usize)
     }
 
     /// Repeats a recording, but only up to `until`.
@@ -79,18 +79,22 @@ impl Outside {
     }
 
     /// What has happened so far. It outlives the world.
-    pub(crate) fn visit(&self) -> MutexGuard<'_, Visit> {
-        self.visit.lock().unwrap_or_else(PoisonError::into_inner)
+    pub(crate) fn activity(&self) -> MutexGuard<'_, Activity> {
+        self.activity.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Takes the source. When it is dropped, the gate ends.
+    /// Takes the source. When it is dropped, the event loop ends.
     pub(crate) fn take_source(&self) -> Option<Source> {
         self.source.lock().unwrap_or_else(PoisonError::into_inner).take()
     }
 
     /// Takes what is needed to repeat the run.
     pub(crate) fn take_recording(&self) -> Recording {
-        let mut visit = self.visit();
-        Recording { plan: self.plan.clone(), inputs: std::mem::take(&mut visit.inputs), last_tick: visit.last_tick }
+        let mut activity = self.activity();
+        Recording {
+            plan: self.plan.clone(),
+            inputs: std::mem::take(&mut activity.inputs),
+            last_tick: activity.last_tick,
+        }
     }
 }

@@ -41,10 +41,10 @@ impl Picture {
             processes: view.processes.clone(),
             ..reported(view)
         });
-        scene.shared.desk(|desk| {
-            timeline.nodes = desk.scenario.cluster.node_ids().map(|node| (node, node_name(node))).lean_collect();
-            timeline.voters = desk.scenario.cluster.controller_ids().collect();
-            (timeline.faults, timeline.scenery) = (desk.account.clone(), desk.scenario.scenery());
+        scene.shared.mailbox(|mailbox| {
+            timeline.nodes = mailbox.scenario.cluster.node_ids().map(|node| (node, node_name(node))).lean_collect();
+            timeline.voters = mailbox.scenario.cluster.controller_ids().collect();
+            (timeline.faults, timeline.scenery) = (mailbox.account.clone(), mailbox.scenario.scenery());
         });
         timeline.traffic = scene.shared.sample().map(|sample| sample.lock().traffic.clone()).unwrap_or_default();
         timeline.context.lineage = scene.shared.judge(|judge| judge.lineage());
@@ -55,10 +55,10 @@ impl Picture {
     }
 
     pub(super) fn added_to(&mut self, mut state: Value, scene: &Scene) -> Value {
-        let (nodes, voters, own_groups) = scene.shared.desk(|desk| {
-            let cluster = &desk.scenario.cluster;
+        let (nodes, voters, own_groups) = scene.shared.mailbox(|mailbox| {
+            let cluster = &mailbox.scenario.cluster;
             let nodes: BTreeMap<NodeId, String> = cluster.node_ids().map(|node| (node, node_name(node))).lean_collect();
-            let groups: BTreeSet<String> = desk.scenario.memberships().map(|(_, group)| group.group).lean_collect();
+            let groups: BTreeSet<String> = mailbox.scenario.memberships().map(|(_, group)| group.group).lean_collect();
             (nodes, cluster.controller_ids().map(node_name).collect::<Vec<_>>(), groups)
         });
         scene.shared.view(|view| {
@@ -81,16 +81,17 @@ impl Picture {
             self.changes.ops.extend(changes.cloned());
             ops.len()
         });
-        let (faults, ended) =
-            scene.shared.desk(|desk| (desk.account.len(), desk.account.iter().filter_map(|fault| fault.to).count()));
+        let (faults, ended) = scene
+            .shared
+            .mailbox(|mailbox| (mailbox.account.len(), mailbox.account.iter().filter_map(|fault| fault.to).count()));
         let counts = [scene.shared.view(|view| view.events.len()), self.changes.ops.len(), faults, ended];
         if self.counts.replace(counts) == Some(counts) {
             return;
         }
         self.story = reports::live::story(&Timeline {
             nodes,
-            voters: scene.shared.desk(|desk| desk.scenario.cluster.controller_ids().collect()),
-            faults: scene.shared.desk(|desk| desk.account.clone()),
+            voters: scene.shared.mailbox(|mailbox| mailbox.scenario.cluster.controller_ids().collect()),
+            faults: scene.shared.mailbox(|mailbox| mailbox.account.clone()),
             context: Context {
                 sessions: scene.recorder.names(&self.changes),
                 ..scene.shared.judge(|judge| judge.context().clone()).unwrap_or_default()

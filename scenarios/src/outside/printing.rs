@@ -1,6 +1,6 @@
 //! What the instances of a command print.
 
-use crate::cluster::desk::instance_name;
+use crate::cluster::mailbox::instance_name;
 use broker_types::lean::LeanSort;
 use checker::SimTime;
 use reports::guests::Printed;

@@ -12,7 +12,7 @@ use xxhash_rust::xxh3::xxh3_64;
 pub(crate) const RECORDING: &str = "outside.bin";
 
 /// The most simulated time with outside clients.
-pub(crate) const LONGEST_VISIT: Duration = Duration::from_secs(12 * 3600);
+pub(crate) const MAX_TIME_LIMIT: Duration = Duration::from_secs(12 * 3600);
 
 /// The highest value of `--max-size`.
 pub(crate) const MAX_SIZE: u64 = 16 << 30;
@@ -22,7 +22,7 @@ const VERSION: u8 = 2;
 
 /// What decides a run with outside clients, besides its scenario, its seed and its inputs.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
-pub(crate) struct Plan {
+pub(crate) struct ClientSetup {
     /// The real port of each broker.
     pub(crate) ports: Vec<u16>,
     /// The real date, in milliseconds. Brokers refuse records from their future.
@@ -37,7 +37,7 @@ pub(crate) struct Plan {
 
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub(crate) struct Recording {
-    pub(crate) plan: Plan,
+    pub(crate) plan: ClientSetup,
     /// Each with its tick.
     pub(crate) inputs: Vec<(u64, Input)>,
     pub(crate) last_tick: u64,
@@ -92,7 +92,7 @@ mod tests {
         let (extras, guarantee) =
             (Extras { has_aborted: true, ..Extras::default() }, crate::outside::Guarantee::ExactlyOnce);
         let copies = Some(Copies { input: "a".into(), output: "b".into(), guarantee, records: Vec::new(), extras });
-        let plan = Plan { ports: vec![9092], wall_ms: 7, has_command: true, restarts: 0, max_bytes: 99, copies };
+        let plan = ClientSetup { ports: vec![9092], wall_ms: 7, has_command: true, restarts: 0, max_bytes: 99, copies };
         let recording = Recording { plan, inputs: vec![(3, Input::Frame(1, "abc".into()))], last_tick: 5 };
         let bytes = recording.encode();
         assert_eq!(Recording::decode(&bytes), Ok(recording));

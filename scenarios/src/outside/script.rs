@@ -22,7 +22,7 @@ consume = { topic = "{topic}" }
 /// Why there is no such scenario.
 pub(super) fn scenario(scene: &Scene) -> Result<String, String> {
     let (served, script, contact) =
-        scene.shared.desk(|desk| (desk.scenario.clone(), desk.script.clone(), desk.first_contact));
+        scene.shared.mailbox(|mailbox| (mailbox.scenario.clone(), mailbox.script.clone(), mailbox.first_contact));
     let zero = contact.unwrap_or(START);
     let now = (START + Duration::from_nanos(scene.now().0)).since(zero);
     let mut saved = Scenario { name: "by-hand".to_owned(), steps: Vec::new(), nemesis: Vec::new(), ..served };

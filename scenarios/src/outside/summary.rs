@@ -1,9 +1,9 @@
 //! The verdict on outside clients and their command.
 
+use super::activity::{Ending, Judged, Seen};
 use super::copies::Due;
-use super::visit::{Ending, Judged, Seen};
 use super::{Exit, Outside, Stop};
-use crate::cluster::desk::instance_name;
+use crate::cluster::mailbox::instance_name;
 use checker::{CheckResult, SimTime};
 use reports::text::moment;
 use std::time::Duration;
@@ -25,27 +25,27 @@ fn failure(who: &str, exit: &Exit) -> Option<String> {
 
 impl Outside {
     pub(crate) fn judge(&self, seen: &Seen<'_>, cluster_failed: bool) -> Judged {
-        let visit = self.visit();
+        let activity = self.activity();
         let time = |at: SimTime| moment(Duration::from_nanos(at.0));
         let mut judged = Judged {
             checks: Vec::new(),
-            gaps: visit.gaps.clone(),
-            lines: visit.clients().into_iter().collect(),
+            gaps: activity.gaps.clone(),
+            lines: activity.clients().into_iter().collect(),
             entries: seen.replaced_records(),
         };
-        let notices = &visit.notices;
+        let notices = &activity.notices;
         judged.lines.extend(notices.has_forced_switch.then(|| NOT_REPEATABLE.to_owned()));
         judged.lines.extend(notices.refused.iter().map(|why| format!("A client {why}.")));
-        let Some(ending) = &visit.ending else { return judged };
+        let Some(ending) = &activity.ending else { return judged };
         let who = |index| if self.instances() > 1 { instance_name(index) } else { "the command".to_owned() };
-        for (at, instance, exit) in &visit.survived {
+        for (at, instance, exit) in &activity.survived {
             judged.lines.extend(
                 failure(&who(*instance), exit).map(|what| format!("At {}, {what}, and was started again.", time(*at))),
             );
         }
         let has_command = self.plan.has_command;
         let failed = match ending {
-            Ending::Exited(exit) => failure(&who(visit.instance), exit),
+            Ending::Exited(exit) => failure(&who(activity.instance), exit),
             Ending::Stopped(Stop::TimeLimit) if has_command => {
                 let goal = if self.plan.copies.is_some() { "caught up" } else { "ended" };
                 Some(format!("the command had not {goal} at the time limit, so it was stopped"))
@@ -62,7 +62,7 @@ impl Outside {
             Ending::Stopped(Stop::Asked) if has_command && self.plan.copies.is_some() => {
                 Some("the run was ended before the command had caught up".to_owned())
             }
-            _ if visit.clients.is_empty() && !visit.has_workloads => {
+            _ if activity.clients.is_empty() && !activity.has_workloads => {
                 let cause = notices.cause().map(|cause| format!("; {cause}")).unwrap_or_default();
                 Some(format!("no outside client sent a request{cause}"))
             }
@@ -77,7 +77,7 @@ impl Outside {
         };
         let copies = self.plan.copies.as_ref().filter(|_| seen.ctx.incomplete.is_none());
         let short = copies
-            .and_then(|copies| copies.judge((seen, &visit), (due, cluster_failed, self.plan.wall_ms), &mut judged));
+            .and_then(|copies| copies.judge((seen, &activity), (due, cluster_failed, self.plan.wall_ms), &mut judged));
         let hint = short.as_ref().and_then(|short| short.hint.clone());
         if let (Some(short), Ending::Stopped(why), true) = (short, ending, has_command && notices.failure.is_none()) {
             let (when, option) = match why {
@@ -91,9 +91,9 @@ impl Outside {
             judged.gaps.extend((due == Due::Committed).then(|| unproven.to_owned()));
         }
         if has_command {
-            let unheard = match visit.has_connected {
+            let unheard = match activity.has_connected {
                 _ if notices.failure.is_some() => None,
-                _ if !visit.clients.is_empty() || matches!(ending, Ending::Exited(Exit::NotStarted(_))) => None,
+                _ if !activity.clients.is_empty() || matches!(ending, Ending::Exited(Exit::NotStarted(_))) => None,
                 true => Some("A client connected, but sent no valid request; check its security.protocol".to_owned()),
                 false => {
                     Some("No client connected; the command gets the addresses in KAFKA_BOOTSTRAP_SERVERS".to_owned())
@@ -109,10 +109,10 @@ impl Outside {
             match failed {
                 Some(what) => {
                     let what = [what].into_iter().chain(cause).chain(unheard.or(hint)).collect::<Vec<_>>().join(". ");
-                    let last = visit.output.last_line(visit.instance);
+                    let last = activity.output.last_line(activity.instance);
                     let last = last.map(|line| format!("its last output, at {}: {}", moment(line.at), line.text));
                     let evidence: Vec<String> = [what].into_iter().chain(last).collect();
-                    check.violate("The command ends in time, with exit code 0.", evidence, Some(visit.exited.0));
+                    check.violate("The command ends in time, with exit code 0.", evidence, Some(activity.exited.0));
                 }
                 None => judged
                     .lines
@@ -122,7 +122,7 @@ impl Outside {
             judged.checks.push(check);
         }
         judged.gaps.extend(gap);
-        judged.lines.extend(visit.remarks.iter().cloned());
+        judged.lines.extend(activity.remarks.iter().cloned());
         judged
     }
 }

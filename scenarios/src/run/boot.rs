@@ -6,7 +6,7 @@ use super::options::{Options, Phase, Status};
 use super::rules;
 use super::time_limits::{self, BOOT};
 use crate::cluster::capture::address;
-use crate::cluster::desk::instance_name;
+use crate::cluster::mailbox::instance_name;
 use crate::cluster::{Cluster, bootstrap, derived};
 use crate::faults::{Faults, new_topic};
 use crate::file::{self, Scenario, Workload};
@@ -98,8 +98,8 @@ pub(super) fn start_nodes(world: World, scenario: Scenario, options: &Options, n
     let Notes { shared, recorder, outside, .. } = notes.lock().expect("a world has one thread").clone();
     if let Some(outside) = &outside {
         let ports = scenario.cluster.broker_ids().zip(outside.plan.ports.iter().copied()).lean_collect();
-        shared.desk(|desk| (desk.ports, desk.scenario) = (ports, scenario.clone()));
-        shared.desk(|desk| desk.scenario.run.seed = Some(world.seed().0));
+        shared.mailbox(|mailbox| (mailbox.ports, mailbox.scenario) = (ports, scenario.clone()));
+        shared.mailbox(|mailbox| mailbox.scenario.run.seed = Some(world.seed().0));
     }
     if scenario.network.loss.ppm > 0 || scenario.network.bandwidth.is_some() {
         let (shared, scenario) = (shared.clone(), scenario.clone());
@@ -128,11 +128,11 @@ pub(super) fn start_nodes(world: World, scenario: Scenario, options: &Options, n
         // Such a process stands for the kernel. The bridge starts the guests in it.
         let add = |index| world.add_node(&instance_name(index), Arc::new(|_, _| Box::pin(std::future::pending())));
         let hosts: Vec<HostId> = (0..count).map(add).collect();
-        scene.shared.desk(|desk| (desk.instances, desk.has_process) = (hosts, vec![false; count]));
+        scene.shared.mailbox(|mailbox| (mailbox.instances, mailbox.has_process) = (hosts, vec![false; count]));
     }
     clients.extend(outside.clone().map(|outside| add_outside_host(&world, &scene, outside)));
     let admin = world.add_node("admin", Arc::new(|_, _| Box::pin(std::future::pending())));
-    let instances = scene.shared.desk(|desk| desk.instances.clone());
+    let instances = scene.shared.mailbox(|mailbox| mailbox.instances.clone());
     if let Some((file, captured)) = captured
         && let Err(error) =
             captured.and_then(|()| name_hosts(&cluster, file, clients.iter().chain(&instances).chain([&admin])))

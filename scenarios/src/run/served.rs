@@ -2,9 +2,9 @@
 
 use super::boot::Setup;
 use crate::faults::Faults;
-use crate::file::{self, Action, Clients, Diagnostics, NoArguments, Scenario, SimDuration, Step, Trigger};
+use crate::file::{self, Action, ClientKind, Diagnostics, NoArguments, Scenario, SimDuration, Step, Trigger};
 use crate::nemesis::{Origin, Schedule, ScheduledStep};
-use crate::outside::{Copies, LONGEST_VISIT, Outside, Plan};
+use crate::outside::{ClientSetup, Copies, MAX_TIME_LIMIT, Outside};
 use crate::recorder::START;
 use broker_client::{Client, Producer, ProducerConfig, Record, TransactionalConfig, TransactionalProducer};
 use broker_types::{ErrorCode, WallTime};
@@ -22,10 +22,10 @@ const MAX_STEPS: usize = 10_000;
 const IN_FLIGHT_BYTES: usize = 1 << 20;
 
 /// Lets the world begin at the real date, and last as long as its clients need.
-pub(super) fn adapt(config: &mut sim::Config, plan: &Plan) {
+pub(super) fn adapt(config: &mut sim::Config, plan: &ClientSetup) {
     config.clock.start = WallTime(plan.wall_ms.saturating_sub(i64::try_from(START.as_millis()).unwrap_or(0)));
     config.poll_limit = None;
-    config.time_limit = config.time_limit.map(|limit| limit + LONGEST_VISIT);
+    config.time_limit = config.time_limit.map(|limit| limit + MAX_TIME_LIMIT);
 }
 
 /// Fills the input topic of `--copies`.
@@ -97,7 +97,7 @@ async fn write_and_abort(setup: &Setup, client: &Client, records: Vec<Record>) -
 pub(super) async fn run<'a>(setup: &'a Setup, mut schedule: Schedule, outside: &Outside) -> Faults<'a> {
     let Setup { cluster, scene, scenario, .. } = setup;
     let (world, shared) = (&cluster.world, &scene.shared);
-    let clients = shared.desk(|desk| [&setup.clients[..], &desk.instances].concat());
+    let clients = shared.mailbox(|mailbox| [&setup.clients[..], &mailbox.instances].concat());
     let mut faults = Faults::new(cluster, scene, setup.admin.clone(), Schedule::default(), world.now(), clients);
     if !schedule.steps.is_empty() {
         let heal =
@@ -108,30 +108,30 @@ pub(super) async fn run<'a>(setup: &'a Setup, mut schedule: Schedule, outside: &
         world.start(*host);
     }
     if !scenario.workloads.is_empty() {
-        shared.desk(|desk| desk.first_contact = Some(world.now()));
+        shared.mailbox(|mailbox| mailbox.first_contact = Some(world.now()));
     }
     let add = |faults: &mut Faults<'_>, step: ScheduledStep, zero| {
         let written = Step { trigger: step.trigger.clone(), action: step.action.clone(), required: false };
-        shared.desk(|desk| desk.script.push((zero, written)));
+        shared.mailbox(|mailbox| mailbox.script.push((zero, written)));
         faults.add(step, zero);
     };
     let mut conditions = scenario.expect.by.iter().peekable();
     let (mut controlled, mut accounted) = (0, (0, 0));
     // The last host is the bridge's.
-    while outside.visit().ending.is_none() && setup.clients.last().is_some_and(|host| world.is_up(*host)) {
+    while outside.activity().ending.is_none() && setup.clients.last().is_some_and(|host| world.is_up(*host)) {
         let now = world.now();
-        if let Some(zero) = shared.desk(|desk| desk.first_contact) {
+        if let Some(zero) = shared.mailbox(|mailbox| mailbox.first_contact) {
             schedule.steps.drain(..).for_each(|step| add(&mut faults, step, zero));
-            shared.desk(|desk| {
-                if !std::mem::replace(&mut desk.has_schedule, true) {
-                    desk.wake_bridge();
+            shared.mailbox(|mailbox| {
+                if !std::mem::replace(&mut mailbox.has_schedule, true) {
+                    mailbox.wake_bridge();
                 }
             });
             while let Some((_, condition)) = conditions.next_if(|(time, _)| zero + time.0 <= now) {
                 super::traffic::check(setup, condition);
             }
         }
-        for (id, text) in shared.desk(|desk| std::mem::take(&mut desk.steps)) {
+        for (id, text) in shared.mailbox(|mailbox| std::mem::take(&mut mailbox.steps)) {
             let (before, step) = (faults.started(), read_step(setup, &text));
             let answer = match step {
                 Ok(_) if controlled >= MAX_STEPS => Err(format!("a run takes at most {MAX_STEPS} steps")),
@@ -143,12 +143,12 @@ pub(super) async fn run<'a>(setup: &'a Setup, mut schedule: Schedule, outside: &
                 }
                 Err(why) => Err(why),
             };
-            shared.desk(|desk| desk.answers.push((id, answer)));
+            shared.mailbox(|mailbox| mailbox.answers.push((id, answer)));
         }
         if (faults.started(), faults.ended()) != accounted {
             accounted = (faults.started(), faults.ended());
             let account = faults.account().0;
-            shared.desk(|desk| desk.account = account);
+            shared.mailbox(|mailbox| mailbox.account = account);
         }
         faults.run_until(now + POLL).await;
         if outside.application.is_some() {
@@ -156,16 +156,16 @@ pub(super) async fn run<'a>(setup: &'a Setup, mut schedule: Schedule, outside: &
         }
         if outside.plan.copies.is_some() {
             let is_calm = faults.is_calm();
-            shared.desk(|desk| desk.is_calm = is_calm);
+            shared.mailbox(|mailbox| mailbox.is_calm = is_calm);
         }
         if faults.started() > setup.notes().faults.len() {
             setup.note_faults(&faults);
         }
     }
     schedule.steps.drain(..).for_each(|step| faults.add(step, world.now()));
-    let mut visit = outside.visit();
-    visit.remarks.extend(faults.unfired().filter_map(never_fired));
-    visit.gaps.extend(
+    let mut activity = outside.activity();
+    activity.remarks.extend(faults.unfired().filter_map(never_fired));
+    activity.gaps.extend(
         conditions.map(|(time, condition)| format!("the clients were done before `{condition}` was due at {time}")),
     );
     faults
@@ -218,8 +218,8 @@ fn read_step(setup: &Setup, json: &str) -> Result<Step, String> {
         Scenario { name: "control".to_owned(), cluster: setup.scenario.cluster.clone(), topics, ..Scenario::default() };
     let document = toml::Table::from_iter([("step".to_owned(), vec![step].into())]);
     let text = format!("{}\n{document}", context.to_toml());
-    let mut read = file::parse_for(Clients::Running, "control", &text).map_err(|errors| messages(&errors))?;
-    file::check_supported_for(Clients::Running, "control", &text, &read).map_err(|errors| messages(&errors))?;
+    let mut read = file::parse_for(ClientKind::Running, "control", &text).map_err(|errors| messages(&errors))?;
+    file::check_supported_for(ClientKind::Running, "control", &text, &read).map_err(|errors| messages(&errors))?;
     read.steps.pop().ok_or_else(|| "the request has no step".to_owned())
 }
 

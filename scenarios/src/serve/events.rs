@@ -13,7 +13,7 @@ pub(crate) struct Addresses {
     pub(crate) control: String,
     /// With TLS or users.
     #[serde(flatten)]
-    pub(crate) files: Option<super::entrance::ClientFiles>,
+    pub(crate) files: Option<super::authentication::ClientFiles>,
     /// An empty folder for the command's own state. It stays when the command starts again.
     #[serde(skip)]
     pub(super) folder: std::path::PathBuf,
@@ -21,7 +21,7 @@ pub(crate) struct Addresses {
 
 pub(super) type Reply = oneshot::Sender<Result<Value, String>>;
 
-/// What they send to the gate.
+/// What they send to the event loop.
 pub(super) enum Event {
     Accepted(NodeId, Box<broker_security::Admitted>),
     Input(Input),

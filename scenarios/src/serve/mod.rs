@@ -2,10 +2,10 @@
 //! and the clock, and runs beside the world's thread. See [`crate::outside`] for the other half.
 #![allow(clippy::disallowed_methods, reason = "this module is the real world of a run")]
 
+mod authentication;
 mod control;
-mod entrance;
+mod event_loop;
 mod events;
-mod gate;
 mod process;
 mod sockets;
 
@@ -13,7 +13,7 @@ pub(crate) use events::Addresses;
 pub(crate) use process::{Command, Destination};
 
 use crate::file::Scenario;
-use crate::outside::{Copies, Outside, Plan, Recording, Source};
+use crate::outside::{ClientSetup, Copies, Outside, Recording, Source};
 use crate::run::Options;
 use broker_wire::ApiKey;
 use reports::RunReport;
@@ -79,7 +79,7 @@ pub(crate) fn serve(
         tokio::runtime::Builder::new_current_thread().enable_all().build().map_err(|error| error.to_string())?;
     let private = tempfile::Builder::new().permissions(std::fs::Permissions::from_mode(0o700)).tempdir();
     let private = private.map_err(|error| format!("no folder for the settings of clients: {error}"))?;
-    let (entrance, files) = runtime.block_on(entrance::open(service.tls, &service.users, private.path()))?;
+    let (authenticator, files) = runtime.block_on(authentication::open(service.tls, &service.users, private.path()))?;
     let addresses = Addresses {
         bootstrap_servers: servers.join(","),
         control: control.url(),
@@ -87,7 +87,7 @@ pub(crate) fn serve(
         folder: folder.path().to_owned(),
     };
     let now = SystemTime::now().duration_since(SystemTime::UNIX_EPOCH).unwrap_or_default();
-    let plan = Plan {
+    let plan = ClientSetup {
         ports,
         wall_ms: i64::try_from(now.as_millis()).unwrap_or(0),
         has_command: service.command.is_some(),
@@ -95,17 +95,18 @@ pub(crate) fn serve(
         max_bytes: service.max_bytes,
         copies: service.copies.clone(),
     };
-    let ((to_gate, from_world), (to_world, from_gate)) =
+    let ((to_loop, from_world), (to_world, from_loop)) =
         (tokio::sync::mpsc::unbounded_channel(), std::sync::mpsc::channel());
-    let outside = Outside::new(plan, Source::Gate(to_gate, from_gate));
+    let outside = Outside::new(plan, Source::RealTime(to_loop, from_loop));
     std::thread::scope(|scope| {
         let world = scope.spawn(|| crate::run::run_with(scenario, seed, options, Some(outside.clone())));
-        let gate = gate::Gate::new(service, &addresses, ready);
-        let given_up = runtime.block_on(gate.run(listeners, Arc::new(entrance), control, from_world, to_world));
+        let event_loop = event_loop::EventLoop::new(service, &addresses, ready);
+        let given_up =
+            runtime.block_on(event_loop.run(listeners, Arc::new(authenticator), control, from_world, to_world));
         // Closes all sockets, so that no client waits for the verdict.
         drop(runtime);
         let (report, checkpoints) = world.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic));
-        let requests = outside.visit().requests.clone();
+        let requests = outside.activity().requests.clone();
         Ok(Served { report, checkpoints, recording: outside.take_recording(), requests, given_up })
     })
 }

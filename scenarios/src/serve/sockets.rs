@@ -2,7 +2,9 @@
 
 use super::events::Event;
 use crate::outside::Input;
-use crate::outside::entrance::{Entrance, LEAST_BYTES, MAX_CONNECTIONS, UNREAD_BYTES, WAITING_BYTES, weight};
+use crate::outside::authentication::{
+    Authenticator, LEAST_BYTES, MAX_CONNECTIONS, UNREAD_BYTES, WAITING_BYTES, weight,
+};
 use broker_env::{Connection, ReadHalf, TokioEnv, WriteHalf};
 use broker_security::Admitted;
 use broker_types::NodeId;
@@ -21,7 +23,7 @@ const SECRET: [ApiKey; 2] = [ApiKey::SaslAuthenticate, ApiKey::AlterUserScramCre
 
 pub(super) async fn accept(
     listener: std::net::TcpListener,
-    entrance: Arc<Entrance>,
+    authenticator: Arc<Authenticator>,
     broker: NodeId,
     events: UnboundedSender<Event>,
 ) {
@@ -31,10 +33,10 @@ pub(super) async fn accept(
         match listener.accept().await {
             Ok((stream, _)) => {
                 let Ok(place) = logins.clone().try_acquire_owned() else { continue };
-                let (entrance, events) = (entrance.clone(), events.clone());
+                let (authenticator, events) = (authenticator.clone(), events.clone());
                 tokio::spawn(async move {
                     let _place = place;
-                    let admitted = entrance.admit(TokioEnv::adopt(stream).ok()?).await;
+                    let admitted = authenticator.admit(TokioEnv::adopt(stream).ok()?).await;
                     if let Err(Some(why)) = &admitted {
                         eprintln!("note: a client {why}");
                     }

@@ -1,6 +1,6 @@
 //! The ways to make a scenario smaller. Candidates may be invalid: the parser decides.
 
-use crate::file::{self, Clients, Field, Node, Scenario, SimDuration, Step, Target, Trigger};
+use crate::file::{self, ClientKind, Field, Node, Scenario, SimDuration, Step, Target, Trigger};
 use broker_types::lean::LeanSort;
 use std::time::Duration;
 
@@ -13,7 +13,7 @@ const SECOND: Duration = Duration::from_secs(1);
 /// Changes to one document that can be made in any combination.
 pub(super) struct Edits {
     document: Node,
-    clients: Clients,
+    clients: ClientKind,
     /// Paths in the order of the file, and their new values. `None` removes the field.
     edits: Vec<(Vec<usize>, Option<Node>)>,
 }
@@ -21,7 +21,7 @@ pub(super) struct Edits {
 impl Edits {
     fn new(document: Node, edits: Vec<(Vec<usize>, Option<Node>)>) -> Self {
         // Only the scenario of an application can name groups and topics that it does not define.
-        let clients = if document.scenario().is_some() { Clients::Own } else { Clients::Outside };
+        let clients = if document.scenario().is_some() { ClientKind::Own } else { ClientKind::Outside };
         Edits { document, clients, edits }
     }
 

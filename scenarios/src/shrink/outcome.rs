@@ -56,7 +56,7 @@ pub(super) fn simulate(
     let options = Options { bug, without_observations: true, ..Options::default() };
     let mut scenario = scenario.clone();
     // `trial run` does the same with the result.
-    application.iter().for_each(|application| application.furnish(&mut scenario));
+    application.iter().for_each(|application| application.add_defaults(&mut scenario));
     let run = || of_report(&simulated::simulate(application, &scenario, seed, &options).report);
     catch_unwind(AssertUnwindSafe(run))
         .unwrap_or_else(|_| Outcome { ending: Ending::Inconclusive("trial panicked".to_owned()), ..Outcome::default() })

@@ -5,7 +5,7 @@ use super::outcome::{Ending, Outcome};
 use super::runner::{Attempt, Runner, Simulate};
 use super::shrunk::{End, SEEDS, Shrunk, Size};
 use super::{Job, NotShrunk};
-use crate::file::{self, Budget, Clients, ExpectedVerdict, Scenario};
+use crate::file::{self, Budget, ClientKind, ExpectedVerdict, Scenario};
 use crate::run::{MAX_MEMORY, refused_workloads, unmet_needs};
 use std::time::Duration;
 
@@ -23,7 +23,7 @@ struct Search<'a> {
     best: Shrunk,
     runner: Runner<'a>,
     /// Whose names a candidate may use.
-    clients: Clients,
+    clients: ClientKind,
     go_on: &'a mut dyn FnMut(&Shrunk) -> bool,
     /// The [`objections`] to the original, which `--max-memory` can override.
     objections: usize,
@@ -53,7 +53,9 @@ pub(super) fn search(
     let mut search = Search {
         best: Shrunk::new(job, Size::of(&start), outcome),
         runner: Runner::new(simulate, job.jobs),
-        clients: job.application.map_or(Clients::Own, |application| Clients::Guests(application.terms.instances)),
+        clients: job
+            .application
+            .map_or(ClientKind::Own, |application| ClientKind::Guests(application.options.instances)),
         go_on,
         objections: objections(job.scenario),
         is_reducing: true,

@@ -6,7 +6,7 @@ mod inputs;
 use crate::file::Scenario;
 use crate::logs;
 use crate::outside::guests::Application;
-use crate::outside::{Copies, Outside, Plan};
+use crate::outside::{ClientSetup, Copies, Outside};
 use crate::recorder::START;
 use crate::run::Options;
 use broker_wire::ApiKey;
@@ -44,29 +44,29 @@ pub(crate) fn simulate(
 }
 
 pub(crate) fn run(application: &Arc<Application>, scenario: &Scenario, seed: u64, options: &Options) -> Simulated {
-    let terms = &application.terms;
-    let plan = Plan {
+    let own = &application.options;
+    let plan = ClientSetup {
         ports: (FIRST_PORT..).take(scenario.cluster.brokers as usize).collect(),
         wall_ms: sim::Config::default().clock.start.0 + i64::try_from(START.as_millis()).unwrap_or(0),
         has_command: true,
-        restarts: terms.restarts,
-        max_bytes: terms.max_bytes,
-        copies: terms.copies.clone().map(|(copies, extras)| Copies { extras, ..copies }),
+        restarts: own.restarts,
+        max_bytes: own.max_bytes,
+        copies: own.copies.clone().map(|(copies, extras)| Copies { extras, ..copies }),
     };
     let outside = Outside::of_guests(plan, application.clone());
-    outside.visit().output.file =
+    outside.activity().output.file =
         options.guest_logs.as_ref().and_then(|folder| logs::create(&folder.join(logs::COMMAND_LOG)));
     let (mut report, checkpoints) = crate::run::run_with(scenario, seed, options, Some(outside.clone()));
-    let visit = std::mem::take(&mut *outside.visit());
+    let activity = std::mem::take(&mut *outside.activity());
     let mut guests = Guests::default();
-    (guests.instances, guests.notices) = (terms.instances, visit.notices.texts());
-    guests.has_forced_switch = visit.notices.has_forced_switch;
+    (guests.instances, guests.notices) = (own.instances, activity.notices.texts());
+    guests.has_forced_switch = activity.notices.has_forced_switch;
     // Such a run is not stored.
     if !options.without_observations {
-        guests.inputs = inputs::inputs(application, &visit.notices.files);
+        guests.inputs = inputs::inputs(application, &activity.notices.files);
     }
-    let log = visit.output.finish(&mut guests);
+    let log = activity.output.finish(&mut guests);
     report.timeline.guests = Some(guests);
     report.reproduce += &application.arguments();
-    Simulated { report, checkpoints, requests: visit.requests, log }
+    Simulated { report, checkpoints, requests: activity.requests, log }
 }

@@ -17,20 +17,20 @@ mod producer_ids;
 mod query;
 mod repeats;
 mod replies;
+mod request_watcher;
 mod share_calls;
 mod share_member;
 mod subscription;
 mod transactional;
 mod transfer;
 mod transform;
-mod witness;
 
 pub use crate::time_limits::LONGEST_READ;
 pub use consume::read_to_end;
 pub(crate) use consume::unread;
 pub use custom::{CustomClient, SendAs, Session};
 pub use producer_ids::ProducerIds;
-pub(crate) use witness::{Witness, Witnessed};
+pub(crate) use request_watcher::{RequestWatcher, WatchedRequest};
 
 use crate::cluster::Shared;
 use crate::cluster::members::planned_with;
@@ -248,7 +248,7 @@ pub(crate) fn clients(scenario: &Scenario, scene: &Scene) -> Vec<(String, Client
             })),
         }
     }
-    let is_controlled = scene.shared.desk(|desk| !desk.ports.is_empty());
+    let is_controlled = scene.shared.mailbox(|mailbox| !mailbox.ports.is_empty());
     for (index, order) in planned_with(scenario, if is_controlled { JOINING_BY_HAND } else { 0 }) {
         let Some((_, group)) = scenario.workloads[index].membership() else { continue };
         let number = scene.shared.members.add(&group.group, order);

@@ -46,7 +46,7 @@ impl Expected {
                 .client()
                 .is_some_and(|name| VALID_CLIENTS.iter().any(|kind| name.starts_with(kind))),
             // Outside clients can have quotas, and read their responses when they like.
-            work: if scene.shared.desk(|desk| desk.ports.is_empty()) { work } else { Work::Open },
+            work: if scene.shared.mailbox(|mailbox| mailbox.ports.is_empty()) { work } else { Work::Open },
             bytes: batches.map(|batch| batch.len() as u64).sum(),
             timeout: Limits::of(request).map(|limits| limits.timeout),
             wanted: Vec::new(),

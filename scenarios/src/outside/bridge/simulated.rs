@@ -1,7 +1,7 @@
 //! The bridge's loop for guests. It has no ticks: it runs when a connection, a process or a fault wakes it.
 
 use super::{Bridge, LINGER};
-use crate::cluster::desk::Interference;
+use crate::cluster::mailbox::Interference;
 use crate::outside::guests::{Application, Arrival, Guests};
 use crate::outside::link::Link;
 use crate::outside::{Exit, Stop};
@@ -36,7 +36,7 @@ pub(super) async fn run(bridge: &mut Bridge, application: &Application) {
     let guests = match Guests::new(&bridge.around, application).await {
         Ok(guests) => guests,
         Err(why) => {
-            return bridge.around.outside.visit().notices.failure =
+            return bridge.around.outside.activity().notices.failure =
                 Some(Failure::CannotStart(application.command[0].clone(), why));
         }
     };
@@ -69,7 +69,7 @@ impl Driver<'_> {
 
     /// Moves everything that can move at this moment.
     fn turn(&mut self, cx: &mut Context<'_>) {
-        self.bridge.around.scene.shared.desk(|desk| desk.bridge = Some(cx.waker().clone()));
+        self.bridge.around.scene.shared.mailbox(|mailbox| mailbox.bridge = Some(cx.waker().clone()));
         let now = self.bridge.around.world.now();
         if !self.is_hindered(Duration::ZERO) {
             self.used += now.since(self.now);
@@ -96,8 +96,8 @@ impl Driver<'_> {
     /// Whether an instance is down or paused, or was cut off less than `afterwards` ago.
     fn is_hindered(&self, afterwards: Duration) -> bool {
         !self.bridge.commands.work()
-            || self.bridge.around.scene.shared.desk(|desk| {
-                let mut cuts = desk.faults.iter().filter(|fault| fault.what == Interference::Isolate);
+            || self.bridge.around.scene.shared.mailbox(|mailbox| {
+                let mut cuts = mailbox.faults.iter().filter(|fault| fault.what == Interference::Isolate);
                 cuts.any(|fault| fault.ended.is_none_or(|end| self.now < end + afterwards))
             })
     }
@@ -105,23 +105,23 @@ impl Driver<'_> {
     fn reason_to_stop(&mut self) -> Option<Stop> {
         let tick = u64::try_from(self.now.since(self.start).as_millis()).unwrap_or(u64::MAX);
         let is_asked = self.application.signal.load(Ordering::Relaxed) != 0;
-        let is_late = self.used >= self.application.terms.time_limit;
+        let is_late = self.used >= self.application.options.time_limit;
         let why = self.bridge.reason_to_stop(tick, self.is_hindered(RECONNECTING));
         why.or(is_asked.then_some(Stop::Asked)).or(is_late.then_some(Stop::TimeLimit))
     }
 
     fn stop(&mut self, why: Stop) {
-        self.bridge.around.outside.visit().notices.is_over = true;
+        self.bridge.around.outside.activity().notices.is_over = true;
         self.bridge.commands.stop(why, &mut self.bridge.outputs);
     }
 
     fn apply(&mut self, arrival: Arrival) {
         let Bridge { around, links, commands, outputs, .. } = &mut *self.bridge;
         match arrival {
-            Arrival::Connected => around.outside.visit().has_connected = true,
-            Arrival::Refused(why) => drop(around.outside.visit().notices.refused.get_or_insert(why)),
+            Arrival::Connected => around.outside.activity().has_connected = true,
+            Arrival::Refused(why) => drop(around.outside.activity().notices.refused.get_or_insert(why)),
             Arrival::Open { id, instance, broker, onward } => {
-                around.scene.shared.desk(|desk| *desk.first_contact.get_or_insert(self.now));
+                around.scene.shared.mailbox(|mailbox| *mailbox.first_contact.get_or_insert(self.now));
                 links.insert(id, Link::over(around, (id, instance), broker, onward));
             }
             Arrival::Frame(id, frame) => self.bridge.receive(id, frame),
@@ -131,7 +131,7 @@ impl Driver<'_> {
             }
             Arrival::Exited(instance, exit) => commands.exited(instance, self.now, exit, outputs),
             Arrival::Failed(instance, failure) => {
-                around.outside.visit().notices.failure.get_or_insert(failure);
+                around.outside.activity().notices.failure.get_or_insert(failure);
                 self.stop(Stop::Asked);
                 self.bridge.commands.exited(instance, self.now, Exit::Code(0), &mut self.bridge.outputs);
             }

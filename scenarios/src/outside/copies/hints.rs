@@ -1,7 +1,7 @@
 //! The usual mistakes of a first try, where the requests show them.
 
 use super::Copies;
-use crate::outside::{Seen, Visit};
+use crate::outside::{Activity, Seen};
 use broker_types::{TopicIdPartition, TopicName};
 use checker::{Isolation, OpKind, Poll};
 use reports::text::list;
@@ -23,7 +23,7 @@ impl Copies {
     }
 
     /// Why no copy may have arrived.
-    pub(super) fn hint(&self, seen: &Seen<'_>, visit: &Visit) -> Option<String> {
+    pub(super) fn hint(&self, seen: &Seen<'_>, activity: &Activity) -> Option<String> {
         let Copies { input, output, .. } = self;
         let mut firsts = BTreeMap::<TopicIdPartition, &Poll>::new();
         self.polls(seen).for_each(|poll| _ = firsts.entry(poll.partition).or_insert(poll));
@@ -35,7 +35,7 @@ impl Copies {
         let mut written = Vec::new();
         for op in seen.history.ops.iter().filter(|op| op.outcome == checker::Outcome::Ok) {
             if let OpKind::Send(send) = &op.kind
-                && visit.has_client(&seen.ctx.session_name(op.session))
+                && activity.has_client(&seen.ctx.session_name(op.session))
             {
                 written.extend(
                     seen.ctx
@@ -48,7 +48,7 @@ impl Copies {
         }
         let is_other =
             |name: &&String| *name != input && *name != output && !TopicName::from(name.as_str()).is_internal();
-        let asked: Vec<String> = visit.topics.iter().filter(is_other).cloned().collect();
+        let asked: Vec<String> = activity.topics.iter().filter(is_other).cloned().collect();
         match () {
             () if written.contains(output) => None,
             () if !written.is_empty() => {
@@ -57,8 +57,10 @@ impl Copies {
             () if !asked.is_empty() => {
                 Some(format!("Its clients asked for {}, but --copies has {input} and {output}", list(&asked)))
             }
-            () if visit.requests.contains_key(&broker_wire::ApiKey::ShareFetch) => None,
-            () => (firsts.is_empty() && !visit.requests.is_empty()).then(|| format!("No client fetched from {input}")),
+            () if activity.requests.contains_key(&broker_wire::ApiKey::ShareFetch) => None,
+            () => {
+                (firsts.is_empty() && !activity.requests.is_empty()).then(|| format!("No client fetched from {input}"))
+            }
         }
     }
 }

@@ -1,9 +1,9 @@
 //! The checks of an application that copies records.
 
-use super::fates::{Fate, SHOWN};
+use super::traces::{KeyTrace, SHOWN};
 use super::{Copies, Guarantee};
-use crate::outside::visit::Judged;
-use crate::outside::{Seen, Visit};
+use crate::outside::activity::Judged;
+use crate::outside::{Activity, Seen};
 use checker::{Acks, CheckResult, Context};
 use reports::account::{Entry, Kind};
 use reports::text::{counted, number};
@@ -29,7 +29,7 @@ pub(in crate::outside) struct Shortfall {
 struct Case<'a> {
     copies: &'a Copies,
     ctx: &'a Context,
-    fates: Vec<Fate<'a>>,
+    traces: Vec<KeyTrace<'a>>,
     /// Why the application may not be at fault.
     doubt: Option<&'static str>,
     /// What the simulation refused a guest, if that may be why copies are missing.
@@ -40,11 +40,11 @@ impl Copies {
     /// Adds the checks, and returns what is missing. `cluster_failed`: a check of the cluster has. The run began at `wall_ms`.
     pub(in crate::outside) fn judge(
         &self,
-        (seen, visit): (&Seen<'_>, &Visit),
+        (seen, activity): (&Seen<'_>, &Activity),
         (due, cluster_failed, wall_ms): (Due, bool, i64),
         out: &mut Judged,
     ) -> Option<Shortfall> {
-        let (Copies { input, output, .. }, ctx, (fates, aborted)) = (self, seen.ctx, self.fates(seen, wall_ms));
+        let (Copies { input, output, .. }, ctx, (traces, aborted)) = (self, seen.ctx, self.traces(seen, wall_ms));
         // A record that was lost or rewritten can also make a correct application skip or repeat its input.
         let has_lost =
             ctx.ledger.iter().flatten().any(|entry| {
@@ -55,11 +55,11 @@ impl Copies {
             (_, true) => Some("the cluster lost committed records to these faults, and that may be why"),
             _ => None,
         };
-        let case = Case { copies: self, ctx, fates, doubt, refused: visit.notices.cause() };
-        let missing = case.sum(&|fate| fate.missing.len());
-        let hint = if missing == self.records.len() { self.hint(seen, visit) } else { None };
+        let case = Case { copies: self, ctx, traces, doubt, refused: activity.notices.cause() };
+        let missing = case.sum(&|trace| trace.missing.len());
+        let hint = if missing == self.records.len() { self.hint(seen, activity) } else { None };
         case.complete(
-            &|index| due == Due::All || due == Due::Committed && visit.committed.get(index) == Some(&true),
+            &|index| due == Due::All || due == Due::Committed && activity.committed.get(index) == Some(&true),
             hint.as_deref(),
             out,
         );
@@ -67,7 +67,7 @@ impl Copies {
         if self.extras.has_aborted {
             case.committed(&aborted, self.reads_uncommitted(seen), out);
         }
-        let disordered = case.sum(&|fate| fate.is_out_of_order.into()) as u64;
+        let disordered = case.sum(&|trace| trace.is_out_of_order.into()) as u64;
         let sentence = format!("The copies of {} are out of order in {output}.", counted(disordered, "key"));
         out.entries.extend((disordered > 0).then(|| Entry::new(Kind::OutOfOrder, Some(output), disordered, sentence)));
         let repeated = match case.doubled() {
@@ -84,12 +84,12 @@ impl Copies {
 }
 
 impl Case<'_> {
-    fn sum(&self, count: &dyn Fn(&Fate<'_>) -> usize) -> usize {
-        self.fates.iter().map(count).sum()
+    fn sum(&self, count: &dyn Fn(&KeyTrace<'_>) -> usize) -> usize {
+        self.traces.iter().map(count).sum()
     }
 
     fn doubled(&self) -> usize {
-        self.sum(&|fate| fate.doubled.min(fate.records.len()))
+        self.sum(&|trace| trace.doubled.min(trace.records.len()))
     }
 
     /// `3 of 30 keys`, or of records if keys are repeated.
@@ -98,16 +98,16 @@ impl Case<'_> {
         format!(
             "{} of {}",
             number(count as u64),
-            counted(all as u64, if all == self.fates.len() { "key" } else { "record" })
+            counted(all as u64, if all == self.traces.len() { "key" } else { "record" })
         )
     }
 
-    fn evidence(&self, first: String, is_case: &dyn Fn(&Fate<'_>) -> bool) -> Vec<String> {
-        let cases = self.fates.iter().filter(|fate| is_case(fate)).take(SHOWN).map(|fate| {
-            let line = fate.describe(&self.copies.records[fate.records[0]].0, self.ctx);
-            match fate.records.len() {
+    fn evidence(&self, first: String, is_case: &dyn Fn(&KeyTrace<'_>) -> bool) -> Vec<String> {
+        let cases = self.traces.iter().filter(|trace| is_case(trace)).take(SHOWN).map(|trace| {
+            let line = trace.describe(&self.copies.records[trace.records[0]].0, self.ctx);
+            match trace.records.len() {
                 1 => line,
-                many => format!("{line}; the input has it {many} times, and the output {}", fate.found.len()),
+                many => format!("{line}; the input has it {many} times, and the output {}", trace.found.len()),
             }
         });
         [first].into_iter().chain(cases).collect()
@@ -115,12 +115,12 @@ impl Case<'_> {
 
     fn complete(&self, is_due: &dyn Fn(usize) -> bool, hint: Option<&str>, out: &mut Judged) {
         let (Copies { input, output, records, .. }, mut check) = (self.copies, CheckResult::new("copies-complete"));
-        let overdue = |fate: &Fate<'_>| fate.missing.iter().filter(|index| is_due(**index)).count();
-        let (count, mut cases) = (self.sum(&overdue), self.fates.iter().filter(|fate| overdue(fate) > 0));
-        check.opportunity((records.len() - self.sum(&|fate| fate.missing.len()) + count) as u64);
+        let overdue = |trace: &KeyTrace<'_>| trace.missing.iter().filter(|index| is_due(**index)).count();
+        let (count, mut cases) = (self.sum(&overdue), self.traces.iter().filter(|trace| overdue(trace) > 0));
+        check.opportunity((records.len() - self.sum(&|trace| trace.missing.len()) + count) as u64);
         if count > 0 {
             let what = format!("{output} lacks {} of {input}", self.share(count));
-            let (lost, expired) = (cases.clone().find_map(|fate| fate.lost), cases.find_map(|fate| fate.expired));
+            let (lost, expired) = (cases.clone().find_map(|trace| trace.lost), cases.find_map(|trace| trace.expired));
             let first = match (lost, expired, hint, self.doubt) {
                 (Some(send), ..) => {
                     let why = if send.acks == Acks::Leader { ", as Kafka allows with acks=1" } else { "" };
@@ -137,13 +137,13 @@ impl Case<'_> {
                 (.., Some(doubt)) => format!("topic {what}; {doubt}"),
                 _ => format!("the application lost records: {what}"),
             };
-            let mut lines = self.evidence(first, &|fate| overdue(fate) > 0 && fate.lost.is_some() == lost.is_some());
+            let mut lines = self.evidence(first, &|trace| overdue(trace) > 0 && trace.lost.is_some() == lost.is_some());
             if count == records.len() && hint.is_none() && expired.is_none() {
                 lines.push(format!("a copy counts only if it has the key of its record in {input}"));
             }
             check.violate("Each key of the input is in the output.", lines, None);
             // The account of the cluster has the others.
-            let own = self.sum(&|fate| if fate.lost.is_none() { overdue(fate) } else { 0 }) as u64;
+            let own = self.sum(&|trace| if trace.lost.is_none() { overdue(trace) } else { 0 }) as u64;
             let sentence = format!("There is no copy in {output} of {} of {input}.", counted(own, "record"));
             out.entries.extend((own > 0).then(|| Entry::new(Kind::Lost, Some(output), own, sentence)));
         }
@@ -153,14 +153,14 @@ impl Case<'_> {
     fn once(&self, out: &mut Judged) {
         let (Copies { input, output, records, guarantee, .. }, count) = (self.copies, self.doubled());
         let what = format!("{output} has {} of {input} more than once", self.share(count));
-        let is_of_cluster = self.fates.iter().any(Fate::was_stored_twice);
+        let is_of_cluster = self.traces.iter().any(KeyTrace::was_stored_twice);
         if count > 0 && !is_of_cluster {
             let entry = Entry::new(Kind::WrittenTwice, Some(output), count as u64, format!("Topic {what}."));
             out.entries.push(entry.because("The application sent them again.", None));
         }
         if *guarantee == Guarantee::ExactlyOnce {
             let mut check = CheckResult::new("copies-once");
-            check.opportunity((records.len() - self.sum(&|fate| fate.missing.len())) as u64);
+            check.opportunity((records.len() - self.sum(&|trace| trace.missing.len())) as u64);
             let first = match (is_of_cluster, self.doubt) {
                 (true, _) => format!("the cluster doubled records: {what}"),
                 (false, Some(doubt)) => format!("topic {what}; {doubt}"),
@@ -169,7 +169,7 @@ impl Case<'_> {
             if count > 0 {
                 check.violate(
                     "No key of the input is in the output twice.",
-                    self.evidence(first, &|fate| fate.doubled > 0),
+                    self.evidence(first, &|trace| trace.doubled > 0),
                     None,
                 );
             }
@@ -177,7 +177,7 @@ impl Case<'_> {
         }
     }
 
-    fn committed(&self, aborted: &Fate<'_>, reads_uncommitted: bool, out: &mut Judged) {
+    fn committed(&self, aborted: &KeyTrace<'_>, reads_uncommitted: bool, out: &mut Judged) {
         let (Copies { input, output, .. }, mut check) = (self.copies, CheckResult::new("copies-committed"));
         let how = "It fetched with read_uncommitted; set isolation.level=read_committed";
         check.opportunity(1);

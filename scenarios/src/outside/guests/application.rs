@@ -2,7 +2,7 @@
 
 use crate::file::{MAX_INSTANCES, Scenario};
 use crate::outside::recording::{seal, unseal};
-use crate::outside::{Copies, Extras, LONGEST_VISIT, MAX_SIZE, furnish};
+use crate::outside::{Copies, Extras, MAX_SIZE, MAX_TIME_LIMIT, add_defaults};
 use crate::shell::quote;
 use broker_security::TestUser;
 use serde::{Deserialize, Serialize};
@@ -11,8 +11,8 @@ use std::sync::Arc;
 use std::sync::atomic::AtomicUsize;
 use std::time::Duration;
 
-/// The name of the [`Terms`] in the folder of a run.
-pub(crate) const TERMS: &str = "guests.bin";
+/// The name of the [`CommandOptions`] in the folder of a run.
+pub(crate) const COMMAND_OPTIONS: &str = "guests.bin";
 
 /// The default folder of runs. Guests see it empty, because each run changes it.
 pub(crate) const RUNS: &str = "target/trial";
@@ -22,7 +22,7 @@ const VERSION: u8 = 1;
 
 /// The options of a command, which the folder of a run keeps. They have no password.
 #[derive(Clone, Debug, Serialize, Deserialize)]
-pub(crate) struct Terms {
+pub(crate) struct CommandOptions {
     pub(crate) instances: u32,
     pub(crate) topics: Vec<(String, u32)>,
     /// With its extras, which it does not store itself.
@@ -45,15 +45,15 @@ pub(crate) struct Application {
     pub(crate) command: Vec<String>,
     pub(crate) environment: Vec<(OsString, OsString)>,
     pub(crate) folder: OsString,
-    /// Of the users of the terms.
+    /// Of the users of the options.
     pub(crate) passwords: Vec<String>,
-    pub(crate) terms: Terms,
+    pub(crate) options: CommandOptions,
     /// A run ends when this is not zero.
     #[serde(skip)]
     pub(crate) signal: Arc<AtomicUsize>,
 }
 
-impl Terms {
+impl CommandOptions {
     pub(crate) const TIME_LIMIT: Duration = Duration::from_secs(600);
     pub(crate) const MAX_BYTES: u64 = 1 << 30;
 
@@ -65,11 +65,11 @@ impl Terms {
     /// Why the bytes are not such a file.
     pub(crate) fn decode(bytes: &[u8]) -> Result<Self, String> {
         let (_, content) = unseal(MAGIC, VERSION, "the options of a command", bytes)?;
-        let is_valid = |terms: &Terms| {
-            (1..=MAX_INSTANCES).contains(&terms.instances)
-                && terms.time_limit <= LONGEST_VISIT
-                && terms.max_bytes <= MAX_SIZE
-                && terms.copies.as_ref().is_none_or(|(copies, _)| !copies.records.is_empty())
+        let is_valid = |options: &CommandOptions| {
+            (1..=MAX_INSTANCES).contains(&options.instances)
+                && options.time_limit <= MAX_TIME_LIMIT
+                && options.max_bytes <= MAX_SIZE
+                && options.copies.as_ref().is_none_or(|(copies, _)| !copies.records.is_empty())
         };
         postcard::from_bytes(content).ok().filter(is_valid).ok_or_else(|| "it is damaged".to_owned())
     }
@@ -103,17 +103,17 @@ pub(crate) fn after_dashes(command: &[String]) -> String {
 impl Application {
     /// What follows the seed and the settings in the command that repeats a run.
     pub(crate) fn arguments(&self) -> String {
-        self.terms.flags() + &after_dashes(&self.command)
+        self.options.flags() + &after_dashes(&self.command)
     }
 
     pub(super) fn users(&self) -> Vec<TestUser> {
-        let users = self.terms.users.iter().zip(&self.passwords);
+        let users = self.options.users.iter().zip(&self.passwords);
         users.filter_map(|(name, password)| format!("{name}:{password}").parse().ok()).collect()
     }
 
     /// Gives a scenario the topics and the settings that the command needs.
-    pub(crate) fn furnish(&self, scenario: &mut Scenario) {
-        let Terms { topics, copies, max_bytes, .. } = &self.terms;
-        furnish(scenario, topics, copies.as_ref().map(|(copies, _)| copies), *max_bytes);
+    pub(crate) fn add_defaults(&self, scenario: &mut Scenario) {
+        let CommandOptions { topics, copies, max_bytes, .. } = &self.options;
+        add_defaults(scenario, topics, copies.as_ref().map(|(copies, _)| copies), *max_bytes);
     }
 }

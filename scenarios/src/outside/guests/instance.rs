@@ -2,7 +2,7 @@
 
 use super::Mailbox;
 use super::socket::Dial;
-use crate::cluster::desk::OUTSIDE_PORT;
+use crate::cluster::mailbox::OUTSIDE_PORT;
 use crate::cluster::node_name;
 use crate::outside::Outside;
 use crate::recorder::moment;
@@ -79,7 +79,7 @@ impl sim_guest::Host for Process {
     }
 
     fn output(&mut self, bytes: &[u8]) {
-        self.outside.visit().output.write(self.instance, moment(self.world.now()), bytes);
+        self.outside.activity().output.write(self.instance, moment(self.world.now()), bytes);
     }
 
     fn digest(&mut self, hash: u64) {
@@ -87,7 +87,7 @@ impl sim_guest::Host for Process {
     }
 
     fn notice(&mut self, notice: Notice) {
-        self.outside.visit().notices.add(notice);
+        self.outside.activity().notices.add(notice);
     }
 
     fn poll_signal(&mut self, cx: &mut Context<'_>) -> Poll<u8> {

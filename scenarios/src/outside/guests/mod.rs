@@ -1,6 +1,6 @@
 //! A command inside the simulated world. Each of its instances is a guest on a host of its own.
 //!
-//! [`Guests`] does for the bridge what the gate of [`crate::serve`] does in real time: it has the processes and their sockets. A
+//! [`Guests`] does for the bridge what the event loop of [`crate::serve`] does in real time: it has the processes and their sockets. A
 //! guest finds the brokers on its loopback interface, as under `trial serve`. Each such connection ends in the bridge, whose link
 //! continues it from the guest's host, so that faults of that host hit it.
 
@@ -10,13 +10,13 @@ mod pipe;
 mod socket;
 mod tls;
 
-pub(crate) use application::{Application, RUNS, TERMS, Terms, after_dashes};
+pub(crate) use application::{Application, COMMAND_OPTIONS, CommandOptions, RUNS, after_dashes};
 
-use super::entrance::{Entrance, MAX_CONNECTIONS};
+use super::authentication::{Authenticator, MAX_CONNECTIONS};
 use super::link::Surroundings;
 use super::printing::Printing;
 use super::{Exit, Order, Output};
-use crate::cluster::desk::instance_name;
+use crate::cluster::mailbox::instance_name;
 use broker_env::Connection;
 use broker_security::{Gate, TestListener};
 use broker_types::NodeId;
@@ -93,7 +93,7 @@ struct Instance {
 
 pub(super) struct Guests {
     instances: Vec<Instance>,
-    entrance: Arc<Entrance>,
+    authenticator: Arc<Authenticator>,
     mailbox: Mailbox,
     sockets: BTreeMap<u64, Socket>,
     last_id: u64,
@@ -104,23 +104,23 @@ impl Guests {
     /// The listener cannot have these users.
     pub(super) async fn new(around: &Surroundings, application: &Application) -> Result<Self, String> {
         let users = application.users();
-        let certificates = application.terms.tls.then(tls::certificates).transpose()?;
+        let certificates = application.options.tls.then(tls::certificates).transpose()?;
         let listener = TestListener::with_certificates(certificates, &users, Path::new(SETTINGS))?;
         let settings = listener.settings().map_err(|error| error.to_string())?;
         let gate = Gate::with_provider(around.env.disk(), Listener::Broker, &settings, tls::provider()).await;
-        let entrance = Entrance::new(around.env.clone(), gate.map_err(|error| error.to_string())?, &users);
-        let listener = (application.terms.tls || !users.is_empty()).then_some(&listener);
-        let hosts = around.scene.shared.desk(|desk| desk.instances.clone());
+        let authenticator = Authenticator::new(around.env.clone(), gate.map_err(|error| error.to_string())?, &users);
+        let listener = (application.options.tls || !users.is_empty()).then_some(&listener);
+        let hosts = around.scene.shared.mailbox(|mailbox| mailbox.instances.clone());
         let mut output = Printing::new(hosts.len());
-        output.file = around.outside.visit().output.file.take();
-        around.outside.visit().output = output;
+        output.file = around.outside.activity().output.file.take();
+        around.outside.activity().output = output;
         let instances = hosts.into_iter().enumerate().map(|(index, host)| {
             let program = program(around, application, (index, host), listener);
             Instance { host, program, signals: None, kill_at: None }
         });
         Ok(Guests {
             instances: instances.collect(),
-            entrance: Arc::new(entrance),
+            authenticator: Arc::new(authenticator),
             mailbox: Mailbox::default(),
             sockets: BTreeMap::new(),
             last_id: 0,
@@ -159,7 +159,7 @@ impl Guests {
                 arrivals.push(Arrival::Refused(format!("was refused at the limit of {MAX_CONNECTIONS} connections")));
             }
         }
-        self.sockets.retain(|id, socket| socket.advance(*id, &self.entrance, cx, &mut arrivals));
+        self.sockets.retain(|id, socket| socket.advance(*id, &self.authenticator, cx, &mut arrivals));
         ends.into_iter().for_each(|(index, end)| self.ended(around, index, end, &mut arrivals));
         arrivals
     }
@@ -196,7 +196,10 @@ impl Guests {
             world: world.clone(),
             host: *host,
             env: world.env(*host).expect("just started"),
-            brokers: around.scene.shared.desk(|desk| desk.ports.iter().map(|(node, port)| (*port, *node)).collect()),
+            brokers: around
+                .scene
+                .shared
+                .mailbox(|mailbox| mailbox.ports.iter().map(|(node, port)| (*port, *node)).collect()),
             outside: around.outside.clone(),
             mailbox: self.mailbox.clone(),
             signals: signals.insert(Signals::default()).clone(),
@@ -207,7 +210,7 @@ impl Guests {
     fn ended(&mut self, around: &Surroundings, index: usize, end: End, arrivals: &mut Vec<Arrival>) {
         let instance = &mut self.instances[index];
         instance.kill_at = None;
-        around.outside.visit().output.end_line(index);
+        around.outside.activity().output.end_line(index);
         let had_process = instance.signals.take().is_some();
         arrivals.extend(match end {
             End::Exited(code) => had_process.then(|| Arrival::Exited(index, Exit::Code(code.into()))),

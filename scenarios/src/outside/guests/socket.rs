@@ -1,7 +1,7 @@
 //! The bridge's end of a guest's connection to a broker: it connects, admits the client, and then passes frames.
 
 use super::{Arrival, pipe};
-use crate::outside::entrance::{Entrance, LEAST_BYTES, UNREAD_BYTES, WAITING_BYTES, weight};
+use crate::outside::authentication::{Authenticator, LEAST_BYTES, UNREAD_BYTES, WAITING_BYTES, weight};
 use broker_env::{Completer, Completion, Connection};
 use broker_security::Admitted;
 use broker_types::NodeId;
@@ -72,7 +72,7 @@ impl Socket {
     pub(super) fn advance(
         &mut self,
         id: u64,
-        entrance: &Arc<Entrance>,
+        authenticator: &Arc<Authenticator>,
         cx: &mut Context<'_>,
         out: &mut Vec<Arrival>,
     ) -> bool {
@@ -81,9 +81,10 @@ impl Socket {
                 State::Connecting(mut dial) => match dial.connecting.poll_unpin(cx) {
                     Poll::Ready(Ok(onward)) => {
                         let client = (*dial.to.ip(), onward.local.port()).into();
-                        let ((client, server), entrance) = (pipe::pair(client, dial.to.into()), entrance.clone());
+                        let ((client, server), authenticator) =
+                            (pipe::pair(client, dial.to.into()), authenticator.clone());
                         dial.guest.complete(Ok(client));
-                        let admitting = async move { entrance.admit(server).await };
+                        let admitting = async move { authenticator.admit(server).await };
                         self.state = State::Admitting(admitting.boxed(), dial.broker, onward);
                         out.push(Arrival::Connected);
                     }

@@ -10,7 +10,7 @@ use broker_types::NodeId;
 use rand_core::Rng;
 
 #[derive(Clone)]
-pub(super) struct Slip {
+pub(super) struct NodeEdit {
     record: usize,
     pub(super) node: NodeId,
     action: Action,
@@ -21,7 +21,7 @@ pub(super) struct Slip {
 }
 
 impl Faults<'_> {
-    pub(super) fn slip(&mut self, step: &Fired, mut action: Action) {
+    pub(super) fn edit_node(&mut self, step: &Fired, mut action: Action) {
         let target = action.targets_mut()[0].clone();
         let nodes = self.resolve(&target);
         self.record_miss(step, &target, &nodes);
@@ -30,46 +30,46 @@ impl Faults<'_> {
             let needs_request = matches!(&action, Action::Reconfigure(one) if one.change == NodeChange::Password || one.change == NodeChange::Address && self.cluster.voters.contains(&node));
             match needs_request {
                 true => self.enqueue(record, action.clone(), None, vec![node]),
-                false => self.begin_slip(record, node, action.clone()),
+                false => self.begin_edit(record, node, action.clone()),
             }
         }
     }
 
-    pub(super) fn begin_slip(&mut self, record: usize, node: NodeId, action: Action) {
+    pub(super) fn begin_edit(&mut self, record: usize, node: NodeId, action: Action) {
         let starts_node = self.cluster.shared.is_running(node) && self.cluster.world.is_up(self.host(node));
-        self.change_node(Slip { record, node, action, is_repair: false, starts_node });
+        self.change_node(NodeEdit { record, node, action, is_repair: false, starts_node });
     }
 
     /// Waits until the node is down.
-    pub(super) fn change_node(&mut self, slip: Slip) {
-        let (cluster, Slip { record, node, .. }) = (self.cluster, slip.clone());
+    pub(super) fn change_node(&mut self, edit: NodeEdit) {
+        let (cluster, NodeEdit { record, node, .. }) = (self.cluster, edit.clone());
         let is_up = cluster.world.is_up(self.host(node));
-        let is_due = match &slip.action {
-            Action::DamageFile(_) if slip.is_repair => cluster.needs_restoring(node),
-            _ => slip.is_repair || self.records[record].to.is_none(),
+        let is_due = match &edit.action {
+            Action::DamageFile(_) if edit.is_repair => cluster.needs_restoring(node),
+            _ => edit.is_repair || self.records[record].to.is_none(),
         };
         if is_due && is_up {
-            let starts_node = cluster.shared.ask_to_stop(node) || slip.starts_node;
+            let starts_node = cluster.shared.ask_to_stop(node) || edit.starts_node;
             cluster.shared.stopped(node);
-            return self.plan(cluster.world.now() + ENDING, Due::Slip(Slip { starts_node, ..slip }));
+            return self.plan(cluster.world.now() + ENDING, Due::NodeEdit(NodeEdit { starts_node, ..edit }));
         }
-        match &slip.action {
+        match &edit.action {
             _ if !is_due => {}
-            Action::DamageFile(_) if slip.is_repair => {
+            Action::DamageFile(_) if edit.is_repair => {
                 cluster.restore_file(node);
                 self.count(record, "files restored");
             }
-            Action::Reconfigure(one) if slip.is_repair => drop(self.switch(node, one.change, false)),
-            _ => self.make_slip(&slip),
+            Action::Reconfigure(one) if edit.is_repair => drop(self.switch(node, one.change, false)),
+            _ => self.make_edit(&edit),
         }
-        if slip.starts_node || slip.is_repair && is_due {
+        if edit.starts_node || edit.is_repair && is_due {
             self.start(None, node);
         }
     }
 
-    fn make_slip(&mut self, slip: &Slip) {
-        let (cluster, record, node) = (self.cluster, slip.record, slip.node);
-        let (what, may_need_repair) = match &slip.action {
+    fn make_edit(&mut self, edit: &NodeEdit) {
+        let (cluster, record, node) = (self.cluster, edit.record, edit.node);
+        let (what, may_need_repair) = match &edit.action {
             Action::DamageFile(one) => (
                 cluster.damage_file(node, one, &mut |count| self.chance.next_u32() as usize % count),
                 one.how != FileDamage::Add,
@@ -88,13 +88,13 @@ impl Faults<'_> {
         };
         self.records[record].target += &format!(": {}", what.as_deref().unwrap_or("nothing to change"));
         what.iter().for_each(|_| self.count(record, "nodes changed"));
-        if what.is_some() && matches!(&slip.action, Action::Reconfigure(one) if one.change == NodeChange::Store) {
+        if what.is_some() && matches!(&edit.action, Action::Reconfigure(one) if one.change == NodeChange::Store) {
             cluster.shared.judge(|judge| judge.store_disturbed(node));
             self.install(record, sim::Fault::Store(self.host(node), sim::StoreFault::Elsewhere));
         }
         if what.is_some() && may_need_repair {
-            self.slips.push(Slip { is_repair: true, starts_node: false, ..slip.clone() });
-            self.end_after(record, slip.action.lasts().map(|lasts| lasts.0));
+            self.edits.push(NodeEdit { is_repair: true, starts_node: false, ..edit.clone() });
+            self.end_after(record, edit.action.lasts().map(|lasts| lasts.0));
         } else {
             self.end(record);
         }
@@ -128,10 +128,10 @@ impl Faults<'_> {
         Some(what)
     }
 
-    pub(super) fn repair_slip(&mut self, record: usize) {
-        if let Some(at) = self.slips.iter().position(|slip| slip.record == record) {
-            let slip = self.slips.remove(at);
-            self.change_node(slip);
+    pub(super) fn repair_edit(&mut self, record: usize) {
+        if let Some(at) = self.edits.iter().position(|edit| edit.record == record) {
+            let edit = self.edits.remove(at);
+            self.change_node(edit);
         }
     }
 }

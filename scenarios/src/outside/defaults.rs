@@ -7,7 +7,7 @@ use crate::file::{Bytes, Omitted, Scenario, Topic};
 const COPIED_PARTITIONS: u32 = 3;
 
 /// Adds the topics of `--topic` and `--copies`, a question, and the defaults for outside clients. A second call changes nothing.
-pub(crate) fn furnish(scenario: &mut Scenario, topics: &[(String, u32)], copies: Option<&Copies>, max_bytes: u64) {
+pub(crate) fn add_defaults(scenario: &mut Scenario, topics: &[(String, u32)], copies: Option<&Copies>, max_bytes: u64) {
     let replicas = scenario.cluster.brokers.min(3);
     let copied = copies.into_iter().flat_map(|copies| [(&copies.input, None), (&copies.output, None)]);
     for (name, partitions) in topics.iter().map(|(name, partitions)| (name, Some(*partitions))).chain(copied) {

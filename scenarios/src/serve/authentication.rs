@@ -1,6 +1,6 @@
-//! The entrance of real connections, and the files with the settings of their clients.
+//! The authenticator of real connections, and the files with the settings of their clients.
 
-use crate::outside::entrance::Entrance;
+use crate::outside::authentication::Authenticator;
 use broker_env::{SharedEnv, TokioEnv};
 use broker_security::{Gate, TestListener, TestUser};
 use broker_wire::Listener;
@@ -21,7 +21,7 @@ pub(super) async fn open(
     tls: bool,
     users: &[TestUser],
     folder: &Path,
-) -> Result<(Entrance, Option<ClientFiles>), String> {
+) -> Result<(Authenticator, Option<ClientFiles>), String> {
     let env: SharedEnv = TokioEnv::new(tokio::runtime::Handle::current());
     let listener = TestListener::new(tls, users, folder)?;
     let settings = listener.settings().map_err(|error| error.to_string())?;
@@ -32,5 +32,5 @@ pub(super) async fn open(
     let [client_properties, librdkafka_conf] =
         [TestListener::JAVA, TestListener::LIBRDKAFKA].map(|name| folder.join(name));
     let files = ClientFiles { client_properties, librdkafka_conf, text: listener.describe(folder) };
-    Ok((Entrance::new(env, gate, users), (tls || !users.is_empty()).then_some(files)))
+    Ok((Authenticator::new(env, gate, users), (tls || !users.is_empty()).then_some(files)))
 }

@@ -4,7 +4,7 @@ use super::events::{Addresses, Event, Reply, Time};
 use super::process::Process;
 use super::sockets::{self, Socket};
 use super::{Service, control};
-use crate::outside::entrance::{Entrance, MAX_CONNECTIONS};
+use crate::outside::authentication::{Authenticator, MAX_CONNECTIONS};
 use crate::outside::{Exchange, Grant, Input, Order, Output, Stop};
 use broker_types::NodeId;
 use serde_json::json;
@@ -16,9 +16,9 @@ use std::time::Duration;
 use tokio::sync::mpsc::{UnboundedReceiver, UnboundedSender, unbounded_channel};
 use tokio::time::{Instant, sleep_until, timeout_at};
 
-/// After this long without traffic, the gate also sleeps that long, and the world catches up afterwards.
+/// After this long without traffic, the event loop also sleeps that long, and the world catches up afterwards.
 const IDLE: Duration = Duration::from_millis(20);
-/// How long an idle gate sleeps if no client is connected and no control request is open.
+/// How long an idle event loop sleeps if no client is connected and no control request is open.
 const UNVISITED: Duration = Duration::from_millis(100);
 /// How far the world may be ahead, so that a request need not wait for the next real millisecond.
 const LEAD: Duration = Duration::from_millis(3);
@@ -27,7 +27,7 @@ const MAX_LAG: Duration = Duration::from_millis(200);
 /// A paused world runs this many ticks for a step, because the runner looks for steps only every 20 ms.
 const STEP_TICKS: u64 = 25;
 
-pub(super) struct Gate<'a> {
+pub(super) struct EventLoop<'a> {
     service: &'a Service,
     addresses: &'a Addresses,
     ready: &'a dyn Fn(&Addresses),
@@ -40,17 +40,17 @@ pub(super) struct Gate<'a> {
     /// A tick, and its real time.
     anchor: (u64, Instant),
     last_traffic: Instant,
-    /// The time limit. `None` before the cluster is ready, and after the gate has sent [`Input::Stop`].
+    /// The time limit. `None` before the cluster is ready, and after the event loop has sent [`Input::Stop`].
     deadline: Option<Instant>,
     /// The tick at which time stands still.
     pause: Option<u64>,
     given_up: Duration,
 }
 
-impl<'a> Gate<'a> {
+impl<'a> EventLoop<'a> {
     pub(super) fn new(service: &'a Service, addresses: &'a Addresses, ready: &'a dyn Fn(&Addresses)) -> Self {
         let now = Instant::now();
-        Gate {
+        EventLoop {
             service,
             addresses,
             ready,
@@ -71,13 +71,13 @@ impl<'a> Gate<'a> {
     pub(super) async fn run(
         mut self,
         listeners: Vec<TcpListener>,
-        entrance: Arc<Entrance>,
+        authenticator: Arc<Authenticator>,
         control: control::Server,
         mut from_world: UnboundedReceiver<Exchange>,
         to_world: std::sync::mpsc::Sender<Grant>,
     ) -> Duration {
         for (broker, listener) in (1..).map(NodeId).zip(listeners) {
-            tokio::spawn(sockets::accept(listener, entrance.clone(), broker, self.events.0.clone()));
+            tokio::spawn(sockets::accept(listener, authenticator.clone(), broker, self.events.0.clone()));
         }
         tokio::spawn(control.run(self.events.0.clone()));
         while let Some(Exchange { tick, outputs, has_skipped }) = from_world.recv().await {

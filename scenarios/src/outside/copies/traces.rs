@@ -17,7 +17,7 @@ const RETENTION_MS: u64 = 604_800_000;
 
 /// What happened to one key in the output.
 #[derive(Default)]
-pub(super) struct Fate<'a> {
+pub(super) struct KeyTrace<'a> {
     /// The indexes of its records in the input, and of those without a copy.
     pub(super) records: Vec<usize>,
     pub(super) missing: Vec<usize>,
@@ -34,7 +34,7 @@ pub(super) struct Fate<'a> {
     pub(super) found: BTreeMap<(TopicIdPartition, Offset), ValueId>,
 }
 
-impl Fate<'_> {
+impl KeyTrace<'_> {
     /// Sorts the acknowledged copies that the final reads lack by what became of them. The run began at `wall_ms`.
     fn follow_removed(&mut self, seen: &Seen<'_>, wall_ms: i64) {
         let acknowledged = self
@@ -107,63 +107,63 @@ impl Fate<'_> {
 }
 
 impl Copies {
-    /// The fates of the keys of the input, in its order, and that of the aborted key.
-    pub(super) fn fates<'a>(&self, seen: &Seen<'a>, wall_ms: i64) -> (Vec<Fate<'a>>, Fate<'a>) {
+    /// The traces of the keys of the input, in its order, and that of the aborted key.
+    pub(super) fn traces<'a>(&self, seen: &Seen<'a>, wall_ms: i64) -> (Vec<KeyTrace<'a>>, KeyTrace<'a>) {
         let mut by_key = self.sent(seen);
         for (index, (key, _)) in self.records.iter().enumerate() {
             by_key.entry(key_id(key)).or_default().records.push(index);
         }
         let aborted = if self.extras.has_aborted { by_key.remove(&key_id(Self::ABORTED)) } else { None };
-        let mut all: Vec<_> = by_key.into_values().filter(|fate| !fate.records.is_empty()).collect();
-        all.lean_sort_by_key(|fate| fate.records[0]);
-        all.iter_mut().for_each(|fate| fate.follow_removed(seen, wall_ms));
-        let values = |fate: &Fate<'_>| -> [Vec<Option<u64>>; 2] {
-            let wanted = fate.records.iter().map(|index| self.value(*index).map(|value| key_id(value)));
-            [wanted.collect(), fate.found.values().map(|value| seen.payload(*value)?.value).collect()]
+        let mut all: Vec<_> = by_key.into_values().filter(|trace| !trace.records.is_empty()).collect();
+        all.lean_sort_by_key(|trace| trace.records[0]);
+        all.iter_mut().for_each(|trace| trace.follow_removed(seen, wall_ms));
+        let values = |trace: &KeyTrace<'_>| -> [Vec<Option<u64>>; 2] {
+            let wanted = trace.records.iter().map(|index| self.value(*index).map(|value| key_id(value)));
+            [wanted.collect(), trace.found.values().map(|value| seen.payload(*value)?.value).collect()]
         };
         // If the application changes values, only the number of a key's copies shows anything.
         let keeps_values = all.iter().map(values).all(|[mut wanted, copies]| {
             wanted.lean_sort();
             copies.iter().all(|copy| wanted.binary_search(copy).is_ok())
         });
-        for fate in &mut all {
+        for trace in &mut all {
             let [wanted, copies] =
-                values(fate).map(|values| if keeps_values { values } else { vec![None; values.len()] });
-            fate.compare(&wanted, &copies);
+                values(trace).map(|values| if keeps_values { values } else { vec![None; values.len()] });
+            trace.compare(&wanted, &copies);
         }
         (all, aborted.unwrap_or_default())
     }
 
-    /// The fate of each key that was sent to the output.
-    fn sent<'a>(&self, &Seen { history, ctx, .. }: &Seen<'a>) -> BTreeMap<u64, Fate<'a>> {
+    /// The trace of each key that was sent to the output.
+    fn sent<'a>(&self, &Seen { history, ctx, .. }: &Seen<'a>) -> BTreeMap<u64, KeyTrace<'a>> {
         let is_output = |partition: TopicIdPartition| ctx.topics.get(&partition.topic) == Some(&self.output);
-        let (mut fates, mut keys) = (BTreeMap::<u64, Fate<'a>>::new(), BTreeMap::new());
+        let (mut traces, mut keys) = (BTreeMap::<u64, KeyTrace<'a>>::new(), BTreeMap::new());
         // The key and the index of each send in a session's open transaction.
         let mut open = BTreeMap::new();
         for op in &history.ops {
             match &op.kind {
                 OpKind::Begin => drop(open.insert(op.session, Vec::new())),
                 OpKind::Send(send @ Send { key: Some(key), .. }) if is_output(send.partition) => {
-                    let (sends, transaction) = (&mut fates.entry(*key).or_default().sends, open.get_mut(&op.session));
+                    let (sends, transaction) = (&mut traces.entry(*key).or_default().sends, open.get_mut(&op.session));
                     sends.push((op, send, transaction.is_none()));
                     transaction.into_iter().for_each(|parts| parts.push((*key, sends.len() - 1)));
                     keys.insert(send.value, *key);
                 }
                 OpKind::EndTransaction(end) => {
                     for (key, index) in open.remove(&op.session).unwrap_or_default() {
-                        fates.entry(key).or_default().sends[index].2 = end.commit && op.outcome == Outcome::Ok;
+                        traces.entry(key).or_default().sends[index].2 = end.commit && op.outcome == Outcome::Ok;
                     }
                 }
                 OpKind::Poll(poll) if poll.is_final && poll.isolation == Isolation::ReadCommitted => {
                     for (offset, value) in poll.records.iter().filter_map(|read| Some((read.offset, read.value?))) {
                         let Some(key) = keys.get(&value) else { continue };
-                        fates.entry(*key).or_default().found.insert((poll.partition, offset), value);
+                        traces.entry(*key).or_default().found.insert((poll.partition, offset), value);
                     }
                 }
                 _ => {}
             }
         }
-        fates
+        traces
     }
 }
 
@@ -174,12 +174,12 @@ mod tests {
     #[test]
     fn a_repeated_copy_hides_neither_a_missing_one_nor_the_order() {
         let compared = |copies: &[u64]| {
-            let mut fate = Fate { records: vec![0, 1, 2], ..Fate::default() };
-            fate.compare(
+            let mut trace = KeyTrace { records: vec![0, 1, 2], ..KeyTrace::default() };
+            trace.compare(
                 &[Some(1), Some(2), None],
                 &copies.iter().map(|value| Some(*value).filter(|value| *value > 0)).collect::<Vec<_>>(),
             );
-            (fate.missing, fate.doubled, fate.is_out_of_order)
+            (trace.missing, trace.doubled, trace.is_out_of_order)
         };
         assert_eq!(compared(&[1, 2, 1, 2, 0]), (vec![], 2, false));
         assert_eq!(compared(&[1, 2, 2]), (vec![2], 1, false));

@@ -22,13 +22,13 @@ pub(crate) fn weight(bytes: usize) -> usize {
     bytes.clamp(LEAST_BYTES, WAITING_BYTES)
 }
 
-pub(crate) struct Entrance {
+pub(crate) struct Authenticator {
     env: SharedEnv,
     gate: Gate,
     keys: Vec<(String, Mechanism, ScramKeys)>,
 }
 
-impl Entrance {
+impl Authenticator {
     pub(crate) fn new(env: SharedEnv, gate: Gate, users: &[TestUser]) -> Self {
         let mut keys = Vec::new();
         for (user, mechanism) in
@@ -42,7 +42,7 @@ impl Entrance {
                 ScramKeys::of_password(mechanism, &user.password, salt.into(), iterations),
             ));
         }
-        Entrance { env, gate, keys }
+        Authenticator { env, gate, keys }
     }
 
     /// # Errors
@@ -55,7 +55,7 @@ impl Entrance {
     }
 }
 
-impl Credentials for Entrance {
+impl Credentials for Authenticator {
     fn scram(&self, user: &str, mechanism: Mechanism) -> Option<ScramKeys> {
         self.keys.iter().find(|(name, of, _)| name == user && *of == mechanism).map(|(.., keys)| keys.clone())
     }

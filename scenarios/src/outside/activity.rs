@@ -31,7 +31,7 @@ impl Ending {
 }
 
 #[derive(Default)]
-pub(crate) struct Visit {
+pub(crate) struct Activity {
     pub(super) inputs: Vec<(u64, Input)>,
     pub(super) last_tick: u64,
     /// `None` while the clients work.
@@ -61,7 +61,7 @@ pub(crate) struct Visit {
     pub(super) committed: Vec<bool>,
 }
 
-impl Visit {
+impl Activity {
     /// Counts a request, and returns the name of its client.
     pub(super) fn count(&mut self, client_id: Option<&str>, api: ApiKey) -> Arc<str> {
         *self.requests.entry(api).or_default() += 1;

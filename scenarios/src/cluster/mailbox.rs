@@ -81,7 +81,7 @@ impl OutsideFault {
 }
 
 #[derive(Default)]
-pub(crate) struct Desk {
+pub(crate) struct BridgeMailbox {
     /// The real port that each broker advertises. Empty in a run without outside clients.
     pub(crate) ports: BTreeMap<NodeId, u16>,
     /// The hosts of the guests. Empty unless the command runs inside the world.
@@ -112,7 +112,7 @@ pub(crate) struct Desk {
     pub(crate) account: Vec<FaultLine>,
 }
 
-impl Desk {
+impl BridgeMailbox {
     /// Call it after a change that the bridge has to follow.
     pub(crate) fn wake_bridge(&mut self) {
         self.bridge.take().into_iter().for_each(Waker::wake);

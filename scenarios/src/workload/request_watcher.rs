@@ -17,7 +17,7 @@ const HAS_LOG_START: i16 = 5;
 type CallListener = Box<dyn Fn(NodeId, &Request, bool) -> Option<ResponseListener> + Send + Sync>;
 
 /// Watches one connection.
-pub(crate) struct Witness {
+pub(crate) struct RequestWatcher {
     scene: Scene,
     broker: NodeId,
     calls: CallListener,
@@ -26,15 +26,15 @@ pub(crate) struct Witness {
 }
 
 /// A request without a response so far.
-pub(crate) struct Witnessed {
+pub(crate) struct WatchedRequest {
     at: SimTime,
     limits: Option<Limits>,
     listener: Option<ResponseListener>,
 }
 
-impl Witness {
+impl RequestWatcher {
     pub(crate) fn new(scene: Scene, broker: NodeId) -> Self {
-        Witness {
+        RequestWatcher {
             calls: Box::new(calls::listener(scene.clone(), String::new())),
             scene,
             broker,
@@ -43,7 +43,7 @@ impl Witness {
     }
 
     /// Call it when the request enters the simulated network.
-    pub(crate) fn sent(&self, header: &RequestHeader, request: &Request) -> Witnessed {
+    pub(crate) fn sent(&self, header: &RequestHeader, request: &Request) -> WatchedRequest {
         let (shared, mut request) = (&self.scene.shared, request.clone());
         match &mut request {
             Request::Fetch(body) => {
@@ -74,11 +74,11 @@ impl Witness {
             _ => {}
         }
         let listener = (self.calls)(self.broker, &request, header.api_version >= HAS_LOG_START);
-        Witnessed { at: self.scene.now(), limits: Limits::of(&request), listener }
+        WatchedRequest { at: self.scene.now(), limits: Limits::of(&request), listener }
     }
 
     /// `response` is `None` if the connection has ended.
-    pub(crate) fn answered(&mut self, call: Witnessed, mut response: Option<Response>) {
+    pub(crate) fn answered(&mut self, call: WatchedRequest, mut response: Option<Response>) {
         let (shared, now) = (&self.scene.shared, self.scene.now());
         if let Some(Response::Fetch(body)) = &mut response {
             for topic in body.responses.iter_mut().filter(|topic| topic.topic_id.is_nil()) {
