@@ -1,5 +1,6 @@
 """`trial serve` and `trial hunt` with the example applications and tests."""
 
+import functools
 import os
 import subprocess
 import sys
@@ -11,18 +12,12 @@ from trials import COPIES, EXAMPLES, MISTAKES, ROOT, long, trial
 RELEASES = sorted(tests.parents[1].name for tests in ROOT.glob("released/*/examples/tests"))
 
 
-def classpath(folder):
-    return f"{KAFKA_LIBS}/*:{os.environ['JUNIT']}:{folder}/classes"
-
-
-def compile_java(folder, examples):
-    run(["javac", "-cp", classpath(folder), "-d", folder / "classes", *examples.glob("*/*.java")], timeout=300)
-
-
-@pytest.fixture(scope="module")
-def folder(folder):
-    compile_java(folder, EXAMPLES)
-    return folder
+@functools.cache
+def classpath(folder, examples=EXAMPLES):
+    """Compiles the examples into `folder` when a test first needs Java."""
+    path = f"{KAFKA_LIBS}/*:{os.environ['JUNIT']}:{folder}/classes"
+    run(["javac", "-cp", path, "-d", folder / "classes", *examples.glob("*/*.java")], timeout=300)
+    return path
 
 
 def program(folder, language, has_transactions):
@@ -40,7 +35,7 @@ def program(folder, language, has_transactions):
     ("Python", "no-idempotence"),
     long("Python", "commit-before-flush"),
     long("Python", "ignore-errors"),
-    ("Python", "offsets-outside"),
+    long("Python", "offsets-outside"),
     *(long("Java", mistake) for mistake in MISTAKES),
 ])
 def test_hunt_finds_a_mistake_and_the_failure_replays(folder, language, mistake):
@@ -57,7 +52,7 @@ def test_hunt_finds_a_mistake_and_the_failure_replays(folder, language, mistake)
 
 
 @pytest.mark.parametrize(("language", "mistake", "runs"), [
-    ("Python", "offsets-outside", 14),
+    ("Python", "offsets-outside", 4),
     *(long(language, mistake, 50) for language in ("Python", "Java")
       for mistake in ("offsets-outside", "ignore-errors", "no-idempotence")),
     long("Streams", "offsets-outside", 50),
@@ -80,8 +75,8 @@ def run_pytest(folder, file):
     return subprocess.run([sys.executable, "-m", "pytest", *options, file], capture_output=True, text=True, env=variables, check=False)
 
 
-def junit(folder):
-    launcher = ["java", "-cp", classpath(folder), "org.junit.platform.console.ConsoleLauncher"]
+def junit(classes):
+    launcher = ["java", "-cp", classes, "org.junit.platform.console.ConsoleLauncher"]
     return [*launcher, "execute", "-c", "FailoverTest", "--fail-if-no-tests"]
 
 
@@ -96,8 +91,9 @@ def test_the_pytest_fixture_crashes_a_leader_and_names_the_report_of_a_failed_te
     assert "no outside client sent a request" in printed, printed[-1500:]
 
 
+@pytest.mark.long
 def test_a_junit_test_crashes_a_leader(folder):
-    assert_crashes_a_leader(folder, *junit(folder))
+    assert_crashes_a_leader(folder, *junit(classpath(folder)))
 
 
 def test_a_node_test_crashes_a_leader(folder):
@@ -109,14 +105,14 @@ def test_a_node_test_crashes_a_leader(folder):
 def test_the_examples_of_a_release_pass(tmp_path, release):
     """The control routes, the fixture and the variables of a release still work."""
     examples = ROOT / "released" / release / "examples"
-    compile_java(tmp_path, examples)
+    classes = classpath(tmp_path, examples)
     done = run_pytest(tmp_path, examples / "tests" / "test_failover.py")
     assert done.returncode == 0, done.stdout[-1500:]
-    assert_crashes_a_leader(tmp_path, *junit(tmp_path))
+    assert_crashes_a_leader(tmp_path, *junit(classes))
     assert_crashes_a_leader(tmp_path, "node", "--test", examples / "tests" / "failover.test.mjs")
 
     commands = [[sys.executable, file] for file in examples.glob("applications/*.py")]
-    commands += [["java", "-cp", classpath(tmp_path), file.stem] for file in examples.glob("applications/*.java")]
+    commands += [["java", "-cp", classes, file.stem] for file in examples.glob("applications/*.java")]
     for command in commands:
         code, report, printed = trial(tmp_path, "serve", "--port", 0, *COPIES, "at-least-once", "--", *command)
         assert code == 0, (command[-1], report["verdict"], printed[-1500:])

@@ -73,7 +73,7 @@ def assert_repeats(folder, promise, command, seeds, options=()):
 
 
 @pytest.mark.parametrize(("client", "seeds"), [
-    *((client, 1) for client in CLIENTS if "transactions" not in client),
+    *((client, 1) for client in ("confluent-kafka", "franz-go", "Java")),
     *(long(client, 20) for client in CLIENTS),
 ])
 def test_each_seed_repeats_on_a_busy_machine(folder, client, seeds):
@@ -108,7 +108,6 @@ FAULTY = {name: hunt for name, *hunt in faulty_programs()}
 
 @pytest.mark.parametrize(("mistake", "times"), [
     ("confluent-kafka: ignore-errors", 1),
-    ("copier.py: drops-buffer", 1),
     *(long(mistake, 3) for mistake in FAULTY),
 ])
 def test_a_mistake_is_found_and_fails_again_from_the_printed_line(folder, mistake, times):

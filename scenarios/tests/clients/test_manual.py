@@ -18,6 +18,8 @@ PAGES = ["docs/TUTORIAL.md", "README.md"]
 SHORTER = {"--time 10m": "--seeds 10", "--seeds 500": "--seeds 10", " --open": ""}
 # What each server prints when it is ready.
 SERVERS = {"broker dev": "are ready", "trial serve": "Ctrl+C"}
+# The sample leaves out these commands, and those whose output is not shown.
+EXPENSIVE = ("--kafka", "trial hunt", "trial shrink")
 LOSSES = ("acks-1-power-loss",)
 
 
@@ -58,8 +60,9 @@ def commands(page):
 def cases():
     for page in PAGES:
         for command, shown in commands(page):
-            is_sampled = shown and "--kafka" not in command
-            yield pytest.param(page, command, shown, id=f"{page}: {command}", marks=() if is_sampled else pytest.mark.long)
+            is_sampled = shown and not any(words in command for words in EXPENSIVE)
+            marks = () if is_sampled else pytest.mark.long
+            yield pytest.param(page, command, shown, id=f"{page}: {command}", marks=marks)
 
 
 @pytest.fixture(scope="module")

@@ -95,6 +95,7 @@ def test_add_controller_makes_a_new_controller_a_voter_once(operator, fourth_vot
     assert sorted(voters) == [1, 2, 3, 4], voters
 
 
+@pytest.mark.long
 def test_a_controller_that_has_lost_its_disk_is_replaced(operator, fourth_voter):
     _, before = operator.status()
     operator.start_joiner()

@@ -86,6 +86,7 @@ def large_log(operator):
     assert producer.flush(120) == 0, "records are left in the producer"
 
 
+@pytest.mark.long
 def test_cancel_ends_a_slow_move(operator, large_log):
     output = operator.plan([1, 2], "--execute", "--throttle", "1")
     assert "Successfully started" in output, output
@@ -97,6 +98,7 @@ def test_cancel_ends_a_slow_move(operator, large_log):
     operator.assert_records()
 
 
+@pytest.mark.long
 def test_a_throttle_holds_a_move_back_until_it_is_raised(operator, large_log):
     output = operator.plan([1, 2], "--execute", "--throttle", "1")
     assert "throttle limit was set to 1 B/s" in output, output

@@ -121,6 +121,7 @@ def test_kafkas_tools_create_topics_a_scram_user_and_acls(cluster):
     assert "principal=User:alice, host=*, operation=WRITE, permissionType=ALLOW" in listed, listed
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("protocol", PROTOCOLS)
 def test_java_writes_and_reads_in_a_group(cluster, protocol):
     value = f"java-{protocol}"
@@ -168,6 +169,7 @@ def test_kafkajs_writes_and_reads_in_a_group(cluster, protocol):
     run(["node", "-e", KAFKAJS, cluster.address[protocol], json.dumps(options), f"kafkajs-{protocol}"])
 
 
+@pytest.mark.long
 def test_kafka_configs_renews_the_certificate_of_a_running_broker(cluster):
     def change(user: str) -> None:
         cluster.tool("configs", "--alter", "--broker", "1", "--add-config",
@@ -210,6 +212,7 @@ def test_a_quota_from_kafka_configs_slows_a_producer_down(cluster):
     assert took > 2.9, took
 
 
+@pytest.mark.long
 def test_trial_torture_reaches_the_cluster_with_command_config(trial, cluster):
     run([trial, "torture", "--bootstrap", cluster.address["SSL"], "--time", "3s", "--out", f"{cluster.folder}/torture",
          "--command-config", cluster.java_settings("SSL", "admin")], timeout=300)

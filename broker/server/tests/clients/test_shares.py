@@ -65,6 +65,7 @@ def test_java_and_confluent_kafka_get_each_record_while_a_leader_is_killed(consu
     assert consumed["java"] == consumed["python"] == set(range(1500))
 
 
+@pytest.mark.long
 def test_kafka_share_groups_describes_resets_and_deletes_a_group(cluster, consumed):
     def start_and_lag():
         return tool(cluster, "share-groups", "--describe", "--group", "python").split()[-2:]

@@ -96,6 +96,7 @@ class TestMinio:
         copied = sum(int(re.search(rb'remotecopybytes_total (\d+)', page)[1]) for page in pages)
         assert copied > RECORDS * len(value(0)), f"the metrics count {copied} bytes"
 
+    @pytest.mark.long
     def test_kafka_python_and_kafka_get_offsets_find_offsets_in_the_store(self, cluster):
         consumer = kafka.KafkaConsumer(bootstrap_servers=cluster.bootstrap.split(","))
         partition = kafka.TopicPartition("old", 0)
@@ -172,6 +173,7 @@ class TestFolder:
         kcat = ["kcat", "-C", "-b", dev.bootstrap, "-t", "old", "-o", "beginning", "-e", "-q"]
         assert run(kcat).stdout.split() == [value(number) for number in range(3000)], "kcat has read other records"
 
+    @pytest.mark.long
     def test_a_slow_java_consumer_gets_the_records_of_both_tiers(self, dev):
         # The fetches of both topics must go to the same broker.
         admin = AdminClient({"bootstrap.servers": dev.bootstrap})
