@@ -57,7 +57,7 @@ pub use measures::gaps::{Gap, GroupGaps, PartitionGaps, group_gaps};
 pub use measures::harms::{Harm, Harmed, Why};
 pub use measures::lag::{RealtimeLag, realtime_lag};
 pub use promises::convergence::converged;
-pub use registry::{CHECKS, CheckInfo, Evidence};
+pub use registry::{CHECKS, CheckInfo, Evidence, Insight};
 pub use steps::exchanges::{Exchange, Fetched};
 pub use steps::removal::{RemovalRules, StoredBatch, StoredRecord, StoredSegment, Tiering};
 pub use steps::tiers::copies::StoredCopy;

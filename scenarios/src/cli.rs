@@ -2,6 +2,7 @@
 
 mod guests;
 mod outside;
+mod tuning;
 mod uses;
 
 pub(crate) use guests::GuestArgs;
@@ -164,7 +165,7 @@ pub struct ReplayArgs {
     #[arg(long, value_name = "VERSION|DIR")]
     pub(crate) kafka: Option<String>,
     #[command(flatten)]
-    pub(crate) tuning: crate::apache::Tuning,
+    pub(crate) tuning: tuning::TuningArgs,
     /// The command of a run that had one inside the simulated world. A folder never starts a command by itself.
     #[arg(last = true, value_name = "COMMAND")]
     pub(crate) command: Vec<std::ffi::OsString>,
@@ -540,7 +541,7 @@ pub(crate) struct BrokerArgs {
     #[arg(long, requires = "kafka")]
     pub(crate) cold_jvm: bool,
     #[command(flatten)]
-    pub(crate) tuning: crate::apache::Tuning,
+    pub(crate) tuning: tuning::TuningArgs,
     /// Judges our broker as it would Apache Kafka: by its files and messages, without its own reports.
     #[arg(long, conflicts_with = "kafka")]
     pub(crate) derive_facts: bool,

@@ -25,7 +25,7 @@ mod serve;
 mod shell;
 mod shrink;
 mod simulated;
-mod supported;
+mod spec;
 pub mod swarm;
 mod time_limits;
 pub mod torture;

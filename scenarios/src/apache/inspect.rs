@@ -3,9 +3,9 @@
 use super::classes::entries;
 use super::jars::{Jars, cache};
 use super::java::Java;
+use crate::file::{Defaults, Formatted};
 use broker_wire::record_batch::split_batches;
 use broker_wire::records::metadata::MetadataRecord;
-use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 use std::error::Error;
 use std::path::Path;
@@ -16,28 +16,6 @@ const PROPERTIES: &str =
     "controller.quorum.voters=1@localhost:9093\ncontroller.listener.names=CONTROLLER\nlog.dirs=first,other\n";
 const CONTROLLER: &str = "process.roles=controller\nnode.id=1\nlisteners=CONTROLLER://localhost:9093\n";
 const BROKER: &str = "process.roles=broker\nnode.id=2\nlisteners=PLAINTEXT://localhost:9092\n";
-
-/// The files that `format` writes into a log directory, by their relative paths. Each node writes `meta.properties` with its own ids.
-pub(crate) type Formatted = BTreeMap<String, Vec<u8>>;
-
-#[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
-pub(crate) struct Defaults {
-    /// The directory with the metadata log, and any other one.
-    of_controller: [Formatted; 2],
-    of_broker: [Formatted; 2],
-    pub(super) features: BTreeMap<String, i16>,
-    /// The documented settings of brokers, and those of topics.
-    pub(super) keys: BTreeSet<String>,
-    pub(super) topic_keys: BTreeSet<String>,
-}
-
-impl Defaults {
-    /// The files of a new log directory. `index` counts from 0.
-    pub(crate) fn formatted(&self, is_controller: bool, index: usize) -> &Formatted {
-        let directories = if is_controller { &self.of_controller } else { &self.of_broker };
-        &directories[index.min(1)]
-    }
-}
 
 /// Returns what a class prints.
 fn run(java: &Java, jars: &Jars, folder: &Path, arguments: &[&str]) -> Result<String, Box<dyn Error>> {

@@ -1,7 +1,8 @@
 //! The command and the files of a JVM that runs Kafka.
 
 use super::Apache;
-use super::tuning::{ROOT_LOGGER, Tuning};
+use super::ROOT_LOGGER;
+use crate::file::Tuning;
 use broker_types::lean::LeanCollect;
 use sim_guest::Program;
 use std::collections::BTreeMap;

@@ -102,38 +102,6 @@ impl Apache {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::apache::{Software, Tuning, jvm};
-
-    #[test]
-    #[ignore = "it needs Java and Maven; .ci/run has it"]
-    fn kafkas_own_validation_accepts_the_settings_of_200_draws() {
-        let version = std::env::var("KAFKA_VERSION").unwrap_or("4.3.1".to_owned());
-        let kafka = std::sync::Arc::new(Apache::find(&version, &Tuning::default()).unwrap());
-        let (software, folder) =
-            (Software { apache: Some(kafka.clone()), is_derived: true }, tempfile::tempdir().unwrap());
-        for seed in 5000..5200 {
-            let draw = software.draw(seed);
-            for node in draw.cluster.node_ids() {
-                let settings = jvm::settings(crate::cluster::properties(&draw, node));
-                std::fs::write(folder.path().join(format!("{seed}-{node}")), settings).unwrap();
-            }
-        }
-
-        let source = concat!(env!("CARGO_MANIFEST_DIR"), "/../.ci/Validate.java");
-        let mut java = std::process::Command::new(&kafka.java);
-        let output = java
-            .args(["-XX:TieredStopAtLevel=1", "-cp", &kafka.class_path, source])
-            .arg(folder.path())
-            .output()
-            .unwrap();
-        let all = folder.path().read_dir().unwrap().count();
-        assert_eq!(
-            String::from_utf8_lossy(&output.stdout),
-            format!("{all} accepted\n"),
-            "{}",
-            String::from_utf8_lossy(&output.stderr)
-        );
-    }
 
     #[test]
     fn a_value_is_compared_with_the_defaults_of_the_other_keys() {

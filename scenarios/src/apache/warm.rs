@@ -128,7 +128,7 @@ fn remove_old(folder: &Path) {
 
 /// Takes the image from the cache, or makes it.
 pub(super) fn image(kafka: &Apache) -> Result<PathBuf, Box<dyn Error>> {
-    let Apache { java, class_path, jars, tuning, .. } = kafka;
+    let crate::file::Installation { java, class_path, jars, tuning, .. } = &**kafka;
     let parts = (sim_guest::image_key(), crate::version::build()?, java, class_path, jars, tuning.jvm_flags());
     let (folder, key) = (cache()?.join("images"), xxhash_rust::xxh3::xxh3_64(format!("{parts:?}").as_bytes()));
     let [image, list] = ["image", "json"].map(|kind| folder.join(format!("{key:016x}.{kind}")));

@@ -1,9 +1,8 @@
-//! A real cluster in a simulated world. Only this folder uses both the broker and the simulator.
+//! A real cluster in a simulated world.
 //!
-//! Each node runs `Broker::start` with the world's `Env`, as the binary `broker` does with the real one. The observations of a
-//! node go into the trace, to the judge and into the [`View`]. A node of Apache Kafka is a guest, and its observations are derived.
+//! Each start of a node runs a [`NodeSoftware`]. The observations of a node go into the trace, to the judge and into the [`View`].
+//! If a node reports none, they are derived from its files and messages.
 
-mod apache_node;
 pub(crate) mod capture;
 pub mod core;
 mod damage;
@@ -13,35 +12,40 @@ mod encoding;
 pub(crate) mod events;
 pub(crate) mod failures;
 mod group_settings;
+mod layout;
 pub(crate) mod mailbox;
 pub(crate) mod members;
 mod metadata_disks;
 mod node_settings;
 mod objects;
+mod own_broker;
 mod removals;
 mod replica_files;
 pub(crate) mod requests;
 mod scan;
 pub(crate) mod security;
 mod settings;
+mod software;
 mod tiers;
 pub(crate) mod traffic;
 pub mod view;
 mod wipes;
 
 pub use encoding::{OBSERVATION, decode, encode};
+pub(crate) use layout::Layout;
+pub(crate) use own_broker::OwnBroker;
 pub(crate) use replica_files::batch_end;
 pub use scan::{controllers_agree, end_state, metadata_ends};
+pub(crate) use software::{Behavior, NodeSoftware, NodeStart};
 pub use view::{PartitionView, View};
 
 use crate::file::Scenario;
-use broker_server::{Broker, Config, MetadataView};
+use broker_server::{Config, MetadataView};
 use broker_types::lean::LeanCollect;
 use broker_types::observation::{Decided, HighWatermark, ReplicaState, SnapshotLoaded, SnapshotWritten};
 use broker_types::{ErrorCode, Mark, NodeId, Observation, Observer, Offset, ReplicaRole, TopicIdPartition, Uuid};
 use broker_wire::records::control::VoterListener;
 use checker::{ClientFailure, Conditions, LossKind, WhiteBox};
-use futures_util::FutureExt;
 use members::Members;
 use metadata_disks::MetadataDisks;
 use node_settings::NodeSettings;
@@ -54,8 +58,6 @@ use tokio::sync::oneshot;
 /// The first log directory of every node, each on its own disk.
 pub const DATA: &str = "/data";
 const METADATA_FOLDER: &str = "/data/__cluster_metadata-0/";
-/// The store of Apache Kafka, which all its nodes share.
-const STORE_FOLDER: &str = "/store";
 const BROKER_PORT: u16 = 9092;
 const CONTROLLER_PORT: u16 = 9093;
 
@@ -70,7 +72,7 @@ pub struct Shared {
     /// The consumers of groups.
     pub members: Members,
     sample: traffic::Sample,
-    store_folder: sim_guest::SharedFolder,
+    first_software: Arc<dyn NodeSoftware>,
 }
 
 struct Inner {
@@ -104,20 +106,24 @@ struct Inner {
     features: BTreeMap<String, i16>,
     /// Why derived facts are incomplete.
     unreadable: Option<String>,
-    kafka: reports::kafka::Kafka,
-    kafka_log: Option<std::fs::File>,
     /// The signs of known bugs that no node logs.
-    signs: crate::apache::Signs,
-    failures: failures::Failures,
+    signs: derived::Signs,
+    /// All software that the nodes have had, in the order of its installation.
+    installed: Vec<(NodeId, Arc<dyn NodeSoftware>)>,
 }
 
 impl Shared {
+    /// For a cluster of our brokers.
     #[must_use]
     pub fn new(judge: WhiteBox) -> Arc<Self> {
+        Shared::with_software(judge, Arc::new(OwnBroker::new(false)))
+    }
+
+    pub(crate) fn with_software(judge: WhiteBox, first_software: Arc<dyn NodeSoftware>) -> Arc<Self> {
         Arc::new(Shared {
             members: Members::default(),
             sample: traffic::Sample::default(),
-            store_folder: sim_guest::SharedFolder::new(STORE_FOLDER),
+            first_software,
             inner: Mutex::new(Inner {
                 view: View::default(),
                 judge: Some(judge),
@@ -140,10 +146,8 @@ impl Shared {
                 wiped: BTreeMap::new(),
                 features: BTreeMap::new(),
                 unreadable: None,
-                kafka: reports::kafka::Kafka::default(),
-                kafka_log: None,
                 signs: BTreeMap::new(),
-                failures: failures::Failures::default(),
+                installed: Vec::new(),
             }),
         })
     }
@@ -348,7 +352,7 @@ impl Shared {
     }
 
     /// The judge cannot follow the nodes any more, so the run must not pass.
-    fn give_up(&self, why: String) {
+    pub(crate) fn give_up(&self, why: String) {
         self.with(|inner| _ = inner.unreadable.get_or_insert(why));
     }
 
@@ -357,21 +361,8 @@ impl Shared {
         self.with(|inner| inner.unreadable.clone())
     }
 
-    pub(crate) fn failures<T>(&self, act: impl FnOnce(&mut failures::Failures) -> T) -> T {
-        self.with(|inner| act(&mut inner.failures))
-    }
-
-    pub(crate) fn signs(&self) -> crate::apache::Signs {
+    pub(crate) fn signs(&self) -> derived::Signs {
         self.with(|inner| inner.signs.clone())
-    }
-
-    pub(crate) fn copy_kafka_log_to(&self, file: Option<std::fs::File>) {
-        self.with(|inner| inner.kafka_log = file);
-    }
-
-    /// Takes the logs of Apache Kafka, after the run.
-    pub(crate) fn take_kafka(&self) -> reports::kafka::Kafka {
-        self.with(|inner| std::mem::take(&mut inner.kafka))
     }
 
     /// Requests a controlled shutdown. Returns false if the node is not running.
@@ -421,106 +412,26 @@ impl Cluster {
             hosts.insert(node, host);
             events::watch_disk(&world, shared.clone(), node, host);
         }
-        let checks_rules = crate::file::broken_rule(scenario).is_none();
-        let voters: Arc<[_]> = scenario.cluster.controller_ids().map(|node| (node, hosts[&node])).collect();
-        let (software, all) = (&scenario.cluster.software, Arc::new(hosts.clone()));
-        for (node, host) in &hosts {
-            let (software, all) = (software.clone(), all.clone());
-            let (world, shared, voters) = (world.clone(), shared.clone(), voters.clone());
-            let mut properties = properties(scenario, *node);
-            if let Some(port) = ports.get(node) {
-                add_outside_listener(&mut properties, *node, *port);
-            }
-            let (node, host, cluster_id) = (*node, *host, cluster_id.clone());
-            let (again, bootstrap) = (world.clone(), node_settings::bootstrap_servers(scenario));
-            again.set_boot(
-                host,
-                Arc::new(move |env, incarnation| {
-                    let observer = Arc::new(WorldObserver {
-                        world: world.clone(),
-                        shared: shared.clone(),
-                        node,
-                        host,
-                        incarnation,
-                        voters: voters.clone(),
-                        is_derived: false,
-                    });
-                    let (software, hosts) = (software.clone(), all.clone());
-                    let (mut properties, cluster_id, shared) = (properties.clone(), cluster_id.clone(), shared.clone());
-                    let (bootstrap, own) = (bootstrap.clone(), shared.node_settings(node, |own| own.clone()));
-                    own.apply(node, &mut properties);
-                    Box::pin(async move {
-                        let running = Running::start(&observer.world, &shared, node, host);
-                        if shared.joins(node) {
-                            replace_voters_by_addresses(&mut properties);
-                        }
-                        if let Some(kafka) = &software.apache {
-                            let (world, shared) = (observer.world.clone(), shared.clone());
-                            let guest =
-                                apache_node::Node { world, shared, env, id: node, hosts, started: running.since };
-                            if guest.run(kafka, &cluster_id, properties).await {
-                                guest.shared.with(|inner| inner.unclean.remove(&node));
-                            }
-                            return;
-                        }
-                        let observer: Arc<dyn Observer> = if software.is_derived {
-                            derived::unheard(observer.world.seed().0, node)
-                        } else {
-                            observer
-                        };
-                        let mut config = match Config::from_properties(&properties) {
-                            Ok(parsed) => Config { check_invariants: true, ..security::add_credential(parsed.config) },
-                            Err(error) => {
-                                return running.fail("cannot start", &error);
-                            }
-                        };
-                        (config.open_files, config.checks_rules) = (own.open_files, checks_rules);
-                        config.bootstrap_servers.extend(bootstrap);
-                        // A broker can start without some of its directories.
-                        if let Err(error) = broker_server::format(&env, &config, &cluster_id).await
-                            && config.more_log_dirs.is_empty()
-                        {
-                            return running.fail("cannot be formatted", &error);
-                        }
-                        let mut broker = match Broker::start(env, observer, config).await {
-                            Ok(broker) => broker,
-                            Err(error) => {
-                                return running.fail("cannot start", &error);
-                            }
-                        };
-                        let (stop, stopping) = oneshot::channel();
-                        shared.with(|inner| {
-                            inner.stoppers.insert(node, stop);
-                            inner.view.errors.remove(&node);
-                            inner.started_with_edit(node);
-                            if !software.is_derived {
-                                inner.metadata_views.insert(node, broker.metadata_view());
-                            }
-                        });
-                        if until_stopped(&broker, stopping).await {
-                            shared.with(|inner| inner.view.mark_at(node, Mark::ControlledShutdown));
-                            shared.judge(|judge| judge.node_stopping(node));
-                            let is_registered = broker.ready().now_or_never().is_some();
-                            broker.shutdown().await;
-                            // As in Kafka, a log that still awaits its recovery keeps the shutdown from being clean.
-                            if is_registered
-                                && (running.was_clean || shared.has_opened_all(node))
-                                && !broker.stopped().await
-                                && !shared.view(|view| view.degraded.contains(&node))
-                            {
-                                shared.with(|inner| inner.unclean.remove(&node));
-                            }
-                        } else if let Some(error) = broker.failure() {
-                            running.fail("stops with an error", &error);
-                        }
-                    })
-                }),
-            );
+
+        let voters = scenario.cluster.controller_ids().map(|node| (node, hosts[&node])).collect();
+        let boot = Arc::new(Boot {
+            world: world.clone(),
+            shared: shared.clone(),
+            scenario: Arc::new(scenario.clone()),
+            hosts: Arc::new(hosts.clone()),
+            voters,
+            cluster_id,
+        });
+        for (&node, &host) in &hosts {
+            let boot = boot.clone();
+            shared.install(node, shared.first_software.clone());
+            world.set_boot(host, Arc::new(move |env, incarnation| Box::pin(boot.clone().run(node, env, incarnation))));
         }
+
         let racks =
             hosts.keys().filter_map(|node| Some((*node, scenario.cluster.rack_of(*node)?.to_owned()))).lean_collect();
         let voters = scenario.cluster.controller_ids().collect();
-        let inbox = software.is_derived.then(derived::Inbox::default);
+        let inbox = (!shared.behavior().reports_facts()).then(derived::Inbox::default);
         let requests = RequestFaults::watch(&world, scenario, !ports.is_empty(), shared.sample(), inbox.clone());
         Cluster { world, hosts, racks, voters, shared, requests, inbox }
     }
@@ -538,62 +449,56 @@ impl Cluster {
     }
 }
 
-/// Records when the process of a node starts, and when it ends for any reason.
-struct Running {
+/// What the starts of all nodes have in common.
+struct Boot {
     world: World,
     shared: Arc<Shared>,
-    node: NodeId,
-    host: HostId,
-    since: sim::SimTime,
-    /// The process before this one shut down cleanly, or there was none.
-    was_clean: bool,
+    scenario: Arc<Scenario>,
+    hosts: Arc<BTreeMap<NodeId, HostId>>,
+    voters: Arc<[(NodeId, HostId)]>,
+    cluster_id: String,
 }
 
-impl Running {
-    fn fail(&self, what: &str, error: &dyn std::fmt::Display) {
-        tracing::error!(%error, "the node {what}");
-        let (at, name) = (self.world.now().since(crate::recorder::START), node_name(self.node));
-        self.shared.with(|inner| inner.view.errors.insert(self.node, (at, format!("{name} {what}: {error}"))));
-        let situation = failures::Situation::now(&self.world, (self.node, self.host), self.since);
-        self.shared.failures(|failures| failures.exited(&situation, &format!("{what}: {error}")));
-    }
+impl Boot {
+    /// Runs one process, with the software and the settings that its node has now.
+    async fn run(self: Arc<Self>, node: NodeId, env: broker_env::SharedEnv, incarnation: Incarnation) {
+        let Boot { world, shared, scenario, hosts, voters, cluster_id } = &*self;
+        let was_clean = shared.process_began(world.now(), node);
 
-    fn start(world: &World, shared: &Arc<Shared>, node: NodeId, host: HostId) -> Self {
-        shared.with(|inner| inner.view.process(world.now(), node, true));
-        shared.with(|inner| inner.view.starts.insert(node, (world.now(), inner.view.metadata_end)));
-        shared.with(|inner| inner.opened.retain(|(other, _)| *other != node));
-        let is_clean = shared.with(|inner| inner.unclean.insert(node));
-        shared.judge(|judge| judge.node_started(node, is_clean));
-        Running { world: world.clone(), shared: shared.clone(), node, host, since: world.now(), was_clean: is_clean }
-    }
-}
+        let mut properties = properties(scenario, node);
+        if let Some(port) = shared.mailbox(|mailbox| mailbox.ports.get(&node).copied()) {
+            add_outside_listener(&mut properties, node, port);
+        }
+        shared.node_settings(node, |own| own.apply(node, &mut properties));
+        if shared.joins(node) {
+            replace_voters_by_addresses(&mut properties);
+        }
 
-impl Drop for Running {
-    fn drop(&mut self) {
-        // A panic that poisoned the lock has ended the run.
-        if let Ok(mut inner) = self.shared.inner.lock() {
-            inner.view.process(self.world.now(), self.node, false);
-        }
+        let (host, voters) = (hosts[&node], voters.clone());
+        let observer = WorldObserver {
+            world: world.clone(),
+            shared: shared.clone(),
+            node,
+            host,
+            incarnation,
+            voters,
+            is_derived: false,
+        };
+        let start = NodeStart {
+            world: world.clone(),
+            shared: shared.clone(),
+            env,
+            node,
+            hosts: hosts.clone(),
+            scenario: scenario.clone(),
+            cluster_id: cluster_id.clone(),
+            properties,
+            observer: Arc::new(observer),
+            since: world.now(),
+            was_clean,
+        };
+        shared.installed_on(node).run(start).await;
     }
-}
-
-/// Waits until the node stops by itself (false) or is asked to stop (true).
-async fn until_stopped(broker: &Broker, stopping: oneshot::Receiver<()>) -> bool {
-    use std::future::Future;
-    use std::task::Poll;
-    let mut ended = std::pin::pin!(broker.stopped());
-    let mut stopping = std::pin::pin!(stopping);
-    std::future::poll_fn(|cx| {
-        if ended.as_mut().poll(cx).is_ready() {
-            return Poll::Ready(false);
-        }
-        match stopping.as_mut().poll(cx) {
-            Poll::Ready(Ok(())) => Poll::Ready(true),
-            // The sender is gone: the node can only stop by itself.
-            Poll::Ready(Err(_)) | Poll::Pending => Poll::Pending,
-        }
-    })
-    .await
 }
 
 pub(crate) fn properties(scenario: &Scenario, node: NodeId) -> BTreeMap<String, String> {

@@ -20,16 +20,6 @@ pub(super) fn add_properties(scenario: &Scenario, properties: &mut BTreeMap<Stri
     for (key, value) in [("num.partitions", 2), ("replication.factor", replicas), ("min.isr", replicas.min(2))] {
         properties.entry(format!("rlmm.config.remote.log.metadata.topic.{key}")).or_insert(value.to_string());
     }
-    if let Some(jar) = scenario.cluster.software.apache.as_ref().and_then(|kafka| kafka.plug_in().ok()) {
-        for (key, value) in [
-            ("remote.log.storage.manager.class.name", "org.apache.kafka.server.log.remote.storage.LocalTieredStorage"),
-            ("remote.log.storage.manager.class.path", &jar.to_string_lossy()),
-            ("remote.log.metadata.manager.listener.name", "PLAINTEXT"),
-            ("rsm.config.dir", super::STORE_FOLDER),
-        ] {
-            properties.insert(key.to_owned(), value.to_owned());
-        }
-    }
 }
 
 impl super::Shared {

@@ -11,6 +11,7 @@ pub(super) use choose::{runnable, select};
 use super::selection::selected_bug;
 use super::signals::signals;
 use super::{INCONCLUSIVE, NOTHING_SELECTED, TRY_AGAIN, USAGE};
+use crate::apache::{MAX_NODES, NODE_BYTES};
 use crate::cli::{Common, ExploreArgs};
 use crate::explore::shard::Writer;
 use crate::explore::{Plan, Record, Summary, crash_points};
@@ -194,7 +195,10 @@ pub(super) fn jobs_for<'a>(
     requested: Option<std::num::NonZeroUsize>,
     scenarios: impl Iterator<Item = &'a Scenario>,
 ) -> usize {
-    let (wanted, each) = (jobs(requested), scenarios.map(|one| one.cluster.software.memory(one)).max().unwrap_or(0));
+    let nodes =
+        |one: &Scenario| if one.name == crate::swarm::NAME { MAX_NODES } else { one.cluster.node_ids().count() };
+    let jvms = scenarios.filter(|one| one.cluster.software.apache.is_some()).map(nodes).max().unwrap_or(0);
+    let (wanted, each) = (jobs(requested), jvms as u64 * NODE_BYTES);
     let Some(room) = crate::apache::free_memory().and_then(|free| free.checked_div(each)) else { return wanted };
     let room = usize::try_from(room).unwrap_or(usize::MAX).max(1);
     if room < wanted {

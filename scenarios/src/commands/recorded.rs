@@ -282,7 +282,7 @@ impl Recorded {
     /// Lets later runs use that broker.
     pub(super) fn choose_broker(&mut self, command: (&str, &Path), typed: BrokerArgs) -> Result<(), ExitCode> {
         let software = super::settings::software(&self.broker(command, typed)?)?;
-        if let Some(why) = software.refusals(&self.scenario).first() {
+        if let Some(why) = crate::spec::refusals(&software, &self.scenario).first() {
             return Err(invalid(command.1, SCENARIO, why));
         }
         self.scenario.cluster.software = software;

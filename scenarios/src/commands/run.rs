@@ -3,9 +3,9 @@
 use super::selection::{load_scenario, selected_bug};
 use super::settings::Settings;
 use super::{color, guests, progress, recorded};
-use crate::apache::Software;
 use crate::cli::{Common, Format, Progress, RunArgs};
 use crate::explore::{Done, Ending, Summary, crash_points};
+use crate::file::Software;
 use crate::run::{Options, Phase, Status};
 use crate::simulated::{Simulated, simulate};
 use broker_types::lean::LeanCollect;
@@ -34,7 +34,7 @@ pub(super) fn load_or_draw(
     colored: bool,
 ) -> Result<crate::file::Loaded, ExitCode> {
     if named == crate::swarm::NAME && !Path::new(named).is_file() {
-        return Ok(crate::swarm::load(software.draw(seed.unwrap_or_else(random_seed))));
+        return Ok(crate::swarm::load(crate::swarm::draw_for(software, seed.unwrap_or_else(random_seed))));
     }
     load_scenario(named, colored)
 }

@@ -1,8 +1,9 @@
 //! `--set`, `--config`, `--max-memory` and `--kafka`.
 
 use super::{INVALID_FILE, USAGE};
-use crate::apache::{Apache, Software};
+use crate::apache::Apache;
 use crate::cli::{BrokerArgs, SettingArgs};
+use crate::file::Software;
 use crate::file::{self, Bytes, MAX_FILE_BYTES, Overrides, Scenario};
 use crate::run::{MAX_MEMORY, refused_workloads, unmet_needs};
 use std::io::Error;
@@ -58,7 +59,7 @@ impl Settings {
         let mut errors = unmet_needs(&shortened, self.max_memory);
         errors.extend(crate::cluster::refused_by_nodes(scenario).map(|error| error.to_string()));
         errors.extend(refused_workloads(scenario));
-        errors.extend(self.software.refusals(scenario));
+        errors.extend(crate::spec::refusals(&self.software, scenario));
         if errors.is_empty() { Ok(()) } else { Err(refuse(named, &errors, INVALID_FILE)) }
     }
 }
@@ -66,10 +67,10 @@ impl Settings {
 /// # Errors
 /// The exit code, after the error was printed.
 pub(super) fn software(args: &BrokerArgs) -> Result<Software, ExitCode> {
-    let apache = args.kafka.as_deref().map(|given| Apache::find(given, &args.tuning));
+    let apache = args.kafka.as_deref().map(|given| Apache::find(given, &args.tuning.clone().into()));
     let apache = apache.transpose().map_err(|why| refuse("--kafka", &[why], USAGE))?;
     let apache = apache.map(|kafka| if args.cold_jvm { kafka } else { kafka.warmed() });
-    Ok(Software { is_derived: args.derive_facts || apache.is_some(), apache: apache.map(Into::into) })
+    Ok(Software { is_derived: args.derive_facts || apache.is_some(), apache: apache.map(|kafka| kafka.0) })
 }
 
 fn read_properties(path: &Path) -> std::io::Result<Vec<u8>> {

@@ -6,12 +6,11 @@ use super::explore::{jobs_for, publish, runnable, select};
 use super::selection::selected_bug;
 use super::signals::signals;
 use super::{INCONCLUSIVE, NOT_DETERMINISTIC, NOTHING_SELECTED, TRY_AGAIN, USAGE, VIOLATED};
-use crate::apache::Software;
 use crate::bench::real_time;
 use crate::cli::{Common, Format, VerifyArgs};
-use crate::cluster::derived;
 use crate::explore::{Named, Plan, Record, Summary, seed_of};
 use crate::file;
+use crate::file::Software;
 use broker_types::lean::LeanCollect;
 use checker::CHECKS;
 use reports::text::counted;
@@ -188,7 +187,8 @@ fn gaps(summary: &Summary, parts: &[PartReport], software: &Software) -> Vec<Str
             gaps.push(format!("Too many runs in the {name} part were inconclusive."));
         }
     }
-    let judged = CHECKS.iter().map(|check| check.id).filter(|id| derived::is_judged(id, software));
+    let software = crate::spec::node_software(software, None);
+    let judged = CHECKS.iter().map(|check| check.id).filter(|id| software.behavior().turns_off(id).is_none());
     let idle: Vec<&str> = judged.filter(|id| !summary.cases.contains_key(*id)).collect();
     if !idle.is_empty() {
         let names = if idle.len() <= 10 { format!(": {}", idle.join(", ")) } else { String::new() };

@@ -1,6 +1,6 @@
 //! Which runs a campaign has.
 
-use crate::apache::Software;
+use crate::file::Software;
 use crate::file::{CatalogEntry, Scenario};
 use crate::run::Options;
 use crate::swarm;
@@ -48,7 +48,7 @@ impl Named {
 
     pub(crate) fn for_seed(&self, seed: u64) -> Cow<'_, Scenario> {
         if self.is_swarm() {
-            Cow::Owned(self.scenario.cluster.software.draw(seed))
+            Cow::Owned(swarm::draw_for(&self.scenario.cluster.software, seed))
         } else {
             Cow::Borrowed(&self.scenario)
         }

@@ -2,8 +2,8 @@
 
 use super::{Done, Ending};
 use crate::file::Scenario;
-use crate::outside::NOT_REPEATABLE;
 use crate::rerun::{Compared, OtherRun};
+use crate::run::NOT_REPEATABLE;
 use checker::Verdict;
 use reports::RunReport;
 use reports::account::Totals;

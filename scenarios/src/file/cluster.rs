@@ -1,8 +1,8 @@
 //! Nodes and topics.
 
 use super::config_value::ConfigValue;
+use super::software::Software;
 use super::target::FIRST_CONTROLLER_ID;
-use crate::apache::Software;
 use broker_types::NodeId;
 use schemars::JsonSchema;
 use serde::Serialize;

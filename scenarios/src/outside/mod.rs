@@ -38,7 +38,7 @@ pub(crate) use input::{MAX_RECORDS, generated_records, read_records};
 pub(crate) use messages::{Exchange, Exit, Grant, Input, Output, Query, Stop};
 pub(crate) use notices::MAX_FILES;
 pub(crate) use recording::{ClientSetup, MAX_SIZE, MAX_TIME_LIMIT, RECORDING, Recording};
-pub(crate) use summary::{NOT_REPEATABLE, STOPPED};
+pub(crate) use summary::STOPPED;
 
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, mpsc};
 

@@ -4,15 +4,13 @@ use super::activity::{Ending, Judged, Seen};
 use super::copies::Due;
 use super::{Exit, Outside, Stop};
 use crate::cluster::mailbox::instance_name;
+use crate::run::NOT_REPEATABLE;
 use checker::{CheckResult, SimTime};
 use reports::text::moment;
 use std::time::Duration;
 
 /// The start of the line about a command that was stopped while keys were missing.
 pub(crate) const STOPPED: &str = "trial stopped the command";
-
-pub(crate) const NOT_REPEATABLE: &str = "This run is not repeatable: a thread of a guest computed for seconds without a \
-    system call, and was switched out at a moment that depends on the machine's speed.";
 
 fn failure(who: &str, exit: &Exit) -> Option<String> {
     match exit {

@@ -7,7 +7,7 @@ use super::rules;
 use super::time_limits::{self, BOOT};
 use crate::cluster::capture::address;
 use crate::cluster::mailbox::instance_name;
-use crate::cluster::{Cluster, bootstrap, derived};
+use crate::cluster::{Behavior, Cluster, bootstrap, derived};
 use crate::faults::{Faults, new_topic};
 use crate::file::{self, Scenario, Workload};
 use crate::outside::Outside;
@@ -69,7 +69,7 @@ impl Setup {
 }
 
 /// The world that a scenario describes, without its nodes.
-pub(super) fn world_config(scenario: &Scenario) -> sim::Config {
+pub(super) fn world_config(scenario: &Scenario, behavior: &Behavior) -> sim::Config {
     let range = |range: crate::file::DurationRange| sim::DurationRange::new(range.min.0, range.max.0);
     let mut config = sim::Config::default();
     config.network.link.latency = range(scenario.network.latency);
@@ -85,7 +85,7 @@ pub(super) fn world_config(scenario: &Scenario) -> sim::Config {
         config.disk.bytes_per_second = Some(bandwidth.bytes_per_second);
     }
     if let Some(capacity) = scenario.disk.capacity {
-        config.disk.capacity = capacity.0.saturating_add(scenario.cluster.software.reserved_bytes());
+        config.disk.capacity = capacity.0.saturating_add(behavior.reserved_bytes);
     }
     config.clock.max_skew = Duration::from_millis(50);
     config.poll_limit = Some(50_000_000);
@@ -188,10 +188,7 @@ pub(super) async fn create_topics(setup: &Setup) -> Result<(), NotReady> {
     let deadline = world.now() + BOOT;
     let brokers = scenario.cluster.brokers as usize;
     let unfenced = || shared.view(|view| view.unfenced.values().filter(|unfenced| **unfenced).count());
-    let exit = || {
-        let is_apache = scenario.cluster.software.apache.is_some();
-        shared.failures(|failures| Some(failures.exits().find(|_| is_apache)?.phrase_with_error()))
-    };
+    let exit = || shared.software().early_exit();
     if !world.wait_for(deadline, Duration::from_millis(5), || unfenced() >= brokers || exit().is_some()).await {
         return Err(NotReady::late(cluster));
     }
@@ -200,14 +197,13 @@ pub(super) async fn create_topics(setup: &Setup) -> Result<(), NotReady> {
     }
     let client = scene.client(setup.admin.clone(), "admin");
     let version = scenario.cluster.transaction_version;
-    let software = &scenario.cluster.software;
-    if version < software.transaction_version().unwrap_or(crate::file::Cluster::default().transaction_version)
+    if version < shared.behavior().transaction_version
         && let Err(error) = client.admin().update_feature("transaction.version", i16::from(version)).await
     {
         return Err(NotReady::refused("transaction.version could not be set", &error));
     }
     if let Some(is_on) = scenario.cluster.wants_eligible_leaders()
-        && is_on != software.has_eligible_leaders()
+        && is_on != shared.behavior().has_eligible_leaders
         && let Err(error) = client.admin().update_feature(FeatureChanged::ELIGIBLE_LEADERS, is_on.into()).await
     {
         let state = if is_on { "on" } else { "off" };

@@ -1,7 +1,7 @@
 //! Gathers the evidence of a run, however far it came.
 
 use super::time_limits;
-use crate::cluster::Shared;
+use crate::cluster::{NodeSoftware, Shared};
 use crate::file::{Scenario, Workload};
 use crate::outside::Outside;
 use crate::recorder::Recorder;
@@ -42,8 +42,8 @@ pub(super) struct Notes {
 }
 
 impl Notes {
-    pub(super) fn new(context: Context) -> Self {
-        let shared = Shared::new(WhiteBox::new(context));
+    pub(super) fn new(context: Context, software: Arc<dyn NodeSoftware>) -> Self {
+        let shared = Shared::with_software(WhiteBox::new(context), software);
         Notes { recorder: Recorder::default(), shared, faults: Vec::new(), expected_by: None, outside: None }
     }
 

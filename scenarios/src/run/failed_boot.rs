@@ -18,7 +18,7 @@ pub(super) struct NotReady {
     why: String,
     code: Option<ErrorCode>,
     awaited: Awaited,
-    /// A node of Apache Kafka has refused to start, and `why` has its reason.
+    /// A node has refused to start, and `why` has its reason.
     has_exited: bool,
 }
 

@@ -74,7 +74,7 @@ pub(super) async fn collect(setup: &Setup, recovery: Recovery<'_>) -> Evidence {
         Some(time) => Some(wait_for_cleanup(cluster, time).await),
         None => None,
     };
-    if scenario.cluster.has_store() && !scenario.cluster.software.is_derived {
+    if scenario.cluster.has_store() && cluster.shared.behavior().reports_facts() {
         cluster.settle_tiers(scenario).await;
     }
     // If packets are lost all the time, a broker can lose its session while everything is read.

@@ -54,15 +54,19 @@ impl Recovery<'_> {
     }
 }
 
-/// The processes of Apache Kafka that ran during the faults. One can end long after the fault that it has met, or report a failed
-/// directory only then. An operator restarts it once. A process that began after the faults gets no such help.
+/// The processes that ran during the faults, if their software can fail late. An operator restarts each once. A process that began
+/// after the faults gets no such help.
 struct Survivors(Vec<(NodeId, Option<sim::Incarnation>)>);
 
 impl Survivors {
-    fn of(cluster: &Cluster, core: &BTreeSet<NodeId>, is_apache: bool) -> Self {
+    fn of(cluster: &Cluster, core: &BTreeSet<NodeId>) -> Self {
+        let fails_late = |node: NodeId| cluster.shared.installed_on(node).behavior().fails_late;
         let process = |node: &NodeId| (*node, cluster.world.incarnation(cluster.hosts[node]));
         Survivors(
-            core.iter().filter(|node| is_apache && cluster.world.is_up(cluster.hosts[node])).map(process).collect(),
+            core.iter()
+                .filter(|node| fails_late(**node) && cluster.world.is_up(cluster.hosts[node]))
+                .map(process)
+                .collect(),
         )
     }
 
@@ -98,7 +102,7 @@ pub(super) async fn heal<'a>(setup: &'a Setup, mut faults: Faults<'a>) -> Recove
     let world = &cluster.world;
     setup.status.enter(Phase::Heal);
     let core = core(cluster, scenario);
-    let mut older = Survivors::of(cluster, &core, scenario.cluster.software.apache.is_some());
+    let mut older = Survivors::of(cluster, &core);
     select(Box::pin(faults.heal(&core, time_limits::STOPPING)), Box::pin(older.watch(cluster))).await;
     setup.note_faults(&faults);
     let began = world.now();

@@ -2,12 +2,10 @@
 
 use super::evidence::Evidence;
 use super::options::Options;
-use super::{node_failures, rules};
-use crate::apache::name_known_bugs;
-use crate::cluster::derived;
-use crate::cluster::failures::Failures;
+use super::{judge_failures, rules};
+use crate::cluster::{Behavior, Layout, derived};
 use crate::file::{EventKind, Scenario, Workload};
-use crate::outside::{NOT_REPEATABLE, Seen};
+use crate::outside::Seen;
 use crate::planted_bugs;
 use crate::recorder::moment;
 use crate::recorder::wire::Details;
@@ -38,10 +36,13 @@ pub(super) fn judge(
             eprintln!("trial: {}: {error}", file.display());
         }
     }
+
+    let software = evidence.shared.software().clone();
+    let behavior = software.behavior();
     let mut checks = evidence.checks;
     let (of_history, harmed) = checker::judge_and_count(&history, &evidence.context);
     checks.extend(of_history);
-    for check in checks.iter_mut().filter(|check| !derived::is_judged(&check.id, &scenario.cluster.software)) {
+    for check in checks.iter_mut().filter(|check| behavior.turns_off(&check.id).is_some()) {
         *check = CheckResult::new(&check.id);
     }
     // Without all facts, a finding may be a legal loss that the judge has missed. The quorum has no legal losses.
@@ -54,9 +55,8 @@ pub(super) fn judge(
             .for_each(|check| *check = CheckResult::new(&check.id));
     }
     checks.push(no_panic(panics));
-    let failures = evidence.shared.failures(Failures::finish);
-    let (of_failures, tolerated) =
-        node_failures::judge(&failures, &evidence.faults, scenario.cluster.software.apache.is_some());
+    let failures = evidence.shared.take_failures();
+    let (of_failures, tolerated) = judge_failures(&failures, &evidence.faults, behavior.logs_failures);
     checks.extend(of_failures);
     let cluster_failed = checks.iter().any(|check| check.outcome == CheckOutcome::Violation);
     let judged = evidence.outside.as_ref().map(|outside| {
@@ -71,7 +71,7 @@ pub(super) fn judge(
         evidence.shared.view(|view| view.marks.iter().map(|(name, count)| (name.to_string(), *count)).lean_collect());
     let missing = scenario.expect.marks.iter().filter(|mark| !report.marks.contains_key(&mark.to_string()));
     let (missing, unseen) = missing.partition::<Vec<&crate::file::NamedMark>, _>(|mark| {
-        !scenario.cluster.software.is_derived || derived::is_seen(EventKind::Mark(mark.0))
+        behavior.reports_facts() || derived::is_seen(EventKind::Mark(mark.0))
     });
     let unseen = unseen.iter().map(|mark| format!("No file or message shows whether the run reached the mark {mark}."));
     let has = |kind: fn(&Workload) -> bool| scenario.workloads.iter().any(kind);
@@ -94,12 +94,11 @@ pub(super) fn judge(
     report.violations = checks.iter().flat_map(|check| check.violations.clone()).collect();
     report.checks = checks
         .iter()
-        .map(|check| CheckLine { turned_off: turned_off(check, scenario, &evidence.context), ..check.into() })
+        .map(|check| CheckLine { turned_off: turned_off(check, scenario, behavior, &evidence.context), ..check.into() })
         .collect();
     if cluster_failed {
         let is_intended = scenario.tags.iter().any(|tag| tag == "fails-on-purpose");
-        // The planted bugs are those of our broker.
-        let similar = if scenario.cluster.software.apache.is_some() { &[][..] } else { &report.violations };
+        let similar = if behavior.has_planted_bugs { &report.violations[..] } else { &[] };
         report.known = planted_bugs::known(options.bug, is_intended, similar);
     }
     let clients = client_results(&history, &evidence.context, evidence.shared.refusals());
@@ -107,10 +106,8 @@ pub(super) fn judge(
     let mut view = evidence.shared.take_view();
     let mut facts = std::mem::take(&mut view.facts);
     facts.racks = scenario.scenery().racks;
-    let kafka = scenario.cluster.software.apache.as_ref().map(|kafka| kafka.describe(evidence.shared.take_kafka()));
-    let layout = kafka.as_ref().map(|_| super::layout::of(&view, scenario.cluster.node_ids()));
-    let forced = kafka.iter().filter(|kafka| kafka.has_forced_switch).map(|_| NOT_REPEATABLE.to_owned());
-    let of_nodes = tolerated.into_iter().chain(unseen).chain(forced).collect();
+    let layout = Layout::of(&view, scenario.cluster.node_ids());
+    let of_nodes = tolerated.into_iter().chain(unseen).collect();
     report.timeline = Timeline {
         coordinated: view.coordinated(),
         node_errors: view.errors.into_values().collect(),
@@ -130,7 +127,7 @@ pub(super) fn judge(
         topics: view.names,
         application: [lines, remarks, of_nodes].concat(),
         guests: None,
-        kafka,
+        kafka: None,
         former_min_isr: evidence.shared.settings(|settings| std::mem::take(&mut settings.former_min_isr)),
         voters: scenario.cluster.controller_ids().collect(),
         traffic,
@@ -138,6 +135,7 @@ pub(super) fn judge(
         remarks: Vec::new(),
         account: None,
     };
+    software.add_logs(report);
     report.timeline.account = Some(Account::new(&report.timeline, &facts, &harmed, entries));
     if let Some(known) = known_without_bug(report).filter(|_| cluster_failed && options.bug.is_none()) {
         report.known = known;
@@ -145,7 +143,7 @@ pub(super) fn judge(
     if let Some(limit) = reports::known_limit(report).filter(|_| options.bug.is_none()) {
         report.known = format!("The hanging transaction is known. {limit}");
     }
-    layout.and_then(|layout| name_known_bugs(report, &evidence.shared.signs(), &layout));
+    software.name_known_bugs(report, &evidence.shared.signs(), &layout);
 }
 
 /// Why a failure needs no bug of the broker.
@@ -178,7 +176,14 @@ fn history(evidence: &mut Evidence, end: SimTime) -> (History, Details, Vec<Stri
 }
 
 /// Why a check could not fail in this run; `None` if it was on.
-fn turned_off(check: &CheckResult, scenario: &Scenario, context: &Context) -> Option<String> {
+fn turned_off(check: &CheckResult, scenario: &Scenario, behavior: &Behavior, context: &Context) -> Option<String> {
+    if check.outcome != CheckOutcome::Vacuous {
+        return None;
+    }
+    if let Some(why) = behavior.turns_off(&check.id) {
+        return Some(why);
+    }
+
     let needs_cleanup = || context.partitions.values().any(|rules| rules::is_awaited(rules.cleanup));
     let uses = |kind| rules::coordinators(scenario).any(|used| used == kind);
     let times_a_coordinator = match check.id.as_str() {
@@ -188,9 +193,6 @@ fn turned_off(check: &CheckResult, scenario: &Scenario, context: &Context) -> Op
     };
     let needs_patience = times_a_coordinator || matches!(check.id.as_str(), "commit-progress" | "answer-in-time");
     let why = match check.id.as_str() {
-        _ if check.outcome != CheckOutcome::Vacuous => return None,
-        id if !derived::is_promised(id, &scenario.cluster.software) => "Apache Kafka does not promise it",
-        id if !derived::is_judged(id, &scenario.cluster.software) => "files and messages do not show it",
         id if context.is_from_wire && checker::NOT_ON_THE_WIRE.contains(&id) => "requests and responses do not show it",
         _ if needs_patience && context.patience.is_none() => "this network can delay messages for too long",
         "prompt-answer" | "fetch-progress" | "calm-cluster" | "expiry-progress" if context.pace.is_none() => {
@@ -288,7 +290,9 @@ mod tests {
     #[test]
     fn without_a_limit_on_delays_the_timeouts_of_used_coordinators_are_off() {
         let scenario = crate::file::find("group-random-faults").unwrap().scenario;
-        let is_off = |id| turned_off(&CheckResult::new(id), &scenario, &Context::default()).is_some();
+        let broker: &dyn crate::cluster::NodeSoftware = &crate::cluster::OwnBroker::new(false);
+        let is_off =
+            |id| turned_off(&CheckResult::new(id), &scenario, broker.behavior(), &Context::default()).is_some();
         assert_eq!(["session-timeout", "rebalance-timeout", "transaction-timeout"].map(is_off), [true, true, false]);
     }
 }

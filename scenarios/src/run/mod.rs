@@ -13,7 +13,6 @@ mod fresh_start;
 mod groups;
 mod heal;
 mod judge;
-mod layout;
 mod needs;
 mod node_failures;
 mod options;
@@ -31,7 +30,7 @@ mod traffic;
 mod wait;
 
 pub(crate) use needs::{MAX_MEMORY, unmet_needs};
-pub(crate) use node_failures::NODE_CHECKS;
+pub(crate) use node_failures::{NODE_CHECKS, judge_failures};
 pub(crate) use options::{MUSEUM, thread_cpu};
 pub use options::{Options, Phase, Status};
 pub(crate) use refusals::refused_workloads;
@@ -48,6 +47,9 @@ use futures_util::future::select;
 use reports::RunReport;
 use sim::trace::Checkpoint;
 use std::sync::{Arc, Mutex, PoisonError};
+
+pub(crate) const NOT_REPEATABLE: &str = "This run is not repeatable: a thread of a guest computed for seconds without a \
+    system call, and was switched out at a moment that depends on the machine's speed.";
 
 #[must_use]
 pub fn run(scenario: &Scenario, seed: u64, options: &Options) -> RunReport {
@@ -73,7 +75,8 @@ pub(crate) fn run_with(
     }
     let schedule = schedule(&scenario, seed);
     let (run_scenario, run_options) = (scenario.clone(), options.clone());
-    let mut notes = Notes::new(rules::context(&scenario, &schedule));
+    let software = crate::spec::node_software(&scenario.cluster.software, options.guest_logs.as_deref());
+    let mut notes = Notes::new(rules::context(&scenario, &schedule, software.behavior()), software.clone());
     if options.from_wire || outside.is_some() {
         notes.recorder = Recorder::with_wire();
     }
@@ -81,12 +84,9 @@ pub(crate) fn run_with(
     if options.without_observations {
         notes.shared.keep_no_observations();
     }
-    if let Some(folder) = options.guest_logs.as_ref().filter(|_| scenario.cluster.software.apache.is_some()) {
-        notes.shared.copy_kafka_log_to(crate::logs::create(&folder.join(crate::logs::KAFKA_LOG)));
-    }
     let notes = Arc::new(Mutex::new(notes));
     let run_notes = notes.clone();
-    let mut config = boot::world_config(&scenario);
+    let mut config = boot::world_config(&scenario, software.behavior());
     if let Some(outside) = &outside {
         served::adapt(&mut config, &outside.plan);
     }
@@ -131,7 +131,7 @@ pub(crate) fn schedule(scenario: &Scenario, seed: u64) -> Schedule {
 async fn until_unreadable(setup: &Setup) -> Evidence {
     loop {
         setup.cluster.world.sleep(std::time::Duration::from_millis(100)).await;
-        // On Apache Kafka, the phases after the traffic take long enough to look like a hang.
+        // With guests as nodes, the phases after the traffic take long enough to look like a hang.
         setup.report_progress();
         if let Some(why) = setup.scene.shared.unreadable() {
             return setup.notes().cut_off(&setup.scenario, setup.scene.now(), Default::default(), why);

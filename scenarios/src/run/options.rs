@@ -26,7 +26,7 @@ pub struct Options {
     pub flags: Vec<String>,
     /// A filter for node logs, and their folder.
     pub log: Option<(String, PathBuf)>,
-    /// A folder in which the logs of Apache Kafka and of a command grow, so that a run that never finishes leaves them.
+    /// A folder in which the logs of guests grow, so that a run that never finishes leaves them.
     pub guest_logs: Option<PathBuf>,
     /// A file for all bytes between hosts, in the format of Wireshark.
     pub capture: Option<PathBuf>,

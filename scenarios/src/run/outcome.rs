@@ -42,7 +42,7 @@ pub(super) fn report(
             let (name, host, incarnation) = ("the runner".to_owned(), sim::HostId(u32::MAX), sim::Incarnation(1));
             run.panics.push(NodePanic { host, name, incarnation, at: run.simulated, message, location });
             // The panic may have left the notes half changed.
-            cut_off(&Notes::new(Context::default()), "the runner panicked")
+            cut_off(&Notes::new(Context::default(), notes.shared.software().clone()), "the runner panicked")
         }
         RunEnd::TimeLimit => cut_off(notes, "the run exceeded its limit of simulated time"),
         RunEnd::PollLimit => cut_off(notes, "tasks ran without end while simulated time stood still"),

@@ -1,7 +1,7 @@
 //! What the judge expects of a cluster, derived from the scenario's configuration.
 
 use super::time_limits::{self, millis};
-use crate::cluster::{derived, node_name, properties};
+use crate::cluster::{Behavior, node_name, properties};
 use crate::file::{Action, Allowed as FileAllowed, Scenario, Workload};
 use crate::nemesis::Schedule;
 pub(super) use crate::partition_rules::{coordinators_topic, partition};
@@ -11,7 +11,7 @@ use checker::{Allowed, Cleanup, Context, CoordinatorTimers, TransactionVersion};
 use std::time::Duration;
 
 /// The context in which the run is judged, without its topics: they get their ids later.
-pub(super) fn context(scenario: &Scenario, schedule: &Schedule) -> Context {
+pub(super) fn context(scenario: &Scenario, schedule: &Schedule, behavior: &Behavior) -> Context {
     let retention_ms = millis(scenario, "offsets.retention.minutes", 10_080).saturating_mul(60_000);
     Context {
         defaults: partition(scenario, None),
@@ -30,12 +30,12 @@ pub(super) fn context(scenario: &Scenario, schedule: &Schedule) -> Context {
             .filter(|limit| longest_run(scenario) > Duration::from_millis(*limit)),
         has_small_fetches: time_limits::has_small_fetches(scenario),
         ledger: Some(Vec::new()),
-        keeps_each_place: scenario.cluster.software.apache.is_some(),
-        rules_off: derived::rules_off(&scenario.cluster.software),
+        keeps_each_place: behavior.has_known_bugs,
+        rules_off: behavior.rules_off(),
         coordinator_timers: coordinator_timers(scenario),
         quorum_fetch_timeout: Some(Duration::from_millis(millis(scenario, "controller.quorum.fetch.timeout.ms", 2000))),
         conserved_total: total(scenario),
-        transaction_version: transaction_version(scenario),
+        transaction_version: transaction_version(scenario, behavior),
         ..Context::default()
     }
 }
@@ -74,14 +74,13 @@ fn coordinator_timers(scenario: &Scenario) -> Option<CoordinatorTimers> {
 }
 
 /// The lowest `transaction.version` that the cluster or a client has in this run.
-fn transaction_version(scenario: &Scenario) -> TransactionVersion {
+fn transaction_version(scenario: &Scenario, behavior: &Behavior) -> TransactionVersion {
     let changes = scenario.steps.iter().filter_map(|step| match &step.action {
         Action::SetTransactionVersion(change) => Some(change.level),
         _ => None,
     });
     let clients = scenario.workloads.iter().filter_map(|workload| Some(workload.transactional()?.version));
-    let first =
-        scenario.cluster.transaction_version.min(scenario.cluster.software.transaction_version().unwrap_or(u8::MAX));
+    let first = scenario.cluster.transaction_version.min(behavior.transaction_version);
     TransactionVersion(changes.chain(clients).fold(first, u8::min))
 }
 

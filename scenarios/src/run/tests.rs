@@ -1,6 +1,7 @@
 //! Runs that end before their final checks.
 
 use super::*;
+use crate::cluster::{NodeSoftware, OwnBroker};
 use checker::Verdict;
 use std::time::Duration;
 
@@ -8,8 +9,13 @@ use std::time::Duration;
 fn cut_off(limit: u64, more: &str, prepare: fn(&Setup)) -> RunReport {
     let text = format!("name = 'cut'\n[[topic]]\nname = 't'\n[[workload]]\nproduce = {{ topic = 't' }}\n{more}");
     let scenario = crate::file::parse("test", &text).unwrap();
-    let config = sim::Config { time_limit: Some(Duration::from_secs(limit)), ..boot::world_config(&scenario) };
-    let notes = Arc::new(Mutex::new(Notes::new(rules::context(&scenario, &Schedule::default()))));
+    let broker = Arc::new(OwnBroker::new(false));
+    let config = sim::Config {
+        time_limit: Some(Duration::from_secs(limit)),
+        ..boot::world_config(&scenario, broker.behavior())
+    };
+    let notes =
+        Arc::new(Mutex::new(Notes::new(rules::context(&scenario, &Schedule::default(), broker.behavior()), broker)));
     let (run_scenario, run_notes) = (scenario.clone(), notes.clone());
     let ended = sim::run(1, config, move |world| async move {
         let setup = boot::start_nodes(world, run_scenario, &Options::default(), run_notes);
@@ -50,12 +56,59 @@ fn a_cluster_that_does_not_boot_fails() {
     assert_eq!(report.violations[0].evidence, ["the start of the cluster failed: after 60 s, broker-2 was down"]);
 }
 
+/// A broker that only writes down who has started it.
+struct Other(OwnBroker, Mutex<Vec<broker_types::NodeId>>);
+
+impl NodeSoftware for Other {
+    fn behavior(&self) -> &crate::cluster::Behavior {
+        self.0.behavior()
+    }
+
+    fn refusals(&self, _: &Scenario) -> Vec<String> {
+        Vec::new()
+    }
+
+    fn run(self: Arc<Self>, start: crate::cluster::NodeStart) -> broker_env::Task {
+        self.1.lock().unwrap().push(start.node);
+        Box::pin(async {})
+    }
+
+    fn take_failures(&self) -> Vec<crate::cluster::failures::Failure> {
+        Vec::new()
+    }
+}
+
+#[test]
+fn a_node_runs_other_software_from_its_next_start() {
+    let ended = sim::run(1, sim::Config::default(), |world| async move {
+        let shared = crate::cluster::Shared::new(checker::WhiteBox::new(checker::Context::default()));
+        let cluster = crate::cluster::Cluster::build(world.clone(), &Scenario::default(), shared.clone());
+        let (other, node) = (Arc::new(Other(OwnBroker::new(false), Mutex::default())), broker_types::NodeId(2));
+        cluster.start_all();
+        world.sleep(Duration::from_secs(1)).await;
+        shared.install(node, other.clone());
+        assert!(shared.is_running(node));
+
+        assert!(cluster.hosts.values().all(|host| world.crash(*host)));
+        cluster.start_all();
+        world.sleep(Duration::from_secs(1)).await;
+        assert!(cluster.hosts.keys().all(|one| shared.is_running(*one) == (*one != node)));
+        *other.1.lock().unwrap() == [node]
+    });
+    assert!(matches!(ended.end, sim::RunEnd::Finished(true)));
+}
+
 #[test]
 fn a_clock_step_counts_towards_the_retention_of_offsets() {
     let retention = |by: &str| {
         let text = format!("name = 'clock'\n[[step]]\nat = '1s'\nclock-step = {{ node = 'all', by = '{by}' }}");
         let scenario = crate::file::parse("test", &text).unwrap();
-        rules::context(&scenario, &resolve(&scenario, |name| sim::Seed(1).stream(name))).offsets_retention_ms
+        rules::context(
+            &scenario,
+            &resolve(&scenario, |name| sim::Seed(1).stream(name)),
+            OwnBroker::new(false).behavior(),
+        )
+        .offsets_retention_ms
     };
     assert_eq!(["1h", "167h", "169h"].map(retention), [None, Some(3_600_000), Some(0)]);
 }

@@ -92,7 +92,7 @@ fn as_regression(scenario: &mut Scenario, check: &str, seed: u64) {
 /// The number of reasons for which `trial run` would refuse a valid file.
 fn objections(scenario: &Scenario) -> usize {
     let by_nodes = usize::from(crate::cluster::refused_by_nodes(scenario).is_some());
-    let by_broker = scenario.cluster.software.refusals(scenario).len();
+    let by_broker = crate::spec::refusals(&scenario.cluster.software, scenario).len();
     unmet_needs(scenario, MAX_MEMORY).len() + refused_workloads(scenario).len() + by_nodes + by_broker
 }
 

@@ -17,6 +17,7 @@ mod internal_topics;
 mod safety;
 mod settings;
 mod shares;
+mod software;
 mod targets;
 #[cfg(test)]
 mod tests;
@@ -27,6 +28,7 @@ mod workloads;
 use crate::file::{Allowed, Loaded, Scenario, SimDuration};
 pub(crate) use dice::Dice;
 use safety::Safety;
+pub(crate) use software::draw_for;
 
 /// The name of every drawn scenario, also on the command line.
 pub const NAME: &str = "swarm";

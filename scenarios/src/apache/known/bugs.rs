@@ -1,14 +1,9 @@
 //! The known bugs of Apache Kafka, with their signs and their symptoms.
 
+use crate::cluster::derived::signs::{
+    CLEARED_WHILE_OFFLINE, OPENED_WITH_HOLE, TASKS_NOT_REPEATED, UNEVEN_REPLICAS, WROTE_UNREGISTERED,
+};
 use reports::{NO_EXCEPTION, NO_NODE_FAILURE};
-
-/// Signs that only the files show.
-pub(crate) const WROTE_UNREGISTERED: &str = "a process wrote in a leader epoch for which it was not elected";
-pub(crate) const UNEVEN_REPLICAS: &str = "a partition lacked a member, and had not as many replicas as partition 0";
-pub(crate) const OPENED_WITH_HOLE: &str = "a log lacked offsets between two segments that no cleaner had removed";
-pub(crate) const TASKS_NOT_REPEATED: &str =
-    "a member of a streams group lacked tasks, and the response did not name them";
-pub(crate) const CLEARED_WHILE_OFFLINE: &str = "a partition without a leader lost its eligible leaders";
 
 /// The parts of one line.
 pub(super) type Parts = &'static [&'static str];

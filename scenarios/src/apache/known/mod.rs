@@ -5,11 +5,8 @@ mod place;
 #[cfg(test)]
 mod tests;
 
-pub(crate) use bugs::{
-    CLEARED_WHILE_OFFLINE, OPENED_WITH_HOLE, TASKS_NOT_REPEATED, UNEVEN_REPLICAS, WROTE_UNREGISTERED,
-};
-pub(crate) use place::Layout;
-
+use crate::cluster::Layout;
+use crate::cluster::derived::Signs;
 use broker_types::{NodeId, TopicName};
 use bugs::{BUGS, Bug, Parts, Reach, Sign};
 use checker::{CheckInfo, Reason, Violation};
@@ -19,9 +16,6 @@ use reports::kafka::Kafka;
 use reports::text::list;
 use std::collections::BTreeMap;
 use std::time::Duration;
-
-/// When the files first showed each sign, on a node and in a partition or a group.
-pub(crate) type Signs = BTreeMap<(&'static str, NodeId, String), Duration>;
 
 /// The name and the title of each.
 pub(crate) fn known_bugs() -> impl Iterator<Item = (&'static str, &'static str)> {
@@ -53,8 +47,9 @@ struct Run<'a> {
 impl Run<'_> {
     /// Each place with the sign of a bug.
     fn sightings(&self, bug: &Bug) -> Vec<Place> {
-        let logged =
-            |parts| self.kafka.lines_with(parts).map(|(at, node, line)| self.layout.place_of_line(at, node, line));
+        let logged = |parts| {
+            self.kafka.lines_with(parts).map(|(at, node, line)| place::place_of_line(self.layout, at, node, line))
+        };
         match bug.sign {
             Sign::Logged(parts) => logged(parts).collect(),
             Sign::LoggedAfter(first, parts) => {
@@ -66,11 +61,12 @@ impl Run<'_> {
             }
             Sign::Derived(sign) => {
                 let own = self.signs.iter().filter(|((other, ..), _)| *other == sign);
-                own.map(|((_, node, partition), at)| self.layout.place_of_line(*at, *node, partition)).collect()
+                own.map(|((_, node, partition), at)| place::place_of_line(self.layout, *at, *node, partition)).collect()
             }
             Sign::Evidence(parts) => {
                 let own = self.violations.iter().filter(|violation| shows(violation, parts));
-                own.map(|one| Place { at: one.at_ns.map(Duration::from_nanos), ..self.layout.place_of(one) }).collect()
+                own.map(|one| Place { at: one.at_ns.map(Duration::from_nanos), ..place::place_of(self.layout, one) })
+                    .collect()
             }
         }
     }
@@ -91,7 +87,7 @@ impl Run<'_> {
         }
 
         let is_on_node = !place.nodes.is_disjoint(&sign.nodes);
-        let is_in_partition = self.layout.with_homes(place).any(|name| sign.subjects.contains(name));
+        let is_in_partition = place::with_homes(self.layout, place).any(|name| sign.subjects.contains(name));
         let has_replica_there =
             |name| self.layout.partitions.get(name).is_some_and(|nodes| !nodes.is_disjoint(&sign.nodes));
         // Everything rests on the quorum's metadata. Promises span several logs, among them those of the coordinators.
@@ -103,7 +99,7 @@ impl Run<'_> {
         let follows_from_loss = bug.effects.is_none() && !is_own && sign.subjects.iter().any(rests_on);
         match bug.reach {
             Reach::Node if is_own => is_on_node,
-            Reach::Node => is_on_node || self.layout.with_homes(place).any(has_replica_there),
+            Reach::Node => is_on_node || place::with_homes(self.layout, place).any(has_replica_there),
             Reach::Replica if is_own => is_on_node && is_in_partition,
             _ => is_in_partition || follows_from_loss || is_promise && place.subjects.is_empty(),
         }
@@ -111,7 +107,8 @@ impl Run<'_> {
 
     /// The bug behind each violation. A sign counts only if one of the bug's own checks has failed within its reach.
     fn bugs(&self) -> Vec<Option<&'static Bug>> {
-        let places: Vec<Place> = self.violations.iter().map(|violation| self.layout.place_of(violation)).collect();
+        let places: Vec<Place> =
+            self.violations.iter().map(|violation| place::place_of(self.layout, violation)).collect();
         let symptoms = || self.violations.iter().zip(&places);
         let is_own = |bug: &Bug, violation: &Violation| bug.checks.contains(&violation.check.as_str());
 

@@ -1,9 +1,10 @@
 //! Where and when something has happened.
 
+use crate::cluster::Layout;
 use broker_types::lean::LeanCollect;
 use broker_types::{CoordinatorKind, NodeId};
 use checker::Violation;
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 #[derive(Clone, Debug, Default)]
@@ -13,16 +14,6 @@ pub(super) struct Place {
     pub(super) subjects: BTreeSet<String>,
     /// `None` if it shows only at the end of the run.
     pub(super) at: Option<Duration>,
-}
-
-/// The names in a cluster.
-#[derive(Default)]
-pub(crate) struct Layout {
-    pub(crate) nodes: BTreeMap<String, NodeId>,
-    /// The nodes that have, or had, a log of each partition.
-    pub(crate) partitions: BTreeMap<String, BTreeSet<NodeId>>,
-    /// The partition that stores each group and each transactional id.
-    pub(crate) homes: BTreeMap<String, String>,
 }
 
 /// Names can contain dots, and can end a sentence.
@@ -46,33 +37,31 @@ pub(super) fn is_of_coordinators(partition: &str) -> bool {
         .any(|kind| partition.starts_with(kind.topic()))
 }
 
-impl Layout {
-    fn subjects_in(&self, line: &str) -> Vec<String> {
-        // That is how `Partition.toString` names one.
-        let line = line.replace("; Partition: ", "-");
-        let known = words(&line).filter(|word| self.partitions.contains_key(*word) || self.homes.contains_key(*word));
-        known.map(str::to_owned).collect()
-    }
+fn subjects_in(layout: &Layout, line: &str) -> Vec<String> {
+    // That is how `Partition.toString` names one.
+    let line = line.replace("; Partition: ", "-");
+    let known = words(&line).filter(|word| layout.partitions.contains_key(*word) || layout.homes.contains_key(*word));
+    known.map(str::to_owned).collect()
+}
 
-    pub(super) fn place_of_line(&self, at: Duration, node: NodeId, line: &str) -> Place {
-        Place { nodes: [node].into(), subjects: self.subjects_in(line).into_iter().lean_collect(), at: Some(at) }
-    }
+pub(super) fn place_of_line(layout: &Layout, at: Duration, node: NodeId, line: &str) -> Place {
+    Place { nodes: [node].into(), subjects: subjects_in(layout, line).into_iter().lean_collect(), at: Some(at) }
+}
 
-    /// Whatever a violation names. Its time is the last in its evidence, because a client's call can begin long before it fails.
-    pub(super) fn place_of(&self, violation: &Violation) -> Place {
-        let subject = violation.subject.as_ref().map(|subject| &subject.log);
-        let lines = || violation.evidence.iter().chain(subject).chain(&violation.by);
-        Place {
-            nodes: lines().flat_map(|line| words(line)).filter_map(|word| self.nodes.get(word).copied()).lean_collect(),
-            subjects: lines().flat_map(|line| self.subjects_in(line)).lean_collect(),
-            at: violation
-                .at_ns
-                .map(|ns| lines().flat_map(|line| times(line)).fold(Duration::from_nanos(ns), Duration::max)),
-        }
+/// Whatever a violation names. Its time is the last in its evidence, because a client's call can begin long before it fails.
+pub(super) fn place_of(layout: &Layout, violation: &Violation) -> Place {
+    let subject = violation.subject.as_ref().map(|subject| &subject.log);
+    let lines = || violation.evidence.iter().chain(subject).chain(&violation.by);
+    Place {
+        nodes: lines().flat_map(|line| words(line)).filter_map(|word| layout.nodes.get(word).copied()).lean_collect(),
+        subjects: lines().flat_map(|line| subjects_in(layout, line)).lean_collect(),
+        at: violation
+            .at_ns
+            .map(|ns| lines().flat_map(|line| times(line)).fold(Duration::from_nanos(ns), Duration::max)),
     }
+}
 
-    /// The subjects of a place, and the partitions that store them.
-    pub(super) fn with_homes<'a>(&'a self, place: &'a Place) -> impl Iterator<Item = &'a String> {
-        place.subjects.iter().chain(place.subjects.iter().filter_map(|name| self.homes.get(name)))
-    }
+/// The subjects of a place, and the partitions that store them.
+pub(super) fn with_homes<'a>(layout: &'a Layout, place: &'a Place) -> impl Iterator<Item = &'a String> {
+    place.subjects.iter().chain(place.subjects.iter().filter_map(|name| layout.homes.get(name)))
 }

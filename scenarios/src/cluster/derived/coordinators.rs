@@ -101,7 +101,7 @@ impl Deriver {
         let named: usize = request.active.as_ref()?.iter().map(|tasks| tasks.partitions.len()).sum();
         let given = *self.coordinators.groups.get(&request.group)?.tasks.get(&request.member)?;
         let is_lacking = request.member_epoch > 0 && named < given;
-        is_lacking.then(|| self.note_sign_in(crate::apache::TASKS_NOT_REPEATED, node, request.group.to_string()))
+        is_lacking.then(|| self.note_sign_in(super::signs::TASKS_NOT_REPEATED, node, request.group.to_string()))
     }
 
     /// Like [`Self::coordinator_answered`], for the markers of transactions, when a leader confirms some or a coordinator goes on.

@@ -119,7 +119,7 @@ impl Deriver {
                 let hit = hit.inspect(|(id, known)| {
                     self.shared.judge(|judge| judge.eligible_leaders_cleared(*id));
                     if known.leader.is_none() {
-                        self.note_sign(crate::apache::CLEARED_WHILE_OFFLINE, node, *id);
+                        self.note_sign(super::signs::CLEARED_WHILE_OFFLINE, node, *id);
                     }
                 });
                 Ok(hit.map(|(id, _)| MetadataRecord::PartitionChange(cleared(id))).collect())
@@ -173,7 +173,7 @@ impl Deriver {
             let (first, count) = (TopicIdPartition { partition: 0, ..fact.partition }, fact.replicas.len());
             if fact.isr.len() < count && self.image.partition(first).is_some_and(|first| first.replicas.len() != count)
             {
-                self.note_sign(crate::apache::UNEVEN_REPLICAS, node, fact.partition);
+                self.note_sign(super::signs::UNEVEN_REPLICAS, node, fact.partition);
             }
             self.infer_own_proposal(epoch, fact);
             let was_elected = self.epochs.insert(fact.partition, fact.leader_epoch) == Some(fact.leader_epoch);

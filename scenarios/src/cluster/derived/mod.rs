@@ -3,7 +3,6 @@
 //! Disks and the network only put notes into an [`Inbox`]. A task reads them in the same simulated moment, and passes on the facts as
 //! if the nodes had reported them. docs/APACHE-KAFKA.md lists the evidence for each fact.
 
-mod checks;
 mod coordinators;
 mod frames;
 mod log_files;
@@ -11,13 +10,18 @@ mod messages;
 mod metadata;
 mod quorum;
 mod replicas;
+pub(crate) mod signs;
+mod supported;
 #[cfg(test)]
 mod tests;
+mod unseen;
 
-pub(crate) use checks::{is_judged, is_promised, is_seen, rules_off};
 pub(super) use frames::Streams;
+pub(crate) use signs::Signs;
+pub(crate) use supported::{is_judged, refusals, unseen_event};
 #[cfg(test)]
 pub(super) use tests::unheard;
+pub(crate) use unseen::{UNSEEN_RULES, is_seen};
 
 use super::{Cluster, Shared, WorldObserver};
 use broker_core::metadata::MetadataImage;
@@ -79,7 +83,6 @@ struct Deriver {
     hosts: BTreeMap<NodeId, HostId>,
     voters: Arc<[(NodeId, HostId)]>,
     log_dirs: u32,
-    is_apache: bool,
     processes: BTreeMap<NodeId, Process>,
     /// By the name of their folder.
     replicas: BTreeMap<(NodeId, String), Replica>,
@@ -120,7 +123,6 @@ pub(crate) fn watch(
         hosts: cluster.hosts.clone(),
         voters: cluster.voters.iter().map(|node| (*node, cluster.hosts[node])).collect(),
         log_dirs: file.log_dirs,
-        is_apache: file.software.apache.is_some(),
         processes: BTreeMap::new(),
         replicas: BTreeMap::new(),
         image: MetadataImage::new(),

@@ -87,7 +87,7 @@ impl Deriver {
     pub(super) fn vote_requested(&mut self, node: NodeId, request: &VoteRequest) -> Option<()> {
         let asked = request.topics.first()?.partitions.first()?;
         // Our controller also introduces its disk with a pre-vote, in any role.
-        let wanted = asked.replica_epoch + i32::from(asked.pre_vote && self.is_apache);
+        let wanted = asked.replica_epoch + i32::from(asked.pre_vote && self.shared.behavior().pre_votes_in_own_epoch);
         let is_later = |(_, led): &(Key, LeaderEpoch)| wanted > led.0;
         if let Some((key, _)) = self.leading(node, TopicIdPartition::METADATA).filter(is_later) {
             self.change_role(&key, Role::None);

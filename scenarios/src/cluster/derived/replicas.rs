@@ -264,7 +264,7 @@ impl Deriver {
         self.report(key.0, loaded);
         let cleaned = self.shared.judge(|judge| judge.context().cleaned_below.get(&partition).copied()).flatten();
         if self.replicas[key].log.last_hole_end() > cleaned {
-            self.note_sign(crate::apache::OPENED_WITH_HOLE, key.0, partition);
+            self.note_sign(super::signs::OPENED_WITH_HOLE, key.0, partition);
         }
         // Recovery completes the work of a cleaner.
         if is_cleaned {
@@ -370,7 +370,7 @@ impl Deriver {
             matches!(self.replica(key).role, Role::Follower(_)) || partition == TopicIdPartition::METADATA;
         // It acts on metadata from before its registration, whether or not that is committed by now.
         if !is_follower && !leads {
-            self.note_sign(crate::apache::WROTE_UNREGISTERED, key.0, partition);
+            self.note_sign(super::signs::WROTE_UNREGISTERED, key.0, partition);
         }
         if let (true, Some(stamp), Some(marker)) = (leads, summary.producer, marker(batch)) {
             let (commit, coordinator_epoch) = (marker.commit, marker.coordinator_epoch);

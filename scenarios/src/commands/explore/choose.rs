@@ -1,11 +1,11 @@
 //! The scenarios of a campaign: by name, folder and tag, and once for each value of `--compare`.
 
-use crate::apache::Software;
 use crate::cli::{Common, ExploreArgs, SettingArgs};
 use crate::commands::selection::load_scenario;
 use crate::commands::settings::Settings;
 use crate::commands::{INVALID_FILE, NOTHING_SELECTED, USAGE, color, folders, guests};
 use crate::explore::{Named, interleaved};
+use crate::file::Software;
 use crate::outside::guests::Application;
 use crate::{file, swarm};
 use std::path::Path;
@@ -135,7 +135,7 @@ pub(crate) fn runnable(
     is_typed: &dyn Fn(&Named) -> bool,
 ) -> Result<Vec<Named>, ExitCode> {
     let all = scenarios.len();
-    scenarios.retain(|one| is_typed(one) || software.refusals(&one.scenario).is_empty());
+    scenarios.retain(|one| is_typed(one) || crate::spec::refusals(software, &one.scenario).is_empty());
     let why = format!(
         "`{} run NAME {}` says why",
         crate::shell::program(),

@@ -144,7 +144,7 @@ pub(super) async fn of_cluster(round: &mut Round<'_>) -> Option<()> {
     ] {
         alter(round, (GROUP, name.as_str()), &[(SET, SESSION, &value.to_string())], false, error).await?;
     }
-    // Apache Kafka refuses less than half, and more than twice, the current number.
+    // A broker may refuse less than half, and more than twice, the current number.
     let threads = round.number("log.cleaner.threads", 1).max(1).to_string();
     for (resource, change, error) in [
         ((GROUP, name.as_str()), (DELETE, SESSION, ""), E::None),

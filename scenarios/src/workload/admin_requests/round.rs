@@ -151,8 +151,8 @@ impl<'a> Round<'a> {
             self.caller.env.sleep(Duration::from_millis(20)).await;
             (self.caller.env.mono() < self.deadline).then_some(())?;
         }
-        // Files and messages show only that it has fetched them. Apache Kafka can apply them seconds later.
-        if self.caller.scenario.cluster.software.is_derived {
+        // Files and messages show only that it has fetched them. It can apply them seconds later.
+        if !shared.behavior().reports_facts() {
             self.await_applied().await?;
         }
         Some(())
@@ -168,10 +168,8 @@ impl<'a> Round<'a> {
         const TIMERS: Duration = Duration::from_secs(4);
         const ROUNDS: u32 = 40;
         let scene = &self.caller.scene;
-        // The limit follows from the timers of our broker.
-        let is_ours = self.caller.scenario.cluster.software.apache.is_none();
         let pace = scene.shared.judge(|judge| judge.pace_since(since))?;
-        if let Some(pace) = pace.filter(|pace| is_ours && pace.replicates_at_once) {
+        if let Some(pace) = pace.filter(|pace| scene.shared.behavior().has_known_timers && pace.replicates_at_once) {
             let limit = TIMERS + pace.round * ROUNDS;
             let is_late = Duration::from_nanos(self.caller.call.sent.0.saturating_sub(since.0)) > limit;
             self.caller.expect(

@@ -137,8 +137,7 @@ async fn delete(round: &mut Round<'_>, model: &mut Model) -> Option<()> {
 /// Moves a partition, or cancels a move that has ended. Sometimes a second move replaces the first.
 async fn reassign(round: &mut Round<'_>, model: &mut Model) -> Option<()> {
     let (index, name) = (round.caller.below(model.len() + 1), to_topic_name(&round.topic));
-    // On Apache Kafka, the second may never end: see the finding `replaced-reassignment-never-ends`.
-    let moves = if round.caller.scenario.cluster.software.apache.is_some() { 1 } else { 2 };
+    let moves = if round.caller.scene.shared.behavior().can_replace_reassignment { 2 } else { 1 };
     for is_second in (0..=round.caller.below(moves)).map(|turn| turn > 0) {
         let factor = draw_factor(round);
         let target = (is_second || round.caller.below(5) > 0).then(|| draw_replicas(round, factor));

@@ -1,84 +1,14 @@
 //! Which scenarios Apache Kafka can run.
 
-use crate::apache::{Apache, Software, release};
-use crate::cluster::derived;
-use crate::file::{
-    Action, Cluster, ConfigValue, EventKind, GroupProtocol, Predicate, Scenario, Subject, Target, Trigger, Workload,
-};
-use crate::swarm;
+use super::{Apache, release};
+use crate::cluster::derived::{is_judged, unseen_event};
+use crate::file::{Action, Cluster, ConfigValue, GroupProtocol, Scenario, Target};
 use broker_types::NodeId;
-use broker_types::lean::LeanSort;
-use xxhash_rust::xxh3::xxh3_64_with_seed;
 
 /// Each is a JVM.
-const MAX_NODES: usize = 12;
+pub(crate) const MAX_NODES: usize = 12;
 /// The real memory of one node.
-const NODE_BYTES: u64 = 512 << 20;
-/// The most scenarios that the swarm draws to find one that fits.
-const MAX_DRAWS: u64 = 10_000;
-
-/// The steps whose results the judge knows only from our broker's own reports, or that need more than its files and messages.
-const REFUSED_STEPS: &[(&[&str], &str)] = &[
-    (&["read-error", "bit-rot"], "a guest reads its files from memory while it runs"),
-    (crate::file::STORE_ACTIONS, "the plug-in of Apache Kafka uses a folder, which has no faults"),
-    (&["damage-file", "reconfigure", "limit-files"], "the judge knows only what our broker promises after that"),
-];
-
-fn unseen_event(trigger: &Trigger) -> Option<EventKind> {
-    let event = match trigger {
-        Trigger::On(on) => on.event,
-        Trigger::When(Predicate { subject: Subject::Mark(mark), .. }) => EventKind::Mark(mark.0),
-        _ => return None,
-    };
-    Some(event).filter(|event| !derived::is_seen(*event))
-}
-
-impl Software {
-    /// A sentence for each step and setting of a scenario that cannot work with this broker.
-    pub(crate) fn refusals(&self, scenario: &Scenario) -> Vec<String> {
-        let mut all = Vec::new();
-        if self.is_derived {
-            for word in scenario.actions().map(|action| action.word()) {
-                let refused = REFUSED_STEPS.iter().find(|(words, _)| words.contains(&word));
-                all.extend(refused.map(|(_, why)| (format!("the step `{word}`"), (*why).to_owned())));
-            }
-            for topic in scenario.actions().filter_map(|action| action.internal_topic().map(str::to_owned)) {
-                all.push((format!("a change of `{topic}`"), "only our broker protects its internal topics".to_owned()));
-            }
-            for event in scenario.steps.iter().filter_map(|step| unseen_event(&step.trigger)) {
-                all.push((format!("a step that waits for `{event}`"), "no file or message shows that".to_owned()));
-            }
-            if scenario.workloads.iter().any(|workload| matches!(workload, Workload::Access(_))) {
-                all.push(("the workload `access`".to_owned(), "its nodes have no logins here".to_owned()));
-            }
-        }
-        all.extend(self.apache.iter().flat_map(|kafka| kafka.lacks(scenario)));
-        all.lean_sort();
-        all.dedup();
-        let with =
-            self.apache.as_ref().map_or("--derive-facts".to_owned(), |kafka| format!("Apache Kafka {}", kafka.version));
-        all.into_iter().map(|(what, why)| format!("{what} does not work with {with}: {why}")).collect()
-    }
-
-    /// The real memory that the nodes need outside this process.
-    pub(crate) fn memory(&self, scenario: &Scenario) -> u64 {
-        let nodes = if scenario.name == swarm::NAME { MAX_NODES } else { scenario.cluster.node_ids().count() };
-        self.apache.as_ref().map_or(0, |_| nodes as u64 * NODE_BYTES)
-    }
-
-    /// The scenario of the swarm for a seed: the first draw that this broker can run.
-    pub(crate) fn draw(&self, seed: u64) -> Scenario {
-        let draws = (0..MAX_DRAWS).map(|attempt| {
-            let draw = swarm::draw(if attempt == 0 { seed } else { xxh3_64_with_seed(&attempt.to_le_bytes(), seed) });
-            self.apache.iter().fold(draw, |draw, kafka| kafka.trim(draw))
-        });
-        // The checks of tiered storage need what only our broker reports.
-        let mut draws = draws.filter(|draw| !(self.is_derived && draw.cluster.has_store()));
-        let mut scenario = draws.find(|one| self.refusals(one).is_empty()).expect("most draws fit");
-        (scenario.run.seed, scenario.cluster.software) = (Some(seed), self.clone());
-        scenario
-    }
-}
+pub(crate) const NODE_BYTES: u64 = 512 << 20;
 
 impl Apache {
     fn refused_in(&self, scenario: &Scenario) -> Vec<(String, String)> {
@@ -97,7 +27,7 @@ impl Apache {
     }
 
     /// Removes what a draw can do without. Otherwise only the draws with few faults and settings would run.
-    fn trim(&self, mut scenario: Scenario) -> Scenario {
+    pub(crate) fn trim(&self, mut scenario: Scenario) -> Scenario {
         while let Some((key, _)) = self.refused_in(&scenario).pop() {
             scenario.cluster.config.remove(&key);
         }
@@ -119,9 +49,8 @@ impl Apache {
         let is_combined = scenario.cluster.is_combined();
         let may_vote = |target: &Target| is_combined || matches!(target, Target::Controller(_) | Target::AnyNode);
         let fits = |mut action: Action| match action.word() {
-            _ if action.internal_topic().is_some() => false,
             "wipe" => !action.targets_mut().iter().any(|target| may_vote(target)),
-            word => !REFUSED_STEPS.iter().any(|(words, _)| words.contains(&word)),
+            _ => is_judged(&action),
         };
         scenario.steps.retain(|step| unseen_event(&step.trigger).is_none() && fits(step.action.clone()));
         scenario.nemesis.retain(|rule| fits(rule.draw(Target::AnyNode, None, &mut |_| 0)));
@@ -129,7 +58,7 @@ impl Apache {
     }
 
     /// What a scenario needs and this version does not have, each with the reason.
-    fn lacks(&self, scenario: &Scenario) -> Vec<(String, String)> {
+    pub(super) fn lacks(&self, scenario: &Scenario) -> Vec<(String, String)> {
         let (cluster, mut all) = (&scenario.cluster, Vec::new());
         let mut refuse = |what: String, why: &str| all.push((what, why.to_owned()));
         if cluster.node_ids().count() > MAX_NODES {

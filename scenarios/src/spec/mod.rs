@@ -1,0 +1,5 @@
+//! What a run consists of.
+
+mod software;
+
+pub(crate) use software::{node_software, refusals};
