@@ -410,7 +410,12 @@ impl Recorded {
 
     fn run_with(&self, options: &Options) -> (RunReport, Vec<Checkpoint>) {
         let outside = self.outside.as_ref().map(|(recording, _)| Outside::replay(recording.clone(), options.until));
-        let (mut report, checkpoints) = crate::run::run_with(&self.scenario, self.seed, options, outside);
+        let (mut report, checkpoints) = crate::run::run_with(
+            &self.scenario,
+            self.seed,
+            options,
+            outside.map_or(Arc::new(crate::run::Workloads), |one| one),
+        );
         if let Some((_, command)) = &self.outside {
             report.reproduce.clone_from(command);
         }

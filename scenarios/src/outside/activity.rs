@@ -3,10 +3,8 @@
 use super::notices::Notices;
 use super::printing::Printing;
 use super::{Exit, Input, Stop};
-use crate::recorder::wire::{Details, Payload};
 use broker_wire::ApiKey;
-use checker::{CheckResult, Context, History, SimTime};
-use reports::account::{Entry, Kind};
+use checker::SimTime;
 use reports::text::{counted, list};
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -91,37 +89,4 @@ impl Activity {
         let names: Vec<String> = named.chain(more).collect();
         (!names.is_empty()).then(|| format!("Outside clients: {}.", list(&names)))
     }
-}
-
-/// What the requests and responses of a run have shown.
-pub(crate) struct Seen<'a> {
-    pub(crate) history: &'a History,
-    pub(crate) details: &'a Details,
-    pub(crate) ctx: &'a Context,
-}
-
-impl Seen<'_> {
-    pub(super) fn payload(&self, value: checker::ValueId) -> Option<Payload> {
-        let all = &self.details.payloads;
-        all.binary_search_by_key(&value, |(value, _)| *value).ok().map(|index| all[index].1)
-    }
-
-    pub(super) fn replaced_records(&self) -> Vec<Entry> {
-        let entries = self.details.replaced.iter().map(|(topic, count)| {
-            let sentence = format!("The log of {topic} lacks {}.", counted(*count, "acknowledged record"));
-            let why = "The client used a sequence number again for other records, so the broker took them for retries.";
-            Entry::new(Kind::Lost, Some(topic), *count, sentence).because(why, None)
-        });
-        entries.collect()
-    }
-}
-
-/// The part of a verdict that is about the application.
-pub(crate) struct Judged {
-    pub(crate) checks: Vec<CheckResult>,
-    /// Why the run cannot pass.
-    pub(crate) gaps: Vec<String>,
-    /// Sentences for the report.
-    pub(crate) lines: Vec<String>,
-    pub(crate) entries: Vec<Entry>,
 }

@@ -9,10 +9,13 @@
 mod activity;
 pub(crate) mod authentication;
 mod bridge;
+mod clients;
 mod command;
 mod commands;
+mod control_steps;
 mod copies;
 mod defaults;
+mod filling;
 pub(crate) mod guests;
 mod idle_member;
 mod input;
@@ -27,10 +30,11 @@ mod refusal;
 mod script;
 mod state;
 mod summary;
+mod traffic;
 
 pub(crate) use crate::cluster::mailbox::Order;
-pub(crate) use activity::{Activity, Ending, Seen};
-pub(crate) use bridge::run;
+use crate::run::{Judged, Seen};
+pub(crate) use activity::{Activity, Ending};
 pub(crate) use command::GRACE;
 pub(crate) use copies::{Copies, Extras, Guarantee};
 pub(crate) use defaults::add_defaults;

@@ -1,7 +1,7 @@
 //! The verdict on outside clients and their command.
 
-use super::activity::{Ending, Judged, Seen};
 use super::copies::Due;
+use super::{Ending, Judged, Seen};
 use super::{Exit, Outside, Stop};
 use crate::cluster::mailbox::instance_name;
 use crate::run::NOT_REPEATABLE;
@@ -22,7 +22,7 @@ fn failure(who: &str, exit: &Exit) -> Option<String> {
 }
 
 impl Outside {
-    pub(crate) fn judge(&self, seen: &Seen<'_>, cluster_failed: bool) -> Judged {
+    pub(super) fn verdict(&self, seen: &Seen<'_>, cluster_failed: bool) -> Judged {
         let activity = self.activity();
         let time = |at: SimTime| moment(Duration::from_nanos(at.0));
         let mut judged = Judged {

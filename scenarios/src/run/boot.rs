@@ -1,72 +1,28 @@
 //! The first phase: nodes start and topics are created.
 
+use super::clients::Clients;
 use super::evidence::Notes;
 use super::failed_boot::NotReady;
-use super::options::{Options, Phase, Status};
+use super::options::{Options, Phase};
 use super::rules;
+use super::setup::Setup;
 use super::time_limits::{self, BOOT};
 use crate::cluster::capture::address;
-use crate::cluster::mailbox::instance_name;
 use crate::cluster::{Behavior, Cluster, bootstrap, derived};
-use crate::faults::{Faults, new_topic};
-use crate::file::{self, Scenario, Workload};
-use crate::outside::Outside;
+use crate::faults::new_topic;
+use crate::file::{Scenario, Workload};
 use crate::recorder::{START, moment};
 use crate::workload::{self, Scene};
 use broker_client::{ProducerConfig, TransactionalConfig, TransactionalProducer};
-use broker_env::{SharedEnv, Task, watch};
+use broker_env::watch;
 use broker_types::lean::LeanCollect;
 use broker_types::observation::{CoordinatorKind, FeatureChanged};
 use broker_types::{ErrorCode, GroupId, TopicId, TopicIdPartition};
 use checker::{PartitionRules, TopicAsk};
 use sim::{HostId, World};
 use std::path::Path;
-use std::sync::atomic::Ordering;
-use std::sync::{Arc, Mutex, MutexGuard};
+use std::sync::{Arc, Mutex};
 use std::time::Duration;
-
-/// What all phases use.
-pub(super) struct Setup {
-    pub(super) scenario: Scenario,
-    pub(super) cluster: Cluster,
-    pub(super) scene: Scene,
-    /// Hosts of the clients.
-    pub(super) clients: Vec<HostId>,
-    /// Asks the clients to stop.
-    pub(super) stop: watch::Sender<bool>,
-    /// The runner's own client host. No fault affects it.
-    pub(super) admin: SharedEnv,
-    pub(super) status: Arc<Status>,
-    pub(super) outside: Option<Arc<Outside>>,
-    notes: Arc<Mutex<Notes>>,
-}
-
-impl Setup {
-    pub(super) fn notes(&self) -> MutexGuard<'_, Notes> {
-        self.notes.lock().expect("a world has one thread")
-    }
-
-    /// The scenario's topics that exist, each once. With outside clients, their topics too.
-    pub(super) fn topics(&self) -> Vec<file::Topic> {
-        if self.outside.is_some() {
-            return self.scene.shared.view(|view| view.topics());
-        }
-        let mut seen = std::collections::BTreeSet::new();
-        let exists = |name: &str| self.scene.shared.view(|view| view.topic_id(name).is_some());
-        self.scenario.all_topics().filter(|topic| exists(&topic.name) && seen.insert(&topic.name)).cloned().collect()
-    }
-
-    pub(super) fn note_faults(&self, faults: &Faults<'_>) {
-        self.notes().faults = faults.account().0;
-    }
-
-    pub(super) fn report_progress(&self) {
-        let (acked, read) = self.scene.recorder.counts();
-        self.status.simulated_ms.store(self.scene.now().0 / 1_000_000, Ordering::Relaxed);
-        self.status.acked.store(acked, Ordering::Relaxed);
-        self.status.read.store(read, Ordering::Relaxed);
-    }
-}
 
 /// The world that a scenario describes, without its nodes.
 pub(super) fn world_config(scenario: &Scenario, behavior: &Behavior) -> sim::Config {
@@ -94,10 +50,16 @@ pub(super) fn world_config(scenario: &Scenario, behavior: &Behavior) -> sim::Con
 }
 
 /// Starts the cluster's nodes and adds the hosts of the clients, which start later.
-pub(super) fn start_nodes(world: World, scenario: Scenario, options: &Options, notes: Arc<Mutex<Notes>>) -> Setup {
-    let Notes { shared, recorder, outside, .. } = notes.lock().expect("a world has one thread").clone();
-    if let Some(outside) = &outside {
-        let ports = scenario.cluster.broker_ids().zip(outside.plan.ports.iter().copied()).lean_collect();
+pub(super) fn start_nodes(
+    world: World,
+    scenario: Scenario,
+    options: &Options,
+    of_run: &Arc<dyn Clients>,
+    notes: Arc<Mutex<Notes>>,
+) -> Setup {
+    let Notes { shared, recorder, .. } = notes.lock().expect("a world has one thread").clone();
+    if !of_run.ports().is_empty() {
+        let ports = scenario.cluster.broker_ids().zip(of_run.ports().iter().copied()).lean_collect();
         shared.mailbox(|mailbox| (mailbox.ports, mailbox.scenario) = (ports, scenario.clone()));
         shared.mailbox(|mailbox| mailbox.scenario.run.seed = Some(world.seed().0));
     }
@@ -107,6 +69,7 @@ pub(super) fn start_nodes(world: World, scenario: Scenario, options: &Options, n
             shared.judge(|judge| judge.context_mut().patience = time_limits::patience(&scenario, delay));
         });
     }
+
     let cluster = Cluster::build(world.clone(), &scenario, shared.clone());
     let (stop, stopping) = watch::channel(false);
     let scene = Scene {
@@ -123,14 +86,9 @@ pub(super) fn start_nodes(world: World, scenario: Scenario, options: &Options, n
         .map(|file| (file, cluster.requests.capture(&world, file, scene.shared.sample(), cluster.inbox.clone())));
     let deriving = cluster.inbox.clone().map(|inbox| derived::watch(&cluster, inbox, &scenario.cluster));
     cluster.start_all();
+
     let mut clients = workload::add_hosts(&world, &scenario, &options.workloads, &scene);
-    if let Some(count @ 1..) = outside.as_ref().map(|outside| outside.instances()) {
-        // Such a process stands for the kernel. The bridge starts the guests in it.
-        let add = |index| world.add_node(&instance_name(index), Arc::new(|_, _| Box::pin(std::future::pending())));
-        let hosts: Vec<HostId> = (0..count).map(add).collect();
-        scene.shared.mailbox(|mailbox| (mailbox.instances, mailbox.has_process) = (hosts, vec![false; count]));
-    }
-    clients.extend(outside.clone().map(|outside| add_outside_host(&world, &scene, outside)));
+    clients.extend(of_run.clone().add_hosts(&world, &scene));
     let admin = world.add_node("admin", Arc::new(|_, _| Box::pin(std::future::pending())));
     let instances = scene.shared.mailbox(|mailbox| mailbox.instances.clone());
     if let Some((file, captured)) = captured
@@ -142,27 +100,21 @@ pub(super) fn start_nodes(world: World, scenario: Scenario, options: &Options, n
     if let Some(sample) = scene.shared.sample() {
         sample.lock().traffic.hosts = world.hosts().into_iter().map(|host| world.name(host)).collect();
     }
+
     world.start(admin);
     let admin = world.env(admin).expect("just started");
     deriving.into_iter().for_each(|task| admin.go("derive facts", task));
-    Setup { scenario, cluster, scene, clients, stop, admin, status: options.status.clone(), outside, notes }
-}
-
-/// Adds the host of all outside clients, without starting it.
-fn add_outside_host(world: &World, scene: &Scene, outside: Arc<Outside>) -> HostId {
-    let host = world.add_node("application", Arc::new(|_, _| Box::pin(async {})));
-    let (own, scene) = (world.clone(), scene.clone());
-    let boot = move |env, _| -> Task {
-        let (bridge, scene) =
-            (crate::outside::run(own.clone(), (host, env), scene.clone(), outside.clone()), scene.clone());
-        Box::pin(async move {
-            bridge.await;
-            scene.shared.client_done();
-            std::future::pending::<()>().await;
-        })
-    };
-    world.set_boot(host, Arc::new(boot));
-    host
+    Setup {
+        scenario,
+        cluster,
+        scene,
+        clients,
+        stop,
+        admin,
+        status: options.status.clone(),
+        clients_follow_scenario: of_run.follow_scenario(),
+        notes,
+    }
 }
 
 /// Writes the names of all hosts beside a capture of the network.

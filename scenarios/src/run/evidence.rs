@@ -3,7 +3,6 @@
 use super::time_limits;
 use crate::cluster::{NodeSoftware, Shared};
 use crate::file::{Scenario, Workload};
-use crate::outside::Outside;
 use crate::recorder::Recorder;
 use broker_types::{ErrorCode, TopicIdPartition};
 use checker::{CheckResult, ClientFailure, Context, EndState, SimTime, WhiteBox};
@@ -28,7 +27,6 @@ pub(super) struct Evidence {
     pub(super) boot_failed: bool,
     /// Why a part of the evidence is missing.
     pub(super) stuck: Option<String>,
-    pub(super) outside: Option<Arc<Outside>>,
 }
 
 /// What the phases have recorded so far. It outlives the simulated world.
@@ -38,13 +36,12 @@ pub(super) struct Notes {
     pub(super) shared: Arc<Shared>,
     pub(super) faults: Vec<FaultLine>,
     pub(super) expected_by: Option<CheckResult>,
-    pub(super) outside: Option<Arc<Outside>>,
 }
 
 impl Notes {
     pub(super) fn new(context: Context, software: Arc<dyn NodeSoftware>) -> Self {
         let shared = Shared::with_software(WhiteBox::new(context), software);
-        Notes { recorder: Recorder::default(), shared, faults: Vec::new(), expected_by: None, outside: None }
+        Notes { recorder: Recorder::default(), shared, faults: Vec::new(), expected_by: None }
     }
 
     /// Ends the checks of observations, and checks `end`. `read` are the partitions that the final reads have finished.
@@ -54,7 +51,7 @@ impl Notes {
         mut end: EndState,
         read: BTreeSet<TopicIdPartition>,
     ) -> Evidence {
-        let Notes { recorder, shared, faults, expected_by, outside } = self.clone();
+        let Notes { recorder, shared, faults, expected_by } = self.clone();
         let producers = scenario.workloads.iter().map(|workload| match workload {
             Workload::Transfer(workload) => u64::from(workload.clients),
             Workload::ListAppend(workload) => u64::from(workload.clients),
@@ -86,7 +83,6 @@ impl Notes {
             in_sync: None,
             boot_failed: false,
             stuck: None,
-            outside,
         }
     }
 

@@ -1,6 +1,5 @@
 //! The fourth phase: one more record goes to every partition, everything is read again, and the replicas are compared.
 
-use super::boot::Setup;
 use super::evidence::Evidence;
 use super::fresh_start::FreshStart;
 use super::groups::{self, GroupResults};
@@ -8,6 +7,7 @@ use super::heal::Recovery;
 use super::options::Phase;
 use super::readable::{ReadablePartitions, has_transactions, wait_for_timeouts};
 use super::rules;
+use super::setup::Setup;
 use crate::cluster::{Cluster, end_state, metadata_ends};
 use crate::file::{Isolation, Topic};
 use crate::partition_rules;
@@ -122,7 +122,8 @@ async fn send_canaries(setup: &Setup, topics: &[Topic], is_wanted: impl Fn(&Topi
         let name = TopicName::from(topic.name.as_str());
         let Some(topic_id) = scene.shared.view(|view| view.topic_id(&topic.name)) else { continue };
         // A compacted topic refuses records without keys.
-        let needs_key = setup.outside.is_some() || partition_rules::may_be_compacted(&setup.scenario, &topic.name);
+        let needs_key =
+            !setup.clients_follow_scenario || partition_rules::may_be_compacted(&setup.scenario, &topic.name);
         let key = needs_key.then(|| Bytes::from("canary"));
         // A step may have added some.
         let partitions = scene.shared.view(|view| view.partition_count(&topic.name));

@@ -3,8 +3,9 @@
 //! The judge cannot hold the scenario's own groups and producers to their promises after such a loss. Nothing excuses these new
 //! ones, so they show whether the coordinators have recovered.
 
-use super::boot::{Setup, set_rules};
+use super::boot::set_rules;
 use super::heal::Recovery;
+use super::setup::Setup;
 use super::{rules, time_limits};
 use crate::faults::new_topic;
 use crate::file::{CommitMode, ConfigValue, GroupMembership, Scenario, Topic, Workload};
@@ -31,7 +32,7 @@ impl<'a> FreshStart<'a> {
     /// Creates the topic if the run needs it. Returns a failed canary if that is not possible.
     pub(super) async fn begin(setup: &'a Setup, recovery: &Recovery<'_>) -> Result<Option<Self>, Box<Canary>> {
         // A cluster that never got in sync has already failed. With outside clients, each topic counts as the application's.
-        if recovery.in_sync.is_none() || setup.outside.is_some() || !is_needed(setup) {
+        if recovery.in_sync.is_none() || !setup.clients_follow_scenario || !is_needed(setup) {
             return Ok(None);
         }
         let name = unused_name(&setup.scenario);

@@ -1,6 +1,6 @@
 //! The groups at the end of a run: each becomes stable and reads everything, and then its members leave.
 
-use super::boot::Setup;
+use super::setup::Setup;
 use super::time_limits;
 use super::wait::Wait;
 use crate::cluster::members::planned;

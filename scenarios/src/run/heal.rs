@@ -1,8 +1,8 @@
 //! The third phase: all faults end, clients finish, and the replicas get in sync.
 
-use super::boot::Setup;
 use super::options::Phase;
 use super::replicas::CatchUp;
+use super::setup::Setup;
 use super::{rules, time_limits};
 use crate::cluster::{self, Cluster};
 use crate::faults::Faults;

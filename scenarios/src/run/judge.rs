@@ -1,11 +1,11 @@
 //! Runs the checks of the history, and fills a report with the verdict and the timeline.
 
+use super::clients::{Clients, Judged, Seen};
 use super::evidence::Evidence;
 use super::options::Options;
 use super::{judge_failures, rules};
 use crate::cluster::{Behavior, Layout, derived};
 use crate::file::{EventKind, Scenario, Workload};
-use crate::outside::Seen;
 use crate::planted_bugs;
 use crate::recorder::moment;
 use crate::recorder::wire::Details;
@@ -24,6 +24,7 @@ pub(super) fn judge(
     report: &mut RunReport,
     scenario: &Scenario,
     options: &Options,
+    clients: &dyn Clients,
     mut evidence: Evidence,
     panics: &[NodePanic],
 ) {
@@ -58,14 +59,15 @@ pub(super) fn judge(
     let failures = evidence.shared.take_failures();
     let (of_failures, tolerated) = judge_failures(&failures, &evidence.faults, behavior.logs_failures);
     checks.extend(of_failures);
+
+    // Clients are not blamed for what a broken cluster did to them.
     let cluster_failed = checks.iter().any(|check| check.outcome == CheckOutcome::Violation);
-    let judged = evidence.outside.as_ref().map(|outside| {
-        outside.judge(&Seen { history: &history, details: &details, ctx: &evidence.context }, cluster_failed)
-    });
-    let (of_application, gaps, lines, entries) =
-        judged.map(|judged| (judged.checks, judged.gaps, judged.lines, judged.entries)).unwrap_or_default();
+    let seen = Seen { history: &history, details: &details, ctx: &evidence.context };
+    let Judged { checks: of_application, gaps, lines, entries } = clients.judge(&seen, cluster_failed);
     checks.extend(of_application);
     checks.lean_sort_by(|a, b| a.id.cmp(&b.id));
+
+    // A run without a violation passes only if it did what its scenario is about.
     let (acked, read) = evidence.recorder.counts();
     report.marks =
         evidence.shared.view(|view| view.marks.iter().map(|(name, count)| (name.to_string(), *count)).lean_collect());
@@ -91,6 +93,7 @@ pub(super) fn judge(
         report.verdict = Verdict::Inconclusive;
         report.reasons.splice(..0, gaps);
     }
+
     report.violations = checks.iter().flat_map(|check| check.violations.clone()).collect();
     report.checks = checks
         .iter()
@@ -101,6 +104,8 @@ pub(super) fn judge(
         let similar = if behavior.has_planted_bugs { &report.violations[..] } else { &[] };
         report.known = planted_bugs::known(options.bug, is_intended, similar);
     }
+
+    // The timeline has all that a later build needs to show the run.
     let clients = client_results(&history, &evidence.context, evidence.shared.refusals());
     let traffic = evidence.shared.sample().map(|sample| std::mem::take(&mut sample.lock().traffic)).unwrap_or_default();
     let mut view = evidence.shared.take_view();
@@ -137,6 +142,8 @@ pub(super) fn judge(
     };
     software.add_logs(report);
     report.timeline.account = Some(Account::new(&report.timeline, &facts, &harmed, entries));
+
+    // Each of these explanations is more specific than the one before it.
     if let Some(known) = known_without_bug(report).filter(|_| cluster_failed && options.bug.is_none()) {
         report.known = known;
     }

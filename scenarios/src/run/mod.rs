@@ -1,11 +1,12 @@
 //! One scenario, one seed, one verdict.
 //!
 //! A run is a sequence of phases, each a function from the result of the phase before it: [`boot`] starts the nodes and
-//! creates the topics; [`traffic`] lets clients work while faults happen, or [`served`] with outside clients; [`heal`] ends the faults and waits until all
+//! creates the topics; [`traffic`] lets clients work while faults happen; [`heal`] ends the faults and waits until all
 //! replicas are in sync; [`final_checks`] reads and compares everything once more. These phases run in a simulated world.
 //! [`outcome`] judges the evidence that they return.
 
 mod boot;
+mod clients;
 mod evidence;
 mod failed_boot;
 mod final_checks;
@@ -21,7 +22,7 @@ mod readable;
 mod refusals;
 mod replicas;
 mod rules;
-mod served;
+mod setup;
 mod shares;
 #[cfg(test)]
 mod tests;
@@ -29,18 +30,19 @@ mod tests;
 mod traffic;
 mod wait;
 
+pub(crate) use clients::{Clients, Judged, Seen};
 pub(crate) use needs::{MAX_MEMORY, unmet_needs};
 pub(crate) use node_failures::{NODE_CHECKS, judge_failures};
 pub(crate) use options::{MUSEUM, thread_cpu};
 pub use options::{Options, Phase, Status};
 pub(crate) use refusals::refused_workloads;
+pub(crate) use setup::Setup;
+pub(crate) use traffic::{Traffic, Workloads};
 
 use crate::file::Scenario;
 use crate::nemesis::{Origin, Schedule, resolve};
-use crate::outside::Outside;
 use crate::recorder::Recorder;
 use crate::time_limits;
-use boot::Setup;
 use evidence::Evidence;
 use evidence::Notes;
 use futures_util::future::select;
@@ -59,40 +61,39 @@ pub fn run(scenario: &Scenario, seed: u64, options: &Options) -> RunReport {
 /// Runs a scenario and also returns the checkpoints of its trace. The last one is the end of the run.
 #[must_use]
 pub fn run_traced(scenario: &Scenario, seed: u64, options: &Options) -> (RunReport, Vec<Checkpoint>) {
-    run_with(scenario, seed, options, None)
+    run_with(scenario, seed, options, Arc::new(Workloads))
 }
 
-/// The same with outside clients, if there are any.
+/// The same with any clients.
 pub(crate) fn run_with(
     scenario: &Scenario,
     seed: u64,
     options: &Options,
-    outside: Option<Arc<Outside>>,
+    clients: Arc<dyn Clients>,
 ) -> (RunReport, Vec<Checkpoint>) {
     let mut scenario = scenario.clone();
-    if let Some(until) = options.until.filter(|_| outside.is_none()) {
+    if let Some(until) = options.until.filter(|_| clients.follow_scenario()) {
         scenario.run.duration.0 = scenario.run.duration.0.min(until);
     }
     let schedule = schedule(&scenario, seed);
     let (run_scenario, run_options) = (scenario.clone(), options.clone());
     let software = crate::spec::node_software(&scenario.cluster.software, options.guest_logs.as_deref());
     let mut notes = Notes::new(rules::context(&scenario, &schedule, software.behavior()), software.clone());
-    if options.from_wire || outside.is_some() {
+    if options.from_wire || !clients.follow_scenario() {
         notes.recorder = Recorder::with_wire();
     }
-    notes.outside.clone_from(&outside);
     if options.without_observations {
         notes.shared.keep_no_observations();
     }
     let notes = Arc::new(Mutex::new(notes));
-    let run_notes = notes.clone();
+
+    let (run_notes, run_clients) = (notes.clone(), clients.clone());
     let mut config = boot::world_config(&scenario, software.behavior());
-    if let Some(outside) = &outside {
-        served::adapt(&mut config, &outside.plan);
-    }
+    clients.adapt(&mut config);
     if options.events.is_none() {
         config.trace_bytes = 0;
     }
+
     let ended = sim::run(seed, config, move |world| async move {
         // The world runs on a thread of its own, which ends with it: bug and logger affect no other run.
         #[cfg(feature = "planted-bugs")]
@@ -101,17 +102,20 @@ pub(crate) fn run_with(
         broker_types::planted::record_in(run_options.status.reached.clone());
         let _cpu = options::WorldCpu(run_options.status.clone());
         let _logger = run_options.log.as_ref().and_then(|(filter, dir)| crate::logs::start(filter, dir, &world));
-        let setup = boot::start_nodes(world, run_scenario, &run_options, run_notes);
+        let setup = boot::start_nodes(world, run_scenario, &run_options, &run_clients, run_notes);
         let evidence = if setup.cluster.inbox.is_none() {
-            phases(&setup, schedule).await
+            phases(&setup, &*run_clients, schedule).await
         } else {
-            select(Box::pin(phases(&setup, schedule)), Box::pin(until_unreadable(&setup))).await.factor_first().0
+            select(Box::pin(phases(&setup, &*run_clients, schedule)), Box::pin(until_unreadable(&setup)))
+                .await
+                .factor_first()
+                .0
         };
         evidence.add_to_fingerprint(&setup.cluster.world);
         evidence
     });
-    // If the cluster never got ready, the gate still waits.
-    drop(outside.and_then(|outside| outside.take_source()));
+    clients.close();
+
     options.status.enter(Phase::Judge);
     let checkpoints = outcome::checkpoints(&ended.trace);
     let notes = notes.lock().unwrap_or_else(PoisonError::into_inner);
@@ -119,7 +123,7 @@ pub(crate) fn run_with(
         let points = notes.shared.events(|events| events.disk_points);
         options.status.disk_points.store(points, std::sync::atomic::Ordering::Relaxed);
     }
-    (outcome::report(&scenario, seed, options, ended, &notes), checkpoints)
+    (outcome::report(&scenario, seed, options, &*clients, ended, &notes), checkpoints)
 }
 
 /// The faults that a run with this seed has.
@@ -139,21 +143,21 @@ async fn until_unreadable(setup: &Setup) -> Evidence {
     }
 }
 
-async fn phases(setup: &Setup, schedule: Schedule) -> Evidence {
+async fn phases(setup: &Setup, clients: &dyn Clients, schedule: Schedule) -> Evidence {
     if let Err(not_ready) = boot::create_topics(setup).await {
         return not_ready.evidence(&setup.scenario, &setup.notes(), setup.scene.now());
     }
     let has_draws = schedule.steps.iter().any(|step| matches!(step.origin, Origin::Nemesis { .. }));
-    let faults = match &setup.outside {
-        None => traffic::run(setup, schedule).await,
-        Some(outside) => match served::fill(setup, outside).await {
-            Ok(()) => served::run(setup, schedule, outside).await,
-            Err(why) => return setup.notes().cut_off(&setup.scenario, setup.scene.now(), Default::default(), why),
-        },
+    let faults = match clients.work(setup, schedule).await {
+        Ok(faults) => faults,
+        Err(why) => return setup.notes().cut_off(&setup.scenario, setup.scene.now(), Default::default(), why),
     };
+
     let recovery = heal::heal(setup, faults).await;
-    if setup.outside.is_some() {
-        served::wait_for_transactions(setup).await;
+    if !setup.clients_follow_scenario {
+        // They can leave transactions behind, with any timeout.
+        let longest = setup.scene.recorder.wire(|wire| wire.longest_transaction()).unwrap_or_default();
+        readable::wait_for_timeouts(setup, setup.cluster.world.now() + longest).await;
     }
     let mut evidence = final_checks::collect(setup, recovery).await;
     if !has_draws && !setup.scenario.nemesis.is_empty() {

@@ -1,5 +1,6 @@
 //! The last phase: the judge's verdict on the evidence, as a report.
 
+use super::clients::Clients;
 use super::evidence::{Evidence, Notes};
 use super::judge::judge;
 use super::options::Options;
@@ -22,6 +23,7 @@ pub(super) fn report(
     scenario: &Scenario,
     seed: u64,
     options: &Options,
+    clients: &dyn Clients,
     mut run: RunOutcome<Evidence>,
     notes: &Notes,
 ) -> RunReport {
@@ -48,7 +50,7 @@ pub(super) fn report(
         RunEnd::PollLimit => cut_off(notes, "tasks ran without end while simulated time stood still"),
         RunEnd::Stuck => cut_off(notes, "all tasks waited for each other"),
     };
-    judge(&mut report, scenario, options, evidence, &run.panics);
+    judge(&mut report, scenario, options, clients, evidence, &run.panics);
     report
 }
 

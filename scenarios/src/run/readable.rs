@@ -3,7 +3,7 @@
 //! That must work without another record, because there may never be one. So where they cannot yet, no canary is sent before the open
 //! transactions have had time to end.
 
-use super::boot::Setup;
+use super::setup::Setup;
 use crate::file::{Topic, Workload};
 use crate::time_limits;
 use broker_client::{Client, IsolationLevel, OffsetSpec};
@@ -23,7 +23,7 @@ const ANSWER: Duration = Duration::from_secs(10);
 pub(super) fn has_transactions(setup: &Setup, topic: &Topic) -> bool {
     let is_output =
         |one: &Workload| one.transactional().is_some_and(|transactions| transactions.topics.contains(&topic.name));
-    setup.outside.is_some() || setup.scenario.workloads.iter().any(is_output)
+    !setup.clients_follow_scenario || setup.scenario.workloads.iter().any(is_output)
 }
 
 /// What the leaders of partitions with transactions said last.

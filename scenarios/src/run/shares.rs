@@ -71,17 +71,3 @@ pub(super) async fn drain(world: &World, scene: &Scene, admin: &Admin, keys: &[S
     }
     scene.shared.judge(|judge| keys.iter().for_each(|key| judge.share_drained(key)));
 }
-
-/// Lets the share groups of outside clients read what was written before they came. No setting of a consumer can ask for that.
-pub(super) async fn start_at_the_beginning(env: broker_env::SharedEnv, scene: Scene, admin: Admin) {
-    let mut done = 0;
-    loop {
-        // A new member gets its partitions with its second heartbeat.
-        env.sleep(POLL / 2).await;
-        if let Some(group) = scene.recorder.wire(|wire| wire.share_groups.get(done).cloned()).flatten() {
-            done += usize::from(
-                admin.set_group_config(group.as_str(), "share.auto.offset.reset", Some("earliest")).await.is_ok(),
-            );
-        }
-    }
-}

@@ -18,11 +18,11 @@ fn cut_off(limit: u64, more: &str, prepare: fn(&Setup)) -> RunReport {
         Arc::new(Mutex::new(Notes::new(rules::context(&scenario, &Schedule::default(), broker.behavior()), broker)));
     let (run_scenario, run_notes) = (scenario.clone(), notes.clone());
     let ended = sim::run(1, config, move |world| async move {
-        let setup = boot::start_nodes(world, run_scenario, &Options::default(), run_notes);
+        let setup = boot::start_nodes(world, run_scenario, &Options::default(), &(Arc::new(Workloads) as _), run_notes);
         prepare(&setup);
-        phases(&setup, Schedule::default()).await
+        phases(&setup, &Workloads, Schedule::default()).await
     });
-    outcome::report(&scenario, 1, &Options::default(), ended, &notes.lock().unwrap())
+    outcome::report(&scenario, 1, &Options::default(), &Workloads, ended, &notes.lock().unwrap())
 }
 
 fn failed(report: &RunReport) -> Vec<&str> {

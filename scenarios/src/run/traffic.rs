@@ -1,50 +1,90 @@
 //! The second phase: clients work while faults happen.
 
-use super::boot::Setup;
+use super::clients::Clients;
+use super::setup::Setup;
 use crate::cluster::node_name;
 use crate::faults::Faults;
-use crate::file::{Predicate, Subject};
+use crate::file::{Predicate, SimDuration, Subject};
 use crate::nemesis::Schedule;
 use crate::recorder::START;
 use broker_types::TopicIdPartition;
 use checker::CheckResult;
+use futures_util::future::LocalBoxFuture;
+use sim::SimTime;
+use std::collections::btree_map;
+use std::iter::Peekable;
 use std::time::Duration;
 
 /// How often the status is updated, in simulated time.
 const PROGRESS: Duration = Duration::from_millis(250);
 
-/// Starts the clients and executes the schedule until the scenario's duration is over. Clients and faults go on after that.
-///
-/// Also checks the conditions of `[expect] by` at their times.
-pub(super) async fn run(setup: &Setup, schedule: Schedule) -> Faults<'_> {
-    let world = &setup.cluster.world;
-    let start = world.now().max(START);
-    for host in &setup.clients {
-        world.start(*host);
+/// The running clients and their faults. Each kind of [`Clients`] decides when it moves on, and when it ends.
+pub(crate) struct Traffic<'a> {
+    setup: &'a Setup,
+    pub(crate) faults: Faults<'a>,
+    /// The conditions of `[expect] by` whose time has not come.
+    pub(crate) conditions: Peekable<btree_map::Iter<'a, SimDuration, Predicate>>,
+}
+
+impl<'a> Traffic<'a> {
+    /// Starts the hosts of the clients. The times of the schedule count from `zero`.
+    pub(crate) fn start(setup: &'a Setup, schedule: Schedule, zero: SimTime) -> Self {
+        let Setup { cluster, scene, scenario, clients, admin, .. } = setup;
+        for host in clients {
+            cluster.world.start(*host);
+        }
+
+        let targets = scene.shared.mailbox(|mailbox| [&clients[..], &mailbox.instances].concat());
+        let faults = Faults::new(cluster, scene, admin.clone(), schedule, zero, targets);
+        Traffic { setup, faults, conditions: scenario.expect.by.iter().peekable() }
     }
-    let mut faults =
-        Faults::new(&setup.cluster, &setup.scene, setup.admin.clone(), schedule, start, setup.clients.clone());
-    let mut conditions = setup.scenario.expect.by.iter().peekable();
-    let end = start + setup.scenario.run.duration.0;
-    loop {
-        let now = world.now();
-        while let Some((_, condition)) = conditions.next_if(|(time, _)| start + time.0 <= now) {
-            check(setup, condition);
+
+    /// Checks the conditions that are due, if their times count from `zero`.
+    pub(crate) fn check_conditions(&mut self, zero: SimTime) {
+        let now = self.setup.cluster.world.now();
+        while let Some((_, condition)) = self.conditions.next_if(|(time, _)| zero + time.0 <= now) {
+            check(self.setup, condition);
         }
-        if now >= end {
-            return faults;
-        }
-        let next = conditions.peek().map_or(end, |(time, _)| start + time.0);
-        faults.run_until((now + PROGRESS).min(next).min(end)).await;
-        setup.report_progress();
-        if faults.started() > setup.notes().faults.len() {
-            setup.note_faults(&faults);
+    }
+
+    pub(crate) async fn run_until(&mut self, time: SimTime) {
+        self.faults.run_until(time).await;
+        self.setup.report_progress();
+
+        // A run that is cut off still reports its faults.
+        if self.faults.started() > self.setup.notes().faults.len() {
+            self.setup.note_faults(&self.faults);
         }
     }
 }
 
+/// Only the scenario's own clients. They work for its duration.
+pub(crate) struct Workloads;
+
+impl Clients for Workloads {
+    fn follow_scenario(&self) -> bool {
+        true
+    }
+
+    fn work<'a>(&'a self, setup: &'a Setup, schedule: Schedule) -> LocalBoxFuture<'a, Result<Faults<'a>, String>> {
+        Box::pin(async move {
+            let world = &setup.cluster.world;
+            let start = world.now().max(START);
+            let (mut traffic, end) = (Traffic::start(setup, schedule, start), start + setup.scenario.run.duration.0);
+            loop {
+                traffic.check_conditions(start);
+                if world.now() >= end {
+                    return Ok(traffic.faults);
+                }
+                let next = traffic.conditions.peek().map_or(end, |(time, _)| start + time.0);
+                traffic.run_until((world.now() + PROGRESS).min(next).min(end)).await;
+            }
+        })
+    }
+}
+
 /// Checks a condition that must hold now.
-pub(super) fn check(setup: &Setup, condition: &Predicate) {
+fn check(setup: &Setup, condition: &Predicate) {
     let mut notes = setup.notes();
     let result = notes.expected_by.get_or_insert_with(|| CheckResult::new("expected-by"));
     let reading = setup.scene.shared.view(|view| view.reading(&condition.subject));

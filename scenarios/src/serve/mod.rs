@@ -99,7 +99,7 @@ pub(crate) fn serve(
         (tokio::sync::mpsc::unbounded_channel(), std::sync::mpsc::channel());
     let outside = Outside::new(plan, Source::RealTime(to_loop, from_loop));
     std::thread::scope(|scope| {
-        let world = scope.spawn(|| crate::run::run_with(scenario, seed, options, Some(outside.clone())));
+        let world = scope.spawn(|| crate::run::run_with(scenario, seed, options, outside.clone()));
         let event_loop = event_loop::EventLoop::new(service, &addresses, ready);
         let given_up =
             runtime.block_on(event_loop.run(listeners, Arc::new(authenticator), control, from_world, to_world));

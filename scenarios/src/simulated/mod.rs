@@ -56,7 +56,7 @@ pub(crate) fn run(application: &Arc<Application>, scenario: &Scenario, seed: u64
     let outside = Outside::of_guests(plan, application.clone());
     outside.activity().output.file =
         options.guest_logs.as_ref().and_then(|folder| logs::create(&folder.join(logs::COMMAND_LOG)));
-    let (mut report, checkpoints) = crate::run::run_with(scenario, seed, options, Some(outside.clone()));
+    let (mut report, checkpoints) = crate::run::run_with(scenario, seed, options, outside.clone());
     let activity = std::mem::take(&mut *outside.activity());
     let mut guests = Guests::default();
     (guests.instances, guests.notices) = (own.instances, activity.notices.texts());

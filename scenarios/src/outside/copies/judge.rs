@@ -2,7 +2,7 @@
 
 use super::traces::{KeyTrace, SHOWN};
 use super::{Copies, Guarantee};
-use crate::outside::activity::Judged;
+use crate::outside::Judged;
 use crate::outside::{Activity, Seen};
 use checker::{Acks, CheckResult, Context};
 use reports::account::{Entry, Kind};
