@@ -335,6 +335,6 @@ produce = { topic = "orders", clients = 3, rate = "150/s" }
 duration = "60s"
 "#;
     let scenario = crate::file::parse("bench-60s", &format!("{text}{consumers}")).expect("a valid scenario");
-    let report = crate::run::run(&scenario, seed, &Options::default());
+    let report = crate::run::run_on_own_broker(&scenario, seed, &Options::default());
     assert_eq!(report.verdict, checker::Verdict::Pass, "{:?}", report.reasons);
 }

@@ -118,7 +118,7 @@ pub enum Command {
     Hunt(HuntArgs),
     /// Runs many seeds and groups the failures.
     Explore(ExploreArgs),
-    /// Joins the shards that `explore --out` wrote into the results of one campaign.
+    /// Joins the shards that `explore --out` or `hunt --shard` wrote into the results of one campaign.
     Merge(MergeArgs),
     /// Decides whether this build can be released: checks determinism, and runs the regressions, the catalog and the swarm.
     Verify(VerifyArgs),
@@ -440,7 +440,7 @@ pub struct ExploreArgs {
     #[command(flatten)]
     pub failures: FailureArgs,
     /// The number of runs, all shards together. Default: ten per scenario, 300 for the swarm, or no limit with --time.
-    #[arg(long, env = "TRIAL_SEEDS")]
+    #[arg(long, visible_alias = "runs", env = "TRIAL_SEEDS")]
     pub seeds: Option<u64>,
     /// Starts no more runs after this time: `90s`, `10m`.
     #[arg(long, value_name = "TIME", value_parser = parse_time, env = "TRIAL_TIME")]
@@ -480,7 +480,7 @@ pub struct FailureArgs {
 #[derive(Args, Debug, Clone)]
 #[non_exhaustive]
 pub struct MergeArgs {
-    /// Folders that `explore --out` wrote, or files of shards, in any order.
+    /// Folders that `explore --out` or `hunt --shard` wrote, or files of shards, in any order.
     #[arg(required = true, value_name = "DIR")]
     pub dirs: Vec<PathBuf>,
     /// The folder for the page and the failed runs. Default: target/trial/.

@@ -1,5 +1,7 @@
 //! Runs a seed again in another process, to detect runs that are not deterministic.
 
+pub use crate::spec::folder::checkpoints_text;
+
 use broker_types::planted::Bug;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
@@ -108,13 +110,6 @@ pub(crate) fn this_program() -> std::io::Result<Command> {
         }
     }
     Ok(command)
-}
-
-/// One checkpoint per line: events, simulated time in nanoseconds, hash. The last line is the end of the run.
-#[must_use]
-pub fn checkpoints_text(checkpoints: &[Checkpoint]) -> String {
-    let line = |point: &Checkpoint| format!("{} {} {:032x}\n", point.events, point.at.0, point.hash);
-    checkpoints.iter().map(line).collect()
 }
 
 /// Reads the output of [`checkpoints_text`] up to the first invalid line.

@@ -1,7 +1,8 @@
 //! The arguments of `trial serve` and `trial hunt`.
 
-use super::{SettingArgs, parse_limit, parse_seed};
+use super::{SettingArgs, parse_limit, parse_seed, parse_shard};
 use crate::file::MAX_INSTANCES;
+use clap::builder::ArgPredicate;
 use clap::{Args, ValueEnum};
 use std::ffi::OsString;
 use std::num::NonZeroUsize;
@@ -62,9 +63,22 @@ Examples:
 pub struct HuntArgs {
     #[command(flatten)]
     pub application: ApplicationArgs,
-    /// The number of runs with drawn faults, after one without.
-    #[arg(long, default_value_t = 50, value_parser = clap::value_parser!(u64).range(1..=100_000))]
+    /// The number of runs with drawn faults, after one without; all shards together. With --time, the default is no limit.
+    #[arg(
+        long,
+        visible_alias = "seeds",
+        default_value_t = 50,
+        default_value_if("time", ArgPredicate::IsPresent, "100000")
+    )]
+    #[arg(value_parser = clap::value_parser!(u64).range(1..=HuntArgs::MAX_RUNS))]
     pub runs: u64,
+    /// Starts no more runs after this time: `90s`, `10m`. Reducing the failures then gets a fifth of it, and at least 30s.
+    #[arg(long, value_name = "TIME", value_parser = parse_limit)]
+    pub(crate) time: Option<Duration>,
+    /// Does only this part of the runs, and writes them to --out for `trial merge`: `0/4` is the first of four. `auto` reads it
+    /// from Slurm, Kubernetes, GitLab, Buildkite or HyperQueue.
+    #[arg(long, value_name = "I/N|auto", value_parser = parse_shard)]
+    pub(crate) shard: Option<(u64, u64)>,
     /// How often each kind of failure is tried with its faults, and without them.
     #[arg(long, value_name = "N", default_value_t = 10, value_parser = clap::value_parser!(u64).range(1..=1000))]
     pub tries: u64,
@@ -90,8 +104,15 @@ pub struct HuntArgs {
     /// on x86-64.
     #[arg(long)]
     pub(crate) simulated: bool,
+    /// Ends and reports a simulated run with faults that makes no progress for this much real time.
+    #[arg(long, value_name = "TIME", default_value = "5m", value_parser = parse_limit, requires = "simulated")]
+    pub(crate) hang_after: Duration,
     #[command(flatten, next_help_heading = "With --simulated")]
     pub(crate) hosts: HostArgs,
+}
+
+impl HuntArgs {
+    pub(crate) const MAX_RUNS: u64 = 100_000;
 }
 
 const HUNT_HELP: &str = "Each run has a cluster of its own. With --copies, the command is also killed and started again, and it may

@@ -7,8 +7,8 @@ use super::{INVALID_FILE, USAGE, color};
 use crate::cli::{ApplicationArgs, Common, Expectation};
 use crate::file::{self, ClientKind, Expect, Scenario};
 use crate::outside::{Copies, Extras, Guarantee, add_defaults, generated_records, read_records};
-use crate::run::Options;
 use crate::serve::Service;
+use broker_types::planted::Bug;
 use std::io::Read;
 use std::path::Path;
 use std::process::ExitCode;
@@ -38,9 +38,9 @@ consume = { topic = "demo", group = "readers", members = 1 }
 const DEFAULT_RECORDS: u32 = 300;
 const MAX_INPUT_MIB: u64 = 128;
 
-pub(super) struct Application {
+pub(super) struct Prepared {
     pub(super) scenario: Scenario,
-    pub(super) options: Options,
+    pub(super) bug: Option<Bug>,
     /// It has no command yet.
     pub(super) service: Service,
 }
@@ -52,7 +52,7 @@ pub(super) fn prepare(
     common: &Common,
     time_limit: Duration,
     keeps_workloads: bool,
-) -> Result<Application, ExitCode> {
+) -> Result<Prepared, ExitCode> {
     let mut scenario = match &args.scenario {
         Some(named) => load_scenario_for(ClientKind::Outside, named, color(common))?.scenario,
         None if keeps_workloads => [HEALTHY, DEMO].concat().parse().expect("it is valid"),
@@ -73,17 +73,15 @@ pub(super) fn prepare(
         tls: false,
         users: Vec::new(),
         command: None,
+        keeps_output: false,
         restarts: args.restarts,
         time_limit: args.time_limit.unwrap_or(time_limit),
         max_bytes: args.max_size.0,
         copies,
+        copy_flags: copy_flags(args),
         signal: signals(),
     };
-    Ok(Application {
-        scenario,
-        options: Options { bug: selected_bug(args.bug.as_deref())?, ..Options::default() },
-        service,
-    })
+    Ok(Prepared { scenario, bug: selected_bug(args.bug.as_deref())?, service })
 }
 
 /// The cluster of a command without a scenario.

@@ -91,6 +91,7 @@ fn find(planted: &PlantedBug, seeds: u64, common: &Common) -> Result<ExitCode, E
     };
     let plan = Arc::new(Plan {
         needs_each: false,
+        crash_points: Vec::new(),
         seed: None,
         settings: Vec::new(),
         scenarios: vec![named],
@@ -155,8 +156,7 @@ fn is_found(plan: &Plan, check: Option<&str>, done: &Done) -> bool {
         return false;
     }
     let (named, seed) = plan.run(done.k);
-    let options = Options { named: named.named.clone(), ..Options::default() };
-    crate::run::run(&named.for_seed(seed), seed, &options).verdict == Verdict::Pass
+    named.spec(seed, None).run(&Options::default()).report.verdict == Verdict::Pass
 }
 
 fn print(planted: &PlantedBug, summary: &Summary, found: Option<&Done>, common: &Common) {

@@ -12,8 +12,7 @@ use std::io::Write;
 use std::path::Path;
 use std::process::ExitCode;
 
-/// The name of the history in the folder of a run.
-pub(super) const HISTORY: &str = "history.jsonl";
+pub(crate) use crate::spec::folder::HISTORY;
 
 pub(super) fn check(args: &CheckArgs, common: &Common) -> ExitCode {
     let conventions = Conventions { independent: args.independent, initial: args.initial.clone() };

@@ -5,8 +5,9 @@ use super::{NOT_DETERMINISTIC, NOTHING_SELECTED};
 use crate::cli::{Common, DoctorArgs, Format};
 use crate::explore::{Named, in_parallel, seed_of};
 use crate::file;
+use crate::outside::Finished;
 use crate::rerun::{Compared, OtherRun, first_difference, read_checkpoints, with_checkpoints};
-use crate::run::{Options, run_traced};
+use crate::run::Options;
 use broker_types::lean::LeanSort;
 use serde_json::json;
 use std::io::Write;
@@ -113,8 +114,7 @@ fn compare_all(scenarios: Vec<Named>, args: &DoctorArgs, mut on_pair: impl FnMut
 /// One run in this process, which has done other runs before, and one in a new process. This finds state that a run leaves
 /// for the next one as well as differences between processes.
 fn pair(named: &Named, seed: u64, dir: &Path, k: u64) -> Pair {
-    let options = Options { named: named.named.clone(), ..Options::default() };
-    let (report, own) = run_traced(&named.for_seed(seed), seed, &options);
+    let Finished { report, checkpoints: own, .. } = named.spec(seed, None).run(&Options::default());
     let file = dir.join(k.to_string());
     let other_run = with_checkpoints(&named.named, seed, &file);
     let difference = match other_run.clone().compare(report.fingerprint, report.events) {

@@ -13,8 +13,8 @@ use super::signals::signals;
 use super::{INCONCLUSIVE, NOTHING_SELECTED, TRY_AGAIN, USAGE};
 use crate::apache::{MAX_NODES, NODE_BYTES};
 use crate::cli::{Common, ExploreArgs};
-use crate::explore::shard::Writer;
-use crate::explore::{Plan, Record, Summary, crash_points};
+use crate::explore::shard::{Header, Writer};
+use crate::explore::{Executor, Plan, Record, Repeated, Scenarios, Source, Summary, crash_points};
 use crate::file::Scenario;
 use crate::outside::guests::Application;
 use execute::{Execution, signal_code};
@@ -33,24 +33,22 @@ const SWARM_RUNS: u64 = 300;
 pub(super) fn explore(args: &ExploreArgs, common: &Common) -> Result<ExitCode, ExitCode> {
     let application = super::guests::optional(&args.guests)?.map(Arc::new);
     let plan = Arc::new(plan(args, application.as_deref(), common)?);
+    let source = Arc::new(Scenarios { plan: plan.clone(), clients: application.clone().into(), own_seeds: false });
     let received = signals();
-    let (summary, ended_early) = run(&plan, application.as_ref(), args, &received, common)?;
+    let (summary, ended_early) = run(&source, application.as_ref(), args, &received, common)?;
     let dir = publish::folder(args.out.as_deref(), common);
     let keeper = dir.map(|dir| Keeper {
         dir,
-        plan: &plan,
-        application: application.as_ref(),
+        jobs: plan.jobs,
         shrink: !args.failures.no_shrink,
         time: args.time,
         quiet: common.quiet,
         received: &received,
     });
     let folders =
-        keeper.as_ref().map(|keeper| keeper.keep(&summary, |witness| plan.run(witness.k).0)).unwrap_or_default();
-    let mut report = summary.report(&folders, ended_early.is_some());
-    (report.planned, report.compared) = (plan.own_runs(), plan.identity().compared);
-    report.add_scenarios_without_run(plan.identity().without_run(&summary.finished), plan.needs_each);
-    keeper.iter().for_each(|keeper| keeper.keep_worst(&mut report));
+        keeper.as_ref().map(|keeper| keeper.keep(&summary, |witness| source.spec(witness.k))).unwrap_or_default();
+    let mut report = summary.report_of(&plan.identity(), &folders, ended_early.is_some());
+    keeper.iter().for_each(|keeper| keeper.keep_worst(&mut report, &*source));
     publish::print(&report, &summary.json_of(&plan.identity(), &folders, ended_early.is_some()), common.format);
     if let Some(dir) = dir {
         // Shards can share the folder of `--out`.
@@ -94,6 +92,7 @@ fn plan(args: &ExploreArgs, application: Option<&Application>, common: &Common) 
         settings,
         seed: None,
         needs_each,
+        crash_points: Vec::new(),
     };
     if args.crash_points {
         aim_at_crash_points(&mut plan, args, application.is_some(), common)
@@ -106,34 +105,38 @@ fn plan(args: &ExploreArgs, application: Option<&Application>, common: &Common) 
     Ok(plan)
 }
 
-/// Replaces the plan's scenario by one for each of its crash points.
+/// Gives the plan one run for each crash point of its scenario.
 fn aim_at_crash_points(plan: &mut Plan, args: &ExploreArgs, has_command: bool, common: &Common) -> Result<(), String> {
     let named = match &plan.scenarios[..] {
         [one] if !one.is_swarm() && !has_command => one,
         _ => return Err("--crash-points takes one scenario, and no command".to_owned()),
     };
     let seed = named.scenario.run.seed.filter(|_| plan.campaign == 0).unwrap_or(plan.run(0).1);
-    let (points, scenarios) = crash_points::scenarios(named, seed, plan.bug, args.seeds)?;
+    let (points, chosen) = crash_points::choose(named.spec(seed, plan.bug), args.seeds)?;
     if !common.quiet {
         eprintln!("{} · seed {seed:016x} · {}", named.scenario.name, counted(points, "crash point"));
     }
-    (plan.seed, plan.runs, plan.scenarios) = (Some(seed), Some(scenarios.len() as u64), scenarios);
+    (plan.seed, plan.runs, plan.crash_points) = (Some(seed), Some(chosen.len() as u64), chosen);
     Ok(())
 }
 
 /// Runs the campaign and writes the file of its shard. Also returns an exit code if it ended early.
 fn run(
-    plan: &Arc<Plan>,
+    source: &Arc<Scenarios>,
     application: Option<&Arc<Application>>,
     args: &ExploreArgs,
     received: &AtomicUsize,
     common: &Common,
 ) -> Result<(Summary, Option<u8>), ExitCode> {
-    let (mut summary, mut execution) = (Summary::default(), Execution::new(plan, args.failures.hang_after));
-    (execution.fails_fast, execution.application) = (args.fail_fast, application.cloned());
-    execution.dir = publish::folder(args.out.as_deref(), common).map(Path::to_owned);
+    let (plan, dir) = (&source.plan, publish::folder(args.out.as_deref(), common).map(Path::to_owned));
+    let executor = Executor::new(source.clone(), Repeated::Some, args.failures.hang_after, dir);
+    let (mut summary, mut execution) = (Summary::default(), Execution::new(plan, executor));
+    if args.fail_fast {
+        execution.has_enough = |summary| !summary.failures.is_empty();
+    }
+
     let arguments = application.map(|application| application.arguments()).unwrap_or_default();
-    let path = args.out.as_ref().map(|dir| Writer::path(dir, plan)).unwrap_or_default();
+    let path = args.out.as_ref().map(|dir| Writer::path(dir, &plan.identity())).unwrap_or_default();
     let in_file = |error| std::io::Error::other(format!("{}: {error}", path.display()));
     let earlier = |record: Record| {
         if execution.finished.insert(record.k) {
@@ -141,10 +144,12 @@ fn run(
         }
     };
     let mut writer =
-        args.out.as_ref().map(|dir| Writer::open(dir, plan, &arguments, earlier)).transpose().map_err(|error| {
-            eprintln!("trial: {}", in_file(error));
-            ExitCode::from(USAGE)
-        })?;
+        args.out.as_ref().map(|dir| Writer::open(dir, &Header::of(plan, &arguments)?, earlier)).transpose().map_err(
+            |error| {
+                eprintln!("trial: {}", in_file(error));
+                ExitCode::from(USAGE)
+            },
+        )?;
     if !common.quiet {
         announce(plan, summary.runs);
     }

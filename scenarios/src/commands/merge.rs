@@ -7,7 +7,7 @@ use super::explore::publish;
 use super::{INCONCLUSIVE, INVALID_FILE, NOTHING_SELECTED, STALE};
 use crate::cli::{Common, MergeArgs};
 use crate::explore::shard::{End, Header, Reader, is_shard};
-use crate::explore::{Identity, Record, Summary};
+use crate::explore::{Identity, Record, Reduction, Summary};
 use crate::rerun::OtherRun;
 use serde_json::json;
 use std::collections::{BTreeMap, BTreeSet};
@@ -37,25 +37,30 @@ fn rank(record: &Record, hash: u64) -> Rank {
 pub(super) fn merge(args: &MergeArgs, common: &Common) -> Result<ExitCode, ExitCode> {
     let files = files(&args.dirs)?;
     let plan = common_plan(&files)?;
-    let (mut copies, mut finished) = (BTreeMap::new(), BTreeMap::new());
+    let (mut copies, mut finished, mut reductions) = (BTreeMap::new(), BTreeMap::new(), Vec::new());
     for file in &files {
-        let (shard, end) = read(file, |record, hash| choose(&mut copies, record, hash))?;
-        *finished.entry(shard).or_insert(false) |= end == End::Finished;
+        let (reader, end) = read(file, |record, hash| choose(&mut copies, record, hash))?;
+        *finished.entry(reader.header.plan.shard.0).or_insert(false) |= end == End::Finished;
+        reductions.extend(reader.reductions.into_iter().map(|reduction| (reduction, file)));
     }
-    let summary = add_up(&files, copies)?;
+    if plan.is_hunt {
+        // Another machine, or real time, gives an application another run.
+        copies.values_mut().for_each(|copies| copies.traces.clear());
+    }
+    let mut summary = add_up(&files, copies)?;
     // A shard without runs writes no file.
     let expected = 0..plan.shard.1.min(plan.runs.unwrap_or(u64::MAX));
     let missing: Vec<u64> = expected.filter(|shard| !finished.contains_key(shard)).collect();
     let unfinished: Vec<u64> = finished.iter().filter(|(_, finished)| !**finished).map(|(shard, _)| *shard).collect();
 
     let dir = publish::folder(args.out.as_deref(), common);
+    show_smallest(&mut summary, reductions, dir);
     let folders = dir.map(|dir| gather(&summary, &files, dir)).unwrap_or_default();
-    let mut report = summary.report(&folders, false);
-    report.gaps.extend(sentence(&missing, plan.shard.1, "missing"));
-    report.gaps.extend(sentence(&unfinished, plan.shard.1, "unfinished; the same `explore` command continues a shard"));
-    (report.planned, report.compared) = (plan.runs, plan.compared.clone());
-    let plan = Identity { shard: (0, 1), ..plan };
-    report.add_scenarios_without_run(plan.without_run(&summary.finished), plan.needs_each);
+    let (shards, plan) = (plan.shard.1, Identity { shard: (0, 1), ..plan });
+    let mut report = summary.report_of(&plan, &folders, false);
+    let advice = if plan.is_hunt { "`hunt` command repeats" } else { "`explore` command continues" };
+    report.gaps.extend(sentence(&missing, shards, "missing"));
+    report.gaps.extend(sentence(&unfinished, shards, &format!("unfinished; the same {advice} a shard")));
     let of_sides = report.accounts.values_mut().filter(|_| !plan.compared.is_empty());
     for side in of_sides.chain([&mut report.account]) {
         side.folder = side
@@ -78,6 +83,16 @@ pub(super) fn merge(args: &MergeArgs, common: &Common) -> Result<ExitCode, ExitC
     }))
 }
 
+/// Shows each failure of a hunt by the shard that has reduced it furthest. Without `dir`, its folder stays beside that shard.
+fn show_smallest(summary: &mut Summary, reductions: Vec<(Reduction, &PathBuf)>, dir: Option<&Path>) {
+    for (signature, failure) in &mut summary.failures {
+        let own = reductions.iter().filter(|(one, _)| one.signature == *signature);
+        if let Some((smallest, file)) = own.min_by_key(|(one, _)| (one.faults, &one.seed)) {
+            smallest.clone().replace(&mut failure.witness, dir.unwrap_or(&file.with_file_name("")));
+        }
+    }
+}
+
 fn invalid(path: &Path, why: impl std::fmt::Display) -> ExitCode {
     eprintln!("trial: {}: {why}", path.display());
     ExitCode::from(INVALID_FILE)
@@ -93,7 +108,10 @@ fn files(paths: &[PathBuf]) -> Result<BTreeSet<PathBuf>, ExitCode> {
         }
         let found = super::folders::files_below(path, &is_shard).map_err(|error| invalid(path, error))?;
         if found.is_empty() {
-            return Err(invalid(path, "it has no shard-*.jsonl; expected a folder that `trial explore --out` wrote"));
+            return Err(invalid(
+                path,
+                "it has no shard-*.jsonl; expected a folder that `trial explore --out` or `trial hunt --shard` wrote",
+            ));
         }
         files.extend(found);
     }
@@ -120,15 +138,15 @@ fn common_plan(files: &BTreeSet<PathBuf>) -> Result<Identity, ExitCode> {
     first.map(|(header, _)| header.plan).ok_or(ExitCode::from(NOTHING_SELECTED))
 }
 
-/// Returns the index of the shard, and how its file ends.
-fn read(file: &Path, take: impl FnMut(Record, u64)) -> Result<(u64, End), ExitCode> {
+/// Also returns how the file ends.
+fn read(file: &Path, take: impl FnMut(Record, u64)) -> Result<(Reader, End), ExitCode> {
     let mut reader = Reader::open(file).map_err(|error| invalid(file, error))?;
     match reader.runs(take).map_err(|error| invalid(file, error))? {
         End::Cut(line) => {
-            let advice = "copy it again, or repeat its `explore` command, which continues it";
+            let advice = "copy it again, or repeat the command that wrote it";
             Err(invalid(file, format!("it is cut off in line {line}; {advice}")))
         }
-        end => Ok((reader.header.plan.shard.0, end)),
+        end => Ok((reader, end)),
     }
 }
 

@@ -1,16 +1,15 @@
-//! The folder of a run.
-//!
-//! It has the timeline, which any later build can show, and the scenario and seed, with which the same build runs it again.
+//! Reads the folder of a run, and runs it again.
 
 use super::selection::{load_scenario_for, selected_bug};
 use super::{INVALID_FILE, STALE, guests};
 use crate::cli::BrokerArgs;
 use crate::file::{ClientKind, Loaded, Scenario};
 use crate::outside::guests::{Application, COMMAND_OPTIONS, CommandOptions, after_dashes};
-use crate::outside::{MAX_SIZE, Outside, RECORDING, Recording};
-use crate::rerun::{checkpoints_text, first_difference, read_checkpoints};
+use crate::outside::{Finished, MAX_SIZE, RECORDING, Recording};
+use crate::rerun::{first_difference, read_checkpoints};
 use crate::run::Options;
-use crate::simulated::{self, Simulated};
+use crate::spec::folder::{CHECKPOINTS, SPEC, StoredClients, StoredSpec};
+use crate::spec::{ClientSpec, RunSpec};
 use broker_security::TestUser;
 use reports::RunReport;
 use reports::guests::Inputs;
@@ -24,22 +23,8 @@ use std::process::ExitCode;
 use std::sync::Arc;
 use std::time::Duration;
 
-/// The scenario as it ran.
-pub(super) const SCENARIO: &str = "scenario.toml";
-/// The results as data.
-pub(super) const RESULTS: &str = "run.json";
-/// The checkpoints of the trace. They show where another build starts to differ.
-const CHECKPOINTS: &str = "checkpoints.txt";
-
-/// The run as a page for a browser.
-pub(super) const PAGE: &str = "report.html";
-
-/// The report for a terminal, with all details.
-pub(super) const TEXT: &str = "report.txt";
-/// The whole run in the format of [`reports::stored`]. Folders of versions 1 and 2 do not have it.
-pub(super) const TIMELINE: &str = "timeline.jsonl.gz";
-
 pub(super) use crate::logs::{COMMAND_LOG as LOG, KAFKA_LOG};
+pub(super) use crate::spec::folder::{PAGE, RESULTS, SCENARIO, TEXT, TIMELINE, save_page};
 
 /// The largest text file of a folder that is read.
 const MAX_TEXT_MIB: u64 = 256;
@@ -48,12 +33,10 @@ const FORCED: &str = "one of the runs is not repeatable, because a thread was sw
 
 /// What is needed to run it again.
 pub(super) struct Recorded {
-    scenario: Scenario,
+    /// Without its bug, its application and its Apache Kafka.
+    spec: RunSpec,
     /// The file of the scenario and its text.
     source: (String, String),
-    /// What `trial run` calls it: its name in the catalog, or the file in the folder.
-    named: String,
-    seed: u64,
     /// The id of the planted bug.
     bug: Option<String>,
     /// The commit of the build that wrote the folder.
@@ -61,15 +44,11 @@ pub(super) struct Recorded {
     /// In hex.
     fingerprint: String,
     checkpoints: Vec<Checkpoint>,
-    /// The inputs of outside clients, and the command that repeats them.
-    outside: Option<(Recording, String)>,
-    from_wire: bool,
     /// The options of a command that ran inside the world, and what its run depended on.
     guests: Option<(CommandOptions, Inputs)>,
     has_forced_switch: bool,
     /// The object `kafka` of its results; null for our broker.
     kafka: Value,
-    is_derived: bool,
 }
 
 /// The folder of a run, also if `path` is one of the reports in it.
@@ -80,49 +59,9 @@ pub(super) fn folder_of(path: &Path) -> PathBuf {
     }
 }
 
-/// Writes the files of a run. `until` is when its clients and faults ended early.
-pub(super) fn save(
-    report: &RunReport,
-    checkpoints: &[Checkpoint],
-    scenario: &Scenario,
-    until: Option<Duration>,
-    out: &Path,
-) -> std::io::Result<()> {
-    let mut scenario = scenario.clone();
-    scenario.run.duration.0 = until.map_or(scenario.run.duration.0, |until| scenario.run.duration.0.min(until));
-    std::fs::create_dir_all(out)?;
-    std::fs::write(out.join(SCENARIO), scenario.to_toml())?;
-    std::fs::write(out.join(CHECKPOINTS), checkpoints_text(checkpoints))?;
-    std::fs::write(out.join(RESULTS), format!("{:#}\n", reports::run_json(report)))?;
-    reports::stored::write(report, &mut File::create(out.join(TIMELINE))?)?;
-    if let Some(kafka) = &report.timeline.kafka {
-        std::fs::write(out.join(KAFKA_LOG), kafka.text(|node| report.timeline.node_name(node)))?;
-    }
-    save_page(report, out)
-}
-
-/// Writes the files of a run with outside clients. From then on, its report names the command that repeats it.
-pub(super) fn save_served(
-    (report, checkpoints): (&mut RunReport, &[Checkpoint]),
-    recording: &Recording,
-    scenario: &Scenario,
-    out: &Path,
-) -> std::io::Result<()> {
-    report.reproduce = replay_command(out);
-    save(report, checkpoints, scenario, None, out)?;
-    std::fs::write(out.join(RECORDING), recording.encode())
-}
-
-/// Adds the files of a command that ran inside the world.
-pub(super) fn save_guests(application: &Application, log: &[u8], out: &Path) -> std::io::Result<()> {
-    std::fs::write(out.join(COMMAND_OPTIONS), application.options.encode())?;
-    std::fs::write(out.join(LOG), log)
-}
-
-/// Returns `None` if no command ran inside the world.
-fn read_guests(folder: &Path, results: &Value) -> Result<Option<(CommandOptions, Inputs)>, ExitCode> {
-    let Some(guests) = results.get("guests") else { return Ok(None) };
-    let inputs = serde_json::from_value(guests["inputs"].clone()).map_err(|error| invalid(folder, RESULTS, error))?;
+fn read_guests(folder: &Path, results: &Value) -> Result<(CommandOptions, Inputs), ExitCode> {
+    let inputs =
+        serde_json::from_value(results["guests"]["inputs"].clone()).map_err(|error| invalid(folder, RESULTS, error))?;
     let mut bytes = Vec::new();
     let read = open(folder, COMMAND_OPTIONS)?
         .take(MAX_TEXT_MIB << 20)
@@ -130,7 +69,7 @@ fn read_guests(folder: &Path, results: &Value) -> Result<Option<(CommandOptions,
         .map_err(|error| error.to_string());
     let options =
         read.and_then(|_| CommandOptions::decode(&bytes)).map_err(|why| invalid(folder, COMMAND_OPTIONS, why))?;
-    Ok(Some((options, inputs)))
+    Ok((options, inputs))
 }
 
 /// The further flags in the object `kafka` of a run's results, for a shell. They are only printed, and never applied.
@@ -139,27 +78,18 @@ fn tuning_flags(kafka: &Value) -> String {
     words.fold(String::new(), |line, word| format!("{line} {}", crate::shell::quote(word)))
 }
 
-fn replay_command(folder: &Path) -> String {
-    format!("{} replay {}", crate::shell::program(), crate::shell::quote_path(folder))
+fn read_spec(folder: &Path, results: &Value) -> Result<StoredSpec, ExitCode> {
+    if !folder.join(SPEC).exists() {
+        return Ok(StoredSpec::of_older_folder(folder, results));
+    }
+    serde_json::from_str(read_text(folder, SPEC)?.trim_start_matches('\u{feff}'))
+        .map_err(|error| invalid(folder, SPEC, error))
 }
 
-/// Returns `None` if the run had no outside clients.
-fn read_recording(folder: &Path, results: &Value) -> Result<Option<Recording>, ExitCode> {
-    let is_served = results["reproduce"]
-        .as_str()
-        .is_some_and(|line| line.trim_start_matches("cargo ").starts_with("trial replay "));
-    if !is_served && !folder.join(RECORDING).exists() {
-        return Ok(None);
-    }
+fn read_recording(folder: &Path) -> Result<Recording, ExitCode> {
     let mut bytes = Vec::new();
     let read = open(folder, RECORDING)?.take(2 * MAX_SIZE).read_to_end(&mut bytes).map_err(|error| error.to_string());
-    read.and_then(|_| Recording::decode(&bytes)).map(Some).map_err(|why| invalid(folder, RECORDING, why))
-}
-
-/// Writes the report for a browser and for a terminal.
-pub(super) fn save_page(report: &RunReport, out: &Path) -> std::io::Result<()> {
-    std::fs::write(out.join(PAGE), reports::page(report)?)?;
-    std::fs::write(out.join(TEXT), reports::terminal::render(report, false, true))
+    read.and_then(|_| Recording::decode(&bytes)).map_err(|why| invalid(folder, RECORDING, why))
 }
 
 /// Prints why a file of a folder cannot be used, and returns the exit code.
@@ -199,41 +129,40 @@ impl Recorded {
     pub(super) fn load(folder: &Path) -> Result<Self, ExitCode> {
         let results = read_results(folder)?;
         let text = |key: &str| results.get(key).and_then(Value::as_str);
-        let seed = text("seed").and_then(|seed| u64::from_str_radix(seed, 16).ok());
-        let (Some(seed), Some(fingerprint)) = (seed, text("fingerprint")) else {
+        let (Some(_), Some(fingerprint)) = (text("seed"), text("fingerprint")) else {
             return Err(invalid(folder, RESULTS, "it has no seed or no fingerprint"));
         };
-        let file = folder.join(SCENARIO).to_string_lossy().into_owned();
-        let outside = read_recording(folder, &results)?.map(|recording| (recording, replay_command(folder)));
-        let guests = read_guests(folder, &results)?;
-        let clients = match &guests {
-            Some((options, _)) => ClientKind::Guests(options.instances),
-            None if outside.is_some() => ClientKind::Outside,
-            None => ClientKind::Own,
+        let stored = read_spec(folder, &results)?;
+        let seed =
+            u64::from_str_radix(&stored.seed, 16).map_err(|_| invalid(folder, "its seed", "expected 16 hex digits"))?;
+        let (clients, guests) = match stored.clients {
+            StoredClients::Workloads => (ClientSpec::Workloads, None),
+            StoredClients::Simulated => (ClientSpec::Workloads, Some(read_guests(folder, &results)?)),
+            StoredClients::Recorded => (ClientSpec::Recorded(read_recording(folder)?.into()), None),
         };
-        let Loaded { mut scenario, text: source, .. } = load_scenario_for(clients, &file, false)?;
+
+        let kind = guests.as_ref().map_or(clients.kind(), |(options, _)| ClientKind::Guests(options.instances));
+        let file = folder.join(SCENARIO).to_string_lossy().into_owned();
+        let Loaded { mut scenario, text: source, .. } = load_scenario_for(kind, &file, false)?;
         // Up to 7e3fd76, the file of a folder had all features, also those that its Kafka lacked. Our broker has them all.
         if results["kafka"]["flags"].is_null() {
             scenario.cluster.required = Default::default();
         }
         let in_catalog = crate::file::find(&scenario.name).filter(|found| found.scenario == scenario);
-        let has_flag = |flag| {
-            text("reproduce")
-                .is_some_and(|line| line.split(' ').take_while(|word| *word != "--").any(|word| word == flag))
+        scenario.cluster.software.is_derived = stored.derives_facts;
+
+        let named = match clients {
+            ClientSpec::Recorded(_) => folder.to_string_lossy().into_owned(),
+            _ if in_catalog.is_some() => scenario.name.clone(),
+            _ => file.clone(),
         };
-        scenario.cluster.software.is_derived = has_flag("--derive-facts");
         Ok(Recorded {
-            named: if in_catalog.is_some() { scenario.name.clone() } else { file.clone() },
+            spec: RunSpec { clients, from_wire: stored.from_wire, ..RunSpec::new(&named, scenario, seed) },
             source: in_catalog.map_or((file, source), |found| (found.file, found.text)),
-            scenario,
-            seed,
-            bug: text("bug").map(str::to_owned),
+            bug: stored.bug,
             commit: text("commit").unwrap_or("unknown").to_owned(),
             fingerprint: fingerprint.to_owned(),
             checkpoints: read_checkpoints(&read_text(folder, CHECKPOINTS)?),
-            outside,
-            from_wire: guests.is_none() && has_flag("--from-wire"),
-            is_derived: has_flag("--derive-facts"),
             kafka: results["kafka"].clone(),
             guests,
             has_forced_switch: results["guests"]["repeatable"] == false,
@@ -241,7 +170,7 @@ impl Recorded {
     }
 
     pub(super) fn scenario(&self) -> &Scenario {
-        &self.scenario
+        &self.spec.scenario
     }
 
     /// The file of the scenario: in the catalog, or in the folder of the run.
@@ -251,7 +180,7 @@ impl Recorded {
 
     /// The seed and the planted bug. `None` if the run had outside clients, so that these do not decide it.
     pub(super) fn seed_and_bug(&self) -> Option<(u64, Option<&str>)> {
-        self.outside.is_none().then_some((self.seed, self.bug.as_deref()))
+        (!matches!(self.spec.clients, ClientSpec::Recorded(_))).then_some((self.spec.seed, self.bug.as_deref()))
     }
 
     pub(super) fn has_guests(&self) -> bool {
@@ -265,7 +194,7 @@ impl Recorded {
     pub(super) fn broker(&self, (verb, folder): (&str, &Path), typed: BrokerArgs) -> Result<BrokerArgs, ExitCode> {
         let Some(version) = self.kafka["version"].as_str().filter(|_| typed.kafka.is_none()) else {
             return Ok(BrokerArgs {
-                derive_facts: self.is_derived,
+                derive_facts: self.spec.scenario.cluster.software.is_derived,
                 cold_jvm: self.kafka["warm_jvm"] == false,
                 ..typed
             });
@@ -282,10 +211,10 @@ impl Recorded {
     /// Lets later runs use that broker.
     pub(super) fn choose_broker(&mut self, command: (&str, &Path), typed: BrokerArgs) -> Result<(), ExitCode> {
         let software = super::settings::software(&self.broker(command, typed)?)?;
-        if let Some(why) = crate::spec::refusals(&software, &self.scenario).first() {
+        if let Some(why) = crate::spec::refusals(&software, &self.spec.scenario).first() {
             return Err(invalid(command.1, SCENARIO, why));
         }
-        self.scenario.cluster.software = software;
+        self.spec.scenario.cluster.software = software;
         Ok(())
     }
 
@@ -376,50 +305,18 @@ impl Recorded {
             let why = "this needs Apache Kafka again, which only `trial replay FOLDER --kafka VERSION` starts";
             return Err(guests::refuse(&format!("{}: {why}", folder.display())));
         }
-        let options = Options { capture, ..self.options()? };
-        let (report, checkpoints) = self.run_with(&options);
+        let Finished { report, checkpoints, .. } =
+            self.spec(None, None)?.run(&Options { capture, ..Options::default() });
         let Some(how) = self.difference(&report, &checkpoints) else { return Ok(report) };
         eprintln!("trial: this build runs the seed differently than the one that wrote {}: {how}", folder.display());
         eprintln!("       check out the same commit ({}), or run the seed again: {}", self.commit, report.reproduce);
         Err(ExitCode::from(STALE))
     }
 
-    fn options(&self) -> Result<Options, ExitCode> {
-        let flags = self
-            .from_wire
-            .then(|| "--from-wire".to_owned())
-            .into_iter()
-            .chain(self.scenario.cluster.software.flags())
-            .collect();
-        let bug = selected_bug(self.bug.as_deref())?;
-        Ok(Options { named: self.named.clone(), bug, flags, from_wire: self.from_wire, ..Options::default() })
-    }
-
-    /// Runs it again, up to `until` if that is earlier.
-    pub(super) fn run(&self, until: Option<Duration>) -> Result<(RunReport, Vec<Checkpoint>), ExitCode> {
-        let options = Options { until, ..self.options()? };
-        Ok(self.run_with(&options))
-    }
-
-    /// Runs it again with its application.
-    pub(super) fn run_guests(&self, application: Application) -> Result<(RunReport, Vec<Checkpoint>), ExitCode> {
-        let Simulated { report, checkpoints, .. } =
-            simulated::run(&Arc::new(application), &self.scenario, self.seed, &self.options()?);
-        Ok((report, checkpoints))
-    }
-
-    fn run_with(&self, options: &Options) -> (RunReport, Vec<Checkpoint>) {
-        let outside = self.outside.as_ref().map(|(recording, _)| Outside::replay(recording.clone(), options.until));
-        let (mut report, checkpoints) = crate::run::run_with(
-            &self.scenario,
-            self.seed,
-            options,
-            outside.map_or(Arc::new(crate::run::Workloads), |one| one),
-        );
-        if let Some((_, command)) = &self.outside {
-            report.reproduce.clone_from(command);
-        }
-        (report, checkpoints)
+    /// The run with the application that the user has typed, up to `until` if that is earlier.
+    pub(super) fn spec(&self, application: Option<Application>, until: Option<Duration>) -> Result<RunSpec, ExitCode> {
+        let clients = application.map_or(self.spec.clients.clone(), |typed| ClientSpec::Simulated(Arc::new(typed)));
+        Ok(RunSpec { clients, until, bug: selected_bug(self.bug.as_deref())?, ..self.spec.clone() })
     }
 
     /// Where the new run starts to differ from the recorded one; `None` if they are the same.

@@ -3,6 +3,8 @@
 use super::recorded::{Recorded, folder_of};
 use super::{STALE, color, guests};
 use crate::cli::{BrokerArgs, Common, ReplayArgs, parse_time};
+use crate::outside::Finished;
+use crate::run::Options;
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 use std::time::Duration;
@@ -18,10 +20,8 @@ pub(super) fn replay(args: &ReplayArgs, common: &Common) -> Result<ExitCode, Exi
     if until.is_some() && recorded.has_guests() {
         return Err(guests::refuse("--until and @TIME do not apply to a run with a command"));
     }
-    let (report, checkpoints) = match recorded.application(("replay", &folder), &args.users, &args.command)? {
-        Some(application) => recorded.run_guests(application)?,
-        None => recorded.run(until)?,
-    };
+    let application = recorded.application(("replay", &folder), &args.users, &args.command)?;
+    let Finished { report, checkpoints, .. } = recorded.spec(application, until)?.run(&Options::default());
     super::run::print(&report, common, color(common));
     if let Some(until) = until.filter(|_| !common.quiet) {
         eprintln!(

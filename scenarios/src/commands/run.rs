@@ -4,10 +4,10 @@ use super::selection::{load_scenario, selected_bug};
 use super::settings::Settings;
 use super::{color, guests, progress, recorded};
 use crate::cli::{Common, Format, Progress, RunArgs};
-use crate::explore::{Done, Ending, Summary, crash_points};
+use crate::explore::{Done, Ending, Summary};
 use crate::file::Software;
 use crate::run::{Options, Phase, Status};
-use crate::simulated::{Simulated, simulate};
+use crate::spec::RunSpec;
 use broker_types::lean::LeanCollect;
 use checker::Verdict;
 use reports::RunReport;
@@ -41,7 +41,7 @@ pub(super) fn load_or_draw(
 
 pub(super) fn run(args: &RunArgs, common: &Common) -> Result<ExitCode, ExitCode> {
     let application = guests::optional(&args.guests)?.map(Arc::new);
-    let mut settings = Settings::read(&args.settings)?;
+    let settings = Settings::read(&args.settings)?;
     if settings.software.apache.is_some() && (args.bug.is_some() || args.log.is_some()) {
         return Err(guests::refuse("--bug and --log apply only to our broker; kafka.log has the logs of Apache Kafka"));
     }
@@ -51,66 +51,67 @@ pub(super) fn run(args: &RunArgs, common: &Common) -> Result<ExitCode, ExitCode>
         Some(application) => guests::scenario(&args.scenario, application, common)?,
         None => load_or_draw(&args.scenario, args.seed, &settings.software, color(common))?,
     };
+
+    let seed = args.seed.or(loaded.scenario.run.seed).unwrap_or_else(random_seed);
+    let mut spec = RunSpec {
+        settings: settings.flags.clone(),
+        clients: application.clone().into(),
+        until: args.until,
+        from_wire: args.from_wire,
+        ..RunSpec::new(&args.scenario, loaded.scenario, seed)
+    };
     if let Some(nth) = args.crash_point {
-        crash_points::add(&mut loaded.scenario, nth);
-        loaded.text = loaded.scenario.to_toml();
-        settings.flags.extend([crash_points::FLAG.to_owned(), nth.to_string()]);
+        spec.add_crash_point(nth);
+        loaded.text = spec.scenario.to_toml();
     }
-    settings.apply(&args.scenario, &mut loaded.scenario, args.until)?;
-    let scenario = &loaded.scenario;
-    let seed = args.seed.or(scenario.run.seed).unwrap_or_else(random_seed);
-    let bug = selected_bug(args.bug.as_deref())?;
+    settings.apply(&args.scenario, &mut spec.scenario, args.until)?;
+    spec.bug = selected_bug(args.bug.as_deref())?;
+
+    let scenario = &spec.scenario;
     let out = if args.no_files { PathBuf::new() } else { new_folder(args.out.as_deref(), &scenario.name, seed)? };
     let has_guest_logs = !args.no_files && (application.is_some() || settings.software.apache.is_some());
     if has_guest_logs {
         guests::create_out(&out)?;
         // The line that a hunt prints reads the scenario from the folder that was just replaced. It must still work after Ctrl+C.
-        let _ = std::fs::write(out.join(recorded::SCENARIO), scenario.to_toml());
+        let _ = spec.save_scenario(&out);
     }
     if !common.quiet {
         let logs = if has_guest_logs { format!(" · logs in {}", out.display()) } else { String::new() };
         eprintln!("{} · seed {seed:016x}{logs}", scenario.name);
     }
+
     let options = Options {
-        until: args.until,
         events: args.events.clone(),
         history: (!args.no_files).then(|| out.join(super::check::HISTORY)),
-        named: args.scenario.clone(),
-        flags: settings.flags.into_iter().chain(args.from_wire.then(|| "--from-wire".to_owned())).collect(),
-        from_wire: args.from_wire,
         guest_logs: has_guest_logs.then(|| out.clone()),
         log: args.log.clone().map(|filter| (filter, out.join("all.log"))),
-        bug,
         ..Options::default()
     };
     let begun = crate::bench::real_time();
     let longest = application.as_ref().map_or(scenario.run.duration.0, |application| application.options.time_limit);
-    let Simulated { report, checkpoints, log, .. } = with_status(progress(common), &options.status, longest, || {
-        simulate(application.as_ref(), scenario, seed, &options)
-    });
-    publish(&report, common, (!args.no_files).then_some(&out), crate::bench::real_time() - begun);
+    let mut finished = with_status(progress(common), &options.status, longest, || spec.run(&options));
+
+    publish(&finished.report, common, (!args.no_files).then_some(&out), crate::bench::real_time() - begun);
     if let Some(file) = &args.checkpoints
-        && let Err(error) = std::fs::write(file, crate::rerun::checkpoints_text(&checkpoints))
+        && let Err(error) = std::fs::write(file, crate::rerun::checkpoints_text(&finished.checkpoints))
     {
         eprintln!("trial: {}: {error}", file.display());
     }
     if args.no_files {
-    } else if let Err(error) = recorded::save(&report, &checkpoints, scenario, args.until, &out)
-        .and_then(|()| application.iter().try_for_each(|application| recorded::save_guests(application, &log, &out)))
-    {
+    } else if let Err(error) = spec.save(&mut finished, &out) {
         eprintln!("trial: {}: {error}", out.display());
     } else {
-        let page = out.join(recorded::PAGE);
+        let (page, report) = (out.join(recorded::PAGE), &finished.report);
         if !common.quiet && common.format == Format::Text {
             outln!("Look closer  {}", page.display());
-            if !log.is_empty() {
+            if !finished.log.is_empty() {
                 outln!("Its output   {}", out.join(recorded::LOG).display());
             }
             if report.timeline.kafka.is_some() {
                 outln!("Kafka's log  {}", out.join(recorded::KAFKA_LOG).display());
             }
             if report.verdict == Verdict::Inconclusive
-                && !super::unproven::unproven(scenario, &loaded.text, &report).is_empty()
+                && !super::unproven::unproven(scenario, &loaded.text, report).is_empty()
             {
                 outln!("What to change  {} explain {}", crate::shell::program(), crate::shell::quote_path(&out));
             }
@@ -119,7 +120,7 @@ pub(super) fn run(args: &RunArgs, common: &Common) -> Result<ExitCode, ExitCode>
             eprintln!("trial: found no browser; open {} yourself", page.display());
         }
     }
-    Ok(ExitCode::from(report.exit_code()))
+    Ok(ExitCode::from(finished.report.exit_code()))
 }
 
 /// Prints a new run. For CI servers, it is a campaign of one run.

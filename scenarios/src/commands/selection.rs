@@ -3,7 +3,7 @@
 use super::{INVALID_FILE, NOTHING_SELECTED, USAGE};
 use crate::file::{self, ClientKind, Diagnostics, Loaded};
 use crate::planted_bugs::PLANTED_BUGS;
-use crate::run::MUSEUM;
+use crate::spec::MUSEUM;
 use broker_types::planted::{BUILT_IN, Bug};
 use std::path::Path;
 use std::process::ExitCode;

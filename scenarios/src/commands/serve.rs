@@ -1,11 +1,13 @@
 //! `trial serve`.
 
-use super::application::{Application, prepare};
+use super::application::{Prepared, prepare};
 use super::run::{new_folder, open_in_browser, publish, random_seed};
 use super::{TRY_AGAIN, USAGE, recorded};
 use crate::cli::{Common, Format, ServeArgs};
 use crate::outside::MAX_TIME_LIMIT;
+use crate::run::Options;
 use crate::serve::{Addresses, Command, Destination};
+use crate::spec::{ClientSpec, RunSpec};
 use reports::text::seconds;
 use std::io::Write;
 use std::os::unix::fs::OpenOptionsExt;
@@ -24,20 +26,23 @@ pub(super) fn serve(args: &ServeArgs, common: &Common) -> Result<ExitCode, ExitC
     }
     let has_command = !args.command.is_empty();
     let keeps_workloads = args.open && !has_command && args.application.copies.is_none();
-    let Application { scenario, mut options, mut service } =
+    let Prepared { scenario, bug, mut service } =
         prepare(&args.application, common, if has_command { COMMAND_TIME } else { MAX_TIME_LIMIT }, keeps_workloads)?;
     let seed = args.seed.or(scenario.run.seed).unwrap_or_else(random_seed);
     let out = new_folder(args.out.as_deref(), &scenario.name, seed)?;
-    options.history = Some(out.join(super::check::HISTORY));
-    options.log = args.log.clone().map(|filter| (filter, out.join("all.log")));
+    let log = args.log.clone().map(|filter| (filter, out.join("all.log")));
+    let options = Options { history: Some(out.join(super::check::HISTORY)), log, ..Options::default() };
     let prints_to = if common.format != Format::Text { Destination::Stderr } else { Destination::Own };
     (service.port, service.command) =
         (args.port, has_command.then(|| Command { words: args.command.clone(), prints_to }));
     (service.tls, service.users) = (args.tls, args.users.clone());
+    let (name, signal) = (scenario.name.clone(), service.signal.clone());
+    let spec = RunSpec { clients: ClientSpec::RealTime(service.into()), bug, ..RunSpec::new(&name, scenario, seed) };
+
     let ready = |addresses: &Addresses| {
         let page = format!("{}/page", addresses.control);
         if !common.quiet {
-            eprintln!("{} · seed {seed:016x}", scenario.name);
+            eprintln!("{name} · seed {seed:016x}");
             eprintln!("Bootstrap servers  {}\nControl            {}", addresses.bootstrap_servers, addresses.control);
             eprintln!("Live picture       {page}");
             if !has_command {
@@ -52,15 +57,15 @@ pub(super) fn serve(args: &ServeArgs, common: &Common) -> Result<ExitCode, ExitC
             && let Err(error) = write_addresses(file, addresses)
         {
             eprintln!("trial: {}: {error}", file.display());
-            service.signal.store(1, Ordering::Relaxed);
+            signal.store(1, Ordering::Relaxed);
         }
     };
     let begun = crate::bench::real_time();
-    let mut served = crate::serve::serve(&scenario, seed, &options, &service, &ready).map_err(|why| {
+    let mut served = spec.try_run(&options, &ready).map_err(|why| {
         eprintln!("trial: {why}");
         ExitCode::from(TRY_AGAIN)
     })?;
-    let saved = recorded::save_served((&mut served.report, &served.checkpoints), &served.recording, &scenario, &out);
+    let saved = spec.save(&mut served, &out);
     publish(&served.report, common, Some(&out), crate::bench::real_time() - begun);
     if !served.given_up.is_zero() && !common.quiet {
         eprintln!("note: the machine was busy, so the cluster's clock fell {} behind", seconds(served.given_up));

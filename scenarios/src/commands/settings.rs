@@ -15,7 +15,7 @@ pub(super) struct Settings {
     overrides: Overrides,
     max_memory: Bytes,
     pub(super) software: Software,
-    /// The arguments that give another `trial run` the same settings.
+    /// The arguments that give another `trial run` the same settings, apart from the broker.
     pub(super) flags: Vec<String>,
 }
 
@@ -39,7 +39,6 @@ impl Settings {
             flags.extend(["--max-memory".to_owned(), limit.to_string()]);
         }
         let software = software(&args.broker)?;
-        flags.extend(software.flags());
         Ok(Settings { overrides, max_memory: args.max_memory.unwrap_or(MAX_MEMORY), software, flags })
     }
 

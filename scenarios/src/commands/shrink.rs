@@ -11,6 +11,7 @@ use crate::cli::{Common, Format, GuestArgs, Progress, ShrinkArgs};
 use crate::file::Scenario;
 use crate::outside::guests::Application;
 use crate::shrink::{FILE, Job, NotShrunk, Shrunk, Size};
+use crate::spec::RunSpec;
 use std::io::Write;
 use std::path::PathBuf;
 use std::process::ExitCode;
@@ -36,14 +37,8 @@ pub(super) fn shrink(args: &ShrinkArgs, common: &Common) -> Result<(), ExitCode>
     let signal = signals();
     let mut status = Status { progress: progress(common), printed: None, runs_since: 0 };
     let mut saved = None;
-    let job = Job {
-        scenario: &scenario,
-        application: application.as_ref(),
-        seed,
-        bug,
-        jobs: jobs_for(args.jobs, [&scenario].into_iter()),
-        runs: args.runs,
-    };
+    let spec = RunSpec { clients: application.into(), bug, ..RunSpec::new(&args.scenario, scenario.clone(), seed) };
+    let job = Job { spec: &spec, jobs: jobs_for(args.jobs, [&scenario].into_iter()), runs: args.runs };
     let result = crate::shrink::shrink(&job, &mut |best| {
         // Each improvement is saved, because a second signal ends the process at once.
         if saved.replace(best.scenario.clone()).as_ref() != Some(&best.scenario) && best.save(&dir).is_err() {

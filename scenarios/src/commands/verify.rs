@@ -8,9 +8,10 @@ use super::signals::signals;
 use super::{INCONCLUSIVE, NOT_DETERMINISTIC, NOTHING_SELECTED, TRY_AGAIN, USAGE, VIOLATED};
 use crate::bench::real_time;
 use crate::cli::{Common, Format, VerifyArgs};
-use crate::explore::{Named, Plan, Record, Summary, seed_of};
+use crate::explore::{Executor, Named, Plan, Record, Repeated, Scenarios, Summary, seed_of};
 use crate::file;
 use crate::file::Software;
+use crate::spec::ClientSpec;
 use broker_types::lean::LeanCollect;
 use checker::CHECKS;
 use reports::text::counted;
@@ -64,6 +65,7 @@ pub(super) fn verify(args: &VerifyArgs, common: &Common) -> Result<ExitCode, Exi
     let plan = Plan {
         seed: None,
         needs_each: false,
+        crash_points: Vec::new(),
         jobs: jobs_for(args.jobs, scenarios.iter().map(|one| &one.scenario)),
         scenarios,
         campaign: args.campaign,
@@ -97,14 +99,15 @@ pub(super) fn verify(args: &VerifyArgs, common: &Common) -> Result<ExitCode, Exi
     let by_name: BTreeMap<_, _> = plan.scenarios.iter().map(|one| (&one.scenario.name, one)).lean_collect();
     let keeper = dir.map(|dir| Keeper {
         dir,
-        plan: &plan,
-        application: None,
+        jobs: plan.jobs,
         shrink: !args.failures.no_shrink,
         time: Some(args.time),
         quiet: common.quiet,
         received: &received,
     });
-    let folders = keeper.map(|keeper| keeper.keep(&summary, |witness| by_name[&witness.scenario])).unwrap_or_default();
+    let folders = keeper
+        .map(|keeper| keeper.keep(&summary, |witness| by_name[&witness.scenario].spec(witness.seed, bug)))
+        .unwrap_or_default();
     let mut campaign = summary.report(&folders, signal.is_some());
     campaign.gaps.extend(gaps(&summary, &parts, &software));
     if parts.iter().any(|part| part.runs < part.needed) && !needed_time.is_zero() {
@@ -148,17 +151,25 @@ fn run(
     let (mut percent_left, mut pace, mut enough) = (100, Duration::ZERO, Duration::ZERO);
     for (index, Part { name, scenarios, percent, needed }) in (0..).zip(parts(&whole.scenarios)) {
         // With seeds of its own for each part, no run counts twice.
-        let plan =
-            Arc::new(Plan { scenarios, campaign: seed_of(whole.campaign, index), settings: Vec::new(), ..*whole });
+        let plan = Arc::new(Plan {
+            scenarios,
+            campaign: seed_of(whole.campaign, index),
+            crash_points: Vec::new(),
+            settings: Vec::new(),
+            ..*whole
+        });
         let started = real_time();
         let time = args.time.saturating_sub(started - begun) / percent_left * percent;
         percent_left -= percent;
         if !common.quiet {
             eprintln!("{name} · {} s, {} at a time", time.as_secs(), plan.jobs);
         }
-        let (mut summary, mut execution) = (Summary::default(), Execution::new(&plan, args.failures.hang_after));
-        (execution.compare_all, execution.own_seeds) = (name == DETERMINISM, name == REGRESSIONS);
-        execution.dir = publish::folder(args.out.as_deref(), common).map(ToOwned::to_owned);
+
+        let source = Scenarios { plan: plan.clone(), clients: ClientSpec::Workloads, own_seeds: name == REGRESSIONS };
+        let repeated = if name == DETERMINISM { Repeated::All } else { Repeated::Some };
+        let dir = publish::folder(args.out.as_deref(), common).map(ToOwned::to_owned);
+        let executor = Executor::new(Arc::new(source), repeated, args.failures.hang_after, dir);
+        let (mut summary, execution) = (Summary::default(), Execution::new(&plan, executor));
         let store = |record: &Record| {
             total.add(record);
             Ok(())

@@ -1,6 +1,7 @@
 //! A finished run with its whole report.
 
 use crate::rerun::Compared;
+use crate::spec::RunSpec;
 use checker::Verdict;
 use reports::RunReport;
 use std::time::Duration;
@@ -33,6 +34,11 @@ pub struct Done {
 pub(super) const KNOWN: &str = "known: ";
 
 impl Done {
+    pub(crate) fn of(k: u64, spec: &RunSpec, ending: Ending, took: Duration) -> Self {
+        let (scenario, seed, command) = (spec.scenario.name.clone(), spec.seed, spec.command());
+        Done { k, scenario, seed, ending, compared: None, command, took }
+    }
+
     /// Whether the run had the expected verdict, and was the same in another process if it was repeated.
     #[must_use]
     pub fn is_good(&self) -> bool {

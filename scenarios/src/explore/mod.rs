@@ -13,8 +13,10 @@
 pub(crate) mod crash_points;
 mod done;
 pub(crate) mod engines;
+mod executor;
 mod plan;
 mod record;
+mod reduction;
 mod running;
 pub(crate) mod shard;
 mod summary;
@@ -23,9 +25,11 @@ mod tests;
 pub(crate) mod worker;
 
 pub use done::{Done, Ending};
+pub(crate) use executor::{Executor, Repeated, Scenarios, Source};
 pub(crate) use plan::{Identity, interleaved};
 pub use plan::{Named, Plan, seed_of};
 pub(crate) use record::Record;
+pub(crate) use reduction::Reduction;
 pub use running::Campaign;
 pub(crate) use running::{COMPARED_ONE_IN, in_parallel};
 pub use summary::{Failure, SCHEMA, Summary, Witness};

@@ -2,12 +2,11 @@
 
 use crate::file::Software;
 use crate::file::{CatalogEntry, Scenario};
-use crate::run::Options;
+use crate::spec::RunSpec;
 use crate::swarm;
 use broker_types::lean::LeanSort;
 use broker_types::planted::Bug;
 use serde::{Deserialize, Serialize};
-use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
@@ -26,7 +25,7 @@ pub struct Named {
     pub scenario: Scenario,
     /// The name in the catalog, or the file.
     pub named: String,
-    /// See [`Options::flags`].
+    /// Arguments such as `--set`. The scenario already has their effect.
     pub flags: Vec<String>,
 }
 
@@ -38,7 +37,7 @@ impl Named {
     }
 
     pub(crate) fn on(mut self, software: &Software) -> Self {
-        (self.scenario.cluster.software, self.flags) = (software.clone(), software.flags());
+        self.scenario.cluster.software = software.clone();
         self
     }
 
@@ -46,16 +45,13 @@ impl Named {
         self.named == swarm::NAME && self.scenario == Named::swarm().on(&self.scenario.cluster.software).scenario
     }
 
-    pub(crate) fn for_seed(&self, seed: u64) -> Cow<'_, Scenario> {
-        if self.is_swarm() {
-            Cow::Owned(swarm::draw_for(&self.scenario.cluster.software, seed))
+    pub(crate) fn spec(&self, seed: u64, bug: Option<Bug>) -> RunSpec {
+        let scenario = if self.is_swarm() {
+            swarm::draw_for(&self.scenario.cluster.software, seed)
         } else {
-            Cow::Borrowed(&self.scenario)
-        }
-    }
-
-    pub(crate) fn options(&self, bug: Option<Bug>) -> Options {
-        Options { named: self.named.clone(), flags: self.flags.clone(), bug, ..Options::default() }
+            self.scenario.clone()
+        };
+        RunSpec { settings: self.flags.clone(), bug, ..RunSpec::new(&self.named, scenario, seed) }
     }
 }
 
@@ -80,6 +76,8 @@ pub struct Plan {
     pub settings: Vec<String>,
     /// The seed of all runs, if they differ only in their crash points.
     pub seed: Option<u64>,
+    /// Empty, or the crash point of each run.
+    pub crash_points: Vec<u32>,
     /// The user has chosen the scenarios, so the campaign passes only if each of them has run.
     pub needs_each: bool,
 }
@@ -102,9 +100,18 @@ pub(crate) struct Identity {
     pub(crate) seed: Option<u64>,
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub(crate) needs_each: bool,
+    /// Its faults are drawn for an application, and each of its shards has run 0.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) is_hunt: bool,
 }
 
 impl Identity {
+    /// The number of runs in this shard.
+    pub(crate) fn own_runs(&self) -> Option<u64> {
+        let (shard, of) = self.shard;
+        self.runs.map(|runs| runs.saturating_sub(shard).div_ceil(of) + u64::from(self.is_hunt && shard > 0))
+    }
+
     /// The scenarios that have none of the `finished` runs, and none in another shard.
     pub(crate) fn without_run(&self, finished: &BTreeSet<u64>) -> Vec<String> {
         let (count, (shard, of)) = (self.scenarios.len() as u64, self.shard);
@@ -130,15 +137,11 @@ impl Plan {
             runs: self.runs,
             seed: self.seed,
             needs_each: self.needs_each,
+            is_hunt: false,
             shard: self.shard,
             kafka: self.scenarios.first().map(|one| one.scenario.cluster.software.identity()).unwrap_or_default(),
             bug: self.bug.map(|bug| bug.id().to_owned()),
-            scenarios: self
-                .scenarios
-                .iter()
-                .take(self.seed.map_or(usize::MAX, |_| 1))
-                .map(|one| one.named.clone())
-                .collect(),
+            scenarios: self.scenarios.iter().map(|one| one.named.clone()).collect(),
             compared: self
                 .settings
                 .iter()
@@ -151,8 +154,16 @@ impl Plan {
     /// The number of runs in this shard.
     #[must_use]
     pub fn own_runs(&self) -> Option<u64> {
-        let (shard, of) = self.shard;
-        self.runs.map(|runs| runs.saturating_sub(shard).div_ceil(of))
+        self.identity().own_runs()
+    }
+
+    pub(crate) fn spec(&self, k: u64) -> RunSpec {
+        let (named, seed) = self.run(k);
+        let mut spec = named.spec(seed, self.bug);
+        if let Some(nth) = usize::try_from(k).ok().and_then(|k| self.crash_points.get(k)) {
+            spec.add_crash_point(*nth);
+        }
+        spec
     }
 
     /// The scenario and seed of run `k`.

@@ -1,9 +1,9 @@
 //! What a campaign keeps of a run. Workers send it, and the files of shards store it.
 
 use super::{Done, Ending};
-use crate::file::Scenario;
 use crate::rerun::{Compared, OtherRun};
 use crate::run::NOT_REPEATABLE;
+use crate::spec::RunSpec;
 use checker::Verdict;
 use reports::RunReport;
 use reports::account::Totals;
@@ -17,6 +17,11 @@ pub(crate) struct Record {
     pub(crate) scenario: String,
     /// 16 hex digits, because many readers of JSON round large numbers.
     pub(crate) seed: String,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) crash_point: Option<u32>,
+    /// The number of faults, in a hunt.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) drawn_faults: Option<usize>,
     /// Whether the swarm drew the scenario.
     pub(crate) drawn: bool,
     /// [`Done::verdict`], `crash` or `hang`.
@@ -114,9 +119,16 @@ impl Record {
         }
     }
 
-    /// Adds the faults that never fired, which a report does not have.
-    pub(super) fn add_schedule(&mut self, scenario: &Scenario, seed: u64) {
-        let schedule = crate::run::schedule(scenario, seed);
+    /// The record of a run that has no result yet.
+    pub(super) fn of(k: u64, spec: &RunSpec) -> Self {
+        let (scenario, seed) = (spec.scenario.name.clone(), format!("{:016x}", spec.seed));
+        Record { k, scenario, seed, crash_point: spec.crash_point, reproduce: spec.command(), ..Record::default() }
+    }
+
+    /// Adds what a report does not have: the crash point, and the faults that never fired.
+    pub(super) fn add_spec(&mut self, spec: &RunSpec) {
+        self.crash_point = spec.crash_point;
+        let schedule = crate::run::schedule(&spec.scenario, spec.seed);
         for step in &schedule.steps {
             self.faults.entry(step.action.word().to_owned()).or_default();
         }

@@ -1,12 +1,10 @@
 //! Runs a campaign on threads of this process, which can be a test binary.
 
-use super::{Done, Ending, Named, Plan};
+use super::{Done, Ending, Plan};
 use crate::bench::real_time;
-use crate::file::Scenario;
-use crate::outside::guests::Application;
 use crate::rerun::rerun;
 use crate::run::Options;
-use crate::simulated::simulate;
+use crate::spec::RunSpec;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, mpsc};
@@ -77,41 +75,27 @@ pub(crate) fn in_parallel<T: Send + 'static>(
     receiver
 }
 
-/// Runs `scenario`, which is that of `named` for this seed, and catches a panic.
-pub(super) fn caught(
-    named: &Named,
-    scenario: &Scenario,
-    (k, seed): (u64, u64),
-    options: &Options,
-    application: Option<&Arc<Application>>,
-) -> Done {
-    let run = || simulate(application, scenario, seed, options).report;
+/// Does run `k`, and catches a panic.
+pub(super) fn caught(k: u64, spec: &RunSpec, options: &Options) -> Done {
+    let run = || spec.run(options).report;
     let begun = real_time();
     let ending = match catch_unwind(AssertUnwindSafe(run)) {
         Ok(report) => Ending::Judged(Box::new(report)),
         Err(panic) => Ending::Panicked(panic_text(&*panic)),
     };
-    Done {
-        k,
-        scenario: named.scenario.name.clone(),
-        seed,
-        ending,
-        compared: None,
-        command: options.command(&named.scenario.name, seed)
-            + &application.map(|one| one.arguments()).unwrap_or_default(),
-        took: real_time() - begun,
-    }
+    Done::of(k, spec, ending, real_time() - begun)
 }
 
 fn one_run(plan: &Plan, k: u64) -> Done {
-    let (named, seed) = plan.run(k);
-    let mut done = caught(named, &named.for_seed(seed), (k, seed), &named.options(plan.bug), None);
+    let spec = plan.spec(k);
+    let mut done = caught(k, &spec, &Options::default());
     if plan.compare
         && let Ending::Judged(report) = &done.ending
-        && (!done.is_good() || seed.is_multiple_of(COMPARED_ONE_IN))
+        && (!done.is_good() || spec.seed.is_multiple_of(COMPARED_ONE_IN))
     {
-        done.compared =
-            Some(rerun(&named.named, &named.flags, seed, plan.bug, None).compare(report.fingerprint, report.events));
+        done.compared = Some(
+            rerun(&spec.named, &spec.flags(), spec.seed, plan.bug, None).compare(report.fingerprint, report.events),
+        );
     }
     done
 }

@@ -1,8 +1,8 @@
 //! The file of a shard, in JSON lines: a header, each run as it finishes, and a checksum at the end.
 //!
-//! A file without the last line belongs to a job that still runs or was ended early. The same command continues it.
+//! A file without the last line belongs to a job that still runs or was ended early. The same `explore` continues it.
 
-use super::{Identity, Plan, Record};
+use super::{Identity, Plan, Record, Reduction};
 use serde::{Deserialize, Serialize};
 use std::fs::{File, TryLockError};
 use std::io::{self, BufRead, BufReader, Error, Read, Write};
@@ -24,7 +24,8 @@ pub(crate) struct Header {
 }
 
 impl Header {
-    fn of(plan: &Plan, arguments: &str) -> io::Result<Self> {
+    /// `arguments` are those of an application.
+    pub(crate) fn of(plan: &Plan, arguments: &str) -> io::Result<Self> {
         let scenarios = plan.scenarios.iter().map(|one| one.scenario.to_toml()).collect::<String>() + arguments;
         let digest = format!("{:016x}", xxh3_64(scenarios.as_bytes()));
         Ok(Header { schema: SCHEMA.to_owned(), build: crate::version::build()?, plan: plan.identity(), digest })
@@ -47,9 +48,18 @@ impl Header {
         Some(format!("{what} differs ({ours} and {theirs})"))
     }
 
+    /// Up to 7e3fd76, only the command of a run had its crash point.
+    fn upgrade(&self, mut record: Record) -> Record {
+        if self.plan.seed.is_some() && record.crash_point.is_none() {
+            let mut words = record.reproduce.split(' ').skip_while(|word| *word != "--crash-point");
+            record.crash_point = words.nth(1).and_then(|nth| nth.parse().ok());
+        }
+        record
+    }
+
     fn owns(&self, record: &Record) -> bool {
         let Identity { campaign, runs, shard: (shard, of), .. } = self.plan;
-        record.k % of == shard
+        (record.k % of == shard || record.k == 0 && self.plan.is_hunt)
             && runs.is_none_or(|runs| record.k < runs)
             && record.seed == format!("{:016x}", self.plan.seed.unwrap_or(super::seed_of(campaign, record.k / self.plan.compared.len().max(1) as u64)))
             // The name becomes part of a path.
@@ -61,6 +71,8 @@ impl Header {
 #[serde(rename_all = "snake_case")]
 enum Line<R> {
     Run(R),
+    /// Only a hunt has these, after its runs.
+    Reduced(Box<Reduction>),
     /// The checksum of all lines before it.
     End(String),
 }
@@ -81,6 +93,8 @@ pub(crate) fn is_shard(path: &Path) -> bool {
 
 pub(crate) struct Reader {
     pub(crate) header: Header,
+    /// Those that [`Reader::runs`] has passed.
+    pub(crate) reductions: Vec<Reduction>,
     file: BufReader<File>,
     /// The length of the header and of the runs that were read.
     bytes: u64,
@@ -103,6 +117,7 @@ impl Reader {
         Ok(Reader {
             header: header.ok_or_else(invalid)?,
             file,
+            reductions: Vec::new(),
             bytes: line.len() as u64,
             checksum: xxh3_64_with_seed(&line, 0),
         })
@@ -123,8 +138,11 @@ impl Reader {
                 _ if line.is_empty() => return Ok(End::Unfinished),
                 _ if !line.ends_with(b"\n") => return Ok(End::Cut(number)),
                 Err(_) => return damaged("is damaged"),
-                Ok(Line::Run(record)) if self.header.owns(&record) => take(*record, xxh3_64(&line)),
+                Ok(Line::Run(record)) if self.header.owns(&record) => {
+                    take(self.header.upgrade(*record), xxh3_64(&line))
+                }
                 Ok(Line::Run(_)) => return damaged("has a run of another shard"),
+                Ok(Line::Reduced(reduction)) => self.reductions.push(*reduction),
                 Ok(Line::End(sum)) if sum == format!("{:016x}", self.checksum) && self.file.fill_buf()?.is_empty() => {
                     return Ok(End::Finished);
                 }
@@ -150,16 +168,17 @@ pub(crate) struct Writer {
 }
 
 impl Writer {
-    pub(crate) fn path(dir: &Path, plan: &Plan) -> PathBuf {
+    pub(crate) fn path(dir: &Path, plan: &Identity) -> PathBuf {
         dir.join(format!("shard-{}-of-{}.jsonl", plan.shard.0, plan.shard.1))
     }
 
-    /// Starts the shard's file, or continues it and passes its runs to `earlier`. `arguments` are those of an application.
-    pub(crate) fn open(dir: &Path, plan: &Plan, arguments: &str, mut earlier: impl FnMut(Record)) -> io::Result<Self> {
+    /// Starts the shard's file, or continues it and passes its runs to `earlier`.
+    pub(crate) fn open(dir: &Path, header: &Header, mut earlier: impl FnMut(Record)) -> io::Result<Self> {
+        let plan = &header.plan;
         if plan.shard.1 > MAX_SHARDS {
             return Err(Error::other(format!("--out supports at most {MAX_SHARDS} shards")));
         }
-        let (header, path) = (Header::of(plan, arguments)?, Writer::path(dir, plan));
+        let path = Writer::path(dir, plan);
         std::fs::create_dir_all(dir)?;
         if path.exists() && !path.is_file() {
             return Err(Error::other("it is not a regular file"));
@@ -169,13 +188,18 @@ impl Writer {
         if let Err(TryLockError::WouldBlock) = writer.file.try_lock() {
             return Err(Error::other("another process is writing this shard"));
         }
+
+        // The application of a hunt may have changed since, so its earlier results do not count.
+        if plan.is_hunt && Reader::open(&path).is_ok_and(|earlier| earlier.header.plan.is_hunt) {
+            writer.file.set_len(0)?;
+        }
         if writer.file.metadata()?.len() == 0 {
-            writer.write(&header)?;
+            writer.write(header)?;
             return Ok(writer);
         }
         let mut reader = Reader::open(&path)?;
         let renamed = || (reader.header.plan.shard != plan.shard).then(|| "--shard differs".to_owned());
-        if let Some(how) = reader.header.difference(&header).or_else(renamed) {
+        if let Some(how) = reader.header.difference(header).or_else(renamed) {
             return Err(Error::other(format!("it cannot be continued, because {how}; choose another --out")));
         }
         reader.runs(|record, _| earlier(record))?;
@@ -188,6 +212,10 @@ impl Writer {
         self.write(&Line::Run(record))?;
         // The page cache outlives a killed job. Failures are worth the wait to outlive the machine, too.
         if record.is_failure() { self.file.sync_data() } else { Ok(()) }
+    }
+
+    pub(crate) fn add_reduction(&mut self, reduction: &Reduction) -> io::Result<()> {
+        self.write(&Line::<()>::Reduced(reduction.clone().into()))
     }
 
     pub(crate) fn finish(mut self) -> io::Result<()> {

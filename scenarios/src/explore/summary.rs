@@ -32,7 +32,7 @@ pub struct Failure {
     pub check: String,
     /// How many runs failed like this.
     pub count: u64,
-    /// The run with the fewest events.
+    /// The run with the fewest events; in a hunt, with the fewest faults.
     pub witness: Witness,
 }
 
@@ -43,6 +43,7 @@ pub struct Witness {
     pub k: u64,
     pub scenario: String,
     pub seed: u64,
+    pub crash_point: Option<u32>,
     /// `None` if the run panicked, crashed or hung.
     pub fingerprint: Option<u128>,
     /// The number of events in its trace.
@@ -53,13 +54,16 @@ pub struct Witness {
     pub reproduce: String,
     /// How it came to the failure; can be empty.
     pub story: String,
+    /// The number of faults, in a hunt.
+    pub drawn_faults: Option<usize>,
+    /// In a hunt, how often it fails with its faults and without them.
+    pub rate: Value,
 }
 
 impl Witness {
     /// The name of the folder with the run's files.
     pub(crate) fn folder(&self) -> String {
-        let point = self.reproduce.split(' ').skip_while(|word| *word != super::crash_points::FLAG).nth(1);
-        let point = point.and_then(|nth| nth.parse::<u32>().ok()).map(|nth| format!("-at-{nth}")).unwrap_or_default();
+        let point = self.crash_point.map(|nth| format!("-at-{nth}")).unwrap_or_default();
         format!("{}-{:016x}{point}", self.scenario, self.seed)
     }
 }
@@ -102,6 +106,8 @@ pub struct Summary {
     pub cases: BTreeMap<String, u64>,
     /// By kind of fault.
     pub faults: BTreeMap<String, FaultRuns>,
+    /// The number of runs in which a fault had an effect.
+    pub with_effect: u64,
     /// The number of runs whose scenario the swarm drew.
     pub drawn: u64,
     /// The inconclusive ones among them, by signature.
@@ -122,6 +128,7 @@ impl Summary {
     pub(crate) fn add(&mut self, record: &Record) {
         self.runs += 1;
         self.finished.insert(record.k);
+        self.with_effect += u64::from(record.faults.values().any(|took_effect| *took_effect));
         self.drawn += u64::from(record.drawn);
         *self.verdicts.entry(record.verdict.clone()).or_default() += 1;
         let scenario = self.scenarios.entry(record.scenario.clone()).or_default();
@@ -188,12 +195,15 @@ impl Summary {
         self.panics += u64::from(record.fingerprint.is_none());
         let witness = Witness {
             k: record.k,
+            crash_point: record.crash_point,
             scenario: record.scenario.clone(),
             seed: u64::from_str_radix(&record.seed, 16).unwrap_or_default(),
             fingerprint: record.fingerprint(),
             events: record.events,
             why: problem.why.clone(),
             story: problem.story.clone(),
+            drawn_faults: record.drawn_faults,
+            rate: Value::Null,
             reproduce: record.reproduce.clone(),
         };
         let groups = if record.is_failure() {
@@ -212,7 +222,8 @@ impl Summary {
             witness: witness.clone(),
         });
         failure.count += 1;
-        if (witness.events, witness.k) < (failure.witness.events, failure.witness.k) {
+        let size = |one: &Witness| (one.drawn_faults.map(|faults| (faults, one.seed)), one.events, one.k);
+        if size(&witness) < size(&failure.witness) {
             failure.witness = witness;
         }
     }
@@ -320,6 +331,26 @@ impl Summary {
         }
     }
 
+    /// The report, with what the plan has asked for and the runs have not shown.
+    pub(crate) fn report_of(
+        &self,
+        plan: &Identity,
+        folders: &BTreeMap<String, String>,
+        interrupted: bool,
+    ) -> CampaignReport {
+        let mut report = self.report(folders, interrupted);
+        (report.planned, report.compared) = (plan.own_runs(), plan.compared.clone());
+        report.add_scenarios_without_run(plan.without_run(&self.finished), plan.needs_each);
+
+        if plan.is_hunt {
+            (report.faults, report.has_outside_clients) = (self.faults.clone(), true);
+            let is_unproven = self.with_effect == 0 && self.failures.is_empty();
+            let lines = if is_unproven { &mut report.gaps } else { &mut report.remarks };
+            lines.push(format!("Faults had an effect in {}.", counted(self.with_effect, "run")));
+        }
+        report
+    }
+
     /// The campaign as JSON.
     #[must_use]
     pub fn json(&self, plan: &Plan, interrupted: bool) -> Value {
@@ -329,7 +360,7 @@ impl Summary {
     pub(crate) fn json_of(&self, plan: &Identity, folders: &BTreeMap<String, String>, interrupted: bool) -> Value {
         let group = |failure: &Failure| {
             let witness = &failure.witness;
-            json!({
+            let mut group = json!({
                 "signature": failure.signature,
                 "check": failure.check,
                 "count": failure.count,
@@ -343,7 +374,11 @@ impl Summary {
                     "why": witness.why,
                     "reproduce": witness.reproduce,
                 },
-            })
+            });
+            if plan.is_hunt {
+                group["rate"] = witness.rate.clone();
+            }
+            group
         };
         json!({
             "schema": SCHEMA,

@@ -15,6 +15,7 @@ fn plan(runs: u64, shard: (u64, u64)) -> Plan {
     let scenarios = vec![named("idle"), named("smoke"), named("leader-crash")];
     Plan {
         needs_each: false,
+        crash_points: Vec::new(),
         scenarios,
         campaign: 7,
         runs: Some(runs),
@@ -29,8 +30,11 @@ fn plan(runs: u64, shard: (u64, u64)) -> Plan {
 
 fn done(k: u64, verdict: Verdict, reason: &str, events: u64) -> Done {
     let named = crate::file::find("smoke").unwrap().scenario;
-    let mut report =
-        crate::run::run(&named, k, &Options { until: Some(std::time::Duration::from_millis(1)), ..Options::default() });
+    let mut report = crate::spec::run(
+        &named,
+        k,
+        &Options { until: Some(std::time::Duration::from_millis(1)), ..Options::default() },
+    );
     (report.verdict, report.reasons, report.events) = (verdict, vec![reason.to_owned()], events);
     Done {
         k,

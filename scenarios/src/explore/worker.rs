@@ -3,16 +3,15 @@
 //! A worker reads one [`Job`] per line, and answers with lines of [`Message`]. It exits when its input closes, also in the
 //! middle of a run. That happens however its parent ends.
 
-use super::{Named, Record};
+use super::Record;
 use crate::bench::real_time;
-use crate::file::ClientKind;
-use crate::outside::guests::Application;
 use crate::run::Options;
-use broker_types::planted::Bug;
+use crate::spec::{ClientSpec, RunSpec};
+use bytes::Bytes;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use signal_hook::consts::{SIGINT, SIGTERM};
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::VecDeque;
 use std::io::{self, BufRead, BufReader, Write};
 use std::os::unix::process::{CommandExt, ExitStatusExt};
 use std::process::{Child, Stdio};
@@ -26,42 +25,10 @@ const TICK: Duration = Duration::from_millis(250);
 /// The report of a crash has this many of the last lines that the worker printed.
 const LAST_LINES: usize = 3;
 
-/// A scenario as text, so that a change of its file does not affect a running campaign.
-#[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-pub(crate) struct Source {
-    /// `None` for the swarm.
-    toml: Option<String>,
-    named: String,
-    flags: Vec<String>,
-    /// As JSON.
-    software: String,
-}
-
-impl Source {
-    pub(crate) fn of(named: &Named) -> Self {
-        let toml = (!named.is_swarm()).then(|| named.scenario.to_toml());
-        let software = serde_json::to_string(&named.scenario.cluster.software).expect("it has only text and numbers");
-        Source { toml, named: named.named.clone(), flags: named.flags.clone(), software }
-    }
-
-    fn read(&self, clients: ClientKind) -> io::Result<Named> {
-        let software = serde_json::from_str(&self.software)?;
-        let Some(toml) = &self.toml else { return Ok(Named::swarm().on(&software)) };
-        let mut scenario = crate::file::parse_for(clients, &self.named, toml)
-            .map_err(|errors| io::Error::other(errors.to_string()))?;
-        scenario.cluster.software = software;
-        Ok(Named { scenario, named: self.named.clone(), flags: self.flags.clone() })
-    }
-}
-
 #[derive(Clone, Serialize, Deserialize)]
 pub(crate) struct Job {
-    /// The same for all jobs of a worker. It is sent only once, because its input can be large.
-    pub(crate) application: Option<Arc<Application>>,
-    pub(crate) source: Arc<Source>,
     pub(crate) k: u64,
-    pub(crate) seed: u64,
-    pub(crate) bug: Option<String>,
+    pub(crate) spec: RunSpec,
     /// Whether the run keeps what a story needs.
     pub(crate) observes: bool,
     /// See [`Options::guest_logs`]. The folder is removed when the run has finished.
@@ -80,8 +47,10 @@ pub(crate) struct Shrinking {
 }
 
 impl Job {
-    fn options(&self, named: &Named) -> Options {
-        named.options(self.bug.as_deref().and_then(Bug::named))
+    /// The input of `--copies`. It is the same for all jobs of a worker and can be large, so only the first job is sent with it.
+    fn input(&mut self) -> Option<&mut Vec<(Bytes, Bytes)>> {
+        let ClientSpec::Simulated(application) = &mut self.spec.clients else { return None };
+        Some(&mut Arc::make_mut(application).options.copies.as_mut()?.0.records)
     }
 }
 
@@ -105,11 +74,11 @@ enum Loss {
 pub(crate) struct Worker(Option<Process>);
 
 impl Worker {
-    /// Runs a job for `named`. A run without progress for `hang_after` is ended.
+    /// Runs a job. A run without progress for `hang_after` is ended.
     ///
     /// # Errors
     /// No process could be started.
-    pub(crate) fn run(&mut self, named: &Named, job: &Job, hang_after: Duration) -> io::Result<Record> {
+    pub(crate) fn run(&mut self, job: &Job, hang_after: Duration) -> io::Result<Record> {
         let begun = real_time();
         let (verdict, why) = loop {
             let mut process = self.0.take().map_or_else(Process::start, Ok)?;
@@ -128,14 +97,8 @@ impl Worker {
             }
         };
         let mut record = Record {
-            k: job.k,
-            scenario: named.scenario.name.clone(),
-            seed: format!("{:016x}", job.seed),
-            drawn: named.is_swarm(),
-            reproduce: job.options(named).command(&named.scenario.name, job.seed)
-                + &job.application.as_ref().map(|one| one.arguments()).unwrap_or_default(),
             took_us: u64::try_from((real_time() - begun).as_micros()).unwrap_or(u64::MAX),
-            ..Record::default()
+            ..Record::of(job.k, &job.spec)
         };
         let logs = job.guest_logs.as_ref().map(std::path::Path::new).filter(|folder| folder.is_dir());
         record.fail(
@@ -182,8 +145,11 @@ impl Process {
     }
 
     fn send(&mut self, job: &Job) -> io::Result<()> {
-        let is_first = !std::mem::replace(&mut self.has_had_job, true);
-        let job = Job { application: job.application.clone().filter(|_| is_first), ..job.clone() };
+        let mut job = job.clone();
+        if std::mem::replace(&mut self.has_had_job, true) {
+            job.input().into_iter().for_each(Vec::clear);
+        }
+
         let line = serde_json::to_string(&job)? + "\n";
         if let Some(input) = &mut self.child.stdin {
             // If the process has ended, `receive` reports how.
@@ -248,18 +214,17 @@ pub(crate) fn serve() -> io::Result<()> {
         let _ = io::stdin().lines().map_while(Result::ok).try_for_each(|line| sender.send(line));
         std::process::exit(0);
     })?;
-    let (mut scenarios, mut application) = (BTreeMap::new(), None);
+
+    let mut first_input = None;
     for line in jobs {
         let mut job: Job = serde_json::from_str(&line)?;
-        application = application.or(job.application.take());
-        job.application.clone_from(&application);
-        let clients = if application.is_some() { ClientKind::Outside } else { ClientKind::Own };
-        let named = scenarios.remove(&job.source).map_or_else(|| job.source.read(clients), Ok)?;
-        match &job.shrink {
-            None => reply(&Message::Finished(run_seed(&named, &job)))?,
-            Some(shrinking) => reply(&Message::Finished(shrink_seed(&named, &job, shrinking)))?,
+        if let Some(input) = job.input() {
+            *input = first_input.get_or_insert_with(|| input.clone()).clone();
         }
-        scenarios.insert(job.source, named);
+        match &job.shrink {
+            None => reply(&Message::Finished(run_seed(&job)))?,
+            Some(shrinking) => reply(&Message::Finished(shrink_seed(&job, shrinking)))?,
+        }
     }
     Ok(())
 }
@@ -268,9 +233,9 @@ fn reply<T: Serialize>(message: &Message<T>) -> io::Result<()> {
     writeln!(io::stdout(), "{}", serde_json::to_string(message)?)
 }
 
-fn run_seed(named: &Named, job: &Job) -> Record {
+fn run_seed(job: &Job) -> Record {
     let guest_logs = job.guest_logs.as_ref().map(Into::into);
-    let options = Options { without_observations: !job.observes, guest_logs, ..job.options(named) };
+    let options = Options { without_observations: !job.observes, guest_logs, ..Options::default() };
     let status = &options.status;
     std::thread::scope(|scope| {
         let (_running, ended) = mpsc::sync_channel::<()>(0);
@@ -283,31 +248,15 @@ fn run_seed(named: &Named, job: &Job) -> Record {
                 }
             }
         });
-        let scenario = named.for_seed(job.seed);
-        let mut record = Record::from(&super::running::caught(
-            named,
-            &scenario,
-            (job.k, job.seed),
-            &options,
-            job.application.as_ref(),
-        ));
-        record.drawn = named.is_swarm();
-        record.add_schedule(&scenario, job.seed);
+        let mut record = Record::from(&super::running::caught(job.k, &job.spec, &options));
+        record.add_spec(&job.spec);
         record
     })
 }
 
-fn shrink_seed(named: &Named, job: &Job, shrinking: &Shrinking) -> Result<String, String> {
-    let (scenario, dir, begun) = (named.for_seed(job.seed), std::path::Path::new(&shrinking.dir), real_time());
-    let (bug, runs) = (job.options(named).bug, crate::shrink::RUNS);
-    let search = crate::shrink::Job {
-        scenario: &scenario,
-        application: job.application.as_ref(),
-        seed: job.seed,
-        bug,
-        jobs: shrinking.jobs,
-        runs,
-    };
+fn shrink_seed(job: &Job, shrinking: &Shrinking) -> Result<String, String> {
+    let (dir, begun) = (std::path::Path::new(&shrinking.dir), real_time());
+    let search = crate::shrink::Job { spec: &job.spec, jobs: shrinking.jobs, runs: crate::shrink::RUNS };
     let shrunk =
         crate::shrink::shrink(&search, &mut |best| best.save(dir).is_ok() && real_time() - begun < shrinking.time);
     let shrunk = shrunk.map_err(|why| why.to_string())?;

@@ -1,107 +1,66 @@
-//! Runs an application under drawn faults, and reduces a failure to the faults that it needs.
+//! Draws faults for an application, as the [`Source`] of a campaign.
 //!
-//! In real time, the application is not deterministic, so each question about a set of faults is answered by several runs. Inside
-//! the simulated world, those runs have different seeds.
+//! Run 0 has no faults. The others aim theirs at the requests that the application has sent in it, so each shard begins with run 0.
 
 mod draw;
+mod reduce;
 
-use crate::explore::{in_parallel, seed_of};
-use crate::file::{Action, NoArguments, Scenario, SimDuration, Step, Trigger};
-use crate::outside::guests::Application;
-use crate::outside::{MAX_TIME_LIMIT, Recording};
+use crate::explore::{Failure, Record, Source, seed_of};
+use crate::file::{Action, ClientKind, NoArguments, Scenario, SimDuration, Step, Trigger};
+use crate::outside::{Finished, MAX_TIME_LIMIT};
 use crate::run::Options;
-use crate::serve::{Command, Destination, Served, Service};
-use crate::simulated::{self, Simulated};
+use crate::spec::folder::SCENARIO;
+use crate::spec::{ClientSpec, RunSpec};
 use broker_wire::ApiKey;
-use reports::RunReport;
-use sim::trace::Checkpoint;
 use std::collections::BTreeMap;
-use std::ffi::OsString;
-use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::mpsc::Receiver;
+use std::path::PathBuf;
+use std::sync::atomic::{AtomicUsize, Ordering};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
-use tempfile::NamedTempFile;
 
 /// How often a command may fail after a fault that Kafka's clients cannot hide from it.
 const RESTARTS: u32 = 3;
 
-/// How many runs must pass before a fault counts as needed.
-const NEEDED_TRIES: u64 = 3;
-
 /// Drawn faults end by themselves. Kills skip so much time that the end of a shorter scenario would heal later faults.
 const DURATION: SimDuration = SimDuration::from_secs(600);
 
-/// Where the application runs.
-pub(crate) enum Subject {
-    /// In real time. The service has no command yet.
-    Served(Service, Vec<OsString>),
-    Simulated(Application),
-}
-
+#[derive(Clone)]
 pub(crate) struct Hunter {
-    pub(crate) scenario: Scenario,
-    pub(crate) options: Options,
-    pub(crate) subject: Subject,
+    /// The application with its scenario. Its seed is the number of the campaign.
+    pub(crate) base: RunSpec,
+    /// Where the folders of runs go.
+    pub(crate) dir: PathBuf,
     pub(crate) jobs: usize,
     /// Faults may end the command, which then starts again.
     pub(crate) may_restart: bool,
+    /// The number of the signal that has arrived, or 0.
+    pub(crate) signal: Arc<AtomicUsize>,
+    /// The real time after which a failure is not reduced any further.
+    pub(crate) deadline: Duration,
 }
 
-/// One run of the application.
+/// One run of the application in this process.
 pub(crate) struct Attempt {
-    pub(crate) scenario: Scenario,
-    pub(crate) report: RunReport,
-    pub(crate) checkpoints: Vec<Checkpoint>,
-    /// The number of requests that the application sent.
-    pub(crate) requests: BTreeMap<ApiKey, u64>,
-    pub(crate) remains: Remains,
-    pub(crate) took: Duration,
-}
-
-/// What repeats a run, and what the command printed.
-pub(crate) enum Remains {
-    Served { recording: Box<Recording>, restarts: u32, time_limit: Duration, log: NamedTempFile },
-    Simulated { application: Arc<Application>, log: Vec<u8> },
-}
-
-impl Attempt {
-    fn fails(&self, check: &str) -> bool {
-        self.report.violations.iter().any(|violation| violation.check == check)
-    }
-}
-
-/// How many of some runs failed.
-#[derive(Clone, Copy, Default, Debug, serde::Serialize)]
-pub(crate) struct Rate {
-    pub(crate) failed: u64,
-    pub(crate) runs: u64,
+    pub(crate) spec: RunSpec,
+    pub(crate) run: Finished,
 }
 
 impl Hunter {
-    /// The number of the signal that has arrived, or 0.
-    pub(crate) fn signal(&self) -> usize {
-        match &self.subject {
-            Subject::Served(Service { signal, .. }, _) | Subject::Simulated(Application { signal, .. }) => {
-                signal.load(Ordering::Relaxed)
-            }
-        }
-    }
-
-    pub(crate) fn is_interrupted(&self) -> bool {
-        self.signal() != 0
+    fn is_interrupted(&self) -> bool {
+        self.signal.load(Ordering::Relaxed) != 0
     }
 
     /// The number of instances inside the simulated world; 0 in real time.
-    pub(crate) fn guests(&self) -> u32 {
-        if let Subject::Simulated(application) = &self.subject { application.options.instances } else { 0 }
+    fn guests(&self) -> u32 {
+        if let ClientKind::Guests(instances) = self.base.clients.kind() { instances } else { 0 }
     }
 
-    /// Runs the application once, with these faults only.
-    ///
-    /// # Errors
-    /// The machine has failed.
-    pub(crate) fn attempt(&self, seed: u64, steps: Vec<Step>) -> Result<Attempt, String> {
+    pub(crate) fn folder(&self, seed: u64) -> PathBuf {
+        self.dir.join(format!("{}-{seed:016x}", self.base.scenario.name))
+    }
+
+    /// The run with these faults only. Its command names the scenario in its folder.
+    pub(crate) fn spec(&self, seed: u64, steps: Vec<Step>) -> RunSpec {
         let is_long_outage = |step: &Step| matches!(&step.action, Action::HoldRequests(hold) if hold.lasts.is_some_and(|time| time.0 == draw::LONG_OUTAGE));
         // The application cannot use that time.
         let outage = draw::LONG_OUTAGE * u32::from(steps.iter().any(is_long_outage));
@@ -113,114 +72,99 @@ impl Hunter {
             action => matches!(action, Action::SkipTime(_) | Action::Rebalance(_)) || is_long_outage(step),
         };
         let restarts = if steps.iter().any(is_fatal) { RESTARTS } else { 0 };
-        let mut scenario = Scenario { steps, nemesis: Vec::new(), ..self.scenario.clone() };
+
+        let mut clients = self.base.clients.clone();
+        let allow = |own_restarts: &mut u32, time_limit: &mut Duration| {
+            (*own_restarts, *time_limit) = (restarts.max(*own_restarts), MAX_TIME_LIMIT.min(*time_limit + outage));
+        };
+        if let ClientSpec::RealTime(service) = &mut clients {
+            let service = Arc::make_mut(service);
+            allow(&mut service.restarts, &mut service.time_limit);
+        } else if let ClientSpec::Simulated(application) = &mut clients {
+            let options = &mut Arc::make_mut(application).options;
+            allow(&mut options.restarts, &mut options.time_limit);
+        }
+
+        let mut scenario = Scenario { steps, nemesis: Vec::new(), ..self.base.scenario.clone() };
         (scenario.run.duration, scenario.run.seed) = (scenario.run.duration.max(DURATION), Some(seed));
         scenario.expect.marks.clear();
-        let guest_logs = self.options.guest_logs.as_ref().map(|dir| crate::logs::unfinished(dir, &scenario.name, seed));
-        let options = Options { bug: self.options.bug, guest_logs, ..Options::default() };
-        let began = crate::bench::real_time();
-        let (report, checkpoints, requests, remains) = match &self.subject {
-            Subject::Served(service, words) => {
-                let log = NamedTempFile::new().map_err(|error| format!("no file for the command's output: {error}"))?;
-                let command = Command { words: words.clone(), prints_to: Destination::File(log.path().to_owned()) };
-                let (restarts, time_limit) = (service.restarts.max(restarts), service.time_limit + outage);
-                let service = Service { command: Some(command), restarts, time_limit, ..service.clone() };
-                let Served { report, checkpoints, recording, requests, .. } =
-                    crate::serve::serve(&scenario, seed, &options, &service, &|_| {})?;
-                (
-                    report,
-                    checkpoints,
-                    requests,
-                    Remains::Served { recording: recording.into(), restarts, time_limit, log },
-                )
-            }
-            Subject::Simulated(application) => {
-                let mut application = application.clone();
-                let own = &mut application.options;
-                own.restarts = own.restarts.max(restarts);
-                own.time_limit = MAX_TIME_LIMIT.min(own.time_limit + outage);
-                let application = Arc::new(application);
-                let Simulated { report, checkpoints, requests, log } =
-                    simulated::run(&application, &scenario, seed, &options);
-                (report, checkpoints, requests, Remains::Simulated { application, log })
-            }
-        };
-        if let Some(folder) = options.guest_logs.filter(|_| !self.is_interrupted()) {
-            let _ = std::fs::remove_dir_all(folder);
-        }
-        Ok(Attempt { scenario, report, checkpoints, requests, remains, took: crate::bench::real_time() - began })
+        let file = self.folder(seed).join(SCENARIO);
+        RunSpec { clients, bug: self.base.bug, ..RunSpec::new(&file.to_string_lossy(), scenario, seed) }
     }
 
-    /// Runs the scenario's own faults together with drawn ones. `requests` are those of a run without faults.
-    pub(crate) fn draws(
-        self: &Arc<Self>,
-        (campaign, runs): (u64, u64),
-        requests: BTreeMap<ApiKey, u64>,
-        stop: &Arc<AtomicBool>,
-    ) -> Receiver<Result<Attempt, String>> {
-        let hunter = self.clone();
-        in_parallel(self.jobs, Some(runs), stop, move |k| {
-            let (seed, scenario) = (seed_of(campaign, k + 1), &hunter.scenario);
-            let mut steps = crate::run::schedule(scenario, seed).written_into(scenario).steps;
-            if !steps.is_empty() {
-                steps.push(Step {
-                    trigger: Trigger::At(scenario.run.duration),
-                    action: Action::Heal(NoArguments {}),
-                    required: false,
-                });
-            }
-            steps.extend(draw::steps(seed, k, &requests, hunter.may_restart, hunter.guests()));
-            steps.iter_mut().for_each(|step| step.required = false);
-            hunter.attempt(seed, steps)
-        })
+    /// # Errors
+    /// The machine has failed.
+    pub(crate) fn attempt(&self, spec: RunSpec) -> Result<Attempt, String> {
+        let logs = crate::logs::unfinished(&self.dir, &spec.scenario.name, spec.seed);
+        let run = spec.try_run(&Options { guest_logs: Some(logs.clone()), ..Options::default() }, &|_| {})?;
+        if !self.is_interrupted() {
+            let _ = std::fs::remove_dir_all(logs);
+        }
+        Ok(Attempt { spec, run })
+    }
+}
+
+pub(crate) struct Draws {
+    hunter: Hunter,
+    /// Those of run 0.
+    requests: BTreeMap<ApiKey, u64>,
+    /// For each kind of failure, the run of this process with the fewest faults.
+    failed: Mutex<BTreeMap<String, Attempt>>,
+}
+
+impl Draws {
+    pub(crate) fn new(hunter: Hunter, without_faults: &Finished) -> Self {
+        Draws { hunter, requests: without_faults.requests.clone(), failed: Mutex::default() }
     }
 
-    /// Runs these faults `runs` times, or until one fails if `once`. Returns how often `check` failed, and one such run.
-    pub(crate) fn rate(
-        self: &Arc<Self>,
-        seed: u64,
-        steps: &[Step],
-        check: &str,
-        runs: u64,
-        once: bool,
-    ) -> (Rate, Option<Attempt>) {
-        let (hunter, steps, stop) = (self.clone(), steps.to_vec(), Arc::new(AtomicBool::new(self.is_interrupted())));
-        let (mut rate, mut witness) = (Rate::default(), None);
-        // In parallel, the machine's speed would choose the witness.
-        let jobs = if once && self.guests() > 0 { 1 } else { self.jobs };
-        // The first run has the given seed. A second one of guests with that seed would be the same run.
-        let attempt =
-            move |k| hunter.attempt(if k > 0 && hunter.guests() > 0 { seed_of(seed, k) } else { seed }, steps.clone());
-        for attempt in in_parallel(jobs, Some(runs), &stop, attempt).into_iter().flatten() {
-            if self.is_interrupted() {
-                stop.store(true, Ordering::Relaxed);
-                continue;
-            }
-            rate.runs += 1;
-            if attempt.fails(check) {
-                rate.failed += 1;
-                witness.get_or_insert(attempt);
-                stop.fetch_or(once, Ordering::Relaxed);
-            }
-        }
-        (rate, witness)
+    fn failed(&self) -> MutexGuard<'_, BTreeMap<String, Attempt>> {
+        self.failed.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Removes faults while `check` still fails: first halves, at last single ones.
-    pub(crate) fn shrink(self: &Arc<Self>, mut best: Attempt, check: &str) -> Attempt {
-        let mut size = best.scenario.steps.len().div_ceil(2);
-        while size > 0 {
-            let mut from = 0;
-            while from < best.scenario.steps.len() && best.scenario.steps.len() > size {
-                let mut steps = best.scenario.steps.clone();
-                steps.drain(from..steps.len().min(from + size));
-                match self.rate(best.report.seed, &steps, check, NEEDED_TRIES, true).1 {
-                    Some(smaller) => best = smaller,
-                    None => from += size,
-                }
-            }
-            size = if size > 1 { size.div_ceil(2) } else { 0 };
+    /// The whole run that shows a failure. `None` if it has crashed or hung, or if its seed gives another result now.
+    fn witness(&self, Failure { signature, witness, .. }: &Failure) -> Option<Attempt> {
+        if let Some(kept) = self.failed().remove(signature) {
+            return Some(kept);
         }
-        best
+
+        // A worker has sent only its record. The user wants the files even after Ctrl+C.
+        let mut spec = witness.fingerprint.map(|_| self.spec(witness.k))?;
+        if let ClientSpec::Simulated(application) = &mut spec.clients {
+            Arc::make_mut(application).signal = Arc::default();
+        }
+        let again = Hunter { signal: Arc::default(), ..self.hunter.clone() }.attempt(spec).ok()?;
+        (again.signature() == *signature).then_some(again)
+    }
+}
+
+impl Source for Draws {
+    /// The scenario's own faults together with drawn ones.
+    fn spec(&self, k: u64) -> RunSpec {
+        let Draws { hunter, requests, .. } = self;
+        let (seed, scenario) = (seed_of(hunter.base.seed, k), &hunter.base.scenario);
+        let Some(turn) = k.checked_sub(1) else { return hunter.spec(seed, Vec::new()) };
+
+        let mut steps = crate::run::schedule(scenario, seed).written_into(scenario).steps;
+        if !steps.is_empty() {
+            let (trigger, action) = (Trigger::At(scenario.run.duration), Action::Heal(NoArguments {}));
+            steps.push(Step { trigger, action, required: false });
+        }
+        steps.extend(draw::steps(seed, turn, requests, hunter.may_restart, hunter.guests()));
+        steps.iter_mut().for_each(|step| step.required = false);
+        hunter.spec(seed, steps)
+    }
+
+    fn complete(&self, record: &mut Record, spec: &RunSpec, run: Option<Finished>) {
+        // Only the runs that are kept get the file that their command names.
+        record.reproduce.clear();
+        record.drawn_faults = Some(spec.scenario.steps.len());
+
+        let Some((problem, run)) = record.problem.as_ref().zip(run) else { return };
+        let (mut failed, signature) = (self.failed(), record.signature(problem));
+        // The seed decides between equals, so that the order in which runs end does not.
+        let rank = |spec: &RunSpec| (spec.scenario.steps.len(), spec.seed);
+        if failed.get(&signature).is_none_or(|known| rank(spec) < rank(&known.spec)) {
+            failed.insert(signature, Attempt { spec: spec.clone(), run });
+        }
     }
 }

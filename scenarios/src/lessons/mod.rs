@@ -1,7 +1,7 @@
 //! Lessons: a question about a cluster, whose answer is computed from real runs.
 
 use crate::file::{self, Scenario};
-use crate::run::{self, Options};
+use crate::run::Options;
 use reports::RunReport;
 use reports::account::Kind;
 use reports::lessons::{ChoiceShown, LessonPage, Measure, RunShown, lesson_page, site_page};
@@ -143,7 +143,7 @@ impl Lesson {
     pub fn run(&self, mut progress: impl FnMut(&str)) -> Vec<Finished> {
         let finished = self.setting.values.iter().map(|value| {
             progress(value.name());
-            let mut report = run::run(&self.scenario(value), self.seed, &Options::default());
+            let mut report = crate::spec::run(&self.scenario(value), self.seed, &Options::default());
             report.reproduce = format!("{} learn {}", crate::shell::program(), self.number);
             report.timeline.remarks = self.measure.remarks(&report.timeline);
             report.timeline.scenery.key_moment = self.key_moment;

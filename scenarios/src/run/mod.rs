@@ -30,15 +30,17 @@ mod tests;
 mod traffic;
 mod wait;
 
+pub use crate::spec::{run, run_traced};
 pub(crate) use clients::{Clients, Judged, Seen};
 pub(crate) use needs::{MAX_MEMORY, unmet_needs};
 pub(crate) use node_failures::{NODE_CHECKS, judge_failures};
-pub(crate) use options::{MUSEUM, thread_cpu};
+pub(crate) use options::thread_cpu;
 pub use options::{Options, Phase, Status};
 pub(crate) use refusals::refused_workloads;
 pub(crate) use setup::Setup;
 pub(crate) use traffic::{Traffic, Workloads};
 
+use crate::cluster::{NodeSoftware, OwnBroker};
 use crate::file::Scenario;
 use crate::nemesis::{Origin, Schedule, resolve};
 use crate::recorder::Recorder;
@@ -53,22 +55,18 @@ use std::sync::{Arc, Mutex, PoisonError};
 pub(crate) const NOT_REPEATABLE: &str = "This run is not repeatable: a thread of a guest computed for seconds without a \
     system call, and was switched out at a moment that depends on the machine's speed.";
 
-#[must_use]
-pub fn run(scenario: &Scenario, seed: u64, options: &Options) -> RunReport {
-    run_traced(scenario, seed, options).0
+/// Runs a scenario with its workloads on our broker.
+pub(crate) fn run_on_own_broker(scenario: &Scenario, seed: u64, options: &Options) -> RunReport {
+    let software = Arc::new(OwnBroker::new(scenario.cluster.software.is_derived));
+    run_with(scenario, seed, options, software, Arc::new(Workloads)).0
 }
 
-/// Runs a scenario and also returns the checkpoints of its trace. The last one is the end of the run.
-#[must_use]
-pub fn run_traced(scenario: &Scenario, seed: u64, options: &Options) -> (RunReport, Vec<Checkpoint>) {
-    run_with(scenario, seed, options, Arc::new(Workloads))
-}
-
-/// The same with any clients.
+/// Returns the report, still without the command that repeats it, and the checkpoints of the trace.
 pub(crate) fn run_with(
     scenario: &Scenario,
     seed: u64,
     options: &Options,
+    software: Arc<dyn NodeSoftware>,
     clients: Arc<dyn Clients>,
 ) -> (RunReport, Vec<Checkpoint>) {
     let mut scenario = scenario.clone();
@@ -77,7 +75,6 @@ pub(crate) fn run_with(
     }
     let schedule = schedule(&scenario, seed);
     let (run_scenario, run_options) = (scenario.clone(), options.clone());
-    let software = crate::spec::node_software(&scenario.cluster.software, options.guest_logs.as_deref());
     let mut notes = Notes::new(rules::context(&scenario, &schedule, software.behavior()), software.clone());
     if options.from_wire || !clients.follow_scenario() {
         notes.recorder = Recorder::with_wire();

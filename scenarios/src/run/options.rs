@@ -1,15 +1,11 @@
 //! What a caller can set for a run, and see of it while it runs.
 
-use crate::shell::{program, quote, quote_path};
 use crate::workload::CustomClient;
 use broker_types::planted::{Bug, Reached};
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU8, AtomicU64, Ordering};
 use std::time::Duration;
-
-/// The command line of the build that has planted bugs. `cargo museum` is short for this and `bugs`.
-pub(crate) const MUSEUM: &str = "cargo run --release --quiet -p scenarios --features planted-bugs --bin trial --";
 
 /// Options of a run, beside its scenario and seed.
 #[derive(Clone, Debug, Default)]
@@ -40,20 +36,6 @@ pub struct Options {
     pub from_wire: bool,
     /// Updated while the run goes on.
     pub status: Arc<Status>,
-}
-
-impl Options {
-    /// The command for a shell that runs a scenario with these options.
-    pub(crate) fn command(&self, scenario: &str, seed: u64) -> String {
-        let named = quote_path(if self.named.is_empty() { scenario } else { &self.named });
-        let until = self.until.map(|until| format!(" --until {}ms", until.as_millis())).unwrap_or_default();
-        let flags = self.flags.iter().fold(String::new(), |line, flag| format!("{line} {}", quote(flag)));
-        let run = format!("run {named} --seed {seed:016x}{until}{flags}");
-        match self.bug {
-            None => format!("{} {run}", program()),
-            Some(bug) => format!("{MUSEUM} {run} --bug {}", bug.id()),
-        }
-    }
 }
 
 /// A phase of a run, in order.

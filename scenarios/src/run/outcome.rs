@@ -91,6 +91,6 @@ fn empty(scenario: &Scenario, seed: u64, options: &Options) -> RunReport {
         violations: Vec::new(),
         bug: options.bug.map(|bug| bug.id().to_owned()),
         known: String::new(),
-        reproduce: options.command(&scenario.name, seed),
+        reproduce: String::new(),
     }
 }

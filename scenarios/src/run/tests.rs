@@ -1,7 +1,6 @@
 //! Runs that end before their final checks.
 
 use super::*;
-use crate::cluster::{NodeSoftware, OwnBroker};
 use checker::Verdict;
 use std::time::Duration;
 
@@ -117,7 +116,7 @@ fn a_clock_step_counts_towards_the_retention_of_offsets() {
 fn a_crash_ends_the_request_for_a_producer_id() {
     let scenario = crate::file::find("crash-before-producer-id").unwrap().scenario;
     for seed in 1..=2 {
-        let report = super::run(&scenario, seed, &super::Options::default());
+        let report = run_on_own_broker(&scenario, seed, &super::Options::default());
         assert_eq!(report.exit_code(), 0, "{:?}", report.reasons);
     }
 }
@@ -128,8 +127,8 @@ fn a_run_without_observations_has_the_same_results() {
                 [[workload]]\nconsume = { topic = 't', group = 'g' }\n\
                 [run]\nduration = '2s'\n[expect]\nby = { 1s = 't-0.acked >= 1000' }";
     let scenario = crate::file::parse("test", text).unwrap();
-    let mut whole = super::run(&scenario, 1, &Options::default());
-    let lean = super::run(&scenario, 1, &Options { without_observations: true, ..Options::default() });
+    let mut whole = run_on_own_broker(&scenario, 1, &Options::default());
+    let lean = run_on_own_broker(&scenario, 1, &Options { without_observations: true, ..Options::default() });
     assert_eq!(reports::failure(&lean).unwrap(), reports::failure(&whole).unwrap());
     assert!(!std::mem::take(&mut whole.timeline.observed).is_empty());
     assert!(!std::mem::take(&mut whole.timeline.traffic).messages.is_empty());
@@ -149,7 +148,7 @@ fn the_timeline_has_real_messages_and_the_direction_of_a_cut_link() {
                 { at = "3s", isolate = { node = "leader(orders-0)", for = "1s" } }]
         run = { duration = "5s" }
     "#;
-    let timeline = super::run(&scenario.parse().unwrap(), 1, &Options::default()).timeline;
+    let timeline = run_on_own_broker(&scenario.parse().unwrap(), 1, &Options::default()).timeline;
     assert_eq!(timeline.faults[0].links, [(NodeId(1), NodeId(2))]);
     assert!(timeline.faults[1].links.contains(&(checker::Conditions::CLIENTS, timeline.faults[1].nodes[0])));
     let (hosts, messages) = (&timeline.traffic.hosts, &timeline.traffic.messages);

@@ -12,13 +12,10 @@ mod sockets;
 pub(crate) use events::Addresses;
 pub(crate) use process::{Command, Destination};
 
+use crate::cluster::NodeSoftware;
 use crate::file::Scenario;
-use crate::outside::{ClientSetup, Copies, Outside, Recording, Source};
+use crate::outside::{ClientSetup, Copies, Finished, Outside, Source};
 use crate::run::Options;
-use broker_wire::ApiKey;
-use reports::RunReport;
-use sim::trace::Checkpoint;
-use std::collections::BTreeMap;
 use std::net::{Ipv4Addr, TcpListener};
 use std::os::unix::fs::PermissionsExt;
 use std::sync::Arc;
@@ -34,24 +31,17 @@ pub(crate) struct Service {
     /// If there are any, clients must log in.
     pub(crate) users: Vec<broker_security::TestUser>,
     pub(crate) command: Option<Command>,
+    /// What the command prints goes into a file for the folder of the run.
+    pub(crate) keeps_output: bool,
     pub(crate) restarts: u32,
     /// In real time.
     pub(crate) time_limit: Duration,
     pub(crate) max_bytes: u64,
     pub(crate) copies: Option<Copies>,
+    /// The arguments that describe the copies.
+    pub(crate) copy_flags: Vec<String>,
     /// The run ends when this is not zero.
     pub(crate) signal: Arc<AtomicUsize>,
-}
-
-/// A finished run.
-pub(crate) struct Served {
-    pub(crate) report: RunReport,
-    pub(crate) checkpoints: Vec<Checkpoint>,
-    pub(crate) recording: Recording,
-    /// The number of requests that outside clients sent.
-    pub(crate) requests: BTreeMap<ApiKey, u64>,
-    /// The time by which the world fell behind the real clock.
-    pub(crate) given_up: Duration,
 }
 
 /// Runs a scenario in real time. Calls `ready` when clients can connect.
@@ -62,9 +52,16 @@ pub(crate) fn serve(
     scenario: &Scenario,
     seed: u64,
     options: &Options,
-    service: &Service,
+    software: Arc<dyn NodeSoftware>,
+    mut service: Service,
     ready: &dyn Fn(&Addresses),
-) -> Result<Served, String> {
+) -> Result<Finished, String> {
+    let log_file = service.keeps_output.then(tempfile::NamedTempFile::new).transpose();
+    let log_file = log_file.map_err(|error| format!("no file for the command's output: {error}"))?;
+    if let Some((command, file)) = service.command.as_mut().zip(log_file.as_ref()) {
+        command.prints_to = Destination::File(file.path().to_owned());
+    }
+
     let listeners = (0..scenario.cluster.brokers).map(|index| match service.port {
         0 => listen(0),
         first => {
@@ -86,6 +83,7 @@ pub(crate) fn serve(
         files,
         folder: folder.path().to_owned(),
     };
+
     let now = SystemTime::now().duration_since(SystemTime::UNIX_EPOCH).unwrap_or_default();
     let plan = ClientSetup {
         ports,
@@ -98,16 +96,17 @@ pub(crate) fn serve(
     let ((to_loop, from_world), (to_world, from_loop)) =
         (tokio::sync::mpsc::unbounded_channel(), std::sync::mpsc::channel());
     let outside = Outside::new(plan, Source::RealTime(to_loop, from_loop));
+
     std::thread::scope(|scope| {
-        let world = scope.spawn(|| crate::run::run_with(scenario, seed, options, outside.clone()));
-        let event_loop = event_loop::EventLoop::new(service, &addresses, ready);
+        let world = scope.spawn(|| crate::run::run_with(scenario, seed, options, software, outside.clone()));
+        let event_loop = event_loop::EventLoop::new(&service, &addresses, ready);
         let given_up =
             runtime.block_on(event_loop.run(listeners, Arc::new(authenticator), control, from_world, to_world));
         // Closes all sockets, so that no client waits for the verdict.
         drop(runtime);
-        let (report, checkpoints) = world.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic));
+        let run = world.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic));
         let requests = outside.activity().requests.clone();
-        Ok(Served { report, checkpoints, recording: outside.take_recording(), requests, given_up })
+        Ok(Finished { recording: Some(outside.take_recording()), requests, log_file, given_up, ..run.into() })
     })
 }
 

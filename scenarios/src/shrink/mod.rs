@@ -21,11 +21,8 @@ mod tests;
 
 pub(crate) use shrunk::{FILE, Shrunk, Size};
 
-use crate::file::Scenario;
-use crate::outside::guests::Application;
-use broker_types::planted::Bug;
+use crate::spec::RunSpec;
 use std::fmt;
-use std::sync::Arc;
 
 /// The default and the maximum of [`Job::runs`].
 pub(crate) const RUNS: u64 = 200;
@@ -33,11 +30,7 @@ pub(crate) const RUNS: u64 = 200;
 /// A failing run, and the means for shrinking it.
 #[derive(Clone, Copy)]
 pub(crate) struct Job<'a> {
-    pub(crate) scenario: &'a Scenario,
-    /// The command that takes the place of its workloads.
-    pub(crate) application: Option<&'a Arc<Application>>,
-    pub(crate) seed: u64,
-    pub(crate) bug: Option<Bug>,
+    pub(crate) spec: &'a RunSpec,
     /// The number of parallel runs.
     pub(crate) jobs: usize,
     /// The budget, as a multiple of the events of the original run. The last run may exceed it.
@@ -66,5 +59,5 @@ impl fmt::Display for NotShrunk {
 /// Shrinks a failing run; [`Shrunk::save`] writes the file. `go_on` gets the best result so far before each run, and ends the
 /// search by returning false.
 pub(crate) fn shrink(job: &Job<'_>, go_on: &mut dyn FnMut(&Shrunk) -> bool) -> Result<Shrunk, NotShrunk> {
-    search::search(job, &|scenario, seed, bug| outcome::simulate(job.application, scenario, seed, bug), go_on)
+    search::search(job, &|scenario, seed, bug| outcome::simulate(&job.spec.clients, scenario, seed, bug), go_on)
 }

@@ -1,16 +1,14 @@
 //! What the search keeps of a run.
 
 use crate::file::Scenario;
-use crate::outside::guests::Application;
 use crate::run::Options;
-use crate::simulated;
+use crate::spec::{ClientSpec, RunSpec};
 use broker_types::lean::LeanCollect;
 use broker_types::planted::Bug;
 use checker::Verdict;
 use reports::RunReport;
 use std::collections::BTreeSet;
 use std::panic::{AssertUnwindSafe, catch_unwind};
-use std::sync::Arc;
 use std::time::Duration;
 
 /// How a run ended. Two failures are the same if these values are equal.
@@ -47,17 +45,14 @@ pub(super) struct Outcome {
     pub(super) idle: BTreeSet<usize>,
 }
 
-pub(super) fn simulate(
-    application: Option<&Arc<Application>>,
-    scenario: &Scenario,
-    seed: u64,
-    bug: Option<Bug>,
-) -> Outcome {
-    let options = Options { bug, without_observations: true, ..Options::default() };
-    let mut scenario = scenario.clone();
+pub(super) fn simulate(clients: &ClientSpec, scenario: &Scenario, seed: u64, bug: Option<Bug>) -> Outcome {
+    let mut spec = RunSpec { bug, clients: clients.clone(), ..RunSpec::new("", scenario.clone(), seed) };
     // `trial run` does the same with the result.
-    application.iter().for_each(|application| application.add_defaults(&mut scenario));
-    let run = || of_report(&simulated::simulate(application, &scenario, seed, &options).report);
+    if let ClientSpec::Simulated(application) = clients {
+        application.add_defaults(&mut spec.scenario);
+    }
+
+    let run = || of_report(&spec.run(&Options { without_observations: true, ..Options::default() }).report);
     catch_unwind(AssertUnwindSafe(run))
         .unwrap_or_else(|_| Outcome { ending: Ending::Inconclusive("trial panicked".to_owned()), ..Outcome::default() })
 }

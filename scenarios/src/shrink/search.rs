@@ -36,7 +36,7 @@ pub(super) fn search(
     simulate: Simulate<'_>,
     go_on: &mut dyn FnMut(&Shrunk) -> bool,
 ) -> Result<Shrunk, NotShrunk> {
-    let outcome = simulate(job.scenario, job.seed, job.bug);
+    let outcome = simulate(&job.spec.scenario, job.spec.seed, job.spec.bug);
     let check = match &outcome.ending {
         Ending::Pass => return Err(NotShrunk::Passes),
         Ending::Inconclusive(why) => return Err(NotShrunk::Inconclusive(why.clone())),
@@ -44,25 +44,23 @@ pub(super) fn search(
     };
     // A condition such as `acked >= 500` also fails without the workloads and steps that it was written for.
     let keeps_story = check == "expected-by";
-    let mut start = crate::run::schedule(job.scenario, job.seed).written_into(job.scenario);
+    let mut start = crate::run::schedule(&job.spec.scenario, job.spec.seed).written_into(&job.spec.scenario);
     for step in &mut start.steps {
         step.required &= keeps_story;
     }
     start.expect.by.retain(|_, _| keeps_story);
-    as_regression(&mut start, &check, job.seed);
+    as_regression(&mut start, &check, job.spec.seed);
     let mut search = Search {
         best: Shrunk::new(job, Size::of(&start), outcome),
         runner: Runner::new(simulate, job.jobs),
-        clients: job
-            .application
-            .map_or(ClientKind::Own, |application| ClientKind::Guests(application.options.instances)),
+        clients: job.spec.clients.kind(),
         go_on,
-        objections: objections(job.scenario),
+        objections: objections(&job.spec.scenario),
         is_reducing: true,
     };
     // Stopping at a condition can change the order of events, so the second candidate keeps them.
     let mut exact = start.clone();
-    exact.expect.by.clone_from(&job.scenario.expect.by);
+    exact.expect.by.clone_from(&job.spec.scenario.expect.by);
     search.adopt(&[start, exact], TRIES);
     search.cut_after_violation();
     if keeps_story {

@@ -3,7 +3,7 @@
 use super::Job;
 use super::outcome::{Ending, Outcome};
 use crate::file::{Node, Scenario};
-use crate::run::Options;
+use crate::spec::{ClientSpec, RunSpec};
 use broker_types::planted::Bug;
 use reports::text::{counted, list, seconds, wrapped};
 use serde::Serialize;
@@ -59,14 +59,13 @@ impl fmt::Display for Size {
 }
 
 /// The smallest failing run that was found, and what was measured about it.
-#[derive(Clone, Debug)]
+#[derive(Clone)]
 pub(crate) struct Shrunk {
     pub(crate) scenario: Scenario,
     /// A seed with which it fails.
     pub(super) seed: u64,
     pub(super) bug: Option<Bug>,
-    /// What the command that runs it needs for its application.
-    arguments: String,
+    clients: ClientSpec,
     pub(super) outcome: Outcome,
     original_name: String,
     original_seed: u64,
@@ -86,12 +85,12 @@ pub(crate) struct Shrunk {
 impl Shrunk {
     pub(super) fn new(job: &Job<'_>, original_size: Size, outcome: Outcome) -> Self {
         Shrunk {
-            scenario: job.scenario.clone(),
-            seed: job.seed,
-            bug: job.bug,
-            arguments: job.application.map(|application| application.arguments()).unwrap_or_default(),
-            original_name: job.scenario.name.clone(),
-            original_seed: job.seed,
+            scenario: job.spec.scenario.clone(),
+            seed: job.spec.seed,
+            bug: job.spec.bug,
+            clients: job.spec.clients.clone(),
+            original_name: job.spec.scenario.name.clone(),
+            original_seed: job.spec.seed,
             original_size,
             runs: 1,
             spent: outcome.events,
@@ -200,9 +199,8 @@ impl Shrunk {
 
     /// The command that runs the saved file.
     pub(crate) fn command(&self, file: &Path) -> String {
-        Options { bug: self.bug, flags: self.scenario.cluster.software.flags(), ..Options::default() }
-            .command(&file.to_string_lossy(), self.seed)
-            + &self.arguments
+        let spec = RunSpec::new(&file.to_string_lossy(), self.scenario.clone(), self.seed);
+        RunSpec { bug: self.bug, clients: self.clients.clone(), ..spec }.command()
     }
 
     /// The report for people.

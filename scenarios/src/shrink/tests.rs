@@ -39,7 +39,7 @@ fn wipe_and_pause(scenario: &Scenario, seed: u64, _: Option<Bug>) -> Outcome {
 }
 
 fn shrink(simulate: Simulate, jobs: usize, runs: u64) -> Shrunk {
-    let job = Job { scenario: &LARGE.parse().unwrap(), application: None, seed: 100, bug: None, jobs, runs };
+    let job = Job { spec: &crate::spec::RunSpec::new("", LARGE.parse().unwrap(), 100), jobs, runs };
     super::search::search(&job, &simulate, &mut |_| true).unwrap()
 }
 
@@ -63,7 +63,7 @@ fn every_candidate_runs_on_the_broker_of_the_original() {
         assert!(scenario.cluster.software.is_derived);
         wipe_and_pause(scenario, seed, bug)
     };
-    let job = Job { scenario: &scenario, application: None, seed: 100, bug: None, jobs: 1, runs: RUNS };
+    let job = Job { spec: &crate::spec::RunSpec::new("", scenario, 100), jobs: 1, runs: RUNS };
     let shrunk = super::search::search(&job, &simulate, &mut |_| true).unwrap();
     assert_eq!(shrunk.to_toml(), shrink(wipe_and_pause, 1, RUNS).to_toml());
     assert!(shrunk.command("smallest.toml".as_ref()).contains("--derive-facts"));
@@ -73,7 +73,7 @@ fn every_candidate_runs_on_the_broker_of_the_original() {
 fn a_small_budget_is_kept_and_gives_the_same_file_with_any_number_of_jobs() {
     let [one, four] = [1, 4].map(|jobs| shrink(wipe_and_pause, jobs, 20));
     assert_eq!((one.to_toml(), one.spent), (four.to_toml(), four.spent));
-    assert!(one.end == End::Budget && one.spent <= one.budget, "{one:?}");
+    assert!(one.end == End::Budget && one.spent <= one.budget, "{}", one.effort());
     assert!(!one.to_toml().contains("of 20 seeds"));
 }
 

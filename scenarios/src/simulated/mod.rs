@@ -3,47 +3,26 @@
 
 mod inputs;
 
+use crate::cluster::NodeSoftware;
 use crate::file::Scenario;
 use crate::logs;
 use crate::outside::guests::Application;
-use crate::outside::{ClientSetup, Copies, Outside};
+use crate::outside::{ClientSetup, Copies, Finished, Outside};
 use crate::recorder::START;
 use crate::run::Options;
-use broker_wire::ApiKey;
-use reports::RunReport;
 use reports::guests::Guests;
-use sim::trace::Checkpoint;
-use std::collections::BTreeMap;
 use std::sync::Arc;
 
 /// The port of the first broker on each instance's loopback interface.
 const FIRST_PORT: u16 = 9092;
 
-/// A finished run.
-pub(crate) struct Simulated {
-    pub(crate) report: RunReport,
-    pub(crate) checkpoints: Vec<Checkpoint>,
-    /// The number of requests that the guests sent.
-    pub(crate) requests: BTreeMap<ApiKey, u64>,
-    /// What they printed.
-    pub(crate) log: Vec<u8>,
-}
-
-/// Runs a scenario with an application, or else with its workloads.
-pub(crate) fn simulate(
-    application: Option<&Arc<Application>>,
+pub(crate) fn run(
+    application: &Arc<Application>,
     scenario: &Scenario,
     seed: u64,
     options: &Options,
-) -> Simulated {
-    if let Some(application) = application {
-        return run(application, scenario, seed, options);
-    }
-    let (report, checkpoints) = crate::run::run_traced(scenario, seed, options);
-    Simulated { report, checkpoints, requests: BTreeMap::new(), log: Vec::new() }
-}
-
-pub(crate) fn run(application: &Arc<Application>, scenario: &Scenario, seed: u64, options: &Options) -> Simulated {
+    software: Arc<dyn NodeSoftware>,
+) -> Finished {
     let own = &application.options;
     let plan = ClientSetup {
         ports: (FIRST_PORT..).take(scenario.cluster.brokers as usize).collect(),
@@ -56,7 +35,7 @@ pub(crate) fn run(application: &Arc<Application>, scenario: &Scenario, seed: u64
     let outside = Outside::of_guests(plan, application.clone());
     outside.activity().output.file =
         options.guest_logs.as_ref().and_then(|folder| logs::create(&folder.join(logs::COMMAND_LOG)));
-    let (mut report, checkpoints) = crate::run::run_with(scenario, seed, options, outside.clone());
+    let (mut report, checkpoints) = crate::run::run_with(scenario, seed, options, software, outside.clone());
     let activity = std::mem::take(&mut *outside.activity());
     let mut guests = Guests::default();
     (guests.instances, guests.notices) = (own.instances, activity.notices.texts());
@@ -67,6 +46,5 @@ pub(crate) fn run(application: &Arc<Application>, scenario: &Scenario, seed: u64
     }
     let log = activity.output.finish(&mut guests);
     report.timeline.guests = Some(guests);
-    report.reproduce += &application.arguments();
-    Simulated { report, checkpoints, requests: activity.requests, log }
+    Finished { requests: activity.requests, log, ..(report, checkpoints).into() }
 }

@@ -1,6 +1,6 @@
 //! Our broker reports its facts itself, so they can be compared with the derived ones.
 
-use crate::run::{Options, run};
+use crate::run::{Options, run_on_own_broker};
 use broker_types::{NodeId, Observation, Observer, Offset, ReplicaRole, TopicIdPartition};
 use checker::Verdict;
 use std::collections::{BTreeMap, BTreeSet};
@@ -59,7 +59,7 @@ fn derived_facts_agree_with_what_our_broker_reports() {
     for (seed, (name, kind)) in (0x54_0000..).zip(cases) {
         let mut scenario = crate::file::find(name).unwrap().scenario;
         scenario.cluster.software.is_derived = true;
-        let report = run(&scenario, seed, &Options::default());
+        let report = run_on_own_broker(&scenario, seed, &Options::default());
         assert_eq!(report.verdict, Verdict::Pass, "{name}: {:?} {:?}", report.reasons, report.violations);
         let derived = comparable(report.timeline.observed.into_iter().map(|one| (one.node, one.fact)));
         let reported = comparable(UNHEARD.lock().unwrap().remove(&seed).unwrap().into_iter());

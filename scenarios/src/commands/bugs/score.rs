@@ -1,6 +1,6 @@
 //! `trial bugs score`: how soon the swarm finds each planted bug.
 
-use super::search::{Draw, Outcome, Score, Scores, options};
+use super::search::{Draw, Outcome, Score, Scores};
 use crate::bench::real_time;
 use crate::cli::{Common, Format, Progress, ScoreArgs};
 use crate::commands::selection::{bug_named, selected_bug};
@@ -62,7 +62,7 @@ fn result(outcome: &Outcome) -> String {
 }
 
 fn command(bug: Option<Bug>, seed: u64) -> String {
-    options(bug).command(crate::swarm::NAME, seed)
+    crate::explore::Named::swarm().spec(seed, bug).command()
 }
 
 fn value(scores: &Scores, campaign: u64) -> Value {

@@ -4,7 +4,8 @@
 //! same, so it counts for that bug without being repeated.
 
 use crate::file::Scenario;
-use crate::run::{Options, run, thread_cpu};
+use crate::run::{Options, thread_cpu};
+use crate::spec::run;
 use crate::swarm;
 use broker_types::lean::LeanCollect;
 use broker_types::planted::Bug;
@@ -60,7 +61,7 @@ pub(crate) struct Scores {
     pub(crate) unusable: Vec<(u64, Outcome)>,
 }
 
-pub(crate) fn options(bug: Option<Bug>) -> Options {
+fn options(bug: Option<Bug>) -> Options {
     Options { named: swarm::NAME.to_owned(), bug, ..Options::default() }
 }
 

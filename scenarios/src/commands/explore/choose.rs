@@ -156,7 +156,7 @@ fn with_settings(
     is_typed: &dyn Fn(&Named) -> bool,
 ) -> Result<Vec<Named>, ExitCode> {
     let settings = Settings::read(args)?;
-    if settings.flags != settings.software.flags() && scenarios.iter().any(Named::is_swarm) {
+    if !settings.flags.is_empty() && scenarios.iter().any(Named::is_swarm) {
         eprintln!("trial: the swarm draws its own settings and sizes; remove --set, --config and --max-memory");
         return Err(ExitCode::from(USAGE));
     }

@@ -2,18 +2,16 @@
 
 use super::execute::signal_code;
 use crate::bench::real_time;
-use crate::commands::{check, recorded};
-use crate::explore::worker::{self, Job, Shrinking, Source};
-use crate::explore::{Failure, Named, Plan, Summary, Witness};
-use crate::outside::guests::Application;
+use crate::commands::check;
+use crate::explore::worker::{self, Job, Shrinking};
+use crate::explore::{Failure, Source, Summary, Witness};
 use crate::run::Options;
-use crate::simulated::{Simulated, simulate};
+use crate::spec::RunSpec;
 use broker_types::lean::LeanSort;
 use checker::Verdict;
 use reports::CampaignReport;
 use std::collections::BTreeMap;
 use std::path::Path;
-use std::sync::Arc;
 use std::sync::atomic::AtomicUsize;
 use std::time::Duration;
 
@@ -24,14 +22,13 @@ const KEPT_AFTER_SIGNAL: usize = 5;
 /// The time for shrinking all failures of a campaign without `--time`.
 const SHRINK_TIME: Duration = Duration::from_secs(600);
 /// With `--time`, shrinking gets a fifth of it in addition, and at least this much.
-const LEAST_SHRINK_TIME: Duration = Duration::from_secs(30);
+pub(crate) const LEAST_SHRINK_TIME: Duration = Duration::from_secs(30);
 /// How long the last candidates may run beyond the time for their failure.
 const OVERTIME: Duration = Duration::from_secs(10);
 
 pub(crate) struct Keeper<'a> {
     pub(crate) dir: &'a Path,
-    pub(crate) plan: &'a Plan,
-    pub(crate) application: Option<&'a Arc<Application>>,
+    pub(crate) jobs: usize,
     pub(crate) shrink: bool,
     /// The campaign's `--time`.
     pub(crate) time: Option<Duration>,
@@ -41,11 +38,7 @@ pub(crate) struct Keeper<'a> {
 
 impl Keeper<'_> {
     /// Runs the smallest run of the most frequent failures again for its files. Returns their folders by signature.
-    pub(crate) fn keep<'n>(
-        &self,
-        summary: &Summary,
-        named: impl Fn(&Witness) -> &'n Named,
-    ) -> BTreeMap<String, String> {
+    pub(crate) fn keep(&self, summary: &Summary, spec_of: impl Fn(&Witness) -> RunSpec) -> BTreeMap<String, String> {
         let mut failures: Vec<&Failure> =
             summary.failures.values().filter(|one| one.witness.fingerprint.is_some()).collect();
         failures.lean_sort_by_key(|failure| std::cmp::Reverse(failure.count));
@@ -54,10 +47,10 @@ impl Keeper<'_> {
             if folders.len() >= KEPT_AFTER_SIGNAL && signal_code(self.received).is_some() {
                 break;
             }
-            let folder = self.dir.join(witness.folder());
-            match self.write_files(named(witness), witness.seed, &folder) {
+            let (folder, spec) = (self.dir.join(witness.folder()), spec_of(witness));
+            match write_files(&spec, &folder) {
                 Ok(verdict) => {
-                    violations.extend((verdict == Verdict::Violation).then(|| (failure, named(witness))));
+                    violations.extend((verdict == Verdict::Violation).then_some((failure, spec)));
                     folders.insert(signature.clone(), folder.display().to_string());
                 }
                 Err(error) => eprintln!("trial: cannot keep the files of a failed run: {error}"),
@@ -70,15 +63,15 @@ impl Keeper<'_> {
     }
 
     /// Adds the files of the runs that did the most harm.
-    pub(crate) fn keep_worst(&self, report: &mut CampaignReport) {
+    pub(crate) fn keep_worst(&self, report: &mut CampaignReport, source: &dyn Source) {
         let CampaignReport { account, accounts, compared, failures, .. } = report;
         let sides: Vec<_> = if compared.is_empty() { vec![account] } else { accounts.values_mut().collect() };
         for side in sides.into_iter().take_while(|_| signal_code(self.received).is_none()) {
-            let Some((named, seed)) = side.worst_run().map(|run| self.plan.run(run.k)) else { continue };
-            let folder = self.dir.join(format!("{}-{seed:016x}", named.scenario.name));
+            let Some(spec) = side.worst_run().map(|run| source.spec(run.k)) else { continue };
+            let folder = self.dir.join(format!("{}-{:016x}", spec.scenario.name, spec.seed));
             side.folder = Some(folder.display().to_string());
             if failures.iter().all(|failure| failure.folder != side.folder)
-                && let Err(error) = self.write_files(named, seed, &folder)
+                && let Err(error) = write_files(&spec, &folder)
             {
                 eprintln!("trial: cannot keep the files of the worst run: {error}");
                 side.folder = None;
@@ -87,10 +80,10 @@ impl Keeper<'_> {
     }
 
     /// Each failure gets an equal share of the remaining time.
-    fn shrink_all(&self, violations: &[(&Failure, &Named)]) {
+    fn shrink_all(&self, violations: &[(&Failure, RunSpec)]) {
         let end = real_time() + self.time.map_or(SHRINK_TIME, |time| LEAST_SHRINK_TIME.max(time / 5));
         let is_interrupted = || signal_code(self.received).is_some();
-        for (index, (Failure { signature, witness, .. }, named)) in violations.iter().enumerate() {
+        for (index, (Failure { signature, witness, .. }, spec)) in violations.iter().enumerate() {
             let time = end.saturating_sub(real_time()) / u32::try_from(violations.len() - index).unwrap_or(1);
             if time.is_zero() || is_interrupted() {
                 return;
@@ -102,14 +95,11 @@ impl Keeper<'_> {
                 );
             }
             let job = Job {
-                application: self.application.cloned(),
-                source: Source::of(named).into(),
                 k: witness.k,
-                seed: witness.seed,
-                bug: self.plan.bug.map(|bug| bug.id().to_owned()),
+                spec: spec.clone(),
                 observes: false,
                 guest_logs: None,
-                shrink: Some(Shrinking { dir: self.dir.join(witness.folder()).into(), jobs: self.plan.jobs, time }),
+                shrink: Some(Shrinking { dir: self.dir.join(witness.folder()).into(), jobs: self.jobs, time }),
             };
             let limit = real_time() + time + OVERTIME;
             match worker::shrink(&job, &|| is_interrupted() || real_time() > limit) {
@@ -119,14 +109,11 @@ impl Keeper<'_> {
             }
         }
     }
+}
 
-    fn write_files(&self, named: &Named, seed: u64, folder: &Path) -> std::io::Result<Verdict> {
-        let _ = std::fs::remove_dir_all(folder);
-        let options = Options { history: Some(folder.join(check::HISTORY)), ..named.options(self.plan.bug) };
-        let scenario = named.for_seed(seed);
-        let Simulated { report, checkpoints, log, .. } = simulate(self.application, &scenario, seed, &options);
-        recorded::save(&report, &checkpoints, &scenario, None, folder)?;
-        self.application.map_or(Ok(()), |application| recorded::save_guests(application, &log, folder))?;
-        Ok(report.verdict)
-    }
+fn write_files(spec: &RunSpec, folder: &Path) -> std::io::Result<Verdict> {
+    let _ = std::fs::remove_dir_all(folder);
+    let mut run = spec.run(&Options { history: Some(folder.join(check::HISTORY)), ..Options::default() });
+    spec.save(&mut run, folder)?;
+    Ok(run.report.verdict)
 }

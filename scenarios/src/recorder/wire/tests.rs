@@ -1,14 +1,15 @@
 //! The history from the wire is judged like that of the workloads.
 
-use crate::run::{Options, run};
+use crate::run::{Options, run_on_own_broker};
 use checker::{NOT_ON_THE_WIRE, Verdict};
 use reports::RunReport;
 use std::collections::BTreeSet;
 
 fn both(name: &str, seed: u64) -> [RunReport; 2] {
     let scenario = crate::file::find(name).unwrap().scenario;
-    [false, true]
-        .map(|from_wire| run(&scenario, seed, &Options { from_wire, without_observations: true, ..Options::default() }))
+    [false, true].map(|from_wire| {
+        run_on_own_broker(&scenario, seed, &Options { from_wire, without_observations: true, ..Options::default() })
+    })
 }
 
 fn failed(report: &RunReport) -> BTreeSet<&str> {
