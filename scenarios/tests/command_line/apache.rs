@@ -1,4 +1,4 @@
-//! What `--kafka` refuses. Scripts stand for Java and Maven; `.ci/apache.py` runs the real Kafka.
+//! What `--kafka` refuses. Scripts stand for Java and Maven; `../clients/test_apache.py` runs the real Kafka.
 
 use crate::user::User;
 use std::fs;

@@ -19,24 +19,20 @@ const MAY_IMPORT: &[(&str, &[&str])] = &[
     ("checker-histories", &[]),
     ("commit", &[]),
     ("reports", &["broker-types", "checker"]),
-    (
-        "scenarios",
-        &[
-            "broker-types",
-            "broker-wire",
-            "broker-core",
-            "broker-env",
-            "broker-security",
-            "broker-server",
-            "broker-client",
-            "sim",
-            "sim-guest",
-            "checker",
-            "commit",
-            "reports",
-        ],
-    ),
     ("xtask", &[]),
+];
+
+/// The crates of `trial`, and those of them that each may import. All may import the crates above.
+const TRIAL_MAY_IMPORT: &[(&str, &[&str])] = &[
+    ("scenarios-program", &[]),
+    ("scenarios-file", &["program"]),
+    ("scenarios-runner", &["program", "file"]),
+    ("scenarios-apache", &["program", "file", "runner"]),
+    ("scenarios-application", &["program", "file", "runner"]),
+    ("scenarios-spec", &["program", "file", "runner", "apache", "application"]),
+    ("scenarios-search", &["program", "file", "runner", "apache", "application", "spec"]),
+    ("scenarios-cli", &["program", "file", "runner", "apache", "application", "spec", "search"]),
+    ("scenarios", &["program", "file", "runner", "spec", "search", "cli"]),
 ];
 
 /// Crates that may only use these external dependencies.
@@ -65,7 +61,18 @@ const ALLOWED: &[(&str, &[&str])] = &[
 const ONLY_IN: &[(&str, &[&str])] = &[
     ("madsim", &["sim"]),
     ("proto-kafka", &["broker-wire"]),
-    ("tokio", &["broker-env", "broker-server", "broker-client", "sim", "scenarios"]),
+    (
+        "tokio",
+        &[
+            "broker-env",
+            "broker-server",
+            "broker-client",
+            "sim",
+            "scenarios-runner",
+            "scenarios-apache",
+            "scenarios-application",
+        ],
+    ),
     ("anyhow", &["broker-server", "xtask"]),
     ("rand", &[]),
     ("chrono", &[]),
@@ -89,10 +96,12 @@ pub(super) fn check(file: &str, text: &str) -> Vec<Finding> {
     let empty = Table::new();
     let dependencies = manifest.get("dependencies").and_then(Value::as_table).unwrap_or(&empty);
     // Other packages, such as the fuzz targets, have no import rules.
-    let Some((_, own)) = MAY_IMPORT.iter().find(|(known, _)| *known == name) else { return planted(file, &manifest) };
+    let ours = || MAY_IMPORT.iter().chain(TRIAL_MAY_IMPORT);
+    let Some((_, own)) = ours().find(|(known, _)| *known == name) else { return planted(file, &manifest) };
     for (dependency, spec) in dependencies {
-        let is_ours = MAY_IMPORT.iter().any(|(known, _)| known == dependency);
-        if is_ours && !own.contains(&dependency.as_str()) {
+        let is_ours = ours().any(|(known, _)| known == dependency);
+        let is_free = name.starts_with("scenarios") && !dependency.starts_with("scenarios");
+        if is_ours && !is_free && !own.contains(&dependency.trim_start_matches("scenarios-")) {
             find(format!("{name} may not import {dependency}"));
         }
         let only = ALLOWED.iter().find(|(known, _)| *known == name);
@@ -107,7 +116,7 @@ pub(super) fn check(file: &str, text: &str) -> Vec<Finding> {
             find(format!("only the binary of broker-server may use {dependency}: make it optional"));
         }
         // `trial serve` starts processes.
-        if dependency == "tokio" && name != "scenarios" && spec.get("features").is_some() {
+        if dependency == "tokio" && name != "scenarios-application" && spec.get("features").is_some() {
             find("libraries may only use the features `sync` and `io-util` of tokio".to_owned());
         }
     }
@@ -177,6 +186,7 @@ mod tests {
         assert_eq!(found("broker-core", "[dependencies]\nbroker-types.workspace = true\n"), 0);
         assert_eq!(found("broker-core", "[dependencies]\nbroker-server.workspace = true\n"), 1);
         assert_eq!(found("broker-client", "[dependencies]\nbroker-core.workspace = true\n"), 1);
+        assert_eq!(found("scenarios-runner", "[dependencies]\nscenarios-apache.workspace = true\n"), 1);
         assert_eq!(found("sim", "[dependencies]\nbroker-wire.workspace = true\n"), 1);
     }
 

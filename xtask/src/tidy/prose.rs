@@ -3,14 +3,8 @@
 use super::Finding;
 
 /// Folders whose string literals can reach a user.
-const FOLDERS: &[&str] = &[
-    "broker/server/src/cli/",
-    "broker/server/src/main.rs",
-    "checker/",
-    "reports/src/",
-    "scenarios/src/",
-    "xtask/src/",
-];
+const FOLDERS: &[&str] =
+    &["broker/server/src/cli/", "broker/server/src/main.rs", "checker/", "reports/src/", "scenarios/", "xtask/src/"];
 
 /// Words that are never right in a message, with a better choice.
 const WORDS: &[(&str, &str)] = &[

@@ -1,0 +1,165 @@
+//! Names the known bug behind each violation. A bug explains only what follows its sign, on that node or in that partition.
+
+mod bugs;
+mod place;
+#[cfg(test)]
+mod tests;
+
+use broker_types::TopicName;
+use bugs::{BUGS, Bug, Parts, Reach, Sign};
+use checker::{CheckInfo, Reason, Violation};
+use place::Place;
+use reports::RunReport;
+use reports::kafka::Kafka;
+use reports::text::list;
+use scenarios_runner::cluster::Layout;
+use scenarios_runner::cluster::derived::Signs;
+use std::time::Duration;
+
+/// The name and the title of each.
+pub fn known_bugs() -> impl Iterator<Item = (&'static str, &'static str)> {
+    BUGS.iter().map(|bug| (bug.name, bug.title))
+}
+
+fn numbers(version: &str) -> Vec<u32> {
+    version.split(['.', '-']).map_while(|part| part.parse().ok()).collect()
+}
+
+fn has_fix(version: &str, bug: &Bug) -> bool {
+    let own = numbers(version);
+    let applies = |fixed: &&str| Some(fixed) == bug.fixed_in.last() || super::release(fixed) == super::release(version);
+    bug.fixed_in.iter().any(|fixed| applies(fixed) && numbers(fixed) <= own)
+}
+
+fn shows(violation: &Violation, parts: Parts) -> bool {
+    violation.evidence.iter().any(|line| parts.iter().all(|part| line.contains(part)))
+}
+
+/// A failed run.
+struct Run<'a> {
+    kafka: &'a Kafka,
+    signs: &'a Signs,
+    layout: &'a Layout,
+    violations: &'a [Violation],
+}
+
+impl Run<'_> {
+    /// Each place with the sign of a bug.
+    fn sightings(&self, bug: &Bug) -> Vec<Place> {
+        let logged = |parts| {
+            self.kafka.lines_with(parts).map(|(at, node, line)| place::place_of_line(self.layout, at, node, line))
+        };
+        match bug.sign {
+            Sign::Logged(parts) => logged(parts).collect(),
+            Sign::LoggedAfter(first, parts) => {
+                let earlier: Vec<Place> = logged(first).collect();
+                let follows = |later: &Place, one: &Place| {
+                    one.nodes == later.nodes && one.at <= later.at && one.subjects.is_subset(&later.subjects)
+                };
+                logged(parts).filter(|later| earlier.iter().any(|one| follows(later, one))).collect()
+            }
+            Sign::Derived(sign) => {
+                let own = self.signs.iter().filter(|((other, ..), _)| *other == sign);
+                own.map(|((_, node, partition), at)| place::place_of_line(self.layout, *at, *node, partition)).collect()
+            }
+            Sign::Evidence(parts) => {
+                let own = self.violations.iter().filter(|violation| shows(violation, parts));
+                own.map(|one| Place { at: one.at_ns.map(Duration::from_nanos), ..place::place_of(self.layout, one) })
+                    .collect()
+            }
+        }
+    }
+
+    /// Whether a violation at `place` can be a symptom of the bug whose sign is at `sign`.
+    fn explains(&self, bug: &Bug, sign: &Place, (violation, place): (&Violation, &Place)) -> bool {
+        let (check, info) = (violation.check.as_str(), CheckInfo::find(&violation.check));
+        let is_own = bug.checks.contains(&check);
+        if let (Sign::Evidence(parts), true) = (bug.sign, is_own) {
+            return shows(violation, parts);
+        }
+        // A loss explains only one failure of a node: it exits rather than give up committed metadata.
+        let can_follow_loss = reports::group_of(violation).is_none()
+            || shows(violation, &["The leader requested truncation", "below the current high watermark"]);
+        let is_effect = bug.effects.map_or(can_follow_loss, |effects| effects.contains(&check));
+        if !is_own && !is_effect || place.at.is_some() && place.at < sign.at {
+            return false;
+        }
+
+        let is_on_node = !place.nodes.is_disjoint(&sign.nodes);
+        let is_in_partition = place::with_homes(self.layout, place).any(|name| sign.subjects.contains(name));
+        let has_replica_there =
+            |name| self.layout.partitions.get(name).is_some_and(|nodes| !nodes.is_disjoint(&sign.nodes));
+        // Everything rests on the quorum's metadata. Promises span several logs, among them those of the coordinators.
+        let quorum_has_lost = || self.violations.iter().any(|one| one.check == "metadata-leader-completeness");
+        let is_promise = info.is_some_and(CheckInfo::is_promise);
+        let rests_on = |name: &String| {
+            name.starts_with(TopicName::METADATA) && quorum_has_lost() || is_promise && place::is_of_coordinators(name)
+        };
+        let follows_from_loss = bug.effects.is_none() && !is_own && sign.subjects.iter().any(rests_on);
+        match bug.reach {
+            Reach::Node if is_own => is_on_node,
+            Reach::Node => is_on_node || place::with_homes(self.layout, place).any(has_replica_there),
+            Reach::Replica if is_own => is_on_node && is_in_partition,
+            _ => is_in_partition || follows_from_loss || is_promise && place.subjects.is_empty(),
+        }
+    }
+
+    /// The bug behind each violation. A sign counts only if one of the bug's own checks has failed within its reach.
+    fn bugs(&self) -> Vec<Option<&'static Bug>> {
+        let places: Vec<Place> =
+            self.violations.iter().map(|violation| place::place_of(self.layout, violation)).collect();
+        let symptoms = || self.violations.iter().zip(&places);
+        let is_own = |bug: &Bug, violation: &Violation| bug.checks.contains(&violation.check.as_str());
+
+        let mut seen = Vec::new();
+        for bug in BUGS.iter().filter(|bug| !has_fix(&self.kafka.version, bug)) {
+            let has_struck = |sign: &Place| symptoms().any(|one| is_own(bug, one.0) && self.explains(bug, sign, one));
+            seen.extend(self.sightings(bug).into_iter().filter(has_struck).map(|sign| (bug, sign)));
+        }
+
+        let best = |symptom: (&Violation, &Place)| {
+            let possible = seen.iter().filter(|(bug, sign)| self.explains(bug, sign, symptom));
+            possible.map(|(bug, _)| *bug).min_by_key(|bug| !is_own(bug, symptom.0))
+        };
+        symptoms().map(best).collect()
+    }
+}
+
+fn distinct(all: impl Iterator<Item = String>) -> Vec<String> {
+    let mut kept = Vec::new();
+    all.for_each(|one| kept.extend(Some(one).filter(|one| !kept.contains(one))));
+    kept
+}
+
+/// Marks the known violations. The run itself gets a name only if it has no other, apart from those that Kafka documents.
+pub(crate) fn name_known_bugs(report: &mut RunReport, signs: &Signs, layout: &Layout) -> Option<()> {
+    let kafka = report.timeline.kafka.as_mut().filter(|_| !report.violations.is_empty())?;
+    let bugs = Run { kafka, signs, layout, violations: &report.violations }.bugs();
+    // An exception alone says least about the harm.
+    let known = report.violations.iter().zip(&bugs).filter_map(|(violation, bug)| Some((violation, (*bug)?)));
+    let (_, first) = known.min_by_key(|(one, _)| (reports::group_of(one).is_some(), one.at_ns.unwrap_or(u64::MAX)))?;
+    kafka.known_violations = bugs.iter().map(|bug| bug.map(|bug| bug.name.to_owned())).collect();
+
+    let signs = distinct([first].into_iter().chain(bugs.iter().flatten().copied()).map(
+        |Bug { name, title, fixed_in, .. }| {
+            let fix =
+                if fixed_in.is_empty() { String::new() } else { format!(" It is fixed in {}.", fixed_in.join(", ")) };
+            format!("{name}: {title}.{fix}")
+        },
+    ));
+    let signs = signs.join(" It also has those of ");
+    let others = report.violations.iter().zip(&bugs).filter(|(one, bug)| bug.is_none() && Reason::of(one).is_none());
+    let others = distinct(others.map(|(one, _)| one.check.clone()));
+    if others.is_empty() {
+        let documented =
+            report.known.strip_prefix("Yes,").filter(|rest| rest.starts_with(" Kafka")).unwrap_or_default();
+        report.known = format!("Yes, the run has the signs of {signs}{documented}");
+        kafka.known_bug = Some(first.name.to_owned());
+    } else {
+        report.known = format!(
+            "Only in part: no known bug explains a violation of {}. The run has the signs of {signs}",
+            list(&others)
+        );
+    }
+    Some(())
+}

@@ -1,0 +1,67 @@
+//! Where and when something has happened.
+
+use broker_types::lean::LeanCollect;
+use broker_types::{CoordinatorKind, NodeId};
+use checker::Violation;
+use scenarios_runner::cluster::Layout;
+use std::collections::BTreeSet;
+use std::time::Duration;
+
+#[derive(Clone, Debug, Default)]
+pub(super) struct Place {
+    pub(super) nodes: BTreeSet<NodeId>,
+    /// The names of partitions, groups and transactional ids.
+    pub(super) subjects: BTreeSet<String>,
+    /// `None` if it shows only at the end of the run.
+    pub(super) at: Option<Duration>,
+}
+
+/// Names can contain dots, and can end a sentence.
+fn words(line: &str) -> impl Iterator<Item = &str> {
+    line.split(|one: char| !one.is_alphanumeric() && !"._-".contains(one)).map(|word| word.trim_end_matches('.'))
+}
+
+/// The times in `polled at 1.503s..2.009s`.
+fn times(line: &str) -> impl Iterator<Item = Duration> {
+    words(line).flat_map(|word| word.split("..")).filter_map(|word| {
+        let (seconds, millis) = word.strip_suffix('s')?.split_once('.')?;
+        // They are rounded down.
+        Duration::from_secs(seconds.parse().ok()?)
+            .checked_add(Duration::from_millis(u64::from(millis.parse::<u16>().ok()?) + 1))
+    })
+}
+
+pub(super) fn is_of_coordinators(partition: &str) -> bool {
+    [CoordinatorKind::Group, CoordinatorKind::Transaction, CoordinatorKind::Share]
+        .iter()
+        .any(|kind| partition.starts_with(kind.topic()))
+}
+
+fn subjects_in(layout: &Layout, line: &str) -> Vec<String> {
+    // That is how `Partition.toString` names one.
+    let line = line.replace("; Partition: ", "-");
+    let known = words(&line).filter(|word| layout.partitions.contains_key(*word) || layout.homes.contains_key(*word));
+    known.map(str::to_owned).collect()
+}
+
+pub(super) fn place_of_line(layout: &Layout, at: Duration, node: NodeId, line: &str) -> Place {
+    Place { nodes: [node].into(), subjects: subjects_in(layout, line).into_iter().lean_collect(), at: Some(at) }
+}
+
+/// Whatever a violation names. Its time is the last in its evidence, because a client's call can begin long before it fails.
+pub(super) fn place_of(layout: &Layout, violation: &Violation) -> Place {
+    let subject = violation.subject.as_ref().map(|subject| &subject.log);
+    let lines = || violation.evidence.iter().chain(subject).chain(&violation.by);
+    Place {
+        nodes: lines().flat_map(|line| words(line)).filter_map(|word| layout.nodes.get(word).copied()).lean_collect(),
+        subjects: lines().flat_map(|line| subjects_in(layout, line)).lean_collect(),
+        at: violation
+            .at_ns
+            .map(|ns| lines().flat_map(|line| times(line)).fold(Duration::from_nanos(ns), Duration::max)),
+    }
+}
+
+/// The subjects of a place, and the partitions that store them.
+pub(super) fn with_homes<'a>(layout: &'a Layout, place: &'a Place) -> impl Iterator<Item = &'a String> {
+    place.subjects.iter().chain(place.subjects.iter().filter_map(|name| layout.homes.get(name)))
+}

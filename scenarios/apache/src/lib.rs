@@ -1,0 +1,125 @@
+//! Apache Kafka in the place of our broker: where its jars come from, how its JVMs run, and what their logs show.
+//!
+//! docs/APACHE-KAFKA.md is the manual.
+
+#[macro_use]
+extern crate scenarios_program;
+
+mod classes;
+mod failures;
+mod harmless;
+mod inspect;
+mod jars;
+mod java;
+pub mod jvm;
+mod known;
+mod log;
+mod node;
+mod settings;
+mod software;
+mod supported;
+mod warm;
+
+pub use known::known_bugs;
+pub use software::ApacheNodes;
+pub use supported::{MAX_NODES, NODE_BYTES};
+
+use scenarios_file::{Installation, Software, Tuning};
+use std::sync::Arc;
+
+/// `--kafka-log` without a logger sets the level of this one.
+pub const ROOT_LOGGER: &str = "root";
+
+/// The oldest release that can run.
+const OLDEST: (u32, u32) = (3, 6);
+
+/// An installation that can run.
+#[derive(Clone)]
+pub struct Apache(pub Arc<Installation>);
+
+impl std::ops::Deref for Apache {
+    type Target = Installation;
+
+    fn deref(&self) -> &Installation {
+        &self.0
+    }
+}
+
+/// The first two numbers of a version.
+pub(crate) fn release(version: &str) -> Option<(u32, u32)> {
+    let mut numbers = version.split('.').map(str::parse);
+    Some((numbers.next()?.ok()?, numbers.next()?.ok()?))
+}
+
+fn check_age(version: &str) -> Result<(), String> {
+    match release(version) {
+        Some(release) if release >= OLDEST => Ok(()),
+        _ => Err(format!("Apache Kafka {version} is too old; use {}.{}.0 or later", OLDEST.0, OLDEST.1)),
+    }
+}
+
+impl Apache {
+    /// `None` for our broker.
+    pub fn of(software: &Software) -> Option<Self> {
+        software.apache.clone().map(Apache)
+    }
+
+    /// Finds the installation that `--kafka` names, and fetches a version that is not in the cache.
+    ///
+    /// # Errors
+    /// A sentence with the cause and the remedy.
+    pub fn find(given: &str, tuning: &Tuning) -> Result<Self, String> {
+        sim_guest::probe().map_err(|why| format!("{why}; `trial torture` tests a real cluster"))?;
+        let java = java::Java::find()?;
+        let jars = jars::Jars::find(given, &classes::Classes::of_patches(&tuning.patches)?)?;
+        java.check(&jars.version)?;
+        if !tuning.jvm_options.is_empty() {
+            java.check_options(&jvm::options(tuning))?;
+        }
+        if !tuning.patches.is_empty() && jars.patched_classes == 0 {
+            eprintln!("warning: --patch changes no class of Apache Kafka {}", jars.version);
+        }
+
+        let defaults = inspect::defaults(&java, &jars)?;
+        let jars::Jars { version, class_path, hash, patched_classes } = jars;
+        Ok(Apache(Arc::new(Installation {
+            given: given.to_owned(),
+            tuning: tuning.clone(),
+            patched_classes,
+            version,
+            jars: hash,
+            class_path,
+            java: java.path,
+            java_version: java.version,
+            defaults,
+            image: None,
+        })))
+    }
+
+    /// Lets its nodes start from a warm JVM, or says why they cannot.
+    pub fn warmed(self) -> Self {
+        let tell = |why: &_| eprintln!("note: each node of Apache Kafka starts a cold JVM, which is slower: {why}");
+        let image = warm::image(&self).map_err(|why| why.to_string()).inspect_err(tell).ok();
+        Apache(Arc::new(Installation { image, ..Arc::unwrap_or_clone(self.0) }))
+    }
+
+    /// Completes what its nodes have logged.
+    pub fn describe(&self, mut logs: reports::kafka::Kafka) -> reports::kafka::Kafka {
+        (logs.version, logs.jars, logs.java) = (self.version.clone(), self.jars.clone(), self.java_version.clone());
+        (logs.flags, logs.patched_classes) = (self.tuning.flags(), self.patched_classes);
+        logs.has_warm_jvm = self.image.is_some();
+        logs
+    }
+
+    pub(crate) fn level(&self, feature: &str) -> u8 {
+        self.defaults.features.get(feature).and_then(|level| u8::try_from(*level).ok()).unwrap_or(0)
+    }
+}
+
+/// The bytes that this machine, or its container, can still give to processes.
+pub fn free_memory() -> Option<u64> {
+    let number = |text: &str| text.split_whitespace().next()?.parse::<u64>().ok();
+    let machine = number(std::fs::read_to_string("/proc/meminfo").ok()?.split_once("MemAvailable:")?.1)? << 10;
+    let container = std::fs::read_to_string("/sys/fs/cgroup/memory.max").ok().and_then(|text| number(&text));
+    Some(container.map_or(machine, |limit| limit.min(machine)))
+}

@@ -1,0 +1,206 @@
+//! One process of Apache Kafka, as a guest on the host of its node.
+
+use super::failures::Failures;
+use super::log::Level;
+use super::{Apache, jvm};
+use broker_env::{Completion, Connection};
+use broker_types::{NodeId, Uuid};
+use rand_core::Rng;
+use scenarios_runner::cluster::{NodeStart, OBSERVATION, log_dir, node_name};
+use scenarios_runner::recorder::moment;
+use sim_guest::{End, Failure, Notice, Program};
+use std::collections::BTreeMap;
+use std::net::SocketAddrV4;
+use std::pin::Pin;
+use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::task::{Context, Poll};
+use std::time::Duration;
+use tokio::sync::oneshot;
+
+/// The kind of the trace's event for a node. Payload: the hash of its calls, bytes and output so far.
+const DIGEST: u16 = OBSERVATION + 2;
+const SIGTERM: u8 = 15;
+/// A longer line of output is broken.
+const MAX_LINE_BYTES: usize = 1 << 16;
+
+/// The store of tiered storage, which all nodes share.
+pub(super) const STORE_FOLDER: &str = "/store";
+
+/// What the processes of a run have printed.
+#[derive(Default)]
+pub(super) struct Output {
+    pub(super) logs: reports::kafka::Kafka,
+    /// Gets each line at once, so that a run that never finishes leaves them.
+    pub(super) file: Option<std::fs::File>,
+    pub(super) failures: Failures,
+}
+
+pub(super) struct Node<'a> {
+    pub(super) start: NodeStart,
+    pub(super) store: sim_guest::SharedFolder,
+    pub(super) output: &'a Mutex<Output>,
+}
+
+struct Process<'a> {
+    node: &'a Node<'a>,
+    /// `None` once it was asked to stop.
+    stopping: Option<oneshot::Receiver<()>>,
+    /// The output since the end of the last line.
+    line: Vec<u8>,
+}
+
+impl Node<'_> {
+    fn output(&self) -> MutexGuard<'_, Output> {
+        self.output.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    fn log(&self, line: &str) {
+        let Output { logs, file, .. } = &mut *self.output();
+        logs.log(Duration::from_nanos(moment(self.start.world.now()).0), self.start.node, line);
+        // The end of the run writes the file again, and reports its errors.
+        file.take_if(|file| logs.append_last_line(file, node_name).is_err());
+    }
+
+    /// Its settings, with Kafka's test plug-in for tiered storage.
+    fn properties(&self, kafka: &Apache) -> BTreeMap<String, String> {
+        let mut properties = self.start.properties.clone();
+        if let Some(Ok(jar)) = self.start.scenario.cluster.has_store().then(|| kafka.plug_in()) {
+            for (key, value) in [
+                (
+                    "remote.log.storage.manager.class.name",
+                    "org.apache.kafka.server.log.remote.storage.LocalTieredStorage",
+                ),
+                ("remote.log.storage.manager.class.path", &jar.to_string_lossy()),
+                ("remote.log.metadata.manager.listener.name", "PLAINTEXT"),
+                ("rsm.config.dir", STORE_FOLDER),
+            ] {
+                properties.insert(key.to_owned(), value.to_owned());
+            }
+        }
+        properties
+    }
+
+    /// Does what `kafka-storage format` does, for the directories that are new.
+    fn format(&self, kafka: &Apache, cluster_id: &str, is_controller: bool, directories: &[String]) {
+        let (disk, mut ids) = (self.start.world.disk_snapshot(self.start.host()), self.start.env.entropy("format"));
+        for (index, directory) in
+            directories.iter().enumerate().filter(|(_, one)| disk.len(&format!("{one}/meta.properties")).is_none())
+        {
+            let id = Uuid::draw(|| ids.next_u64());
+            let meta = format!("version=1\ncluster.id={cluster_id}\nnode.id={}\ndirectory.id={id}\n", self.start.node);
+            let others = kafka.defaults.formatted(is_controller, index).clone();
+            for (name, content) in [("meta.properties".to_owned(), meta.into())].into_iter().chain(others) {
+                self.start.world.edit_file(self.start.host(), &format!("{directory}/{name}"), Some(content.into()));
+            }
+        }
+    }
+
+    fn program(&self, kafka: &Apache, properties: BTreeMap<String, String>, directories: &[String]) -> Program {
+        let named = |node: &NodeId| (node_name(*node), self.start.world.ip(self.start.hosts[node]));
+        Program {
+            names: self.start.hosts.keys().filter(|node| **node != self.start.node).map(named).collect(),
+            disk_folders: directories.iter().map(Into::into).collect(),
+            ..jvm::program(
+                kafka,
+                "kafka.Kafka",
+                named(&self.start.node),
+                vec![(jvm::SETTINGS.to_owned(), jvm::settings(properties))],
+            )
+        }
+    }
+
+    /// Runs until the process ends. Returns whether it was asked to, and has shut down cleanly.
+    pub(super) async fn run(&self, kafka: &Apache) -> bool {
+        let (cluster_id, properties) = (&self.start.cluster_id, self.properties(kafka));
+        let directories: Vec<String> =
+            (1..).zip(properties["log.dirs"].split(',')).map(|(number, _)| log_dir(number)).collect();
+        self.format(kafka, cluster_id, properties["process.roles"].contains("controller"), &directories);
+
+        let mut process = Process { node: self, stopping: Some(self.start.accept_shutdown()), line: Vec::new() };
+        let store = properties.get("rsm.config.dir").map(Into::into);
+        let (env, mut program) = (self.start.env.clone(), self.program(kafka, properties, &directories));
+        program.empty_folders.extend(store);
+        let end = match &kafka.image {
+            Some(image) => sim_guest::thaw(env, &program, &mut process, image).await,
+            None => sim_guest::run(env, &program, &mut process).await,
+        };
+
+        let how = match end {
+            End::Exited(code) => format!("exited with code {code}"),
+            End::Failed(failure @ Failure::Disk(_)) => format!("did not start: {failure}"),
+            End::Failed(failure) => {
+                self.start.shared.give_up(format!("{}: {failure}", node_name(self.start.node)));
+                // That is a limit of the simulation, and no failure of Kafka.
+                self.log(&format!("The process was ended: {failure}"));
+                return false;
+            }
+            _ => "was ended by a signal".to_owned(),
+        };
+        self.log(&format!("The process {how}"));
+
+        if process.stopping.is_some() {
+            self.output().failures.exited(&self.start.situation(), &how);
+            return false;
+        }
+        let disk = self.start.world.disk_snapshot(self.start.host());
+        directories.iter().all(|one| disk.len(&format!("{one}/.kafka_cleanshutdown")).is_some())
+    }
+}
+
+impl sim_guest::Host for Process<'_> {
+    fn shared_folder(&mut self) -> Option<sim_guest::SharedFolder> {
+        Some(self.node.store.clone())
+    }
+
+    fn connect(&mut self, to: SocketAddrV4) -> Option<Completion<Connection>> {
+        let NodeStart { world, env, hosts, .. } = &self.node.start;
+        let (node, _) = hosts.iter().find(|(_, host)| world.ip(**host) == *to.ip())?;
+        Some(env.network().connect(&node_name(*node), to.port()))
+    }
+
+    fn output(&mut self, bytes: &[u8]) {
+        for part in bytes.split_inclusive(|byte| *byte == b'\n') {
+            self.line.extend_from_slice(part);
+            if !part.ends_with(b"\n") && self.line.len() < MAX_LINE_BYTES {
+                continue;
+            }
+            let line = String::from_utf8_lossy(&std::mem::take(&mut self.line)).trim_end().to_owned();
+            let node = self.node;
+            node.log(&line);
+
+            let situation =
+                Level::of(&line).filter(|level| *level != Level::Information).map(|_| node.start.situation());
+            node.output().failures.read(node.start.node, &line, situation);
+            if node.output().failures.is_full() {
+                node.start
+                    .shared
+                    .give_up("the nodes have logged more different failures than the judge keeps".to_owned());
+            }
+        }
+    }
+
+    fn digest(&mut self, hash: u64) {
+        self.node.start.world.record(self.node.start.host(), DIGEST, &hash.to_le_bytes());
+    }
+
+    fn notice(&mut self, notice: Notice) {
+        match notice {
+            Notice::ForcedSwitch => self.node.output().logs.has_forced_switch = true,
+            Notice::Limit(_) => {
+                self.node.start.shared.give_up(format!("{}: {notice}", node_name(self.node.start.node)))
+            }
+            _ => {}
+        }
+    }
+
+    fn poll_signal(&mut self, cx: &mut Context<'_>) -> Poll<u8> {
+        let is_asked = |stopping: &mut oneshot::Receiver<()>| {
+            !stopping.is_terminated() && Pin::new(stopping).poll(cx) == Poll::Ready(Ok(()))
+        };
+        if self.stopping.take_if(is_asked).is_none() {
+            return Poll::Pending;
+        }
+        self.node.start.begin_shutdown();
+        Poll::Ready(SIGTERM)
+    }
+}

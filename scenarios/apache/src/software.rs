@@ -1,0 +1,105 @@
+//! Apache Kafka as the software of a run's nodes.
+
+use super::node::{Node, Output, STORE_FOLDER};
+use super::{Apache, known};
+use broker_env::Task;
+use broker_types::observation::FeatureChanged;
+use checker::{Insight, Rule};
+use reports::RunReport;
+use scenarios_file::Scenario;
+use scenarios_runner::cluster::derived::{self, Signs};
+use scenarios_runner::cluster::failures::Failure;
+use scenarios_runner::cluster::{Behavior, Layout, NodeSoftware, NodeStart};
+use scenarios_runner::logs;
+use scenarios_runner::run::NOT_REPEATABLE;
+use sim_guest::SharedFolder;
+use std::path::Path;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+
+/// Our broker is stricter than Apache Kafka in these.
+const OUR_OWN_RULES: &[Rule] = &[
+    // Kafka accepts a new process as soon as the former session has expired.
+    Rule::FenceBeforeRegistration,
+    Rule::SingleVoterSyncsFirst,
+    Rule::CleanerKeepsEpochStarts,
+    Rule::GroupErrorsAwaitCommit,
+    Rule::ChangesAreForwardedOnce,
+    // It ignores the one that comes with a truncation, and a fetch session does not repeat it.
+    Rule::IdleFollowerLearnsWatermark,
+];
+
+pub struct ApacheNodes {
+    kafka: Apache,
+    behavior: Behavior,
+    store: SharedFolder,
+    output: Mutex<Output>,
+}
+
+impl ApacheNodes {
+    /// The log of all nodes grows in `folder`.
+    pub fn new(kafka: Apache, folder: Option<&Path>) -> Self {
+        let behavior = Behavior {
+            name: "Apache Kafka",
+            insights: &[Insight::History, Insight::FilesAndMessages, Insight::Resignations],
+            // It forwards a request about topics again, and a deposed controller answers some (decision 0010).
+            unpromised_checks: &["linearizable-topic"],
+            unpromised_rules: OUR_OWN_RULES,
+            transaction_version: kafka.level("transaction.version"),
+            has_eligible_leaders: kafka.level(FeatureChanged::ELIGIBLE_LEADERS) > 0,
+            // The metadata log has two indexes of 10 MiB.
+            reserved_bytes: 20 << 20,
+            logs_failures: true,
+            fails_late: true,
+            has_known_timers: false,
+            // See the finding `replaced-reassignment-never-ends`.
+            can_replace_reassignment: false,
+            pre_votes_in_own_epoch: true,
+            has_planted_bugs: false,
+            has_known_bugs: true,
+        };
+        let file = folder.and_then(|folder| logs::create(&folder.join(logs::KAFKA_LOG)));
+        let output = Mutex::new(Output { file, ..Output::default() });
+        ApacheNodes { kafka, behavior, store: SharedFolder::new(STORE_FOLDER), output }
+    }
+
+    fn output(&self) -> MutexGuard<'_, Output> {
+        self.output.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+impl NodeSoftware for ApacheNodes {
+    fn behavior(&self) -> &Behavior {
+        &self.behavior
+    }
+
+    fn refusals(&self, scenario: &Scenario) -> Vec<String> {
+        derived::refusals(scenario, &format!("Apache Kafka {}", self.kafka.version), self.kafka.lacks(scenario))
+    }
+
+    fn run(self: Arc<Self>, start: NodeStart) -> Task {
+        Box::pin(async move {
+            let node = Node { start, store: self.store.clone(), output: &self.output };
+            if node.run(&self.kafka).await {
+                node.start.mark_clean();
+            }
+        })
+    }
+
+    fn early_exit(&self) -> Option<String> {
+        Some(self.output().failures.first_exit()?.phrase_with_error())
+    }
+
+    fn take_failures(&self) -> Vec<Failure> {
+        self.output().failures.finish()
+    }
+
+    fn add_logs(&self, report: &mut RunReport) {
+        let logs = self.kafka.describe(std::mem::take(&mut self.output().logs));
+        report.timeline.application.extend(logs.has_forced_switch.then(|| NOT_REPEATABLE.to_owned()));
+        report.timeline.kafka = Some(logs);
+    }
+
+    fn name_known_bugs(&self, report: &mut RunReport, signs: &Signs, layout: &Layout) {
+        known::name_known_bugs(report, signs, layout);
+    }
+}

@@ -1,0 +1,154 @@
+//! The image of a JVM that has run Kafka and waits. Each node goes on from it, so it need not load and compile the code again.
+//!
+//! The warm-up runs in a simulated world with a fixed seed. So the image is the same whenever it is made.
+
+use super::jars::cache;
+use super::{Apache, jvm};
+use broker_env::{Completion, Connection};
+use broker_types::lean::LeanSort;
+use sim_guest::{End, Notice, Program};
+use std::error::Error;
+use std::fs::{self, File};
+use std::net::{Ipv4Addr, SocketAddrV4};
+use std::path::{Path, PathBuf};
+use std::process::{Command, Stdio};
+use std::sync::Arc;
+use std::time::{Duration, SystemTime};
+
+const SOURCE: &str = include_str!("WarmStart.java");
+const CLASS: &str = "WarmStart";
+const LAST_WORDS: &str = "The JVM is warm";
+/// In simulated time.
+const TIME_LIMIT: Duration = Duration::from_secs(300);
+/// The cache keeps those that were used last.
+const MAX_IMAGES: usize = 6;
+
+const SETTINGS: &[(&str, &str)] = &[
+    ("controller.quorum.voters", "9001@localhost:19001,9002@localhost:19002,9003@localhost:19003"),
+    // The last nodes would wait for a controller.
+    ("controlled.shutdown.enable", "false"),
+    ("controller.listener.names", "CONTROLLER"),
+    ("group.initial.rebalance.delay.ms", "0"),
+    ("offsets.topic.num.partitions", "2"),
+    ("offsets.topic.replication.factor", "3"),
+    ("transaction.state.log.num.partitions", "2"),
+    ("transaction.state.log.replication.factor", "3"),
+];
+
+/// The real files that the warm-up has read, each with its size and time.
+type Inputs = Vec<(PathBuf, Option<(u64, SystemTime)>)>;
+
+fn stamp(path: &Path) -> Option<(u64, SystemTime)> {
+    let file = path.metadata().ok().filter(fs::Metadata::is_file)?;
+    Some((file.len(), file.modified().ok()?))
+}
+
+#[derive(Default)]
+struct WarmUpHost {
+    inputs: Inputs,
+    /// The last line that names an exception.
+    exception: String,
+    has_forced_switch: bool,
+}
+
+impl sim_guest::Host for WarmUpHost {
+    fn connect(&mut self, _: SocketAddrV4) -> Option<Completion<Connection>> {
+        None
+    }
+
+    fn output(&mut self, bytes: &[u8]) {
+        let text = String::from_utf8_lossy(bytes);
+        if let Some(line) = text.lines().find(|line| line.contains("Exception") || line.contains("Error")) {
+            self.exception = format!(", after {line:.300}");
+        }
+    }
+
+    fn digest(&mut self, _: u64) {}
+
+    fn notice(&mut self, notice: Notice) {
+        match notice {
+            Notice::Read(path) => self.inputs.push((path.clone(), stamp(&path))),
+            Notice::ForcedSwitch => self.has_forced_switch = true,
+            _ => {}
+        }
+    }
+}
+
+fn compile(kafka: &Apache) -> Result<Vec<u8>, Box<dyn Error>> {
+    let (work, name, mut javac) = (tempfile::tempdir()?, format!("{CLASS}.java"), Command::new(&kafka.java));
+    fs::write(work.path().join(&name), SOURCE)?;
+    javac.args(["-XX:TieredStopAtLevel=1", "-m", "jdk.compiler/com.sun.tools.javac.Main", "-proc:none", "-nowarn"]);
+    let output = javac.args(["-cp", &kafka.class_path, &name]).current_dir(&work).stdin(Stdio::null()).output()?;
+    fs::read(work.path().join(format!("{CLASS}.class"))).map_err(|_| {
+        let printed = String::from_utf8_lossy(&[output.stdout, output.stderr].concat()).into_owned();
+        match printed.lines().find(|line| line.contains("error:")) {
+            Some(error) => format!("its warm-up does not compile: {error:.300}").into(),
+            None => "this Java has no compiler; install a JDK".into(),
+        }
+    })
+}
+
+fn warm_up(kafka: &Apache, image: PathBuf) -> Result<Inputs, Box<dyn Error>> {
+    let settings = SETTINGS.iter().map(|(key, value)| ((*key).to_owned(), (*value).to_owned()));
+    let mut files =
+        vec![("warm.properties".to_owned(), jvm::settings(settings)), (format!("{CLASS}.class"), compile(kafka)?)];
+    let formatted = kafka.defaults.formatted(true, 0).iter();
+    files.extend(formatted.map(|(name, content)| (format!("formatted/{name}"), content.clone())));
+    let mut program: Program = jvm::program(kafka, CLASS, ("warm".to_owned(), Ipv4Addr::new(10, 0, 0, 1)), files);
+    let opened =
+        ["lang", "util", "util.concurrent"].map(|name| format!("--add-opens=java.base/java.{name}=ALL-UNNAMED"));
+    program.command.splice(1..1, opened.map(Into::into));
+    let outcome = sim::run(0_u64, sim::Config::default(), |world: sim::World| async move {
+        let host = world.add_node("warm", Arc::new(|_, _| Box::pin(std::future::pending())));
+        world.start(host);
+        let (env, mut host) = (world.env(host).expect("the host has started"), WarmUpHost::default());
+        let freezing = sim_guest::freeze(env.clone(), &program, &mut host, &image, LAST_WORDS);
+        (env.until(env.mono() + TIME_LIMIT, freezing).await, host)
+    });
+    let (end, WarmUpHost { inputs, exception, has_forced_switch }) =
+        outcome.finished().ok_or("its world has stopped")?;
+    match end {
+        _ if has_forced_switch => Err(format!("in its warm-up, {}", Notice::ForcedSwitch).into()),
+        Some(End::Frozen) => Ok(inputs),
+        Some(End::Failed(failure)) => Err(failure.into()),
+        Some(_) => Err(format!("its warm-up has failed{exception}").into()),
+        None => Err(format!("its warm-up did not end{exception}").into()),
+    }
+}
+
+fn remove_old(folder: &Path) {
+    let images = folder.read_dir().into_iter().flatten().flatten().map(|entry| entry.path());
+    let images = images.filter(|path| path.extension().is_some_and(|one| one == "image"));
+    let mut images: Vec<_> = images.filter_map(|path| Some((stamp(&path)?.1, path))).collect();
+    images.lean_sort();
+    for (_, path) in images.iter().rev().skip(MAX_IMAGES) {
+        let _ = (fs::remove_file(path.with_extension("json")), fs::remove_file(path));
+    }
+}
+
+/// Takes the image from the cache, or makes it.
+pub(super) fn image(kafka: &Apache) -> Result<PathBuf, Box<dyn Error>> {
+    let scenarios_file::Installation { java, class_path, jars, tuning, .. } = &**kafka;
+    let parts =
+        (sim_guest::image_key(), scenarios_program::version::build()?, java, class_path, jars, tuning.jvm_flags());
+    let (folder, key) = (cache()?.join("images"), xxhash_rust::xxh3::xxh3_64(format!("{parts:?}").as_bytes()));
+    let [image, list] = ["image", "json"].map(|kind| folder.join(format!("{key:016x}.{kind}")));
+    let known = fs::read(&list).ok().and_then(|bytes| serde_json::from_slice::<Inputs>(&bytes).ok());
+    if known.is_some_and(|inputs| inputs.iter().all(|(path, was)| stamp(path) == *was))
+        && let Ok(file) = File::open(&image)
+    {
+        #[expect(clippy::disallowed_methods, reason = "it only decides which image is removed first")]
+        let _ = file.set_modified(SystemTime::now());
+        return Ok(image);
+    }
+    eprintln!("warming up a JVM for Apache Kafka {}; later runs take it from {}", kafka.version, folder.display());
+    fs::create_dir_all(&folder)?;
+    // One that an interruption leaves behind is removed like any other.
+    let new = tempfile::Builder::new().suffix(".image").tempfile_in(&folder)?;
+    let inputs = warm_up(kafka, new.path().to_owned())?;
+    new.as_file().sync_all()?;
+    new.persist(&image)?;
+    fs::write(list, serde_json::to_vec(&inputs)?)?;
+    remove_old(&folder);
+    Ok(image)
+}

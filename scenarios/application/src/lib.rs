@@ -1,0 +1,8 @@
+//! A user's application as the clients of a run, simulated or in real time.
+
+#[macro_use]
+extern crate scenarios_program;
+
+pub mod outside;
+pub mod serve;
+pub mod simulated;

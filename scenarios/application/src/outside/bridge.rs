@@ -1,0 +1,248 @@
+//! The loop that connects outside clients with the brokers.
+//!
+//! It does the same in every tick, live and in a replay: each poll of a task draws from the executor's random numbers. Only the calls
+//! of the event loop differ, and they block the whole world.
+
+mod simulated;
+
+use super::commands::Commands;
+use super::link::{Link, Surroundings};
+use super::picture::Picture;
+use super::progress::Progress;
+use super::{Exchange, Exit, Grant, Input, MAX_TIME_LIMIT, Output, Outside, Source, Stop, state};
+use broker_env::SharedEnv;
+use broker_wire::ApiKey;
+use scenarios_runner::cluster::mailbox::Interference;
+use scenarios_runner::recorder::wire::News;
+use scenarios_runner::workload::Scene;
+use sim::{HostId, SimTime, World};
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::task::{Context, Waker};
+use std::time::Duration;
+
+const TICK: Duration = Duration::from_millis(1);
+
+/// How long connections may stay open after the command has ended. Its last requests can still be on their way.
+const LINGER: Duration = Duration::from_secs(1);
+
+/// What a recorded input takes besides its bytes.
+const INPUT_BYTES: u64 = size_of::<(u64, Input)>() as u64;
+
+struct Bridge {
+    around: Surroundings,
+    commands: Commands,
+    progress: Option<Progress>,
+    picture: Picture,
+    links: BTreeMap<u64, Link>,
+    outputs: Vec<Output>,
+    recorded_bytes: u64,
+    /// The event loop is not asked before this tick, unless there are outputs.
+    granted: u64,
+    /// The event loop is not asked at all before this time.
+    skips_until: SimTime,
+    has_skipped: bool,
+}
+
+/// The process of the outside clients' host. It returns when they are done.
+pub async fn run(world: World, (host, env): (HostId, SharedEnv), scene: Scene, outside: Arc<Outside>) {
+    let mut source = outside.take_source();
+    if source.is_none() && outside.application.is_none() {
+        return;
+    }
+    let start = world.now();
+    outside.activity().has_workloads = scene.shared.mailbox(|mailbox| !mailbox.scenario.workloads.is_empty());
+    let mut bridge = Bridge {
+        picture: Picture::default(),
+        commands: Commands::new(outside.instances().max(1), outside.plan.has_command, outside.plan.restarts),
+        progress: outside.plan.copies.as_ref().map(|copies| Progress::new(copies, &scene)),
+        around: Surroundings { world, host, env, scene, outside: outside.clone() },
+        links: BTreeMap::new(),
+        outputs: vec![Output::Ready],
+        recorded_bytes: 0,
+        granted: 0,
+        skips_until: start,
+        has_skipped: false,
+    };
+    if let Some(application) = &outside.application {
+        simulated::run(&mut bridge, application).await;
+    } else if let Some(source) = &mut source {
+        bridge.run_ticks(source, start).await;
+    }
+    std::mem::take(&mut bridge.links).into_values().for_each(|link| link.close(&bridge.around));
+    outside.activity().committed = bridge.progress.as_ref().map(Progress::committed).unwrap_or_default();
+    bridge.commands.finish(&mut outside.activity());
+}
+
+impl Bridge {
+    async fn run_ticks(&mut self, source: &mut Source, start: SimTime) {
+        let (mut tick, mut over_since) = (0, None);
+        loop {
+            self.tick(source, tick);
+            let is_cut_off = matches!(source, Source::Replay(_, last) if tick >= *last);
+            if self.commands.ending().is_some() && over_since.is_none() {
+                over_since = Some(tick);
+            }
+            // Only the connections of a command close by themselves.
+            let is_drained = self.links.is_empty() || !self.around.outside.plan.has_command;
+            let has_lingered = |since: u64| Duration::from_millis(tick - since) >= LINGER;
+            if is_cut_off || over_since.is_some_and(|since| is_drained || has_lingered(since)) {
+                break;
+            }
+            tick += 1;
+            self.around.world.sleep_until(start + Duration::from_millis(tick)).await;
+        }
+    }
+
+    fn tick(&mut self, source: &mut Source, tick: u64) {
+        let cx = &mut Context::from_waker(Waker::noop());
+        self.follow_faults();
+        self.advance_links(cx);
+        let inputs = loop {
+            let Grant { inputs, queries, until, holds } = self.exchange(source, tick);
+            self.granted = until;
+            for (id, query) in queries {
+                self.outputs.push(Output::Answer(id, state::answer(&self.around.scene, &query, &mut self.picture)));
+            }
+            if !holds {
+                break inputs;
+            }
+        };
+        let has_inputs = !inputs.is_empty();
+        for input in inputs {
+            let bytes = match &input {
+                Input::Frame(_, frame) => frame.len(),
+                Input::Step(_, text) => text.len(),
+                _ => 0,
+            };
+            self.recorded_bytes += INPUT_BYTES + bytes as u64;
+            self.around.outside.activity().inputs.push((tick, input.clone()));
+            self.apply(input);
+        }
+        if has_inputs {
+            self.advance_links(cx);
+        }
+        self.around.outside.activity().last_tick = tick;
+        if let Some(why) = self.reason_to_stop(tick, !self.commands.work()) {
+            self.commands.stop(why, &mut self.outputs);
+        }
+    }
+
+    fn follow_faults(&mut self) {
+        let (now, mut rebalances) = (self.around.world.now(), Vec::new());
+        self.around.scene.shared.mailbox(|mailbox| {
+            for (index, fault) in mailbox.faults.iter_mut().enumerate().filter(|(_, fault)| fault.is_new) {
+                rebalances.extend((fault.what == Interference::Rebalance).then_some(index));
+                fault.is_new = false;
+                if let Interference::Skip(time) = fault.what {
+                    (self.skips_until, fault.hits) = (self.skips_until.max(now + time), 1);
+                }
+                self.commands.fault_started(fault, &mut self.outputs);
+            }
+            // No client can tell how fast the time passes while the command is down.
+            if let Some(until) =
+                self.commands.advance(now, mailbox, &mut self.outputs).filter(|_| self.links.is_empty())
+            {
+                self.skips_until = self.skips_until.max(until);
+            }
+            self.outputs.extend(mailbox.answers.drain(..).map(|(id, answer)| Output::Answer(id, answer)));
+        });
+        for index in rebalances {
+            let Surroundings { world, host, env, scene, .. } = &self.around;
+            let (member, clock, shared) =
+                (super::idle_member::run(env.clone(), scene.clone(), index), world.clone(), scene.shared.clone());
+            let task = async move {
+                member.await;
+                shared.mailbox(|mailbox| _ = mailbox.faults[index].ended.get_or_insert(clock.now()));
+            };
+            world.spawn_on(*host, "idle member", Box::pin(task));
+        }
+    }
+
+    fn advance_links(&mut self, cx: &mut Context<'_>) {
+        let ended = self.links.extract_if(.., |_, link| !link.advance(&self.around, cx, &mut self.outputs));
+        for (id, link) in ended.collect::<Vec<_>>() {
+            link.close(&self.around);
+            self.outputs.push(Output::Close(id));
+        }
+    }
+
+    fn exchange(&mut self, source: &mut Source, tick: u64) -> Grant {
+        let unasked = Grant { until: self.granted, ..Grant::default() };
+        match source {
+            Source::Replay(inputs, _) => {
+                self.outputs.clear();
+                let due = std::iter::from_fn(|| inputs.pop_front_if(|(at, _)| *at <= tick));
+                Grant { inputs: due.map(|(_, input)| input).collect(), ..unasked }
+            }
+            Source::RealTime(..) if self.around.world.now() + TICK <= self.skips_until => {
+                self.has_skipped = true;
+                unasked
+            }
+            Source::RealTime(..) if tick < self.granted && self.outputs.is_empty() => unasked,
+            Source::RealTime(to_loop, from_loop) => {
+                let (outputs, has_skipped) = (std::mem::take(&mut self.outputs), std::mem::take(&mut self.has_skipped));
+                // A plain `recv`: the clock of this thread is the simulated one.
+                let grant =
+                    to_loop.send(Exchange { tick, outputs, has_skipped }).ok().and_then(|()| from_loop.recv().ok());
+                grant.unwrap_or_else(|| Grant {
+                    inputs: vec![Input::Stop(Stop::Asked), Input::Exited(Exit::Code(0))],
+                    ..unasked
+                })
+            }
+        }
+    }
+
+    fn apply(&mut self, input: Input) {
+        let (now, shared) = (self.around.world.now(), &self.around.scene.shared);
+        match input {
+            Input::Open(id, broker) => {
+                shared.mailbox(|mailbox| *mailbox.first_contact.get_or_insert(now));
+                self.around.outside.activity().has_connected = true;
+                self.links.insert(id, Link::open(&self.around, id, broker));
+            }
+            Input::Frame(id, frame) => self.receive(id, frame),
+            Input::Close(id) => self.links.get_mut(&id).into_iter().for_each(Link::hang_up),
+            Input::Step(id, step) => shared.mailbox(|mailbox| mailbox.steps.push((id, step))),
+            Input::Exited(exit) => self.commands.exited(0, now, exit, &mut self.outputs),
+            Input::Stop(why) => self.commands.stop(why, &mut self.outputs),
+        }
+    }
+
+    fn receive(&mut self, id: u64, frame: bytes::Bytes) {
+        if let Some(link) = self.links.get_mut(&id)
+            && link.receive(&self.around, frame) == Some(ApiKey::Fetch)
+        {
+            self.commands.fetched(link.instance);
+        }
+    }
+
+    /// `is_hindered`: a fault keeps the command from working.
+    fn reason_to_stop(&mut self, tick: u64, is_hindered: bool) -> Option<Stop> {
+        let Surroundings { scene, outside, .. } = &self.around;
+        let (news, history_bytes) = scene.recorder.wire(|wire| (wire.take_news(), wire.bytes()))?;
+        let news = state::publish(scene, news);
+        if news.iter().any(|news| matches!(news, News::Acked(..))) {
+            outside.activity().notices.progressed();
+        }
+        if self.recorded_bytes + history_bytes > outside.plan.max_bytes {
+            // What comes from now on would only take more.
+            self.links.values_mut().for_each(Link::hang_up);
+            return Some(Stop::SizeLimit);
+        }
+        if Duration::from_millis(tick) > MAX_TIME_LIMIT {
+            return Some(Stop::TimeLimit);
+        }
+        let progress = self.progress.as_mut()?;
+        let was_starting =
+            std::mem::replace(&mut progress.is_starting, self.commands.are_starting(self.around.world.now()));
+        let is_busy = is_hindered
+            || was_starting != progress.is_starting
+            || scene.shared.view(|view| view.has_open_transactions())
+            || self.around.world.now() < self.skips_until
+            || self.links.values().any(Link::is_busy);
+        let is_calm = scene.shared.mailbox(|mailbox| mailbox.is_calm);
+        let has_caught_up = progress.has_caught_up(tick, &news, is_busy, is_calm);
+        (has_caught_up && outside.plan.has_command).then_some(Stop::CaughtUp)
+    }
+}

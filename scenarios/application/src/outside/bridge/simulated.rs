@@ -1,0 +1,140 @@
+//! The bridge's loop for guests. It has no ticks: it runs when a connection, a process or a fault wakes it.
+
+use super::{Bridge, LINGER};
+use crate::outside::guests::{Application, Arrival, Guests};
+use crate::outside::link::Link;
+use crate::outside::{Exit, Stop};
+use scenarios_runner::cluster::mailbox::Interference;
+use sim::SimTime;
+use sim_guest::Failure;
+use std::sync::atomic::Ordering;
+use std::task::{Context, Poll};
+use std::time::Duration;
+
+/// The longest sleep. Time limits and quiet times end without an event.
+const REST: Duration = Duration::from_millis(20);
+/// How long messages wait, so that the steps that wait for them fire first.
+const TURN_OF_STEPS: Duration = Duration::from_micros(50);
+/// How long an instance that was cut off counts as busy. librdkafka waits up to this long before it connects again.
+const RECONNECTING: Duration = Duration::from_secs(10);
+
+struct Driver<'a> {
+    bridge: &'a mut Bridge,
+    guests: Guests,
+    application: &'a Application,
+    start: SimTime,
+    /// The time of the last turn.
+    now: SimTime,
+    /// The time that counts against the limit.
+    used: Duration,
+    /// When the last process ended.
+    over_since: Option<SimTime>,
+}
+
+pub(super) async fn run(bridge: &mut Bridge, application: &Application) {
+    let world = bridge.around.world.clone();
+    let guests = match Guests::new(&bridge.around, application).await {
+        Ok(guests) => guests,
+        Err(why) => {
+            return bridge.around.outside.activity().notices.failure =
+                Some(Failure::CannotStart(application.command[0].clone(), why));
+        }
+    };
+    let (start, used) = (world.now(), Duration::ZERO);
+    let mut driver = Driver { bridge, guests, application, start, now: start, used, over_since: None };
+    while !driver.is_over() {
+        let mut rest = std::pin::pin!(world.sleep(REST));
+        std::future::poll_fn(|cx| {
+            driver.turn(cx);
+            if driver.has_events() || driver.is_over() { Poll::Ready(()) } else { rest.as_mut().poll(cx) }
+        })
+        .await;
+        if driver.has_events() {
+            world.sleep(TURN_OF_STEPS).await;
+        }
+        let panicked: Vec<Arrival> = driver.guests.panicked(&driver.bridge.around).collect();
+        panicked.into_iter().for_each(|arrival| driver.apply(arrival));
+    }
+}
+
+impl Driver<'_> {
+    /// Whether the runner has not seen all events yet.
+    fn has_events(&self) -> bool {
+        self.bridge.around.scene.shared.events(|events| !events.happened.is_empty())
+    }
+
+    fn is_over(&self) -> bool {
+        self.over_since.is_some_and(|since| self.bridge.links.is_empty() || self.now >= since + LINGER)
+    }
+
+    /// Moves everything that can move at this moment.
+    fn turn(&mut self, cx: &mut Context<'_>) {
+        self.bridge.around.scene.shared.mailbox(|mailbox| mailbox.bridge = Some(cx.waker().clone()));
+        let now = self.bridge.around.world.now();
+        if !self.is_hindered(Duration::ZERO) {
+            self.used += now.since(self.now);
+        }
+        self.now = now;
+        loop {
+            self.bridge.follow_faults();
+            let arrivals = self.guests.exchange(&self.bridge.around, std::mem::take(&mut self.bridge.outputs), cx);
+            let has_exits = arrivals.iter().any(|arrival| matches!(arrival, Arrival::Exited(..)));
+            arrivals.into_iter().for_each(|arrival| self.apply(arrival));
+            self.bridge.advance_links(cx);
+            if let Some(why) = self.reason_to_stop() {
+                self.stop(why);
+            }
+            if self.bridge.outputs.is_empty() && !has_exits || self.has_events() {
+                break;
+            }
+        }
+        if self.bridge.commands.ending().is_some() {
+            self.over_since.get_or_insert(now);
+        }
+    }
+
+    /// Whether an instance is down or paused, or was cut off less than `afterwards` ago.
+    fn is_hindered(&self, afterwards: Duration) -> bool {
+        !self.bridge.commands.work()
+            || self.bridge.around.scene.shared.mailbox(|mailbox| {
+                let mut cuts = mailbox.faults.iter().filter(|fault| fault.what == Interference::Isolate);
+                cuts.any(|fault| fault.ended.is_none_or(|end| self.now < end + afterwards))
+            })
+    }
+
+    fn reason_to_stop(&mut self) -> Option<Stop> {
+        let tick = u64::try_from(self.now.since(self.start).as_millis()).unwrap_or(u64::MAX);
+        let is_asked = self.application.signal.load(Ordering::Relaxed) != 0;
+        let is_late = self.used >= self.application.options.time_limit;
+        let why = self.bridge.reason_to_stop(tick, self.is_hindered(RECONNECTING));
+        why.or(is_asked.then_some(Stop::Asked)).or(is_late.then_some(Stop::TimeLimit))
+    }
+
+    fn stop(&mut self, why: Stop) {
+        self.bridge.around.outside.activity().notices.is_over = true;
+        self.bridge.commands.stop(why, &mut self.bridge.outputs);
+    }
+
+    fn apply(&mut self, arrival: Arrival) {
+        let Bridge { around, links, commands, outputs, .. } = &mut *self.bridge;
+        match arrival {
+            Arrival::Connected => around.outside.activity().has_connected = true,
+            Arrival::Refused(why) => drop(around.outside.activity().notices.refused.get_or_insert(why)),
+            Arrival::Open { id, instance, broker, onward } => {
+                around.scene.shared.mailbox(|mailbox| *mailbox.first_contact.get_or_insert(self.now));
+                links.insert(id, Link::over(around, (id, instance), broker, onward));
+            }
+            Arrival::Frame(id, frame) => self.bridge.receive(id, frame),
+            Arrival::HungUp(id) => links.get_mut(&id).into_iter().for_each(Link::hang_up),
+            Arrival::PowerLost(instance) => {
+                links.extract_if(.., |_, link| link.instance == instance).for_each(|(_, link)| link.close(around));
+            }
+            Arrival::Exited(instance, exit) => commands.exited(instance, self.now, exit, outputs),
+            Arrival::Failed(instance, failure) => {
+                around.outside.activity().notices.failure.get_or_insert(failure);
+                self.stop(Stop::Asked);
+                self.bridge.commands.exited(instance, self.now, Exit::Code(0), &mut self.bridge.outputs);
+            }
+        }
+    }
+}

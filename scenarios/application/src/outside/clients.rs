@@ -1,0 +1,71 @@
+//! Guests and programs in real time as the clients of a run.
+
+use super::{MAX_TIME_LIMIT, Outside, bridge, filling, traffic};
+use broker_env::Task;
+use broker_types::WallTime;
+use futures_util::future::LocalBoxFuture;
+use scenarios_runner::cluster::mailbox::instance_name;
+use scenarios_runner::faults::Faults;
+use scenarios_runner::nemesis::Schedule;
+use scenarios_runner::recorder::START;
+use scenarios_runner::run::{Clients, Judged, Seen, Setup};
+use scenarios_runner::workload::Scene;
+use sim::{HostId, World};
+use std::sync::Arc;
+
+impl Clients for Outside {
+    fn follow_scenario(&self) -> bool {
+        false
+    }
+
+    /// The world begins at their date, and lasts as long as they need.
+    fn adapt(&self, config: &mut sim::Config) {
+        config.clock.start = WallTime(self.plan.wall_ms.saturating_sub(i64::try_from(START.as_millis()).unwrap_or(0)));
+        config.poll_limit = None;
+        config.time_limit = config.time_limit.map(|limit| limit + MAX_TIME_LIMIT);
+    }
+
+    fn ports(&self) -> &[u16] {
+        &self.plan.ports
+    }
+
+    fn add_hosts(self: Arc<Self>, world: &World, scene: &Scene) -> Vec<HostId> {
+        // Such a process stands for the kernel. The bridge starts the guests in it.
+        let add = |index| world.add_node(&instance_name(index), Arc::new(|_, _| Box::pin(std::future::pending())));
+        let hosts: Vec<HostId> = (0..self.instances()).map(add).collect();
+        scene.shared.mailbox(|mailbox| (mailbox.has_process, mailbox.instances) = (vec![false; hosts.len()], hosts));
+        vec![add_outside_host(world, scene, self)]
+    }
+
+    fn work<'a>(&'a self, setup: &'a Setup, schedule: Schedule) -> LocalBoxFuture<'a, Result<Faults<'a>, String>> {
+        Box::pin(async move {
+            filling::fill(setup, self).await?;
+            Ok(traffic::run(setup, schedule, self).await)
+        })
+    }
+
+    /// If the cluster never got ready, the event loop still waits.
+    fn close(&self) {
+        drop(self.take_source());
+    }
+
+    fn judge(&self, seen: &Seen<'_>, cluster_failed: bool) -> Judged {
+        self.verdict(seen, cluster_failed)
+    }
+}
+
+/// Adds the host of all outside clients, without starting it.
+fn add_outside_host(world: &World, scene: &Scene, outside: Arc<Outside>) -> HostId {
+    let host = world.add_node("application", Arc::new(|_, _| Box::pin(async {})));
+    let (own, scene) = (world.clone(), scene.clone());
+    let boot = move |env, _| -> Task {
+        let (bridge, scene) = (bridge::run(own.clone(), (host, env), scene.clone(), outside.clone()), scene.clone());
+        Box::pin(async move {
+            bridge.await;
+            scene.shared.client_done();
+            std::future::pending::<()>().await;
+        })
+    };
+    world.set_boot(host, Arc::new(boot));
+    host
+}

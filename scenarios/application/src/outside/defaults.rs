@@ -1,0 +1,35 @@
+//! What a scenario gets for an application.
+
+use super::Copies;
+use scenarios_file::{Bytes, Omitted, Scenario, Topic};
+
+/// Of each topic of `--copies` that nothing else defines.
+const COPIED_PARTITIONS: u32 = 3;
+
+/// Adds the topics of `--topic` and `--copies`, a question, and the defaults for outside clients. A second call changes nothing.
+pub fn add_defaults(scenario: &mut Scenario, topics: &[(String, u32)], copies: Option<&Copies>, max_bytes: u64) {
+    let replicas = scenario.cluster.brokers.min(3);
+    let copied = copies.into_iter().flat_map(|copies| [(&copies.input, None), (&copies.output, None)]);
+    for (name, partitions) in topics.iter().map(|(name, partitions)| (name, Some(*partitions))).chain(copied) {
+        match scenario.topics.iter_mut().find(|topic| topic.name == *name) {
+            Some(topic) => {
+                topic.partitions = partitions.unwrap_or(topic.partitions);
+                topic.omitted.partitions &= partitions.is_none();
+            }
+            None => scenario.topics.push(Topic {
+                omitted: Omitted { partitions: partitions.is_none(), replication_factor: true },
+                ..Topic::new(name, partitions.unwrap_or(COPIED_PARTITIONS), replicas)
+            }),
+        }
+    }
+    if scenario.question.is_empty() {
+        scenario.answer = "Yes".to_owned();
+        scenario.question =
+            copies.map_or("Does the cluster keep Kafka's guarantees to these clients?".to_owned(), |copies| {
+                format!("Does each key of {} get into {} {}?", copies.input, copies.output, copies.guarantee.words())
+            });
+    }
+    // The consumers of a test should not wait for others.
+    scenario.cluster.config.entry("group.initial.rebalance.delay.ms".to_owned()).or_insert_with(|| "0".into());
+    scenario.disk.capacity.get_or_insert(Bytes(max_bytes.max(64 << 20)));
+}

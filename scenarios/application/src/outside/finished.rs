@@ -1,0 +1,38 @@
+//! What a run leaves.
+
+use super::Recording;
+use broker_wire::ApiKey;
+use reports::RunReport;
+use sim::trace::Checkpoint;
+use std::collections::BTreeMap;
+use std::time::Duration;
+use tempfile::NamedTempFile;
+
+pub struct Finished {
+    #[doc(hidden)]
+    pub report: RunReport,
+    #[doc(hidden)]
+    pub checkpoints: Vec<Checkpoint>,
+    /// The number of requests that an application sent.
+    #[doc(hidden)]
+    pub requests: BTreeMap<ApiKey, u64>,
+    /// What it printed inside the world.
+    #[doc(hidden)]
+    pub log: Vec<u8>,
+    /// What it printed in real time, if that was kept.
+    #[doc(hidden)]
+    pub log_file: Option<NamedTempFile>,
+    /// Repeats a run in real time.
+    #[doc(hidden)]
+    pub recording: Option<Recording>,
+    /// The time by which the world fell behind the real clock.
+    #[doc(hidden)]
+    pub given_up: Duration,
+}
+
+impl From<(RunReport, Vec<Checkpoint>)> for Finished {
+    fn from((report, checkpoints): (RunReport, Vec<Checkpoint>)) -> Self {
+        let (requests, log, given_up) = Default::default();
+        Finished { report, checkpoints, requests, log, log_file: None, recording: None, given_up }
+    }
+}

@@ -1,0 +1,120 @@
+//! A command with its options.
+
+use crate::outside::recording::{seal, unseal};
+use crate::outside::{Copies, Extras, MAX_SIZE, MAX_TIME_LIMIT, add_defaults};
+use broker_security::TestUser;
+use scenarios_file::{MAX_INSTANCES, Scenario};
+use scenarios_program::shell::quote;
+use serde::{Deserialize, Serialize};
+use std::ffi::OsString;
+use std::sync::Arc;
+use std::sync::atomic::AtomicUsize;
+use std::time::Duration;
+
+/// The name of the [`CommandOptions`] in the folder of a run.
+pub const COMMAND_OPTIONS: &str = "guests.bin";
+
+/// The default folder of runs. Guests see it empty, because each run changes it.
+pub(crate) const RUNS: &str = "target/trial";
+
+const MAGIC: &[u8] = b"kafka-trial guests\n";
+const VERSION: u8 = 1;
+
+/// The options of a command, which the folder of a run keeps. They have no password.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct CommandOptions {
+    pub instances: u32,
+    pub topics: Vec<(String, u32)>,
+    /// With its extras, which it does not store itself.
+    pub copies: Option<(Copies, Extras)>,
+    /// For each instance.
+    pub restarts: u32,
+    /// In simulated time.
+    pub time_limit: Duration,
+    pub max_bytes: u64,
+    pub tls: bool,
+    pub users: Vec<String>,
+    /// The arguments that describe the copies.
+    pub copy_flags: Vec<String>,
+}
+
+/// It has no `Debug`, because of its passwords.
+#[derive(Clone, Serialize, Deserialize)]
+pub struct Application {
+    /// Only ever from the command line.
+    pub command: Vec<String>,
+    pub environment: Vec<(OsString, OsString)>,
+    pub folder: OsString,
+    /// Of the users of the options.
+    pub passwords: Vec<String>,
+    pub options: CommandOptions,
+    /// A run ends when this is not zero.
+    #[serde(skip)]
+    pub signal: Arc<AtomicUsize>,
+}
+
+impl CommandOptions {
+    pub const TIME_LIMIT: Duration = Duration::from_secs(600);
+    pub const MAX_BYTES: u64 = 1 << 30;
+
+    pub fn encode(&self) -> Vec<u8> {
+        seal(MAGIC, VERSION, self)
+    }
+
+    /// # Errors
+    /// Why the bytes are not such a file.
+    pub fn decode(bytes: &[u8]) -> Result<Self, String> {
+        let (_, content) = unseal(MAGIC, VERSION, "the options of a command", bytes)?;
+        let is_valid = |options: &CommandOptions| {
+            (1..=MAX_INSTANCES).contains(&options.instances)
+                && options.time_limit <= MAX_TIME_LIMIT
+                && options.max_bytes <= MAX_SIZE
+                && options.copies.as_ref().is_none_or(|(copies, _)| !copies.records.is_empty())
+        };
+        postcard::from_bytes(content).ok().filter(is_valid).ok_or_else(|| "it is damaged".to_owned())
+    }
+
+    /// The arguments for the users, with a placeholder for each password.
+    pub fn user_flags(&self) -> String {
+        self.users.iter().map(|name| format!(" --user {}", quote(&format!("{name}:PASSWORD")))).collect()
+    }
+
+    /// The arguments of `trial run` for a shell, without defaults.
+    fn flags(&self) -> String {
+        let topics = self.topics.iter().map(|(name, count)| format!("--topic {}", quote(&format!("{name}:{count}"))));
+        let others = [
+            (self.instances > 1).then(|| format!("--instances {}", self.instances)),
+            (self.restarts > 0).then(|| format!("--restarts {}", self.restarts)),
+            (self.time_limit != Self::TIME_LIMIT)
+                .then(|| format!("--time-limit {}", scenarios_file::SimDuration(self.time_limit))),
+            (self.max_bytes != Self::MAX_BYTES)
+                .then(|| format!("--max-size {}", scenarios_file::Bytes(self.max_bytes))),
+            self.tls.then(|| "--tls".to_owned()),
+        ];
+        let all = topics.chain(self.copy_flags.iter().map(|flag| quote(flag))).chain(others.into_iter().flatten());
+        all.fold(String::new(), |line, flag| format!("{line} {flag}")) + &self.user_flags()
+    }
+}
+
+/// The end of a line for a shell: ` -- python billing.py`.
+pub fn after_dashes(command: &[String]) -> String {
+    command.iter().fold(" --".to_owned(), |line, word| format!("{line} {}", quote(word)))
+}
+
+impl Application {
+    /// What follows the seed and the settings in the command that repeats a run.
+    pub fn arguments(&self) -> String {
+        self.options.flags() + &after_dashes(&self.command)
+    }
+
+    pub(super) fn users(&self) -> Vec<TestUser> {
+        let users = self.options.users.iter().zip(&self.passwords);
+        users.filter_map(|(name, password)| format!("{name}:{password}").parse().ok()).collect()
+    }
+
+    /// Gives a scenario the topics and the settings that the command needs.
+    pub fn add_defaults(&self, scenario: &mut Scenario) {
+        let CommandOptions { topics, copies, max_bytes, .. } = &self.options;
+        add_defaults(scenario, topics, copies.as_ref().map(|(copies, _)| copies), *max_bytes);
+    }
+}

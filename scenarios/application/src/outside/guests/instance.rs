@@ -1,0 +1,96 @@
+//! One process of the command, as a task on the host of its instance.
+
+use super::Mailbox;
+use super::socket::Dial;
+use crate::outside::Outside;
+use broker_env::{Completion, Connection, SharedEnv};
+use broker_types::NodeId;
+use scenarios_runner::cluster::mailbox::OUTSIDE_PORT;
+use scenarios_runner::cluster::node_name;
+use scenarios_runner::recorder::moment;
+use sim::{HostId, World};
+use sim_guest::{End, Notice, Program};
+use std::collections::BTreeMap;
+use std::net::SocketAddrV4;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::task::{Context, Poll, Waker};
+
+/// The kind of the trace's event for a guest. Payload: the hash of its calls, bytes and output so far.
+const DIGEST: u16 = scenarios_runner::cluster::OBSERVATION + 2;
+
+pub(super) const SIGKILL: u8 = 9;
+pub(super) const SIGTERM: u8 = 15;
+
+/// The signal that a process has not got yet, and its task.
+#[derive(Clone, Default)]
+pub(super) struct Signals(Arc<Mutex<(Option<u8>, Option<Waker>)>>);
+
+impl Signals {
+    fn lock(&self) -> MutexGuard<'_, (Option<u8>, Option<Waker>)> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    pub(super) fn send(&self, signal: u8) {
+        let mut state = self.lock();
+        state.0 = state.0.filter(|earlier| *earlier == SIGKILL).or(Some(signal));
+        state.1.take().into_iter().for_each(Waker::wake);
+    }
+
+    fn poll(&self, signal: u8, cx: &Context<'_>) -> Poll<u8> {
+        let mut state = self.lock();
+        state.1 = Some(cx.waker().clone());
+        state.0.take_if(|pending| *pending == signal).map_or(Poll::Pending, Poll::Ready)
+    }
+}
+
+pub(super) struct Process {
+    pub(super) instance: usize,
+    pub(super) world: World,
+    pub(super) host: HostId,
+    pub(super) env: SharedEnv,
+    /// The broker behind each port of the loopback interface.
+    pub(super) brokers: BTreeMap<u16, NodeId>,
+    pub(super) outside: Arc<Outside>,
+    pub(super) mailbox: Mailbox,
+    pub(super) signals: Signals,
+}
+
+impl Process {
+    /// SIGKILL ends the guest but not its host, so that its last requests still arrive, as they do from a kernel's buffers.
+    pub(super) async fn run(mut self, program: Program) {
+        let (env, signals) = (self.env.clone(), self.signals.clone());
+        let mut guest = Box::pin(sim_guest::run(env, &program, &mut self));
+        let end = std::future::poll_fn(move |cx| match signals.poll(SIGKILL, cx) {
+            Poll::Ready(signal) => Poll::Ready(End::Signaled(signal)),
+            Poll::Pending => guest.as_mut().poll(cx),
+        })
+        .await;
+        self.mailbox.post(|mail| mail.ends.push((self.instance, end)));
+    }
+}
+
+impl sim_guest::Host for Process {
+    fn connect(&mut self, to: SocketAddrV4) -> Option<Completion<Connection>> {
+        let broker = *self.brokers.get(&to.port()).filter(|_| to.ip().is_loopback())?;
+        let (guest, completion) = Completion::pending();
+        let connecting = self.env.network().connect(&node_name(broker), OUTSIDE_PORT);
+        self.mailbox.post(|mail| mail.dials.push(Dial { instance: self.instance, broker, to, connecting, guest }));
+        Some(completion)
+    }
+
+    fn output(&mut self, bytes: &[u8]) {
+        self.outside.activity().output.write(self.instance, moment(self.world.now()), bytes);
+    }
+
+    fn digest(&mut self, hash: u64) {
+        self.world.record(self.host, DIGEST, &hash.to_le_bytes());
+    }
+
+    fn notice(&mut self, notice: Notice) {
+        self.outside.activity().notices.add(notice);
+    }
+
+    fn poll_signal(&mut self, cx: &mut Context<'_>) -> Poll<u8> {
+        self.signals.poll(SIGTERM, cx)
+    }
+}

@@ -1,0 +1,74 @@
+//! The records that `--copies` puts into its first topic.
+
+use bytes::Bytes;
+
+/// The most records of an input.
+pub const MAX_RECORDS: usize = 1_000_000;
+
+/// The most bytes of one line. A broker's default limit for a batch is a little higher.
+const MAX_LINE_BYTES: usize = 1_000_000;
+
+/// Keys `key-1`, `key-2`, ... with values in JSON.
+pub fn generated_records(count: usize) -> Vec<(Bytes, Bytes)> {
+    (1..=count).map(|id| (format!("key-{id}").into(), format!("{{\"id\":{id}}}").into())).collect()
+}
+
+/// Reads one record from each line that is not empty: a key, a tab and a value. If the first one has no tab, all lines are values.
+///
+/// # Errors
+/// What is wrong, and in which line.
+pub fn read_records(file: &Bytes) -> Result<Vec<(Bytes, Bytes)>, String> {
+    if file.starts_with(&[0xff, 0xfe]) || file.starts_with(&[0xfe, 0xff]) || file.contains(&0) {
+        return Err("it is UTF-16 or binary; save it as UTF-8".to_owned());
+    }
+    let text = file.strip_prefix("\u{feff}".as_bytes()).unwrap_or(file);
+    let end = if text.contains(&b'\n') { b'\n' } else { b'\r' };
+    let lines = text.split(|byte| *byte == end).map(|line| line.strip_suffix(b"\r").unwrap_or(line));
+    let mut lines = (1_usize..).zip(lines).filter(|(_, line)| !line.trim_ascii().is_empty()).peekable();
+    let (_, first) = lines.peek().ok_or("it has no records")?;
+    let has_keys = first.contains(&b'\t') && !first.trim_ascii_start().starts_with(b"{");
+    let mut records = Vec::new();
+    for (number, line) in lines {
+        if line.len() > MAX_LINE_BYTES {
+            return Err(format!("line {number} has more than {MAX_LINE_BYTES} bytes"));
+        }
+        if records.len() == MAX_RECORDS {
+            return Err(format!("it has more than {MAX_RECORDS} records"));
+        }
+        let (key, value) = match line.iter().position(|byte| *byte == b'\t') {
+            _ if !has_keys => (format!("key-{number}").into(), line),
+            Some(0) | None => {
+                return Err(format!(
+                    "line {number} has no key; expected a key, a tab and a value. For a tombstone, see --null-marker"
+                ));
+            }
+            Some(tab) => (file.slice_ref(&line[..tab]), &line[tab + 1..]),
+        };
+        records.push((key, file.slice_ref(value)));
+    }
+    Ok(records)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn read(text: &'static str) -> Result<Vec<(Bytes, Bytes)>, String> {
+        read_records(&text.into())
+    }
+
+    #[test]
+    fn line_ends_marks_and_empty_lines_do_not_matter() {
+        for text in ["a\t1\t2\nb\t", "\u{feff}a\t1\t2\r\n\r\nb\t\r\n", "a\t1\t2\rb\t\r"] {
+            assert_eq!(read(text), Ok(vec![("a".into(), "1\t2".into()), ("b".into(), "".into())]), "{text:?}");
+        }
+        assert_eq!(read("\n{\t}\n"), Ok(vec![("key-2".into(), "{\t}".into())]));
+    }
+
+    #[test]
+    fn an_input_that_cannot_be_counted_is_refused() {
+        for (text, why) in [("a\t1\nb", "line 2 has no key"), (" \n", "no records"), ("a\0\t\0", "UTF-16")] {
+            assert!(read(text).unwrap_err().contains(why), "{text:?}");
+        }
+    }
+}

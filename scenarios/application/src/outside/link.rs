@@ -1,0 +1,294 @@
+//! One connection of an outside client, continued in the simulated network.
+//!
+//! Requests and responses keep their order, so a held request holds those behind it, and a refusal waits for earlier responses.
+
+use super::{Output, Outside, refusal};
+use broker_env::{Completion, Connection, SharedEnv};
+use broker_types::NodeId;
+use broker_wire::{
+    ApiKey, Listener, Request, RequestHeader, Response, decode_request, decode_response, encode_response,
+};
+use bytes::{Buf, Bytes, BytesMut};
+use scenarios_file::EventKind;
+use scenarios_runner::cluster::events::Happened;
+use scenarios_runner::cluster::mailbox::{Interference, OUTSIDE_PORT};
+use scenarios_runner::cluster::node_name;
+use scenarios_runner::recorder::wire::{Origin, Pending};
+use scenarios_runner::workload::{RequestWatcher, Scene};
+use sim::{HostId, World};
+use std::collections::VecDeque;
+use std::pin::Pin;
+use std::sync::Arc;
+use std::task::{Context, Poll};
+use xxhash_rust::xxh3::xxh3_64;
+
+/// The kind of the trace's event for a response. Payload: its connection and its hash.
+const RESPONSE: u16 = scenarios_runner::cluster::OBSERVATION + 1;
+
+/// Keeps the connections of outside clients apart from those of the runner's.
+const FIRST_PEER: u64 = 1 << 32;
+
+/// What all links use.
+pub(super) struct Surroundings {
+    pub(super) world: World,
+    pub(super) host: HostId,
+    pub(super) env: SharedEnv,
+    pub(super) scene: Scene,
+    pub(super) outside: Arc<Outside>,
+}
+
+/// A request, from its arrival until its response leaves.
+struct Call {
+    instance: usize,
+    frame: Bytes,
+    /// `None` if it is invalid. The broker gets it anyway, and decides what happens.
+    decoded: Option<(RequestHeader, Request)>,
+    pending: Option<Pending>,
+    watched: Option<scenarios_runner::workload::WatchedRequest>,
+    /// With its length.
+    response: Option<Bytes>,
+    /// The steps that wait for it, or for its response, have had their turn.
+    is_announced: bool,
+    is_held: bool,
+}
+
+impl Call {
+    fn api(&self) -> Option<ApiKey> {
+        self.decoded.as_ref().map(|(header, _)| header.api_key)
+    }
+
+    /// Returns whether a step may have to fire first.
+    fn announce(&mut self, around: &Surroundings, kind: EventKind, broker: NodeId) -> bool {
+        let event = Happened {
+            kind,
+            node: Some(broker),
+            partition: None,
+            api: self.api().map(ApiKey::code),
+            instance: Some(self.instance),
+            path: None,
+        };
+        !std::mem::replace(&mut self.is_announced, true) && around.scene.shared.events(|events| events.announce(event))
+    }
+
+    fn end(self, around: &Surroundings, watcher: &mut RequestWatcher, response: Option<Response>) {
+        around.scene.shared.count_refusals(around.scene.now(), response.as_ref());
+        if let Some(pending) = &self.pending {
+            around.scene.answered_on_wire(pending, response.as_ref());
+        }
+        if let Some(watched) = self.watched {
+            watcher.answered(watched, response);
+        }
+    }
+}
+
+enum Socket {
+    Connecting(Completion<Connection>),
+    Open(Connection),
+}
+
+pub(super) struct Link {
+    id: u64,
+    /// The index of the command's instance that has opened it.
+    pub(super) instance: usize,
+    broker: NodeId,
+    socket: Socket,
+    watcher: RequestWatcher,
+    waiting: VecDeque<Call>,
+    unwritten: VecDeque<Bytes>,
+    sent: VecDeque<Call>,
+    arrived: BytesMut,
+    is_hung_up: bool,
+}
+
+impl Link {
+    pub(super) fn open(around: &Surroundings, id: u64, broker: NodeId) -> Self {
+        let connecting = around.env.network().connect(&node_name(broker), OUTSIDE_PORT);
+        Link::new(around, (id, 0), broker, Socket::Connecting(connecting))
+    }
+
+    /// Uses a connection that the host of an instance has opened.
+    pub(super) fn over(around: &Surroundings, ids: (u64, usize), broker: NodeId, connection: Connection) -> Self {
+        Link::new(around, ids, broker, Socket::Open(connection))
+    }
+
+    fn new(around: &Surroundings, (id, instance): (u64, usize), broker: NodeId, socket: Socket) -> Self {
+        Link {
+            id,
+            instance,
+            broker,
+            socket,
+            watcher: RequestWatcher::new(around.scene.clone(), broker),
+            waiting: VecDeque::new(),
+            unwritten: VecDeque::new(),
+            sent: VecDeque::new(),
+            arrived: BytesMut::new(),
+            is_hung_up: false,
+        }
+    }
+
+    /// Returns the API of a valid request.
+    pub(super) fn receive(&mut self, around: &Surroundings, frame: Bytes) -> Option<ApiKey> {
+        if self.is_hung_up {
+            return None;
+        }
+        let decoded = decode_request(Listener::Broker, frame.clone()).ok();
+        let pending = decoded.as_ref().and_then(|(header, request)| {
+            let client = around.outside.activity().count(header.client_id.as_deref(), header.api_key);
+            if let Request::Metadata(body) = request {
+                body.topics
+                    .iter()
+                    .flatten()
+                    .filter_map(|topic| topic.name.as_ref())
+                    .for_each(|name| around.outside.activity().asked_for(name));
+            }
+            if super::idle_member::is_join(request) {
+                around.scene.shared.mailbox(|mailbox| _ = mailbox.join.get_or_insert_with(|| request.clone()));
+            }
+            let origin = Origin { peer: FIRST_PEER + self.id, broker: self.broker, client, is_final: false };
+            let now = around.scene.now();
+            around.scene.recorder.wire(|wire| wire.request(&origin, now, request))?
+        });
+        let call = Call {
+            instance: self.instance,
+            frame,
+            decoded,
+            pending,
+            watched: None,
+            response: None,
+            is_announced: false,
+            is_held: false,
+        };
+        self.waiting.push_back(call);
+        self.waiting.back()?.api()
+    }
+
+    /// The client has closed the connection. Its last requests still arrive, unless they are held.
+    pub(super) fn hang_up(&mut self) {
+        self.is_hung_up = true;
+    }
+
+    /// Whether the client waits for a write, a commit or a rebalance.
+    pub(super) fn is_busy(&self) -> bool {
+        use ApiKey::{EndTxn, InitProducerId, JoinGroup, Produce, SyncGroup, TxnOffsetCommit};
+        let mut apis = self.waiting.iter().chain(&self.sent).filter_map(Call::api);
+        apis.any(|api| matches!(api, Produce | TxnOffsetCommit | EndTxn | InitProducerId | JoinGroup | SyncGroup))
+    }
+
+    pub(super) fn close(mut self, around: &Surroundings) {
+        self.sent.into_iter().chain(self.waiting).for_each(|call| call.end(around, &mut self.watcher, None));
+    }
+
+    /// Moves what can move now. Returns false when the connection has ended.
+    pub(super) fn advance(&mut self, around: &Surroundings, cx: &mut Context<'_>, out: &mut Vec<Output>) -> bool {
+        if let Socket::Connecting(connecting) = &mut self.socket {
+            match Pin::new(connecting).poll(cx) {
+                Poll::Ready(Ok(connection)) => self.socket = Socket::Open(connection),
+                Poll::Ready(Err(_)) => return false,
+                Poll::Pending => return !self.is_hung_up || !self.waiting.is_empty(),
+            }
+        }
+        let is_writable = self.write(around, cx, out);
+        if self.is_hung_up {
+            let has_more = !self.unwritten.is_empty() || self.waiting.front().is_some_and(|call| !call.is_held);
+            return is_writable && has_more;
+        }
+        let is_readable = self.read(cx);
+        // Responses that arrived before the end still count.
+        self.deliver(around, out) || is_writable && is_readable
+    }
+
+    fn write(&mut self, around: &Surroundings, cx: &mut Context<'_>, out: &mut Vec<Output>) -> bool {
+        loop {
+            while let (false, Socket::Open(connection)) = (self.unwritten.is_empty(), &mut self.socket) {
+                match connection.writer.0.poll_write(cx, &mut self.unwritten) {
+                    Poll::Ready(Ok(_)) => self.unwritten.retain(|bytes| !bytes.is_empty()),
+                    Poll::Ready(Err(_)) => return false,
+                    Poll::Pending => return true,
+                }
+            }
+            let Some(mut call) = self.waiting.pop_front_if(|call| may_pass(around, call, self.broker)) else {
+                return true;
+            };
+            out.push(Output::Taken(self.id, call.frame.len()));
+            (call.is_announced, call.response) = (false, refuse(around, &call));
+            if call.response.is_none() {
+                let length = u32::try_from(call.frame.len()).unwrap_or(u32::MAX).to_be_bytes();
+                self.unwritten.extend([Bytes::copy_from_slice(&length), call.frame.clone()]);
+                call.watched = call.decoded.as_ref().map(|(header, request)| self.watcher.sent(header, request));
+            }
+            if !matches!(&call.decoded, Some((_, Request::Produce(produce))) if produce.acks == 0) {
+                self.sent.push_back(call);
+            }
+        }
+    }
+
+    /// Gives each whole response to the first request without one.
+    fn read(&mut self, cx: &mut Context<'_>) -> bool {
+        let Socket::Open(connection) = &mut self.socket else { return true };
+        let is_open = loop {
+            match connection.reader.0.poll_read(cx, &mut self.arrived) {
+                Poll::Ready(Ok(1..)) => {}
+                Poll::Ready(_) => break false,
+                Poll::Pending => break true,
+            }
+        };
+        for call in self.sent.iter_mut().filter(|call| call.response.is_none()) {
+            let length = self.arrived.get(..4).map(|mut length| 4 + length.get_u32() as usize);
+            let Some(length) = length.filter(|length| *length <= self.arrived.len()) else { break };
+            call.response = Some(self.arrived.split_to(length).freeze());
+        }
+        is_open
+    }
+
+    /// Returns whether a response has to wait for the next tick.
+    fn deliver(&mut self, around: &Surroundings, out: &mut Vec<Output>) -> bool {
+        while let Some(call) = self.sent.front_mut()
+            && let Some(frame) = call.response.clone()
+        {
+            if call.announce(around, EventKind::Response, self.broker) {
+                return true;
+            }
+            let header = call.decoded.as_ref().map(|(header, _)| header);
+            let decoded =
+                header.and_then(|header| decode_response(header.api_key, header.api_version, frame.slice(4..)).ok());
+            if let Some(call) = self.sent.pop_front() {
+                call.end(around, &mut self.watcher, decoded.map(|(_, response)| response));
+            }
+            around.world.record(around.host, RESPONSE, [self.id, xxh3_64(&frame)].map(u64::to_le_bytes).as_flattened());
+            out.push(Output::Frame(self.id, frame));
+        }
+        false
+    }
+}
+
+fn may_pass(around: &Surroundings, call: &mut Call, broker: NodeId) -> bool {
+    let shared = &around.scene.shared;
+    if !shared.mailbox(|mailbox| mailbox.has_schedule) || call.announce(around, EventKind::Request, broker) {
+        return false;
+    }
+    let key = call.api().map(ApiKey::code);
+    shared.mailbox(|mailbox| {
+        let mut holds = mailbox
+            .active()
+            .filter(|fault| matches!(fault.what, Interference::Hold(api) if api < 0 || Some(api) == key));
+        let hold = holds.next();
+        let was_held = std::mem::replace(&mut call.is_held, hold.is_some());
+        hold.map(|hold| hold.hits += u64::from(!was_held)).is_none()
+    })
+}
+
+/// The response that a fault gives instead of the broker.
+fn refuse(around: &Surroundings, call: &Call) -> Option<Bytes> {
+    let ((header, request), now) = (call.decoded.as_ref()?, around.world.now());
+    around.scene.shared.mailbox(|mailbox| {
+        mailbox.active().find_map(|fault| {
+            let Interference::Refuse { api, error, times } = fault.what else { return None };
+            let response =
+                (api == header.api_key.code()).then(|| refusal::response(request, header.api_version, error))??;
+            let frame = encode_response(header.api_version, header.correlation_id, &response).ok()?;
+            fault.hits += 1;
+            fault.ended = (fault.hits >= u64::from(times)).then_some(now);
+            Some(frame)
+        })
+    })
+}

@@ -1,0 +1,86 @@
+//! What the event loop and the bridge tell each other. A connection is a number that the event loop chooses.
+
+use broker_types::NodeId;
+use bytes::Bytes;
+use scenarios_file::Predicate;
+use scenarios_runner::cluster::mailbox::Order;
+use serde::{Deserialize, Serialize};
+use serde_json::Value;
+
+/// Something that changes the world. Recordings store these, so add variants only at the end.
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
+pub enum Input {
+    Open(u64, NodeId),
+    /// A whole request, without its length.
+    Frame(u64, Bytes),
+    Close(u64),
+    /// A step in JSON, with the number of its control request.
+    Step(u64, String),
+    Exited(Exit),
+    Stop(Stop),
+}
+
+/// How a process of the command ended.
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
+pub enum Exit {
+    Code(i32),
+    Signal(i32),
+    NotStarted(String),
+}
+
+/// Why the run has to end although the command may still work.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
+pub enum Stop {
+    /// By a signal or a control request.
+    Asked,
+    TimeLimit,
+    SizeLimit,
+    CaughtUp,
+}
+
+/// A question about the cluster. It changes nothing, and is not recorded.
+#[derive(Clone, Debug)]
+pub(crate) enum Query {
+    State,
+    /// What the live page draws.
+    Picture,
+    /// What its other views draw.
+    Events,
+    /// The steps so far, as a scenario file.
+    Scenario,
+    Reading(Predicate),
+}
+
+#[derive(Clone, Debug)]
+pub(crate) enum Output {
+    /// The cluster has its topics and its input.
+    Ready,
+    /// A whole response, with its length.
+    Frame(u64, Bytes),
+    /// A request of this size has left the bridge.
+    Taken(u64, usize),
+    Close(u64),
+    /// The answer to a step or a query.
+    Answer(u64, Result<Value, String>),
+    /// For the instance with this index.
+    Order(usize, Order),
+}
+
+/// The bridge waits for a [`Grant`].
+pub(crate) struct Exchange {
+    /// Simulated milliseconds since the cluster was ready.
+    pub(crate) tick: u64,
+    pub(crate) outputs: Vec<Output>,
+    /// The world has run at full speed since the last exchange.
+    pub(crate) has_skipped: bool,
+}
+
+#[derive(Default)]
+pub(crate) struct Grant {
+    pub(crate) inputs: Vec<Input>,
+    pub(crate) queries: Vec<(u64, Query)>,
+    /// The world may go on up to this tick, unless it has outputs before.
+    pub(crate) until: u64,
+    /// Time stands still: the world answers the queries, and asks again in the same tick. There are no inputs.
+    pub(crate) holds: bool,
+}

@@ -1,0 +1,107 @@
+//! Outside clients in the simulated world: the half that is deterministic.
+//!
+//! The [`bridge`] is the process of one simulated host. Each simulated millisecond, it hands its outputs to a [`Source`] and gets
+//! inputs. The source is either the event loop in [`crate::serve`], which has the sockets and the real clock, or a [`Recording`] of its
+//! inputs. The world cannot tell them apart, so a recording replays exactly.
+//!
+//! With [`guests`], the clients run inside the world, too. The bridge then has no source, and no ticks.
+
+mod activity;
+pub(crate) mod authentication;
+mod bridge;
+mod clients;
+mod command;
+mod commands;
+mod control_steps;
+mod copies;
+mod defaults;
+mod filling;
+mod finished;
+pub mod guests;
+mod idle_member;
+mod input;
+mod link;
+mod messages;
+mod notices;
+mod picture;
+mod printing;
+mod progress;
+mod recording;
+mod refusal;
+mod script;
+mod state;
+mod summary;
+mod traffic;
+
+pub(crate) use activity::{Activity, Ending};
+pub(crate) use command::GRACE;
+pub use copies::{Copies, Extras, Guarantee};
+pub use defaults::add_defaults;
+pub use finished::Finished;
+pub use input::{MAX_RECORDS, generated_records, read_records};
+pub(crate) use messages::{Exchange, Grant, Output, Query};
+pub use messages::{Exit, Input, Stop};
+pub(crate) use notices::MAX_FILES;
+pub use recording::{ClientSetup, MAX_SIZE, MAX_TIME_LIMIT, RECORDING, Recording};
+pub(crate) use scenarios_runner::cluster::mailbox::Order;
+use scenarios_runner::run::{Judged, Seen};
+pub use summary::STOPPED;
+
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError, mpsc};
+
+/// Where the inputs of the bridge come from.
+pub(crate) enum Source {
+    RealTime(tokio::sync::mpsc::UnboundedSender<Exchange>, mpsc::Receiver<Grant>),
+    /// The inputs that are still to come with their ticks, and the last tick.
+    Replay(std::collections::VecDeque<(u64, Input)>, u64),
+}
+
+/// The outside clients of one run.
+pub struct Outside {
+    pub plan: ClientSetup,
+    /// The command, if it runs inside the world.
+    pub application: Option<Arc<guests::Application>>,
+    source: Mutex<Option<Source>>,
+    activity: Mutex<Activity>,
+}
+
+impl Outside {
+    pub(crate) fn new(plan: ClientSetup, source: Source) -> Arc<Self> {
+        Arc::new(Outside { plan, application: None, source: Mutex::new(Some(source)), activity: Mutex::default() })
+    }
+
+    pub(crate) fn of_guests(plan: ClientSetup, application: Arc<guests::Application>) -> Arc<Self> {
+        Arc::new(Outside { plan, application: Some(application), source: Mutex::default(), activity: Mutex::default() })
+    }
+
+    /// The number of hosts for guests.
+    pub(crate) fn instances(&self) -> usize {
+        self.application.as_ref().map_or(0, |application| application.options.instances as usize)
+    }
+
+    /// Repeats a recording, but only up to `until`.
+    pub fn replay(recording: Recording, until: Option<std::time::Duration>) -> Arc<Self> {
+        let until = until.map_or(u64::MAX, |until| u64::try_from(until.as_millis()).unwrap_or(u64::MAX));
+        Outside::new(recording.plan, Source::Replay(recording.inputs.into(), recording.last_tick.min(until)))
+    }
+
+    /// What has happened so far. It outlives the world.
+    pub(crate) fn activity(&self) -> MutexGuard<'_, Activity> {
+        self.activity.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// Takes the source. When it is dropped, the event loop ends.
+    pub(crate) fn take_source(&self) -> Option<Source> {
+        self.source.lock().unwrap_or_else(PoisonError::into_inner).take()
+    }
+
+    /// Takes what is needed to repeat the run.
+    pub(crate) fn take_recording(&self) -> Recording {
+        let mut activity = self.activity();
+        Recording {
+            plan: self.plan.clone(),
+            inputs: std::mem::take(&mut activity.inputs),
+            last_tick: activity.last_tick,
+        }
+    }
+}

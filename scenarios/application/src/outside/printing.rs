@@ -1,0 +1,134 @@
+//! What the instances of a command print.
+
+use broker_types::lean::LeanSort;
+use checker::SimTime;
+use reports::guests::Printed;
+use scenarios_runner::cluster::mailbox::instance_name;
+use std::collections::VecDeque;
+use std::time::Duration;
+
+/// The size of `command.log`, after which lines are left out.
+const MAX_LOG_MIB: usize = 32;
+/// A longer line is broken.
+const MAX_LINE_BYTES: usize = 64 << 10;
+/// The timeline has this many of the first lines, and as many of the last.
+const KEPT_LINES: usize = 1000;
+/// The most bytes of a line on the timeline.
+const SHOWN_BYTES: usize = 500;
+
+/// At most one byte more than the timeline shows.
+#[derive(Default)]
+struct Line {
+    at: SimTime,
+    instance: usize,
+    bytes: Vec<u8>,
+}
+
+impl Line {
+    fn printed(&self) -> Printed {
+        let shown = String::from_utf8_lossy(&self.bytes[..self.bytes.len().min(SHOWN_BYTES)]);
+        let text = shown.trim_end().to_owned() + if self.bytes.len() > SHOWN_BYTES { "…" } else { "" };
+        Printed { at: Duration::from_nanos(self.at.0), instance: self.instance as u32 + 1, text }
+    }
+}
+
+#[derive(Default)]
+pub(crate) struct Printing {
+    /// The unfinished line of each instance, and when it began.
+    open: Vec<(SimTime, Vec<u8>)>,
+    log: Vec<u8>,
+    is_log_full: bool,
+    /// Gets each part of `log` at once.
+    pub(crate) file: Option<std::fs::File>,
+    first: Vec<Line>,
+    last: VecDeque<Line>,
+    dropped: u64,
+}
+
+impl Printing {
+    pub(super) fn new(instances: usize) -> Self {
+        Printing { open: vec![(SimTime(0), Vec::new()); instances], ..Printing::default() }
+    }
+
+    pub(super) fn write(&mut self, instance: usize, at: SimTime, bytes: &[u8]) {
+        for part in bytes.split_inclusive(|byte| *byte == b'\n').flat_map(|part| part.chunks(MAX_LINE_BYTES)) {
+            let (began, line) = &mut self.open[instance];
+            if line.is_empty() {
+                *began = at;
+            }
+            line.extend_from_slice(part);
+            if line.ends_with(b"\n") || line.len() >= MAX_LINE_BYTES {
+                self.end_line(instance);
+            }
+        }
+    }
+
+    /// Adds what an instance has printed since its last line end.
+    pub(super) fn end_line(&mut self, instance: usize) {
+        let (has_prefix, (at, open)) = (self.open.len() > 1, &mut self.open[instance]);
+        if open.is_empty() {
+            return;
+        }
+        let line = open.strip_suffix(b"\n").unwrap_or(open);
+        let written = self.log.len();
+        if self.log.len() + line.len() < MAX_LOG_MIB << 20 && !self.is_log_full {
+            if has_prefix {
+                self.log.extend(format!("{}: ", instance_name(instance)).bytes());
+            }
+            self.log.extend_from_slice(line);
+            self.log.push(b'\n');
+        } else if !std::mem::replace(&mut self.is_log_full, true) {
+            self.log.extend(format!("trial: the output after {MAX_LOG_MIB} MiB is left out\n").bytes());
+        }
+        // The end of the run writes the file again, and reports its errors.
+        self.file.take_if(|file| std::io::Write::write_all(file, &self.log[written..]).is_err());
+        // A program can print millions of lines, so the oldest one leaves its buffer to the next.
+        let dropped = if self.last.len() == KEPT_LINES { self.last.pop_front() } else { None };
+        self.dropped += u64::from(dropped.is_some());
+        let mut kept = Line { at: *at, instance, ..dropped.unwrap_or_default() };
+        line[..line.len().min(SHOWN_BYTES + 1)].clone_into(&mut kept.bytes);
+        open.clear();
+        if self.first.len() < KEPT_LINES { self.first.push(kept) } else { self.last.push_back(kept) }
+    }
+
+    /// The last line of an instance that is not empty.
+    pub(super) fn last_line(&self, instance: usize) -> Option<Printed> {
+        let mut lines = self.first.iter().filter(|_| self.dropped == 0).chain(&self.last);
+        lines.rfind(|line| line.instance == instance && !line.bytes.trim_ascii().is_empty()).map(Line::printed)
+    }
+
+    /// Adds the lines to a timeline, and returns the content of `command.log`.
+    pub(crate) fn finish(mut self, guests: &mut reports::guests::Guests) -> Vec<u8> {
+        (0..self.open.len()).for_each(|instance| self.end_line(instance));
+        (guests.output, guests.output_dropped) =
+            (self.first.iter().chain(&self.last).map(Line::printed).collect(), self.dropped);
+        guests.output.lean_sort_by_key(|line| line.at);
+        self.log
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use reports::guests::Guests;
+
+    #[test]
+    fn lines_of_instances_do_not_mix() {
+        let (mut output, mut guests) = (Printing::new(2), Guests::default());
+        for (at, (instance, bytes)) in (0..).zip([(0, "a"), (1, "b\nc"), (0, "d\n")]) {
+            output.write(instance, SimTime(at), bytes.as_bytes());
+        }
+        assert_eq!(output.finish(&mut guests), b"instance-2: b\ninstance-1: ad\ninstance-2: c\n");
+        let lines: Vec<_> = guests.output.iter().map(|line| (line.at.as_nanos(), &*line.text)).collect();
+        assert_eq!(lines, [(0, "ad"), (1, "b"), (1, "c")]);
+    }
+
+    #[test]
+    fn the_timeline_keeps_the_first_and_the_last_lines() {
+        let (mut output, mut guests) = (Printing::new(1), Guests::default());
+        (0..2500).for_each(|number| output.write(0, SimTime(number), format!("{number}\n").as_bytes()));
+        output.finish(&mut guests);
+        let texts = [999, 1000, 1999].map(|index| &*guests.output[index].text);
+        assert_eq!((texts, guests.output_dropped), (["999", "1500", "2499"], 500));
+    }
+}

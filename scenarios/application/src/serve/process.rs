@@ -1,0 +1,129 @@
+//! The command's process. It has a process group of its own, so that signals reach its children, too.
+
+use super::events::{Addresses, Event};
+use crate::outside::{Exit, GRACE, Input, Order};
+use rustix::process::{Pid, Signal, kill_process_group};
+use std::ffi::OsString;
+use std::io::IsTerminal;
+use std::os::unix::process::ExitStatusExt;
+use std::path::PathBuf;
+use std::process::Stdio;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+use tokio::sync::mpsc::UnboundedSender;
+
+#[derive(Clone, Debug)]
+pub struct Command {
+    /// The program and its arguments.
+    #[doc(hidden)]
+    pub words: Vec<OsString>,
+    #[doc(hidden)]
+    pub prints_to: Destination,
+}
+
+/// Where the output of a command goes.
+#[derive(Clone, Debug)]
+pub enum Destination {
+    Own,
+    /// A program reads our stdout.
+    Stderr,
+    /// It gets no input either.
+    File(PathBuf),
+}
+
+/// When it is dropped, the whole group ends.
+pub(super) struct Process(Arc<Group>);
+
+struct Group {
+    id: Pid,
+    /// From then on, the id can belong to another process.
+    has_ended: AtomicBool,
+}
+
+impl Group {
+    fn signal(&self, signal: Signal) {
+        if !self.has_ended.load(Ordering::Relaxed) {
+            let _ = kill_process_group(self.id, signal);
+        }
+    }
+}
+
+impl Command {
+    /// Each start leads to one [`Input::Exited`].
+    pub(super) fn start(&self, addresses: &Addresses, events: &UnboundedSender<Event>) -> Option<Process> {
+        let events = events.clone();
+        let exited = move |exit| drop(events.send(Event::Input(Input::Exited(exit))));
+        let mut child = match self.spawn(addresses) {
+            Ok(child) => child,
+            Err(error) => {
+                exited(Exit::NotStarted(format!("{}: {error}", self.words[0].to_string_lossy())));
+                return None;
+            }
+        };
+        let id = Pid::from_raw(i32::try_from(child.id()?).ok()?)?;
+        let process = Process(Arc::new(Group { id, has_ended: AtomicBool::new(false) }));
+        let group = process.0.clone();
+        tokio::spawn(async move {
+            let status = child.wait().await.ok();
+            // Its children end with it.
+            group.signal(Signal::KILL);
+            group.has_ended.store(true, Ordering::Relaxed);
+            let code = status.and_then(|status| status.code()).map(Exit::Code);
+            exited(code.unwrap_or_else(|| Exit::Signal(status.and_then(|status| status.signal()).unwrap_or(0))));
+        });
+        Some(process)
+    }
+
+    fn spawn(&self, addresses: &Addresses) -> std::io::Result<tokio::process::Child> {
+        let mut command = tokio::process::Command::new(&self.words[0]);
+        command.args(&self.words[1..]).process_group(0);
+        command
+            .env("KAFKA_BOOTSTRAP_SERVERS", &addresses.bootstrap_servers)
+            .env("KAFKA_TRIAL_CONTROL", &addresses.control);
+        command.env("KAFKA_TRIAL_DIR", &addresses.folder);
+        if let Some(files) = &addresses.files {
+            command
+                .env("KAFKA_CLIENT_PROPERTIES", &files.client_properties)
+                .env("KAFKA_LIBRDKAFKA_CONF", &files.librdkafka_conf);
+        }
+        // A group in the background that reads the terminal is suspended.
+        if std::io::stdin().is_terminal() {
+            command.stdin(Stdio::null());
+        }
+        match &self.prints_to {
+            Destination::Own => {}
+            Destination::Stderr => drop(command.stdout(std::io::stderr())),
+            Destination::File(path) => {
+                let file = std::fs::File::options().create(true).append(true).open(path)?;
+                command.stdin(Stdio::null()).stdout(file.try_clone()?).stderr(file);
+            }
+        }
+        command.spawn()
+    }
+}
+
+impl Process {
+    pub(super) fn apply(&self, order: Order) {
+        match order {
+            Order::Start => {}
+            Order::Kill | Order::PowerOff => self.0.signal(Signal::KILL),
+            Order::Pause => self.0.signal(Signal::STOP),
+            Order::Resume => self.0.signal(Signal::CONT),
+            Order::Terminate => {
+                self.0.signal(Signal::TERM);
+                self.0.signal(Signal::CONT);
+                let group = self.0.clone();
+                tokio::spawn(async move {
+                    tokio::time::sleep(GRACE).await;
+                    group.signal(Signal::KILL);
+                });
+            }
+        }
+    }
+}
+
+impl Drop for Process {
+    fn drop(&mut self) {
+        self.0.signal(Signal::KILL);
+    }
+}

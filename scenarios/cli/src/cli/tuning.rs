@@ -1,0 +1,52 @@
+//! What a user can change about the JVMs of Apache Kafka.
+
+use clap::Args;
+use scenarios_apache::ROOT_LOGGER;
+use scenarios_file::Tuning;
+
+/// The judge reads warnings and errors, so no level may hide them.
+const LEVELS: [&str; 4] = ["WARN", "INFO", "DEBUG", "TRACE"];
+
+#[derive(Args, Clone, Debug, Default)]
+pub(crate) struct TuningArgs {
+    /// Puts the classes of a jar or a folder before those of Apache Kafka. Can be repeated.
+    #[arg(long = "patch", value_name = "JAR|DIR", requires = "kafka")]
+    patches: Vec<String>,
+    /// Adds an option to the JVMs of Apache Kafka, such as -Xmx512m or -ea. Can be repeated.
+    #[arg(long = "jvm-option", value_name = "OPTION", requires = "kafka", allow_hyphen_values = true)]
+    #[arg(value_parser = parse_jvm_option)]
+    jvm_options: Vec<String>,
+    /// Sets the level of one of Apache Kafka's loggers, or of all: WARN, INFO, DEBUG or TRACE. Can be repeated.
+    #[arg(long = "kafka-log", value_name = "[LOGGER=]LEVEL", requires = "kafka", value_parser = parse_log_level)]
+    log_levels: Vec<(String, String)>,
+}
+
+impl From<TuningArgs> for Tuning {
+    fn from(TuningArgs { patches, jvm_options, log_levels }: TuningArgs) -> Self {
+        Tuning { patches, jvm_options, log_levels }
+    }
+}
+
+fn parse_jvm_option(option: &str) -> Result<String, &'static str> {
+    let begins = |starts: &[&str]| starts.iter().any(|start| option.starts_with(start));
+    match () {
+        () if !option.starts_with('-') || option.contains(" -") => Err("expected one option, such as -Xmx512m"),
+        () if begins(&["-cp", "-classpath", "--class-path", "-Djava.class.path", "-jar"]) => {
+            Err("use --patch to add classes")
+        }
+        () if begins(&["-Dlog4j", "-Dslf4j"]) => Err("the judge reads Kafka's log; use --kafka-log for its levels"),
+        () => Ok(option.to_owned()),
+    }
+}
+
+fn parse_log_level(text: &str) -> Result<(String, String), &'static str> {
+    let (logger, level) = text.split_once('=').unwrap_or((ROOT_LOGGER, text));
+    let (logger, level) = (logger.trim(), level.trim().to_ascii_uppercase());
+    if logger.is_empty() || !logger.chars().all(|one| one.is_ascii_alphanumeric() || "._$-".contains(one)) {
+        return Err("expected the name of a package or a class, as in kafka.cluster=DEBUG");
+    }
+    if !LEVELS.contains(&level.as_str()) {
+        return Err("expected WARN, INFO, DEBUG or TRACE; the judge needs the warnings and errors");
+    }
+    Ok((logger.to_owned(), level))
+}

@@ -1,0 +1,166 @@
+//! The scenario and the service that `trial serve` and `trial hunt` make of their common arguments.
+
+use super::selection::{load_scenario_for, selected_bug};
+use super::settings::Settings;
+use super::signals::signals;
+use super::{INVALID_FILE, USAGE, color};
+use crate::cli::{ApplicationArgs, Common, Expectation};
+use broker_types::planted::Bug;
+use scenarios_application::outside::{Copies, Extras, Guarantee, add_defaults, generated_records, read_records};
+use scenarios_application::serve::Service;
+use scenarios_file::{ClientKind, Expect, Scenario};
+use std::io::Read;
+use std::path::Path;
+use std::process::ExitCode;
+use std::time::Duration;
+
+/// The cluster without a scenario. Its links are as fast as a loopback interface.
+const HEALTHY: &str = r#"
+name = "serve"
+[cluster]
+config = { "default.replication.factor" = 3, "min.insync.replicas" = 2 }
+[network]
+latency = "20us..100us"
+send-buffer = "4MiB"
+"#;
+
+/// What that cluster gets if there is only a page to look at.
+const DEMO: &str = r#"
+[[topic]]
+name = "demo"
+partitions = 3
+[[workload]]
+produce = { topic = "demo", clients = 1, rate = "10/s" }
+[[workload]]
+consume = { topic = "demo", group = "readers", members = 1 }
+"#;
+
+const DEFAULT_RECORDS: u32 = 300;
+const MAX_INPUT_MIB: u64 = 128;
+
+pub(super) struct Prepared {
+    pub(super) scenario: Scenario,
+    pub(super) bug: Option<Bug>,
+    /// It has no command yet.
+    pub(super) service: Service,
+}
+
+/// # Errors
+/// The exit code, after the error was printed.
+pub(super) fn prepare(
+    args: &ApplicationArgs,
+    common: &Common,
+    time_limit: Duration,
+    keeps_workloads: bool,
+) -> Result<Prepared, ExitCode> {
+    let mut scenario = match &args.scenario {
+        Some(named) => load_scenario_for(ClientKind::Outside, named, color(common))?.scenario,
+        None if keeps_workloads => [HEALTHY, DEMO].concat().parse().expect("it is valid"),
+        None => healthy(),
+    };
+    let named = args.scenario.as_deref().unwrap_or("serve");
+    replace_workloads(&mut scenario, args.scenario.as_deref().filter(|_| !common.quiet), keeps_workloads);
+    let copies = copies(args)?;
+    add_defaults(&mut scenario, &args.topic, copies.as_ref(), args.max_size.0);
+    check_topics(&scenario)?;
+    if args.settings.broker.kafka.is_some() || args.settings.broker.derive_facts {
+        eprintln!("trial: --kafka and --derive-facts do not apply in real time; use `run` or `hunt --simulated`");
+        return Err(ExitCode::from(USAGE));
+    }
+    Settings::read(&args.settings)?.apply(named, &mut scenario, None)?;
+    let service = Service {
+        port: 0,
+        tls: false,
+        users: Vec::new(),
+        command: None,
+        keeps_output: false,
+        restarts: args.restarts,
+        time_limit: args.time_limit.unwrap_or(time_limit),
+        max_bytes: args.max_size.0,
+        copies,
+        copy_flags: copy_flags(args),
+        signal: signals(),
+    };
+    Ok(Prepared { scenario, bug: selected_bug(args.bug.as_deref())?, service })
+}
+
+/// The cluster of a command without a scenario.
+pub(super) fn healthy() -> Scenario {
+    HEALTHY.parse().expect("it is valid")
+}
+
+/// Removes what a scenario expects of its workloads, and those too unless it `keeps_workloads`. Prints a note if it is `named`.
+pub(super) fn replace_workloads(scenario: &mut Scenario, named: Option<&str>, keeps_workloads: bool) {
+    if scenario.workloads.is_empty() {
+        return;
+    }
+    if let Some(named) = named {
+        let why =
+            if keeps_workloads { "the workloads run until Ctrl+C" } else { "the application replaces the workloads" };
+        eprintln!("note: {named}: {why}, so their `[expect]` does not apply");
+    }
+    // How the cluster is judged stays.
+    let Expect { allowed, converges_within, .. } = scenario.expect;
+    scenario.expect = Expect { allowed, converges_within, ..Expect::default() };
+    (scenario.tags, scenario.question) = Default::default();
+    scenario.workloads.retain(|_| keeps_workloads);
+}
+
+pub(super) fn check_topics(scenario: &Scenario) -> Result<(), ExitCode> {
+    // The grammar knows which names and sizes are valid.
+    let errors =
+        scenarios_file::parse_for(ClientKind::Outside, "", &scenario.to_toml()).err().map(|errors| errors.errors);
+    let Some(error) = errors.iter().flatten().next() else { return Ok(()) };
+    eprintln!(
+        "trial: --topic or --copies: {}",
+        [&error.message].into_iter().chain(&error.help).cloned().collect::<Vec<_>>().join("; ")
+    );
+    Err(ExitCode::from(USAGE))
+}
+
+/// The arguments that give another run the same copies, without quotes.
+pub(super) fn copy_flags(args: &ApplicationArgs) -> Vec<String> {
+    let expectation = args.expect.and_then(|expectation| clap::ValueEnum::to_possible_value(&expectation));
+    let flags = [
+        ("--copies", args.copies.as_ref().map(|(input, output)| format!("{input}:{output}"))),
+        ("--expect", expectation.map(|value| value.get_name().to_owned())),
+        ("--input", args.input.as_ref().map(|path| path.display().to_string())),
+        ("--null-marker", args.null_marker.clone()),
+        ("--quiet-time", args.quiet_time.map(|time| format!("{}ms", time.as_millis()))),
+        ("--records", args.records.map(|count| count.to_string())),
+    ];
+    let words = |(flag, value): (&str, Option<String>)| match value {
+        Some(value) if value.starts_with('-') => vec![format!("{flag}={value}")],
+        Some(value) => vec![flag.to_owned(), value],
+        None => Vec::new(),
+    };
+    flags.into_iter().flat_map(words).collect()
+}
+
+pub(super) fn copies(args: &ApplicationArgs) -> Result<Option<Copies>, ExitCode> {
+    let (Some((input, output)), Some(expectation)) = (args.copies.clone(), args.expect) else { return Ok(None) };
+    let records = match &args.input {
+        None => generated_records(args.records.unwrap_or(DEFAULT_RECORDS) as usize),
+        Some(path) => read_input(path).map_err(|why| {
+            eprintln!("trial: {}: {why}", path.display());
+            ExitCode::from(INVALID_FILE)
+        })?,
+    };
+    let guarantee = match expectation {
+        Expectation::AtLeastOnce => Guarantee::AtLeastOnce,
+        Expectation::ExactlyOnce => Guarantee::ExactlyOnce,
+    };
+    let has_aborted = guarantee == Guarantee::ExactlyOnce && records.iter().all(|(key, _)| key != Copies::ABORTED);
+    let extras =
+        Extras { null_marker: args.null_marker.clone().map(Into::into), has_aborted, quiet_time: args.quiet_time };
+    Ok(Some(Copies { input, output, guarantee, records, extras }))
+}
+
+fn read_input(path: &Path) -> Result<Vec<(bytes::Bytes, bytes::Bytes)>, String> {
+    let mut bytes = Vec::new();
+    let read = std::fs::File::open(path).and_then(|file| file.take((MAX_INPUT_MIB << 20) + 1).read_to_end(&mut bytes));
+    match read.map_err(|error| error.to_string())? as u64 > MAX_INPUT_MIB << 20 {
+        true => Err(format!("it has more than {MAX_INPUT_MIB} MiB")),
+        false => read_records(&bytes.into()),
+    }
+}

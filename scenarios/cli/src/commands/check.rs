@@ -1,0 +1,72 @@
+//! `trial check`.
+
+mod input;
+
+use super::color;
+use super::recorded::{PAGE, RESULTS, folder_of};
+use crate::cli::{CheckArgs, Common, Format};
+use checker::{Conventions, Judged, Model, Options, Verdict, judge_text};
+use reports::Checked;
+use scenarios_file::Bytes;
+use std::io::Write;
+use std::path::Path;
+use std::process::ExitCode;
+
+pub(crate) use scenarios_spec::folder::HISTORY;
+
+pub(super) fn check(args: &CheckArgs, common: &Common) -> ExitCode {
+    let conventions = Conventions { independent: args.independent, initial: args.initial.clone() };
+    let options = Options { model: args.model, budget: args.budget, level: args.level, conventions };
+    let colored = color(common);
+    let mut histories = Vec::with_capacity(args.histories.len());
+    for path in &args.histories {
+        // Any other file may be a history.
+        let folder = if path.ends_with(PAGE) { &folder_of(path) } else { path };
+        let judged = judge(folder, &options, args.max_size);
+        let checked = Checked { history: path.display().to_string(), judged };
+        if common.format == Format::Text {
+            print(&checked, common, colored, histories.is_empty());
+        }
+        if let Err(error) = &checked.judged {
+            eprintln!("trial: {}: {error}", checked.history);
+        }
+        histories.push(checked);
+    }
+    if common.format == Format::Json {
+        outln!("{:#}", reports::check_json(&histories));
+    }
+    let codes: Vec<u8> = histories.iter().map(Checked::exit_code).collect();
+    let worst =
+        [super::INVALID_FILE, super::VIOLATED, super::INCONCLUSIVE].into_iter().find(|code| codes.contains(code));
+    worst.map_or(ExitCode::SUCCESS, ExitCode::from)
+}
+
+/// Judges a history. For the folder of a run, adds the results that its history cannot repeat.
+fn judge(path: &Path, options: &Options, limit: Bytes) -> Result<Judged, String> {
+    let mut judged = judge_text(&input::history(path, limit)?, options)?;
+    let results = path.join(RESULTS);
+    if results.exists() && options.model.is_none_or(|model| model == Model::Kafka) {
+        let json = input::text(&results, limit);
+        json.and_then(|json| reports::add_recorded_run(&mut judged, &json))
+            .map_err(|error| format!("{RESULTS}: {error}; name {HISTORY} to judge only the history"))?;
+    }
+    Ok(judged)
+}
+
+fn print(checked: &Checked, common: &Common, colored: bool, is_first: bool) {
+    let text = reports::terminal::render_checked(checked, colored, common.verbose);
+    let is_plain = checked.judged.as_ref().is_ok_and(|judged| {
+        judged.verdict == Verdict::Pass
+            && judged.reasons.is_empty()
+            && judged.turned_off.is_empty()
+            && judged.checks.iter().all(|check| check.allowed.is_empty() && check.not_judged.is_empty())
+    });
+    if common.quiet || (is_plain && !common.verbose) {
+        outln!("{}", text.lines().next().unwrap_or_default());
+        return;
+    }
+    if !is_first {
+        outln!();
+    }
+    out!("{text}");
+}

@@ -1,0 +1,218 @@
+//! `trial merge`.
+//!
+//! Retried jobs leave several copies of a run. The files are read twice: to choose one copy of each run, and to add up the
+//! chosen ones. So only a few bytes of each run stay in memory.
+
+use super::explore::publish;
+use super::{INCONCLUSIVE, INVALID_FILE, NOTHING_SELECTED, STALE};
+use crate::cli::{Common, MergeArgs};
+use scenarios_search::explore::shard::{End, Header, Reader, is_shard};
+use scenarios_search::explore::{Identity, Record, Reduction, Summary};
+use scenarios_search::rerun::OtherRun;
+use serde_json::json;
+use std::collections::{BTreeMap, BTreeSet};
+use std::io;
+use std::path::{Path, PathBuf};
+use std::process::ExitCode;
+
+/// A sentence names at most this many shards.
+const NAMED: usize = 20;
+
+/// The copies of one run.
+#[derive(Default)]
+struct Copies {
+    /// The highest [`rank`].
+    chosen: Rank,
+    /// Their different fingerprints, with the numbers of events.
+    traces: Vec<(String, u64)>,
+}
+
+type Rank = (bool, bool, u64);
+
+/// A failure wins over a pass, and a judged failure over a crash. The hash of the line decides between equals.
+fn rank(record: &Record, hash: u64) -> Rank {
+    (record.is_failure(), record.fingerprint.is_some(), hash)
+}
+
+pub(super) fn merge(args: &MergeArgs, common: &Common) -> Result<ExitCode, ExitCode> {
+    let files = files(&args.dirs)?;
+    let plan = common_plan(&files)?;
+    let (mut copies, mut finished, mut reductions) = (BTreeMap::new(), BTreeMap::new(), Vec::new());
+    for file in &files {
+        let (reader, end) = read(file, |record, hash| choose(&mut copies, record, hash))?;
+        *finished.entry(reader.header.plan.shard.0).or_insert(false) |= end == End::Finished;
+        reductions.extend(reader.reductions.into_iter().map(|reduction| (reduction, file)));
+    }
+    if plan.is_hunt {
+        // Another machine, or real time, gives an application another run.
+        copies.values_mut().for_each(|copies| copies.traces.clear());
+    }
+    let mut summary = add_up(&files, copies)?;
+    // A shard without runs writes no file.
+    let expected = 0..plan.shard.1.min(plan.runs.unwrap_or(u64::MAX));
+    let missing: Vec<u64> = expected.filter(|shard| !finished.contains_key(shard)).collect();
+    let unfinished: Vec<u64> = finished.iter().filter(|(_, finished)| !**finished).map(|(shard, _)| *shard).collect();
+
+    let dir = publish::folder(args.out.as_deref(), common);
+    show_smallest(&mut summary, reductions, dir);
+    let folders = dir.map(|dir| gather(&summary, &files, dir)).unwrap_or_default();
+    let (shards, plan) = (plan.shard.1, Identity { shard: (0, 1), ..plan });
+    let mut report = summary.report_of(&plan, &folders, false);
+    let advice = if plan.is_hunt { "`hunt` command repeats" } else { "`explore` command continues" };
+    report.gaps.extend(sentence(&missing, shards, "missing"));
+    report.gaps.extend(sentence(&unfinished, shards, &format!("unfinished; the same {advice} a shard")));
+    let of_sides = report.accounts.values_mut().filter(|_| !plan.compared.is_empty());
+    for side in of_sides.chain([&mut report.account]) {
+        side.folder = side
+            .worst_run()
+            .zip(dir)
+            .and_then(|(run, dir)| fetch(&format!("{}-{}", run.scenario, run.seed), &files, dir));
+    }
+    let heading = publish::title(&plan);
+    let title = format!("campaign {:016x}", plan.campaign);
+    let mut value = summary.json_of(&plan, &folders, !unfinished.is_empty());
+    value["missing_shards"] = json!(missing);
+    value["unfinished_shards"] = json!(unfinished);
+    publish::print(&report, &value, common.format);
+    if let Some(dir) = dir {
+        publish::save_page(dir, &title, &reports::campaign_page(&heading, &report), common);
+    }
+    Ok(ExitCode::from(match summary.exit_code() {
+        0 | NOTHING_SELECTED if !report.gaps.is_empty() => INCONCLUSIVE,
+        code => code,
+    }))
+}
+
+/// Shows each failure of a hunt by the shard that has reduced it furthest. Without `dir`, its folder stays beside that shard.
+fn show_smallest(summary: &mut Summary, reductions: Vec<(Reduction, &PathBuf)>, dir: Option<&Path>) {
+    for (signature, failure) in &mut summary.failures {
+        let own = reductions.iter().filter(|(one, _)| one.signature == *signature);
+        if let Some((smallest, file)) = own.min_by_key(|(one, _)| (one.faults, &one.seed)) {
+            smallest.clone().replace(&mut failure.witness, dir.unwrap_or(&file.with_file_name("")));
+        }
+    }
+}
+
+fn invalid(path: &Path, why: impl std::fmt::Display) -> ExitCode {
+    eprintln!("trial: {}: {why}", path.display());
+    ExitCode::from(INVALID_FILE)
+}
+
+/// The named files, and the files of shards in the named folders and their subfolders.
+fn files(paths: &[PathBuf]) -> Result<BTreeSet<PathBuf>, ExitCode> {
+    let mut files = BTreeSet::new();
+    for path in paths {
+        if !path.is_dir() {
+            files.insert(path.clone());
+            continue;
+        }
+        let found = super::folders::files_below(path, &is_shard).map_err(|error| invalid(path, error))?;
+        if found.is_empty() {
+            return Err(invalid(
+                path,
+                "it has no shard-*.jsonl; expected a folder that `trial explore --out` or `trial hunt --shard` wrote",
+            ));
+        }
+        files.extend(found);
+    }
+    Ok(files)
+}
+
+fn entries(dir: &Path) -> io::Result<Vec<PathBuf>> {
+    dir.read_dir()?.map(|entry| Ok(entry?.path())).collect()
+}
+
+/// The plan of the first shard, if all files belong to one campaign of one build.
+fn common_plan(files: &BTreeSet<PathBuf>) -> Result<Identity, ExitCode> {
+    let mut first: Option<(Header, &PathBuf)> = None;
+    for file in files {
+        let header = Reader::open(file).map_err(|error| invalid(file, error))?.header;
+        if let Some((known, other)) = &first
+            && let Some(how) = known.difference(&header)
+        {
+            eprintln!("trial: {} and {} cannot be merged, because {how}", other.display(), file.display());
+            return Err(ExitCode::from(if known.build == header.build { INVALID_FILE } else { STALE }));
+        }
+        first = first.into_iter().chain([(header, file)]).min();
+    }
+    first.map(|(header, _)| header.plan).ok_or(ExitCode::from(NOTHING_SELECTED))
+}
+
+/// Also returns how the file ends.
+fn read(file: &Path, mut take: impl FnMut(Record, u64)) -> Result<(Reader, End), ExitCode> {
+    let mut reader = Reader::open(file).map_err(|error| invalid(file, error))?;
+    match reader.runs(&mut take).map_err(|error| invalid(file, error))? {
+        End::Cut(line) => {
+            let advice = "copy it again, or repeat the command that wrote it";
+            Err(invalid(file, format!("it is cut off in line {line}; {advice}")))
+        }
+        end => Ok((reader, end)),
+    }
+}
+
+fn choose(all: &mut BTreeMap<u64, Copies>, record: Record, hash: u64) {
+    let copies = all.entry(record.k).or_default();
+    copies.chosen = copies.chosen.max(rank(&record, hash));
+    let trace = record.fingerprint.map(|fingerprint| (fingerprint, record.events));
+    copies.traces.extend(trace.filter(|trace| !copies.traces.contains(trace)));
+}
+
+fn add_up(files: &BTreeSet<PathBuf>, mut all: BTreeMap<u64, Copies>) -> Result<Summary, ExitCode> {
+    let mut summary = Summary::default();
+    for file in files {
+        read(file, |mut record, hash| {
+            if all.get(&record.k).is_some_and(|copies| copies.chosen == rank(&record, hash)) {
+                let traces = all.remove(&record.k).unwrap_or_default().traces.into_iter();
+                let other = traces.filter(|(other, _)| Some(other) != record.fingerprint.as_ref()).min();
+                if let Some((fingerprint, events)) = other {
+                    record.compare(OtherRun::Finished { fingerprint, events });
+                }
+                summary.add(&record);
+            }
+        })?;
+    }
+    if !all.is_empty() {
+        eprintln!("trial: a shard was replaced during the merge; merge again");
+        return Err(ExitCode::from(super::TRY_AGAIN));
+    }
+    Ok(summary)
+}
+
+/// `Shards 1 and 3 of 4 are missing.`
+fn sentence(shards: &[u64], of: u64, state: &str) -> Option<String> {
+    let mut names: Vec<String> = shards.iter().take(NAMED).map(u64::to_string).collect();
+    names.extend((shards.len() > NAMED).then(|| format!("{} more", shards.len() - NAMED)));
+    let (noun, verb) = if shards.len() == 1 { ("Shard", "is") } else { ("Shards", "are") };
+    (!shards.is_empty()).then(|| format!("{noun} {} of {of} {verb} {state}.", reports::text::list(&names)))
+}
+
+/// Copies the folders of failed runs from the shards to `dir`, where the page links to them. Returns them by signature.
+fn gather(summary: &Summary, files: &BTreeSet<PathBuf>, dir: &Path) -> BTreeMap<String, String> {
+    let mut folders = BTreeMap::new();
+    for (signature, failure) in &summary.failures {
+        folders.extend(fetch(&failure.witness.folder(), files, dir).map(|folder| (signature.clone(), folder)));
+    }
+    folders
+}
+
+fn fetch(name: &str, files: &BTreeSet<PathBuf>, dir: &Path) -> Option<String> {
+    let mut places = files.iter().map(|file| file.with_file_name(name));
+    let (from, to) = (places.find(|place| place.is_dir() && !place.is_symlink())?, dir.join(name));
+    copy_files(&from, &to).map_err(|error| eprintln!("trial: cannot copy {}: {error}", from.display())).ok()?;
+    Some(to.display().to_string())
+}
+
+fn copy_files(from: &Path, to: &Path) -> io::Result<()> {
+    std::fs::create_dir_all(to)?;
+    if from.canonicalize()? == to.canonicalize()? {
+        return Ok(());
+    }
+    // Files of an earlier campaign must not look like part of this one.
+    for file in entries(to)?.iter().filter(|file| !file.is_dir()) {
+        std::fs::remove_file(file)?;
+    }
+    for file in entries(from)?.iter().filter(|file| file.is_file() && !file.is_symlink()) {
+        std::fs::copy(file, to.join(file.file_name().unwrap_or_default()))?;
+    }
+    Ok(())
+}

@@ -1,0 +1,123 @@
+//! The commands of `trial`.
+
+mod application;
+mod bench;
+mod bugs;
+mod check;
+mod compare;
+mod doctor;
+mod explain;
+mod explore;
+mod folders;
+mod guests;
+mod hunt;
+mod learn;
+mod merge;
+mod recorded;
+mod replay;
+mod run;
+mod scenario;
+mod selection;
+mod serve;
+mod settings;
+mod shrink;
+mod signals;
+mod stored;
+mod torture;
+mod unproven;
+mod verify;
+mod words;
+
+use crate::cli::{Cli, Command, Common, ExportArgs, Format, Progress, ReportArgs, When};
+use clap::CommandFactory;
+use recorded::folder_of;
+use std::io::{IsTerminal, Write};
+use std::process::ExitCode;
+
+// Exit codes; `trial --help` explains them.
+pub(crate) const USAGE: u8 = 2;
+pub(crate) const NOTHING_SELECTED: u8 = 4;
+pub(crate) const VIOLATED: u8 = 10;
+pub(crate) const INCONCLUSIVE: u8 = 11;
+pub(crate) const NOT_DETERMINISTIC: u8 = 12;
+pub(crate) const STALE: u8 = 13;
+pub(crate) const INVALID_FILE: u8 = 14;
+pub(crate) const TRY_AGAIN: u8 = 75;
+
+#[must_use]
+pub fn main(cli: Cli) -> ExitCode {
+    let common = cli.common;
+    scenarios_program::output::allow_color(color(&common));
+    if matches!(common.format, Format::Junit | Format::Github)
+        && !matches!(
+            cli.command,
+            Command::Explore(_)
+                | Command::Merge(_)
+                | Command::Hunt(_)
+                | Command::Run(_)
+                | Command::Serve(_)
+                | Command::Verify(_)
+        )
+    {
+        eprintln!(
+            "trial: only `run`, `serve`, `explore`, `merge`, `verify` and `hunt` have the formats junit and github; use --format json"
+        );
+        return ExitCode::from(USAGE);
+    }
+    match cli.command {
+        Command::Run(args) => run::run(&args, &common).unwrap_or_else(|code| code),
+        Command::Check(args) => check::check(&args, &common),
+        Command::Torture(args) => torture::torture(&args, &common),
+        Command::Bench(args) => bench::bench(&args, &common),
+        Command::Scenario(command) => scenario::scenario(&command, &common),
+        Command::Completions { shell } => {
+            let mut script = Vec::new();
+            clap_complete::generate(shell, &mut Cli::command(), "trial", &mut script);
+            let _ = std::io::stdout().write_all(&script);
+            ExitCode::SUCCESS
+        }
+        Command::Man => {
+            let mut page = Vec::new();
+            let _ = clap_mangen::Man::new(Cli::command()).render(&mut page);
+            let _ = std::io::stdout().write_all(&page);
+            ExitCode::SUCCESS
+        }
+        Command::Explain(args) => explain::explain(&args, &common),
+        Command::Learn(args) => learn::learn(&args, &common),
+        Command::Replay(args) => replay::replay(&args, &common).unwrap_or_else(|code| code),
+        Command::Shrink(args) => code(shrink::shrink(&args, &common)),
+        Command::Report(args) => code(compare::report(&ReportArgs { run: folder_of(&args.run), ..args }, &common)),
+        Command::Diff(args) => code(compare::diff(&args, &common)),
+        Command::Export(args) => code(compare::export(&ExportArgs { run: folder_of(&args.run), ..args }, &common)),
+        Command::Explore(args) => explore::explore(&args, &common).unwrap_or_else(|code| code),
+        Command::Serve(args) => serve::serve(&args, &common).unwrap_or_else(|code| code),
+        Command::Hunt(args) => hunt::hunt(&args, &common).unwrap_or_else(|code| code),
+        Command::Merge(args) => merge::merge(&args, &common).unwrap_or_else(|code| code),
+        Command::Verify(args) => verify::verify(&args, &common).unwrap_or_else(|code| code),
+        Command::Worker => code(explore::worker()),
+        Command::Bugs(command) => bugs::bugs(&command, &common),
+        Command::Doctor(args) => doctor::doctor(&args, &common),
+    }
+}
+
+fn code(result: Result<(), ExitCode>) -> ExitCode {
+    result.map_or_else(|code| code, |()| ExitCode::SUCCESS)
+}
+
+/// Whether output on stdout is colored.
+pub(crate) fn color(common: &Common) -> bool {
+    match common.color {
+        When::Always => true,
+        When::Never => false,
+        When::Auto => std::io::stdout().is_terminal() && std::env::var_os("NO_COLOR").is_none(),
+    }
+}
+
+/// How progress is shown on stderr.
+pub(crate) fn progress(common: &Common) -> Progress {
+    match common.progress {
+        Progress::Auto if common.quiet => Progress::None,
+        Progress::Auto if !std::io::stderr().is_terminal() => Progress::Plain,
+        other => other,
+    }
+}

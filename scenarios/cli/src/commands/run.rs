@@ -1,0 +1,235 @@
+//! `trial run`.
+
+use super::selection::{load_scenario, selected_bug};
+use super::settings::Settings;
+use super::{color, guests, progress, recorded};
+use crate::cli::{Common, Format, Progress, RunArgs};
+use broker_types::lean::LeanCollect;
+use checker::Verdict;
+use reports::RunReport;
+use reports::text::{number, seconds};
+use scenarios_file::Software;
+use scenarios_runner::run::{Options, Phase, Status};
+use scenarios_search::explore::{Done, Ending, Summary};
+use scenarios_spec::RunSpec;
+use std::io::Write;
+use std::path::{Path, PathBuf};
+use std::process::{ExitCode, Stdio};
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::{Duration, Instant};
+
+pub(super) fn random_seed() -> u64 {
+    use std::hash::{BuildHasher, Hasher};
+    // The keys of the standard library's hasher are random in each process.
+    #[allow(clippy::disallowed_types)]
+    std::collections::hash_map::RandomState::new().build_hasher().finish()
+}
+
+/// Like [`load_scenario`], but `swarm` is drawn from the seed. A file with that name wins.
+pub(super) fn load_or_draw(
+    named: &str,
+    seed: Option<u64>,
+    software: &Software,
+    colored: bool,
+) -> Result<scenarios_file::Loaded, ExitCode> {
+    if named == scenarios_search::swarm::NAME && !Path::new(named).is_file() {
+        return Ok(scenarios_search::swarm::load(scenarios_search::swarm::draw_for(
+            software,
+            seed.unwrap_or_else(random_seed),
+        )));
+    }
+    load_scenario(named, colored)
+}
+
+pub(super) fn run(args: &RunArgs, common: &Common) -> Result<ExitCode, ExitCode> {
+    let application = guests::optional(&args.guests)?.map(Arc::new);
+    let settings = Settings::read(&args.settings)?;
+    if settings.software.apache.is_some() && (args.bug.is_some() || args.log.is_some()) {
+        return Err(guests::refuse("--bug and --log apply only to our broker; kafka.log has the logs of Apache Kafka"));
+    }
+    let mut loaded = match &application {
+        Some(_) if args.until.is_some() => return Err(guests::refuse("--until does not apply to a command")),
+        Some(_) if args.from_wire => return Err(guests::refuse("--from-wire does not apply to a command")),
+        Some(application) => guests::scenario(&args.scenario, application, common)?,
+        None => load_or_draw(&args.scenario, args.seed, &settings.software, color(common))?,
+    };
+
+    let seed = args.seed.or(loaded.scenario.run.seed).unwrap_or_else(random_seed);
+    let mut spec = RunSpec {
+        settings: settings.flags.clone(),
+        clients: application.clone().into(),
+        until: args.until,
+        from_wire: args.from_wire,
+        ..RunSpec::new(&args.scenario, loaded.scenario, seed)
+    };
+    if let Some(nth) = args.crash_point {
+        spec.add_crash_point(nth);
+        loaded.text = spec.scenario.to_toml();
+    }
+    settings.apply(&args.scenario, &mut spec.scenario, args.until)?;
+    spec.bug = selected_bug(args.bug.as_deref())?;
+
+    let scenario = &spec.scenario;
+    let out = if args.no_files { PathBuf::new() } else { new_folder(args.out.as_deref(), &scenario.name, seed)? };
+    let has_guest_logs = !args.no_files && (application.is_some() || settings.software.apache.is_some());
+    if has_guest_logs {
+        guests::create_out(&out)?;
+        // The line that a hunt prints reads the scenario from the folder that was just replaced. It must still work after Ctrl+C.
+        let _ = spec.save_scenario(&out);
+    }
+    if !common.quiet {
+        let logs = if has_guest_logs { format!(" · logs in {}", out.display()) } else { String::new() };
+        eprintln!("{} · seed {seed:016x}{logs}", scenario.name);
+    }
+
+    let options = Options {
+        events: args.events.clone(),
+        history: (!args.no_files).then(|| out.join(super::check::HISTORY)),
+        guest_logs: has_guest_logs.then(|| out.clone()),
+        log: args.log.clone().map(|filter| (filter, out.join("all.log"))),
+        ..Options::default()
+    };
+    let begun = scenarios_runner::bench::real_time();
+    let longest = application.as_ref().map_or(scenario.run.duration.0, |application| application.options.time_limit);
+    let mut finished = with_status(progress(common), &options.status, longest, || spec.run(&options));
+
+    publish(&finished.report, common, (!args.no_files).then_some(&out), scenarios_runner::bench::real_time() - begun);
+    if let Some(file) = &args.checkpoints
+        && let Err(error) = std::fs::write(file, scenarios_search::rerun::checkpoints_text(&finished.checkpoints))
+    {
+        eprintln!("trial: {}: {error}", file.display());
+    }
+    if args.no_files {
+    } else if let Err(error) = spec.save(&mut finished, &out) {
+        eprintln!("trial: {}: {error}", out.display());
+    } else {
+        let (page, report) = (out.join(recorded::PAGE), &finished.report);
+        if !common.quiet && common.format == Format::Text {
+            outln!("Look closer  {}", page.display());
+            if !finished.log.is_empty() {
+                outln!("Its output   {}", out.join(recorded::LOG).display());
+            }
+            if report.timeline.kafka.is_some() {
+                outln!("Kafka's log  {}", out.join(recorded::KAFKA_LOG).display());
+            }
+            if report.verdict == Verdict::Inconclusive
+                && !super::unproven::unproven(scenario, &loaded.text, report).is_empty()
+            {
+                outln!(
+                    "What to change  {} explain {}",
+                    scenarios_program::shell::program(),
+                    scenarios_program::shell::quote_path(&out)
+                );
+            }
+        }
+        if args.open && !open_in_browser(&page) {
+            eprintln!("trial: found no browser; open {} yourself", page.display());
+        }
+    }
+    Ok(ExitCode::from(finished.report.exit_code()))
+}
+
+/// Prints a new run. For CI servers, it is a campaign of one run.
+pub(super) fn publish(report: &RunReport, common: &Common, folder: Option<&PathBuf>, took: Duration) {
+    if !matches!(common.format, Format::Junit | Format::Github) {
+        return print(report, common, color(common));
+    }
+    let (scenario, command, ending) =
+        (report.scenario.clone(), report.reproduce.clone(), Ending::Judged(Box::new(report.clone())));
+    let (done, mut summary) =
+        (Done { k: 0, scenario, seed: report.seed, ending, compared: None, command, took }, Summary::default());
+    summary.take(&done);
+    let folders = folder.map(|folder| (done.signature(), folder.display().to_string())).into_iter().lean_collect();
+    super::explore::publish::print(&summary.report(&folders, false), &serde_json::Value::Null, common.format);
+}
+
+pub(super) fn print(report: &RunReport, common: &Common, colored: bool) {
+    match common.format {
+        Format::Json => outln!("{:#}", reports::run_json(report)),
+        _ => {
+            let text = reports::terminal::render(report, colored, common.verbose);
+            if common.quiet {
+                outln!("{}", text.lines().next().unwrap_or_default());
+            } else {
+                out!("{text}");
+            }
+        }
+    }
+}
+
+fn default_dir(name: &str, seed: u64) -> PathBuf {
+    PathBuf::from("target/trial").join(format!("{name}-{seed:016x}"))
+}
+
+/// The folder for the run's files. The default one is replaced; one given by `--out` must not exist.
+pub(super) fn new_folder(out: Option<&Path>, name: &str, seed: u64) -> Result<PathBuf, ExitCode> {
+    match out {
+        Some(dir) if dir.exists() => {
+            eprintln!("trial: {} already exists; choose a new folder or omit --out", dir.display());
+            Err(ExitCode::from(super::USAGE))
+        }
+        Some(dir) => Ok(dir.to_owned()),
+        None => {
+            let dir = default_dir(name, seed);
+            let _ = std::fs::remove_dir_all(&dir);
+            Ok(dir)
+        }
+    }
+}
+
+/// Opens a file or a URL as the desktop does. Returns false if that is not possible.
+pub(super) fn open_in_browser(page: impl AsRef<std::ffi::OsStr>) -> bool {
+    let opener = if cfg!(target_os = "macos") { "open" } else { "xdg-open" };
+    let mut command = std::process::Command::new(opener);
+    command.arg(page).stdin(Stdio::null()).stdout(Stdio::null()).stderr(Stdio::null());
+    command.status().is_ok_and(|status| status.success())
+}
+
+/// Runs `work` while another thread prints its status.
+fn with_status<T>(progress: Progress, status: &Arc<Status>, duration: Duration, work: impl FnOnce() -> T) -> T {
+    if progress == Progress::None {
+        return work();
+    }
+    let done = Arc::new(AtomicBool::new(false));
+    let (status, finished) = (status.clone(), done.clone());
+    #[allow(clippy::disallowed_methods)]
+    let printer = std::thread::spawn(move || {
+        let started = Instant::now();
+        let mut printed = Duration::ZERO;
+        let live = progress == Progress::Auto;
+        let every = if live { Duration::from_millis(100) } else { Duration::from_secs(10) };
+        while !finished.load(Ordering::Relaxed) {
+            std::thread::sleep(Duration::from_millis(50));
+            let elapsed = started.elapsed();
+            if elapsed - printed >= every {
+                printed = elapsed;
+                let line = status_line(&status, duration, elapsed);
+                let mut err = std::io::stderr().lock();
+                let _ = if live { write!(err, "\r\x1b[K{line}") } else { writeln!(err, "{line}") };
+                let _ = err.flush();
+            }
+        }
+        if live {
+            eprint!("\r\x1b[K");
+        }
+    });
+    let result = work();
+    done.store(true, Ordering::Relaxed);
+    let _ = printer.join();
+    result
+}
+
+fn status_line(status: &Status, duration: Duration, elapsed: Duration) -> String {
+    let ms = status.simulated_ms.load(Ordering::Relaxed);
+    let phase = match status.phase() {
+        Phase::Boot => "starting the cluster".to_owned(),
+        Phase::Traffic => format!("{} of {}", seconds(Duration::from_millis(ms)), seconds(duration)),
+        Phase::Heal => "waiting for replicas to get in sync".to_owned(),
+        Phase::FinalChecks => "reading everything again".to_owned(),
+        Phase::Judge => "checking".to_owned(),
+    };
+    let speed = ms / u64::try_from(elapsed.as_millis()).unwrap_or(1).max(1);
+    let (acked, read) = (status.acked.load(Ordering::Relaxed), status.read.load(Ordering::Relaxed));
+    format!("{phase} · {speed}× real time · {} records acknowledged, {} read", number(acked), number(read))
+}

@@ -1,0 +1,100 @@
+//! `trial scenario`.
+
+use super::settings::Settings;
+use super::{INVALID_FILE, NOTHING_SELECTED, color};
+use crate::cli::{Common, Format, ScenarioCommand};
+use broker_types::lean::LeanSort;
+use scenarios_search::swarm;
+use std::io::Write;
+use std::process::ExitCode;
+
+pub(super) fn scenario(command: &ScenarioCommand, common: &Common) -> ExitCode {
+    match command {
+        ScenarioCommand::List => list(None, &[], common),
+        ScenarioCommand::Select { folder, tags } => list(folder.as_deref(), tags, common),
+        ScenarioCommand::Show { name, seed } if name == swarm::NAME => {
+            out!("{}", swarm::load(swarm::draw(seed.unwrap_or_else(super::run::random_seed))).text);
+            ExitCode::SUCCESS
+        }
+        ScenarioCommand::Show { seed: Some(_), .. } => {
+            eprintln!("trial: only the file of `swarm` depends on a seed; omit --seed");
+            ExitCode::from(super::USAGE)
+        }
+        ScenarioCommand::Show { name, .. } => match scenarios_file::find(name) {
+            Some(loaded) => {
+                out!("{}", loaded.text);
+                ExitCode::SUCCESS
+            }
+            None => {
+                let hint = scenarios_file::nearest_name(name)
+                    .map(|near| format!("; did you mean `{near}`?"))
+                    .unwrap_or_default();
+                eprintln!("trial: unknown scenario `{name}`{hint}");
+                ExitCode::from(NOTHING_SELECTED)
+            }
+        },
+        ScenarioCommand::New { name } => {
+            out!("{}", scenarios_file::new_template(name));
+            ExitCode::SUCCESS
+        }
+        ScenarioCommand::Check { files, settings } => {
+            let settings = match Settings::read(settings) {
+                Ok(settings) => settings,
+                Err(code) => return code,
+            };
+            let (mut code, mut valid) = (ExitCode::SUCCESS, Vec::new());
+            for path in files {
+                match scenarios_file::check(path) {
+                    Ok(mut loaded) => {
+                        super::selection::warn(&loaded);
+                        if let Err(refused) = settings.apply(&loaded.file, &mut loaded.scenario, None) {
+                            code = refused;
+                        } else if common.format == Format::Json {
+                            valid.push(path.to_string_lossy());
+                        } else if !common.quiet {
+                            outln!("{}: ok, scenario {}", path.display(), loaded.scenario.name);
+                        }
+                    }
+                    Err(errors) => {
+                        eprint!("{}", errors.render(color(common)));
+                        code = ExitCode::from(INVALID_FILE);
+                    }
+                }
+            }
+            if common.format == Format::Json {
+                outln!("{:#}", serde_json::json!({ "valid": valid }));
+            }
+            code
+        }
+        ScenarioCommand::Schema => {
+            outln!("{:#}", scenarios_file::schema());
+            ExitCode::SUCCESS
+        }
+    }
+}
+
+fn list(folder: Option<&str>, tags: &[String], common: &Common) -> ExitCode {
+    let mut entries = scenarios_file::list_catalog();
+    let mut folders: Vec<String> =
+        entries.iter().filter_map(|entry| Some(entry.path.rsplit('/').nth(1)?.to_owned())).collect();
+    entries.retain(|entry| {
+        folder.is_none_or(|folder| entry.is_in(folder))
+            && (tags.is_empty() || entry.tags.iter().any(|tag| tags.contains(tag)))
+    });
+    if entries.is_empty() {
+        folders.lean_sort();
+        folders.dedup();
+        eprintln!("trial: no scenario has this folder and tag; the folders are {}", folders.join(", "));
+        return ExitCode::from(NOTHING_SELECTED);
+    }
+    if common.format == Format::Json {
+        outln!("{:#}", serde_json::to_value(&entries).unwrap_or_default());
+        return ExitCode::SUCCESS;
+    }
+    let width = entries.iter().map(|entry| entry.name.len()).max().unwrap_or(0);
+    for entry in entries {
+        let tags = if entry.tags.is_empty() { String::new() } else { format!("  [{}]", entry.tags.join(", ")) };
+        outln!("{:<width$}  {}{tags}", entry.name, entry.question);
+    }
+    ExitCode::SUCCESS
+}

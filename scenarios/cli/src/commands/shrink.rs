@@ -1,0 +1,144 @@
+//! `trial shrink`.
+
+use super::explore::jobs_for;
+use super::recorded::{Recorded, SCENARIO, folder_of};
+use super::run::load_or_draw;
+use super::selection::selected_bug;
+use super::settings::Settings;
+use super::signals::signals;
+use super::{INCONCLUSIVE, NOTHING_SELECTED, USAGE, color, guests, progress};
+use crate::cli::{Common, Format, GuestArgs, Progress, ShrinkArgs};
+use scenarios_application::outside::guests::Application;
+use scenarios_file::Scenario;
+use scenarios_search::shrink::{FILE, Job, NotShrunk, Shrunk, Size};
+use scenarios_spec::RunSpec;
+use std::io::Write;
+use std::path::PathBuf;
+use std::process::ExitCode;
+use std::sync::Arc;
+use std::sync::atomic::Ordering;
+
+/// Without a terminal, the status is printed when the size changes, and otherwise after this many runs.
+const PLAIN_EVERY: u32 = 25;
+
+pub(super) fn shrink(args: &ShrinkArgs, common: &Common) -> Result<(), ExitCode> {
+    let (args, application) = with_stored_run(args)?;
+    let (args, application) = (&args, application.map(Arc::new));
+    let bug = selected_bug(args.bug.as_deref())?;
+    let (scenario, seed) = failing_run(args, application.as_deref(), common)?;
+    if let Some(file) = args.out.as_ref().map(|dir| dir.join(FILE)).filter(|file| file.exists()) {
+        return Err(refuse(&format!("{} already exists; choose another folder or omit --out", file.display()), USAGE));
+    }
+    let default_dir = || PathBuf::from(format!("target/trial/{}-{seed:016x}-shrunk", scenario.name));
+    let dir = args.out.clone().unwrap_or_else(default_dir);
+    if application.is_some() {
+        args.out.as_deref().map_or(Ok(()), guests::create_out)?;
+    }
+    let signal = signals();
+    let mut status = Status { progress: progress(common), printed: None, runs_since: 0 };
+    let mut saved = None;
+    let spec = RunSpec { clients: application.into(), bug, ..RunSpec::new(&args.scenario, scenario.clone(), seed) };
+    let job = Job { spec: &spec, jobs: jobs_for(args.jobs, [&scenario].into_iter()), runs: args.runs };
+    let result = scenarios_search::shrink::shrink(&job, &mut |best| {
+        // Each improvement is saved, because a second signal ends the process at once.
+        if saved.replace(best.scenario.clone()).as_ref() != Some(&best.scenario) && best.save(&dir).is_err() {
+            return false;
+        }
+        status.print(best);
+        signal.load(Ordering::Relaxed) == 0
+    });
+    if status.progress == Progress::Auto {
+        eprint!("\r\x1b[K");
+    }
+    let shrunk = result.map_err(|why| {
+        let code = if why == NotShrunk::Passes { NOTHING_SELECTED } else { INCONCLUSIVE };
+        refuse(&format!("{} with seed {seed:016x}: {why}", scenario.name), code)
+    })?;
+    let file =
+        shrunk.save(&dir).map_err(|error| refuse(&format!("cannot write to {}: {error}", dir.display()), USAGE))?;
+    match common.format {
+        Format::Json => outln!("{:#}", shrunk.json(&file)),
+        _ if common.quiet => outln!("{}", file.display()),
+        _ => outln!("{}", shrunk.text(&file)),
+    }
+    match signal.load(Ordering::Relaxed) {
+        0 => Ok(()),
+        number => Err(u8::try_from(128 + number).map_or(ExitCode::FAILURE, ExitCode::from)),
+    }
+}
+
+/// Replaces the folder of a run by its scenario, its seed and its bug. Also returns the application.
+fn with_stored_run(args: &ShrinkArgs) -> Result<(ShrinkArgs, Option<Application>), ExitCode> {
+    let folder = folder_of(args.scenario.as_ref());
+    if !folder.is_dir()
+        || args.scenario == scenarios_search::swarm::NAME
+        || scenarios_file::find(&args.scenario).is_some()
+    {
+        return Ok((args.clone(), guests::optional(&args.guests)?));
+    }
+    let recorded = Recorded::load(&folder)?;
+    let (seed, bug) = recorded
+        .seed_and_bug()
+        .ok_or_else(|| refuse("this run had an application; `trial hunt` shrinks its faults", USAGE))?;
+    let scenario = folder.join(SCENARIO).to_string_lossy().into_owned();
+    let GuestArgs { hosts, command, .. } = &args.guests;
+    if let Some(flag) = args.guests.given().filter(|flag| *flag != "--user" || !recorded.has_guests()) {
+        return Err(refuse(&format!("the folder of a run has its options; remove {flag}"), USAGE));
+    }
+    let application = recorded.application(("shrink", &folder), &hosts.users, command)?;
+    let mut settings = args.settings.clone();
+    settings.broker = recorded.broker(("shrink", &folder), settings.broker)?;
+    let args = ShrinkArgs {
+        settings,
+        scenario,
+        seed: args.seed.or(Some(seed)),
+        bug: args.bug.as_deref().or(bug).map(str::to_owned),
+        ..args.clone()
+    };
+    Ok((args, application))
+}
+
+/// The scenario with the settings of the command line, and its seed.
+fn failing_run(
+    args: &ShrinkArgs,
+    application: Option<&Application>,
+    common: &Common,
+) -> Result<(Scenario, u64), ExitCode> {
+    let no_seed = || refuse("shrinking needs the seed of a failing run; add --seed", USAGE);
+    let settings = Settings::read(&args.settings)?;
+    let mut scenario = match application {
+        Some(application) => guests::scenario(&args.scenario, application, common)?.scenario,
+        None => load_or_draw(&args.scenario, args.seed, &settings.software, color(common))?.scenario,
+    };
+    // Without a seed, the swarm has drawn a random one.
+    let own_seed = scenario.run.seed.filter(|_| args.scenario != scenarios_search::swarm::NAME);
+    let seed = args.seed.or(own_seed).ok_or_else(no_seed)?;
+    settings.apply(&args.scenario, &mut scenario, None)?;
+    Ok((scenario, seed))
+}
+
+fn refuse(why: &str, code: u8) -> ExitCode {
+    eprintln!("trial: {why}");
+    ExitCode::from(code)
+}
+
+struct Status {
+    progress: Progress,
+    printed: Option<Size>,
+    runs_since: u32,
+}
+
+impl Status {
+    fn print(&mut self, best: &Shrunk) {
+        let line = format!("shrinking · {} · {}", best.size(), best.effort());
+        self.runs_since += 1;
+        match self.progress {
+            Progress::Auto => eprint!("\r\x1b[K{line}"),
+            Progress::Plain if self.printed != Some(best.size()) || self.runs_since >= PLAIN_EVERY => {
+                (self.printed, self.runs_since) = (Some(best.size()), 0);
+                eprintln!("{line}");
+            }
+            Progress::Plain | Progress::None => {}
+        }
+    }
+}

@@ -1,0 +1,195 @@
+//! The part of the grammar that needs outside clients, which only `trial serve` and runs with a command have.
+
+use super::api::Api;
+use super::arguments::Arguments;
+use super::body::Body;
+use super::quantity::SimDuration;
+use super::words;
+use broker_types::ErrorCode;
+use schemars::JsonSchema;
+use serde::Serialize;
+
+/// The actions that hit outside clients or their command.
+pub const OUTSIDE_ACTIONS: [&str; 9] = [
+    "hold-requests",
+    "refuse-requests",
+    "kill-command",
+    "restart-command",
+    "pause-command",
+    "isolate-command",
+    "power-off-command",
+    "rebalance",
+    "skip-time",
+];
+
+/// Those of them that need the command inside the simulated world.
+pub(crate) const GUEST_ACTIONS: [&str; 2] = ["isolate-command", "power-off-command"];
+
+/// The most copies of a command.
+pub const MAX_INSTANCES: u32 = 16;
+
+/// The APIs whose requests can be refused.
+const REFUSABLE: [&str; 20] = [
+    "Produce",
+    "Fetch",
+    "ListOffsets",
+    "FindCoordinator",
+    "JoinGroup",
+    "SyncGroup",
+    "Heartbeat",
+    "LeaveGroup",
+    "ConsumerGroupHeartbeat",
+    "StreamsGroupHeartbeat",
+    "ShareGroupHeartbeat",
+    "ShareFetch",
+    "ShareAcknowledge",
+    "OffsetCommit",
+    "OffsetFetch",
+    "InitProducerId",
+    "AddPartitionsToTxn",
+    "AddOffsetsToTxn",
+    "TxnOffsetCommit",
+    "EndTxn",
+];
+
+/// The clients' own timeouts go on while the cluster skips time.
+pub const LONGEST_SKIP: SimDuration = SimDuration::from_secs(600);
+
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, JsonSchema)]
+#[schemars(deny_unknown_fields)]
+#[non_exhaustive]
+pub struct HoldRequests {
+    /// The API of the requests. Without it, all requests.
+    #[serde(skip_serializing_if = "Api::is_any")]
+    #[schemars(default = "Api::any")]
+    pub api: Api,
+    /// How long it lasts. Without it, until a `heal = {}` or the end of the run.
+    #[serde(rename = "for", skip_serializing_if = "Option::is_none")]
+    pub lasts: Option<SimDuration>,
+}
+
+impl Arguments for HoldRequests {
+    fn read(body: &mut Body<'_, '_>) -> Option<Self> {
+        let (api, lasts) = (body.api(), body.lasts());
+        Some(HoldRequests { api: api?, lasts: lasts? })
+    }
+
+    fn lasts(&self) -> Option<SimDuration> {
+        self.lasts
+    }
+}
+
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, JsonSchema)]
+#[schemars(deny_unknown_fields)]
+#[non_exhaustive]
+pub struct RefuseRequests {
+    /// The API of the requests.
+    pub api: Api,
+    /// Kafka's name of the error: `NOT_ENOUGH_REPLICAS`.
+    #[serde(serialize_with = "error_name")]
+    #[schemars(with = "String")]
+    pub error: ErrorCode,
+    /// The number of requests.
+    #[schemars(default = "super::arguments::one", range(min = 1, max = 1_000_000))]
+    pub times: u32,
+}
+
+fn error_name<S: serde::Serializer>(error: &ErrorCode, serializer: S) -> Result<S::Ok, S::Error> {
+    serializer.serialize_str(error.name())
+}
+
+impl Arguments for RefuseRequests {
+    fn read(body: &mut Body<'_, '_>) -> Option<Self> {
+        let api = body.fields.need("api", "name the requests: `api = \"Produce\"`").and_then(|value| {
+            let api: Api = value.parse()?;
+            if !REFUSABLE.contains(&api.name) {
+                value.wrong(format!("requests of `{api}` cannot be refused"), words::expected(REFUSABLE));
+            }
+            Some(api)
+        });
+        let error = body.fields.need("error", "name the error: `error = \"NOT_ENOUGH_REPLICAS\"`").and_then(|value| {
+            let name = value.text()?;
+            let all = || (-1..1000).filter_map(ErrorCode::from_code).filter(|error| !error.is_none());
+            let error = all().find(|error| error.name() == name);
+            if error.is_none() {
+                let near = words::did_you_mean(name, all().map(ErrorCode::name));
+                let help = format!("{near}expected Kafka's name of an error, such as `NOT_ENOUGH_REPLICAS`");
+                value.wrong(format!("unknown error `{}`", words::shortened(name)), help);
+            }
+            error
+        });
+        let times = body.fields.or("times", 1, |value| value.integer(1..=1_000_000));
+        Some(RefuseRequests { api: api?, error: error?, times })
+    }
+}
+
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, JsonSchema)]
+#[schemars(deny_unknown_fields)]
+#[non_exhaustive]
+pub struct CommandDown {
+    /// When it starts again. Without it, at once after a restart; after a kill or a power loss, at a `heal = {}`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub down: Option<SimDuration>,
+    /// With `--instances`: its number, from 1. Without it, the instance whose message fires the step, or else a drawn one.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schemars(range(min = 1, max = MAX_INSTANCES))]
+    pub instance: Option<u32>,
+}
+
+impl Arguments for CommandDown {
+    fn read(body: &mut Body<'_, '_>) -> Option<Self> {
+        let (down, instance) = (body.down(), instance(body));
+        Some(CommandDown { down: down?, instance })
+    }
+
+    fn lasts(&self) -> Option<SimDuration> {
+        self.down
+    }
+}
+
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, JsonSchema)]
+#[schemars(deny_unknown_fields)]
+#[non_exhaustive]
+pub struct CommandPause {
+    /// How long it lasts. Without it, until a `heal = {}` or the end of the run.
+    #[serde(rename = "for", skip_serializing_if = "Option::is_none")]
+    pub lasts: Option<SimDuration>,
+    /// With `--instances`: its number, from 1. Without it, the instance whose message fires the step, or else a drawn one.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schemars(range(min = 1, max = MAX_INSTANCES))]
+    pub instance: Option<u32>,
+}
+
+fn instance(body: &mut Body<'_, '_>) -> Option<u32> {
+    body.fields.get("instance")?.integer(1..=MAX_INSTANCES.into())
+}
+
+impl Arguments for CommandPause {
+    fn read(body: &mut Body<'_, '_>) -> Option<Self> {
+        let (lasts, instance) = (body.lasts(), instance(body));
+        Some(CommandPause { lasts: lasts?, instance })
+    }
+
+    fn lasts(&self) -> Option<SimDuration> {
+        self.lasts
+    }
+}
+
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, JsonSchema)]
+#[schemars(deny_unknown_fields)]
+#[non_exhaustive]
+pub struct SkipTime {
+    /// At most ten minutes.
+    pub by: SimDuration,
+}
+
+impl Arguments for SkipTime {
+    fn read(body: &mut Body<'_, '_>) -> Option<Self> {
+        let by = body.by()?;
+        if by > LONGEST_SKIP {
+            let help = format!("the maximum is `{LONGEST_SKIP}`; `clock-step` moves wall clocks by any amount");
+            body.fields.get("by")?.wrong("`by` is too long", help);
+        }
+        Some(SkipTime { by })
+    }
+}

@@ -1,0 +1,245 @@
+//! Settings from outside the scenario's file: `--config` and `--set`.
+//!
+//! They change the [`Scenario`] itself, so the nodes, the judge and the stored run all have the same values.
+
+use super::client_keys;
+use super::cluster::Config;
+use super::config_value::ConfigValue;
+use super::kafka_configs::check_value;
+use super::kafka_configs::{self, Complaint, ConfigScope, SET_AUTOMATICALLY, config_keys};
+use super::scenario::Scenario;
+use super::words;
+use broker_server::{KafkaKey, KeyState};
+use std::collections::BTreeMap;
+
+#[derive(Debug, Default)]
+pub struct Overrides {
+    nodes: Config,
+    topics: Config,
+    clients: BTreeMap<String, String>,
+    has_file: bool,
+}
+
+impl Overrides {
+    /// Adds one `KEY=VALUE`. A key of brokers applies to all nodes, one of topics to all topics, and one of clients to the workloads.
+    pub fn set(&mut self, assignment: &str) -> Result<(), String> {
+        let (name, value) = assignment.split_once('=').ok_or("expected KEY=VALUE: min.insync.replicas=2")?;
+        let (name, value) = (name.trim(), typed(value));
+        let is_in = |scope| config_keys(scope).any(|key| key.name == name);
+        if client_keys::KEYS.iter().any(|(key, ..)| *key == name) {
+            self.clients.insert(name.to_owned(), value.to_string());
+            if !is_in(ConfigScope::Broker) {
+                return Ok(());
+            }
+        } else if !is_in(ConfigScope::Broker) && !is_in(ConfigScope::Topic) {
+            let of_nodes = config_keys(ConfigScope::Broker).map(|key| key.name);
+            let near = words::closest(name, client_keys::KEYS.iter().map(|(key, ..)| *key).chain(of_nodes));
+            if let Some(near) = near.filter(|near| client_keys::KEYS.iter().any(|(key, ..)| key == near)) {
+                return Err(format!("unknown key `{}`; did you mean `{near}`?", words::shortened(name)));
+            }
+        }
+        let checked = |scope| {
+            kafka_configs::find(scope, name).and_then(|key| key.accepts(&value)).map_err(sentence)?;
+            check_value(scope, name, &value.to_string()).map_err(|why| format!("{name}: {why}"))?;
+            Ok::<_, String>(value.clone())
+        };
+        if is_in(ConfigScope::Topic) {
+            self.topics.insert(name.to_owned(), checked(ConfigScope::Topic)?);
+        }
+        if is_in(ConfigScope::Broker) || !is_in(ConfigScope::Topic) {
+            self.nodes.insert(name.to_owned(), checked(ConfigScope::Broker)?);
+        }
+        Ok(())
+    }
+
+    /// Adds the keys of a server.properties that have an effect and no value yet. Returns lines that name all keys by
+    /// what happened to them. Values that are left out may be passwords, so they are neither printed nor stored.
+    pub fn add_properties(&mut self, bytes: &[u8]) -> Result<Vec<String>, String> {
+        let properties = super::read_properties(bytes)?;
+        let known = |name: &str| KafkaKey::all().iter().find(|key| key.name == name);
+        check_is_for_nodes(&properties)?;
+        if !properties.keys().any(|name| known(name).is_some()) {
+            return Err("the file has none of Kafka's broker keys; expected a server.properties".to_owned());
+        }
+        self.has_file = true;
+        let mut by_outcome: BTreeMap<&str, Vec<String>> = BTreeMap::new();
+        for (name, text) in &properties {
+            let is_supported = check_value(ConfigScope::Broker, name, text).is_ok();
+            let is_structural = SET_AUTOMATICALLY.contains(&name.as_str()) || name == "cluster.id";
+            let outcome = match known(name).map(|key| key.state) {
+                _ if self.nodes.contains_key(name) => "replaced by --set",
+                _ if is_structural || name.starts_with("listener.name.") => "replaced by the simulated cluster",
+                _ if name.starts_with("config.providers") => UNSUPPORTED,
+                None if ["super.users", "allow.everyone.if.no.acl.found"].contains(&name.as_str()) => {
+                    "left out, keys of security"
+                }
+                None if is_for_set(name) => "left out, keys of clients or topics, which --set takes",
+                None => "left out, unknown to Kafka 4",
+                _ if known(name).is_some_and(KafkaKey::is_for_security) => {
+                    if is_supported {
+                        "left out, no effect here"
+                    } else {
+                        UNSUPPORTED
+                    }
+                }
+                Some(KeyState::Works) if text.contains("${") => {
+                    return Err(format!("`{name}` has a variable; give its value with --set {name}=VALUE"));
+                }
+                Some(KeyState::Works) => {
+                    let (key, value) = (kafka_configs::find(ConfigScope::Broker, name), typed(text));
+                    key.and_then(|key| key.accepts(&value)).map_err(sentence)?;
+                    if is_supported {
+                        self.nodes.insert(name.clone(), value);
+                        "applied"
+                    } else {
+                        UNSUPPORTED
+                    }
+                }
+                Some(KeyState::Refused) if !is_supported => UNSUPPORTED,
+                Some(_) => "left out, no effect here",
+            };
+            let name = if known(name).is_some() { name } else { broker_server::shown_key(name, text) };
+            by_outcome.entry(outcome).or_default().push(words::shortened(name));
+        }
+        Ok(by_outcome.iter().map(|(outcome, keys)| format!("{outcome}: {}", keys.join(", "))).collect())
+    }
+
+    /// Changes the workloads, and returns warnings.
+    pub fn apply_to_clients(&self, scenario: &mut Scenario) -> Result<Vec<String>, String> {
+        client_keys::apply(&self.clients, scenario).or_else(|why| {
+            // Brokers have `request.timeout.ms` too, and take any value.
+            let are_of_nodes = self.clients.keys().all(|key| self.nodes.contains_key(key));
+            if are_of_nodes { Ok(vec![format!("{why}; only the nodes get this value")]) } else { Err(why) }
+        })
+    }
+
+    /// Changes the scenario. Returns lines about its own values that still count, because they can change the answer.
+    pub fn apply(&self, scenario: &mut Scenario) -> Vec<String> {
+        let mut lines = Vec::new();
+        let own = scenario.cluster.config.iter().filter(|(name, _)| !self.nodes.contains_key(*name));
+        let own: Vec<_> = own.map(|(name, value)| format!("{name}={value}")).collect();
+        if self.has_file && !own.is_empty() {
+            lines.push(format!("the scenario also sets {}; use --set for other values", own.join(", ")));
+        }
+        scenario.cluster.config.extend(self.nodes.clone());
+        let created = scenario.steps.iter_mut().filter_map(|step| match &mut step.action {
+            super::Action::CreateTopic(topic) => Some(topic),
+            _ => None,
+        });
+        let unused = scenario.topics.iter_mut().chain(created).flat_map(|topic| topic.take_defaults(&scenario.cluster));
+        lines.extend(unused.filter(|(key, _)| self.nodes.contains_key(*key)).map(|(_, line)| line));
+        for topic in &mut scenario.topics {
+            topic.config.extend(self.topics.clone());
+            for key in config_keys(ConfigScope::Topic).filter(|key| !self.topics.contains_key(key.name)) {
+                if let Some(value) = topic.config.get(key.name)
+                    && key.broker_keys.split(',').any(|name| self.nodes.contains_key(name))
+                {
+                    let (topic, key) = (&topic.name, key.name);
+                    lines.push(format!("topic {topic} keeps its own {key}={value}; change it with --set {key}=VALUE"));
+                }
+            }
+        }
+        if scenario.topics.is_empty() {
+            let unused = self.topics.keys().filter(|name| !self.nodes.contains_key(*name));
+            lines.extend(unused.map(|name| format!("{name} has no effect: the scenario has no `[[topic]]`")));
+        }
+        lines
+    }
+}
+
+/// Whether `--set` takes this key for clients or topics.
+fn is_for_set(name: &str) -> bool {
+    client_keys::KEYS.iter().any(|(key, ..)| *key == name)
+        || config_keys(ConfigScope::Topic).any(|key| key.name == name)
+}
+
+/// Refuses the file of a client or a topic. Its own keys would be dropped, and those that brokers have too would go to the brokers.
+fn check_is_for_nodes(properties: &BTreeMap<String, String>) -> Result<(), String> {
+    const OF_NODES: [&str; 5] = ["node.id", "broker.id", "process.roles", "listeners", "log.dirs"];
+    const OF_CLIENTS: [&str; 7] = [
+        "bootstrap.servers",
+        "client.id",
+        "group.id",
+        "transactional.id",
+        "batch.size",
+        "buffer.memory",
+        "max.block.ms",
+    ];
+
+    // In the file of a real node, Kafka ignores such keys as well.
+    if OF_NODES.iter().any(|key| properties.contains_key(*key)) {
+        return Ok(());
+    }
+    let is_foreign = |name: &&str| {
+        (is_for_set(name) || OF_CLIENTS.contains(name)) && KafkaKey::all().iter().all(|key| key.name != *name)
+    };
+    let foreign: Vec<&str> = properties.keys().map(String::as_str).filter(is_foreign).collect();
+    if foreign.is_empty() {
+        return Ok(());
+    }
+
+    let flag = |name: &&str| {
+        format!(" --set {}", scenarios_program::shell::quote(&format!("{name}={}", properties[*name].trim())))
+    };
+    let flags: String = foreign.iter().filter(|name| is_for_set(name)).map(flag).collect();
+    let remedy = if flags.is_empty() { "set clients in `[[workload]]`".to_owned() } else { format!("use{flags}") };
+    Err(format!(
+        "--config takes the settings of brokers, but this file has keys of clients or topics ({}); {remedy}",
+        foreign.join(", ")
+    ))
+}
+
+const UNSUPPORTED: &str = "left out, not supported in a simulated cluster";
+
+fn sentence((message, help): Complaint) -> String {
+    format!("{message}; {help}")
+}
+
+fn typed(text: &str) -> ConfigValue {
+    let text = text.trim();
+    let boolean = || text.to_ascii_lowercase().parse().map(ConfigValue::Boolean);
+    text.parse().map(ConfigValue::Integer).or_else(|_| boolean()).unwrap_or_else(|_| text.into())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_scenarios_own_values_are_replaced_or_named() {
+        let text = "name = 't'\ncluster.config.num.partitions = 4\n[[topic]]\nname = 'a'\n\
+                    config = { flush.messages = 1, min.insync.replicas = 3 }";
+        let (mut scenario, mut overrides) = (text.parse::<Scenario>().unwrap(), Overrides::default());
+        overrides.set("min.insync.replicas = 1").unwrap();
+        overrides.add_properties(b"min.insync.replicas=2\nlog.flush.interval.messages=9").unwrap();
+        let lines = overrides.apply(&mut scenario).join("\n");
+        assert!(lines.contains("also sets num.partitions=4") && lines.contains("its own flush.messages=1"), "{lines}");
+        for config in [&scenario.cluster.config, &scenario.topics[0].config] {
+            assert_eq!(config["min.insync.replicas"], ConfigValue::Integer(1));
+        }
+    }
+
+    #[test]
+    fn a_wrong_setting_names_its_cause() {
+        for (assignment, cause) in [
+            ("min.insync.replicas", "KEY=VALUE"),
+            ("min.insync.replica=2", "did you mean"),
+            ("min.insync.replicas=0", "at least 1"),
+            ("node.id=3", "automatically"),
+            ("acks", "KEY=VALUE"),
+            ("authorizer.class.name=x", "not supported"),
+        ] {
+            let error = Overrides::default().set(assignment).unwrap_err();
+            assert!(error.contains(cause), "{error}");
+        }
+        for (text, cause) in [
+            ("", "none of"),
+            ("a\0", "UTF-16"),
+            ("\u{feff}num.partitions=x", "number"),
+            ("num.partitions=${env:N}", "--set"),
+        ] {
+            let error = Overrides::default().add_properties(text.as_bytes()).unwrap_err();
+            assert!(error.contains(cause), "{error}");
+        }
+    }
+}

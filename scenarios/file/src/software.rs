@@ -1,0 +1,115 @@
+//! The choice of a broker, as plain data. Only the command line makes it.
+
+use serde::{Deserialize, Serialize};
+use std::collections::{BTreeMap, BTreeSet};
+use std::path::PathBuf;
+use std::sync::Arc;
+
+/// The broker that the nodes of a scenario begin with. The default is ours.
+#[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
+pub struct Software {
+    #[doc(hidden)]
+    pub apache: Option<Arc<Installation>>,
+    /// The judge gets its facts from files and messages, as it always does for Apache Kafka.
+    #[doc(hidden)]
+    pub is_derived: bool,
+}
+
+/// One installation of Apache Kafka, and the Java that runs it.
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
+pub struct Installation {
+    /// The value of `--kafka`.
+    pub given: String,
+    pub tuning: Tuning,
+    /// The number of classes that `--patch` changes.
+    pub patched_classes: usize,
+    pub version: String,
+    /// A hash of the names and the contents of the jars.
+    pub jars: String,
+    pub class_path: String,
+    pub java: String,
+    pub java_version: String,
+    pub defaults: Defaults,
+    /// A warm JVM that the nodes go on from. Without it, each start is that of a new JVM.
+    pub image: Option<PathBuf>,
+}
+
+/// What a user has changed about the JVMs of Apache Kafka.
+#[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
+pub struct Tuning {
+    pub patches: Vec<String>,
+    pub jvm_options: Vec<String>,
+    /// Each logger with its level.
+    pub log_levels: Vec<(String, String)>,
+}
+
+/// The files that `format` writes into a log directory, by their relative paths. Each node writes `meta.properties` with its own ids.
+pub type Formatted = BTreeMap<String, Vec<u8>>;
+
+#[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
+pub struct Defaults {
+    /// The directory with the metadata log, and any other one.
+    pub of_controller: [Formatted; 2],
+    pub of_broker: [Formatted; 2],
+    pub features: BTreeMap<String, i16>,
+    /// The documented settings of brokers, and those of topics.
+    pub keys: BTreeSet<String>,
+    pub topic_keys: BTreeSet<String>,
+}
+
+impl Defaults {
+    /// The files of a new log directory. `index` counts from 0.
+    pub fn formatted(&self, is_controller: bool, index: usize) -> &Formatted {
+        let directories = if is_controller { &self.of_controller } else { &self.of_broker };
+        &directories[index.min(1)]
+    }
+}
+
+/// A path as the value of a flag.
+fn as_value(path: &str) -> String {
+    if path.starts_with('-') { format!("./{path}") } else { path.to_owned() }
+}
+
+impl Software {
+    /// The arguments that give another `trial run` the same broker.
+    #[doc(hidden)]
+    pub fn flags(&self) -> Vec<String> {
+        match &self.apache {
+            Some(kafka) => {
+                let cold = kafka.image.is_none().then_some("--cold-jvm");
+                ["--kafka", &as_value(&kafka.given)]
+                    .into_iter()
+                    .chain(cold)
+                    .map(str::to_owned)
+                    .chain(kafka.tuning.flags())
+                    .collect()
+            }
+            None => self.is_derived.then(|| "--derive-facts".to_owned()).into_iter().collect(),
+        }
+    }
+
+    /// Tells builds of Apache Kafka apart. Empty for our broker.
+    #[doc(hidden)]
+    pub fn identity(&self) -> String {
+        let Some(Installation { version, jars, image, tuning, .. }) = self.apache.as_deref() else {
+            return String::new();
+        };
+        let jars = format!("{version} with the jars {jars}{}", if image.is_some() { "" } else { " and cold JVMs" });
+        [vec![jars], tuning.jvm_flags()].concat().join(" ")
+    }
+}
+
+impl Tuning {
+    /// The arguments that give another command the same values.
+    pub fn flags(&self) -> Vec<String> {
+        let patches = self.patches.iter().flat_map(|patch| ["--patch".to_owned(), as_value(patch)]);
+        patches.chain(self.jvm_flags()).collect()
+    }
+
+    /// The same without the patches, which the hash of the jars covers wherever they are.
+    pub fn jvm_flags(&self) -> Vec<String> {
+        let options = self.jvm_options.iter().map(|option| ("--jvm-option", option.clone()));
+        let levels = self.log_levels.iter().map(|(logger, level)| ("--kafka-log", format!("{logger}={level}")));
+        options.chain(levels).flat_map(|(flag, value)| [flag.to_owned(), value]).collect()
+    }
+}

@@ -1,0 +1,92 @@
+//! The workload of a share group.
+
+use super::{AutoOffsetReset, GroupMembership, GroupProtocol, Isolation};
+use crate::{ByteRate, DurationRange, Proportion, SimDuration};
+use schemars::JsonSchema;
+use serde::Serialize;
+
+/// Members of a share group (KIP-932). Once the traffic has ended, they accept every record.
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, JsonSchema)]
+#[serde(rename_all = "kebab-case")]
+#[schemars(deny_unknown_fields)]
+#[non_exhaustive]
+pub struct ShareConsume {
+    /// The topic that they read.
+    pub topic: String,
+    /// The name of the group.
+    pub group: String,
+    /// How many members it has at first.
+    #[schemars(default = "members", range(min = 1, max = 1000))]
+    pub members: u32,
+    /// The time that a member needs for one record.
+    #[schemars(default = "processing")]
+    pub processing: DurationRange,
+    /// The records that a member gives back.
+    #[schemars(default = "release")]
+    pub release: Proportion,
+    /// The other records that it gives up. It accepts the rest.
+    #[schemars(default = "reject")]
+    pub reject: Proportion,
+    /// The polls whose records it keeps for longer than `lock`, and renews in time.
+    #[schemars(default = "renew")]
+    pub renew: Proportion,
+    /// The polls whose records it acknowledges only after their lock has ended.
+    #[schemars(default = "stall")]
+    pub stall: Proportion,
+    /// The polls after which it moves its session to a new connection.
+    #[schemars(default = "reconnect")]
+    pub reconnect: Proportion,
+    /// `max.poll.records`
+    #[schemars(default = "max_records", range(min = 1, max = 10_000))]
+    pub max_records: u32,
+    /// `share.acquire.mode=record_limit`. Otherwise a poll ends with a whole batch.
+    #[schemars(default = "record_limit")]
+    pub record_limit: bool,
+    /// `share.record.lock.duration.ms`, from 1s to 60s. Shorter than Kafka's default of 30 s, so that locks end within a run.
+    #[schemars(default = "lock")]
+    pub lock: SimDuration,
+    /// `share.isolation.level`
+    #[schemars(default = "isolation")]
+    pub isolation: Isolation,
+    /// `share.auto.offset.reset`. Kafka's default is `latest`.
+    #[schemars(default = "auto_offset_reset")]
+    pub auto_offset_reset: AutoOffsetReset,
+    /// The `consumer_byte_rate` of each member, on each broker.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub quota: Option<ByteRate>,
+}
+
+macro_rules! defaults {
+    ($($field:ident: $type:ty = $value:expr;)*) => {
+        $(fn $field() -> $type { $value })*
+
+        impl ShareConsume {
+            /// With the defaults of scenario files.
+            #[must_use]
+            pub fn of(topic: &str, group: &str) -> Self {
+                ShareConsume { topic: topic.to_owned(), group: group.to_owned(), quota: None, $($field: $field(),)* }
+            }
+        }
+    };
+}
+
+defaults! {
+    members: u32 = 1;
+    processing: DurationRange = DurationRange::default();
+    release: Proportion = Proportion { ppm: 100_000 };
+    reject: Proportion = Proportion { ppm: 20_000 };
+    renew: Proportion = Proportion { ppm: 20_000 };
+    stall: Proportion = Proportion { ppm: 20_000 };
+    reconnect: Proportion = Proportion::default();
+    max_records: u32 = 10;
+    record_limit: bool = false;
+    lock: SimDuration = SimDuration::from_secs(4);
+    isolation: Isolation = Isolation::default();
+    auto_offset_reset: AutoOffsetReset = AutoOffsetReset::Earliest;
+}
+
+impl ShareConsume {
+    pub(super) fn membership(&self) -> GroupMembership {
+        GroupMembership { members: self.members, protocol: GroupProtocol::Share, ..GroupMembership::of(&self.group) }
+    }
+}

@@ -1,0 +1,5 @@
+//! The running program: its version, its output, and the commands that start it again.
+
+pub mod output;
+pub mod shell;
+pub mod version;

@@ -1,0 +1,50 @@
+//! What `trial` prints. A closed pipe (`| head`) is ignored, and all text is made [`printable`].
+//!
+//! `eprint!` and `eprintln!` replace those of the standard library in the crates that import them, because those panic on a closed pipe.
+
+use reports::printable;
+use std::fmt::Arguments;
+use std::io::Write;
+use std::sync::atomic::{AtomicBool, Ordering};
+
+/// The start of a status line that replaces the previous one.
+const ERASE_LINE: &str = "\r\x1b[K";
+
+static COLOR: AtomicBool = AtomicBool::new(false);
+
+#[macro_export]
+macro_rules! out {
+    ($($arg:tt)*) => {{
+        let _ = std::io::stdout().write_all($crate::output::text(format_args!($($arg)*)).as_bytes());
+    }};
+}
+
+#[macro_export]
+macro_rules! outln {
+    () => { out!("\n") };
+    ($($arg:tt)*) => { out!("{}\n", format_args!($($arg)*)) };
+}
+
+#[macro_export]
+macro_rules! eprint {
+    ($($arg:tt)*) => { $crate::output::to_stderr(format_args!($($arg)*)) };
+}
+
+#[macro_export]
+macro_rules! eprintln {
+    ($($arg:tt)*) => { eprint!("{}\n", format_args!($($arg)*)) };
+}
+
+pub fn allow_color(color: bool) {
+    COLOR.store(color, Ordering::Relaxed);
+}
+
+pub fn text(message: Arguments<'_>) -> String {
+    printable(&message.to_string(), COLOR.load(Ordering::Relaxed))
+}
+
+pub fn to_stderr(message: Arguments<'_>) {
+    let message = message.to_string();
+    let (erase, rest) = message.strip_prefix(ERASE_LINE).map_or(("", message.as_str()), |rest| (ERASE_LINE, rest));
+    let _ = write!(std::io::stderr(), "{erase}{}", text(format_args!("{rest}")));
+}

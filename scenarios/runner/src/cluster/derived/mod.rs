@@ -1,0 +1,201 @@
+//! Derives the facts of the lineage from what any Kafka shows: its files, and the messages that it sends.
+//!
+//! Disks and the network only put notes into an [`Inbox`]. A task reads them in the same simulated moment, and passes on the facts as
+//! if the nodes had reported them. docs/APACHE-KAFKA.md lists the evidence for each fact.
+
+mod coordinators;
+mod frames;
+mod log_files;
+mod messages;
+mod metadata;
+mod quorum;
+mod replicas;
+pub mod signs;
+mod supported;
+#[cfg(test)]
+mod tests;
+mod unseen;
+
+pub(super) use frames::Streams;
+pub use signs::Signs;
+pub use supported::{is_judged, refusals, unseen_event};
+#[cfg(test)]
+pub(super) use tests::unheard;
+pub(crate) use unseen::{UNSEEN_RULES, is_seen};
+
+use super::{Cluster, Shared, WorldObserver};
+use broker_core::metadata::MetadataImage;
+use broker_types::{LeaderEpoch, NodeId, Observation, Observer, Offset, TopicIdPartition};
+use frames::Message;
+use log_files::Log;
+use replicas::Replica;
+use sim::{ConnectionId, HostId, Incarnation, World};
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::task::{Poll, Waker};
+
+enum Note {
+    /// A file or a folder may have changed.
+    Path(NodeId, String),
+    Message(Message),
+    Closed(ConnectionId),
+}
+
+/// The notes that have not been read, and their reader.
+#[derive(Clone, Default)]
+pub struct Inbox(Arc<Mutex<(Vec<Note>, Option<Waker>)>>);
+
+impl Inbox {
+    fn lock(&self) -> MutexGuard<'_, (Vec<Note>, Option<Waker>)> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    fn post(&self, note: Note) {
+        let (notes, reader) = &mut *self.lock();
+        notes.push(note);
+        reader.take().into_iter().for_each(Waker::wake);
+    }
+
+    async fn take(&self) -> Vec<Note> {
+        std::future::poll_fn(|cx| {
+            let (notes, reader) = &mut *self.lock();
+            *reader = Some(cx.waker().clone());
+            if notes.is_empty() { Poll::Pending } else { Poll::Ready(std::mem::take(notes)) }
+        })
+        .await
+    }
+}
+
+/// One process of a node.
+struct Process {
+    incarnation: Incarnation,
+    /// The logs that it has not used yet, by the name of their folder, with the size of their files at its start.
+    unopened: BTreeMap<String, (Log, u64)>,
+    /// The newest quorum epoch in its messages.
+    quorum_epoch: Option<LeaderEpoch>,
+    /// Before that, Apache Kafka takes the roles of its former process, but accepts no connection.
+    is_registered: bool,
+}
+
+struct Deriver {
+    world: World,
+    shared: Arc<Shared>,
+    hosts: BTreeMap<NodeId, HostId>,
+    voters: Arc<[(NodeId, HostId)]>,
+    log_dirs: u32,
+    processes: BTreeMap<NodeId, Process>,
+    /// By the name of their folder.
+    replicas: BTreeMap<(NodeId, String), Replica>,
+    /// The committed metadata, and where it ends in the log.
+    image: MetadataImage,
+    replayed: Offset,
+    quorum_leaders: BTreeSet<(LeaderEpoch, NodeId)>,
+    /// The highest high watermark that each partition has shown.
+    committed: BTreeMap<TopicIdPartition, Offset>,
+    /// The newest leader epoch of each partition.
+    epochs: BTreeMap<TopicIdPartition, LeaderEpoch>,
+    /// The registered leader of each epoch, until it has begun to lead.
+    elected: BTreeMap<(TopicIdPartition, LeaderEpoch), NodeId>,
+    /// The high watermarks in the last response to a follower. Its next request shows that it has taken them over.
+    sent_watermarks: BTreeMap<ConnectionId, Vec<(TopicIdPartition, Offset)>>,
+    coordinators: coordinators::Coordinators,
+}
+
+/// The observer for a node of ours whose facts are derived.
+#[cfg(not(test))]
+pub(super) fn unheard(_seed: u64, _: NodeId) -> Arc<dyn Observer> {
+    Arc::new(broker_types::observation::Silent)
+}
+
+/// Returns the task that derives the facts. Call it before a node runs.
+pub(crate) fn watch(
+    cluster: &Cluster,
+    inbox: Inbox,
+    file: &scenarios_file::Cluster,
+) -> impl Future<Output = ()> + Send + use<> {
+    for (&node, &host) in &cluster.hosts {
+        let inbox = inbox.clone();
+        cluster.world.on_disk_change(host, move |path| inbox.post(Note::Path(node, path.to_string_lossy().into())));
+    }
+    let mut deriver = Deriver {
+        world: cluster.world.clone(),
+        shared: cluster.shared.clone(),
+        hosts: cluster.hosts.clone(),
+        voters: cluster.voters.iter().map(|node| (*node, cluster.hosts[node])).collect(),
+        log_dirs: file.log_dirs,
+        processes: BTreeMap::new(),
+        replicas: BTreeMap::new(),
+        image: MetadataImage::new(),
+        replayed: Offset::ZERO,
+        quorum_leaders: BTreeSet::new(),
+        committed: BTreeMap::new(),
+        epochs: BTreeMap::new(),
+        elected: BTreeMap::new(),
+        sent_watermarks: BTreeMap::new(),
+        coordinators: coordinators::Coordinators::default(),
+    };
+    async move {
+        loop {
+            for note in inbox.take().await {
+                match note {
+                    Note::Path(node, path) => _ = deriver.path_changed(node, &path),
+                    Note::Message(message) => _ = deriver.message_sent(&message),
+                    Note::Closed(connection) => drop(deriver.sent_watermarks.remove(&connection)),
+                }
+            }
+        }
+    }
+}
+
+impl Deriver {
+    fn node_on(&self, host: HostId) -> Option<NodeId> {
+        self.hosts.iter().find(|(_, other)| **other == host).map(|(node, _)| *node)
+    }
+
+    /// `None` if the node is down. A new process has not opened any log.
+    fn process(&mut self, node: NodeId) -> Option<&mut Process> {
+        let host = *self.hosts.get(&node)?;
+        let incarnation = self.world.incarnation(host).filter(|_| self.world.is_up(host))?;
+        if self.processes.get(&node).is_none_or(|known| known.incarnation != incarnation) {
+            let (disk, mut unopened) = (self.world.disk_snapshot(host), BTreeMap::<_, (Log, u64)>::new());
+            for (path, bytes) in disk.files().filter(|(path, _)| path.strip_suffix(".log").is_some()) {
+                let folder = path.rsplit_once('/').unwrap_or_default().0;
+                let (log, size) = unopened.entry(folder.rsplit('/').next().unwrap_or_default().to_owned()).or_default();
+                if log.segments.is_empty() {
+                    let _ = log.update(&disk, &format!("{folder}/"));
+                }
+                *size += bytes;
+            }
+            self.processes.insert(node, Process { incarnation, unopened, quorum_epoch: None, is_registered: false });
+            self.replicas.iter_mut().filter(|((of, _), _)| *of == node).for_each(|(_, replica)| replica.close());
+        }
+        self.processes.get_mut(&node)
+    }
+
+    fn observer(&self, node: NodeId) -> WorldObserver {
+        WorldObserver {
+            world: self.world.clone(),
+            shared: self.shared.clone(),
+            node,
+            host: self.hosts[&node],
+            incarnation: self.processes.get(&node).map_or(Incarnation(1), |process| process.incarnation),
+            voters: self.voters.clone(),
+            is_derived: true,
+        }
+    }
+
+    /// Records the first time at which a replica shows this sign of a known bug.
+    fn note_sign(&self, sign: &'static str, node: NodeId, partition: TopicIdPartition) {
+        self.note_sign_in(sign, node, self.key(node, partition).1);
+    }
+
+    /// The same for the name of a partition or a group.
+    fn note_sign_in(&self, sign: &'static str, node: NodeId, name: String) {
+        let at = self.world.now().since(crate::recorder::START);
+        self.shared.with(|inner| _ = inner.signs.entry((sign, node, name)).or_insert(at));
+    }
+
+    fn report(&self, node: NodeId, fact: impl Into<Observation>) {
+        self.observer(node).observe(fact.into());
+    }
+}

@@ -1,0 +1,45 @@
+//! Which scenarios can be judged by derived facts.
+
+use broker_types::lean::LeanSort;
+use scenarios_file::{Action, EventKind, Predicate, Scenario, Subject, Trigger, Workload};
+
+/// The steps whose results the judge knows only from our broker's own reports, or that need more than its files and messages.
+const REFUSED_STEPS: &[(&[&str], &str)] = &[
+    (&["read-error", "bit-rot"], "a guest reads its files from memory while it runs"),
+    (scenarios_file::STORE_ACTIONS, "Kafka's test plug-in uses a folder, which has no faults"),
+    (&["damage-file", "reconfigure", "limit-files"], "the judge knows only what our broker promises after that"),
+];
+
+pub fn unseen_event(trigger: &Trigger) -> Option<EventKind> {
+    let event = match trigger {
+        Trigger::On(on) => on.event,
+        Trigger::When(Predicate { subject: Subject::Mark(mark), .. }) => EventKind::Mark(mark.0),
+        _ => return None,
+    };
+    Some(event).filter(|event| !super::unseen::is_seen(*event))
+}
+
+pub fn is_judged(action: &Action) -> bool {
+    action.internal_topic().is_none() && !REFUSED_STEPS.iter().any(|(words, _)| words.contains(&action.word()))
+}
+
+/// A sentence for each part of a scenario that does not work `with` a software. `all` has further parts, each with its reason.
+pub fn refusals(scenario: &Scenario, with: &str, mut all: Vec<(String, String)>) -> Vec<String> {
+    for word in scenario.actions().map(|action| action.word()) {
+        let refused = REFUSED_STEPS.iter().find(|(words, _)| words.contains(&word));
+        all.extend(refused.map(|(_, why)| (format!("the step `{word}`"), (*why).to_owned())));
+    }
+    for topic in scenario.actions().filter_map(|action| action.internal_topic().map(str::to_owned)) {
+        all.push((format!("a change of `{topic}`"), "only our broker protects its internal topics".to_owned()));
+    }
+    for event in scenario.steps.iter().filter_map(|step| unseen_event(&step.trigger)) {
+        all.push((format!("a step that waits for `{event}`"), "no file or message shows that".to_owned()));
+    }
+    if scenario.workloads.iter().any(|workload| matches!(workload, Workload::Access(_))) {
+        all.push(("the workload `access`".to_owned(), "its nodes have no logins here".to_owned()));
+    }
+
+    all.lean_sort();
+    all.dedup();
+    all.into_iter().map(|(what, why)| format!("{what} does not work with {with}: {why}")).collect()
+}

@@ -1,0 +1,125 @@
+//! What the runner and the bridge to outside clients leave for each other.
+
+use broker_types::{ErrorCode, NodeId};
+use reports::FaultLine;
+use scenarios_file::{Scenario, Step};
+use sim::{HostId, SimTime};
+use std::collections::BTreeMap;
+use std::task::Waker;
+use std::time::Duration;
+
+/// The port of each broker's listener for outside clients, in the simulated network.
+pub const OUTSIDE_PORT: u16 = 9094;
+
+/// The name of an instance of the command, and of its host. `index` counts from 0.
+pub fn instance_name(index: usize) -> String {
+    format!("instance-{}", index + 1)
+}
+
+/// What has to happen to the command and its children.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub enum Order {
+    Start,
+    Kill,
+    /// SIGTERM, and SIGKILL a while later.
+    Terminate,
+    Pause,
+    Resume,
+    /// Only for guests: the host loses its power.
+    PowerOff,
+}
+
+/// What a fault does to outside clients.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub enum Interference {
+    /// Requests with this API key wait; all if it is negative.
+    Hold(i16),
+    /// The next `times` requests with this API key get an error.
+    Refuse {
+        api: i16,
+        error: ErrorCode,
+        times: u32,
+    },
+    /// The command ends, by a signal or a power loss, and stays down while the fault lasts.
+    Stop {
+        order: Order,
+        until: Option<SimTime>,
+    },
+    Pause,
+    /// The host of a guest is cut off.
+    Isolate,
+    Skip(Duration),
+    /// A member joins and leaves.
+    Rebalance,
+}
+
+#[derive(Clone, Copy, Debug)]
+pub struct OutsideFault {
+    pub what: Interference,
+    /// The index of the instance, for a fault of the command.
+    pub instance: usize,
+    /// The bridge has not seen it yet.
+    pub is_new: bool,
+    pub ended: Option<SimTime>,
+    /// How often it had its effect.
+    pub hits: u64,
+}
+
+impl OutsideFault {
+    /// The name of its effect in reports.
+    pub(crate) fn effect(&self) -> &'static str {
+        match self.what {
+            Interference::Hold(_) => "requests held",
+            Interference::Refuse { .. } => "requests refused",
+            Interference::Stop { .. } => "commands stopped",
+            Interference::Pause => "commands paused",
+            Interference::Isolate => "commands cut off",
+            Interference::Rebalance => "members joined",
+            Interference::Skip(_) => "times skipped",
+        }
+    }
+}
+
+#[derive(Default)]
+pub struct BridgeMailbox {
+    /// The real port that each broker advertises. Empty in a run without outside clients.
+    pub ports: BTreeMap<NodeId, u16>,
+    /// The hosts of the guests. Empty unless the command runs inside the world.
+    pub instances: Vec<HostId>,
+    /// Whether each of them has a process.
+    pub has_process: Vec<bool>,
+    /// The bridge of guests, which has no ticks.
+    pub bridge: Option<Waker>,
+    /// In the order of their start.
+    pub faults: Vec<OutsideFault>,
+    /// The first request with which an outside client joined a group.
+    pub join: Option<broker_wire::Request>,
+    /// When the first client connected.
+    pub first_contact: Option<SimTime>,
+    /// The runner has seen that, and has started the schedule. Requests wait until then.
+    pub has_schedule: bool,
+    /// Steps in JSON that the runner has to start, each with the number of its request.
+    pub steps: Vec<(u64, String)>,
+    /// The faults that they started, or why they are invalid.
+    pub answers: Vec<(u64, Result<serde_json::Value, String>)>,
+    /// All faults that have started are over, and all nodes work.
+    pub is_calm: bool,
+    /// The scenario that runs.
+    pub scenario: Scenario,
+    /// The steps that the runner has taken on, each with the time from which its `at` counts.
+    pub script: Vec<(SimTime, Step)>,
+    /// All faults so far. The runner renews them when one starts or ends.
+    pub account: Vec<FaultLine>,
+}
+
+impl BridgeMailbox {
+    /// Call it after a change that the bridge has to follow.
+    pub fn wake_bridge(&mut self) {
+        self.bridge.take().into_iter().for_each(Waker::wake);
+    }
+
+    /// The faults that have not ended.
+    pub fn active(&mut self) -> impl Iterator<Item = &mut OutsideFault> {
+        self.faults.iter_mut().filter(|fault| fault.ended.is_none())
+    }
+}

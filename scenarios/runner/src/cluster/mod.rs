@@ -1,0 +1,784 @@
+//! A real cluster in a simulated world.
+//!
+//! Each start of a node runs a [`NodeSoftware`]. The observations of a node go into the trace, to the judge and into the [`View`].
+//! If a node reports none, they are derived from its files and messages.
+
+pub(crate) mod capture;
+pub mod core;
+mod damage;
+pub mod derived;
+mod edited_files;
+mod encoding;
+pub mod events;
+pub mod failures;
+mod group_settings;
+mod layout;
+pub mod mailbox;
+pub(crate) mod members;
+mod metadata_disks;
+mod node_settings;
+mod objects;
+mod own_broker;
+mod removals;
+mod replica_files;
+pub(crate) mod requests;
+mod scan;
+pub(crate) mod security;
+mod settings;
+mod software;
+mod tiers;
+pub(crate) mod traffic;
+pub mod view;
+mod wipes;
+
+pub use encoding::{OBSERVATION, decode, encode};
+pub use layout::Layout;
+pub use own_broker::OwnBroker;
+pub(crate) use replica_files::batch_end;
+pub use scan::{controllers_agree, end_state, metadata_ends};
+pub use software::{Behavior, NodeSoftware, NodeStart};
+pub use traffic::scenery;
+pub use view::{PartitionView, View};
+
+use broker_server::{Config, MetadataView};
+use broker_types::lean::LeanCollect;
+use broker_types::observation::{Decided, HighWatermark, ReplicaState, SnapshotLoaded, SnapshotWritten};
+use broker_types::{ErrorCode, Mark, NodeId, Observation, Observer, Offset, ReplicaRole, TopicIdPartition, Uuid};
+use broker_wire::records::control::VoterListener;
+use checker::{ClientFailure, Conditions, LossKind, WhiteBox};
+use members::Members;
+use metadata_disks::MetadataDisks;
+use node_settings::NodeSettings;
+use requests::RequestFaults;
+use scenarios_file::Scenario;
+use sim::{HostId, Incarnation, World};
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::{Arc, Mutex};
+use tokio::sync::oneshot;
+
+/// The first log directory of every node, each on its own disk.
+pub const DATA: &str = "/data";
+const METADATA_FOLDER: &str = "/data/__cluster_metadata-0/";
+const BROKER_PORT: u16 = 9092;
+const CONTROLLER_PORT: u16 = 9093;
+
+/// The path of a log directory, from 1.
+pub fn log_dir(number: u32) -> String {
+    if number == 1 { DATA.to_owned() } else { format!("{DATA}{number}") }
+}
+
+/// The state that nodes, clients and runner share. They all run on one thread.
+pub struct Shared {
+    inner: Mutex<Inner>,
+    /// The consumers of groups.
+    pub members: Members,
+    sample: traffic::Sample,
+    first_software: Arc<dyn NodeSoftware>,
+}
+
+struct Inner {
+    view: View,
+    judge: Option<WhiteBox>,
+    clients_done: u32,
+    client_failures: Vec<ClientFailure>,
+    refused: BTreeMap<&'static str, u64>,
+    /// Requests a controlled shutdown of each running node.
+    stoppers: BTreeMap<NodeId, oneshot::Sender<()>>,
+    /// The view that each node has of the cluster. It stays after the node stops.
+    metadata_views: BTreeMap<NodeId, MetadataView>,
+    /// What the committed batches of the metadata log changed, by their first offsets.
+    replayed: BTreeMap<Offset, Vec<Observation>>,
+    /// The latest state of each segment in the object store.
+    segments: BTreeMap<Uuid, broker_types::observation::RemoteSegmentChanged>,
+    disks: MetadataDisks,
+    replays: removals::Replays,
+    settings: settings::Settings,
+    mailbox: mailbox::BridgeMailbox,
+    damaged: damage::Damage,
+    edited: edited_files::EditedFiles,
+    node_settings: BTreeMap<NodeId, NodeSettings>,
+    /// The logs that the current process of each node has opened.
+    opened: BTreeSet<(NodeId, TopicIdPartition)>,
+    /// Nodes whose next process cannot prove a clean shutdown of their last registration.
+    unclean: BTreeSet<NodeId>,
+    /// Nodes that have lost their disks, and whether they join by the bootstrap servers. `None` until their next start.
+    wiped: BTreeMap<NodeId, Option<bool>>,
+    /// The levels of the features, if the facts are derived.
+    features: BTreeMap<String, i16>,
+    /// Why derived facts are incomplete.
+    unreadable: Option<String>,
+    /// The signs of known bugs that no node logs.
+    signs: derived::Signs,
+    /// All software that the nodes have had, in the order of its installation.
+    installed: Vec<(NodeId, Arc<dyn NodeSoftware>)>,
+}
+
+impl Shared {
+    /// For a cluster of our brokers.
+    #[must_use]
+    pub fn new(judge: WhiteBox) -> Arc<Self> {
+        Shared::with_software(judge, Arc::new(OwnBroker::new(false)))
+    }
+
+    pub(crate) fn with_software(judge: WhiteBox, first_software: Arc<dyn NodeSoftware>) -> Arc<Self> {
+        Arc::new(Shared {
+            members: Members::default(),
+            sample: traffic::Sample::default(),
+            first_software,
+            inner: Mutex::new(Inner {
+                view: View::default(),
+                judge: Some(judge),
+                clients_done: 0,
+                client_failures: Vec::new(),
+                refused: BTreeMap::new(),
+                stoppers: BTreeMap::new(),
+                metadata_views: BTreeMap::new(),
+                replayed: BTreeMap::new(),
+                segments: BTreeMap::new(),
+                disks: MetadataDisks::default(),
+                replays: removals::Replays::default(),
+                settings: settings::Settings::default(),
+                mailbox: mailbox::BridgeMailbox::default(),
+                damaged: damage::Damage::default(),
+                edited: edited_files::EditedFiles::default(),
+                node_settings: BTreeMap::new(),
+                opened: BTreeSet::new(),
+                unclean: BTreeSet::new(),
+                wiped: BTreeMap::new(),
+                features: BTreeMap::new(),
+                unreadable: None,
+                signs: BTreeMap::new(),
+                installed: Vec::new(),
+            }),
+        })
+    }
+
+    fn with<T>(&self, act: impl FnOnce(&mut Inner) -> T) -> T {
+        act(&mut self.inner.lock().expect("one thread a world"))
+    }
+
+    /// Reads the state of the cluster.
+    pub fn view<T>(&self, look: impl FnOnce(&View) -> T) -> T {
+        self.with(|inner| look(&inner.view))
+    }
+
+    #[doc(hidden)]
+    pub fn settings<T>(&self, act: impl FnOnce(&mut settings::Settings) -> T) -> T {
+        self.with(|inner| act(&mut inner.settings))
+    }
+
+    pub(crate) fn node_settings<T>(&self, node: NodeId, act: impl FnOnce(&mut NodeSettings) -> T) -> T {
+        self.with(|inner| act(inner.node_settings.entry(node).or_default()))
+    }
+
+    #[doc(hidden)]
+    pub fn mailbox<T>(&self, act: impl FnOnce(&mut mailbox::BridgeMailbox) -> T) -> T {
+        self.with(|inner| act(&mut inner.mailbox))
+    }
+
+    /// Records that the recovery of a log may end it at this batch.
+    pub(crate) fn damaged(&self, node: NodeId, partition: TopicIdPartition, base: Offset) {
+        self.with(|inner| inner.damaged.insert(node, partition, base));
+        self.judge(|judge| judge.files_damaged(node, partition));
+    }
+
+    /// Whether a partition exists, and the process of one of its replicas has not opened its log.
+    pub(crate) fn is_offline(&self, node: NodeId, partition: TopicIdPartition) -> bool {
+        let exists =
+            |inner: &Inner| inner.view.partitions.get(&partition).is_some_and(|state| !state.replicas.is_empty());
+        self.with(|inner| exists(inner) && !inner.opened.contains(&(node, partition)))
+    }
+
+    /// Whether the process of a node has opened the logs of all its replicas.
+    fn has_opened_all(&self, node: NodeId) -> bool {
+        self.with(|inner| {
+            let mut own = inner.view.partitions.iter().filter(|(_, state)| state.replicas.contains(&node));
+            own.all(|(partition, _)| inner.opened.contains(&(node, *partition)))
+        })
+    }
+
+    #[doc(hidden)]
+    pub fn events<T>(&self, act: impl FnOnce(&mut events::Events) -> T) -> T {
+        self.with(|inner| act(&mut inner.view.awaited))
+    }
+
+    /// See [`crate::run::Options::without_observations`].
+    pub(crate) fn keep_no_observations(&self) {
+        self.with(|inner| inner.view.without_observations = true);
+    }
+
+    /// The messages between hosts. `None` in a run without observations.
+    #[doc(hidden)]
+    pub fn sample(&self) -> Option<traffic::Sample> {
+        self.with(|inner| !inner.view.without_observations).then(|| self.sample.clone())
+    }
+
+    /// Takes the state of the cluster, after the run.
+    #[must_use]
+    pub fn take_view(&self) -> View {
+        self.with(|inner| std::mem::take(&mut inner.view))
+    }
+
+    /// Counts a record that was acknowledged to its producer.
+    pub fn acked(&self, partition: TopicIdPartition) {
+        self.with(|inner| inner.view.acked(partition));
+        self.view(View::check_predicates);
+    }
+
+    #[doc(hidden)]
+    pub fn acked_many(&self, partition: TopicIdPartition, records: usize) {
+        self.with(|inner| inner.view.partitions.entry(partition).or_default().acked += records as u64);
+        self.view(View::check_predicates);
+    }
+
+    /// Counts an error that a producer got.
+    pub fn refused(&self, code: ErrorCode) {
+        self.with(|inner| {
+            *inner.refused.entry(code.name()).or_default() += 1;
+            match code {
+                ErrorCode::RequestTimedOut => inner.view.mark(Mark::DeliveryTimedOut),
+                ErrorCode::NotEnoughReplicas | ErrorCode::NotEnoughReplicasAfterAppend => {
+                    inner.view.mark(Mark::BelowMinIsr);
+                }
+                _ => {}
+            }
+        });
+        self.view(View::check_predicates);
+    }
+
+    /// Counts the errors in a response to Produce, also those that the producer hides by a retry.
+    #[doc(hidden)]
+    pub fn count_refusals(&self, at: checker::SimTime, response: Option<&broker_wire::Response>) {
+        let Some(broker_wire::Response::Produce(body)) = response else { return };
+        let codes = body.responses.iter().flat_map(|topic| &topic.partition_responses).map(|one| one.error_code);
+        for error in codes.filter(|code| *code != 0).filter_map(ErrorCode::from_code) {
+            self.with(|inner| inner.view.facts.refusals.add(error.name(), at));
+        }
+    }
+
+    /// Errors that producers got, by name.
+    #[must_use]
+    pub fn refusals(&self) -> BTreeMap<&'static str, u64> {
+        self.with(|inner| inner.refused.clone())
+    }
+
+    pub fn mark(&self, mark: Mark) {
+        self.with(|inner| inner.view.mark(mark));
+        self.view(View::check_predicates);
+    }
+
+    /// Records a fatal error. The timeline leaves out the repetitions of a client that starts again and again.
+    pub(crate) fn client_failed(&self, failure: ClientFailure) {
+        const REPEATED_NS: u64 = 5_000_000_000;
+        self.with(|inner| {
+            let last = inner.client_failures.iter().rfind(|last| last.client == failure.client);
+            if last.is_none_or(|last| last.code != failure.code || last.at.0 + REPEATED_NS < failure.at.0) {
+                let at = sim::SimTime(crate::recorder::START.0 + failure.at.0);
+                inner.view.keep(at, Conditions::CLIENTS, None, reports::What::ClientFailed(failure.clone()));
+            }
+            inner.client_failures.push(failure);
+        });
+    }
+
+    pub(crate) fn client_failures(&self) -> Vec<ClientFailure> {
+        self.with(|inner| inner.client_failures.clone())
+    }
+
+    /// Counts a client that has stopped and has no request outstanding.
+    pub fn client_done(&self) {
+        self.with(|inner| inner.clients_done += 1);
+    }
+
+    /// The number of clients that have stopped.
+    #[must_use]
+    pub fn clients_done(&self) -> u32 {
+        self.with(|inner| inner.clients_done)
+    }
+
+    /// Gives access to the judge until it is taken.
+    pub fn judge<T>(&self, act: impl FnOnce(&mut WhiteBox) -> T) -> Option<T> {
+        self.with(|inner| inner.judge.as_mut().map(act))
+    }
+
+    /// Takes the judge at the end of the run.
+    #[must_use]
+    pub fn take_judge(&self) -> Option<WhiteBox> {
+        self.with(|inner| inner.judge.take())
+    }
+
+    /// Records that a node's process ends.
+    pub fn stopped(&self, node: NodeId) {
+        self.with(|inner| inner.view.stopped(node));
+    }
+
+    /// Records that a node may have lost data.
+    pub fn lost(&self, node: NodeId, at: sim::SimTime, kind: LossKind) {
+        self.with(|inner| inner.disks.forget(node));
+        if kind != LossKind::PowerLoss {
+            self.with(|inner| inner.unclean.insert(node));
+        }
+        if kind == LossKind::DiskWipe {
+            self.with(|inner| inner.wiped.insert(node, None));
+            self.with(|inner| inner.edited.wiped(node, "/"));
+            self.node_settings(node, NodeSettings::reinstall);
+        }
+        self.judge(|judge| judge.node_lost(node, crate::recorder::moment(at), kind));
+    }
+
+    /// Records that a stopped broker is about to lose its registration.
+    pub(crate) fn unregistering(&self, node: NodeId) {
+        self.with(|inner| inner.unclean.insert(node));
+        self.judge(|judge| judge.unregistration_requested(node));
+    }
+
+    /// Whether a node got its disk after the voters were recorded. An operator formats such a node without voters.
+    fn joins(&self, node: NodeId) -> bool {
+        let are_recorded = self.judge(WhiteBox::has_recorded_voters).unwrap_or(false);
+        self.with(|inner| inner.wiped.get_mut(&node).is_some_and(|joins| *joins.get_or_insert(are_recorded)))
+    }
+
+    /// The view that a node has of the cluster; `None` before its first start.
+    #[must_use]
+    pub fn metadata_view(&self, node: NodeId) -> Option<MetadataView> {
+        self.with(|inner| inner.metadata_views.get(&node).cloned())
+    }
+
+    /// Up to which offset, exclusive, a node has the committed metadata.
+    pub(crate) fn metadata_end(&self, node: NodeId) -> Option<Offset> {
+        let fetched =
+            |view: &View| Some(view.partitions.get(&TopicIdPartition::METADATA)?.logs.get(&node)?.high_watermark);
+        self.metadata_view(node).map(|view| view.metadata().end().offset).or_else(|| self.view(fetched))
+    }
+
+    /// The level of a feature that a node knows. If its facts are derived, that is the committed level.
+    pub(crate) fn feature(&self, node: NodeId, name: &str) -> i16 {
+        match self.metadata_view(node) {
+            Some(view) => view.metadata().features().get(name).copied().unwrap_or(0),
+            None => self.with(|inner| inner.features.get(name).copied().unwrap_or(0)),
+        }
+    }
+
+    /// The judge cannot follow the nodes any more, so the run must not pass.
+    #[doc(hidden)]
+    pub fn give_up(&self, why: String) {
+        self.with(|inner| _ = inner.unreadable.get_or_insert(why));
+    }
+
+    /// Why the judge lacks facts about the nodes.
+    pub(crate) fn unreadable(&self) -> Option<String> {
+        self.with(|inner| inner.unreadable.clone())
+    }
+
+    pub(crate) fn signs(&self) -> derived::Signs {
+        self.with(|inner| inner.signs.clone())
+    }
+
+    /// Requests a controlled shutdown. Returns false if the node is not running.
+    #[must_use]
+    pub fn ask_to_stop(&self, node: NodeId) -> bool {
+        self.with(|inner| inner.stoppers.remove(&node)).is_some_and(|stopper| stopper.send(()).is_ok())
+    }
+
+    /// Whether the process of a node, if it is up, has started completely and is not about to end.
+    #[must_use]
+    pub fn is_running(&self, node: NodeId) -> bool {
+        self.with(|inner| inner.stoppers.get(&node).is_some_and(|stopper| !stopper.is_closed()))
+    }
+}
+
+/// The nodes of a scenario, each on its own host.
+pub struct Cluster {
+    pub world: World,
+    pub hosts: BTreeMap<NodeId, HostId>,
+    pub racks: BTreeMap<NodeId, String>,
+    /// The voters of the metadata quorum.
+    pub voters: Vec<NodeId>,
+    pub shared: Arc<Shared>,
+    #[doc(hidden)]
+    pub requests: RequestFaults,
+    /// `None` if the nodes report their facts themselves.
+    #[doc(hidden)]
+    pub inbox: Option<derived::Inbox>,
+}
+
+/// The name of a node and its host: `broker-1`, `controller-1`.
+#[must_use]
+pub fn node_name(node: NodeId) -> String {
+    if node.0 > 100 { format!("controller-{}", node.0 - 100) } else { format!("broker-{node}") }
+}
+
+impl Cluster {
+    /// Adds the scenario's nodes to the world without starting them.
+    #[must_use]
+    pub fn build(world: World, scenario: &Scenario, shared: Arc<Shared>) -> Cluster {
+        let ports = shared.mailbox(|mailbox| mailbox.ports.clone());
+        shared.settings(|settings| settings.begin(scenario, !ports.is_empty()));
+        let mut cluster_id = world.entropy("cluster-id");
+        use rand_core::Rng;
+        let cluster_id = Uuid::draw(|| cluster_id.next_u64()).to_string();
+        let mut hosts = BTreeMap::new();
+        for node in scenario.cluster.node_ids() {
+            let host = world.add_node(&node_name(node), Arc::new(|_, _| Box::pin(async {})));
+            hosts.insert(node, host);
+            events::watch_disk(&world, shared.clone(), node, host);
+        }
+
+        let voters = scenario.cluster.controller_ids().map(|node| (node, hosts[&node])).collect();
+        let boot = Arc::new(Boot {
+            world: world.clone(),
+            shared: shared.clone(),
+            scenario: Arc::new(scenario.clone()),
+            hosts: Arc::new(hosts.clone()),
+            voters,
+            cluster_id,
+        });
+        for (&node, &host) in &hosts {
+            let boot = boot.clone();
+            shared.install(node, shared.first_software.clone());
+            world.set_boot(host, Arc::new(move |env, incarnation| Box::pin(boot.clone().run(node, env, incarnation))));
+        }
+
+        let racks =
+            hosts.keys().filter_map(|node| Some((*node, scenario.cluster.rack_of(*node)?.to_owned()))).lean_collect();
+        let voters = scenario.cluster.controller_ids().collect();
+        let inbox = (!shared.behavior().reports_facts()).then(derived::Inbox::default);
+        let requests = RequestFaults::watch(&world, scenario, !ports.is_empty(), shared.sample(), inbox.clone());
+        Cluster { world, hosts, racks, voters, shared, requests, inbox }
+    }
+
+    pub fn start_all(&self) {
+        for host in self.hosts.values() {
+            self.world.start(*host);
+        }
+    }
+
+    /// The node on a host.
+    #[must_use]
+    pub fn node_of(&self, host: HostId) -> Option<NodeId> {
+        self.hosts.iter().find(|(_, other)| **other == host).map(|(node, _)| *node)
+    }
+}
+
+/// What the starts of all nodes have in common.
+struct Boot {
+    world: World,
+    shared: Arc<Shared>,
+    scenario: Arc<Scenario>,
+    hosts: Arc<BTreeMap<NodeId, HostId>>,
+    voters: Arc<[(NodeId, HostId)]>,
+    cluster_id: String,
+}
+
+impl Boot {
+    /// Runs one process, with the software and the settings that its node has now.
+    async fn run(self: Arc<Self>, node: NodeId, env: broker_env::SharedEnv, incarnation: Incarnation) {
+        let Boot { world, shared, scenario, hosts, voters, cluster_id } = &*self;
+        let was_clean = shared.process_began(world.now(), node);
+
+        let mut properties = properties(scenario, node);
+        if let Some(port) = shared.mailbox(|mailbox| mailbox.ports.get(&node).copied()) {
+            add_outside_listener(&mut properties, node, port);
+        }
+        shared.node_settings(node, |own| own.apply(node, &mut properties));
+        if shared.joins(node) {
+            replace_voters_by_addresses(&mut properties);
+        }
+
+        let (host, voters) = (hosts[&node], voters.clone());
+        let observer = WorldObserver {
+            world: world.clone(),
+            shared: shared.clone(),
+            node,
+            host,
+            incarnation,
+            voters,
+            is_derived: false,
+        };
+        let start = NodeStart {
+            world: world.clone(),
+            shared: shared.clone(),
+            env,
+            node,
+            hosts: hosts.clone(),
+            scenario: scenario.clone(),
+            cluster_id: cluster_id.clone(),
+            properties,
+            observer: Arc::new(observer),
+            since: world.now(),
+            was_clean,
+        };
+        shared.installed_on(node).run(start).await;
+    }
+}
+
+pub fn properties(scenario: &Scenario, node: NodeId) -> BTreeMap<String, String> {
+    let cluster = &scenario.cluster;
+    let is_controller = cluster.controller_ids().any(|id| id == node);
+    let is_broker = cluster.broker_ids().any(|id| id == node);
+    let name = node_name(node);
+    let voters: Vec<String> =
+        cluster.controller_ids().map(|id| format!("{id}@{}:{CONTROLLER_PORT}", node_name(id))).collect();
+    let mut listeners = Vec::new();
+    if is_broker {
+        listeners.push(format!("PLAINTEXT://{name}:{BROKER_PORT}"));
+    }
+    if is_controller {
+        listeners.push(format!("CONTROLLER://{name}:{CONTROLLER_PORT}"));
+    }
+    let roles = match (is_broker, is_controller) {
+        (true, true) => "broker,controller",
+        (true, false) => "broker",
+        _ => "controller",
+    };
+    let mut properties: BTreeMap<String, String> =
+        cluster.config.iter().map(|(key, value)| (key.clone(), value.to_string())).lean_collect();
+    for (key, value) in [
+        ("offsets.topic.num.partitions", cluster.offsets_partitions().to_string()),
+        ("offsets.topic.replication.factor", cluster.offsets_replicas().to_string()),
+        ("node.id", node.to_string()),
+        ("process.roles", roles.to_owned()),
+        ("controller.quorum.voters", voters.join(",")),
+        ("controller.listener.names", "CONTROLLER".to_owned()),
+        ("listeners", listeners.join(",")),
+        ("log.dirs", (1..=if is_broker { cluster.log_dirs } else { 1 }).map(log_dir).collect::<Vec<_>>().join(",")),
+    ] {
+        properties.insert(key.to_owned(), value);
+    }
+    let replicas = cluster.offsets_replicas();
+    for (key, value) in [
+        ("transaction.state.log.num.partitions", 3),
+        ("share.coordinator.state.topic.num.partitions", 3),
+        ("transaction.state.log.replication.factor", i64::from(replicas)),
+        ("share.coordinator.state.topic.replication.factor", i64::from(replicas)),
+        ("transaction.state.log.min.isr", i64::from(replicas.min(2))),
+        ("share.coordinator.state.topic.min.isr", i64::from(replicas.min(2))),
+    ] {
+        properties.entry(key.to_owned()).or_insert(value.to_string());
+    }
+    group_settings::add(scenario, &mut properties);
+    if scenario
+        .workloads
+        .iter()
+        .any(|one| matches!(one, scenarios_file::Workload::Consume(one) if one.fetching.rack.is_some()))
+    {
+        let selector = "org.apache.kafka.common.replica.RackAwareReplicaSelector";
+        properties.entry("replica.selector.class".to_owned()).or_insert(selector.to_owned());
+    }
+    if let Some(rack) = cluster.rack_of(node) {
+        properties.insert("broker.rack".to_owned(), rack.to_owned());
+    }
+    if cluster.has_store() {
+        tiers::add_properties(scenario, &mut properties);
+    }
+    security::add_properties(scenario, &mut properties);
+    properties
+}
+
+fn replace_voters_by_addresses(properties: &mut BTreeMap<String, String>) {
+    let voters = properties.remove("controller.quorum.voters").unwrap_or_default();
+    let addresses: Vec<&str> = voters.split(',').filter_map(|voter| Some(voter.split_once('@')?.1)).collect();
+    properties.insert("controller.quorum.bootstrap.servers".to_owned(), addresses.join(","));
+}
+
+pub(crate) fn controller_listener(shared: &Shared, node: NodeId) -> VoterListener {
+    VoterListener {
+        name: "CONTROLLER".into(),
+        host: node_name(node).into(),
+        port: shared.node_settings(node, |own| own.controller_port()),
+    }
+}
+
+/// Adds a listener whose advertised address is the broker's real port, so that no response has to be rewritten.
+fn add_outside_listener(properties: &mut BTreeMap<String, String>, node: NodeId, port: u16) {
+    let name = node_name(node);
+    let map =
+        properties.remove(security::PROTOCOL_MAP).unwrap_or("PLAINTEXT:PLAINTEXT,CONTROLLER:PLAINTEXT".to_owned());
+    for (key, value) in [
+        ("listeners", format!("{},OUTSIDE://{name}:{}", properties["listeners"], mailbox::OUTSIDE_PORT)),
+        ("advertised.listeners", format!("PLAINTEXT://{name}:{BROKER_PORT},OUTSIDE://127.0.0.1:{port}")),
+        (security::PROTOCOL_MAP, format!("{map},OUTSIDE:PLAINTEXT")),
+        ("inter.broker.listener.name", "PLAINTEXT".to_owned()),
+    ] {
+        properties.insert(key.to_owned(), value);
+    }
+}
+
+/// The error of the first node that would not start with its whole configuration.
+pub fn refused_by_nodes(scenario: &Scenario) -> Option<broker_server::ConfigError> {
+    let error_of = |node| Config::from_properties(&properties(scenario, node)).err();
+    scenario.cluster.node_ids().find_map(error_of)
+}
+
+/// `bootstrap.servers` of a scenario.
+#[must_use]
+pub fn bootstrap(scenario: &Scenario) -> Vec<(String, u16)> {
+    scenario.cluster.broker_ids().map(|id| (node_name(id), BROKER_PORT)).collect()
+}
+
+/// Passes the observations of one process on to the trace, the judge and the view.
+struct WorldObserver {
+    world: World,
+    shared: Arc<Shared>,
+    node: NodeId,
+    host: HostId,
+    incarnation: Incarnation,
+    voters: Arc<[(NodeId, HostId)]>,
+    /// Derived facts come after their files have changed.
+    is_derived: bool,
+}
+
+impl WorldObserver {
+    /// Shows the judge the files that a fact is about, while they are still there.
+    fn check_files(&self, inner: &mut Inner, fact: &Observation) -> Option<()> {
+        let (judge, node, at) = (inner.judge.as_mut()?, self.node, crate::recorder::moment(self.world.now()));
+        let logs = |folder: &str, also: &str| {
+            self.world.files_snapshot(self.host, folder, &|name| name.ends_with(".log") || name.ends_with(also))
+        };
+        let rules = |id: TopicIdPartition, decided: Decided| {
+            Some(inner.settings.removal_rules(inner.view.names.get(&id.topic)?, node, decided.metadata_end))
+        };
+        match *fact {
+            Observation::Expired(_) | Observation::Cleaned(_) if self.is_derived => {}
+            Observation::Expired(ref fact) => {
+                let folder = inner.view.folder(node, fact.partition);
+                match removals::segments(&logs(&folder, ".log"), &folder) {
+                    Some(segments) => judge.expired(at, node, fact, rules(fact.partition, fact.decided)?, &segments),
+                    // Bit rot has hit a record, and retention does not read it.
+                    None => judge.deletion_requested(fact.partition, fact.until),
+                }
+            }
+            Observation::Offloaded(ref fact) if !self.is_derived => {
+                let folder = inner.view.folder(node, fact.partition);
+                let segments = removals::segments(&logs(&folder, ".log"), &folder).unwrap_or_default();
+                judge.offloaded(at, node, fact, rules(fact.partition, fact.decided)?, &segments);
+            }
+            Observation::RemoteSegmentChanged(ref fact) => {
+                let name = inner.view.names.get(&fact.partition.topic)?;
+                let is_wanted =
+                    inner.view.topic_id(name) == Some(fact.partition.topic) && !inner.settings.was_untiered(name);
+                judge.segment_changed(at, fact, objects::read(&self.world, fact), is_wanted);
+            }
+            Observation::Cleaned(ref fact) => {
+                let name = inner.view.folder(node, fact.partition);
+                let disk = logs(&name, ".log.cleaned");
+                let new = removals::batches(&disk, &name, fact.from, "log.cleaned");
+                match (removals::segments(&disk, &name), new, rules(fact.partition, fact.decided)) {
+                    (Some(old), Some(new), Some(rules)) => judge.rewritten(at, node, fact, rules, (&old, &new)),
+                    _ => judge.rewritten_unseen(at, fact),
+                }
+            }
+            Observation::LogLoaded(ref log) if judge.has_unknown_batches(node, log.partition) => {
+                inner.view.names.get(&log.partition.topic)?;
+                let folder = inner.view.folder(node, log.partition);
+                let disk = self.world.folder_snapshot(self.host, &folder).unwrap_or_default();
+                let batches = replica_files::read_replica(&disk, &folder, node, log.high_watermark).batches;
+                // The folder may be that of an earlier copy in another directory.
+                if batches.last().map(|last| last.leader_epoch) == log.last_epoch {
+                    judge.log_read(node, log.partition, &batches);
+                }
+            }
+            Observation::SnapshotWritten(SnapshotWritten { end, epoch, .. })
+            | Observation::SnapshotLoaded(SnapshotLoaded { end, epoch, .. }) => {
+                let first =
+                    metadata_disks::newest(&self.world, self.host, ".log", inner.replays.start(end).0).unwrap_or(0);
+                let (first, snapshot) = (format!("{first:020}"), removals::snapshot_name(end, epoch));
+                let disk = self.world.files_snapshot(self.host, METADATA_FOLDER, &|name| {
+                    name == snapshot || name.ends_with(".log") && *name >= *first
+                });
+                judge.snapshot_compared(at, node, end, inner.replays.compare(&disk, end, epoch)?);
+            }
+            _ => {}
+        }
+        Some(())
+    }
+}
+
+impl Observer for WorldObserver {
+    fn observe(&self, fact: Observation) {
+        let at = self.world.now();
+        // Only the judge needs the places of these facts. The events of the trace and the reports get them when they are committed.
+        if matches!(fact, Observation::CoordinatorWrote(_) | Observation::CoordinatorRestored(_)) {
+            encode(&fact, |payload| self.world.trace().absorb(at, payload));
+            let (at, incarnation) =
+                (crate::recorder::moment(at), u32::try_from(self.incarnation.0).unwrap_or(u32::MAX));
+            return self.shared.with(|inner| {
+                if let Some(judge) = &mut inner.judge {
+                    self.world.metered("judge", || judge.observe(at, self.node, incarnation, &fact));
+                }
+            });
+        }
+        // Every broker reads these, and again after each start.
+        if let Observation::RemoteSegmentChanged(new) = &fact {
+            if self.shared.with(|inner| inner.segments.get(&new.id).is_some_and(|known| known.state >= new.state)) {
+                return;
+            }
+            self.shared.with(|inner| inner.segments.insert(new.id, new.clone()));
+        }
+        self.world.metered("trace", || encode(&fact, |payload| self.world.record(self.host, OBSERVATION, payload)));
+        self.shared.with(|inner| {
+            inner.view.observe(at, self.node, &fact);
+            inner.view.check_predicates();
+            let events = &mut inner.view.awaited;
+            if events.happened.last().is_some_and(|event| event.node == Some(self.node)) && self.world.pause(self.host)
+            {
+                events.held.push(self.host);
+            }
+            inner.disks.observe(self.node, &fact);
+            inner.follow_edit(self.node, &fact);
+            if matches!(fact, Observation::LogDirFailed(_) | Observation::DirectoryOffline(_))
+                && self.world.disk_has_filled_up(self.host)
+            {
+                inner.view.facts.full_disks.push((at.since(crate::recorder::START), self.node));
+                inner.judge.iter_mut().for_each(|judge| judge.disk_disturbed(self.node));
+            }
+            if let Observation::LogLoaded(log) = &fact {
+                inner.opened.insert((self.node, log.partition));
+            }
+            if let Some(judge) = &mut inner.judge {
+                if let Observation::HighWatermark(HighWatermark { partition, role: ReplicaRole::Leader, .. }) = fact
+                    && partition == TopicIdPartition::METADATA
+                {
+                    for (voter, host) in self.voters.iter() {
+                        judge.metadata_is_safe(*voter, inner.disks.safe_end(&self.world, *voter, *host));
+                    }
+                }
+                let incarnation = u32::try_from(self.incarnation.0).unwrap_or(u32::MAX);
+                let at = crate::recorder::moment(at);
+                inner.settings.observe(at, &fact, &inner.view, judge);
+                if let Observation::LogStart(start) = &fact
+                    && inner.view.topic_id(broker_types::CoordinatorKind::Share.topic()) == Some(start.partition.topic)
+                {
+                    let folder = inner.view.folder(self.node, start.partition);
+                    let files = || self.world.files_snapshot(self.host, &folder, &|name| name.ends_with(".log"));
+                    let own = inner.view.partitions.get(&start.partition).and_then(|state| state.logs.get(&self.node));
+                    let committed = own.map_or(Offset::ZERO, |log| log.high_watermark);
+                    judge.pruned(at, self.node, start, committed, &|| removals::segments(&files(), &folder));
+                }
+                if let Observation::LogLoaded(log) = &fact
+                    && inner.damaged.take(self.node, log)
+                {
+                    judge.damaged_batch_removed(self.node, log.partition, log.log_end);
+                }
+                self.world.metered("judge", || judge.observe(at, self.node, incarnation, &fact));
+            }
+            self.check_files(inner, &fact);
+        });
+    }
+
+    fn replica_state(&self, state: &ReplicaState) {
+        let folder = self.shared.view(|view| view.folder(self.node, state.partition));
+        let (at, has_synced) = (crate::recorder::moment(self.world.now()), state.recovery_point > Offset::ZERO);
+        let unsynced = has_synced.then(|| replica_files::first_unsynced(&self.world, self.host, &folder)).flatten();
+        self.shared.judge(|judge| judge.replica_state(at, self.node, state, unsynced));
+    }
+
+    /// Every node replays the metadata log, and restarted ones replay all of it. Only the first report of each batch is passed on,
+    /// and any that contradicts it. The first one is not always from the leader, whose process may end right after the commit.
+    fn replayed(&self, base: Offset, changes: Vec<Observation>) {
+        let known = self.shared.with(|inner| inner.replayed.insert(base, changes.clone()));
+        if known.as_ref() != Some(&changes) {
+            self.shared.settings(|settings| settings.replayed(base, &changes));
+            changes.into_iter().for_each(|fact| self.observe(fact));
+        }
+    }
+}

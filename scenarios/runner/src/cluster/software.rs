@@ -1,0 +1,187 @@
+//! The interface to what a node runs. The runner knows a broker only through it.
+
+use super::failures::{Failure, Situation};
+use super::{Shared, WorldObserver, derived};
+use broker_env::{SharedEnv, Task};
+use broker_types::lean::LeanSort;
+use broker_types::{Mark, NodeId};
+use checker::{CheckInfo, Insight, Rule};
+use reports::RunReport;
+use scenarios_file::Scenario;
+use sim::{HostId, SimTime, World};
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use tokio::sync::oneshot;
+
+/// A kind of broker in one run. Each start of a node runs the one that is [installed](Shared::install) on it then.
+pub trait NodeSoftware: Send + Sync {
+    fn behavior(&self) -> &Behavior;
+
+    /// A sentence for each step and setting of a scenario that cannot work with it.
+    fn refusals(&self, scenario: &Scenario) -> Vec<String>;
+
+    /// Formats new directories, and runs one process until it ends.
+    fn run(self: Arc<Self>, start: NodeStart) -> Task;
+
+    /// Why one of its processes has exited before the cluster was ready, if the boot should end for that.
+    fn early_exit(&self) -> Option<String> {
+        None
+    }
+
+    /// Takes what went wrong inside its processes, after the run.
+    fn take_failures(&self) -> Vec<Failure>;
+
+    /// Adds its logs to a report that has no account yet.
+    fn add_logs(&self, _report: &mut RunReport) {}
+
+    /// Names its known bugs in a finished report.
+    fn name_known_bugs(&self, _report: &mut RunReport, _signs: &derived::Signs, _layout: &super::Layout) {}
+}
+
+/// What differs between kinds of brokers, as far as the runner, the workloads and the judge depend on it.
+#[derive(Clone, Debug)]
+pub struct Behavior {
+    /// As the subject of a sentence.
+    pub name: &'static str,
+    pub insights: &'static [Insight],
+    /// The checks of guarantees that it does not give.
+    pub unpromised_checks: &'static [&'static str],
+    pub unpromised_rules: &'static [Rule],
+    /// The level of `transaction.version` in a new cluster.
+    pub transaction_version: u8,
+    /// Whether a new cluster elects eligible leader replicas.
+    pub has_eligible_leaders: bool,
+    /// What its sparse files take of a simulated disk, which counts their whole length.
+    pub reserved_bytes: u64,
+    /// Its log shows exceptions, and why a process has exited.
+    pub logs_failures: bool,
+    /// A process can end long after the fault that it has met, or report a failed directory only then.
+    pub fails_late: bool,
+    /// The workloads know how long its work in the background may take.
+    pub has_known_timers: bool,
+    /// A reassignment that replaces a running one ends.
+    pub can_replace_reassignment: bool,
+    /// A pre-vote names the candidate's present epoch, and not the next one.
+    pub pre_votes_in_own_epoch: bool,
+    /// The planted bugs are in its code.
+    pub has_planted_bugs: bool,
+    /// Each violation is kept with its place, so that a known bug cannot hide another one.
+    pub has_known_bugs: bool,
+}
+
+impl Behavior {
+    /// Whether nodes tell the judge what they do. Otherwise, facts are derived from their files and messages.
+    pub(crate) fn reports_facts(&self) -> bool {
+        self.insights.contains(&Insight::Memory)
+    }
+
+    /// Why a check cannot fail on this software; `None` if it can.
+    pub fn turns_off(&self, check: &str) -> Option<String> {
+        if self.unpromised_checks.contains(&check) {
+            return Some(format!("{} does not promise it", self.name));
+        }
+        let is_unseen = !self.insights.contains(&CheckInfo::find(check)?.needs);
+        is_unseen.then(|| "files and messages do not show it".to_owned())
+    }
+
+    pub(crate) fn rules_off(&self) -> Vec<Rule> {
+        [if self.reports_facts() { &[] } else { derived::UNSEEN_RULES }, self.unpromised_rules].concat()
+    }
+}
+
+/// One start of a node. The process counts as running until this is dropped.
+pub struct NodeStart {
+    pub world: World,
+    pub shared: Arc<Shared>,
+    pub env: SharedEnv,
+    pub node: NodeId,
+    /// Those of all nodes.
+    pub hosts: Arc<BTreeMap<NodeId, HostId>>,
+    pub scenario: Arc<Scenario>,
+    pub cluster_id: String,
+    /// Its `server.properties`.
+    pub properties: BTreeMap<String, String>,
+    /// Takes the facts that the process reports.
+    pub(super) observer: Arc<WorldObserver>,
+    pub(super) since: SimTime,
+    /// The process before this one shut down cleanly, or there was none.
+    pub(super) was_clean: bool,
+}
+
+impl NodeStart {
+    pub fn host(&self) -> HostId {
+        self.hosts[&self.node]
+    }
+
+    pub fn situation(&self) -> Situation {
+        Situation::now(&self.world, (self.node, self.host()), self.since)
+    }
+
+    /// From now on, the runner can ask for a controlled shutdown.
+    pub fn accept_shutdown(&self) -> oneshot::Receiver<()> {
+        let (stop, stopping) = oneshot::channel();
+        self.shared.with(|inner| inner.stoppers.insert(self.node, stop));
+        stopping
+    }
+
+    pub fn begin_shutdown(&self) {
+        self.shared.with(|inner| inner.view.mark_at(self.node, Mark::ControlledShutdown));
+        self.shared.judge(|judge| judge.node_stopping(self.node));
+    }
+
+    /// Records that the next process can prove a clean shutdown.
+    pub fn mark_clean(&self) {
+        self.shared.with(|inner| inner.unclean.remove(&self.node));
+    }
+}
+
+impl Drop for NodeStart {
+    fn drop(&mut self) {
+        // A panic that poisoned the lock has ended the run.
+        if let Ok(mut inner) = self.shared.inner.lock() {
+            inner.view.process(self.world.now(), self.node, false);
+        }
+    }
+}
+
+impl Shared {
+    /// The software that the cluster began with. Its behavior decides how the run is judged.
+    pub(crate) fn software(&self) -> &Arc<dyn NodeSoftware> {
+        &self.first_software
+    }
+
+    #[doc(hidden)]
+    pub fn behavior(&self) -> &Behavior {
+        self.first_software.behavior()
+    }
+
+    /// Chooses what the next starts of a node run. Its present process goes on.
+    pub(crate) fn install(&self, node: NodeId, software: Arc<dyn NodeSoftware>) {
+        self.with(|inner| inner.installed.push((node, software)));
+    }
+
+    pub(crate) fn installed_on(&self, node: NodeId) -> Arc<dyn NodeSoftware> {
+        let latest = self.with(|inner| inner.installed.iter().rfind(|(other, _)| *other == node).cloned());
+        latest.expect("each node of the cluster has some").1
+    }
+
+    /// Takes the failures of all processes, whatever they ran, in order of time.
+    pub(crate) fn take_failures(&self) -> Vec<Failure> {
+        let installed = self.with(|inner| inner.installed.clone());
+        let mut all: Vec<Failure> = installed.iter().flat_map(|(_, software)| software.take_failures()).collect();
+        all.lean_sort_by_key(|failure| (failure.situation.at, failure.situation.node));
+        all
+    }
+
+    /// Records that a process begins. Returns whether the one before it shut down cleanly.
+    pub(super) fn process_began(&self, at: SimTime, node: NodeId) -> bool {
+        let was_clean = self.with(|inner| {
+            inner.view.process(at, node, true);
+            inner.view.starts.insert(node, (at, inner.view.metadata_end));
+            inner.opened.retain(|(other, _)| *other != node);
+            inner.unclean.insert(node)
+        });
+        self.judge(|judge| judge.node_started(node, was_clean));
+        was_clean
+    }
+}

@@ -1,0 +1,791 @@
+//! Carries out the schedule of a run, and records what each fault did.
+
+mod clients;
+mod conditions;
+mod features;
+mod node_edits;
+mod operations;
+mod outside;
+mod rot;
+mod targets;
+mod triggers;
+
+pub(crate) use operations::new_topic;
+
+use crate::cluster::members::Members;
+use crate::cluster::requests::{self, Message};
+use crate::cluster::{Cluster, log_dir, node_name};
+use crate::nemesis::{Origin, Schedule, ScheduledStep};
+use crate::workload::Scene;
+use broker_env::SharedEnv;
+use broker_types::NodeId;
+use checker::LossKind;
+use clients::Client;
+use reports::FaultLine;
+use scenarios_file::{
+    Action, Api, DelayedRequestFault, DurationRange, Event, GroupOnly, RequestFault, SignedDuration, Target, Trigger,
+};
+use sim::{ClockFault, DiskFault, Fault, FaultId, HostId, NetworkFault, SimTime, StoreFault};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::time::Duration;
+use targets::describe;
+
+/// How often to look whether a process that is about to end has ended.
+const ENDING: Duration = Duration::from_millis(50);
+
+/// How often to look whether a fault of a disk has hit an operation.
+const NOTICING: Duration = Duration::from_millis(500);
+
+/// A disk fault that hits every operation.
+const ALWAYS: u32 = 1_000_000;
+
+/// A step that fires now.
+struct Fired {
+    word: &'static str,
+    required: bool,
+    lasts: Option<Duration>,
+    /// Its index in the scenario, unless it was drawn from the seed.
+    step: Option<usize>,
+    /// The log directory that a fault of a disk is limited to.
+    directory: Option<u32>,
+}
+
+impl Fired {
+    /// What follows the target in its description.
+    fn place(&self) -> String {
+        self.directory.map(|number| format!(" (directory {number})")).unwrap_or_default()
+    }
+}
+
+/// One fault, for the report.
+struct Record {
+    word: &'static str,
+    target: String,
+    nodes: Vec<NodeId>,
+    from: SimTime,
+    to: Option<SimTime>,
+    required: bool,
+    /// See [`Fired::step`].
+    step: Option<usize>,
+    /// Faults of the simulated world, which counts their effects itself.
+    parts: Vec<FaultId>,
+    /// Index of a fault of a single request.
+    request: Option<usize>,
+    /// Index of a fault of outside clients.
+    outside: Option<usize>,
+    /// Effects that are counted here.
+    own: BTreeMap<String, u64>,
+    /// See [`FaultLine::links`].
+    links: Vec<(NodeId, NodeId)>,
+}
+
+/// Something that is planned for a time. Steps and records are given by their index.
+enum Due {
+    Fire(usize),
+    End(usize),
+    /// A node starts again. `record` is the fault that stopped it, if it is still open.
+    Start {
+        record: Option<usize>,
+        node: NodeId,
+    },
+    Resume {
+        record: usize,
+        host: HostId,
+    },
+    /// The process of a client starts again.
+    StartClient {
+        record: usize,
+        host: HostId,
+    },
+    /// A node may be down, so that an operator can change it.
+    NodeEdit(node_edits::NodeEdit),
+    /// Operations may have ended.
+    Operations,
+    /// The brokers have the requested `transaction.version`.
+    Finalized {
+        record: usize,
+        level: u8,
+    },
+    /// The next node of a rolling restart shuts down or starts.
+    Roll {
+        record: usize,
+        nodes: VecDeque<NodeId>,
+        pause: Duration,
+    },
+}
+
+/// Carries out the schedule of one run.
+pub struct Faults<'a> {
+    cluster: &'a Cluster,
+    scene: &'a Scene,
+    /// The runner's own client host.
+    admin: SharedEnv,
+    steps: Vec<ScheduledStep>,
+    /// By time, then in the order of planning.
+    due: BTreeMap<(SimTime, u64), Due>,
+    planned: u64,
+    /// Steps that wait for a predicate.
+    waiting: Vec<usize>,
+    /// Steps that wait for an event. `nth` counts down.
+    listening: Vec<(usize, Event)>,
+    /// The node of the latest event.
+    event_node: Option<NodeId>,
+    /// The instance of the command whose message fires a step now.
+    event_instance: Option<usize>,
+    /// When the judge last got the conditions.
+    reported: SimTime,
+    cut: conditions::CutLinks,
+    operations: Vec<operations::Operation>,
+    departures: operations::Departures,
+    /// The run is in its last phases.
+    have_ended: bool,
+    rotting: Vec<rot::Rot>,
+    /// The repairs that wait for the ends of their faults.
+    edits: Vec<node_edits::NodeEdit>,
+    /// Since when each node has worked with the metadata that changed `min.insync.replicas` at this offset.
+    informed: BTreeMap<NodeId, (broker_types::Offset, SimTime)>,
+    fired: Vec<bool>,
+    records: Vec<Record>,
+    clients: Vec<HostId>,
+    chance: rand_chacha::ChaCha8Rng,
+}
+
+impl<'a> Faults<'a> {
+    /// The times in `schedule` count from `zero`. `admin` is the runner's own client host.
+    #[must_use]
+    pub fn new(
+        cluster: &'a Cluster,
+        scene: &'a Scene,
+        admin: SharedEnv,
+        schedule: Schedule,
+        zero: SimTime,
+        clients: Vec<HostId>,
+    ) -> Self {
+        cluster.shared.settings(|settings| settings.is_followed = true);
+        let mut faults = Faults {
+            cluster,
+            scene,
+            admin,
+            fired: Vec::new(),
+            steps: Vec::new(),
+            due: BTreeMap::new(),
+            planned: 0,
+            waiting: Vec::new(),
+            listening: Vec::new(),
+            event_node: None,
+            event_instance: None,
+            reported: zero,
+            operations: Vec::new(),
+            departures: operations::Departures::default(),
+            have_ended: false,
+            rotting: Vec::new(),
+            edits: Vec::new(),
+            cut: conditions::CutLinks::default(),
+            informed: BTreeMap::new(),
+            records: Vec::new(),
+            clients,
+            chance: cluster.world.entropy("faults"),
+        };
+        schedule.steps.into_iter().for_each(|step| faults.add(step, zero));
+        faults
+    }
+
+    /// Adds a step. Its time counts from `zero`.
+    #[doc(hidden)]
+    pub fn add(&mut self, step: ScheduledStep, zero: SimTime) {
+        let index = self.steps.len();
+        match &step.trigger {
+            Trigger::At(at) => self.plan(zero + at.0, Due::Fire(index)),
+            Trigger::When(_) => self.waiting.push(index),
+            Trigger::On(on) => self.listening.push((index, on.clone())),
+        }
+        self.steps.push(step);
+        self.fired.push(false);
+        self.watch_predicates();
+    }
+
+    fn plan(&mut self, at: SimTime, what: Due) {
+        self.planned += 1;
+        self.due.insert((at, self.planned), what);
+    }
+
+    /// Carries out the schedule until `end`.
+    pub async fn run_until(&mut self, end: SimTime) {
+        loop {
+            let now = self.cluster.world.now();
+            self.check_events();
+            while let Some(entry) = self.due.first_entry()
+                && entry.key().0 <= now
+            {
+                let due = entry.remove();
+                self.execute(due);
+            }
+            self.check_predicates();
+            self.watch_events();
+            self.report_conditions();
+            if now >= end {
+                return;
+            }
+            let next = self.due.keys().next().map_or(end, |(at, _)| *at).min(end);
+            let has_bad_disk = self.cluster.world.faults().iter().any(|(_, fault)| matches!(fault, Fault::Disk(..)));
+            let next = if has_bad_disk { next.min(now + NOTICING) } else { next };
+            self.sleep_until(next.max(now + Duration::from_nanos(1))).await;
+        }
+    }
+
+    fn execute(&mut self, due: Due) {
+        match due {
+            Due::Fire(index) => self.fire(index),
+            Due::End(record) => self.end(record),
+            Due::Start { record, node } => self.start(record, node),
+            Due::Resume { record, host } => {
+                self.cluster.world.resume(host);
+                self.records[record].to = Some(self.cluster.world.now());
+            }
+            Due::StartClient { record, host } => {
+                self.cluster.world.start(host);
+                self.records[record].to = Some(self.cluster.world.now());
+            }
+            Due::NodeEdit(edit) => self.change_node(edit),
+            Due::Operations => self.advance_operations(),
+            Due::Finalized { record, level } => self.check_transaction_version(record, level),
+            Due::Roll { record, nodes, pause } => self.roll(record, nodes, pause),
+        }
+    }
+
+    fn end(&mut self, record: usize) {
+        let now = self.cluster.world.now();
+        self.repair(record);
+        self.repair_edit(record);
+        self.end_interference(record);
+        self.cluster.requests.late_readers().entry(record).and_modify(|late| late.hosts.clear());
+        for part in self.records[record].parts.clone() {
+            self.cluster.world.remove(part);
+        }
+        if self.records[record].to.is_none() {
+            self.records[record].to = Some(now);
+        }
+    }
+
+    /// Starts a node that is down. If its process is about to end, waits for that first: a controlled shutdown takes time.
+    fn start(&mut self, record: Option<usize>, node: NodeId) {
+        let (world, host) = (&self.cluster.world, self.host(node));
+        let now = world.now();
+        if self.departures.is_out(node) {
+            return;
+        }
+        // A failed log directory stays offline until its broker restarts.
+        let shared = &self.cluster.shared;
+        if shared.view(|view| view.degraded.contains(&node)) && shared.ask_to_stop(node) {
+            shared.stopped(node);
+        }
+        let is_awaited = self.due.values().any(|due| matches!(due, Due::NodeEdit(edit) if edit.node == node));
+        if is_awaited || world.is_up(host) && !self.cluster.shared.is_running(node) {
+            self.plan(now + ENDING, Due::Start { record, node });
+            return;
+        }
+        world.start(host);
+        if let Some(record) = record {
+            self.records[record].to = Some(now);
+        }
+    }
+
+    /// Starts a node after all faults have ended. A process may be about to stop for an error of its disk, above all if it was paused.
+    fn start_healed(&mut self, node: NodeId) {
+        self.start(None, node);
+        let is_error =
+            |record: &Record| ["full-disk", "read-error", "write-error", "sync-error"].contains(&record.word);
+        if self.records.iter().any(|record| is_error(record) && record.nodes.contains(&node)) {
+            self.plan(self.cluster.world.now() + ENDING, Due::Start { record: None, node });
+        }
+    }
+
+    /// Ends every fault and starts every node of the core. All other nodes stop for good. Returns when all nodes of the core
+    /// have started and all operations have ended, but at the latest after `patience`.
+    pub async fn heal(&mut self, core: &BTreeSet<NodeId>, patience: Duration) {
+        self.due.retain(|_, due| {
+            matches!(due, Due::Operations | Due::NodeEdit(node_edits::NodeEdit { is_repair: true, .. }))
+        });
+        self.have_ended = true;
+        self.waiting.clear();
+        self.watch_predicates();
+        self.listening.clear();
+        self.end_all();
+        self.watch_events();
+        let lost: Vec<NodeId> = self.cluster.hosts.keys().filter(|node| !core.contains(node)).copied().collect();
+        for node in lost {
+            let record = self.record_of(
+                &Fired { word: "crash", required: false, lasts: None, step: None, directory: None },
+                node_name(node),
+                vec![node],
+            );
+            self.count(record, "nodes stopped");
+            self.cluster.world.crash(self.cluster.hosts[&node]);
+            let now = crate::recorder::moment(self.cluster.world.now());
+            self.cluster.shared.judge(|judge| judge.node_down(node, now));
+        }
+        for node in core {
+            self.start_healed(*node);
+        }
+        self.start_clients();
+        let latest = self.cluster.world.now() + patience;
+        self.run_planned(latest).await;
+        let world = &self.cluster.world;
+        let slow_until = self.cluster.hosts.values().map(|host| world.disk_slow_until(*host)).max();
+        if let Some(end) = slow_until.filter(|end| *end > world.now()) {
+            self.run_until(end).await;
+        }
+        // The error of a slow operation arrives after its fault has ended.
+        for node in self.cluster.shared.view(|view| &view.degraded & core) {
+            self.start(None, node);
+            self.run_planned(self.cluster.world.now() + patience).await;
+        }
+        self.cluster.check_foreign_files();
+        self.report_conditions();
+    }
+
+    async fn run_planned(&mut self, latest: SimTime) {
+        while let Some((next, _)) = self.due.keys().next().copied()
+            && next <= latest
+        {
+            self.run_until(next).await;
+        }
+    }
+
+    fn end_all(&mut self) {
+        for record in 0..self.records.len() {
+            self.end(record);
+        }
+        self.departures.end_all();
+        self.cluster.requests.end_all();
+        self.cluster.world.heal();
+    }
+
+    /// Starts a record and returns its index.
+    fn record(&mut self, step: &Fired, target: String) -> usize {
+        self.records.push(Record {
+            word: step.word,
+            target,
+            nodes: Vec::new(),
+            from: self.cluster.world.now(),
+            to: None,
+            required: step.required,
+            step: step.step,
+            parts: Vec::new(),
+            request: None,
+            outside: None,
+            own: BTreeMap::new(),
+            links: Vec::new(),
+        });
+        self.records.len() - 1
+    }
+
+    /// The same for a fault of these nodes.
+    fn record_of(&mut self, step: &Fired, target: String, nodes: Vec<NodeId>) -> usize {
+        let record = self.record(step, target);
+        self.records[record].nodes = nodes;
+        record
+    }
+
+    /// Starts one record for all nodes of a target.
+    fn record_on(&mut self, step: &Fired, target: &Target) -> (usize, Vec<NodeId>) {
+        let nodes = self.resolve(target);
+        (self.record_of(step, describe(target, &nodes) + &step.place(), nodes.clone()), nodes)
+    }
+
+    /// A fault that has one record for each node needs one without a node, too. Otherwise the report would leave it out.
+    fn record_miss(&mut self, step: &Fired, target: &Target, nodes: &[NodeId]) {
+        if nodes.is_empty() {
+            let record = self.record(step, describe(target, nodes));
+            self.end(record);
+        }
+    }
+
+    fn count(&mut self, record: usize, effect: &str) {
+        *self.records[record].own.entry(effect.to_owned()).or_default() += 1;
+    }
+
+    fn install(&mut self, record: usize, fault: impl Into<Fault>) {
+        let fault = fault.into();
+        if let Fault::Network(fault) = &fault {
+            self.records[record].links = self.links_of(fault);
+        }
+        let part = self.cluster.world.install(fault);
+        self.records[record].parts.push(part);
+    }
+
+    fn fire(&mut self, index: usize) {
+        self.fired[index] = true;
+        let ScheduledStep { action, required, origin, .. } = self.steps[index].clone();
+        let step = match origin {
+            Origin::Step { index } => Some(index),
+            Origin::Nemesis { .. } => None,
+        };
+        let step = Fired {
+            word: action.word(),
+            required,
+            lasts: action.lasts().map(|lasts| lasts.0),
+            step,
+            directory: action.directory(),
+        };
+        if self.interfere(&step, &action) {
+            return;
+        }
+        match action {
+            Action::Crash(fault) => self.stop(&step, &fault.node, Stop::Crash),
+            Action::PowerLoss(fault) => self.stop(&step, &fault.node, Stop::PowerLoss),
+            Action::Wipe(fault) => self.stop(&step, &fault.node, Stop::Wipe),
+            Action::Shutdown(fault) => self.stop(&step, &fault.node, Stop::Shutdown),
+            Action::Restart(fault) => {
+                let (record, nodes) = self.record_on(&step, &fault.node);
+                self.roll(record, nodes.into(), Duration::ZERO);
+            }
+            Action::RollingRestart(restart) => {
+                let nodes = self.resolve_in_turn(&restart.nodes);
+                let names: Vec<String> = nodes.iter().map(|node| node_name(*node)).collect();
+                let record = self.record_of(&step, names.join(", "), nodes.clone());
+                self.roll(record, nodes.into(), restart.pause.0);
+            }
+            Action::Pause(fault) => self.pause(&step, &fault.node),
+            Action::Partition(partition) => {
+                let (fault, description) = self.resolve_partition(&partition);
+                let record = self.record_of(&step, description, self.cluster.hosts.keys().copied().collect());
+                self.install(record, fault);
+                self.end_after(record, step.lasts);
+            }
+            Action::Isolate(fault) => {
+                let (record, nodes) = self.record_on(&step, &fault.node);
+                let hosts = nodes.iter().map(|node| self.host(*node)).collect();
+                self.install(record, NetworkFault::Isolate { hosts });
+                self.end_after(record, step.lasts);
+            }
+            Action::SlowLink(link) => {
+                self.link(&step, &link.between, |a, b| NetworkFault::Slow { a, b, latency: range(link.latency) });
+            }
+            Action::LossyLink(link) => {
+                self.link(&step, &link.between, |a, b| NetworkFault::Lossy { a, b, loss_ppm: link.loss.ppm });
+            }
+            Action::FlakyLink(link) => {
+                self.link(&step, &link.between, |a, b| NetworkFault::Flaky { a, b, every: range(link.every) });
+            }
+            Action::Throttle(link) => {
+                let bytes_per_second = link.rate.bytes_per_second;
+                self.link(&step, &link.between, |a, b| NetworkFault::Throttle { a, b, bytes_per_second });
+            }
+            Action::DropRequest(RequestFault { api, node, nth }) => {
+                self.message(&step, Message::Request, api, &node, nth, None);
+            }
+            Action::DelayRequest(DelayedRequestFault { api, node, nth, by }) => {
+                self.message(&step, Message::Request, api, &node, nth, Some(by.0));
+            }
+            Action::DropResponse(RequestFault { api, node, nth }) => {
+                self.message(&step, Message::Response, api, &node, nth, None);
+            }
+            Action::DelayResponse(DelayedRequestFault { api, node, nth, by }) => {
+                self.message(&step, Message::Response, api, &node, nth, Some(by.0));
+            }
+            Action::SlowDisk(fault) => {
+                self.disk(&step, &fault.node, DiskFault::Slow { latency: range(fault.latency) });
+            }
+            Action::StallDisk(fault) => self.disk(&step, &fault.node, DiskFault::Stall),
+            Action::StallSyncs(fault) => self.disk(&step, &fault.node, DiskFault::StallSyncs),
+            Action::FullDisk(fault) => self.disk(&step, &fault.node, DiskFault::Full),
+            Action::ReadError(fault) => self.disk(&step, &fault.node, DiskFault::ReadError { ppm: ALWAYS }),
+            Action::WriteError(fault) => self.disk(&step, &fault.node, DiskFault::WriteError { ppm: ALWAYS }),
+            Action::SyncError(fault) => {
+                for node in self.resolve(&fault.node) {
+                    self.cluster.shared.lost(node, self.cluster.world.now(), LossKind::SyncError);
+                }
+                self.disk(&step, &fault.node, DiskFault::SyncError { ppm: ALWAYS });
+            }
+            Action::SlowStore(fault) => self.store(&step, &fault.node, StoreFault::Slow(range(fault.latency))),
+            Action::StallStore(fault) => self.store(&step, &fault.node, StoreFault::Stall),
+            Action::StoreOutage(fault) => self.store(&step, &fault.node, StoreFault::Outage),
+            Action::FalseStoreErrors(fault) => self.store(&step, &fault.node, StoreFault::FalseErrors),
+            Action::LatePuts(fault) => self.store(&step, &fault.node, StoreFault::LatePuts),
+            Action::CutObjects(fault) => self.store(&step, &fault.node, StoreFault::Cut),
+            Action::ObjectRot(fault) => self.store(&step, &fault.node, StoreFault::Rot),
+            Action::LoseObjects(fault) => self.store(&step, &fault.node, StoreFault::Missing),
+            Action::LateStoreMetadata(fault) => {
+                let (record, nodes) = self.record_on(&step, &fault.node);
+                let (hosts, delay) =
+                    (nodes.iter().map(|node| self.host(*node)).collect(), range(fault.latency).draw(&mut self.chance));
+                self.cluster.requests.late_readers().insert(record, requests::LateReaders { hosts, delay, hits: 0 });
+                self.end_after(record, step.lasts);
+            }
+            Action::ClockSkew(fault) => self.clock(&step, &fault.node, ClockFault::Skew { by_ms: millis(fault.by) }),
+            Action::ClockStep(fault) => self.clock(&step, &fault.node, ClockFault::Step { by_ms: millis(fault.by) }),
+            Action::ClockDrift(fault) => {
+                self.clock(&step, &fault.node, ClockFault::Drift { ppm: i64::from(fault.ppm) });
+            }
+            Action::ClockFreeze(fault) => self.clock(&step, &fault.node, ClockFault::Freeze),
+            Action::Heal(_) => {
+                self.end_all();
+                let cluster = self.cluster;
+                for node in cluster.hosts.keys() {
+                    self.start_healed(*node);
+                }
+                self.start_clients();
+            }
+            Action::DamageFile(_) | Action::Reconfigure(_) | Action::LimitFiles(_) => self.edit_node(&step, action),
+            Action::BitRot(fault) => self.rot(&step, &fault.node),
+            Action::SetTransactionVersion(change) => self.set_transaction_version(&step, change.level),
+            Action::JoinGroup(GroupOnly { group }) => {
+                self.change_members(&step, &group, Members::join, "consumers joined");
+            }
+            Action::LeaveGroup(GroupOnly { group }) => {
+                self.change_members(&step, &group, Members::leave, "consumers left");
+            }
+            Action::RestartConsumer(GroupOnly { group }) => {
+                self.change_members(&step, &group, Members::restart, "consumers restarted");
+            }
+            Action::PauseClient(fault) => self.pause_client(&step, Client::Member(&fault.group)),
+            Action::CrashClient(fault) => self.crash_client(&step, Client::Member(&fault.group)),
+            Action::PauseProducer(fault) => self.pause_client(&step, Client::Producer(&fault.topic)),
+            Action::CrashProducer(fault) => self.crash_client(&step, Client::Producer(&fault.topic)),
+            Action::RestartProducer(fault) => {
+                self.crash_client(&Fired { lasts: Some(Duration::ZERO), ..step }, Client::Producer(&fault.topic));
+            }
+            // The judge checks the state of the cluster after every event anyway.
+            Action::Check(_) => {}
+            operation => self.operate(&step, operation),
+        }
+    }
+
+    fn end_after(&mut self, record: usize, lasts: Option<Duration>) {
+        if let Some(lasts) = lasts {
+            let at = self.cluster.world.now() + lasts;
+            self.plan(at, Due::End(record));
+        }
+    }
+
+    fn stop(&mut self, step: &Fired, target: &Target, how: Stop) {
+        let nodes = self.resolve(target);
+        let now = self.cluster.world.now();
+        self.record_miss(step, target, &nodes);
+        for node in nodes.clone() {
+            let record = self.record_of(step, describe(target, &nodes) + &step.place(), vec![node]);
+            let host = self.host(node);
+            let world = &self.cluster.world;
+            let stopped = match how {
+                Stop::Crash => {
+                    let stopped = world.crash(host);
+                    self.cluster.shared.judge(|judge| judge.node_down(node, crate::recorder::moment(now)));
+                    stopped
+                }
+                Stop::PowerLoss => {
+                    let stopped = world.power_loss(host);
+                    self.cluster.shared.lost(node, now, LossKind::PowerLoss);
+                    stopped
+                }
+                Stop::Wipe => {
+                    let stopped = world.is_up(host);
+                    if let Some(directory) = step.directory {
+                        self.cluster.wipe_directory(node, directory);
+                    } else {
+                        world.wipe_disk(host);
+                        self.cluster.shared.lost(node, now, LossKind::DiskWipe);
+                    }
+                    stopped
+                }
+                Stop::Shutdown => self.cluster.shared.ask_to_stop(node),
+            };
+            self.cluster.shared.stopped(node);
+            if stopped {
+                self.count(record, "nodes stopped");
+            }
+            if let Some(down) = step.lasts {
+                self.plan(now + down, Due::Start { record: Some(record), node });
+            }
+        }
+    }
+
+    fn pause(&mut self, step: &Fired, target: &Target) {
+        let nodes = self.resolve(target);
+        self.record_miss(step, target, &nodes);
+        for node in nodes.clone() {
+            let record = self.record_of(step, describe(target, &nodes), vec![node]);
+            if self.cluster.world.pause(self.host(node)) {
+                self.count(record, "nodes paused");
+            }
+            if let Some(lasts) = step.lasts {
+                let at = self.cluster.world.now() + lasts;
+                let host = self.host(node);
+                self.plan(at, Due::Resume { record, host });
+            }
+        }
+    }
+
+    /// Shuts down the first node, starts it once its process has ended, and goes on with the next one after a pause.
+    fn roll(&mut self, record: usize, mut nodes: VecDeque<NodeId>, pause: Duration) {
+        let now = self.cluster.world.now();
+        nodes.retain(|node| !self.departures.is_out(*node));
+        let Some(node) = nodes.front().copied() else {
+            self.records[record].to = Some(now);
+            return;
+        };
+        let host = self.host(node);
+        let world = &self.cluster.world;
+        if world.is_up(host) {
+            let asked = self.cluster.shared.ask_to_stop(node);
+            self.cluster.shared.stopped(node);
+            if asked {
+                self.count(record, "nodes stopped");
+            }
+            self.plan(now + Duration::from_millis(50), Due::Roll { record, nodes, pause });
+            return;
+        }
+        world.start(host);
+        // A node that was down for good is back.
+        let is_stop = |word| matches!(word, "crash" | "power-loss" | "wipe" | "shutdown");
+        for stop in self.records.iter_mut().filter(|stop| is_stop(stop.word) && stop.nodes == [node]) {
+            stop.to.get_or_insert(now);
+        }
+        self.count(record, "nodes started");
+        nodes.pop_front();
+        let pause = pause.max(Duration::from_millis(50));
+        self.plan(now + pause, Due::Roll { record, nodes, pause });
+    }
+
+    fn link(
+        &mut self,
+        step: &Fired,
+        between: &[Target; 2],
+        fault: impl FnOnce(Vec<HostId>, Vec<HostId>) -> NetworkFault,
+    ) {
+        let (a, b) = (self.resolve_side(&between[0]), self.resolve_side(&between[1]));
+        let nodes = a.iter().chain(&b).filter_map(|host| self.cluster.node_of(*host)).collect();
+        let record = self.record_of(step, format!("{} and {}", between[0], between[1]), nodes);
+        self.install(record, fault(a, b));
+        self.end_after(record, step.lasts);
+    }
+
+    fn message(
+        &mut self,
+        step: &Fired,
+        message: Message,
+        api: Api,
+        target: &Target,
+        nth: u32,
+        delay: Option<Duration>,
+    ) {
+        let nodes = self.resolve(target);
+        let record = self.record(step, format!("{api} at {}", describe(target, &nodes)));
+        let servers = nodes.into_iter().map(|node| self.host(node)).collect();
+        let fault = requests::RequestFault { message, api_key: api.key, servers, countdown: nth, delay, hit_at: None };
+        self.records[record].request = Some(self.cluster.requests.start(fault));
+    }
+
+    fn disk(&mut self, step: &Fired, target: &Target, fault: DiskFault) {
+        let (record, nodes) = self.record_on(step, target);
+        let fault = match step.directory {
+            Some(number) => DiskFault::Within { directory: log_dir(number).into(), fault: Box::new(fault) },
+            None => fault,
+        };
+        for node in nodes {
+            self.install(record, Fault::Disk(self.host(node), fault.clone()));
+        }
+        self.end_after(record, step.lasts);
+    }
+
+    fn store(&mut self, step: &Fired, target: &Target, fault: StoreFault) {
+        let (record, nodes) = self.record_on(step, target);
+        for node in nodes {
+            self.cluster.shared.judge(|judge| judge.store_disturbed(node));
+            self.install(record, Fault::Store(self.host(node), fault));
+        }
+        self.end_after(record, step.lasts);
+    }
+
+    fn clock(&mut self, step: &Fired, target: &Target, fault: ClockFault) {
+        let (record, nodes) = self.record_on(step, target);
+        for node in nodes {
+            self.install(record, Fault::Clock(self.host(node), fault));
+        }
+        self.end_after(record, step.lasts);
+    }
+
+    /// The number of faults that have started.
+    #[doc(hidden)]
+    pub fn started(&self) -> usize {
+        self.records.len()
+    }
+
+    /// Every fault in the order of their start, and a reason for each required step that never fired or had no effect.
+    #[must_use]
+    pub fn account(&self) -> (Vec<FaultLine>, Vec<String>) {
+        let since_start = |at: SimTime| at.since(crate::recorder::START);
+        let mut without = Vec::new();
+        for (index, step) in self.steps.iter().enumerate() {
+            if step.required && !self.fired[index] {
+                without.push(format!("the required {} never fired", step.action.word()));
+            }
+        }
+        let lines: Vec<FaultLine> = self
+            .records
+            .iter()
+            .enumerate()
+            .map(|(index, record)| {
+                let mut effects = record.own.clone();
+                effects.extend(
+                    self.cluster
+                        .requests
+                        .late_readers()
+                        .get(&index)
+                        .map(|late| ("responses delayed".to_owned(), late.hits)),
+                );
+                for part in &record.parts {
+                    for (name, count) in self.cluster.world.fault_effects(*part) {
+                        *effects.entry(name.replace('-', " ")).or_default() += count;
+                    }
+                }
+                let mut to = record.to;
+                if let Some(fault) = record.request.map(|index| self.cluster.requests.get(index))
+                    && let Some(hit_at) = fault.hit_at
+                {
+                    effects.insert(fault.effect().to_owned(), 1);
+                    to = Some(hit_at + fault.delay.unwrap_or_default());
+                }
+                if let Some(fault) =
+                    record.outside.map(|index| self.cluster.shared.mailbox(|mailbox| mailbox.faults[index]))
+                {
+                    effects.insert(fault.effect().to_owned(), fault.hits);
+                    to = fault.ended;
+                }
+                FaultLine {
+                    kind: record.word.to_owned(),
+                    target: record.target.clone(),
+                    nodes: record.nodes.clone(),
+                    from: since_start(record.from),
+                    to: to.map(since_start),
+                    effects,
+                    required: record.required,
+                    step: record.step,
+                    links: record.links.clone(),
+                }
+            })
+            .collect();
+        for line in &lines {
+            if line.required && line.effects.values().all(|count| *count == 0) {
+                without.push(format!("the required {} of {} had no effect", line.kind, line.target));
+            }
+        }
+        (lines, without)
+    }
+}
+
+#[derive(Clone, Copy)]
+enum Stop {
+    Crash,
+    PowerLoss,
+    Wipe,
+    Shutdown,
+}
+
+fn range(range: DurationRange) -> sim::DurationRange {
+    sim::DurationRange::new(range.min.0, range.max.0)
+}
+
+fn millis(duration: SignedDuration) -> i64 {
+    duration.nanos / 1_000_000
+}

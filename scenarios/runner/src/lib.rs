@@ -1,0 +1,17 @@
+//! Runs one scenario: the cluster, its faults, its workloads and the verdict.
+
+#[macro_use]
+extern crate scenarios_program;
+
+pub mod bench;
+pub mod cluster;
+pub mod faults;
+pub mod logs;
+pub mod nemesis;
+pub mod partition_rules;
+pub mod planted_bugs;
+pub mod recorder;
+pub mod run;
+pub mod time_limits;
+pub mod torture;
+pub mod workload;

@@ -1,0 +1,67 @@
+//! `--log`: the logs of all nodes in one file, with simulated times. It does not change a run's fingerprint.
+
+use crate::recorder::START;
+use broker_types::OneLine;
+use sim::World;
+use std::fs::File;
+use std::path::Path;
+use std::sync::Mutex;
+use tracing_subscriber::field::MakeExt;
+use tracing_subscriber::filter::Targets;
+use tracing_subscriber::fmt::format::Writer;
+use tracing_subscriber::fmt::format::debug_fn;
+use tracing_subscriber::fmt::time::FormatTime;
+use tracing_subscriber::layer::SubscriberExt;
+
+/// Writes the logs of this thread's world to `path` until the guard is dropped. Returns `None` after printing an error.
+pub(crate) fn start(filter: &str, path: &Path, world: &World) -> Option<tracing::subscriber::DefaultGuard> {
+    // The executor has a span for every poll. They are useless here and slow.
+    let filter = match format!("{filter},madsim=off").parse::<Targets>() {
+        Ok(filter) => filter,
+        Err(error) => {
+            eprintln!("trial: --log: {error}");
+            return None;
+        }
+    };
+    let file = Mutex::new(create(path)?);
+    let fields = debug_fn(|out, field, value| match field.name() {
+        "message" => write!(out, "{}", OneLine(format_args!("{value:?}"))),
+        name => write!(out, "{name}={}", OneLine(format_args!("{value:?}"))),
+    });
+    let lines = tracing_subscriber::fmt::layer()
+        .fmt_fields(fields.delimited(" "))
+        .with_ansi(false)
+        .with_timer(TimeAndNode(world.clone()))
+        .with_writer(file);
+    Some(tracing::subscriber::set_default(tracing_subscriber::registry().with(filter).with(lines)))
+}
+
+/// What a command printed.
+pub const COMMAND_LOG: &str = "command.log";
+/// What the nodes of Apache Kafka logged.
+pub const KAFKA_LOG: &str = "kafka.log";
+
+/// Creates a log that grows while its run goes on. Returns `None` after printing an error.
+pub fn create(path: &Path) -> Option<File> {
+    let file = path.parent().map_or(Ok(()), std::fs::create_dir_all).and_then(|()| File::create(path));
+    file.inspect_err(|error| eprintln!("trial: {}: {error}", path.display())).ok()
+}
+
+/// The folder for the logs of a campaign's run. It stays only if that run does not finish.
+pub fn unfinished(dir: &Path, scenario: &str, seed: u64) -> std::path::PathBuf {
+    dir.join(format!("{scenario}-{seed:016x}-unfinished"))
+}
+
+/// Starts each line with the simulated time and the node.
+struct TimeAndNode(World);
+
+impl FormatTime for TimeAndNode {
+    fn format_time(&self, w: &mut Writer<'_>) -> std::fmt::Result {
+        let Some((host, at)) = sim::current() else { return write!(w, "{:>13}", "-") };
+        // As in reports, times count from the start of the traffic. They are negative while the cluster boots.
+        let start = START.0;
+        let (sign, ns) = if at.0 < start { ("-", start - at.0) } else { ("", at.0 - start) };
+        let time = format!("{sign}{}.{:06}", ns / 1_000_000_000, ns / 1000 % 1_000_000);
+        write!(w, "{time:>13} {}", self.0.name(host))
+    }
+}

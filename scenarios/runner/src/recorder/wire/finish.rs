@@ -1,0 +1,206 @@
+//! Completes the history: topics get their ids, sends their outcomes, and reads their values.
+
+use super::fetch::Fetched;
+use super::produce::{Batch, Sends};
+use super::{Details, Wire, id_of_name};
+use broker_types::lean::{LeanCollect, LeanSort};
+use broker_types::{LeaderEpoch, Offset, TopicId, TopicIdPartition};
+use checker::{History, Op, OpId, OpKind, Outcome, Read, SessionId, SimTime, ValueId};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
+
+pub struct Finished {
+    #[doc(hidden)]
+    pub history: History,
+    #[doc(hidden)]
+    pub details: Details,
+    /// The client id of each session.
+    #[doc(hidden)]
+    pub sessions: BTreeMap<SessionId, String>,
+    /// Topics that producers named, and that were deleted and created again. A name does not show which one a request reached.
+    #[doc(hidden)]
+    pub ambiguous: BTreeSet<String>,
+}
+
+/// The real id for each id in the operations that can be judged.
+struct Topics {
+    ids: BTreeMap<TopicId, TopicId>,
+    deleted: BTreeSet<TopicId>,
+}
+
+impl Topics {
+    fn find(&self, partition: TopicIdPartition) -> Option<TopicIdPartition> {
+        Some(TopicIdPartition { topic: *self.ids.get(&partition.topic)?, ..partition })
+    }
+
+    /// Returns whether the partition can be judged.
+    fn resolve(&self, partition: &mut TopicIdPartition) -> bool {
+        self.find(*partition).map(|found| *partition = found).is_some()
+    }
+
+    /// Returns whether the operation can be judged.
+    fn resolve_all(&self, kind: &mut OpKind) -> bool {
+        match kind {
+            OpKind::Send(send) => return self.resolve(&mut send.partition),
+            OpKind::Poll(poll) => return self.resolve(&mut poll.partition),
+            OpKind::TailRead(tail) => return self.resolve(&mut tail.partition),
+            OpKind::CommitOffsets(commit) => commit.offsets.retain_mut(|(partition, _)| self.resolve(partition)),
+            // The offsets of a topic are deleted with it.
+            OpKind::FetchOffsets(fetch) => {
+                fetch
+                    .offsets
+                    .retain_mut(|(partition, _)| self.resolve(partition) && !self.deleted.contains(&partition.topic));
+            }
+            OpKind::Assign(assign) => assign.partitions.retain_mut(|partition| self.resolve(partition)),
+            OpKind::Revoke(revoke) => revoke.partitions.retain_mut(|partition| self.resolve(partition)),
+            OpKind::Metadata(read) => read.partitions.retain_mut(|one| self.resolve(&mut one.partition)),
+            _ => {}
+        }
+        true
+    }
+}
+
+impl Wire {
+    /// `names` has all topics that ever existed, and `exists` finds those that still do. What is still open ends at `end`.
+    pub fn finish(
+        mut self,
+        names: &BTreeMap<TopicId, String>,
+        exists: impl Fn(TopicId) -> bool,
+        end: SimTime,
+    ) -> Finished {
+        let mut seen = BTreeSet::new();
+        let repeated: BTreeSet<&String> = names.values().filter(|name| !seen.insert(*name)).lean_collect();
+        let written: BTreeSet<TopicId> = self.sends.batches.iter().map(|batch| batch.partition.topic).lean_collect();
+        let ambiguous = repeated.iter().filter(|name| written.contains(&id_of_name(name)));
+        let ambiguous: BTreeSet<String> = ambiguous.map(|name| name.to_string()).lean_collect();
+        // No client wrote the records of internal topics.
+        let judged = names.iter().filter(|(_, name)| !ambiguous.contains(*name) && !is_internal(name));
+        let named = judged.clone().filter(|(_, name)| !repeated.contains(name));
+        let topics = Topics {
+            ids: judged.map(|(id, _)| (*id, *id)).chain(named.map(|(id, name)| (id_of_name(name), *id))).lean_collect(),
+            deleted: names.keys().copied().filter(|id| !exists(*id)).lean_collect(),
+        };
+        let mut details = Details::default();
+        for batch in &self.sends.batches {
+            details
+                .payloads
+                .extend((batch.first as u64 + 1..).map(ValueId).zip(batch.records.iter().map(|record| record.payload)));
+            if let Some(partition) = topics.find(batch.partition).filter(|_| batch.replaced_records() > 0) {
+                *details.replaced.entry(names[&partition.topic].clone()).or_default() += batch.replaced_records();
+            }
+            for (delta, op) in (0..).zip(&mut self.ops[batch.first..][..batch.records.len()]) {
+                (op.outcome, op.returned) = (batch.attempts.outcome(), batch.attempts.returned);
+                if let OpKind::Send(send) = &mut op.kind {
+                    (send.offset, send.error) = (batch.offset.map(|base| base + delta), batch.attempts.error());
+                }
+            }
+        }
+        let mut matcher = Matcher::new(&self.sends, &topics);
+        for fetched in &self.reads.batches {
+            matcher.identify(fetched, &mut self.ops);
+        }
+        self.ops.retain_mut(|op| topics.resolve_all(&mut op.kind) && self.admin.follows(&op.kind, names, &repeated));
+        for (id, op) in (0..).zip(&mut self.ops) {
+            (op.id, op.returned) = (OpId(id), op.returned.or(Some(end.max(op.invoked))));
+        }
+        let sessions = (1..).map(SessionId).zip(self.clients.iter().map(ToString::to_string)).lean_collect();
+        Finished { history: History { ops: self.ops }, details, sessions, ambiguous }
+    }
+}
+
+fn is_internal(name: &str) -> bool {
+    ["__consumer_offsets", "__transaction_state", "__share_group_state", "__cluster_metadata"].contains(&name)
+}
+
+/// A partition, the position of a record in its batch, and a digest of that record.
+type Content = (TopicIdPartition, usize, u64);
+
+/// Finds the batch that a client sent for each one that was read. The numbers are indexes of batches.
+struct Matcher<'a> {
+    batches: &'a [Batch],
+    topics: &'a Topics,
+    stamped: BTreeMap<(TopicIdPartition, super::produce::Stamp), Vec<usize>>,
+    /// Batches without a producer id, by the offset in their response.
+    acked: BTreeMap<(TopicIdPartition, Offset), Vec<usize>>,
+    /// Those that have no offset, under both digests of each record. Rejected ones come last.
+    others: BTreeMap<Content, VecDeque<usize>>,
+    taken: BTreeSet<usize>,
+    /// What is stored where.
+    known: BTreeMap<(TopicIdPartition, Offset, Option<LeaderEpoch>), usize>,
+}
+
+impl<'a> Matcher<'a> {
+    fn new(sends: &'a Sends, topics: &'a Topics) -> Self {
+        let (batches, taken, known) = (&sends.batches[..], BTreeSet::new(), BTreeMap::new());
+        let (stamped, acked, others) = (BTreeMap::new(), BTreeMap::new(), BTreeMap::new());
+        let mut matcher = Matcher { batches, topics, stamped, acked, others, taken, known };
+        let mut plain: BTreeSet<usize> = (0..batches.len()).lean_collect();
+        for ((partition, stamp), indexes) in &sends.stamped {
+            for index in indexes {
+                plain.remove(index);
+            }
+            if let Some(partition) = topics.find(*partition) {
+                matcher.stamped.entry((partition, *stamp)).or_default().extend(indexes);
+            }
+        }
+        let mut plain = Vec::from_iter(plain);
+        plain.lean_sort_by_key(|index| batches[*index].attempts.outcome() == Outcome::Fail);
+        for index in plain {
+            let Some(partition) = topics.find(batches[index].partition) else { continue };
+            if let Some(offset) = batches[index].offset {
+                matcher.acked.entry((partition, offset)).or_default().push(index);
+                continue;
+            }
+            for (delta, record) in batches[index].records.iter().enumerate() {
+                for digest in [record.whole, record.content] {
+                    matcher.others.entry((partition, delta, digest)).or_default().push_back(index);
+                }
+            }
+        }
+        matcher
+    }
+
+    /// Gives the records of a fetched batch their values. They get none if no client sent it.
+    fn identify(&mut self, fetched: &Fetched, ops: &mut [Op]) -> Option<()> {
+        let OpKind::Poll(poll) = &ops[fetched.op].kind else { return None };
+        let (partition, first) = (self.topics.find(poll.partition)?, *poll.records[fetched.records.clone()].first()?);
+        let batch = &self.batches[self.find(partition, fetched, first)?];
+        let OpKind::Poll(poll) = &mut ops[fetched.op].kind else { return None };
+        for read in &mut poll.records[fetched.records.clone()] {
+            let delta = usize::try_from(read.offset - fetched.base).ok()?;
+            let sent = batch.records.get(delta)?;
+            read.value = Some(ValueId((batch.first + delta) as u64 + 1));
+            if batch.has(delta, read.digest, fetched.has_append_time) {
+                read.digest = sent.whole;
+            }
+        }
+        Some(())
+    }
+
+    fn find(&mut self, partition: TopicIdPartition, fetched: &Fetched, first: Read) -> Option<usize> {
+        let (batches, delta) = (self.batches, usize::try_from(first.offset - fetched.base).ok()?);
+        let is_equal = |index: &usize| batches[*index].has(delta, first.digest, fetched.has_append_time);
+        // Of the batches that were sent before this one was read, the last one with its content.
+        let best = |candidates: Option<&Vec<usize>>| {
+            let earlier = |index: &usize| batches[*index].first < fetched.op;
+            let rank =
+                |index: &usize| (is_equal(index), earlier(index), batches[*index].attempts.outcome() != Outcome::Fail);
+            candidates?.iter().copied().max_by_key(rank)
+        };
+        let place = (partition, fetched.base, first.leader_epoch);
+        if let Some(known) = self.known.get(&place).copied().filter(is_equal).filter(|_| fetched.producer.is_none()) {
+            return Some(known);
+        }
+        if let Some(stamp) = fetched.producer {
+            return best(self.stamped.get(&(partition, stamp)));
+        }
+        let acked = best(self.acked.get(&(partition, fetched.base)));
+        let found = acked.filter(|index| is_equal(index) && !self.taken.contains(index)).or_else(|| {
+            let waiting = self.others.get_mut(&(partition, delta, first.digest))?;
+            std::iter::from_fn(|| waiting.pop_front()).find(|index| !self.taken.contains(index))
+        });
+        let found = found.or(acked)?;
+        self.taken.insert(found);
+        self.known.insert(place, found);
+        Some(found)
+    }
+}

@@ -1,0 +1,191 @@
+//! The fourth phase: one more record goes to every partition, everything is read again, and the replicas are compared.
+
+use super::evidence::Evidence;
+use super::fresh_start::FreshStart;
+use super::groups::{self, GroupResults};
+use super::heal::Recovery;
+use super::options::Phase;
+use super::readable::{ReadablePartitions, has_transactions, wait_for_timeouts};
+use super::rules;
+use super::setup::Setup;
+use crate::cluster::{Cluster, end_state, metadata_ends};
+use crate::partition_rules;
+use crate::recorder::{Sending, digest, moment, outcome, value_bytes};
+use crate::workload::{self, ProducerIds};
+use broker_client::{Acks, Producer, ProducerConfig, Record};
+use broker_types::lean::LeanCollect;
+use broker_types::{Mark, TopicIdPartition, TopicName, TopicPartition, WallTime};
+use bytes::Bytes;
+use checker::{Awaited, Canary, Convergence, EndState, Idle, Outcome};
+use scenarios_file::{Isolation, Topic};
+use std::time::Duration;
+
+/// For how much longer a run waits for a log cleaner that is still at work.
+const LONGEST_CLEANING: Duration = Duration::from_secs(600);
+
+/// Collects the evidence that a run ends with.
+pub(super) async fn collect(setup: &Setup, recovery: Recovery<'_>) -> Evidence {
+    let Setup { scenario, cluster, scene, .. } = setup;
+    let world = &cluster.world;
+    setup.status.enter(Phase::FinalChecks);
+    let mut readable = ReadablePartitions::ask(setup).await;
+    let late = readable.late();
+    let mut canaries = send_canaries(setup, &setup.topics(), |partition| !late.contains(partition)).await;
+    recovery.catch_up(cluster).await;
+    let GroupResults { ends: groups, canaries: of_groups } = groups::finish(setup).await;
+    canaries.extend(of_groups);
+    let clients_ended = world.now();
+    readable.wait().await;
+    canaries.extend(send_canaries(setup, &setup.topics(), |partition| late.contains(partition)).await);
+    let with_isolation = |topic: Topic| (has_transactions(setup, &topic), topic);
+    let mut topics: Vec<(bool, Topic)> = setup.topics().into_iter().map(with_isolation).collect();
+    match FreshStart::begin(setup, &recovery).await {
+        Ok(None) => {}
+        Ok(Some(fresh)) => {
+            if !fresh.has_transactions() {
+                canaries.extend(send_canaries(setup, std::slice::from_ref(&fresh.topic), |_| true).await);
+            }
+            canaries.extend(fresh.run_clients().await);
+            topics.push((fresh.has_transactions(), fresh.topic));
+        }
+        Err(failed) => canaries.push(*failed),
+    }
+    let mut reached_end = Vec::new();
+    for (has_transactions, topic) in &topics {
+        let name = TopicName::from(topic.name.as_str());
+        let read = |isolation| {
+            let deadline = setup.admin.mono() + crate::time_limits::open_transactions(scenario);
+            workload::read_to_end(setup.admin.clone(), scene.clone(), name.clone(), isolation, deadline)
+        };
+        let mut complete = read(Isolation::ReadUncommitted).await;
+        // Other readers see aborted records, too.
+        if *has_transactions {
+            let committed = read(Isolation::ReadCommitted).await;
+            complete.retain(|partition| committed.contains(partition));
+        }
+        reached_end.extend(complete);
+    }
+    setup.report_progress();
+    // No reader waits for a transaction that has only the offsets of a group without members.
+    wait_for_timeouts(setup, clients_ended).await;
+    let time_for_cleanup = rules::time_for_cleanup(scenario);
+    let active_when_idle = time_for_cleanup.map(|_| cluster.active_segments()).unwrap_or_default();
+    let idle = match time_for_cleanup {
+        Some(time) => Some(wait_for_cleanup(cluster, time).await),
+        None => None,
+    };
+    if scenario.cluster.has_store() && cluster.shared.behavior().reports_facts() {
+        cluster.settle_tiers(scenario).await;
+    }
+    // If packets are lost all the time, a broker can lose its session while everything is read.
+    recovery.catch_up(cluster).await;
+    let metadata_end = metadata_ends(cluster).max();
+    let is_everywhere = || metadata_ends(cluster).min() >= metadata_end;
+    let _ = world.wait_for(world.now() + Duration::from_secs(10), Duration::from_millis(5), is_everywhere).await;
+    // Controllers and coordinators write records on timers. Just after one, high watermarks differ.
+    let agree = || recovery.is_caught_up(cluster);
+    let _ = world.wait_for(world.now() + Duration::from_secs(10), Duration::from_millis(5), agree).await;
+    let nanos = |time: Duration| u64::try_from(time.as_nanos()).unwrap_or(u64::MAX);
+    let convergence = Convergence {
+        within_ns: nanos(recovery.deadline.since(recovery.began)),
+        took_ns: recovery.in_sync.map(|at| nanos(at.since(recovery.began))),
+    };
+    cluster.compare_metadata();
+    let unrecovered = recovery.unrecovered;
+    let state = EndState {
+        groups,
+        idle,
+        active_when_idle,
+        unrecovered,
+        readable: readable.results(),
+        ..end_state(cluster, canaries, convergence)
+    };
+    let (faults, without_effect) = recovery.faults.account();
+    setup.notes().faults = faults;
+    let evidence = setup.notes().evidence(scenario, state, reached_end.into_iter().lean_collect());
+    let partitions = topics.iter().flat_map(|(_, topic)| groups::partitions(setup, &topic.name));
+    let unread = workload::unread(&evidence.context, partitions.map(|(_, id)| id));
+    Evidence { without_effect, in_sync: recovery.in_sync.map(moment), ..evidence.lacking(unread) }
+}
+
+/// Sends one record with acks=all to each of these partitions, to show that the cluster works.
+async fn send_canaries(setup: &Setup, topics: &[Topic], is_wanted: impl Fn(&TopicPartition) -> bool) -> Vec<Canary> {
+    let (scene, admin) = (&setup.scene, &setup.admin);
+    let client = scene.client(admin.clone(), "canary");
+    let config =
+        ProducerConfig { delivery_timeout: Duration::from_secs(30), acks: Acks::All, ..ProducerConfig::default() };
+    let producer = Producer::new(&client, config);
+    let session = scene.recorder.session();
+    let mut ids = ProducerIds::new(scene, session);
+    let mut canaries = Vec::new();
+    for topic in topics {
+        let name = TopicName::from(topic.name.as_str());
+        let Some(topic_id) = scene.shared.view(|view| view.topic_id(&topic.name)) else { continue };
+        // A compacted topic refuses records without keys.
+        let needs_key =
+            !setup.clients_follow_scenario || partition_rules::may_be_compacted(&setup.scenario, &topic.name);
+        let key = needs_key.then(|| Bytes::from("canary"));
+        // A step may have added some.
+        let partitions = scene.shared.view(|view| view.partition_count(&topic.name));
+        for partition in 0..i32::try_from(partitions).unwrap_or(0) {
+            if !is_wanted(&TopicPartition { topic: name.clone(), partition }) {
+                continue;
+            }
+            let value = scene.recorder.value();
+            let bytes = value_bytes(value, 32);
+            let timestamp = admin.wall().0;
+            let sending = Sending {
+                partition: TopicIdPartition { topic: topic_id, partition },
+                value,
+                digest: digest(key.as_deref(), Some(&bytes), timestamp, std::iter::empty()),
+                acks: checker::Acks::All,
+                idempotent: true,
+            };
+            let now = || scene.now();
+            let op = scene.recorder.send(session, now(), sending);
+            scene.recorder.keyed(op, key.as_deref(), false);
+            let delivery = producer.send(Record {
+                topic: name.clone(),
+                partition: Some(partition),
+                timestamp,
+                key: key.clone(),
+                value: Some(bytes),
+                headers: Vec::new(),
+            });
+            let what = format!("produce to {}-{partition}", topic.name);
+            let awaited = Awaited { partition: Some(sending.partition), ..Awaited::default() };
+            let delivered = delivery.await;
+            ids.update(scene, &producer);
+            match delivered {
+                Ok(metadata) => {
+                    scene.recorder.sent(op, now(), Outcome::Ok, metadata.offset, None);
+                    scene.shared.acked(sending.partition);
+                    canaries.push(Canary { what, error: None, awaited });
+                }
+                Err(error) => {
+                    let code = error.code.name().to_owned();
+                    scene.recorder.sent(op, now(), outcome(error.outcome), None, Some(code.clone()));
+                    canaries.push(Canary { what, error: Some(code), awaited });
+                }
+            }
+        }
+    }
+    canaries
+}
+
+/// Gives the brokers time for retention and compaction while nothing is written.
+async fn wait_for_cleanup(cluster: &Cluster, time: Duration) -> Idle {
+    let clocks = cluster.hosts.values().filter_map(|host| Some(cluster.world.env(*host)?.wall()));
+    let WallTime(since_ms) = clocks.min().unwrap_or(WallTime(0));
+    // With a small map or a low rate, the cleaner needs many passes.
+    let cleanings = || cluster.shared.view(|view| view.marks.get(&Mark::LogCleaned).copied());
+    let deadline = cluster.world.now() + time + LONGEST_CLEANING;
+    loop {
+        let before = cleanings();
+        cluster.world.sleep(time).await;
+        if cleanings() == before || cluster.world.now() + time > deadline {
+            break;
+        }
+    }
+    Idle { since_ms }
+}

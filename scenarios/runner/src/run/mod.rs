@@ -1,0 +1,164 @@
+//! One scenario, one seed, one verdict.
+//!
+//! A run is a sequence of phases, each a function from the result of the phase before it: [`boot`] starts the nodes and
+//! creates the topics; [`traffic`] lets clients work while faults happen; [`heal`] ends the faults and waits until all
+//! replicas are in sync; [`final_checks`] reads and compares everything once more. These phases run in a simulated world.
+//! [`outcome`] judges the evidence that they return.
+
+mod boot;
+mod clients;
+mod evidence;
+mod failed_boot;
+mod final_checks;
+mod fresh_start;
+mod groups;
+mod heal;
+mod judge;
+mod needs;
+mod node_failures;
+mod options;
+mod outcome;
+mod readable;
+mod refusals;
+mod replicas;
+mod rules;
+mod setup;
+mod shares;
+#[cfg(test)]
+mod tests;
+
+mod traffic;
+mod wait;
+
+pub use clients::{Clients, Judged, Seen};
+pub use needs::{MAX_MEMORY, unmet_needs};
+pub use node_failures::{NODE_CHECKS, judge_failures};
+pub use options::thread_cpu;
+pub use options::{Options, Phase, Status};
+pub use refusals::refused_workloads;
+pub use setup::Setup;
+pub use traffic::{Traffic, Workloads};
+
+use crate::cluster::{NodeSoftware, OwnBroker};
+use crate::nemesis::{Origin, Schedule, resolve};
+use crate::recorder::Recorder;
+use crate::time_limits;
+use evidence::Evidence;
+use evidence::Notes;
+use futures_util::future::select;
+use reports::RunReport;
+use scenarios_file::Scenario;
+use sim::trace::Checkpoint;
+use std::sync::{Arc, Mutex, PoisonError};
+
+pub const NOT_REPEATABLE: &str = "This run is not repeatable: a thread of a guest computed for seconds without a \
+    system call, and was switched out at a moment that depends on the machine's speed.";
+
+/// Runs a scenario with its workloads on our broker.
+pub(crate) fn run_on_own_broker(scenario: &Scenario, seed: u64, options: &Options) -> RunReport {
+    let software = Arc::new(OwnBroker::new(scenario.cluster.software.is_derived));
+    run_with(scenario, seed, options, software, Arc::new(Workloads)).0
+}
+
+/// Returns the report, still without the command that repeats it, and the checkpoints of the trace.
+pub fn run_with(
+    scenario: &Scenario,
+    seed: u64,
+    options: &Options,
+    software: Arc<dyn NodeSoftware>,
+    clients: Arc<dyn Clients>,
+) -> (RunReport, Vec<Checkpoint>) {
+    let mut scenario = scenario.clone();
+    if let Some(until) = options.until.filter(|_| clients.follow_scenario()) {
+        scenario.run.duration.0 = scenario.run.duration.0.min(until);
+    }
+    let schedule = schedule(&scenario, seed);
+    let (run_scenario, run_options) = (scenario.clone(), options.clone());
+    let mut notes = Notes::new(rules::context(&scenario, &schedule, software.behavior()), software.clone());
+    if options.from_wire || !clients.follow_scenario() {
+        notes.recorder = Recorder::with_wire();
+    }
+    if options.without_observations {
+        notes.shared.keep_no_observations();
+    }
+    let notes = Arc::new(Mutex::new(notes));
+
+    let (run_notes, run_clients) = (notes.clone(), clients.clone());
+    let mut config = boot::world_config(&scenario, software.behavior());
+    clients.adapt(&mut config);
+    if options.events.is_none() {
+        config.trace_bytes = 0;
+    }
+
+    let ended = sim::run(seed, config, move |world| async move {
+        // The world runs on a thread of its own, which ends with it: bug and logger affect no other run.
+        #[cfg(feature = "planted-bugs")]
+        broker_types::planted::plant(run_options.bug);
+        #[cfg(feature = "planted-bugs")]
+        broker_types::planted::record_in(run_options.status.reached.clone());
+        let _cpu = options::WorldCpu(run_options.status.clone());
+        let _logger = run_options.log.as_ref().and_then(|(filter, dir)| crate::logs::start(filter, dir, &world));
+        let setup = boot::start_nodes(world, run_scenario, &run_options, &run_clients, run_notes);
+        let evidence = if setup.cluster.inbox.is_none() {
+            phases(&setup, &*run_clients, schedule).await
+        } else {
+            select(Box::pin(phases(&setup, &*run_clients, schedule)), Box::pin(until_unreadable(&setup)))
+                .await
+                .factor_first()
+                .0
+        };
+        evidence.add_to_fingerprint(&setup.cluster.world);
+        evidence
+    });
+    clients.close();
+
+    options.status.enter(Phase::Judge);
+    let checkpoints = outcome::checkpoints(&ended.trace);
+    let notes = notes.lock().unwrap_or_else(PoisonError::into_inner);
+    if matches!(ended.end, sim::RunEnd::Finished(_)) {
+        let points = notes.shared.events(|events| events.disk_points);
+        options.status.disk_points.store(points, std::sync::atomic::Ordering::Relaxed);
+    }
+    (outcome::report(&scenario, seed, options, &*clients, ended, &notes), checkpoints)
+}
+
+/// The faults that a run with this seed has.
+pub fn schedule(scenario: &Scenario, seed: u64) -> Schedule {
+    resolve(scenario, |name| sim::Seed(seed).stream(&format!("nemesis/{name}")))
+}
+
+/// Ends a run whose facts cannot be derived any more.
+async fn until_unreadable(setup: &Setup) -> Evidence {
+    loop {
+        setup.cluster.world.sleep(std::time::Duration::from_millis(100)).await;
+        // With guests as nodes, the phases after the traffic take long enough to look like a hang.
+        setup.report_progress();
+        if let Some(why) = setup.scene.shared.unreadable() {
+            return setup.notes().cut_off(&setup.scenario, setup.scene.now(), Default::default(), why);
+        }
+    }
+}
+
+async fn phases(setup: &Setup, clients: &dyn Clients, schedule: Schedule) -> Evidence {
+    if let Err(not_ready) = boot::create_topics(setup).await {
+        return not_ready.evidence(&setup.scenario, &setup.notes(), setup.scene.now());
+    }
+    let has_draws = schedule.steps.iter().any(|step| matches!(step.origin, Origin::Nemesis { .. }));
+    let faults = match clients.work(setup, schedule).await {
+        Ok(faults) => faults,
+        Err(why) => return setup.notes().cut_off(&setup.scenario, setup.scene.now(), Default::default(), why),
+    };
+
+    let recovery = heal::heal(setup, faults).await;
+    if !setup.clients_follow_scenario {
+        // They can leave transactions behind, with any timeout.
+        let longest = setup.scene.recorder.wire(|wire| wire.longest_transaction()).unwrap_or_default();
+        readable::wait_for_timeouts(setup, setup.cluster.world.now() + longest).await;
+    }
+    let mut evidence = final_checks::collect(setup, recovery).await;
+    if !has_draws && !setup.scenario.nemesis.is_empty() {
+        let why = "no nemesis fired: the run is shorter than `every`, or `budget` in `[run]` allows none of the faults";
+        evidence.without_effect.push(why.to_owned());
+    }
+    evidence
+}

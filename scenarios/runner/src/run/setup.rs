@@ -1,0 +1,55 @@
+//! What all phases of a run use.
+
+use super::evidence::Notes;
+use super::options::Status;
+use crate::cluster::Cluster;
+use crate::faults::Faults;
+use crate::workload::Scene;
+use broker_env::{SharedEnv, watch};
+use scenarios_file::Scenario;
+use sim::HostId;
+use std::sync::atomic::Ordering;
+use std::sync::{Arc, Mutex, MutexGuard};
+
+pub struct Setup {
+    pub scenario: Scenario,
+    pub cluster: Cluster,
+    pub scene: Scene,
+    /// Hosts of the clients.
+    pub clients: Vec<HostId>,
+    /// Asks the clients to stop.
+    pub(super) stop: watch::Sender<bool>,
+    /// The runner's own client host. No fault affects it.
+    pub admin: SharedEnv,
+    pub(super) status: Arc<Status>,
+    /// See [`super::Clients::follow_scenario`].
+    pub(super) clients_follow_scenario: bool,
+    pub(super) notes: Arc<Mutex<Notes>>,
+}
+
+impl Setup {
+    pub(super) fn notes(&self) -> MutexGuard<'_, Notes> {
+        self.notes.lock().expect("a world has one thread")
+    }
+
+    /// The scenario's topics that exist, each once. If clients can create others, those too.
+    pub(super) fn topics(&self) -> Vec<scenarios_file::Topic> {
+        if !self.clients_follow_scenario {
+            return self.scene.shared.view(|view| view.topics());
+        }
+        let mut seen = std::collections::BTreeSet::new();
+        let exists = |name: &str| self.scene.shared.view(|view| view.topic_id(name).is_some());
+        self.scenario.all_topics().filter(|topic| exists(&topic.name) && seen.insert(&topic.name)).cloned().collect()
+    }
+
+    pub(super) fn note_faults(&self, faults: &Faults<'_>) {
+        self.notes().faults = faults.account().0;
+    }
+
+    pub(super) fn report_progress(&self) {
+        let (acked, read) = self.scene.recorder.counts();
+        self.status.simulated_ms.store(self.scene.now().0 / 1_000_000, Ordering::Relaxed);
+        self.status.acked.store(acked, Ordering::Relaxed);
+        self.status.read.store(read, Ordering::Relaxed);
+    }
+}

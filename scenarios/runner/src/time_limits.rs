@@ -1,0 +1,206 @@
+//! How long the phases of a run may take, in simulated time.
+
+use checker::{Pace, Patience};
+use scenarios_file::{ConfigValue, GroupProtocol, Scenario};
+use std::time::Duration;
+
+/// For the cluster to boot and create its topics.
+pub(crate) const BOOT: Duration = Duration::from_secs(60);
+/// For processes that were about to end when the faults ended. A controlled shutdown waits up to 30 s for new leaders.
+pub(crate) const STOPPING: Duration = Duration::from_secs(60);
+/// For clients to finish their requests after the last fault: `delivery.timeout.ms` and a margin.
+pub(crate) const CLIENTS: Duration = Duration::from_secs(150);
+/// How long the reader of a whole topic waits for more records. Open transactions may have to time out first.
+pub const LONGEST_READ: Duration = Duration::from_secs(120);
+/// From the end of the faults to the end of the final reads, however much progress there is.
+pub(crate) const AFTER_FAULTS: Duration = Duration::from_secs(6 * 3600);
+/// If packet loss or bandwidth delay data for longer, requests time out and sessions end, so progress has no limit.
+const LONGEST_DELAY: Duration = Duration::from_secs(3);
+/// Rounds of retention and compaction that brokers get at the end. The first may be too early for some segments.
+const CLEANUP_ROUNDS: u64 = 3;
+/// The most time for these rounds. With longer intervals, cleanup is not checked.
+const LONGEST_CLEANUP: Duration = Duration::from_secs(24 * 3600);
+
+/// For the whole run except the cleanup at its end.
+pub(crate) fn without_cleanup(scenario: &Scenario) -> Duration {
+    BOOT + scenario.run.duration.0 + AFTER_FAULTS
+}
+
+/// For a group to become stable, to commit further offsets, or to lose all members. Zero without groups.
+pub(crate) fn groups(scenario: &Scenario) -> Duration {
+    let limits = scenario.memberships().map(|(_, group)| {
+        // A member that has just joined may have to wait for others, which may work on their records for that long.
+        group.session_timeout.0 + group.max_poll_interval.0 * 2 + Duration::from_secs(60)
+    });
+    limits.max().unwrap_or_default()
+}
+
+/// The longest session of a member; `None` without groups. With KIP-848, a setting of the brokers wins over the workload's.
+pub(crate) fn longest_session(scenario: &Scenario) -> Option<Duration> {
+    let sessions = scenario.memberships().map(|(_, group)| {
+        let keywords = group
+            .protocol
+            .keyword()
+            .into_iter()
+            .chain((group.protocol == GroupProtocol::Streams).then_some("consumer"));
+        let mut given = keywords.map(|word| millis(scenario, &format!("group.{word}.session.timeout.ms"), 0));
+        given.find(|ms| *ms > 0).map_or(group.session_timeout.0, Duration::from_millis)
+    });
+    sessions.max()
+}
+
+/// For the transactions of crashed producers to end: their timeout, two checks of the coordinator, and the markers.
+pub(crate) fn open_transactions(scenario: &Scenario) -> Duration {
+    let timeouts = scenario.workloads.iter().filter_map(|workload| Some(workload.transactional()?.timeout.0));
+    let check = millis(scenario, "transaction.abort.timed.out.transaction.cleanup.interval.ms", 10_000);
+    let longest = timeouts.max().unwrap_or_default() + Duration::from_millis(check) * 2 + Duration::from_secs(10);
+    longest.max(LONGEST_READ)
+}
+
+/// How long replicas may make no progress after the last fault. By default three times the sum of the timers involved:
+/// election, fetch, backoff, session, replica lag and fetch wait.
+pub(crate) fn recovery(scenario: &Scenario) -> Duration {
+    if let Some(within) = scenario.expect.converges_within {
+        return within.0;
+    }
+    let timers = [
+        ("controller.quorum.election.timeout.ms", 1000),
+        ("controller.quorum.fetch.timeout.ms", 2000),
+        ("controller.quorum.election.backoff.max.ms", 1000),
+        ("broker.heartbeat.interval.ms", 2000),
+        ("broker.session.timeout.ms", 9000),
+        ("replica.lag.time.max.ms", 30_000),
+        ("replica.fetch.wait.max.ms", 500),
+    ];
+    Duration::from_millis(3 * timers.iter().map(|(key, default)| millis(scenario, key, *default)).sum::<u64>())
+}
+
+/// For records to be committed, if packet loss and bandwidth add at most `delay` to the latency. `None` if there is no limit.
+pub(crate) fn patience(scenario: &Scenario, delay: Duration) -> Option<Patience> {
+    let network = &scenario.network;
+    if delay > LONGEST_DELAY {
+        return None;
+    }
+    let time = |key, default| Duration::from_millis(millis(scenario, key, default));
+    // A few requests, one after the other: to the leader, to the controller, and the fetches of records and metadata.
+    let round_trip = (network.latency.max.0 + delay) * 2;
+    let request = round_trip + scenario.disk.sync_latency.max.0;
+    let wait = time("replica.fetch.wait.max.ms", 500);
+    // With a minimum, a fetch waits although it has records. With small fetches, the partitions take turns.
+    let waits = if millis(scenario, "replica.fetch.min.bytes", 1) > 1 { wait } else { Duration::ZERO };
+    let turns = if has_small_fetches(scenario) { partitions(scenario) } else { 0 };
+    let high_watermark = wait + request * 10;
+    let commit = high_watermark + time("replica.fetch.backoff.ms", 1000) + waits + (waits + request) * turns;
+    Some(Patience {
+        high_watermark,
+        commit,
+        fencing: time("broker.session.timeout.ms", 9000) + commit,
+        // The leader looks for lagging members twice in this time.
+        lag: time("replica.lag.time.max.ms", 30_000) * 3 / 2 + commit,
+        per_mebibyte: round_trip * u32::try_from((1u64 << 20).div_ceil(network.send_buffer.0.max(1))).unwrap_or(1),
+    })
+}
+
+/// For a cluster that nothing disturbs. `None` if the network always does.
+pub(crate) fn pace(scenario: &Scenario) -> Option<Pace> {
+    /// A flush after a roll: the epochs and their folder, two segments with their indexes, and the list of checksums.
+    const SYNCS: u32 = 8;
+    let (network, time) = (&scenario.network, |key, default| Duration::from_millis(millis(scenario, key, default)));
+    // Even a network and a disk without latency need some time for a node's own connections.
+    let round = network.latency.max.0 * 2 + scenario.disk.sync_latency.max.0 * SYNCS + Duration::from_millis(1);
+    // Each timeout, and the longest regular pause between the messages that reset it.
+    let timers = [
+        (time("broker.session.timeout.ms", 9000), time("broker.heartbeat.interval.ms", 2000) + Duration::from_secs(1)),
+        (time("controller.quorum.fetch.timeout.ms", 2000), Duration::from_millis(500)),
+        (time("controller.quorum.request.timeout.ms", 2000), Duration::from_millis(500)),
+        (
+            time("replica.lag.time.max.ms", 30_000),
+            time("replica.fetch.wait.max.ms", 500) + time("replica.fetch.backoff.ms", 1000),
+        ),
+        (time("replica.socket.timeout.ms", 30_000), time("replica.fetch.wait.max.ms", 500)),
+        (time("connections.max.idle.ms", 600_000), time("broker.heartbeat.interval.ms", 2000)),
+        (time("offsets.commit.timeout.ms", 5000), round),
+    ];
+    let has_slack = timers.iter().all(|(timeout, pause)| *timeout > *pause + round * 4);
+    let replicates_at_once =
+        has_slack && !has_small_fetches(scenario) && millis(scenario, "replica.fetch.min.bytes", 1) <= 1;
+    let retention = Duration::from_secs(millis(scenario, "offsets.retention.minutes", 10_080).saturating_mul(60));
+    let lives = [
+        retention + time("offsets.retention.check.interval.ms", 600_000),
+        time("transactional.id.expiration.ms", 604_800_000)
+            + time("transaction.remove.expired.transaction.cleanup.interval.ms", 3_600_000),
+        time("producer.id.expiration.ms", 86_400_000) + time("producer.id.expiration.check.interval.ms", 600_000),
+    ];
+    let expiry =
+        (!scenario.actions().any(|action| action.word().starts_with("clock-") || action.word() == "alter-config"))
+            .then_some(lives);
+    let store_wait = values(scenario, "remote.fetch.max.wait.ms").fold(500, u64::max);
+    (network.loss.ppm == 0 && network.bandwidth.is_none()).then_some(Pace {
+        reads_store_at_once: values(scenario, "remote.log.manager.fetch.max.bytes.per.second").next().is_none(),
+        store_wait: Duration::from_millis(store_wait),
+        round,
+        replicates_at_once,
+        has_slack,
+        expiry,
+    })
+}
+
+/// The numbers that a broker key is set to, at the start or by a step.
+fn values(scenario: &Scenario, key: &str) -> impl Iterator<Item = u64> {
+    let changes = scenario.steps.iter().filter_map(|step| match &step.action {
+        scenarios_file::Action::AlterConfig(change) => Some(&change.config),
+        _ => None,
+    });
+    changes.chain([&scenario.cluster.config]).filter_map(move |config| config.get(key)?.to_string().trim().parse().ok())
+}
+
+/// Whether a limit on the fetches of followers is below Kafka's default for one partition.
+pub(crate) fn has_small_fetches(scenario: &Scenario) -> bool {
+    let keys = ["replica.fetch.max.bytes", "replica.fetch.response.max.bytes", "fetch.max.bytes"];
+    keys.iter().any(|key| millis(scenario, key, u64::MAX) < 1 << 20)
+}
+
+fn partitions(scenario: &Scenario) -> u32 {
+    scenario.topics.iter().map(|topic| topic.partitions).sum::<u32>() + 2 * scenario.cluster.offsets_partitions()
+}
+
+/// For retention and compaction at the end; `None` if their intervals are too long. `millis` finds a setting or its default.
+pub(crate) fn cleanup_rounds(millis: impl Fn(&str, u64) -> u64) -> Option<Duration> {
+    let timers = [("log.retention.check.interval.ms", 300_000), ("log.cleaner.backoff.ms", 15_000)];
+    let round = timers.iter().fold(0u64, |sum, (key, default)| sum.saturating_add(millis(key, *default)));
+    Some(Duration::from_millis(round.saturating_mul(CLEANUP_ROUNDS))).filter(|time| *time <= LONGEST_CLEANUP)
+}
+
+/// A broker's setting in milliseconds.
+pub fn millis(scenario: &Scenario, key: &str, default: u64) -> u64 {
+    match scenario.cluster.config.get(key) {
+        Some(ConfigValue::Integer(ms)) => u64::try_from(*ms).unwrap_or(default),
+        Some(ConfigValue::Text(text)) => text.trim().parse().unwrap_or(default),
+        _ => default,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_brokers_decide_the_session_only_with_the_new_protocol() {
+        let session = |protocol: &str| {
+            let text = format!(
+                "name = 't'\ncluster.config = {{ 'group.consumer.session.timeout.ms' = 50000 }}\n[[topic]]\nname = 't'\n\
+                 [[workload]]\nconsume = {{ topic = 't', group = 'g', protocol = '{protocol}', session-timeout = '10s' }}"
+            );
+            longest_session(&text.parse().unwrap()).map(|time| time.as_secs())
+        };
+        assert_eq!(["classic", "consumer"].map(session), [Some(10), Some(50)]);
+    }
+
+    #[test]
+    fn brokers_get_three_rounds_of_cleanup_but_at_most_a_day() {
+        assert_eq!(cleanup_rounds(|_, default| default), Some(Duration::from_secs(3 * 315)));
+        assert_eq!(cleanup_rounds(|_, _| 4 * 3_600_000), Some(LONGEST_CLEANUP));
+        assert_eq!(cleanup_rounds(|_, _| 4 * 3_600_000 + 1), None);
+        assert_eq!(cleanup_rounds(|_, _| u64::MAX), None);
+    }
+}

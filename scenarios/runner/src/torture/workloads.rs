@@ -1,0 +1,102 @@
+//! What the clients do to the cluster.
+
+use clap::ValueEnum;
+use scenarios_file::{
+    Consume, GroupMembership, Isolation, ListAppend, Produce, Rate, Scenario, Topic, Transfer, Transform, Workload,
+};
+
+/// The number of partitions of each topic.
+pub(super) const PARTITIONS: u32 = 6;
+
+/// A kind of workload, with topics of its own.
+#[derive(ValueEnum, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
+pub enum Kind {
+    /// Idempotent producers, and a consumer that reads everything.
+    Produce,
+    /// A consumer group that commits its offsets.
+    Group,
+    /// Transactions that move tokens between accounts in different partitions.
+    Transfer,
+    /// Transactions that write to two topics and read both.
+    ListAppend,
+    /// Members of a group that copy records to another topic in transactions: exactly once.
+    Transform,
+}
+
+/// The topics and clients of these workloads. `prefix` begins the names of topics and groups, and all transactional ids.
+pub(super) fn scenario(kinds: &[Kind], prefix: &str, replication_factor: u32) -> Scenario {
+    let mut scenario = Scenario { name: "torture".to_owned(), ..Scenario::default() };
+    for kind in kinds {
+        let (topics, workloads) = parts(*kind, prefix);
+        scenario.topics.extend(topics.iter().map(|name| Topic::new(name, PARTITIONS, replication_factor)));
+        scenario.workloads.extend(workloads);
+    }
+    scenario
+}
+
+fn parts(kind: Kind, prefix: &str) -> (Vec<String>, Vec<Workload>) {
+    let name = |name: &str| format!("{prefix}{name}");
+    let produce =
+        |topic: &str| Workload::Produce(Produce { clients: 2, rate: Rate::per_second(200), ..Produce::to(topic) });
+    match kind {
+        Kind::Produce => {
+            let topic = name("records");
+            let consume = Workload::Consume(Consume::assigned(&topic, 1));
+            (vec![topic.clone()], vec![produce(&topic), consume])
+        }
+        Kind::Group => {
+            let topic = name("jobs");
+            let group = GroupMembership { members: 3, ..GroupMembership::of(&name("workers")) };
+            let consume = Consume { clients: None, group: Some(group), ..Consume::assigned(&topic, 1) };
+            (vec![topic.clone()], vec![produce(&topic), Workload::Consume(consume)])
+        }
+        Kind::Transfer => {
+            let topic = name("accounts");
+            let transfer = Transfer {
+                clients: 4,
+                accounts: 12,
+                rate: Rate::per_second(100),
+                transactional_id: name("bank"),
+                ..Transfer::on(&topic)
+            };
+            (vec![topic], vec![Workload::Transfer(transfer)])
+        }
+        Kind::ListAppend => {
+            let topics = vec![name("left"), name("right")];
+            let append = ListAppend {
+                clients: 4,
+                rate: Rate::per_second(50),
+                transactional_id: name("appender"),
+                ..ListAppend::on(topics.clone())
+            };
+            (topics, vec![Workload::ListAppend(append)])
+        }
+        Kind::Transform => {
+            let (from, to) = (name("in"), name("out"));
+            let transform = Transform {
+                members: 3,
+                transactional_id: name("copier"),
+                ..Transform::between(&from, &to, &name("copiers"))
+            };
+            let consume = Consume { isolation: Isolation::ReadCommitted, ..Consume::assigned(&to, 1) };
+            let workloads = vec![produce(&from), Workload::Transform(transform), Workload::Consume(consume)];
+            (vec![from, to], workloads)
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn everything_in_the_cluster_has_the_prefix() {
+        let scenario = scenario(Kind::value_variants(), "trial-1-", 3);
+        assert_eq!(scenario.topics.len(), 7);
+        assert!(scenario.topics.iter().all(|topic| topic.name.starts_with("trial-1-")));
+        assert!(scenario.memberships().all(|(_, group)| group.group.starts_with("trial-1-")));
+        let mut ids: Vec<&str> = scenario.workloads.iter().filter_map(|one| Some(one.transactional()?.id)).collect();
+        ids.dedup();
+        assert_eq!(ids, ["trial-1-bank", "trial-1-appender", "trial-1-copier"]);
+    }
+}

@@ -1,0 +1,180 @@
+//! The faults of one run. They fire at requests that the application sent in a run without faults.
+
+use crate::swarm::Dice;
+use broker_wire::ApiKey::{self, *};
+use scenarios_file::{ClientKind, SimDuration, Step};
+use std::collections::BTreeMap;
+
+/// How long a stopped command stays down: until its sessions have ended. That time passes at full speed.
+const DOWN: &str = "50s";
+
+/// Longer than the default `request.timeout.ms` of clients, on their own clocks.
+pub(super) const LONG_OUTAGE: std::time::Duration = std::time::Duration::from_secs(35);
+
+/// How long one of several instances stands still or is cut off: the others take its partitions, and it returns as a zombie.
+pub(super) const BEYOND_SESSION: SimDuration = SimDuration::from_secs(70);
+
+const WRITES: [ApiKey; 1] = [Produce];
+const COMMITS: [ApiKey; 4] = [ApiKey::ShareAcknowledge, OffsetCommit, TxnOffsetCommit, EndTxn];
+const WORK: [ApiKey; 5] = [Produce, ApiKey::ShareAcknowledge, OffsetCommit, TxnOffsetCommit, EndTxn];
+
+/// Errors that a healthy cluster returns now and then, and that clients retry.
+const PASSING_ERRORS: [(ApiKey, &str); 9] = [
+    (Produce, "NOT_ENOUGH_REPLICAS"),
+    (Produce, "NOT_LEADER_OR_FOLLOWER"),
+    (Produce, "REQUEST_TIMED_OUT"),
+    (Fetch, "NOT_LEADER_OR_FOLLOWER"),
+    (OffsetCommit, "COORDINATOR_LOAD_IN_PROGRESS"),
+    (OffsetCommit, "NOT_COORDINATOR"),
+    (TxnOffsetCommit, "NOT_COORDINATOR"),
+    (EndTxn, "NOT_COORDINATOR"),
+    (JoinGroup, "COORDINATOR_NOT_AVAILABLE"),
+];
+
+struct Draw<'a> {
+    dice: Dice,
+    requests: &'a BTreeMap<ApiKey, u64>,
+}
+
+/// Returns steps in TOML; `None` if the application sends no request that it needs.
+type Episode = fn(&mut Draw<'_>) -> Option<String>;
+
+/// Each with whether the command must be able to start again.
+const EPISODES: [(Episode, bool); 14] = [
+    (|draw| draw.lose("response", &WRITES), false),
+    (|draw| draw.kill_with_unsent_records(false), true),
+    (|draw| draw.at("request", &WRITES, "refuse-requests = { api = 'Produce', error = 'INVALID_RECORD' }"), true),
+    (|draw| draw.at("response", &COMMITS, &format!("kill-command = {{ down = '{DOWN}' }}")), true),
+    (|draw| draw.stop_broker(), false),
+    (|draw| draw.at("response", &WRITES, &format!("kill-command = {{ down = '{DOWN}' }}")), true),
+    (|draw| draw.refuse(), false),
+    (|draw| draw.lose("response", &COMMITS), false),
+    (|draw| draw.at("request", &WORK, &format!("skip-time = {{ by = '{DOWN}' }}")), true),
+    (|draw| draw.lose("request", &WORK), false),
+    (|draw| draw.at("request", &WORK, &format!("restart-command = {{ down = '{DOWN}' }}")), true),
+    (|draw| draw.at("response", &WORK, "pause-command = { for = '2s' }"), false),
+    (|draw| draw.rebalance(), true),
+    (|draw| draw.kill_with_unsent_records(true), true),
+];
+
+/// Further episodes for several instances. Each hits the one that has sent the request.
+const OF_INSTANCES: [(Episode, bool); 3] = [
+    (|draw| draw.at("response", &WORK, &format!("pause-command = {{ for = '{BEYOND_SESSION}' }}")), true),
+    (|draw| draw.at("request", &WORK, &format!("isolate-command = {{ for = '{BEYOND_SESSION}' }}")), true),
+    (|draw| draw.at("response", &WORK, &format!("power-off-command = {{ down = '{DOWN}' }}")), true),
+];
+
+/// The faults of run `k`. The runs take the episodes in turn, so that a short hunt has all; some add a second one.
+pub(super) fn steps(
+    seed: u64,
+    k: u64,
+    requests: &BTreeMap<ApiKey, u64>,
+    may_restart: bool,
+    instances: u32,
+) -> Vec<Step> {
+    let mut draw = Draw { dice: Dice::new(seed, "hunt"), requests };
+    let episodes = EPISODES.iter().chain(OF_INSTANCES.iter().filter(|_| instances > 1));
+    let usable = episodes.filter(|(_, restarts)| may_restart || !restarts);
+    let drawn: Vec<String> = usable.filter_map(|(episode, _)| episode(&mut draw)).collect();
+    let first = k.checked_rem(drawn.len() as u64).map(|turn| &drawn[turn as usize]);
+    let second = draw
+        .dice
+        .pick(&drawn)
+        .filter(|second| k >= drawn.len() as u64 && Some(*second) != first && draw.dice.percent(60));
+    let text: String = first.into_iter().chain(second).map(String::as_str).collect();
+    scenarios_file::parse_for(ClientKind::Outside, "hunt", &format!("name = 'hunt'\n{text}"))
+        .expect("the episodes are valid")
+        .steps
+}
+
+fn step(event: &str, api: ApiKey, nth: u64, action: &str) -> String {
+    format!("[[step]]\non = {{ event = '{event}', api = '{}', nth = {nth} }}\n{action}\n", api.name())
+}
+
+impl Draw<'_> {
+    /// One of these APIs that the application uses, and the number of one of its requests.
+    fn request(&mut self, apis: &[ApiKey]) -> Option<(ApiKey, u64)> {
+        let (api, count) = self.dice.pick(apis.iter().filter_map(|api| Some((*api, *self.requests.get(api)?))))?;
+        Some((api, self.dice.between(1, count.min(100_000))))
+    }
+
+    fn at(&mut self, event: &str, apis: &[ApiKey], action: &str) -> Option<String> {
+        let (api, nth) = self.request(apis)?;
+        Some(step(event, api, nth, action))
+    }
+
+    fn lose(&mut self, message: &str, apis: &[ApiKey]) -> Option<String> {
+        let (api, nth) = self.request(apis)?;
+        Some(step("request", api, nth, &format!("drop-{message} = {{ api = '{}', node = 'event-node' }}", api.name())))
+    }
+
+    fn refuse(&mut self) -> Option<String> {
+        let (api, error) =
+            self.dice.pick(PASSING_ERRORS.into_iter().filter(|(api, _)| self.requests.contains_key(api)))?;
+        let times = self.dice.between(1, 4);
+        self.at(
+            "request",
+            &[api],
+            &format!("refuse-requests = {{ api = '{}', error = '{error}', times = {times} }}", api.name()),
+        )
+    }
+
+    fn stop_broker(&mut self) -> Option<String> {
+        let (word, length) =
+            self.dice.of([("crash", "down"), ("power-loss", "down"), ("shutdown", "down"), ("isolate", "for")]);
+        let apis: &[ApiKey] =
+            if WORK.iter().any(|api| self.requests.contains_key(api)) { &WORK } else { &[Fetch, Metadata] };
+        self.at("request", apis, &format!("{word} = {{ node = 'event-node', {length} = '2s' }}"))
+    }
+
+    /// Early, because the application notices it only with its next heartbeat.
+    fn rebalance(&mut self) -> Option<String> {
+        self.request(&[JoinGroup, ConsumerGroupHeartbeat])?;
+        let (api, nth) = self.request(&WRITES)?;
+        Some(step("request", api, nth.div_ceil(3), "rebalance = {}"))
+    }
+
+    /// Records wait, and the command dies at the response to a commit.
+    fn kill_with_unsent_records(&mut self, is_long: bool) -> Option<String> {
+        let (api, nth) = self.request(&COMMITS).filter(|_| self.requests.contains_key(&Produce))?;
+        // With so few commits, they are automatic ones, which come every five seconds.
+        let seconds = if is_long {
+            LONG_OUTAGE.as_secs()
+        } else if self.requests[&api] <= 3 {
+            6
+        } else {
+            2
+        };
+        let hold = format!("hold-requests = {{ api = 'Produce', for = '{seconds}s' }}");
+        let hold = match nth {
+            // A producer that lingers sends its records after the commit has left.
+            _ if !is_long && self.dice.percent(50) => step("request", api, nth, &hold),
+            1 => step("request", Produce, 1, &hold),
+            _ => step("response", api, nth - 1, &hold),
+        };
+        Some(hold + &step("response", api, nth, &format!("kill-command = {{ down = '{DOWN}' }}")))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use std::collections::BTreeSet;
+
+    fn words(apis: &[ApiKey], may_restart: bool) -> BTreeSet<&'static str> {
+        let requests = apis.iter().map(|api| (*api, 20)).collect();
+        (0..200).flat_map(|k| steps(k, k, &requests, may_restart, 2)).map(|step| step.action.word()).collect()
+    }
+
+    #[test]
+    fn every_fault_of_outside_clients_is_drawn() {
+        assert!(words(ApiKey::ALL, true).is_superset(&scenarios_file::OUTSIDE_ACTIONS.into()));
+    }
+
+    #[test]
+    fn faults_fit_the_application() {
+        assert!(words(ApiKey::ALL, false).is_disjoint(&["kill-command", "restart-command", "skip-time"].into()));
+        assert_eq!(words(&[Metadata], true), ["crash", "isolate", "power-loss", "shutdown"].into());
+        assert_eq!(words(&[], true), BTreeSet::new());
+    }
+}

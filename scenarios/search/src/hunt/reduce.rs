@@ -1,0 +1,189 @@
+//! Reduces a failure of an application to the faults that it needs, and measures how often they cause it.
+//!
+//! [`crate::shrink`] relies on runs that repeat. In real time they do not, so here each question about a set of faults is answered
+//! by several runs. Inside the simulated world, those have different seeds.
+
+use super::{Attempt, Draws, Hunter};
+use crate::explore::{Done, Ending, Failure, Reduction, Source, in_parallel, seed_of};
+use checker::Verdict;
+use reports::RunReport;
+use reports::text::{counted, list};
+use scenarios_application::outside::STOPPED;
+use scenarios_file::{Step, Trigger};
+use scenarios_runner::bench::real_time;
+use scenarios_runner::run::NOT_REPEATABLE;
+use scenarios_spec::folder::HISTORY;
+use serde_json::{Value, json};
+use std::path::Path;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::Duration;
+
+/// How many runs must pass before a fault counts as needed.
+const NEEDED_TRIES: u64 = 3;
+
+const DIFFERENT: &str = "A second run of this seed was different, so the line below may not repeat it.";
+
+/// How many of some runs failed.
+#[derive(Clone, Copy, Default, Debug, serde::Serialize)]
+struct Rate {
+    failed: u64,
+    runs: u64,
+}
+
+impl Attempt {
+    fn fails(&self, check: &str) -> bool {
+        self.run.report.violations.iter().any(|violation| violation.check == check)
+    }
+
+    pub(super) fn signature(&self) -> String {
+        Done::of(0, &self.spec, Ending::Judged(self.run.report.clone().into()), Duration::ZERO).signature()
+    }
+
+    fn save(&mut self, folder: &Path) -> std::io::Result<()> {
+        self.spec.save(&mut self.run, folder)?;
+        let timeline = &self.run.report.timeline;
+        checker::write_recording_to(
+            &timeline.context,
+            &timeline.history,
+            &mut std::fs::File::create(folder.join(HISTORY))?,
+        )
+    }
+}
+
+impl Draws {
+    /// Reduces a failure until `deadline`, tries the result `tries` times, and writes its folder. `say` gets the progress.
+    pub fn reduce(&self, failure: &Failure, tries: u64, deadline: Duration, say: &dyn Fn(String)) -> Reduction {
+        let Some(mut best) = self.witness(failure) else { return self.unreduced(failure) };
+        let (hunter, check) = (Arc::new(Hunter { deadline, ..self.hunter.clone() }), &failure.check);
+
+        let (mut sentences, mut rate) = (Vec::new(), Value::Null);
+        if best.spec.scenario.steps.is_empty() {
+            sentences.push("That happened without any fault, so none was drawn.".to_owned());
+        } else if best.run.report.verdict == Verdict::Violation && best.fails(check) {
+            say(format!("{check} fails: removing the faults that it does not need"));
+            best = hunter.shrink(best, check);
+            say(format!("{check}: {} with what is left, and as many without", counted(tries, "run")));
+            let (seed, steps) = (best.spec.seed, &best.spec.scenario.steps);
+            let [with, without] = [&steps[..], &[]].map(|steps| hunter.rate(seed, steps, check, tries, false).0);
+            sentences.extend((with.runs > 0).then(|| rate_sentence(steps, with, without, hunter.guests() > 0)));
+            rate = json!({ "with": with, "without": without, "faults": steps });
+        }
+        if hunter.guests() > 0 && !hunter.is_interrupted() && !hunter.repeats(&best) {
+            sentences.push(DIFFERENT.to_owned());
+        }
+
+        let folder = hunter.folder(best.spec.seed);
+        best.save(&folder).unwrap_or_else(|error| eprintln!("trial: {}: {error}", folder.display()));
+        let report = &best.run.report;
+        Reduction {
+            fingerprint: Some(format!("{:032x}", report.fingerprint)),
+            events: report.events,
+            why: explanation(report, sentences),
+            story: reports::terminal::story_with_account(report),
+            rate,
+            ..Reduction::of(failure, &best.spec)
+        }
+    }
+
+    /// Of a run that cannot be had again, the scenario is all that can be kept.
+    fn unreduced(&self, failure: &Failure) -> Reduction {
+        let (spec, folder) = (self.spec(failure.witness.k), self.hunter.folder(failure.witness.seed));
+        let _ = std::fs::remove_dir_all(&folder);
+        spec.save_scenario(&folder).unwrap_or_else(|error| eprintln!("trial: {}: {error}", folder.display()));
+
+        let mut reduction = Reduction::of(failure, &spec);
+        if reduction.fingerprint.is_some() {
+            reduction.why = format!("{} {DIFFERENT}", reduction.why);
+        }
+        reduction
+    }
+}
+
+/// The failure, then `sentences`, and then what the run itself says about its causes.
+fn explanation(report: &RunReport, sentences: Vec<String>) -> String {
+    let failure = reports::failure(report).or_else(|| Some(format!("{}.", report.reasons.first()?)));
+    let errors = report.account().worst(reports::account::Kind::Errors).map(|entry| entry.sentence.clone());
+    let lines = report.timeline.application.iter().filter(|line| line.starts_with(STOPPED) || *line == NOT_REPEATABLE);
+    failure.into_iter().chain(sentences).chain(errors).chain(lines.cloned()).collect::<Vec<_>>().join(" ")
+}
+
+fn rate_sentence(steps: &[Step], with: Rate, without: Rate, are_seeds: bool) -> String {
+    let faults = steps.iter().map(|step| match &step.trigger {
+        Trigger::On(on) if !on.api.is_any() => format!("{} at {} {} {}", step.action.word(), on.api, on.event, on.nth),
+        Trigger::At(at) => format!("{} at {at}", step.action.word()),
+        _ => step.action.word().to_owned(),
+    });
+    let unit = if are_seeds { "seeds" } else { "times" };
+    let (this, it) = if steps.len() == 1 { ("this fault", "it") } else { ("these faults", "them") };
+    format!(
+        "It fails {} of {} {unit} with {this}, {} of {} without {it}: {}.",
+        with.failed,
+        with.runs,
+        without.failed,
+        without.runs,
+        list(&faults.collect::<Vec<_>>())
+    )
+}
+
+impl Hunter {
+    fn is_over(&self) -> bool {
+        self.is_interrupted() || real_time() > self.deadline
+    }
+
+    fn repeats(&self, first: &Attempt) -> bool {
+        let again = self.attempt(self.spec(first.spec.seed, first.spec.scenario.steps.clone()));
+        self.is_interrupted() || again.is_ok_and(|again| again.run.report.fingerprint == first.run.report.fingerprint)
+    }
+
+    /// Runs these faults `runs` times, or until one fails if `once`. Returns how often `check` failed, and one such run.
+    fn rate(
+        self: &Arc<Self>,
+        seed: u64,
+        steps: &[Step],
+        check: &str,
+        runs: u64,
+        once: bool,
+    ) -> (Rate, Option<Attempt>) {
+        let (hunter, steps, stop) = (self.clone(), steps.to_vec(), Arc::new(AtomicBool::new(self.is_over())));
+        let (mut rate, mut witness) = (Rate::default(), None);
+        // In parallel, the machine's speed would choose the witness.
+        let jobs = if once && self.guests() > 0 { 1 } else { self.jobs };
+        // The first run has the given seed. A second one of guests with that seed would be the same run.
+        let attempt = move |k| {
+            hunter
+                .attempt(hunter.spec(if k > 0 && hunter.guests() > 0 { seed_of(seed, k) } else { seed }, steps.clone()))
+        };
+        for attempt in in_parallel(jobs, Some(runs), &stop, attempt).into_iter().flatten() {
+            if self.is_over() {
+                stop.store(true, Ordering::Relaxed);
+                continue;
+            }
+            rate.runs += 1;
+            if attempt.fails(check) {
+                rate.failed += 1;
+                witness.get_or_insert(attempt);
+                stop.fetch_or(once, Ordering::Relaxed);
+            }
+        }
+        (rate, witness)
+    }
+
+    /// Removes faults while `check` still fails: first halves, at last single ones.
+    fn shrink(self: &Arc<Self>, mut best: Attempt, check: &str) -> Attempt {
+        let mut size = best.spec.scenario.steps.len().div_ceil(2);
+        while size > 0 {
+            let mut from = 0;
+            while from < best.spec.scenario.steps.len() && best.spec.scenario.steps.len() > size {
+                let mut steps = best.spec.scenario.steps.clone();
+                steps.drain(from..steps.len().min(from + size));
+                match self.rate(best.spec.seed, &steps, check, NEEDED_TRIES, true).1 {
+                    Some(smaller) => best = smaller,
+                    None => from += size,
+                }
+            }
+            size = if size > 1 { size.div_ceil(2) } else { 0 };
+        }
+        best
+    }
+}

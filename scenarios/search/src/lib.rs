@@ -1,0 +1,10 @@
+//! Looks for failures in many runs, and makes them small.
+
+#[macro_use]
+extern crate scenarios_program;
+
+pub mod explore;
+pub mod hunt;
+pub mod rerun;
+pub mod shrink;
+pub mod swarm;

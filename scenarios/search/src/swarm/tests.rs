@@ -1,0 +1,81 @@
+use super::*;
+use scenarios_file::{ACTIONS, ConfigScope};
+use std::collections::BTreeSet;
+use std::sync::LazyLock;
+
+static DRAWS: LazyLock<Vec<Scenario>> = LazyLock::new(|| (0..400).map(draw).collect());
+
+#[test]
+fn each_draw_is_a_file_that_can_run() {
+    for scenario in DRAWS.iter() {
+        let text = scenario.to_toml();
+        assert_eq!(scenarios_file::parse(NAME, &text).as_ref().ok(), Some(scenario), "{text}");
+        assert!(
+            scenarios_file::check_supported(NAME, &text, scenario).is_ok() && settings::can_run(scenario),
+            "{text}"
+        );
+        assert_eq!(
+            scenarios_runner::run::unmet_needs(scenario, scenarios_runner::run::MAX_MEMORY).concat(),
+            "",
+            "{text}"
+        );
+    }
+    assert_eq!(draw(7), DRAWS[7]);
+}
+
+#[test]
+fn each_action_is_on_in_some_draws_and_off_in_a_quarter_or_more() {
+    let own = ACTIONS.iter().filter(|action| !scenarios_file::OUTSIDE_ACTIONS.contains(&action.word));
+    for action in own {
+        let has_it = |scenario: &&Scenario| {
+            scenario.steps.iter().any(|step| step.action.word() == action.word)
+                || scenario.nemesis.iter().any(|rule| rule.pool().word == action.word)
+        };
+        let count = DRAWS.iter().filter(has_it).count();
+        assert!((1..DRAWS.len() * 3 / 4).contains(&count), "{}: {count} draws", action.word);
+    }
+}
+
+#[test]
+fn each_field_of_each_workload_varies() {
+    let workloads = DRAWS.iter().flat_map(|scenario| &scenario.workloads);
+    let workloads: Vec<_> = workloads.map(|workload| serde_json::to_value(workload).unwrap()).collect();
+    let schema = scenarios_file::schema();
+    let mut constant = BTreeSet::new();
+    for kind in schema["definitions"]["Workload"]["oneOf"].as_array().unwrap() {
+        let (word, arguments) = kind["properties"].as_object().unwrap().iter().next().unwrap();
+        let arguments = schema.pointer(&arguments["$ref"].as_str().unwrap()[1..]).unwrap();
+        for field in arguments["properties"].as_object().unwrap().keys() {
+            let values: BTreeSet<_> =
+                workloads.iter().filter_map(|one| Some(one.get(word)?[field].to_string())).collect();
+            constant.extend((values.len() < 2).then_some(field.as_str()));
+        }
+    }
+    assert_eq!(Vec::from_iter(constant), ["from", "group", "to", "topic", "transactional-id"], "only names are fixed");
+}
+
+#[test]
+fn each_working_number_and_switch_gets_valid_values() {
+    let mut dice = Dice::new(1, "keys");
+    let keys =
+        [ConfigScope::Broker, ConfigScope::Topic].into_iter().flat_map(|scope| settings::keys(scope, Safety::None));
+    let never = keys.filter(|key| {
+        !["STRING", "LIST"].contains(&key.kind) && (0..50).all(|_| settings::entry(key, &mut dice).is_none())
+    });
+    assert_eq!(never.map(|key| key.name).collect::<Vec<_>>(), ["broker.id", "node.id"]);
+}
+
+#[test]
+fn most_draws_allow_no_loss() {
+    let strict = DRAWS.iter().filter(|scenario| scenario.expect.allowed == Allowed::StaleReads).count();
+    assert!((DRAWS.len() / 2..DRAWS.len() * 3 / 4).contains(&strict), "{strict}");
+}
+
+#[test]
+fn short_and_long_times_are_equally_likely() {
+    let mut dice = Dice::new(1, "times");
+    let times: Vec<u64> = (0..1000).map(|_| dice.spread(1, 120_000)).collect();
+    assert!(times.iter().all(|time| (1..=120_000).contains(time)));
+    assert!(times.iter().filter(|time| **time < 16).count() > 150);
+    assert!(times.iter().filter(|time| **time > 8000).count() > 150);
+}

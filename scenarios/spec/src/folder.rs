@@ -1,0 +1,148 @@
+//! The folder of a run.
+//!
+//! It has the timeline, which any later build can show, and the spec, with which the same build runs it again.
+
+use super::{ClientSpec, RunSpec};
+use reports::RunReport;
+use scenarios_application::outside::guests::COMMAND_OPTIONS;
+use scenarios_application::outside::{Finished, RECORDING};
+use scenarios_runner::logs::{COMMAND_LOG, KAFKA_LOG};
+use serde::{Deserialize, Serialize};
+use serde_json::Value;
+use sim::trace::Checkpoint;
+use std::fs::File;
+use std::path::Path;
+
+/// A [`StoredSpec`]. Folders before version 5 do not have it.
+pub const SPEC: &str = "spec.json";
+/// The scenario as it ran.
+pub const SCENARIO: &str = "scenario.toml";
+/// The name of the history in the folder of a run.
+pub const HISTORY: &str = "history.jsonl";
+/// The results as data.
+pub const RESULTS: &str = "run.json";
+/// The checkpoints of the trace. They show where another build starts to differ.
+pub const CHECKPOINTS: &str = "checkpoints.txt";
+/// The run as a page for a browser.
+pub const PAGE: &str = "report.html";
+/// The report for a terminal, with all details.
+pub const TEXT: &str = "report.txt";
+/// The whole run in the format of [`reports::stored`]. Folders of versions 1 and 2 do not have it.
+pub const TIMELINE: &str = "timeline.jsonl.gz";
+
+/// What a folder may decide about a later run, beside its scenario.
+///
+/// Anyone can have written a folder. So this has no password, and nothing that chooses code: no command, jars, patch or JVM option.
+/// The user types those again.
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct StoredSpec {
+    /// 16 hex digits, because many readers of JSON round large numbers.
+    pub seed: String,
+    pub bug: Option<String>,
+    pub clients: StoredClients,
+    pub derives_facts: bool,
+    pub from_wire: bool,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum StoredClients {
+    Workloads,
+    /// The folder has [`COMMAND_OPTIONS`].
+    Simulated,
+    /// The folder has a [`RECORDING`].
+    Recorded,
+}
+
+impl StoredSpec {
+    /// Recovers the spec of a folder before version 5 from its results, and from the command in them.
+    pub fn of_older_folder(folder: &Path, results: &Value) -> Self {
+        let command = results["reproduce"].as_str().unwrap_or_default().trim_start_matches("cargo ");
+        let has_flag = |flag| command.split(' ').take_while(|word| *word != "--").any(|word| word == flag);
+        let clients = match results.get("guests") {
+            Some(_) => StoredClients::Simulated,
+            None if command.starts_with("trial replay ") || folder.join(RECORDING).exists() => StoredClients::Recorded,
+            None => StoredClients::Workloads,
+        };
+        StoredSpec {
+            seed: results["seed"].as_str().unwrap_or_default().to_owned(),
+            bug: results["bug"].as_str().map(str::to_owned),
+            clients,
+            derives_facts: has_flag("--derive-facts"),
+            from_wire: clients == StoredClients::Workloads && has_flag("--from-wire"),
+        }
+    }
+}
+
+impl RunSpec {
+    fn stored(&self) -> StoredSpec {
+        // Each new field needs a decision here. The stored scenario has the effect of the ignored ones.
+        let RunSpec { named: _, settings: _, crash_point: _, until: _, scenario, seed, clients, bug, from_wire } = self;
+        let software = &scenario.cluster.software;
+        StoredSpec {
+            seed: format!("{seed:016x}"),
+            bug: bug.map(|bug| bug.id().to_owned()),
+            clients: match clients {
+                ClientSpec::Workloads => StoredClients::Workloads,
+                ClientSpec::Simulated(_) => StoredClients::Simulated,
+                ClientSpec::RealTime(_) | ClientSpec::Recorded(_) => StoredClients::Recorded,
+            },
+            derives_facts: software.is_derived && software.apache.is_none(),
+            from_wire: *from_wire,
+        }
+    }
+
+    /// Writes only the scenario, which a run needs even if it never finishes.
+    pub fn save_scenario(&self, out: &Path) -> std::io::Result<()> {
+        let mut scenario = self.scenario.clone();
+        scenario.run.duration.0 = scenario.run.duration.0.min(self.until.unwrap_or(std::time::Duration::MAX));
+        std::fs::create_dir_all(out)?;
+        std::fs::write(out.join(SCENARIO), scenario.to_toml())
+    }
+
+    /// Writes the files of a run. From then on, the report of a run in real time names the command that replays them.
+    pub fn save(&self, run: &mut Finished, out: &Path) -> std::io::Result<()> {
+        if run.recording.is_some() {
+            run.report.reproduce =
+                format!("{} replay {}", scenarios_program::shell::program(), scenarios_program::shell::quote_path(out));
+        }
+
+        // What repeats it.
+        self.save_scenario(out)?;
+        std::fs::write(out.join(SPEC), serde_json::to_string_pretty(&self.stored())? + "\n")?;
+        std::fs::write(out.join(CHECKPOINTS), checkpoints_text(&run.checkpoints))?;
+        if let Some(recording) = &run.recording {
+            std::fs::write(out.join(RECORDING), recording.encode())?;
+        }
+        if let ClientSpec::Simulated(application) = &self.clients {
+            std::fs::write(out.join(COMMAND_OPTIONS), application.options.encode())?;
+            std::fs::write(out.join(COMMAND_LOG), &run.log)?;
+        }
+
+        // What shows it.
+        let report = &run.report;
+        std::fs::write(out.join(RESULTS), format!("{:#}\n", reports::run_json(report)))?;
+        reports::stored::write(report, &mut File::create(out.join(TIMELINE))?)?;
+        if let Some(file) = &run.log_file {
+            std::fs::copy(file.path(), out.join(COMMAND_LOG))?;
+        }
+        if let Some(kafka) = &report.timeline.kafka {
+            std::fs::write(out.join(KAFKA_LOG), kafka.text(|node| report.timeline.node_name(node)))?;
+        }
+        save_page(report, out)
+    }
+}
+
+/// Writes the report for a browser and for a terminal.
+pub fn save_page(report: &RunReport, out: &Path) -> std::io::Result<()> {
+    std::fs::write(out.join(PAGE), reports::page(report)?)?;
+    std::fs::write(out.join(TEXT), reports::terminal::render(report, false, true))
+}
+
+/// One checkpoint per line: events, simulated time in nanoseconds, hash. The last line is the end of the run.
+#[must_use]
+pub fn checkpoints_text(checkpoints: &[Checkpoint]) -> String {
+    let line = |point: &Checkpoint| format!("{} {} {:032x}\n", point.events, point.at.0, point.hash);
+    checkpoints.iter().map(line).collect()
+}

@@ -1,0 +1,150 @@
+//! One value describes a run. Commands build it, workers get it, folders store it, and "Run again" is printed from it.
+
+mod command;
+mod encoding;
+pub mod folder;
+mod software;
+
+pub use command::MUSEUM;
+pub use software::{node_software, refusals};
+
+use broker_types::planted::Bug;
+use reports::RunReport;
+use scenarios_application::outside::guests::Application;
+use scenarios_application::outside::{Finished, Outside, Recording};
+use scenarios_application::serve::{Addresses, Service, serve};
+use scenarios_application::simulated;
+use scenarios_file::{
+    Action, Api, ClientKind, Event, EventKind, NodeDown, Scenario, SimDuration, Step, Target, Trigger,
+};
+use scenarios_runner::run::{Options, Workloads, run_with};
+use serde::{Deserialize, Serialize};
+use sim::trace::Checkpoint;
+use std::sync::Arc;
+use std::time::Duration;
+
+/// All that decides a run. Its encoding has passwords and commands, so it is only for the pipe to a worker.
+#[derive(Clone, Serialize, Deserialize)]
+pub struct RunSpec {
+    /// What the command line calls it: a name in the catalog, a file, or the folder of a recording.
+    pub named: String,
+    /// With the choice of its broker.
+    #[serde(with = "encoding::scenario")]
+    pub scenario: Scenario,
+    /// Arguments such as `--set`. The scenario already has their effect.
+    pub settings: Vec<String>,
+    /// The scenario already has its power loss.
+    pub crash_point: Option<u32>,
+    pub seed: u64,
+    pub clients: ClientSpec,
+    #[serde(with = "encoding::bug")]
+    pub bug: Option<Bug>,
+    /// See [`Options::until`].
+    pub until: Option<Duration>,
+    /// See [`Options::from_wire`].
+    pub from_wire: bool,
+}
+
+/// Who uses the cluster. A worker takes only the first two.
+#[derive(Clone, Serialize, Deserialize)]
+pub enum ClientSpec {
+    Workloads,
+    Simulated(Arc<Application>),
+    #[serde(skip)]
+    RealTime(Arc<Service>),
+    /// What clients in real time have sent in an earlier run.
+    #[serde(skip)]
+    Recorded(Arc<Recording>),
+}
+
+impl From<Option<Arc<Application>>> for ClientSpec {
+    fn from(application: Option<Arc<Application>>) -> Self {
+        application.map_or(ClientSpec::Workloads, ClientSpec::Simulated)
+    }
+}
+
+impl ClientSpec {
+    pub fn kind(&self) -> ClientKind {
+        match self {
+            ClientSpec::Workloads => ClientKind::Own,
+            ClientSpec::Simulated(application) => ClientKind::Guests(application.options.instances),
+            ClientSpec::RealTime(_) | ClientSpec::Recorded(_) => ClientKind::Outside,
+        }
+    }
+}
+
+impl RunSpec {
+    /// A scenario with its workloads.
+    pub fn new(named: &str, scenario: Scenario, seed: u64) -> Self {
+        RunSpec {
+            named: named.to_owned(),
+            scenario,
+            settings: Vec::new(),
+            crash_point: None,
+            seed,
+            clients: ClientSpec::Workloads,
+            bug: None,
+            until: None,
+            from_wire: false,
+        }
+    }
+
+    /// Adds a power loss at this point of the disks' work. It changes what follows, so the file's own steps, marks and conditions
+    /// are no longer required.
+    pub fn add_crash_point(&mut self, nth: u32) {
+        let scenario = &mut self.scenario;
+        scenario.steps.iter_mut().for_each(|step| step.required = false);
+        scenario.expect.marks.clear();
+        scenario.expect.by.clear();
+
+        let on = Event { event: EventKind::Disk(None), node: None, partition: None, api: Api::any(), file: None, nth };
+        let loss = NodeDown { node: Target::EventNode, directory: None, down: Some(SimDuration::from_secs(1)) };
+        scenario.steps.push(Step { trigger: Trigger::On(on), action: Action::PowerLoss(loss), required: true });
+        self.crash_point = Some(nth);
+    }
+
+    /// Runs it. Of `options`, only those count that the spec does not have. In real time, `ready` is called when clients can connect.
+    ///
+    /// # Errors
+    /// The machine has no port, file or thread for a run in real time.
+    pub fn try_run(&self, options: &Options, ready: &dyn Fn(&Addresses)) -> Result<Finished, String> {
+        let RunSpec { ref scenario, seed, bug, until, from_wire, .. } = *self;
+        let options = &Options { bug, until, from_wire, ..options.clone() };
+        let software = node_software(&scenario.cluster.software, options.guest_logs.as_deref());
+
+        let mut finished = match &self.clients {
+            ClientSpec::Workloads => run_with(scenario, seed, options, software, Arc::new(Workloads)).into(),
+            ClientSpec::Simulated(application) => simulated::run(application, scenario, seed, options, software),
+            ClientSpec::RealTime(service) => serve(scenario, seed, options, software, Service::clone(service), ready)?,
+            ClientSpec::Recorded(recording) => {
+                run_with(scenario, seed, options, software, Outside::replay(Recording::clone(recording), until)).into()
+            }
+        };
+        finished.report.reproduce = self.command();
+        Ok(finished)
+    }
+
+    /// The same for a run that is not in real time.
+    pub fn run(&self, options: &Options) -> Finished {
+        self.try_run(options, &|_| {}).expect("only a run in real time needs the machine")
+    }
+}
+
+/// Runs a scenario with its workloads.
+#[must_use]
+pub fn run(scenario: &Scenario, seed: u64, options: &Options) -> RunReport {
+    run_traced(scenario, seed, options).0
+}
+
+/// Runs a scenario and also returns the checkpoints of its trace. The last one is the end of the run.
+#[must_use]
+pub fn run_traced(scenario: &Scenario, seed: u64, options: &Options) -> (RunReport, Vec<Checkpoint>) {
+    let Options { ref named, ref flags, bug, until, from_wire, .. } = *options;
+    let named = if named.is_empty() { &scenario.name } else { named };
+    // The spec prints this flag itself.
+    let settings = flags.iter().filter(|flag| !from_wire || *flag != "--from-wire").cloned().collect();
+
+    let spec = RunSpec { settings, bug, until, from_wire, ..RunSpec::new(named, scenario.clone(), seed) };
+    let Finished { report, checkpoints, .. } = spec.run(options);
+    (report, checkpoints)
+}

@@ -1,0 +1,20 @@
+//! Turns the choice of a broker into the software that the nodes run.
+
+use scenarios_apache::{Apache, ApacheNodes};
+use scenarios_file::{Scenario, Software};
+use scenarios_runner::cluster::{NodeSoftware, OwnBroker};
+use std::path::Path;
+use std::sync::Arc;
+
+/// The software for one run. Its logs grow in the folder `logs`, if it has any.
+pub fn node_software(choice: &Software, logs: Option<&Path>) -> Arc<dyn NodeSoftware> {
+    match Apache::of(choice) {
+        Some(kafka) => Arc::new(ApacheNodes::new(kafka, logs)),
+        None => Arc::new(OwnBroker::new(choice.is_derived)),
+    }
+}
+
+/// A sentence for each step and setting of a scenario that cannot work with this broker.
+pub fn refusals(choice: &Software, scenario: &Scenario) -> Vec<String> {
+    node_software(choice, None).refusals(scenario)
+}
