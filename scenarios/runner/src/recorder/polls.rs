@@ -58,7 +58,8 @@ impl Repeated {
         while let Some((key, _)) = self.last.first_key_value() {
             self.end(*key);
         }
-        self.ends.lean_sort_by_key(|(at, _)| *at);
+        // Rows end in any order, and several can belong between the same two operations.
+        self.ends.lean_sort_by_key(|(at, end)| (*at, end.returned));
         // The history is large, so this merges in place, from the back. The copies only make room.
         let mut unmoved = ops.len();
         ops.extend(self.ends.iter().map(|(_, end)| end.clone()));
@@ -96,6 +97,17 @@ mod tests {
             after_seek: false,
             is_from_follower: false,
         }
+    }
+
+    #[test]
+    fn the_last_polls_of_several_partitions_stay_in_order() {
+        let recorder = Recorder::default();
+        let session = recorder.session();
+        for (at, partition) in (1..).zip([0, 1, 1, 0]) {
+            let partition = TopicIdPartition { partition, ..TopicIdPartition::METADATA };
+            recorder.polled(session, SimTime(at), SimTime(at), Poll { partition, ..poll(3) });
+        }
+        assert_eq!(recorder.take().ops.iter().map(|op| op.invoked.0).collect::<Vec<_>>(), [1, 2, 3, 4]);
     }
 
     #[test]
