@@ -96,11 +96,11 @@ fn dependencies(root: &Path) -> Result<()> {
 /// Checks the crates in the `broker` binary.
 fn broker_contents(root: &Path) -> Result<()> {
     let tree = ["tree", "-p", "broker-server", "--edges", "normal,no-proc-macro", "--prefix", "none"];
-    // The keys of TLS must come from the operating system. TLS does not run in the simulated world. broker-server only
+    // The keys of TLS must come from the operating system. TLS does not run in the simulated world. shared-features only
     // selects a feature.
     let users = output_of(cargo(root, &[&tree[..], &["--invert", "getrandom@0.2", "--depth", "1"]].concat()))?;
     if let Some(user) =
-        users.lines().skip(1).find(|user| !user.starts_with("ring ") && !user.starts_with("broker-server "))
+        users.lines().skip(1).find(|user| !user.starts_with("ring ") && !user.starts_with("shared-features "))
     {
         bail!("{user} uses getrandom 0.2, but the broker's random numbers come from Env::entropy");
     }
@@ -120,7 +120,7 @@ fn broker_contents(root: &Path) -> Result<()> {
 fn lean_trial(root: &Path) -> Result<()> {
     let tree = output_of(cargo(root, &["tree", "-p", "scenarios", "--edges", "normal,build", "--prefix", "none"]))?;
     if tree.lines().any(|line| line.starts_with("object_store ")) {
-        bail!("`trial` depends on object_store; use broker-server without its feature `server`");
+        bail!("`trial` depends on object_store; use broker-node, and not broker-server");
     }
     Ok(())
 }

@@ -10,7 +10,7 @@ use std::path::Path;
 use std::process::{Command, ExitCode};
 
 /// The measured crates.
-const FOLDERS: [&str; 2] = ["broker/core", "broker/server"];
+const FOLDERS: [&str; 2] = ["broker/core", "broker/node"];
 /// Set while Cargo runs this program in place of the compiler.
 const WRAPS_RUSTC: &str = "XTASK_WRAPS_RUSTC";
 

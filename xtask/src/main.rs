@@ -36,7 +36,7 @@ enum Task {
     Museum(museum::MuseumArgs),
     /// Measure how many mechanical mutations of the broker the swarm finds
     Mutants(mutants::MutantsArgs),
-    /// List the lines of broker/core and broker/server that a campaign never runs
+    /// List the lines of broker/core and broker/node that a campaign never runs
     Coverage(coverage::CoverageArgs),
     /// Compare the speed and the memory of `trial` with those of another commit
     Bench(bench::BenchArgs),

@@ -1,7 +1,7 @@
 //! Historic bugs of Kafka, planted on purpose to test the testbed.
 //!
 //! A planted bug is a wrong branch of two or three lines next to the correct one, behind `if planted(Bug::...)`. It is in
-//! `broker/core`, in `broker/server` if it concerns files, or in `broker/client` if it is a bug of clients. Call `planted` last in
+//! `broker/core`, in `broker/node` if it concerns files, or in `broker/client` if it is a bug of clients. Call `planted` last in
 //! a condition, where the wrong branch would differ: a run that never calls it is the same with and without the bug.
 //!
 //! Without the feature `planted-bugs`, that function is a constant `false` and the branch is not compiled. With it,

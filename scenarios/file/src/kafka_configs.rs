@@ -5,7 +5,7 @@
 use super::config_value::ConfigValue;
 use super::words;
 use broker_core::metadata::{THROTTLE_KEYS, TopicKey};
-use broker_server::{KafkaKey, KeyState};
+use broker_node::{KafkaKey, KeyState};
 use std::sync::LazyLock;
 
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug)]
@@ -169,7 +169,7 @@ pub(super) fn check_value(scope: ConfigScope, name: &str, value: &str) -> Result
     }
     match scope {
         ConfigScope::Topic => TopicKey::find(name).map_or(Ok(()), |key| key.check(value, 1))?,
-        ConfigScope::Broker => broker_server::Config::check_key(name, value).map_err(|error| error.problem)?,
+        ConfigScope::Broker => broker_node::Config::check_key(name, value).map_err(|error| error.problem)?,
     }
     if value.trim() == "LogAppendTime" {
         return Err("the checks compare records with the producer's timestamps".to_owned());
@@ -194,7 +194,7 @@ impl ConfigKey {
                 ConfigScope::Topic => TopicKey::find(self.name).is_some_and(|key| key.check(&text, 1).is_ok()),
                 ConfigScope::Broker => {
                     KafkaKey::all().iter().any(|key| key.name == self.name && key.state != KeyState::NoEffect)
-                        && broker_server::Config::check_key(self.name, &text).is_ok()
+                        && broker_node::Config::check_key(self.name, &text).is_ok()
                 }
             };
             let is_integer = matches!(self.kind, "INT" | "SHORT" | "LONG");

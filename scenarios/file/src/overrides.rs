@@ -9,7 +9,7 @@ use super::kafka_configs::check_value;
 use super::kafka_configs::{self, Complaint, ConfigScope, SET_AUTOMATICALLY, config_keys};
 use super::scenario::Scenario;
 use super::words;
-use broker_server::{KafkaKey, KeyState};
+use broker_node::{KafkaKey, KeyState};
 use std::collections::BTreeMap;
 
 #[derive(Debug, Default)]
@@ -98,7 +98,7 @@ impl Overrides {
                 Some(KeyState::Refused) if !is_supported => UNSUPPORTED,
                 Some(_) => "left out, no effect here",
             };
-            let name = if known(name).is_some() { name } else { broker_server::shown_key(name, text) };
+            let name = if known(name).is_some() { name } else { broker_node::shown_key(name, text) };
             by_outcome.entry(outcome).or_default().push(words::shortened(name));
         }
         Ok(by_outcome.iter().map(|(outcome, keys)| format!("{outcome}: {}", keys.join(", "))).collect())

@@ -10,7 +10,7 @@ pub fn read_properties(bytes: &[u8]) -> Result<BTreeMap<String, String>, String>
         Some(format) => {
             Err(format!("it looks like {format}, and is not a properties file; write one KEY=VALUE in each line"))
         }
-        None => broker_server::decode_properties(bytes).map_err(|error| error.to_string()),
+        None => broker_node::decode_properties(bytes).map_err(|error| error.to_string()),
     }
 }
 
@@ -39,7 +39,7 @@ fn other_format(text: &str) -> Option<&'static str> {
 /// Refuses the settings of a client whose keys for security would be without effect.
 pub fn check_client_security(properties: &BTreeMap<String, String>) -> Result<(), String> {
     const PROTOCOL: &str = "security.protocol";
-    let mut known: Vec<&str> = broker_server::KafkaKey::all().iter().map(|key| key.name).collect();
+    let mut known: Vec<&str> = broker_node::KafkaKey::all().iter().map(|key| key.name).collect();
     known.retain(|name| name.starts_with("ssl.") || name.starts_with("sasl."));
     known.extend([PROTOCOL, "sasl.mechanism"]);
     for key in properties.keys().filter(|key| !known.contains(&key.as_str())) {

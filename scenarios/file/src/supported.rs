@@ -53,7 +53,7 @@ pub fn check_supported_for(
 /// Lines that name the scenario's settings without an effect, and those that a real cluster refuses.
 pub fn config_warnings(scenario: &Scenario) -> Vec<String> {
     let properties = scenario.cluster.config.iter().map(|(key, value)| (key.clone(), value.to_string())).lean_collect();
-    let mut lines = broker_server::Config::warnings(&properties);
+    let mut lines = broker_node::Config::warnings(&properties);
     let broken = broken_rule(scenario);
     lines.extend(broken.map(|rule| format!("the simulation uses a setting that a real cluster refuses: {rule}")));
     lines

@@ -16,7 +16,7 @@ use tracing_subscriber::layer::SubscriberExt;
 /// Writes the logs of this thread's world to `path` until the guard is dropped. Returns `None` after printing an error.
 pub(crate) fn start(filter: &str, path: &Path, world: &World) -> Option<tracing::subscriber::DefaultGuard> {
     // The executor has a span for every poll. They are useless here and slow.
-    let filter = match format!("{filter},madsim=off").parse::<Targets>() {
+    let filter = match format!("{},madsim=off", broker_node::with_former_targets(filter)).parse::<Targets>() {
         Ok(filter) => filter,
         Err(error) => {
             eprintln!("trial: --log: {error}");

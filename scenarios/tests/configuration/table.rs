@@ -24,7 +24,8 @@ fn sources(path: &Path) -> Vec<String> {
 
 #[test]
 fn each_key_that_works_names_a_test_that_sets_it() {
-    let sources = ["broker/server", "scenarios/tests"].map(|folder| sources(&repository().join(folder))).concat();
+    let sources =
+        ["broker/node", "broker/server", "scenarios/tests"].map(|folder| sources(&repository().join(folder))).concat();
     for key in keys(KeyState::Works) {
         let test = format!("fn {}()", key.note);
         let file = sources.iter().find(|file| file.contains(&test)).unwrap_or_else(|| panic!("no test for {key:?}"));
@@ -108,7 +109,7 @@ fn section(title: &str, column: &str, states: &[KeyState]) -> String {
 
 #[test]
 fn the_page_about_configuration_matches_the_table() {
-    const MARKER: &str = "<!-- The rest is generated from broker/server/src/config/kafka-keys.tsv. -->\n";
+    const MARKER: &str = "<!-- The rest is generated from broker/node/src/config/kafka-keys.tsv. -->\n";
     let path = repository().join("docs/CONFIGURATION.md");
     let page = std::fs::read_to_string(&path).unwrap();
     let expected = [

@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 use std::fs;
 use std::path::{Path, PathBuf};
 
-const MUTATED: [&str; 3] = ["broker/core/src/", "broker/server/src/storage/", "broker/server/src/drivers/"];
+const MUTATED: [&str; 3] = ["broker/core/src/", "broker/node/src/storage/", "broker/node/src/drivers/"];
 const OF_TESTS: [&str; 4] = ["tests", "simulation.rs", "fuzz.rs", "hosted/properties.rs"];
 
 /// The content of each file of the working tree.

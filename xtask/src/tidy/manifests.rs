@@ -11,7 +11,11 @@ const MAY_IMPORT: &[(&str, &[&str])] = &[
     ("broker-core", &["broker-types", "broker-wire"]),
     ("broker-env", &["broker-types"]),
     ("broker-security", &["broker-types", "broker-wire", "broker-env"]),
-    ("broker-server", &["broker-types", "broker-wire", "broker-core", "broker-env", "broker-security", "commit"]),
+    ("broker-node", &["broker-types", "broker-wire", "broker-core", "broker-env", "broker-security"]),
+    (
+        "broker-server",
+        &["broker-types", "broker-wire", "broker-core", "broker-env", "broker-security", "broker-node", "commit"],
+    ),
     ("broker-client", &["broker-types", "broker-wire", "broker-env", "broker-security"]),
     ("sim", &["broker-types", "broker-env"]),
     ("sim-guest", &["broker-types", "broker-env"]),
@@ -65,6 +69,7 @@ const ONLY_IN: &[(&str, &[&str])] = &[
         "tokio",
         &[
             "broker-env",
+            "broker-node",
             "broker-server",
             "broker-client",
             "sim",
@@ -112,7 +117,7 @@ pub(super) fn check(file: &str, text: &str) -> Vec<Finding> {
             find(format!("{name} may not use {dependency}"));
         }
         let optional = spec.get("optional").and_then(Value::as_bool).unwrap_or(false);
-        if name == "broker-server" && BINARY_ONLY.contains(&dependency.as_str()) && !optional {
+        if ["broker-node", "broker-server"].contains(&name) && BINARY_ONLY.contains(&dependency.as_str()) && !optional {
             find(format!("only the binary of broker-server may use {dependency}: make it optional"));
         }
         // `trial serve` starts processes.
@@ -163,8 +168,7 @@ pub(super) fn clippy_files(texts: &BTreeMap<String, String>) -> Vec<Finding> {
             missing.map(|entry| Finding::new(file, 0, format!("missing an entry of the root's clippy.toml:{entry}"))),
         );
     }
-    for folder in ["broker/types", "broker/wire", "broker/core", "broker/env", "broker/server", "broker/client", "sim"]
-    {
+    for folder in ["broker/types", "broker/wire", "broker/core", "broker/env", "broker/node", "broker/client", "sim"] {
         if !texts.contains_key(&format!("{folder}/clippy.toml")) {
             findings.push(Finding::new(folder, 0, "missing clippy.toml, which forbids real files and sockets"));
         }
@@ -220,7 +224,7 @@ mod tests {
         let line = "    { path = \"std::thread::spawn\", reason = \"...\" },";
         let mut texts = BTreeMap::from([("clippy.toml".to_owned(), format!("disallowed-methods = [\n{line}\n]\n"))]);
         for folder in
-            ["broker/types", "broker/wire", "broker/core", "broker/env", "broker/server", "broker/client", "sim"]
+            ["broker/types", "broker/wire", "broker/core", "broker/env", "broker/node", "broker/client", "sim"]
         {
             texts.insert(format!("{folder}/clippy.toml"), format!("{line}\n"));
         }

@@ -92,7 +92,7 @@ impl Drop for Socket {
 /// The API of a request that may have credentials. The settings of a listener include its keys and passwords.
 fn with_credentials(frame: &Bytes) -> Option<ApiKey> {
     let is = |api: &ApiKey| frame.starts_with(&api.code().to_be_bytes());
-    let is_secret = |key: &str| key.starts_with("listener.name.") || broker_server::is_secret(key);
+    let is_secret = |key: &str| key.starts_with("listener.name.") || broker_node::is_secret(key);
     let has_secret = |_: &ApiKey| match decode_request(Listener::Broker, frame.clone()) {
         Ok((_, Request::AlterConfigs(body))) => {
             body.resources.iter().flat_map(|one| &one.configs).any(|one| is_secret(&one.name))

@@ -40,7 +40,7 @@ pub use software::{Behavior, NodeSoftware, NodeStart};
 pub use traffic::scenery;
 pub use view::{PartitionView, View};
 
-use broker_server::{Config, MetadataView};
+use broker_node::{Config, MetadataView};
 use broker_types::lean::LeanCollect;
 use broker_types::observation::{Decided, HighWatermark, ReplicaState, SnapshotLoaded, SnapshotWritten};
 use broker_types::{ErrorCode, Mark, NodeId, Observation, Observer, Offset, ReplicaRole, TopicIdPartition, Uuid};
@@ -604,7 +604,7 @@ fn add_outside_listener(properties: &mut BTreeMap<String, String>, node: NodeId,
 }
 
 /// The error of the first node that would not start with its whole configuration.
-pub fn refused_by_nodes(scenario: &Scenario) -> Option<broker_server::ConfigError> {
+pub fn refused_by_nodes(scenario: &Scenario) -> Option<broker_node::ConfigError> {
     let error_of = |node| Config::from_properties(&properties(scenario, node)).err();
     scenario.cluster.node_ids().find_map(error_of)
 }

@@ -4,7 +4,7 @@ use super::failures::{Explanation, Failure, Kind};
 use super::software::{Behavior, NodeSoftware, NodeStart};
 use super::{derived, node_name, node_settings, security};
 use broker_env::Task;
-use broker_server::{Broker, Config};
+use broker_node::{Broker, Config};
 use broker_types::Observer;
 use checker::Insight;
 use futures_util::FutureExt;
@@ -63,7 +63,7 @@ impl OwnBroker {
         config.bootstrap_servers.extend(node_settings::bootstrap_servers(scenario));
 
         // A broker can start without some of its directories.
-        if let Err(error) = broker_server::format(env, &config, &start.cluster_id).await
+        if let Err(error) = broker_node::format(env, &config, &start.cluster_id).await
             && config.more_log_dirs.is_empty()
         {
             return Err(("cannot be formatted", error.to_string()));

@@ -2,8 +2,8 @@
 //!
 //! Nodes, operators and all other workloads are one super user. Brokers know it from their settings, and controllers from `format`.
 
+use broker_node::Config;
 use broker_security::{Connector, Mechanism, ScramKeys};
-use broker_server::Config;
 use bytes::Bytes;
 use scenarios_file::{Scenario, Workload};
 use std::collections::BTreeMap;

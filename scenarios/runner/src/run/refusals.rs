@@ -3,7 +3,7 @@
 use super::failed_boot::too_wide;
 use crate::cluster::properties;
 use crate::partition_rules;
-use broker_server::Config;
+use broker_node::Config;
 use broker_types::NodeId;
 use scenarios_file::{ExpectedVerdict, GroupMembership, GroupProtocol, Scenario, Topic, Workload};
 

@@ -6,7 +6,7 @@
 use super::dice::Dice;
 use super::safety::Safety;
 use broker_core::metadata::{Support, TopicKey};
-use broker_server::{KafkaKey, KeyState};
+use broker_node::{KafkaKey, KeyState};
 use broker_types::lean::LeanCollect;
 use scenarios_file::{
     Config, ConfigKey, ConfigScope, ConfigValue, GroupAssignor, GroupMembership, GroupProtocol, Scenario, config_keys,
