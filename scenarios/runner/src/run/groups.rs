@@ -10,7 +10,7 @@ use broker_types::lean::LeanCollect;
 use broker_types::observation::{GroupState, ShareKey};
 use broker_types::{ErrorCode, GroupId, Offset, TopicIdPartition, TopicPartition};
 use broker_wire::ApiKey;
-use checker::{Awaited, Canary, GroupEnd, SessionId};
+use checker::{Awaited, Canary, GroupEnd, Op, OpKind, Outcome, SessionId};
 use reports::text::counted;
 use scenarios_file::GroupProtocol;
 use sim::SimTime;
@@ -284,6 +284,8 @@ impl Group<'_> {
             let mut canaries = Vec::new();
             for (name, id) in &self.partitions {
                 let position = committed.as_ref().map(|all| all.get(name).copied().unwrap_or(Offset::ZERO));
+                let position = position
+                    .map(|at| if world.now() >= wait.deadline { self.owners_position(name, *id, at) } else { at });
                 let canary = self.has_read(name, *id, position);
                 if let (Ok(position), Some(_)) = (position, &canary.error) {
                     wait.observe(world.now(), id, position);
@@ -300,6 +302,24 @@ impl Group<'_> {
             }
             world.sleep(POLL).await;
         }
+    }
+
+    /// How far the present owner of a partition has read, if the coordinator has the offset `stored`.
+    ///
+    /// A commit names its topic. So after a topic was created again, Kafka lets the owner of the former partition overwrite the
+    /// offset of the new one, and the new owner has no reason to commit again.
+    fn owners_position(&self, name: &TopicPartition, id: TopicIdPartition, stored: Offset) -> Offset {
+        if !self.setup.scenario.deletes(name.topic.as_str()) {
+            return stored;
+        }
+        let commit_of = |op: &Op| match &op.kind {
+            OpKind::CommitOffsets(commit) if op.outcome == Outcome::Ok && commit.group == self.id.as_str() => {
+                Some((commit.generation?, commit.offsets.iter().find(|(other, _)| *other == id)?.1))
+            }
+            _ => None,
+        };
+        let commits: Vec<_> = self.setup.scene.recorder.since(0, |ops| ops.iter().filter_map(commit_of).collect());
+        before_overwrite(&commits, stored)
     }
 
     fn has_read(&self, name: &TopicPartition, id: TopicIdPartition, position: Result<Offset, &ClientError>) -> Canary {
@@ -334,5 +354,25 @@ impl Group<'_> {
         recorder.found_offsets(self.session, invoked, moment(world.now()), &found);
         let offsets = found.offsets.into_iter();
         Ok(offsets.filter_map(|(owned, committed)| Some((owned.partition, committed?.offset))).lean_collect())
+    }
+}
+
+/// The last offset of the newest generation, if `stored` is that of the last commit. `commits` have their generations, in order.
+fn before_overwrite(commits: &[(i32, Offset)], stored: Offset) -> Offset {
+    let newest = commits.iter().max_by_key(|(generation, _)| *generation);
+    newest.filter(|_| commits.last().is_some_and(|(_, last)| *last == stored)).map_or(stored, |(_, offset)| *offset)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_a_later_commit_of_an_earlier_generation_explains_a_lower_offset() {
+        let position =
+            |commits: [(i32, i64); 2]| before_overwrite(&commits.map(|(of, at)| (of, Offset(at))), Offset(0)).0;
+        assert_eq!(position([(4, 1), (2, 0)]), 1);
+        assert_eq!(position([(2, 0), (4, 1)]), 0, "the coordinator has lost the commit");
+        assert_eq!(position([(4, 1), (4, 0)]), 0, "the owner itself has gone back");
     }
 }
