@@ -72,4 +72,13 @@ export TRIAL_FORMAT=json
 CPUS=1 timeout 600 "$recipe" 3 results "${campaign[@]}" >merged.json
 trial --quiet explore "${campaign[@]}" >whole.json
 diff whole.json merged.json
-echo "$(sbatch --version): three shards give the same results as one process"
+
+cc -o copy "${recipe%/*}/../tests/inputs/copy.c"
+echo "name = 'one'
+cluster = { brokers = 1, controllers = 1 }" >one.toml
+hunt=(one.toml --simulated --runs 2 --tries 1 --topic in --topic out --copies in:out --expect at-least-once --records 20 -- ./copy careless)
+code=0
+CPUS=1 timeout 600 "$recipe" 2 hunted --hunt "${hunt[@]}" >hunted.json || code=$?
+[ "$code" = 10 ]
+grep -q '"check": "copies-complete"' hunted.json
+echo "$(sbatch --version): three shards give the same results as one process, and a hunt in two finds a lost write"

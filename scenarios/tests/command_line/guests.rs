@@ -4,10 +4,10 @@ use crate::user::User;
 use serde_json::{Value, json};
 use std::process::Command;
 
-const COPIES: &str = "--topic in --topic out --copies in:out --expect at-least-once --records 20";
+pub const COPIES: &str = "--topic in --topic out --copies in:out --expect at-least-once --records 20";
 
 /// A folder with the scenario `one.toml`, which has one broker and these steps, and with `app.sh`.
-fn user(steps: &str, script: &str) -> Option<User> {
+pub fn user(steps: &str, script: &str) -> Option<User> {
     let user = User::new();
     let scenario = format!("name = 'one'\ncluster = {{ brokers = 1, controllers = 1 }}\n{steps}");
     std::fs::write(user.0.path().join("one.toml"), scenario).unwrap();

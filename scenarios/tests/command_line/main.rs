@@ -6,10 +6,12 @@ mod crash_points;
 mod cures;
 mod explain;
 mod guests;
+mod hunts;
 mod omissions;
 mod pipes;
 mod schemas;
 mod serve;
+mod specs;
 mod user;
 #[path = "../../../broker/env/tests/watchdog/mod.rs"]
 mod watchdog;

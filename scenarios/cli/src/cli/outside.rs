@@ -63,7 +63,7 @@ Examples:
 pub struct HuntArgs {
     #[command(flatten)]
     pub application: ApplicationArgs,
-    /// The number of runs with drawn faults, after one without; all shards together. With --time, the default is no limit.
+    /// The number of runs with drawn faults, after one without; all shards together. With --time alone, it has no limit.
     #[arg(
         long,
         visible_alias = "seeds",

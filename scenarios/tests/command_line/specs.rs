@@ -1,0 +1,34 @@
+//! What the folder of a run decides about a later run.
+
+use crate::user::User;
+
+#[test]
+fn a_folder_repeats_its_run_by_its_spec_and_an_older_one_by_its_command() {
+    let user = User::new();
+    user.json("run idle --until 1s --seed 1 --derive-facts --from-wire --out run");
+    let line = "--seed 0000000000000001 --derive-facts --from-wire";
+    user.edit("run/run.json", "--derive-facts", "--something-else");
+    user.sees("replay run", 0, &[line]);
+
+    user.edit("run/spec.json", "{", r#"{"kafka": "4.3.1","#);
+    user.sees("replay run", 14, &["spec.json: unknown field `kafka`"]);
+
+    std::fs::remove_file(user.0.path().join("run/spec.json")).unwrap();
+    user.edit("run/run.json", "--something-else", "--derive-facts");
+    user.sees("replay run", 0, &[line]);
+}
+
+#[test]
+fn the_name_of_a_file_is_not_taken_for_a_flag() {
+    let (user, file) = (User::new(), "a --derive-facts b.toml");
+    std::fs::write(user.0.path().join(file), "name = 'a'\nrun = { duration = '1s' }").unwrap();
+    assert!(user.command("run --out run").arg(file).output().unwrap().status.success());
+    assert!(!user.sees("replay run", 0, &[]).contains("--derive-facts"));
+}
+
+#[test]
+fn a_log_filter_of_an_earlier_release_selects_the_same_lines() {
+    let user = User::new();
+    user.json("run idle --until 1s --log broker_server::node=info --out run");
+    assert!(user.read("run/all.log").contains("INFO broker_node::node"));
+}
