@@ -2,6 +2,7 @@
 //!
 //! docs/APACHE-KAFKA.md is the manual.
 
+// Its macros for printing do not panic on a closed pipe.
 #[macro_use]
 extern crate scenarios_program;
 

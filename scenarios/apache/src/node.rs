@@ -187,7 +187,7 @@ impl sim_guest::Host for Process<'_> {
         match notice {
             Notice::ForcedSwitch => self.node.output().logs.has_forced_switch = true,
             Notice::Limit(_) => {
-                self.node.start.shared.give_up(format!("{}: {notice}", node_name(self.node.start.node)))
+                self.node.start.shared.give_up(format!("{}: {notice}", node_name(self.node.start.node)));
             }
             _ => {}
         }

@@ -1,5 +1,6 @@
 //! The commands of `trial`.
 
+// Its macros for printing do not panic on a closed pipe.
 #[macro_use]
 extern crate scenarios_program;
 

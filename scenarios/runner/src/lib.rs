@@ -1,5 +1,6 @@
 //! Runs one scenario: the cluster, its faults, its workloads and the verdict.
 
+// Its macros for printing do not panic on a closed pipe.
 #[macro_use]
 extern crate scenarios_program;
 

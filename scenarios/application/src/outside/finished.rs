@@ -9,24 +9,17 @@ use std::time::Duration;
 use tempfile::NamedTempFile;
 
 pub struct Finished {
-    #[doc(hidden)]
     pub report: RunReport,
-    #[doc(hidden)]
     pub checkpoints: Vec<Checkpoint>,
     /// The number of requests that an application sent.
-    #[doc(hidden)]
     pub requests: BTreeMap<ApiKey, u64>,
     /// What it printed inside the world.
-    #[doc(hidden)]
     pub log: Vec<u8>,
     /// What it printed in real time, if that was kept.
-    #[doc(hidden)]
     pub log_file: Option<NamedTempFile>,
     /// Repeats a run in real time.
-    #[doc(hidden)]
     pub recording: Option<Recording>,
     /// The time by which the world fell behind the real clock.
-    #[doc(hidden)]
     pub given_up: Duration,
 }
 

@@ -37,16 +37,13 @@ pub struct ClientSetup {
 
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub struct Recording {
-    #[doc(hidden)]
     pub plan: ClientSetup,
     /// Each with its tick.
-    #[doc(hidden)]
     pub inputs: Vec<(u64, Input)>,
     pub(crate) last_tick: u64,
 }
 
 impl Recording {
-    #[doc(hidden)]
     pub fn encode(&self) -> Vec<u8> {
         let extras = self.plan.copies.as_ref().map(|copies| &copies.extras);
         seal(MAGIC, VERSION, &(self, extras))
@@ -54,7 +51,6 @@ impl Recording {
 
     /// # Errors
     /// Why the bytes are not a recording.
-    #[doc(hidden)]
     pub fn decode(bytes: &[u8]) -> Result<Self, String> {
         let (version, content) = unseal(MAGIC, VERSION, "a recording of `trial serve`", bytes)?;
         let (mut recording, rest) = postcard::take_from_bytes::<Recording>(content).map_err(|_| damaged())?;

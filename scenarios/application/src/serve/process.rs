@@ -15,9 +15,7 @@ use tokio::sync::mpsc::UnboundedSender;
 #[derive(Clone, Debug)]
 pub struct Command {
     /// The program and its arguments.
-    #[doc(hidden)]
     pub words: Vec<OsString>,
-    #[doc(hidden)]
     pub prints_to: Destination,
 }
 

@@ -144,7 +144,7 @@ impl Reader {
                 _ if !line.ends_with(b"\n") => return Ok(End::Cut(number)),
                 Err(_) => return damaged("is damaged"),
                 Ok(Line::Run(record)) if self.header.owns(&record) => {
-                    take(self.header.upgrade(*record), xxh3_64(&line))
+                    take(self.header.upgrade(*record), xxh3_64(&line));
                 }
                 Ok(Line::Run(_)) => return damaged("has a run of another shard"),
                 Ok(Line::Reduced(reduction)) => self.reductions.push(*reduction),
