@@ -62,7 +62,8 @@ pub(super) fn merge(args: &MergeArgs, common: &Common) -> Result<ExitCode, ExitC
     report.gaps.extend(sentence(&missing, shards, "missing"));
     report.gaps.extend(sentence(&unfinished, shards, &format!("unfinished; the same {advice} a shard")));
     let of_sides = report.accounts.values_mut().filter(|_| !plan.compared.is_empty());
-    for side in of_sides.chain([&mut report.account]) {
+    // The folders of a hunt have reduced runs, even where their seed is that of the worst one.
+    for side in of_sides.chain([&mut report.account]).filter(|_| !plan.is_hunt) {
         side.folder = side
             .worst_run()
             .zip(dir)
