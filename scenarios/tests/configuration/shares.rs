@@ -270,3 +270,39 @@ fn keys_govern_share_coordinators() {
         }
     );
 }
+
+#[test]
+fn all_sessions_of_a_broker_together_have_a_limit() {
+    assert!(SHARED.run("", |c| Box::pin(async {
+        let topic = fill(c, 0).await;
+        let open = move |member: i32| {
+            let partitions = (1..=10_000).map(|partition| AcknowledgedPartition { partition, batches: Vec::new() });
+            Request::ShareFetch(ShareFetchRequest {
+                group: Some("g".into()),
+                member: Some(member.to_string().as_str().into()),
+                session_epoch: 0,
+                max_wait: Duration::ZERO,
+                min_bytes: 1,
+                max_bytes: 1,
+                max_records: 1,
+                batch_size: 1,
+                acquire_mode: 0,
+                renews: false,
+                topics: OfTopic::list(partitions.map(|one| (topic, one))),
+                forgotten: Vec::new(),
+            })
+        };
+        c.as_client(move |env| async move {
+            let (mut connections, mut errors) = (Vec::new(), Vec::new());
+            for member in 0..53 {
+                let mut connection = Raw::open(&env, ("node-1", BROKER_PORT)).await.unwrap();
+                let response = connection.ask(2, &open(member), Duration::from_secs(20)).await;
+                let Some(Response::ShareFetch(body)) = response else { panic!("{response:?}") };
+                connections.push(connection);
+                errors.push(body.error);
+            }
+            errors[51..] == [E::None, E::ShareSessionLimitReached]
+        })
+        .await
+    })));
+}

@@ -234,3 +234,19 @@ impl Writer {
         self.file.write_all(line.as_bytes())
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_run_in_an_older_shard_gets_its_crash_point_from_its_command() {
+        let point = |seed: Option<u64>| {
+            let plan = serde_json::json!({ "campaign": 0, "shard": [0, 1], "scenarios": ["a"], "seed": seed });
+            let header = serde_json::json!({ "schema": SCHEMA, "build": "", "digest": "", "plan": plan });
+            let record = Record { reproduce: "trial run a --seed 1 --crash-point 7".to_owned(), ..Record::default() };
+            serde_json::from_value::<Header>(header).unwrap().upgrade(record).crash_point
+        };
+        assert_eq!([Some(1), None].map(point), [Some(7), None]);
+    }
+}
