@@ -1,12 +1,12 @@
 //! A campaign as one HTML file, without scripts.
 
-use crate::campaign::{CampaignReport, FailureReport, FaultRuns, ScenarioRuns, notes};
-use crate::html::{Text, fill};
+use crate::campaign::{CampaignReport, FailureReport, ScenarioRuns, notes};
+use crate::html::fill;
 use crate::text::{counted, number};
 use broker_types::Mark;
 use broker_types::lean::LeanSort;
 use checker::{CHECKS, CheckInfo};
-use std::collections::BTreeMap;
+use maud::{Markup, html};
 use std::time::Duration;
 
 const TEMPLATE: &str = include_str!("campaign.html");
@@ -21,22 +21,18 @@ pub fn campaign_page(title: &str, report: &CampaignReport) -> String {
         false if report.failures.is_empty() && report.gaps.is_empty() && report.runs > 0 => "pass",
         false => "inconclusive",
     };
-    page(title, verdict, String::new(), report)
+    page(title, verdict, None, report)
 }
 
 /// Text whose backticks mark code.
-fn with_code(text: &str) -> String {
-    let parts = text.split('`').enumerate().map(|(index, part)| match index % 2 {
-        0 => Text(part).to_string(),
-        _ => format!("<code>{}</code>", Text(part)),
-    });
-    parts.collect()
+fn with_code(text: &str) -> Markup {
+    html! { @for (index, part) in text.split('`').enumerate() { @if index % 2 == 0 { (part) } @else { code { (part) } } } }
 }
 
 /// The same with the HTML `parts` below the title.
-pub(crate) fn page(title: &str, verdict: &str, parts: String, report: &CampaignReport) -> String {
+pub(crate) fn page(title: &str, verdict: &str, parts: Option<Markup>, report: &CampaignReport) -> String {
     let paragraphs = |class: &str, lines: &[String]| {
-        lines.iter().map(|line| format!("<p class=\"{class}\">{}</p>\n", with_code(line))).collect::<String>()
+        html! { @for line in lines { p.(class) { (with_code(line)) } } }
     };
     let notes = notes(report);
     let (class, word) = match verdict {
@@ -46,62 +42,57 @@ pub(crate) fn page(title: &str, verdict: &str, parts: String, report: &CampaignR
         _ => ("bad", "✗ Fail"),
     };
     // Only the swarm, and with it a verification, can reach everything.
-    let is_complete = report.drawn > 0 || !parts.is_empty();
+    let is_complete = report.drawn > 0 || parts.is_some();
     let mut guarantees = guarantees(report);
     guarantees.retain(|line| is_complete || line.runs > 0);
-    let parts: BTreeMap<&str, String> = [
-        ("style", crate::html::scripts::style()),
-        ("verdict", format!("<p class=\"verdict {class}\"><strong>{word}</strong></p>")),
-        ("parts", parts),
-        ("account", crate::campaign::accounts::section(report)),
-        ("open", if report.scenarios.len() <= OPEN_SCENARIOS { " open" } else { "" }.to_owned()),
-        ("title", Text(title).to_string()),
-        ("result", Text(&crate::campaign::result(report)).to_string()),
-        ("remarks", paragraphs("inconclusive", &report.gaps) + &paragraphs("note", &report.remarks)),
-        ("failures", failures(report)),
-        ("notes", if notes.is_empty() { "<p>None.</p>".to_owned() } else { paragraphs("note", &notes) }),
-        ("guarantees", guarantees.iter().map(GuaranteeLine::row).collect()),
-        ("faults", faults(report, is_complete)),
-        ("scenarios", scenarios(report)),
-        ("reached", reached(report)),
-        (
-            "never",
-            if is_complete {
-                format!("<h2>Marks that no run reached</h2>{}", never_reached(report))
-            } else {
-                String::new()
-            },
-        ),
-    ]
-    .into();
-    fill(TEMPLATE, &parts)
+
+    fill(
+        TEMPLATE,
+        &[
+            ("style", &crate::html::scripts::style()),
+            ("verdict", &html! { p.verdict.(class) { strong { (word) } } }),
+            ("parts", &parts.unwrap_or_default()),
+            ("account", &crate::campaign::accounts::section(report)),
+            ("open", &if report.scenarios.len() <= OPEN_SCENARIOS { " open" } else { "" }),
+            ("title", &title),
+            ("result", &crate::campaign::result(report)),
+            ("remarks", &html! { (paragraphs("inconclusive", &report.gaps)) (paragraphs("note", &report.remarks)) }),
+            ("failures", &failures(report)),
+            ("notes", &html! { @if notes.is_empty() { p { "None." } } (paragraphs("note", &notes)) }),
+            ("guarantees", &html! { @for line in &guarantees { (line.row()) } }),
+            ("faults", &faults(report, is_complete)),
+            ("scenarios", &scenarios(report)),
+            (
+                "reached",
+                &html! { @for (mark, count) in &report.marks { tr { td { (mark) } td { (number(*count)) } } } },
+            ),
+            ("never", &html! { @if is_complete { (never_reached(report)) } }),
+        ],
+    )
 }
 
-fn failures(report: &CampaignReport) -> String {
+fn failures(report: &CampaignReport) -> Markup {
     let card = |class: &str, failure: &FailureReport| {
         let runs = report.scenarios.get(&failure.scenario).map_or(failure.count, |scenario| scenario.runs);
-        let link = failure.folder.as_ref().and_then(|folder| folder.rsplit('/').next()).map(|folder| {
-            let link = |file, text| format!(" <a href=\"{}/{file}\">{text}</a>", Text(folder));
-            let shrunk = failure.smallest.as_ref().map(|_| format!(" ·{}", link("smallest.toml", "Shrunk scenario")));
-            link("report.html", "See the smallest run") + &shrunk.unwrap_or_default()
-        });
-        format!(
-            "<section class=\"{class}\"><h3>{}</h3>\n<p>{} · {}: {}.{}</p>\n<pre>{}</pre></section>\n",
-            with_code(&failure.what),
-            Text(&failure.scenario),
-            Text(&failure.check),
-            rate(failure.count, runs),
-            link.unwrap_or_default(),
-            Text(&failure.reproduce),
-        )
+        html! {
+            section.(class) {
+                h3 { (with_code(&failure.what)) }
+                p {
+                    (failure.scenario) " · " (failure.check) ": " (rate(failure.count, runs)) "."
+                    @if let Some(folder) = failure.folder.as_ref().and_then(|folder| folder.rsplit('/').next()) {
+                        " " a href={ (folder) "/report.html" } { "See the smallest run" }
+                        @if failure.smallest.is_some() { " · " a href={ (folder) "/smallest.toml" } { "Shrunk scenario" } }
+                    }
+                }
+                pre { (failure.reproduce) }
+            }
+        }
     };
-    let mut html = String::new();
-    html.extend(report.failures.iter().map(|failure| card("failure", failure)));
-    if !report.inconclusive.is_empty() {
-        html.push_str("<h2>Inconclusive runs of the swarm</h2>\n");
-        html.extend(report.inconclusive.iter().map(|group| card("inconclusive", group)));
+    html! {
+        @for failure in &report.failures { (card("failure", failure)) }
+        @if !report.inconclusive.is_empty() { h2 { "Inconclusive runs of the swarm" } }
+        @for group in &report.inconclusive { (card("inconclusive", group)) }
     }
-    html
 }
 
 /// One check in all runs of all scenarios.
@@ -135,78 +126,70 @@ pub(crate) fn guarantees(report: &CampaignReport) -> Vec<GuaranteeLine> {
 }
 
 impl GuaranteeLine {
-    fn row(&self) -> String {
-        let class = match self {
-            _ if self.violated_runs > 0 => " class=\"failure\"",
-            _ if self.runs == 0 => " class=\"inconclusive\"",
-            _ => "",
-        };
+    fn row(&self) -> Markup {
+        let class = (self.violated_runs > 0).then_some("failure").or((self.runs == 0).then_some("inconclusive"));
         let counts = cells(&[self.cases, self.runs, self.violated_runs, self.allowed_findings]);
-        format!("<tr{class}><td>{}</td><td>{}</td>{counts}</tr>\n", self.check, with_code(self.guarantee))
+        html! { tr class=[class] { td { (self.check) } td { (with_code(self.guarantee)) } (counts) } }
     }
 }
 
-pub(crate) fn cells(counts: &[u64]) -> String {
-    counts.iter().map(|count| format!("<td class=\"n\">{}</td>", number(*count))).collect()
+pub(crate) fn heads(names: &[&str]) -> Markup {
+    html! { tr { @for name in names { th { (name) } } } }
 }
 
-fn faults(report: &CampaignReport, is_complete: bool) -> String {
-    let row = |(kind, runs): (&String, &FaultRuns)| {
-        format!("<tr><td>{}</td>{}</tr>\n", Text(kind), cells(&[runs.drawn, runs.took_effect]))
-    };
+pub(crate) fn cells(counts: &[u64]) -> Markup {
+    html! { @for count in counts { td.n { (number(*count)) } } }
+}
+
+fn faults(report: &CampaignReport, is_complete: bool) -> Markup {
     let mut never = report.faults_without_effect();
     never.retain(|kind| is_complete || report.faults[*kind].drawn > 0);
-    let never = match &never[..] {
-        [] => "None".to_owned(),
-        kinds => kinds.join(", "),
-    };
-    format!(
-        "<p>{}.</p>\n<details><summary>All kinds of fault</summary>\n\
-         <table><tr><th>fault<th>runs that had it<th>runs in which it took effect</tr>\n{}</table></details>",
-        Text(&never),
-        report.faults.iter().filter(|(_, runs)| is_complete || runs.drawn > 0).map(row).collect::<String>(),
-    )
+    html! {
+        p { @if never.is_empty() { "None" } (never.join(", ")) "." }
+        details {
+            summary { "All kinds of fault" }
+            table {
+                (heads(&["fault", "runs that had it", "runs in which it took effect"]))
+                @for (kind, runs) in report.faults.iter().filter(|(_, runs)| is_complete || runs.drawn > 0) {
+                    tr { td { (kind) } (cells(&[runs.drawn, runs.took_effect])) }
+                }
+            }
+        }
+    }
 }
 
-fn scenarios(report: &CampaignReport) -> String {
+fn scenarios(report: &CampaignReport) -> Markup {
+    let mean = |runs: &ScenarioRuns| runs.total / u32::try_from(runs.runs.max(1)).unwrap_or(u32::MAX);
     let mut all: Vec<(&String, &ScenarioRuns)> = report.scenarios.iter().collect();
-    all.lean_sort_by_key(|(_, runs)| {
-        std::cmp::Reverse(runs.total / u32::try_from(runs.runs.max(1)).unwrap_or(u32::MAX))
-    });
-    let row = |(name, runs): (&String, &ScenarioRuns)| {
-        let mean = runs.total / u32::try_from(runs.runs.max(1)).unwrap_or(u32::MAX);
-        let failed = if runs.failed == 0 { "0".to_owned() } else { rate(runs.failed, runs.runs) };
-        format!(
-            "<tr><td>{}</td><td>{}</td><td>{failed}</td><td>{}</td><td>{}</td><td><code>{}</code></td></tr>\n",
-            Text(name),
-            number(runs.runs),
-            precise(mean),
-            precise(runs.longest),
-            Text(&runs.slowest_seed),
-        )
-    };
-    all.into_iter().map(row).collect()
+    all.lean_sort_by_key(|(_, runs)| std::cmp::Reverse(mean(runs)));
+    html! {
+        @for (name, runs) in all {
+            tr {
+                td { (name) }
+                td { (number(runs.runs)) }
+                td { @if runs.failed == 0 { "0" } @else { (rate(runs.failed, runs.runs)) } }
+                td { (precise(mean(runs))) }
+                td { (precise(runs.longest)) }
+                td { code { (runs.slowest_seed) } }
+            }
+        }
+    }
 }
 
-fn reached(report: &CampaignReport) -> String {
-    let row = |(mark, count): (&String, &u64)| format!("<tr><td>{}</td><td>{}</td></tr>\n", Text(mark), number(*count));
-    report.marks.iter().map(row).collect()
-}
-
-fn never_reached(report: &CampaignReport) -> String {
-    let missing = Mark::ALL.iter().filter(|mark| !report.marks.contains_key(mark.name()));
-    let rows: String = missing
-        .map(|mark| {
-            format!(
-                "<tr><td>{mark}</td><td>{}</td><td>{}</td></tr>\n",
-                with_code(mark.meaning()),
-                with_code(mark.advice())
-            )
-        })
-        .collect();
-    match rows.is_empty() {
-        true => "<p>Every mark was reached.</p>".to_owned(),
-        false => format!("<table><tr><th>mark<th>meaning<th>how to reach it</tr>\n{rows}</table>"),
+fn never_reached(report: &CampaignReport) -> Markup {
+    let missing: Vec<_> = Mark::ALL.iter().filter(|mark| !report.marks.contains_key(mark.name())).collect();
+    html! {
+        h2 { "Marks that no run reached" }
+        @if missing.is_empty() {
+            p { "Every mark was reached." }
+        } @else {
+            table {
+                (heads(&["mark", "meaning", "how to reach it"]))
+                @for mark in missing {
+                    tr { td { (mark) } td { (with_code(mark.meaning())) } td { (with_code(mark.advice())) } }
+                }
+            }
+        }
     }
 }
 

@@ -1,7 +1,7 @@
 //! The page of a cluster that is still running, and the parts of its picture that come from the timeline so far.
 
 use crate::Timeline;
-use crate::html::{self, Text, fill, scripts};
+use crate::html::{self, fill, scripts};
 use crate::story::{self, Owners};
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
@@ -12,13 +12,15 @@ const MOMENTS: usize = 60;
 /// The page. It sends its requests to the folder that it was loaded from. `nonce` must be unknown to whoever chooses the title.
 #[must_use]
 pub fn page(title: &str, nonce: u128) -> String {
-    let parts = [
-        ("title", Text(title).to_string()),
-        ("nonce", format!("{nonce:032x}")),
-        ("style", scripts::style()),
-        ("scripts", scripts::of_live_page()),
-    ];
-    fill(include_str!("html/assets/live.html"), &parts.into())
+    fill(
+        include_str!("html/assets/live.html"),
+        &[
+            ("title", &title),
+            ("nonce", &format!("{nonce:032x}")),
+            ("style", &scripts::style()),
+            ("scripts", &scripts::of_live_page()),
+        ],
+    )
 }
 
 /// The latest moments, the faults that have not ended, the partitions of each member of a group, and the controllers that do not vote.

@@ -1,10 +1,10 @@
 //! The verdict on a build, as text, JSON and a page.
 
 use crate::CampaignReport;
-use crate::campaign_page::{cells, guarantees, page};
-use crate::html::Text;
+use crate::campaign_page::{cells, guarantees, heads, page};
 use crate::text::{counted, wrapped};
 use broker_types::Mark;
+use maud::html;
 use serde::Serialize;
 use serde_json::{Value, json};
 use std::fmt::Write;
@@ -90,19 +90,17 @@ impl Verification {
     #[must_use]
     pub fn page(&self) -> String {
         let class = |verdict| if matches!(verdict, "pass" | "inconclusive") { verdict } else { "failure" };
-        let mut html = format!(
-            "<section class=\"{}\"><h2>{}</h2><p>Build <code>{}</code></p></section>\n\
-             <table><tr><th>part<th>verdict<th>runs<th>needed<th>failed</tr>\n",
-            class(self.verdict),
-            Text(&self.headline()),
-            Text(&self.build),
-        );
-        for part in &self.parts {
-            let (name, verdict, counts) =
-                (Text(part.name), Text(part.verdict), cells(&[part.runs, part.needed, part.failed]));
-            let _ =
-                writeln!(html, "<tr class=\"{}\"><td>{name}</td><td>{verdict}</td>{counts}</tr>", class(part.verdict));
-        }
-        page("Can we release this build?", self.verdict, html + "</table>", &self.campaign)
+        let parts = html! {
+            section.(class(self.verdict)) { h2 { (self.headline()) } p { "Build " code { (self.build) } } }
+            table {
+                (heads(&["part", "verdict", "runs", "needed", "failed"]))
+                @for part in &self.parts {
+                    tr.(class(part.verdict)) {
+                        td { (part.name) } td { (part.verdict) } (cells(&[part.runs, part.needed, part.failed]))
+                    }
+                }
+            }
+        };
+        page("Can we release this build?", self.verdict, Some(parts), &self.campaign)
     }
 }

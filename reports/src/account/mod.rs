@@ -3,6 +3,7 @@
 mod spread;
 mod text;
 
+pub(crate) use spread::Spread;
 pub use spread::{Accounts, Sample, Totals};
 pub(crate) use text::{Line, table};
 

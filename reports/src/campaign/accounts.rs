@@ -1,9 +1,9 @@
 //! What the runs of a campaign did to the user's data: alone, or side by side for the values of `--compare`.
 
 use super::CampaignReport;
-use crate::account::{Accounts, Kind};
-use crate::html::{self, Text};
+use crate::account::{Accounts, Kind, Spread};
 use crate::text::{columns, counted, wrapped};
+use maud::{Markup, html};
 use std::fmt::Write;
 
 /// The width of a plot's axis, and the height of each of its rows.
@@ -64,50 +64,54 @@ pub(super) fn text(report: &CampaignReport) -> String {
     text
 }
 
-pub(crate) fn section(report: &CampaignReport) -> String {
-    if report.account.kinds.is_empty() {
-        return String::new();
+pub(crate) fn section(report: &CampaignReport) -> Markup {
+    html! {
+        @if !report.account.kinds.is_empty() {
+            section {
+                h2 { "What happened to the data" }
+                (crate::html::table(&table(report)))
+                @if report.account.worst_run().is_some() {
+                    .spreads { @for (kind, all) in report.account.suffered() { (plot(kind, all.worst(), &sides(report))) } }
+                    p.soft { "A larger dot stands for more runs. The bar marks the median." }
+                }
+                @for (sentence, command, folder) in worst_runs(report) {
+                    @let name = folder.and_then(|folder| folder.rsplit('/').next());
+                    p { (sentence) @if let Some(name) = name { " " a href={ (name) "/report.html" } { "See it" } } }
+                    pre { (command) }
+                }
+            }
+        }
     }
-    let mut page = format!("<section><h2>What happened to the data</h2>{}", html::table(&table(report)));
-    let plots: Vec<_> = report.account.suffered().map(|(kind, all)| plot(kind, all.worst(), &sides(report))).collect();
-    if !plots.is_empty() {
-        let _ = write!(
-            page,
-            "<div class=\"spreads\">{}</div><p class=\"soft\">A larger dot stands for more runs. The bar marks the median.</p>",
-            plots.concat()
-        );
-    }
-    for (sentence, command, folder) in worst_runs(report) {
-        let name = folder.and_then(|folder| folder.rsplit('/').next());
-        let link = name.map(|name| format!(" <a href=\"{}/report.html\">See it</a>", Text(name))).unwrap_or_default();
-        let _ = write!(page, "<p>{}{link}</p><pre>{}</pre>", Text(&sentence), Text(command));
-    }
-    page + "</section>"
 }
 
 /// One row of dots for each side, on a common axis from 0 to `most`.
-fn plot(kind: Kind, most: u64, sides: &[(&str, &Accounts)]) -> String {
+fn plot(kind: Kind, most: u64, sides: &[(&str, &Accounts)]) -> Markup {
     let place = |amount: u64| (u128::from(amount) * u128::from(AXIS) / u128::from(most)) as usize;
-    let (label, bottom) = (kind.label(), ROW * sides.len() + 18);
-    let mut svg = format!(
-        "<figure><figcaption>{label}</figcaption><svg role=\"img\" aria-label=\"{label}\" viewBox=\"-10 0 {} {}\">",
-        AXIS + 20,
-        bottom + 4
-    );
-    for (row, (name, accounts)) in sides.iter().enumerate() {
-        let (y, Some(spread)) = (ROW * row + 30, accounts.kinds.get(&kind)) else { continue };
-        let _ = write!(svg, "<text y=\"{}\">{}</text><path class=\"axis\" d=\"M0 {y}h{AXIS}\"/>", y - 14, Text(name));
-        let mut dots = [0; AXIS as usize + 1];
+    let row = |index: usize, name: &str, spread: &Spread| {
+        let (y, mut dots) = (ROW * index + 30, [0_u64; AXIS as usize + 1]);
         spread.runs.iter().for_each(|(amount, runs)| dots[place(*amount)] += runs);
-        for (x, runs) in dots.iter().enumerate().filter(|(_, runs)| **runs > 0) {
-            let radius = 2.5 + 6.0 * (*runs as f64 / spread.runs_from(0) as f64).sqrt();
-            let _ =
-                write!(svg, "<circle cx=\"{x}\" cy=\"{y}\" r=\"{radius:.1}\" style=\"fill:var(--epoch{})\"/>", row % 6);
+        let radius = |runs: u64| format!("{:.1}", 2.5 + 6.0 * (runs as f64 / spread.runs_from(0) as f64).sqrt());
+        html! {
+            text y=(y - 14) { (name) }
+            path.axis d={ "M0 " (y) "h" (AXIS) } {}
+            @for (x, runs) in dots.into_iter().enumerate().filter(|(_, runs)| *runs > 0) {
+                circle cx=(x) cy=(y) r=(radius(runs)) style={ "fill:var(--epoch" (index % 6) ")" } {}
+            }
+            path d={ "M" (place(spread.median())) " " (y - 10) "v20" } {}
         }
-        let _ = write!(svg, "<path d=\"M{} {}v20\"/>", place(spread.median()), y - 10);
+    };
+
+    let (label, bottom) = (kind.label(), ROW * sides.len() + 18);
+    html! {
+        figure {
+            figcaption { (label) }
+            svg role="img" aria-label=(label) viewBox={ "-10 0 " (AXIS + 20) " " (bottom + 4) } {
+                @for (index, (name, accounts)) in sides.iter().enumerate() {
+                    @if let Some(spread) = accounts.kinds.get(&kind) { (row(index, name, spread)) }
+                }
+                text y=(bottom) { "0" }
+                text x=(AXIS) y=(bottom) text-anchor="end" { (kind.show(most)) }
+            }
+        }
     }
-    svg + &format!(
-        "<text y=\"{bottom}\">0</text><text x=\"{AXIS}\" y=\"{bottom}\" text-anchor=\"end\">{}</text></svg></figure>",
-        kind.show(most)
-    )
 }

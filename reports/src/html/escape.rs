@@ -1,41 +1,36 @@
-//! Text in HTML. Topics, groups, clients and errors can have any name, so every text goes through here.
+//! Text in pages. Topics, groups, clients and errors can have any name, so HTML is built with `maud`, which escapes it.
 
-use std::fmt;
+use maud::{Markup, PreEscaped, Render, html};
 
-/// Writes text so that it is only text, in an element and in a quoted attribute.
-pub(crate) struct Text<'a>(pub(crate) &'a str);
-
-impl fmt::Display for Text<'_> {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        for char in self.0.chars() {
-            match char {
-                '&' => f.write_str("&amp;")?,
-                '<' => f.write_str("&lt;")?,
-                '>' => f.write_str("&gt;")?,
-                '"' => f.write_str("&quot;")?,
-                '\'' => f.write_str("&#39;")?,
-                // Control characters are not allowed in HTML.
-                char if char.is_control() => write!(f, "{}", char.escape_unicode())?,
-                char => write!(f, "{char}")?,
+/// Replaces each `{{name}}` in the fixed frame of a page. The inserted parts are not searched.
+pub(crate) fn fill(frame: &'static str, parts: &[(&str, &dyn Render)]) -> String {
+    let mut page = String::new();
+    for (index, piece) in frame.split("{{").enumerate() {
+        match piece.split_once("}}") {
+            Some((name, rest)) if index > 0 => {
+                parts.iter().filter(|part| part.0 == name).for_each(|(_, part)| part.render_to(&mut page));
+                page.push_str(rest);
             }
+            _ => page.push_str(piece),
         }
-        Ok(())
     }
+
+    // HTML does not allow control characters, and maud leaves them to its caller.
+    let is_forbidden = |char: char| char.is_control() && char != '\n';
+    if !page.contains(is_forbidden) {
+        return page;
+    }
+    page.chars().map(|char| if is_forbidden(char) { char.escape_unicode().to_string() } else { char.into() }).collect()
 }
 
-/// Writes text in which every moment, such as `12.345s`, is a link to that moment.
-pub(super) struct Linked<'a>(pub(super) &'a str);
-
-impl fmt::Display for Linked<'_> {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let mut rest = self.0;
-        while let Some((start, end)) = moment(rest) {
-            let moment = &rest[start..end];
-            write!(f, "{}<a href=\"#t={moment}\">{moment}</a>", Text(&rest[..start]))?;
-            rest = &rest[end..];
-        }
-        write!(f, "{}", Text(rest))
+/// Text in which every moment, such as `12.345s`, is a link to that moment.
+pub(super) fn linked(text: &str) -> Markup {
+    let (mut parts, mut rest) = (Vec::new(), text);
+    while let Some((start, end)) = moment(rest) {
+        parts.push((&rest[..start], &rest[start..end]));
+        rest = &rest[end..];
     }
+    html! { @for (before, moment) in parts { (before) a href={ "#t=" (moment) } { (moment) } } (rest) }
 }
 
 /// The first moment in a text: its first byte and its end.
@@ -54,8 +49,8 @@ fn moment(text: &str) -> Option<(usize, usize)> {
 }
 
 /// JSON that can stand in a script element, because it contains no `<`.
-pub(super) fn json_in_script(value: &serde_json::Value) -> String {
-    value.to_string().replace('<', "\\u003c")
+pub(super) fn json_in_script(value: &serde_json::Value) -> Markup {
+    PreEscaped(value.to_string().replace('<', "\\u003c"))
 }
 
 #[cfg(test)]
@@ -65,19 +60,19 @@ mod tests {
     #[test]
     fn text_stays_text() {
         let hostile = "</script><img src=x onerror='alert(1)'> & \"\u{1b}\"";
-        let expected = "&lt;/script&gt;&lt;img src=x onerror=&#39;alert(1)&#39;&gt; &amp; &quot;\\u{1b}&quot;";
-        assert_eq!(Text(hostile).to_string(), expected);
-        assert_eq!(json_in_script(&serde_json::json!(["</script>"])), "[\"\\u003c/script>\"]");
+        let expected = "&lt;/script&gt;&lt;img src=x onerror='alert(1)'&gt; &amp; &quot;\\u{1b}&quot;";
+        assert_eq!(fill("{{a}}", &[("a", &hostile)]), expected);
+        assert_eq!(json_in_script(&serde_json::json!(["</script>"])).0, "[\"\\u003c/script>\"]");
     }
 
     #[test]
     fn moments_become_links() {
         assert_eq!(
-            Linked("sent at 2.817s..2.819s <b>").to_string(),
+            linked("sent at 2.817s..2.819s <b>").0,
             "sent at <a href=\"#t=2.817s\">2.817s</a>..<a href=\"#t=2.819s\">2.819s</a> &lt;b&gt;"
         );
         for text in ["version 1.234", "12.34s", "a.123s", "1.234sec", "é.", "1.2345s"] {
-            assert_eq!(Linked(text).to_string(), text);
+            assert_eq!(linked(text).0, text);
         }
     }
 }

@@ -25,9 +25,10 @@ use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use broker_types::TopicIdPartition;
 pub(crate) use data::{faults, observers};
-pub(crate) use escape::Text;
+pub(crate) use escape::fill;
 use escape::json_in_script;
 use lost::LostRecord;
+use maud::{Markup, html};
 use serde_json::json;
 use shown::Shown;
 use std::collections::BTreeMap;
@@ -62,29 +63,31 @@ pub fn page(report: &RunReport) -> std::io::Result<String> {
     let (step, plots) = plots::plots(timeline, end);
     (head["traffic"], head["moments"]) = (traffic, json!(moments));
     (head["plots"], head["plot_step"]) = (json!(plots), data::us(step).into());
-    let parts: BTreeMap<&str, String> = [
-        // The scripts of the page have this number, and scripts in a text cannot know it.
-        ("nonce", format!("{:032x}", report.fingerprint)),
-        ("title", Text(&format!("{} · {}", report.scenario, report.verdict)).to_string()),
-        ("style", scripts::style()),
-        ("verdict", overview::verdict(report)),
-        ("account", account::section(&report.account())),
-        ("reproduce", overview::reproduce(report)),
-        ("life", overview::life(report)),
-        ("story", overview::story(report)),
-        ("output", node_logs(timeline)? + &overview::output(report)),
-        ("violations", overview::violations(report)),
-        ("checks", overview::checks(report)),
-        ("partition", Text(focus.as_deref().unwrap_or("no partition")).to_string()),
-        ("picture", picture.unwrap_or_default()),
-        ("left_out", left_out),
-        ("head", json_in_script(&head)),
-        ("events", STANDARD.encode(events)),
-        ("messages", STANDARD.encode(messages)),
-        ("scripts", STANDARD.encode(gzip(scripts::of_report().as_bytes())?)),
-    ]
-    .into();
-    Ok(fill(TEMPLATE, &parts))
+
+    Ok(fill(
+        TEMPLATE,
+        &[
+            // The scripts of the page have this number, and scripts in a text cannot know it.
+            ("nonce", &format!("{:032x}", report.fingerprint)),
+            ("title", &format!("{} · {}", report.scenario, report.verdict)),
+            ("style", &scripts::style()),
+            ("verdict", &overview::verdict(report)),
+            ("account", &account::section(&report.account())),
+            ("reproduce", &overview::reproduce(report)),
+            ("life", &overview::life(report)),
+            ("story", &overview::story(report)),
+            ("output", &html! { (node_logs(timeline)?) (overview::output(report)) }),
+            ("violations", &overview::violations(report)),
+            ("checks", &overview::checks(report)),
+            ("partition", &focus.as_deref().unwrap_or("no partition")),
+            ("picture", &picture.unwrap_or_default()),
+            ("left_out", &left_out),
+            ("head", &json_in_script(&head)),
+            ("events", &STANDARD.encode(events)),
+            ("messages", &STANDARD.encode(messages)),
+            ("scripts", &STANDARD.encode(gzip(scripts::of_report().0.as_bytes())?)),
+        ],
+    ))
 }
 
 /// The events so far, in the form that a report has.
@@ -94,37 +97,23 @@ pub(crate) fn events(timeline: &crate::Timeline) -> std::io::Result<serde_json::
 }
 
 /// The logs of Apache Kafka. A script shows them up to the moment of the page.
-fn node_logs(timeline: &crate::Timeline) -> std::io::Result<String> {
-    let Some(kafka) = &timeline.kafka else { return Ok(String::new()) };
+fn node_logs(timeline: &crate::Timeline) -> std::io::Result<Markup> {
+    let Some(kafka) = &timeline.kafka else { return Ok(html! {}) };
     let lines: Vec<_> =
         kafka.lines().map(|line| (data::us(line.at), timeline.node_name(line.node), &line.text)).collect();
-    Ok(format!(
-        "<section id=\"logs\" aria-labelledby=\"logged\"><h2 id=\"logged\">What the nodes logged until this moment</h2>\
-         <p class=\"soft\">kafka.log in the folder of the run has all lines.</p></section>\n\
-         <script type=\"text/plain\" id=\"log-lines\">{}</script>\n",
-        STANDARD.encode(gzip(&serde_json::to_vec(&lines)?)?)
-    ))
+    Ok(html! {
+        section #logs aria-labelledby="logged" {
+            h2 #logged { "What the nodes logged until this moment" }
+            p.soft { "kafka.log in the folder of the run has all lines." }
+        }
+        script type="text/plain" id="log-lines" { (STANDARD.encode(gzip(&serde_json::to_vec(&lines)?)?)) }
+    })
 }
 
 fn gzip(bytes: &[u8]) -> std::io::Result<Vec<u8>> {
     let mut zip = flate2::write::GzEncoder::new(Vec::new(), flate2::Compression::new(6));
     std::io::Write::write_all(&mut zip, bytes)?;
     zip.finish()
-}
-
-/// Replaces each `{{name}}` in the template. The inserted parts are not searched.
-pub(crate) fn fill(template: &str, parts: &BTreeMap<&str, String>) -> String {
-    let mut page = String::new();
-    for (index, piece) in template.split("{{").enumerate() {
-        match piece.split_once("}}") {
-            Some((name, rest)) if index > 0 => {
-                page.push_str(parts.get(name).map_or("", String::as_str));
-                page.push_str(rest);
-            }
-            _ => page.push_str(piece),
-        }
-    }
-    page
 }
 
 /// The partition that the page shows first: the one that lost a record, the one in the evidence, or the one with the most

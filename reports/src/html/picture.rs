@@ -1,13 +1,12 @@
 //! A static picture of one partition: which broker led it, who was in sync, and which processes were down.
 
-use super::escape::Text;
 use super::lost::LostRecord;
 use crate::Timeline;
 use crate::text::seconds;
 use broker_types::lean::LeanSort;
 use broker_types::observation::PartitionChanged;
 use broker_types::{NodeId, Observation, TopicIdPartition};
-use std::fmt::Write;
+use maud::{Markup, html};
 use std::time::Duration;
 
 const WIDTH: f64 = 960.0;
@@ -46,43 +45,47 @@ pub(super) fn picture(
     partition: TopicIdPartition,
     lost: &[LostRecord],
     end: Duration,
-) -> Option<String> {
+) -> Option<Markup> {
     let changes = registrations(timeline, partition);
     let (_, first) = changes.first()?;
     let mut replicas = first.replicas.to_vec();
     replicas.lean_sort();
     let window = Window::of(timeline, &changes, end);
     let height = ROW * (replicas.len() as f64 + 2.0);
-    let mut svg = String::new();
-    let name = timeline.partition_name(partition);
-    let _ = write!(
-        svg,
-        "<svg viewBox=\"0 0 {WIDTH} {height}\" role=\"img\" font-size=\"13\" font-family=\"sans-serif\">\
-         <title>Leader and replicas of {} over time</title>\
-         <defs><pattern id=\"down\" width=\"6\" height=\"6\" patternUnits=\"userSpaceOnUse\" patternTransform=\"rotate(45)\">\
-         <rect width=\"2\" height=\"6\" class=\"hatch\" fill=\"#888\"/></pattern></defs>",
-        Text(&name)
-    );
+
+    let mut svg = Vec::new();
     faults(&mut svg, timeline, &window, height);
     for (row, broker) in replicas.iter().enumerate() {
         lane(&mut svg, timeline, *broker, ROW * (row as f64 + 1.0), &changes, &window);
     }
     if let Some(record) = lost.iter().find(|record| record.partition == partition) {
         let (x, y) = (window.x(record.lost.unwrap_or(record.acknowledged)), ROW * 0.5);
-        let _ = write!(
-            svg,
-            "<path class=\"bad\" stroke=\"#c00\" stroke-width=\"2\" stroke-dasharray=\"4 3\" d=\"M{x:.1} {y:.1}V{:.1}\"/>\
-             <text class=\"bad-text\" fill=\"#c00\" font-weight=\"bold\" x=\"{:.1}\" y=\"{:.1}\" text-anchor=\"{}\">offset {} lost</text>",
-            height - ROW,
-            if x > WIDTH * 0.8 { x - 5.0 } else { x + 5.0 },
-            height - ROW + 2.0,
-            if x > WIDTH * 0.8 { "end" } else { "start" },
-            record.offset
-        );
+        let (beside, anchor) = if x > WIDTH * 0.8 { (x - 5.0, "end") } else { (x + 5.0, "start") };
+        let line = format!("M{x:.1} {y:.1}V{:.1}", height - ROW);
+        svg.push(html! {
+            path.bad stroke="#c00" stroke-width="2" stroke-dasharray="4 3" d=(line) {}
+            text.bad-text fill="#c00" font-weight="bold" x=(px(beside)) y=(px(height - ROW + 2.0)) text-anchor=(anchor) {
+                "offset " (record.offset) " lost"
+            }
+        });
     }
     axis(&mut svg, &window, height);
-    svg.push_str("</svg>");
-    Some(svg)
+
+    Some(html! {
+        svg viewBox={ "0 0 " (WIDTH) " " (height) } role="img" font-size="13" font-family="sans-serif" {
+            title { "Leader and replicas of " (timeline.partition_name(partition)) " over time" }
+            defs {
+                pattern #down width="6" height="6" patternUnits="userSpaceOnUse" patternTransform="rotate(45)" {
+                    rect.hatch width="2" height="6" fill="#888" {}
+                }
+            }
+            @for shape in svg { (shape) }
+        }
+    })
+}
+
+fn px(length: f64) -> String {
+    format!("{length:.1}")
 }
 
 /// The registrations of a partition, in the order of their epochs.
@@ -100,23 +103,21 @@ fn registrations(timeline: &Timeline, partition: TopicIdPartition) -> Vec<(Durat
 }
 
 /// Faults as shaded areas behind the lanes.
-fn faults(svg: &mut String, timeline: &Timeline, window: &Window, height: f64) {
+fn faults(svg: &mut Vec<Markup>, timeline: &Timeline, window: &Window, height: f64) {
     let mut free_from = 0.0;
     for fault in &timeline.faults {
         let from = window.x(fault.from);
         let width = (window.x(fault.to.unwrap_or(window.to)) - from).max(2.0);
         let bottom = height - ROW * 1.2;
-        let _ = write!(
-            svg,
-            "<rect class=\"fault\" fill=\"#d55e00\" fill-opacity=\"0.12\" x=\"{from:.1}\" y=\"4\" width=\"{width:.1}\" height=\"{bottom:.1}\">\
-             <title>{}: {}</title></rect>",
-            Text(&fault.kind),
-            Text(&fault.target)
-        );
+        svg.push(html! {
+            rect.fault fill="#d55e00" fill-opacity="0.12" x=(px(from)) y="4" width=(px(width)) height=(px(bottom)) {
+                title { (fault.kind) ": " (fault.target) }
+            }
+        });
         // A label is left out where it would cover the one before.
         let length = fault.kind.len() as f64 * 7.5;
         if from >= free_from && from + length < WIDTH {
-            let _ = write!(svg, "<text class=\"ink\" x=\"{:.1}\" y=\"18\">{}</text>", from + 4.0, Text(&fault.kind));
+            svg.push(html! { text.ink x=(px(from + 4.0)) y="18" { (fault.kind) } });
             free_from = from + length + 8.0;
         }
     }
@@ -124,7 +125,7 @@ fn faults(svg: &mut String, timeline: &Timeline, window: &Window, height: f64) {
 
 /// One broker: a thick bar while it leads, a thin one while it is in sync, and hatching while its process is down.
 fn lane(
-    svg: &mut String,
+    svg: &mut Vec<Markup>,
     timeline: &Timeline,
     broker: NodeId,
     top: f64,
@@ -133,7 +134,7 @@ fn lane(
 ) {
     let middle = top + ROW / 2.0;
     let name = timeline.node_name(broker);
-    let _ = write!(svg, "<text class=\"ink\" x=\"0\" y=\"{:.1}\">{}</text>", middle + 4.0, Text(&name));
+    svg.push(html! { text.ink x="0" y=(px(middle + 4.0)) { (name) } });
     for (index, (at, change)) in changes.iter().enumerate() {
         let until = changes.get(index + 1).map_or(window.to, |(next, _)| *next);
         if until <= window.from {
@@ -147,17 +148,14 @@ fn lane(
             (false, true) => 6.0,
             (false, false) => 1.0,
         };
-        let _ = write!(
-            svg,
-            "<rect class=\"epoch{epoch}\" fill=\"{}\" x=\"{from:.1}\" y=\"{:.1}\" width=\"{:.1}\" height=\"{height}\"/>",
-            EPOCH_COLORS[epoch],
-            middle - height / 2.0,
-            (to - from).max(1.0),
-        );
+        svg.push(html! {
+            rect class={ "epoch" (epoch) } fill=(EPOCH_COLORS[epoch]) x=(px(from)) y=(px(middle - height / 2.0))
+                width=(px((to - from).max(1.0))) height=(px(height)) {}
+        });
         let is_new = index == 0 || changes[index - 1].1.leader != change.leader;
         if leads && is_new && to - from > 110.0 {
             let text = format!("leader, epoch {}", change.leader_epoch);
-            let _ = write!(svg, "<text fill=\"#fff\" x=\"{:.1}\" y=\"{:.1}\">{text}</text>", from + 6.0, middle + 4.5);
+            svg.push(html! { text fill="#fff" x=(px(from + 6.0)) y=(px(middle + 4.5)) { (text) } });
         }
     }
     let mut down: Option<Duration> = None;
@@ -177,23 +175,17 @@ fn lane(
     }
 }
 
-fn hatch(svg: &mut String, window: &Window, since: Duration, until: Duration, middle: f64) {
+fn hatch(svg: &mut Vec<Markup>, window: &Window, since: Duration, until: Duration, middle: f64) {
     let (from, to) = (window.x(since), window.x(until));
     if to > from {
-        let _ = write!(
-            svg,
-            "<rect class=\"down\" fill=\"url(#down)\" stroke=\"#888\" x=\"{from:.1}\" y=\"{:.1}\" width=\"{:.1}\" height=\"26\"/>",
-            middle - 13.0,
-            to - from
-        );
-        if to - from > 90.0 {
-            let _ =
-                write!(svg, "<text class=\"ink halo\" x=\"{:.1}\" y=\"{:.1}\">down</text>", from + 8.0, middle + 4.5);
-        }
+        svg.push(html! {
+            rect.down fill="url(#down)" stroke="#888" x=(px(from)) y=(px(middle - 13.0)) width=(px(to - from)) height="26" {}
+            @if to - from > 90.0 { text.ink.halo x=(px(from + 8.0)) y=(px(middle + 4.5)) { "down" } }
+        });
     }
 }
 
-fn axis(svg: &mut String, window: &Window, height: f64) {
+fn axis(svg: &mut Vec<Markup>, window: &Window, height: f64) {
     let length = (window.to - window.from).as_secs_f64();
     let step = [0.1, 0.2, 0.5, 1.0, 2.0, 5.0, 10.0, 20.0, 30.0, 60.0, 120.0, 300.0, 600.0, 1800.0, 3600.0];
     let step = step.into_iter().find(|step| length / step <= 8.0).unwrap_or(7200.0);
@@ -201,12 +193,7 @@ fn axis(svg: &mut String, window: &Window, height: f64) {
     while tick < window.to.as_secs_f64() - step / 4.0 {
         let at = Duration::from_secs_f64(tick + 1e-6);
         let x = window.x(at);
-        let _ = write!(
-            svg,
-            "<text class=\"soft\" fill=\"#666\" x=\"{x:.1}\" y=\"{:.1}\" text-anchor=\"middle\">{}</text>",
-            height - 6.0,
-            seconds(at)
-        );
+        svg.push(html! { text.soft fill="#666" x=(px(x)) y=(px(height - 6.0)) text-anchor="middle" { (seconds(at)) } });
         tick += step;
     }
 }

@@ -3,6 +3,8 @@
 //! A page has one script, so its files share one scope. `import` and `export` are only for the linter and the type checker: each
 //! must be on one line, and no string may span lines. They are removed here, with comments and indentation.
 
+use maud::{Markup, PreEscaped};
+
 /// What every picture of a cluster needs.
 const PICTURE: [&str; 8] = [
     include_str!("assets/data.js"),
@@ -38,7 +40,7 @@ const REPORT: [&str; 7] = [
     include_str!("assets/main.js"),
 ];
 
-pub(crate) fn style() -> String {
+pub(crate) fn style() -> Markup {
     joined(&[
         include_str!("assets/style.css"),
         include_str!("assets/cluster.css"),
@@ -46,26 +48,26 @@ pub(crate) fn style() -> String {
     ])
 }
 
-pub(super) fn of_report() -> String {
+pub(super) fn of_report() -> Markup {
     with_pictures(&REPORT)
 }
 
-pub(crate) fn of_lesson() -> String {
+pub(crate) fn of_lesson() -> Markup {
     with_pictures(&[include_str!("assets/lesson.js")])
 }
 
-pub(crate) fn of_live_page() -> String {
+pub(crate) fn of_live_page() -> Markup {
     with_pictures(&[include_str!("assets/live.js")])
 }
 
-fn with_pictures(own: &[&str]) -> String {
+fn with_pictures(own: &[&str]) -> Markup {
     let terms = crate::glossary::terms().filter(|term| term.is_of_kafka);
     let meanings = terms.flat_map(|term| term.names().map(move |name| (name.to_lowercase(), term.meaning)));
-    let terms = format!("const TERMS = {};", super::json_in_script(&meanings.collect()));
+    let terms = format!("const TERMS = {};", super::json_in_script(&meanings.collect()).0);
     joined(&[&[terms.as_str()], &PICTURE[..], &EVENTS, &VIEWS, own].concat())
 }
 
-fn joined(files: &[&str]) -> String {
+fn joined(files: &[&str]) -> Markup {
     let (mut text, mut is_in_comment) = (String::new(), false);
     for mut line in files.iter().flat_map(|file| file.lines()).map(str::trim) {
         if is_in_comment || line.starts_with("/*") {
@@ -77,7 +79,7 @@ fn joined(files: &[&str]) -> String {
             text.push('\n');
         }
     }
-    text
+    PreEscaped(text)
 }
 
 #[cfg(test)]
@@ -85,6 +87,6 @@ mod tests {
     #[test]
     fn only_code_is_left() {
         let file = "/**\n * A.\n */\nimport { a } from './a.js';\n\nexport const b = 'http://c';\n  // D.\n  /** E. */ f(\n    * 2);";
-        assert_eq!(super::joined(&[file]), "const b = 'http://c';\nf(\n* 2);\n");
+        assert_eq!(super::joined(&[file]).0, "const b = 'http://c';\nf(\n* 2);\n");
     }
 }

@@ -3,10 +3,10 @@
 mod measure;
 mod subject;
 
-use crate::html::{Text, fill, scripts};
+use crate::html::{fill, scripts};
 use crate::{RunReport, page};
+use maud::{Markup, html};
 pub use measure::Measure;
-use std::collections::BTreeMap;
 
 const TEMPLATE: &str = include_str!("lesson.html");
 
@@ -46,7 +46,7 @@ pub struct RunShown<'a> {
 /// # Errors
 /// If the events of a run cannot be compressed.
 pub fn lesson_page(lesson: &LessonPage<'_>) -> std::io::Result<String> {
-    render(lesson, String::new())
+    render(lesson, &html! {})
 }
 
 /// The same as the file `NUMBER.html` of a site with `count` lessons, with links to [`index_page`] and to the next lesson.
@@ -54,53 +54,57 @@ pub fn lesson_page(lesson: &LessonPage<'_>) -> std::io::Result<String> {
 /// # Errors
 /// If the events of a run cannot be compressed.
 pub fn site_page(lesson: &LessonPage<'_>, number: usize, count: usize) -> std::io::Result<String> {
-    let next = if number < count { format!("<a href=\"{}.html\">Next lesson</a>", number + 1) } else { String::new() };
-    render(lesson, format!("<a href=\"index.html\">All lessons</a>{next}"))
+    let links = html! {
+        a href="index.html" { "All lessons" }
+        @if number < count { a href={ (number + 1) ".html" } { "Next lesson" } }
+    };
+    render(lesson, &links)
 }
 
 /// The file `index.html` of a site. Each lesson has its title and its question.
 #[must_use]
 pub fn index_page(lessons: &[(&str, &str)]) -> String {
-    let items = (1..).zip(lessons).map(|(number, (title, question))| {
-        format!("<li><a href=\"{number}.html\">{}</a><br>{}</li>\n", Text(title), Text(question))
-    });
-    fill(include_str!("index.html"), &[("style", scripts::style()), ("lessons", items.collect())].into())
+    let items = html! {
+        @for (number, (title, question)) in (1_usize..).zip(lessons) {
+            li { a href={ (number) ".html" } { (title) } br; (question) }
+        }
+    };
+    fill(include_str!("index.html"), &[("style", &scripts::style()), ("lessons", &items)])
 }
 
-fn render(lesson: &LessonPage<'_>, links: String) -> std::io::Result<String> {
+fn render(lesson: &LessonPage<'_>, links: &Markup) -> std::io::Result<String> {
     let on_one_line = |text: &str| text.trim().replace('\n', " ");
-    let paragraphs = |text: &str| -> String {
-        text.trim().split("\n\n").map(|paragraph| format!("<p>{}</p>\n", Text(&on_one_line(paragraph)))).collect()
+    let paragraphs = |text: &str| html! { @for one in text.trim().split("\n\n") { p { (on_one_line(one)) } "\n" } };
+    let choices = html! {
+        @for choice in &lesson.choices {
+            @let (class, word) = if choice.is_right { ("right", "Right.") } else { ("wrong", "No.") };
+            details.(class) name="choice" { summary { (choice.text) } p { b { (word) } " " (on_one_line(choice.why)) } }
+        }
     };
-    let choices = lesson.choices.iter().map(|choice| {
-        let (class, word) = if choice.is_right { ("right", "Right.") } else { ("wrong", "No.") };
-        let (text, why) = (Text(choice.text), on_one_line(choice.why));
-        let why = Text(&why);
-        format!(
-            "<details class=\"{class}\" name=\"choice\"><summary>{text}</summary><p><b>{word}</b> {why}</p></details>\n"
-        )
-    });
-    let mut runs = String::new();
-    for run in &lesson.runs {
-        let (asked, mark) = if run.is_asked { (", as in the question", " data-asked") } else { ("", "") };
-        let (setting, value, outcome) = (Text(lesson.setting), Text(run.value), Text(&run.outcome));
-        let frame = page(run.report)?.replace('&', "&amp;").replace('"', "&quot;");
-        runs.push_str(&format!(
-            "<details class=\"run\"><summary>{setting} = <b>{value}</b>{asked}</summary>\n<p>Result: <b>{outcome}</b></p>\n\
-             <iframe title=\"{setting} = {value}{asked}\" data-outcome=\"{outcome}\"{mark} srcdoc=\"{frame}\"></iframe></details>\n"
-        ));
-    }
-    let parts: BTreeMap<&str, String> = [
-        ("title", Text(lesson.title).to_string()),
-        ("setup", paragraphs(lesson.setup)),
-        ("question", Text(lesson.question).to_string()),
-        ("choices", choices.collect()),
-        ("conclusion", paragraphs(lesson.conclusion)),
-        ("runs", runs),
-        ("links", links),
-        ("style", scripts::style()),
-        ("scripts", scripts::of_lesson()),
-    ]
-    .into();
-    Ok(fill(TEMPLATE, &parts))
+    let runs = html! {
+        @for run in &lesson.runs {
+            @let asked = if run.is_asked { ", as in the question" } else { "" };
+            details.run {
+                summary { (lesson.setting) " = " b { (run.value) } (asked) }
+                p { "Result: " b { (run.outcome) } }
+                iframe title={ (lesson.setting) " = " (run.value) (asked) } data-outcome=(run.outcome)
+                    data-asked[run.is_asked] srcdoc=(page(run.report)?) {}
+            }
+        }
+    };
+
+    Ok(fill(
+        TEMPLATE,
+        &[
+            ("title", &lesson.title),
+            ("setup", &paragraphs(lesson.setup)),
+            ("question", &lesson.question),
+            ("choices", &choices),
+            ("conclusion", &paragraphs(lesson.conclusion)),
+            ("runs", &runs),
+            ("links", links),
+            ("style", &scripts::style()),
+            ("scripts", &scripts::of_lesson()),
+        ],
+    ))
 }
