@@ -64,10 +64,7 @@ fn keys_without_an_effect_share_one_warning() {
         "num.io.threads=8\nlistener.name.out.num.network.threads=1\nnum.partitions=3\nnum.partitons=3\n\
          log.retention.hours=1\ngroup.coordinator.rebalance.protocols=classic,consumer,streams",
     );
-    let expected = [
-        "these keys of Kafka have no effect here: listener.name.out.num.network.threads, num.io.threads",
-        "group.coordinator.rebalance.protocols: `streams` has no effect: this broker has no streams groups",
-    ];
+    let expected = ["these keys of Kafka have no effect here: listener.name.out.num.network.threads, num.io.threads"];
     assert_eq!(Config::warnings(&properties), expected);
 }
 

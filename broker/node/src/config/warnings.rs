@@ -43,8 +43,8 @@ impl Config {
         }
         if let Some(protocols) = properties.get(GROUP_PROTOCOLS) {
             let has = |name: &str| protocols.split(',').any(|one| one.trim().eq_ignore_ascii_case(name));
-            for name in ["share", "streams"].into_iter().filter(|name| has(name)) {
-                lines.push(format!("{GROUP_PROTOCOLS}: `{name}` has no effect: this broker has no {name} groups"));
+            if has("share") {
+                lines.push(format!("{GROUP_PROTOCOLS}: `share` has no effect: the feature share.version decides"));
             }
             if !has("classic") {
                 lines.push(format!("{GROUP_PROTOCOLS}: `classic` is missing, but cannot be turned off"));
