@@ -14,7 +14,7 @@ mod tiering;
 mod warnings;
 
 pub use kafka_keys::{KafkaKey, KeyState};
-pub use properties::{decode_properties, parse_properties};
+pub use properties::{decode_properties, key_of_variable, parse_properties};
 pub use secrets::{is_secret, shown_key};
 pub use security::SecurityConfig;
 pub(crate) use security::of_listener;

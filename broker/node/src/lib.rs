@@ -34,7 +34,7 @@ mod voters;
 
 pub use config::{
     Config, ConfigError, Endpoint, KafkaKey, KeyState, Parsed, SecurityConfig, Settings, TieringConfig, VoterEndpoint,
-    decode_properties, is_secret, parse_properties, shown_key,
+    decode_properties, is_secret, key_of_variable, parse_properties, shown_key,
 };
 pub use drivers::local_partitions::LocalPartitions;
 pub use inspect::{Inspector, MetadataView, PartitionCounts};

@@ -15,6 +15,14 @@ pub fn parse_properties(text: &str) -> BTreeMap<String, String> {
     lines.iter().map(|line| split(line)).map(|(key, value)| (read(key), read(value).trim().to_owned())).lean_collect()
 }
 
+/// The key that a variable of the image `apache/kafka` sets. `name` is without its `KAFKA_`. `None` if it configures Java or the image.
+#[must_use]
+pub fn key_of_variable(name: &str) -> Option<String> {
+    let is_for_java = name.ends_with("OPTS") || name.starts_with("JMX_") || name.contains("LOG4J");
+    let key = name.to_ascii_lowercase().replace('_', ".").replace("...", "-").replace("..", "_");
+    (!is_for_java && name != "VERSION").then_some(key)
+}
+
 /// Parses the bytes of a properties file: as UTF-8 if they are valid, and otherwise as Latin-1.
 pub fn decode_properties(bytes: &[u8]) -> Result<BTreeMap<String, String>, ConfigError> {
     if bytes.contains(&0) {

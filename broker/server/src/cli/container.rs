@@ -70,16 +70,13 @@ fn variables() -> anyhow::Result<Properties> {
     let mut found = Properties::new();
     for (name, value) in std::env::vars_os() {
         let Some(name) = name.to_str().and_then(|name| name.strip_prefix("KAFKA_")) else { continue };
-        let is_for_java = name.ends_with("OPTS") || name.starts_with("JMX_") || name.contains("LOG4J");
-        if is_for_java || name == "VERSION" {
-            continue;
-        }
+        let Some(key) = broker_node::key_of_variable(name) else { continue };
         // As unknown keys, these would be ignored, including the ones that ask for encryption.
         ensure!(
             !name.starts_with("CFG_"),
             "KAFKA_{name} is in the style of Bitnami's image; remove CFG_ from the name"
         );
-        let key = name.to_ascii_lowercase().replace('_', ".").replace("...", "-").replace("..", "_");
+
         let value = value.to_str().with_context(|| format!("KAFKA_{name} is not valid UTF-8"))?;
         // Otherwise, the further lines of a value, such as a private key, would be logged as unknown keys.
         let value = value.replace("\\\n", "").replace(['\r', '\n'], " ");
