@@ -10,6 +10,7 @@ use broker_env::SharedEnv;
 use broker_types::{ErrorCode, GroupId, Mark, TopicId, TopicIdPartition, TopicName, TransactionalId};
 use bytes::Bytes;
 use checker::{ClientFailure, ClientRole, EndTransaction, InitProducer, OpId, OpKind, Outcome, SessionId, SimTime};
+use futures_util::future::{join, join_all};
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
@@ -168,26 +169,16 @@ impl<'a> Recorded<'a> {
     pub(super) async fn send_offsets(&mut self, group: &GroupId, positions: &Positions) {
         let recorder = &self.scene.recorder;
         let op = recorder.commit(self.session, self.scene.now(), group, positions.offsets());
-        let result = self.transaction.send_offsets(positions).await;
-        recorder.answered(op, self.scene.now(), result.as_ref().map(drop), None);
+        let commit = async {
+            let result = self.transaction.send_offsets(positions).await;
+            recorder.answered(op, self.scene.now(), result.as_ref().map(drop), None);
+        };
+        self.has_written |= join(commit, record_results(self.scene, std::mem::take(&mut self.sent))).await.1;
     }
 
     /// Waits for the results of all records so far.
     pub(super) async fn settle(&mut self) {
-        let (scene, recorder) = (self.scene, &self.scene.recorder);
-        for (op, partition, delivery) in self.sent.drain(..) {
-            match delivery.await {
-                Ok(metadata) => {
-                    recorder.sent(op, scene.now(), Outcome::Ok, metadata.offset, None);
-                    scene.shared.acked(partition);
-                    self.has_written = true;
-                }
-                Err(error) => {
-                    let name = Some(error.code.name().to_owned());
-                    recorder.sent(op, scene.now(), outcome(error.outcome), None, name);
-                }
-            }
-        }
+        self.has_written |= record_results(self.scene, std::mem::take(&mut self.sent)).await;
     }
 
     /// Waits for all records, then commits or aborts. Returns whether that succeeded.
@@ -207,6 +198,23 @@ impl<'a> Recorded<'a> {
         }
         result.is_ok()
     }
+}
+
+/// Records each result when it arrives. Otherwise, one slow partition would make the others look unavailable too. Returns whether a
+/// record was written.
+async fn record_results(scene: &Scene, sent: Vec<(OpId, TopicIdPartition, Delivery)>) -> bool {
+    let all = sent.into_iter().map(async |(op, partition, delivery)| match delivery.await {
+        Ok(metadata) => {
+            scene.recorder.sent(op, scene.now(), Outcome::Ok, metadata.offset, None);
+            scene.shared.acked(partition);
+            true
+        }
+        Err(error) => {
+            scene.recorder.sent(op, scene.now(), outcome(error.outcome), None, Some(error.code.name().to_owned()));
+            false
+        }
+    });
+    join_all(all.collect::<Vec<_>>()).await.contains(&true)
 }
 
 /// The header with the balance of an account.
