@@ -3,7 +3,7 @@
 use crate::evidence::history::{History, OpKind, Outcome, SessionId, SimTime};
 use broker_types::lean::LeanSort;
 use broker_types::{Offset, TopicIdPartition};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 /// The poll that was the furthest behind: the longest time after its next record was known to exist.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -29,12 +29,12 @@ impl RealtimeLag {
 }
 
 /// Returns the largest lag in a history; `None` if no poll was behind. Final reads and the first poll after a seek do
-/// not count.
+/// not count. A reader without a group chooses where it starts, so it is behind only from its last seek on.
 #[must_use]
 pub fn realtime_lag(history: &History) -> Option<RealtimeLag> {
     // By partition: when which end of the log was known.
     let mut known: BTreeMap<TopicIdPartition, Vec<(SimTime, Offset)>> = BTreeMap::new();
-    let mut polls = Vec::new();
+    let (mut polls, mut members, mut seeks) = (Vec::new(), BTreeSet::new(), BTreeMap::new());
     for op in history.ops.iter().filter(|op| op.outcome == Outcome::Ok) {
         let Some(returned) = op.returned else { continue };
         match &op.kind {
@@ -47,10 +47,15 @@ pub fn realtime_lag(history: &History) -> Option<RealtimeLag> {
                 if let Some(end) = poll.high_watermark {
                     known.entry(poll.partition).or_default().push((returned, end));
                 }
+                if poll.after_seek && !members.contains(&op.session) {
+                    seeks.insert((op.session, poll.partition), op.invoked);
+                }
                 if !poll.is_final && !poll.after_seek {
-                    polls.push((op.invoked, op.session, poll.partition, poll.position));
+                    let sought = seeks.get(&(op.session, poll.partition)).copied().unwrap_or_default();
+                    polls.push((op.invoked, op.session, poll.partition, poll.position, sought));
                 }
             }
+            OpKind::Assign(_) => _ = members.insert(op.session),
             _ => {}
         }
     }
@@ -63,9 +68,9 @@ pub fn realtime_lag(history: &History) -> Option<RealtimeLag> {
             is_further
         });
     }
-    let lags = polls.into_iter().filter_map(|(polled, session, partition, offset)| {
+    let lags = polls.into_iter().filter_map(|(polled, session, partition, offset, sought)| {
         let ends = known.get(&partition)?;
-        let (known, _) = *ends.get(ends.partition_point(|(_, end)| *end <= offset))?;
+        let known = ends.get(ends.partition_point(|(_, end)| *end <= offset))?.0.max(sought);
         (known < polled).then_some(RealtimeLag { partition, session, offset, known, polled })
     });
     lags.max_by_key(|lag| (lag.ns(), std::cmp::Reverse((lag.polled, lag.session))))
@@ -136,6 +141,13 @@ mod tests {
         let ops = vec![op(5, (9, 10), OpKind::Poll(answered)), polls(6, 2, 30), polls(7, 3, 99)];
         let lag = realtime_lag(&History { ops }).expect("offset 2 was known to exist");
         assert_eq!((lag.session, lag.ns()), (SessionId(6), 20));
+    }
+
+    #[test]
+    fn a_reader_that_starts_late_is_behind_only_from_then_on() {
+        let begins = op(5, (90, 91), OpKind::Poll(Poll { after_seek: true, ..poll(0) }));
+        let ops = vec![acked(1, 10), begins, polls(5, 1, 95)];
+        assert_eq!(realtime_lag(&History { ops }).unwrap().ns(), 5);
     }
 
     #[test]
