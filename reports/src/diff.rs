@@ -29,8 +29,7 @@ pub fn diff(first: &Side<'_>, second: &Side<'_>) -> String {
     }
     let _ = writeln!(text, "\nResults");
     let accounts = [first, second].map(|side| side.report.account());
-    let has =
-        |kind: &Kind| *kind <= Kind::WrittenTwice || accounts.iter().any(|account| account.worst(*kind).is_some());
+    let has = |kind: &Kind| *kind <= Kind::WrittenTwice || accounts.iter().any(|account| account.total(*kind) > 0);
     let kinds: Vec<Kind> = Kind::ALL.iter().copied().filter(has).collect();
     let (results, others) = (results(first.report, &kinds), results(second.report, &kinds));
     let width = results.iter().map(|(_, value)| value.chars().count()).max().unwrap_or_default();
@@ -84,7 +83,7 @@ fn results(report: &RunReport, kinds: &[Kind]) -> Vec<(&'static str, String)> {
     let of_account = kinds.iter().map(|kind| {
         let reason = account.worst(*kind).and_then(|entry| entry.causes.first()?.reason.as_ref());
         let amount =
-            if account.unmeasured.contains(kind) { "not measured".to_owned() } else { kind.show(account.total(*kind)) };
+            if !account.has_measured(*kind) { "not measured".to_owned() } else { kind.show(account.total(*kind)) };
         (kind.label(), reason.map_or(amount.clone(), |reason| format!("{amount} ({reason})")))
     });
     let others = [

@@ -17,7 +17,7 @@ pub(crate) fn lines(groups: &[GroupGaps], verbose: bool) -> Vec<String> {
     for group in groups {
         lines.extend(longest(group, verbose));
         let all = group.partitions.iter().filter(|partition| verbose && !partition.gaps.is_empty());
-        lines.extend(all.map(|PartitionGaps { partition, gaps }| {
+        lines.extend(all.map(|PartitionGaps { partition, gaps, .. }| {
             let gaps: Vec<String> =
                 gaps.iter().map(|gap| format!("{} to {}", moment(at(gap.from)), moment(at(gap.to)))).collect();
             format!("{partition} had no consumer in group {}: {}", group.group, gaps.join(", "))
@@ -92,8 +92,11 @@ mod tests {
 
     fn group(gaps: [&[Gap]; 3]) -> Vec<GroupGaps> {
         let partitions = (0..).zip(gaps);
-        let partitions =
-            partitions.map(|(at, gaps)| PartitionGaps { partition: format!("orders-{at}"), gaps: gaps.to_vec() });
+        let partitions = partitions.map(|(at, gaps)| PartitionGaps {
+            partition: format!("orders-{at}"),
+            gaps: gaps.to_vec(),
+            left: None,
+        });
         vec![GroupGaps { group: "billing".to_owned(), partitions: partitions.collect() }]
     }
 

@@ -3,12 +3,18 @@
 use crate::{Observed, Timeline};
 use broker_types::lean::{LeanCollect, LeanSort};
 use broker_types::{Observation, TopicIdPartition};
-use checker::{History, OpKind, Outcome};
+use checker::{OpKind, Outcome};
 use std::collections::BTreeMap;
+use std::ops::Range;
 use std::time::Duration;
 
 /// Shorter outages are not worth a line.
 const NOTABLE: Duration = Duration::from_secs(1);
+
+/// A producer still counts as waiting for this long after a send has failed, or longer if its next send fails too. Otherwise, sends
+/// that fail at once would hide an outage.
+const PAUSE_NS: u64 = 1_000_000_000;
+const PAUSE_BETWEEN_FAILURES_NS: u64 = 10 * PAUSE_NS;
 
 /// A time in which a producer waited and the partition acknowledged nothing.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
@@ -17,29 +23,19 @@ pub struct Outage {
     pub to: Duration,
 }
 
+/// When a send was made and answered, in nanoseconds, and whether it was acknowledged.
+type Wait = (u64, u64, bool);
+
 /// The longest outage of each partition that had a notable one.
-#[must_use]
-pub fn outages(history: &History) -> BTreeMap<TopicIdPartition, Outage> {
-    without_abandoned(history, &[], &[])
-}
-
-/// The same for a run in which faults may have ended the application, or deleted a topic.
 pub(crate) fn of_run(timeline: &Timeline) -> BTreeMap<TopicIdPartition, Outage> {
-    with_facts(timeline, &timeline.observed)
+    let mut all = with_facts(timeline, &timeline.observed);
+    all.retain(|_, outage| outage.to - outage.from > NOTABLE);
+    all
 }
 
-/// The same if the timeline may lack its observations.
+/// The longest outage of each partition, however short. The timeline may lack its observations.
 pub(crate) fn with_facts(timeline: &Timeline, observed: &[Observed]) -> BTreeMap<TopicIdPartition, Outage> {
-    let ends = timeline.faults.iter().filter(|one| matches!(one.kind.as_str(), "kill-command" | "power-off-command"));
-    without_abandoned(&timeline.history, &ends.map(|fault| fault.from).collect::<Vec<_>>(), observed)
-}
-
-/// Nobody waits for a request that had no answer at one of the times in `ends`. An outage lies within the life of its partition.
-fn without_abandoned(
-    history: &History,
-    ends: &[Duration],
-    observed: &[Observed],
-) -> BTreeMap<TopicIdPartition, Outage> {
+    // An outage lies within the life of its partition.
     let (mut created, mut deleted) = (BTreeMap::new(), BTreeMap::new());
     for one in observed {
         let at = one.at.as_nanos() as u64;
@@ -51,70 +47,97 @@ fn without_abandoned(
             _ => continue,
         };
     }
-    // By partition: when each request was sent and answered, and whether it was acknowledged.
-    let mut sends: BTreeMap<TopicIdPartition, Vec<(u64, u64, bool)>> = BTreeMap::new();
-    for op in &history.ops {
-        if let OpKind::Send(send) = &op.kind {
-            let returned = op.returned.map_or(u64::MAX, |at| at.0);
-            let open = Duration::from_nanos(op.invoked.0)..=Duration::from_nanos(returned);
-            if op.outcome == Outcome::Unknown && ends.iter().any(|end| open.contains(end)) {
-                continue;
-            }
-            let returned = deleted.get(&send.partition.topic).map_or(returned, |at| returned.min(*at));
-            let invoked = created.get(&send.partition).map_or(op.invoked.0, |at| op.invoked.0.max(*at));
-            sends.entry(send.partition).or_default().push((returned, invoked, op.outcome == Outcome::Ok));
+
+    let (own, is_from_wire) = (timeline.runners_sessions(), timeline.context.is_from_wire);
+    let stops = stops(timeline);
+    let mut sends: BTreeMap<TopicIdPartition, Vec<Wait>> = BTreeMap::new();
+    for op in &timeline.history.ops {
+        let (OpKind::Send(send), Some(returned)) = (&op.kind, op.returned) else { continue };
+        let to = deleted.get(&send.partition.topic).map_or(returned.0, |at| returned.0.min(*at));
+        let mut from = created.get(&send.partition).map_or(op.invoked.0, |at| op.invoked.0.max(*at));
+        if from > to || own.contains(&op.session) {
+            continue;
         }
+
+        // A producer does not wait while it stands still, or after its end.
+        let waits = sends.entry(send.partition).or_default();
+        for (client, stop, is_pause) in &stops {
+            let is_its =
+                || is_from_wire || timeline.context.session_name(op.session).split('#').next() == Some(*client);
+            if (from..to).contains(&stop.start) && (*is_pause || op.outcome == Outcome::Unknown) && is_its() {
+                waits.push((from, stop.start, false));
+                from = if *is_pause { stop.end.min(to) } else { u64::MAX };
+            }
+        }
+        waits.extend((from <= to).then_some((from, to, op.outcome == Outcome::Ok)));
     }
-    let longest = |sends: Vec<(u64, u64, bool)>| longest(sends).filter(|outage| outage.to - outage.from > NOTABLE);
-    sends.into_iter().filter_map(|(partition, sends)| Some((partition, longest(sends)?))).lean_collect()
+
+    // Requests do not show the time between two attempts, in which an application waits as well.
+    let goes_on = |from: u64, to: u64, fails_again: bool| match is_from_wire {
+        true => !stops.iter().any(|(_, stop, _)| stop.start <= to && from <= stop.end),
+        false => to - from <= if fails_again { PAUSE_BETWEEN_FAILURES_NS } else { PAUSE_NS },
+    };
+    sends.into_iter().map(|(partition, sends)| (partition, longest(sends, &goes_on))).lean_collect()
 }
 
-/// `sends`: when each was answered and sent, and whether it was acknowledged.
-fn longest(mut sends: Vec<(u64, u64, bool)>) -> Option<Outage> {
+/// The times in which a client stood still or had no process, and whether it only stood still.
+fn stops(timeline: &Timeline) -> Vec<(&str, Range<u64>, bool)> {
+    const KINDS: [&str; 6] =
+        ["pause-producer", "pause-client", "pause-command", "kill-command", "power-off-command", "restart-command"];
+    let all = timeline.faults.iter().filter(|fault| KINDS.contains(&fault.kind.as_str())).map(|fault| {
+        let client = fault.target.split(' ').next().unwrap_or_default();
+        (
+            client,
+            fault.from.as_nanos() as u64..fault.to.map_or(u64::MAX, |to| to.as_nanos() as u64),
+            fault.kind.starts_with("pause"),
+        )
+    });
+    all.collect()
+}
+
+/// `goes_on` decides whether an outage includes a time without an open send, which follows a failed one.
+fn longest(mut sends: Vec<Wait>, goes_on: &dyn Fn(u64, u64, bool) -> bool) -> Outage {
     sends.lean_sort();
-    // Backwards, so that `waiting` is the first request that was sent and not answered before the next acknowledgement.
-    let mut waiting = u64::MAX;
-    // If the last records were never acknowledged, the outage lasts until the producer gave up.
-    let mut until = sends.iter().map(|(returned, ..)| *returned).rfind(|returned| *returned < u64::MAX);
-    let mut longest: Option<Outage> = None;
-    let mut consider = |from: u64, to: u64| {
-        let outage = Outage { from: Duration::from_nanos(from.min(to)), to: Duration::from_nanos(to) };
-        if longest.is_none_or(|known| outage.to - outage.from > known.to - known.from) {
-            longest = Some(outage);
+    let mut acknowledged: Vec<u64> = sends.iter().filter(|send| send.2).map(|send| send.1).collect();
+    acknowledged.lean_sort();
+
+    // The times in which some producer waited.
+    sends.dedup_by(|next, last| {
+        let touches = next.0 <= last.1 || !last.2 && goes_on(last.1, next.0, !next.2);
+        if touches {
+            (last.1, last.2) = (last.1, last.2).max((next.1, next.2));
         }
-    };
-    for (returned, invoked, is_acked) in sends.into_iter().rev() {
-        if is_acked {
-            if let Some(until) = until {
-                consider(returned.max(waiting), until);
+        touches
+    });
+
+    // Each acknowledgement divides them.
+    let (mut longest, mut acknowledged) = ((0, 0), acknowledged.into_iter().peekable());
+    for (mut from, end, _) in sends {
+        for to in std::iter::from_fn(|| acknowledged.next_if(|at| *at <= end)).chain([end]) {
+            if to - from > longest.1 - longest.0 {
+                longest = (from, to);
             }
-            until = Some(returned);
+            from = to;
         }
-        waiting = waiting.min(invoked);
     }
-    if let Some(until) = until {
-        consider(waiting, until);
-    }
-    longest
+    Outage { from: Duration::from_nanos(longest.0), to: Duration::from_nanos(longest.1) }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
 
-    const SECOND: u64 = 1_000_000_000;
-
-    fn outage(sends: &[(u64, u64, bool)]) -> Option<(u64, u64)> {
-        let sends = sends.iter().map(|(sent, answered, ok)| (answered.saturating_mul(SECOND), sent * SECOND, *ok));
-        longest(sends.collect()).map(|outage| (outage.from.as_secs(), outage.to.as_secs()))
+    fn outage(sends: &[Wait]) -> (u128, u128) {
+        let Outage { from, to } = longest(sends.to_vec(), &|from, to, _| to - from <= 1);
+        (from.as_nanos(), to.as_nanos())
     }
 
     #[test]
     fn an_outage_lasts_from_the_last_acknowledgement_to_the_next_one_while_a_producer_waits() {
-        assert_eq!(outage(&[(0, 1, true), (2, 10, true), (11, 12, true)]), Some((2, 10)));
-        assert_eq!(outage(&[(0, 4, true), (1, 30, true), (29, 30, true)]), Some((4, 30)));
-        assert_eq!(outage(&[(0, 1, true), (50, 51, true)]), Some((50, 51)), "no producer waited between them");
-        assert_eq!(outage(&[(0, 1, true), (2, 20, false), (21, 22, true)]), Some((2, 22)), "a rejected record waited");
-        assert_eq!(outage(&[(0, 1, true), (3, 9, false)]), Some((3, 9)));
+        assert_eq!(outage(&[(0, 1, true), (2, 10, true), (11, 12, true)]), (2, 10));
+        assert_eq!(outage(&[(0, 4, true), (1, 30, true), (29, 30, true)]), (4, 30));
+        assert_eq!(outage(&[(0, 1, true), (50, 52, true)]), (50, 52), "no producer waited between them");
+        assert_eq!(outage(&[(0, 1, true), (2, 20, false), (21, 22, true)]), (2, 22), "a rejected record waited");
+        assert_eq!(outage(&[(0, 1, true), (3, 9, false), (70, 71, true)]), (3, 9), "the producer was gone");
     }
 }

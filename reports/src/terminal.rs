@@ -27,7 +27,7 @@ pub fn render(report: &RunReport, color: bool, verbose: bool) -> String {
     headline(&mut text, report, &paint);
     let account = report.account();
     let results = |text: &mut String| {
-        text.push_str(&account.render(verbose, &|sentence| paint.warn(sentence)));
+        text.push_str(&account.render(verbose, None, &|sentence| paint.warn(sentence)));
         allowed_summary(text, &report.checks, (&timeline.context, &account), &paint, verbose);
     };
     match cause::cause(report, verbose) {
@@ -36,7 +36,7 @@ pub fn render(report: &RunReport, color: bool, verbose: bool) -> String {
             if verbose {
                 results(&mut text);
             } else {
-                text.push_str(&account.render(false, &|sentence| paint.warn(sentence)));
+                text.push_str(&account.render(false, None, &|sentence| paint.warn(sentence)));
                 allowed_reasons(&mut text, &report.checks);
             }
         }
@@ -92,7 +92,7 @@ pub fn story(report: &RunReport, color: bool) -> String {
 /// The same, and what happened to the user's data.
 #[must_use]
 pub fn story_with_account(report: &RunReport) -> String {
-    story(report, false) + &report.account().render(false, &str::to_owned)
+    story(report, false) + &report.account().render(false, None, &str::to_owned)
 }
 
 fn events(text: &mut String, timeline: &Timeline, max_lines: usize) {
@@ -379,6 +379,7 @@ mod tests {
             required: true,
             step: None,
             links: Vec::new(),
+            clock_ms: None,
         };
         let slow_disk = FaultLine {
             kind: "slow-disk".to_owned(),
@@ -390,6 +391,7 @@ mod tests {
             required: false,
             step: None,
             links: Vec::new(),
+            clock_ms: None,
         };
         let partition = TopicIdPartition { topic: Uuid(7), partition: 0 };
         let elected = What::LeaderChanged {

@@ -14,6 +14,18 @@ pub fn seconds(time: Duration) -> String {
     format!("{}.{} s", time.as_secs(), time.subsec_millis() / 100)
 }
 
+/// The same, but in milliseconds below one second: `5 ms`.
+pub(crate) fn short_time(time: Duration) -> String {
+    if time.as_secs() == 0 { format!("{} ms", time.as_millis()) } else { seconds(time) }
+}
+
+/// The same, but in whole minutes, hours or days from two of them on: `8 days`.
+pub(crate) fn long_time(time: Duration) -> String {
+    let mut units = [(86_400, "day"), (3600, "hour"), (60, "minute")].into_iter();
+    let unit = units.find(|(length, _)| time.as_secs() >= 2 * length);
+    unit.map_or_else(|| short_time(time), |(length, name)| counted(time.as_secs() / length, name))
+}
+
 /// A number with thousands separators: `13,647`.
 #[must_use]
 pub fn number(number: u64) -> String {

@@ -160,6 +160,9 @@ pub struct FaultLine {
     /// The links that it cut or disturbed, each from a sender to a receiver. [`checker::Conditions::CLIENTS`] stands for all clients.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub links: Vec<(NodeId, NodeId)>,
+    /// By how many milliseconds it set a clock ahead.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub clock_ms: Option<i64>,
 }
 
 /// What clients requested and got.
@@ -172,9 +175,9 @@ pub struct ClientResults {
     pub topic_requests: Outcomes,
     /// Records returned to consumers.
     pub read: u64,
-    /// Transactions that producers committed.
+    /// Transactions that were committed, whether or not their producers learned of it.
     pub committed: u64,
-    /// Transactions that producers aborted.
+    /// Transactions that producers or coordinators aborted.
     pub aborted: u64,
     /// Records that `read_committed` readers found in the end, and that clients had made from other records.
     pub copied: u64,
@@ -224,6 +227,17 @@ impl Timeline {
         self.topics
             .get(&partition.topic)
             .is_some_and(|name| !broker_types::TopicName::from(name.as_str()).is_internal())
+    }
+
+    pub(crate) fn topic_name(&self, topic: TopicId) -> String {
+        self.topics.get(&topic).cloned().unwrap_or_else(|| topic.to_string())
+    }
+
+    /// The sessions that prepare and check a run. They are not the user's clients.
+    pub(crate) fn runners_sessions(&self) -> Vec<checker::SessionId> {
+        let own =
+            self.context.sessions.iter().filter(|(_, name)| ["runner", "canary", "input"].contains(&name.as_str()));
+        own.map(|(session, _)| *session).collect()
     }
 
     /// `broker-1`.

@@ -27,6 +27,9 @@ pub struct PartitionGaps {
     pub partition: String,
     /// In order of time.
     pub gaps: Vec<Gap>,
+    /// When its last consumer gave it up.
+    #[serde(default)]
+    pub left: Option<SimTime>,
 }
 
 /// A time without a consumer.
@@ -59,7 +62,8 @@ pub fn group_gaps(history: &History, ctx: &Context) -> Vec<GroupGaps> {
     signs.values_mut().for_each(|signs| signs.lean_sort());
     let mut groups: BTreeMap<&str, Vec<PartitionGaps>> = BTreeMap::new();
     for ((group, partition), held) in all {
-        let gaps = PartitionGaps { partition: ctx.partition_name(partition), gaps: gaps(held, &signs) };
+        let left = held.iter().max_by_key(|one| one.from).and_then(|last| last.until);
+        let gaps = PartitionGaps { partition: ctx.partition_name(partition), gaps: gaps(held, &signs), left };
         groups.entry(group).or_default().push(gaps);
     }
     let groups = groups.into_iter().map(|(group, partitions)| GroupGaps { group: group.to_owned(), partitions });

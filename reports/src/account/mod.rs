@@ -1,96 +1,20 @@
 //! What happened to the user's data in a run. It is computed once, and every report shows this value.
 
+mod cure;
+mod kind;
 mod spread;
 mod text;
 
+pub use cure::Cure;
+pub use kind::Kind;
 pub(crate) use spread::Spread;
 pub use spread::{Accounts, Sample, Totals};
 pub(crate) use text::{Line, table};
 
-use crate::text::{number, seconds};
 use checker::Subject;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::time::Duration;
-
-/// What can happen, the worst first.
-#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug, Serialize, Deserialize)]
-#[serde(rename_all = "snake_case")]
-#[non_exhaustive]
-pub enum Kind {
-    Lost,
-    WrittenTwice,
-    NeverDelivered,
-    GivenUp,
-    MissedDeletions,
-    OutOfOrder,
-    DeliveredAgain,
-    NeverSent,
-    FullDisks,
-    #[serde(rename = "without_writes_ms")]
-    WithoutWrites,
-    #[serde(rename = "without_leader_ms")]
-    WithoutLeader,
-    #[serde(rename = "below_min_isr_ms")]
-    BelowMinIsr,
-    #[serde(rename = "without_consumer_ms")]
-    WithoutConsumer,
-    Errors,
-}
-
-impl Kind {
-    pub const ALL: &[Kind] = {
-        use Kind::*;
-        &[
-            Lost,
-            WrittenTwice,
-            NeverDelivered,
-            GivenUp,
-            MissedDeletions,
-            OutOfOrder,
-            DeliveredAgain,
-            NeverSent,
-            FullDisks,
-            WithoutWrites,
-            WithoutLeader,
-            BelowMinIsr,
-            WithoutConsumer,
-            Errors,
-        ]
-    };
-
-    pub(crate) fn label(self) -> &'static str {
-        match self {
-            Kind::Lost => "records lost",
-            Kind::WrittenTwice => "written twice",
-            Kind::NeverDelivered => "never delivered",
-            Kind::GivenUp => "given up",
-            Kind::MissedDeletions => "missed deletions",
-            Kind::OutOfOrder => "keys out of order",
-            Kind::DeliveredAgain => "delivered again",
-            Kind::NeverSent => "never sent",
-            Kind::FullDisks => "full disks",
-            Kind::WithoutWrites => "without writes",
-            Kind::WithoutLeader => "without a leader",
-            Kind::BelowMinIsr => "below minimum ISR",
-            Kind::WithoutConsumer => "without a consumer",
-            Kind::Errors => "repeated errors",
-        }
-    }
-
-    pub(crate) fn is_time(self) -> bool {
-        (Kind::WithoutWrites..=Kind::WithoutConsumer).contains(&self)
-    }
-
-    pub(crate) fn show(self, amount: u64) -> String {
-        if self.is_time() && amount > 0 { seconds(Duration::from_millis(amount)) } else { number(amount) }
-    }
-
-    /// Counts add up. Of times, the longest counts.
-    fn join(self, one: u64, other: u64) -> u64 {
-        if self.is_time() { one.max(other) } else { one.saturating_add(other) }
-    }
-}
 
 /// One kind of harm to one topic, or to one of its groups.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
@@ -99,7 +23,7 @@ pub struct Entry {
     pub kind: Kind,
     pub topic: Option<String>,
     pub group: Option<String>,
-    /// A count, or the longest time in milliseconds, rounded down to tenths of a second.
+    /// A count, or a time in milliseconds. From one second on, the ends of an outage are rounded down to tenths of a second.
     pub amount: u64,
     /// The number of partitions. For a time, of those that suffered during the longest.
     pub partitions: u64,
@@ -108,6 +32,12 @@ pub struct Entry {
     pub causes: Vec<Cause>,
     /// The first record.
     pub record: Option<Subject>,
+    /// Another entry already shows it, so the first screen leaves it out.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) is_implied: bool,
+    /// The exact start and end of a time. A stored run does not have them.
+    #[serde(skip)]
+    pub(crate) span: Option<(Duration, Duration)>,
 }
 
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
@@ -120,26 +50,52 @@ pub struct Cause {
     pub cure: Option<String>,
     /// The name of Kafka's rule, if one applies.
     pub reason: Option<String>,
+    /// What `cure` names. A stored run does not have them.
+    #[serde(skip)]
+    pub cures: Vec<Cure>,
 }
 
 impl Entry {
     #[must_use]
     pub fn new(kind: Kind, topic: Option<&str>, amount: u64, sentence: String) -> Self {
         let topic = topic.map(str::to_owned);
-        Entry { kind, topic, group: None, amount, partitions: 0, sentence, causes: Vec::new(), record: None }
+        Entry {
+            kind,
+            topic,
+            group: None,
+            amount,
+            partitions: 0,
+            sentence,
+            causes: Vec::new(),
+            record: None,
+            is_implied: false,
+            span: None,
+        }
+    }
+
+    /// The exact length of a time, or the longest wait of a record. Zero in a stored run.
+    #[must_use]
+    pub fn longest(&self) -> Duration {
+        self.span.map(|(from, to)| to.saturating_sub(from)).unwrap_or_default()
     }
 
     /// Adds a cause of the whole amount.
     #[must_use]
     pub fn because(mut self, sentence: &str, cure: Option<&str>) -> Self {
-        self.causes.push(Cause::new(self.amount, sentence, cure));
+        self.causes.push(Cause { cure: cure.map(str::to_owned), ..Cause::new(self.amount, sentence, []) });
+        self
+    }
+
+    pub(crate) fn caused_by(mut self, sentence: &str, cures: impl IntoIterator<Item = Cure>) -> Self {
+        self.causes.push(Cause::new(self.amount, sentence, cures));
         self
     }
 }
 
 impl Cause {
-    pub(crate) fn new(amount: u64, sentence: &str, cure: Option<&str>) -> Self {
-        Cause { amount, sentence: sentence.to_owned(), cure: cure.map(str::to_owned), reason: None }
+    pub(crate) fn new(amount: u64, sentence: &str, cures: impl IntoIterator<Item = Cure>) -> Self {
+        let cures = Vec::from_iter(cures);
+        Cause { amount, sentence: sentence.to_owned(), cure: Cure::either(&cures), reason: None, cures }
     }
 }
 
@@ -158,32 +114,55 @@ pub struct BrokerState {
 #[serde(default)]
 #[non_exhaustive]
 pub struct Account {
-    /// The worst first.
+    /// What is out of the ordinary, the worst first.
     pub entries: Vec<Entry>,
+    /// Outages of up to a second, and the latencies and lags that a healthy cluster has, too.
+    pub ordinary: Vec<Entry>,
     /// What the run could not measure.
     pub unmeasured: Vec<Kind>,
-    /// False in the accounts of 7e3fd76, whose producers skipped records without counting them.
-    pub(crate) counts_unsent: bool,
+    /// Why a total can be too low, or means nothing. A stored run does not have this.
+    #[serde(skip)]
+    pub(crate) doubts: Vec<(Kind, &'static str)>,
+    /// False in the accounts of 7e3fd76, which lack sends, latencies, lags and readers.
+    pub(crate) has_clients: bool,
     /// A moment of the longest time without a leader.
     pub worst_moment_ms: Option<u64>,
     pub brokers: Vec<BrokerState>,
 }
 
 impl Account {
-    /// The sum of a count, or the longest time.
+    /// The sum of a count, or the longest time, or the largest lag.
     #[must_use]
     pub fn total(&self, kind: Kind) -> u64 {
-        self.of(kind).fold(0, |total, entry| kind.join(total, entry.amount))
+        let ordinary = self.ordinary.iter().filter(|entry| entry.kind == kind && kind.is_gauge());
+        self.of(kind).chain(ordinary).fold(0, |total, entry| kind.join(total, entry.amount))
+    }
+
+    pub(crate) fn has_measured(&self, kind: Kind) -> bool {
+        use Kind::*;
+        let is_newer =
+            kind.is_gauge() || matches!(kind, DeletedEarly | FailedSends | UnknownSends | NeverSent | BlockedReaders);
+        !self.unmeasured.contains(&kind) && (self.has_clients || !is_newer)
+    }
+
+    /// Removes the cures that the settings of the run rule out.
+    pub fn retain_cures(&mut self, is_possible: &dyn Fn(&Entry, Cure) -> bool) {
+        for entry in &mut self.entries {
+            let mut causes = std::mem::take(&mut entry.causes);
+            for cause in causes.iter_mut().filter(|cause| !cause.cures.is_empty()) {
+                cause.cures.retain(|cure| is_possible(entry, *cure));
+                cause.cure = Cure::either(&cause.cures);
+            }
+            entry.causes = causes;
+        }
     }
 
     /// The total of each kind that was measured.
     #[must_use]
     pub fn totals(&self) -> BTreeMap<Kind, u64> {
         let mut totals = BTreeMap::new();
-        totals.extend(
-            Kind::ALL.iter().filter(|kind| !self.unmeasured.contains(kind)).map(|kind| (*kind, self.total(*kind))),
-        );
-        totals.retain(|kind, _| *kind != Kind::NeverSent || self.counts_unsent);
+        totals.extend(Kind::ALL.iter().filter(|kind| self.has_measured(**kind)).map(|kind| (*kind, self.total(*kind))));
+
         totals
     }
 
@@ -197,6 +176,6 @@ impl Account {
     }
 
     pub(crate) fn json(&self) -> serde_json::Value {
-        serde_json::json!({ "totals": self.totals(), "entries": self.entries })
+        serde_json::json!({ "totals": self.totals(), "entries": self.entries, "ordinary": self.ordinary })
     }
 }

@@ -86,7 +86,12 @@ impl Accounts {
     /// The run with the most of the worst kind.
     #[must_use]
     pub fn worst_run(&self) -> Option<&Sample> {
-        self.suffered().next().map(|(_, spread)| &spread.sample)
+        self.worst_kind().map(|spread| &spread.sample)
+    }
+
+    /// An ordinary latency or lag has no text.
+    pub(crate) fn worst_kind(&self) -> Option<&Spread> {
+        self.suffered().find(|(kind, spread)| !kind.is_gauge() || !spread.text.is_empty()).map(|(_, spread)| spread)
     }
 
     /// The heads, and a row for lost records and for each kind that some run had.

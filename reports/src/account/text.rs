@@ -51,9 +51,16 @@ impl Entry {
 }
 
 impl Account {
+    /// The entries that the first screen can have, or all.
+    fn shown(&self, verbose: bool) -> Vec<&Entry> {
+        let ordinary =
+            self.ordinary.iter().filter(|entry| verbose && matches!(entry.kind, Kind::Lag | Kind::WorstLatency));
+        self.entries.iter().filter(|entry| verbose || !entry.is_implied).chain(ordinary).collect()
+    }
+
     pub(crate) fn lines(&self, verbose: bool) -> Vec<Line<'_>> {
         let (mut lines, mut said) = (Vec::new(), Vec::new());
-        for same in self.entries.chunk_by(|a, b| a.kind == b.kind) {
+        for same in self.shown(verbose).chunk_by(|a, b| a.kind == b.kind) {
             let most = if verbose {
                 same.len()
             } else if same[0].kind.is_time() {
@@ -74,17 +81,21 @@ impl Account {
             .any(|cause| cause.reason.as_deref() == Some(reason))
     }
 
-    /// For a terminal. `paint` gets each sentence about records.
-    pub(crate) fn render(&self, verbose: bool, paint: &dyn Fn(&str) -> String) -> String {
+    /// For a terminal. `paint` gets each sentence about records. Of an entry that the text above has `stated`, only the causes follow.
+    pub(crate) fn render(&self, verbose: bool, stated: Option<&Entry>, paint: &dyn Fn(&str) -> String) -> String {
         let (mut text, lines) = (String::new(), self.lines(verbose));
         for Line { entry, why } in &lines {
+            if stated == Some(entry) {
+                text.extend((!why.is_empty()).then(|| wrapped(why, 2) + "\n"));
+                continue;
+            }
             let sentence = wrapped(&entry.sentence, 2);
             let _ = writeln!(text, "{}", if entry.kind <= Kind::FullDisks { paint(&sentence) } else { sentence });
             text.extend((!why.is_empty()).then(|| wrapped(why, 4) + "\n"));
         }
-        let rows = table(self, verbose);
-        if rows.is_empty() && lines.len() < self.entries.len() {
-            let _ = writeln!(text, "  … and {} more; -v lists all.", self.entries.len() - lines.len());
+        let (rows, more) = (table(self, verbose), self.shown(verbose).len() - lines.len());
+        if rows.is_empty() && more > 0 {
+            let _ = writeln!(text, "  … and {more} more; -v lists all.");
         }
         text + &columns(&rows, 2)
     }
@@ -93,7 +104,12 @@ impl Account {
 /// The heads, and one row for each topic that suffered, the worst first. Empty unless there are several.
 pub(crate) fn table(account: &Account, verbose: bool) -> Vec<Vec<String>> {
     let (mut topics, mut kinds) = (Vec::new(), Vec::new());
-    for (topic, kind) in account.entries.iter().filter_map(|entry| Some((entry.topic.as_ref()?, entry.kind))) {
+    for (topic, kind) in account
+        .entries
+        .iter()
+        .filter(|entry| verbose || !entry.is_implied)
+        .filter_map(|entry| Some((entry.topic.as_ref()?, entry.kind)))
+    {
         topics.extend(Some(topic).filter(|topic| !topics.contains(topic)));
         kinds.push(kind);
     }
@@ -110,7 +126,7 @@ pub(crate) fn table(account: &Account, verbose: bool) -> Vec<Vec<String>> {
             let mut own = account.of(*kind).filter(|entry| entry.topic.as_ref() == Some(topic)).peekable();
             let partitions = own.peek().map(|worst| worst.partitions).filter(|count| kind.is_time() && *count > 1);
             let amount = kind.show(own.fold(0, |total, entry| kind.join(total, entry.amount)));
-            partitions.map_or(amount.clone(), |count| format!("{count}, up to {amount}"))
+            partitions.map_or(amount.clone(), |count| format!("up to {amount} in {count} partitions"))
         });
         rows.push([topic.clone()].into_iter().chain(cells).collect());
     }

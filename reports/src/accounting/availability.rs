@@ -1,9 +1,11 @@
 //! The entries about times: without writes, without a leader, below the minimum ISR, and without a consumer.
 
-use super::spans::{Span, covered, joined, length, overlap, tenths};
-use super::{Account, BrokerState, Cause, Entry, Facts, Kind};
+mod cures;
+
+use super::spans::{self, Span, covered, joined, length, overlap, shown_length, tenths};
+use super::{Account, BrokerState, Cause, Cure, Entry, Facts, Kind, NOTABLE};
 use crate::fault::{is_cut, merged, phrase};
-use crate::text::{counted, list, seconds};
+use crate::text::{counted, list, short_time};
 use crate::{FaultLine, Timeline, outages};
 use broker_types::observation::PartitionChanged;
 use broker_types::{NodeId, Observation, TopicIdPartition, TopicName};
@@ -12,13 +14,10 @@ use std::cmp::Reverse;
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-/// Shorter times are part of normal work.
-const NOTABLE: Duration = Duration::from_secs(1);
 /// How long after a short fault its effect can begin.
 const EFFECT: Duration = Duration::from_millis(200);
 /// A sentence names at most this many partitions, or faults.
 const NAMED: usize = 4;
-const FASTER_FENCING: &str = "a lower broker.session.timeout.ms";
 
 /// The registrations of a partition, each with the time for which it held.
 type States<'a> = Vec<(Span, &'a PartitionChanged)>;
@@ -46,39 +45,44 @@ pub(super) fn add(account: &mut Account, timeline: &Timeline, facts: &Facts) {
         let waits: Vec<_> =
             outages.range(own.clone()).map(|(id, one)| (id.partition, vec![(one.from, one.to)])).collect();
         if let Some((entry, index, span)) = worst(Kind::WithoutWrites, name, ["took no writes"; 2], &waits) {
-            account.entries.push(Entry { causes: cluster.parts_of_outage(id(index), span), ..entry });
+            account.add_time(Entry { causes: cluster.parts_of_outage(id(index), span), ..entry });
         }
         let without_leader = each(&|states| cluster.without_leader(states));
         if let Some((entry, index, span)) =
             worst(Kind::WithoutLeader, name, ["had no working leader"; 2], &without_leader)
         {
             longest = longest.max((length(span), span.0));
-            account.entries.push(cluster.with_faults(entry, id(index), span, cluster.cure(id(index), span)));
+            account.add_time(cluster.with_faults(entry, id(index), span, cluster.cure(id(index), span)));
         }
         let what = ["was below min.insync.replicas", "were below min.insync.replicas"];
         if let Some((entry, index, span)) =
             worst(Kind::BelowMinIsr, name, what, &each(&|states| cluster.below_minimum(states)))
         {
-            account.entries.push(cluster.with_faults(entry, id(index), span, Some("more replicas, in other racks")));
+            account.add_time(cluster.with_faults(entry, id(index), span, Some(Cure::MoreReplicas)));
         }
     }
     cluster.add_groups(account);
-    if !longest.0.is_zero() {
+    if longest.0 > NOTABLE {
         let at = longest.1 + NOTABLE / 2;
         (account.worst_moment_ms, account.brokers) = (Some(at.as_millis() as u64), cluster.brokers_at(at));
     }
 }
 
+/// What a time without writes calls this part.
+pub(super) fn part_name(kind: Kind) -> &'static str {
+    if kind == Kind::WithoutLeader { "without a leader" } else { "below the minimum ISR" }
+}
+
 /// The longest of the times of a topic's partitions, with the index of its partition. `what` is for one partition, and for several.
 fn worst(kind: Kind, topic: &str, what: [&str; 2], all: &[(i32, Vec<Span>)]) -> Option<(Entry, i32, Span)> {
     let spans = all.iter().flat_map(|(index, spans)| spans.iter().map(move |span| (*index, *span)));
-    let notable = spans.filter(|(_, span)| length(*span) > NOTABLE);
-    let (index, span) = notable.clone().max_by_key(|(index, span)| (length(*span), Reverse((span.0, *index))))?;
+    let spans = spans.filter(|(_, span)| span.0 < span.1);
+    let (index, span) = spans.clone().max_by_key(|(index, span)| (length(*span), Reverse((span.0, *index))))?;
+    let notable = spans.filter(|other| length(other.1) > NOTABLE || *other == (index, span));
     let mut hit: Vec<i32> =
         notable.clone().filter(|(_, other)| overlap(*other, span).is_some()).map(|(index, _)| index).collect();
     hit.dedup();
-    let (from, to) = (tenths(span.0), tenths(span.1));
-    let (lasted, times) = (seconds(to - from), format!("{} to {}", seconds(from), seconds(to)));
+    let (lasted, times) = (short_time(shown_length(span)), spans::text(span));
     let names = match hit.len() {
         many if many > NAMED => format!("{many} partitions of {topic}"),
         _ => list(&hit.iter().map(|index| format!("{topic}-{index}")).collect::<Vec<_>>()),
@@ -93,8 +97,8 @@ fn worst(kind: Kind, topic: &str, what: [&str; 2], all: &[(i32, Vec<Span>)]) -> 
     if !others.is_empty() {
         sentence += &format!(" It happened to {} at another time.", counted(others.len() as u64, "more partition"));
     }
-    let entry = Entry::new(kind, Some(topic), (to - from).as_millis() as u64, sentence);
-    Some((Entry { partitions: hit.len() as u64, ..entry }, index, span))
+    let entry = Entry::new(kind, Some(topic), shown_length(span).as_millis() as u64, sentence);
+    Some((Entry { partitions: hit.len() as u64, span: Some(span), ..entry }, index, span))
 }
 
 impl<'a> Cluster<'a> {
@@ -190,7 +194,7 @@ impl<'a> Cluster<'a> {
 
     /// Splits a time without writes. Each moment counts for the first part that applies.
     fn parts_of_outage(&self, id: TopicIdPartition, window: Span) -> Vec<Cause> {
-        let Some(states) = self.partitions.get(&id) else { return Vec::new() };
+        let Some(states) = self.partitions.get(&id).filter(|_| length(window) > NOTABLE) else { return Vec::new() };
         let needs_isr = self
             .timeline
             .history
@@ -200,14 +204,19 @@ impl<'a> Cluster<'a> {
         let members = self.states_during(id, window).flat_map(|(span, state)| {
             state.isr.iter().flat_map(move |member| self.away(*member, state.leader.unwrap_or(*member), span))
         });
+
+        // A cure for one part helps only if no other part outlasts it.
+        let (short, wait) = (self.below_minimum(states), self.cure(id, window));
+        let ends_short = needs_isr && short.iter().any(|span| cures::ends_with(window, span.1));
         let parts = [
-            (self.without_leader(states), "without a leader", None),
-            (self.below_minimum(states), "below the minimum ISR", None),
-            (members.collect(), "waiting for a member of the ISR", self.cure(id, window)),
+            (self.without_leader(states), part_name(Kind::WithoutLeader), wait.filter(|_| !ends_short)),
+            (short, part_name(Kind::BelowMinIsr), ends_short.then_some(Cure::MoreReplicas)),
+            (members.collect(), "waiting for a member of the ISR", wait.filter(|_| !ends_short)),
         ];
+
         let (mut causes, mut explained, mut sum) = (Vec::new(), Vec::new(), Duration::ZERO);
         let whole = tenths(window.1) - tenths(window.0);
-        let mut add = |until: Duration, what: &str, cure: Option<&str>| {
+        let mut add = |until: Duration, what: &str, cure: Option<Cure>| {
             let time = until.saturating_sub(std::mem::replace(&mut sum, until));
             let cure = cure.filter(|_| time > NOTABLE * 2);
             causes.extend((!time.is_zero()).then(|| Cause::new(time.as_millis() as u64, what, cure)));
@@ -227,7 +236,7 @@ impl<'a> Cluster<'a> {
         };
         match last_trouble.map(|(_, until)| (until, window.1)) {
             Some(rest) if !hinders(rest) => {
-                add(whole, "of the client's wait", has_moved.then_some("a lower request.timeout.ms of the producer"));
+                add(whole, "of the client's wait", has_moved.then_some(Cure::RequestTimeout));
             }
             Some(_) => add(whole, "with the leader and its ISR up", None),
             None => add(
@@ -237,25 +246,6 @@ impl<'a> Cluster<'a> {
             ),
         }
         causes
-    }
-
-    /// What shortens the wait for a broker that is away, judged by the middle of that time.
-    fn cure(&self, id: TopicIdPartition, window: Span) -> Option<&'static str> {
-        let middle = window.0 + length(window) / 2;
-        let instant = (middle, middle + Duration::from_nanos(1));
-        let (down, voters) = (self.times_down(&|_, started| Some(started)), &self.timeline.voters);
-        let is_in = |all: &[(NodeId, Span)], node| {
-            all.iter().any(|(other, span)| *other == node && overlap(*span, instant).is_some())
-        };
-        if voters.iter().filter(|voter| is_in(&down, **voter)).count() * 2 >= voters.len().max(1) {
-            return Some("more controllers, so that a majority stays up");
-        }
-        // A broker that is only cut off may keep its session.
-        let was_down = |(span, state): (Span, &PartitionChanged)| {
-            let is_down = |member: &NodeId| self.away(*member, *member, span).next().is_some();
-            state.leader.is_some() && state.isr.iter().any(is_down) && !state.isr.iter().all(is_down)
-        };
-        self.states_during(id, window).any(was_down).then_some(FASTER_FENCING)
     }
 
     fn faults_during(&self, window: Span) -> impl Iterator<Item = &FaultLine> {
@@ -281,7 +271,7 @@ impl<'a> Cluster<'a> {
         if all.is_empty() { String::new() } else { format!("{start}{}", all.join("; ")) }
     }
 
-    fn with_faults(&self, entry: Entry, id: TopicIdPartition, window: Span, cure: Option<&str>) -> Entry {
+    fn with_faults(&self, entry: Entry, id: TopicIdPartition, window: Span, cure: Option<Cure>) -> Entry {
         let mut nodes = self.timeline.voters.clone();
         for (_, state) in self.states_during(id, window) {
             let leader = state.leader.filter(|_| entry.kind == Kind::WithoutLeader);
@@ -294,8 +284,15 @@ impl<'a> Cluster<'a> {
         };
         match self.meanwhile(window, &concerns, "At that time, ") {
             none if none.is_empty() => entry,
-            faults => entry.because(&(faults + "."), cure),
+            faults => entry.caused_by(&(faults + "."), cure),
         }
+    }
+
+    /// The time after the last member has left. An application may leave because its work is done.
+    fn until_traffic_ends(&self, topic: &str, left: Duration) -> Option<Span> {
+        self.facts.traffic_end.filter(|_| !self.timeline.context.is_from_wire)?;
+        let named = self.timeline.topics.iter().filter(|(_, name)| *name == topic);
+        named.map(|(id, _)| (left, self.facts.end_of(self.timeline, *id))).min()
     }
 
     fn add_groups(&self, account: &mut Account) {
@@ -304,7 +301,8 @@ impl<'a> Cluster<'a> {
                 let (topic, index) = one.partition.rsplit_once('-')?;
                 let spans =
                     one.gaps.iter().map(|gap| (Duration::from_nanos(gap.from.0), Duration::from_nanos(gap.to.0)));
-                Some((topic, (index.parse().ok()?, spans.collect::<Vec<_>>())))
+                let last = one.left.and_then(|left| self.until_traffic_ends(topic, Duration::from_nanos(left.0)));
+                Some((topic, (index.parse().ok()?, spans.chain(last).collect::<Vec<_>>())))
             });
             for same in all.collect::<Vec<_>>().chunk_by(|a, b| a.0 == b.0) {
                 let what = format!("had no consumer in group {}", group.group);
@@ -320,9 +318,9 @@ impl<'a> Cluster<'a> {
                         && fault.from.abs_diff(span.0) < NOTABLE
                         && self.span(fault).1 > span.1
                 });
-                account.entries.push(match self.meanwhile(span, &|_| true, "At that time, ") {
+                account.add_time(match self.meanwhile(span, &|_| true, "At that time, ") {
                     none if none.is_empty() => entry,
-                    faults => entry.because(&(faults + "."), has_timed_out.then_some("a lower session.timeout.ms")),
+                    faults => entry.caused_by(&(faults + "."), has_timed_out.then_some(Cure::SessionTimeout)),
                 });
             }
         }

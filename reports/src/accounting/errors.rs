@@ -1,6 +1,6 @@
 //! The entries about errors that clients kept getting, and about full disks.
 
-use super::{Entry, Facts, Kind};
+use super::{Cure, Entry, Facts, Kind};
 use crate::Timeline;
 use crate::text::{list, number, seconds};
 use broker_types::lean::LeanSort;
@@ -25,7 +25,7 @@ impl Refusals {
 
 pub(super) fn entries(timeline: &Timeline, facts: &Facts) -> Vec<Entry> {
     let [mut records, mut commits, mut transactions] = <[Refusals; 3]>::default();
-    let is_unsent = super::unsent::is_full_buffer(timeline);
+    let is_unsent = super::sends::is_full_buffer(timeline);
     for op in &timeline.history.ops {
         let (errors, error) = match &op.kind {
             OpKind::Send(send) if !is_unsent(op) => (&mut records, &send.error),
@@ -52,10 +52,12 @@ pub(super) fn entries(timeline: &Timeline, facts: &Facts) -> Vec<Entry> {
             }
             named.push(error);
             let sentence = format!("{} {what} with {error} ({} to {}).", number(*count), seconds(first), seconds(last));
-            let entry = Entry::new(Kind::Errors, None, *count, sentence);
+            // The entries about sends name their errors.
+            let is_implied = std::ptr::eq(errors, &records) && !timeline.context.is_from_wire;
+            let entry = Entry { is_implied, ..Entry::new(Kind::Errors, None, *count, sentence) };
             entries.push(match error.as_str() {
                 "MESSAGE_TOO_LARGE" if facts.refusals.0.contains_key(error) => {
-                    entry.because("They were larger than the topic allows.", Some("a higher max.message.bytes"))
+                    entry.caused_by("They were larger than the topic allows.", Some(Cure::MessageBytes))
                 }
                 _ => entry,
             });
@@ -74,8 +76,8 @@ fn full_disks(timeline: &Timeline, facts: &Facts) -> Option<Entry> {
         all => format!("The disks of {} were full, the first at {}.", list(all), seconds(*since)),
     };
     let entry = Entry::new(Kind::FullDisks, None, nodes.len() as u64, sentence);
-    Some(entry.because(
+    Some(entry.caused_by(
         "As in Kafka, a broker gives up a full log directory. retention.bytes limits each partition, not the disk.",
-        Some("larger disks"),
+        Some(Cure::LargerDisks),
     ))
 }

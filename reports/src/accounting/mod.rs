@@ -1,24 +1,35 @@
 //! Computes the [`Account`] of a run.
 
 mod availability;
+mod blocked;
+mod clocks;
+mod doubts;
 mod errors;
+mod implied;
+mod lag;
+mod latency;
 mod records;
+mod sends;
 mod shares;
 mod spans;
-mod unsent;
+mod transactions;
 
 pub use errors::Refusals;
 pub use shares::Deliveries;
+pub use transactions::ended_without_answer;
 
-use crate::account::{Account, BrokerState, Cause, Entry, Kind};
+use crate::account::{Account, BrokerState, Cause, Cure, Entry, Kind};
 use crate::{Observed, RunReport, Timeline};
 use broker_types::lean::LeanSort;
-use broker_types::{NodeId, Observation};
+use broker_types::{NodeId, Observation, TopicId};
 use checker::Harmed;
 use std::borrow::Cow;
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
 use std::time::Duration;
+
+/// Shorter times are part of normal work.
+const NOTABLE: Duration = Duration::from_secs(1);
 
 /// What an account needs besides the timeline. A run keeps it even if it keeps no other observation.
 #[derive(Clone, Debug, Default)]
@@ -30,19 +41,33 @@ pub struct Facts {
     pub refusals: Refusals,
     pub deliveries: Deliveries,
     pub racks: BTreeMap<NodeId, String>,
+    /// When the clients were stopped. What they read later, they read without their usual pauses.
+    pub traffic_end: Option<Duration>,
 }
 
 impl Facts {
     pub fn observe(&mut self, at: Duration, node: NodeId, fact: &Observation) {
         if let Observation::ShareChanged(fact) = fact {
-            self.deliveries.observe(fact);
+            self.deliveries.observe(at, fact);
         }
         if matches!(
             fact,
-            Observation::PartitionChanged(_) | Observation::BrokerUnfenced(_) | Observation::TopicDeleted(_)
+            Observation::PartitionChanged(_)
+                | Observation::BrokerUnfenced(_)
+                | Observation::BrokerFenced(_)
+                | Observation::LogStart(_)
+                | Observation::TopicDeleted(_)
         ) {
             self.observed.push(Observed { at, node, fact: fact.clone() });
         }
+    }
+
+    /// The end of the time in which clients use a topic.
+    fn end_of(&self, timeline: &Timeline, topic: TopicId) -> Duration {
+        let last = timeline.history.ops.last().map(|op| spans::of_op(op).1).unwrap_or_default();
+        let is_deletion = |one: &&Observed| matches!(&one.fact, Observation::TopicDeleted(fact) if fact.topic == topic);
+        let end = self.traffic_end.unwrap_or(last);
+        self.observed.iter().find(is_deletion).map_or(end, |one| one.at.min(end))
     }
 }
 
@@ -50,24 +75,35 @@ impl Account {
     /// `entries` has what only the caller can know.
     #[must_use]
     pub fn new(timeline: &Timeline, facts: &Facts, harmed: &[Harmed], mut entries: Vec<Entry>) -> Self {
+        let sends = sends::by_topic(timeline);
         entries.extend(records::entries(timeline, harmed));
         entries.extend(errors::entries(timeline, facts));
         entries.extend(facts.deliveries.entries(timeline));
-        entries.extend(unsent::entries(timeline));
-        let mut account = Account { entries, counts_unsent: !timeline.context.is_from_wire, ..Account::default() };
+        entries.extend(sends::entries(timeline, &sends));
+        entries.extend(clocks::entries(timeline, facts, &sends));
+
+        let mut account = Account { entries, has_clients: true, ..Account::default() };
         availability::add(&mut account, timeline, facts);
-        account.entries.lean_sort_by_key(|entry| (entry.kind, Reverse(entry.amount)));
-        let context = &timeline.context;
-        let of_logs = [Kind::Lost, Kind::WrittenTwice].into_iter().filter(|_| context.incomplete.is_some());
-        let of_groups = [Kind::NeverDelivered, Kind::MissedDeletions, Kind::DeliveredAgain];
-        let unmeasured = of_logs.chain(of_groups.into_iter().filter(|_| context.is_from_wire));
-        let of_shares = [Kind::GivenUp, Kind::DeliveredAgain].into_iter().filter(|kind| {
-            let has_shares = timeline.topics.values().any(|name| name == broker_types::CoordinatorKind::Share.topic());
-            timeline.kafka.is_some() && has_shares && !unmeasured.clone().any(|other| other == *kind)
-        });
-        account.unmeasured =
-            unmeasured.clone().chain(of_shares).filter(|kind| account.worst(*kind).is_none()).collect();
+        blocked::add(&mut account, timeline, facts, &sends);
+        lag::add(&mut account, timeline, facts, &sends);
+        latency::add(&mut account, timeline, &sends);
+        for entries in [&mut account.entries, &mut account.ordinary] {
+            entries.lean_sort_by_key(|entry| (entry.kind, Reverse(entry.amount)));
+        }
+
+        implied::mark(&mut account.entries);
+        doubts::add(&mut account, timeline, facts, &sends);
         account
+    }
+
+    fn add(&mut self, entry: Entry, is_notable: bool) {
+        if is_notable { self.entries.push(entry) } else { self.ordinary.push(Entry { causes: Vec::new(), ..entry }) }
+    }
+
+    /// Adds an entry that is notable if its time is long.
+    fn add_time(&mut self, entry: Entry) {
+        let is_notable = entry.longest() > NOTABLE;
+        self.add(entry, is_notable);
     }
 
     /// For a run that has none, because an earlier release has stored it.
@@ -75,7 +111,10 @@ impl Account {
         let mut facts = Facts::default();
         timeline.observed.iter().for_each(|one| facts.observe(one.at, one.node, &one.fact));
         let (_, harmed) = checker::judge_and_count(&timeline.history, &timeline.context);
-        Account { counts_unsent: false, ..Account::new(timeline, &facts, &harmed, Vec::new()) }
+        let mut account = Account::new(timeline, &facts, &harmed, Vec::new());
+        // Its producers skipped records without counting them, and it lacks the errors of clocks.
+        account.unmeasured.extend([Kind::NeverSent, Kind::DeletedEarly]);
+        account
     }
 }
 

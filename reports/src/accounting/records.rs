@@ -1,10 +1,10 @@
 //! The entries about records.
 
-use super::{Cause, Entry, Kind};
+use super::{Cause, Cure, Entry, Kind};
 use crate::Timeline;
 use crate::text::counted;
 use broker_types::lean::LeanSort;
-use checker::{Harm, Harmed, Subject, Why};
+use checker::{Harm, Harmed, Reason, Subject, Why};
 use std::cmp::Reverse;
 
 pub(super) fn entries(timeline: &Timeline, harmed: &[Harmed]) -> Vec<Entry> {
@@ -20,10 +20,13 @@ pub(super) fn again(repeats: u64) -> &'static str {
 
 fn entry(timeline: &Timeline, same: &[Harmed]) -> Entry {
     let Harmed { harm, group, partition, .. } = &same[0];
-    let topic = timeline.topics.get(&partition.topic).cloned().unwrap_or_else(|| partition.topic.to_string());
+    let topic = timeline.topic_name(partition.topic);
     let (count, name) = (same.iter().map(|one| one.records).sum(), group.as_deref().unwrap_or_default());
     let (records, were) = (counted(count, "record"), if count == 1 { "was" } else { "were" });
     let (kind, sentence) = match harm {
+        Harm::Lost if same.iter().any(|one| one.why == Why::Rule(Reason::AcksZero)) => {
+            (Kind::Lost, format!("{records} of {topic} {were} lost."))
+        }
         Harm::Lost => (Kind::Lost, format!("{} of {topic} {were} lost.", counted(count, "acknowledged record"))),
         Harm::WrittenTwice => (Kind::WrittenTwice, format!("{records} of {topic} {were} written twice.")),
         Harm::NeverDelivered => (Kind::NeverDelivered, format!("Group {name} never got {records} of {topic}.")),
@@ -37,7 +40,7 @@ fn entry(timeline: &Timeline, same: &[Harmed]) -> Entry {
     by_cause.lean_sort_by_key(|one| one.why);
     let causes = by_cause.chunk_by(|a, b| a.why == b.why);
     let mut causes: Vec<_> =
-        causes.filter_map(|all| cause(all[0].why, all.iter().map(|one| one.records).sum())).collect();
+        causes.filter_map(|all| cause(timeline, all[0], all.iter().map(|one| one.records).sum())).collect();
     causes.lean_sort_by_key(|cause| Reverse(cause.amount));
     let first = same.iter().filter_map(|one| Some((one.partition, one.first?))).min();
     Entry {
@@ -50,25 +53,21 @@ fn entry(timeline: &Timeline, same: &[Harmed]) -> Entry {
     }
 }
 
-fn cause(why: Why, amount: u64) -> Option<Cause> {
-    let (sentence, cure) = match why {
+fn cause(timeline: &Timeline, harmed: &Harmed, amount: u64) -> Option<Cause> {
+    let (sentence, cures): (_, &[Cure]) = match harmed.why {
         Why::Rule(reason) => {
-            return Some(Cause {
-                reason: Some(reason.to_string()),
-                ..Cause::new(amount, reason.rule(), reason.prevention())
-            });
+            let cures = Cure::of_reason(reason, &timeline.context.rules(harmed.partition), &timeline.context);
+            return Some(Cause { reason: Some(reason.to_string()), ..Cause::new(amount, reason.rule(), cures) });
         }
-        Why::Compacted => {
-            ("The cleaner removed the tombstones before the group read them.", Some("a higher delete.retention.ms"))
-        }
+        Why::Compacted => ("The cleaner removed the tombstones before the group read them.", &[Cure::DeleteRetention]),
         Why::SlowMember => (
             "A member worked on them for longer than max.poll.interval.ms, and lost its partitions.",
-            Some("a higher max.poll.interval.ms or a lower max.poll.records"),
+            &[Cure::PollInterval, Cure::PollRecords],
         ),
-        Why::StoppedMember => ("The member that had got them crashed or stood still.", None),
-        Why::AbortedTransaction => ("The member that had got them aborted its transaction.", None),
-        Why::FailedCommit => ("A commit of the member that had got them failed.", None),
+        Why::StoppedMember => ("The member that had got them crashed or stood still.", &[]),
+        Why::AbortedTransaction => ("The member that had got them aborted its transaction.", &[]),
+        Why::FailedCommit => ("A commit of the member that had got them failed.", &[]),
         _ => return None,
     };
-    Some(Cause::new(amount, sentence, cure))
+    Some(Cause::new(amount, sentence, cures.iter().copied()))
 }

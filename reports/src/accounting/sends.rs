@@ -1,13 +1,30 @@
-//! The entries about records that never left their producer.
+//! The entries about sends that failed, have an unknown outcome, or never left their producer.
 
-use super::{Entry, Kind};
+use super::spans::{self, of_op};
+use super::{Cause, Cure, Entry, Kind};
 use crate::Timeline;
-use crate::text::{counted, seconds};
-use broker_types::ErrorCode;
-use broker_types::lean::LeanCollect;
-use checker::{Op, OpKind};
+use crate::text::counted;
+use broker_types::lean::{LeanCollect, LeanSort};
+use broker_types::{ErrorCode, TopicId};
+use checker::{Op, OpKind, Outcome, Send};
+use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
-use std::time::Duration;
+
+pub(super) type Sent<'a> = (&'a Op, &'a Send);
+/// The sends of the user's clients to each topic, in the order of the history.
+pub(super) type Sends<'a> = BTreeMap<TopicId, Vec<Sent<'a>>>;
+
+pub(super) fn by_topic(timeline: &Timeline) -> Sends<'_> {
+    let (mut all, own) = (Sends::new(), timeline.runners_sessions());
+    for op in &timeline.history.ops {
+        if let OpKind::Send(send) = &op.kind
+            && !own.contains(&op.session)
+        {
+            all.entry(send.partition.topic).or_default().push((op, send));
+        }
+    }
+    all
+}
 
 /// Recognizes the sends that found `buffer.memory` used up.
 pub(super) fn is_full_buffer(timeline: &Timeline) -> impl Fn(&Op) -> bool {
@@ -21,23 +38,58 @@ pub(super) fn is_full_buffer(timeline: &Timeline) -> impl Fn(&Op) -> bool {
     }
 }
 
-pub(super) fn entries(timeline: &Timeline) -> impl Iterator<Item = Entry> {
-    let (mut topics, is_full_buffer) = (BTreeMap::new(), is_full_buffer(timeline));
-    for op in &timeline.history.ops {
-        if let OpKind::Send(send) = &op.kind
-            && is_full_buffer(op)
-            && let Some(topic) = timeline.topics.get(&send.partition.topic)
-        {
-            let at = Duration::from_nanos(op.invoked.0);
-            let (count, _, last) = topics.entry(topic).or_insert((0, at, at));
-            (*count, *last) = (*count + 1, at);
-        }
+pub(super) fn entries(timeline: &Timeline, sends: &Sends<'_>) -> Vec<Entry> {
+    // Requests show neither which batch repeats another, nor what a client gave up without a request.
+    if timeline.context.is_from_wire {
+        return Vec::new();
     }
 
-    topics.into_iter().map(|(topic, (count, first, last))| {
-        let (records, first, last) = (counted(count, "record"), seconds(first), seconds(last));
-        let sentence = format!("Producers never sent {records} for {topic} ({first} to {last}).");
-        Entry::new(Kind::NeverSent, Some(topic), count, sentence)
-            .because("Unanswered records had filled buffer.memory.", None)
-    })
+    let (mut all, is_full_buffer) = (BTreeMap::<_, Vec<Sent<'_>>>::new(), is_full_buffer(timeline));
+    for &(op, send) in sends.values().flatten() {
+        let kind = match op.outcome {
+            Outcome::Ok => continue,
+            _ if is_full_buffer(op) => Kind::NeverSent,
+            Outcome::Fail => Kind::FailedSends,
+            Outcome::Unknown => Kind::UnknownSends,
+        };
+        all.entry((kind, timeline.topic_name(send.partition.topic))).or_default().push((op, send));
+    }
+    all.iter().map(|((kind, topic), same)| entry(*kind, topic, same)).collect()
+}
+
+fn entry(kind: Kind, topic: &str, same: &[Sent<'_>]) -> Entry {
+    let made = || same.iter().map(|(op, _)| of_op(op).0);
+    let times = spans::text(made().min().zip(made().max()).unwrap_or_default());
+    let count = same.len() as u64;
+    let (sends, have) = (counted(count, "send"), if count == 1 { "has" } else { "have" });
+
+    let sentence = match kind {
+        Kind::NeverSent => format!("Producers never sent {} for {topic} ({times}).", counted(count, "record")),
+        Kind::FailedSends => format!("{sends} to {topic} failed ({times})."),
+        _ => format!("{sends} to {topic} {have} an unknown outcome ({times})."),
+    };
+    let partitions: BTreeSet<_> = same.iter().map(|(_, send)| send.partition).lean_collect();
+    let entry = Entry { partitions: partitions.len() as u64, ..Entry::new(kind, Some(topic), count, sentence) };
+    if kind == Kind::NeverSent {
+        return entry.caused_by("Unanswered records had filled buffer.memory.", None);
+    }
+
+    let mut errors = BTreeMap::<_, u64>::new();
+    same.iter().for_each(|(_, send)| *errors.entry(send.error.as_deref()).or_default() += 1);
+    let mut causes: Vec<_> = errors.into_iter().map(|(error, count)| cause(error, count)).collect();
+    causes.lean_sort_by_key(|cause| Reverse(cause.amount));
+
+    // The runner compares this wait with the producer's timeout.
+    let span = same.iter().map(|(op, _)| of_op(op)).max_by_key(|span| spans::length(*span));
+    Entry { causes, span, ..entry }
+}
+
+fn cause(error: Option<&str>, count: u64) -> Cause {
+    let Some(error) = error else { return Cause::new(count, "The producer stopped before it had a result.", None) };
+    let mut codes = (-1..=i16::from(u8::MAX)).filter_map(ErrorCode::from_code);
+    let cure = match codes.find(|code| code.name() == error) {
+        Some(ErrorCode::MessageTooLarge) => Some(Cure::MessageBytes),
+        code => code.filter(|code| code.is_retriable()).map(|_| Cure::DeliveryTimeout),
+    };
+    Cause::new(count, &format!("The producer reported {error}."), cure)
 }

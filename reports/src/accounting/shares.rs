@@ -1,20 +1,23 @@
 //! What share groups were given more than once, and what they gave up.
 
+use super::lag::Progress;
 use super::records;
+use super::spans::Advances;
 use crate::Timeline;
-use crate::account::{Cause, Entry, Kind};
+use crate::account::{Cause, Cure, Entry, Kind};
 use crate::text::counted;
 use broker_types::observation::{Acknowledgement, ShareChanged, ShareEvent, Unlock};
 use broker_types::{GroupId, Offset, TopicId, TopicIdPartition};
 use rangemap::{RangeMap, RangeSet};
 use std::collections::BTreeMap;
 use std::ops::Range;
+use std::time::Duration;
 
 /// Why a record came back, and the cure.
-type Why = (&'static str, Option<&'static str>);
+type Why = (&'static str, Option<Cure>);
 
 const RELEASED: Why = ("A member released them.", None);
-const EXPIRED: Why = ("Their lock ended.", Some("a higher share.record.lock.duration.ms"));
+const EXPIRED: Why = ("Their lock ended.", Some(Cure::ShareLock));
 const DISCONNECTED: Why = ("The session of their member ended.", None);
 const RELOADED: Why = ("A leader loaded the stored state, which did not have them as settled.", None);
 
@@ -31,6 +34,8 @@ struct Delivered {
     settled: RangeSet<Offset>,
     /// Offsets without a record.
     gaps: RangeSet<Offset>,
+    /// The end of what was handed out.
+    reached: Advances,
 }
 
 impl Delivered {
@@ -71,9 +76,25 @@ impl Delivered {
 }
 
 impl Deliveries {
-    pub(super) fn observe(&mut self, fact: &ShareChanged) {
+    pub(super) fn observe(&mut self, at: Duration, fact: &ShareChanged) {
         let topic = self.0.entry((fact.group.clone(), fact.partition.topic)).or_default();
-        topic.entry(fact.partition.partition).or_default().observe(&fact.event);
+        let one = topic.entry(fact.partition.partition).or_default();
+        one.observe(&fact.event);
+        if let ShareEvent::Acquired { offsets, .. } = &*fact.event {
+            one.reached.add(at.as_nanos() as u64, offsets.end);
+        }
+    }
+
+    pub(super) fn is_empty(&self) -> bool {
+        self.0.is_empty()
+    }
+
+    pub(super) fn progress(&self) -> impl Iterator<Item = ((&str, TopicId), Progress)> {
+        self.0.iter().filter_map(|((group, topic), partitions)| {
+            let since = partitions.values().filter_map(|one| one.reached.passed(Offset::ZERO)).min()?;
+            let partitions = partitions.iter().map(|(index, one)| (*index, one.reached.clone())).collect();
+            Some(((group.as_str(), *topic), Progress { since, partitions }))
+        })
     }
 
     /// The offsets below which a group has settled every record.
@@ -90,7 +111,7 @@ impl Deliveries {
     pub(super) fn entries(&self, timeline: &Timeline) -> Vec<Entry> {
         let mut entries = Vec::new();
         for ((group, topic), partitions) in &self.0 {
-            let topic = timeline.topics.get(topic).cloned().unwrap_or_else(|| topic.to_string());
+            let topic = timeline.topic_name(*topic);
             let (mut again, mut given_up) = (BTreeMap::<Why, u64>::new(), 0);
             for one in partitions.values() {
                 one.again.iter().for_each(|(offsets, why)| *again.entry(*why).or_default() += one.records_in(offsets));
@@ -115,9 +136,9 @@ impl Deliveries {
                 })
             });
             let limited = entry(Kind::GivenUp, given_up, ["gave up", ""], |one| !one.given_up.is_empty());
-            entries.push(limited.because(
+            entries.push(limited.caused_by(
                 "No member accepted or rejected them within the delivery limit.",
-                Some("a higher share.delivery.count.limit"),
+                Some(Cure::ShareDeliveries),
             ));
         }
         entries.retain(|entry| entry.amount > 0);

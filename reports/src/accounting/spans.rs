@@ -1,10 +1,31 @@
 //! Sets of times.
 
+use crate::text::seconds;
+use broker_types::Offset;
 use broker_types::lean::LeanSort;
 use std::time::Duration;
 
 /// From a time to a later one.
 pub(super) type Span = (Duration, Duration);
+
+/// An operation that never returned has no length.
+pub(super) fn of_op(op: &checker::Op) -> Span {
+    (Duration::from_nanos(op.invoked.0), Duration::from_nanos(op.returned.unwrap_or(op.invoked).0))
+}
+
+/// The length that reports show.
+pub(super) fn shown_length(span: Span) -> Duration {
+    if length(span) > super::NOTABLE { tenths(span.1) - tenths(span.0) } else { length(span) }
+}
+
+/// `5.0 s to 12.4 s`, or `at 5.0 s`.
+pub(super) fn text((from, to): Span) -> String {
+    if tenths(from) == tenths(to) {
+        format!("at {}", seconds(from))
+    } else {
+        format!("{} to {}", seconds(from), seconds(to))
+    }
+}
 
 pub(super) fn length((from, to): Span) -> Duration {
     to.saturating_sub(from)
@@ -33,4 +54,21 @@ pub(super) fn covered(spans: &[Span], window: Span) -> Duration {
 /// Rounds down to what reports show, so that a length fits its start and its end.
 pub(super) fn tenths(time: Duration) -> Duration {
     Duration::new(time.as_secs(), time.subsec_millis() / 100 * 100_000_000)
+}
+
+/// When a position first reached each offset. Times are nanoseconds, and both ascend.
+#[derive(Clone, PartialEq, Eq, Debug, Default)]
+pub(super) struct Advances(Vec<(u64, Offset)>);
+
+impl Advances {
+    pub(super) fn add(&mut self, at: u64, position: Offset) {
+        if self.0.last().is_none_or(|(_, last)| *last < position) {
+            self.0.push((at, position));
+        }
+    }
+
+    /// When it first was beyond this offset.
+    pub(super) fn passed(&self, offset: Offset) -> Option<u64> {
+        self.0.get(self.0.partition_point(|(_, position)| *position <= offset)).map(|(at, _)| *at)
+    }
 }

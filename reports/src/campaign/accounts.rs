@@ -27,6 +27,7 @@ pub(super) fn table(report: &CampaignReport) -> Vec<Vec<String>> {
     let kinds = report.account.kinds.iter().filter(|(kind, all)| **kind == Kind::Lost || all.worst() > 0);
     let rows = kinds.map(|(kind, _)| {
         let cells = sides.iter().map(|(_, accounts)| match accounts.kinds.get(kind) {
+            Some(one) if kind.is_gauge() => format!("{} / {}", kind.show(one.median()), kind.show(one.worst())),
             Some(one) if one.worst() > 0 => {
                 let [median, worst] = [one.median(), one.worst()].map(|amount| kind.show(amount));
                 format!("{median} / {worst}, in {} of {}", one.runs_from(1), counted(one.runs_from(0), "run"))
@@ -42,7 +43,7 @@ pub(super) fn table(report: &CampaignReport) -> Vec<Vec<String>> {
 /// What the worst run of each side says, its command, and its folder.
 fn worst_runs(report: &CampaignReport) -> Vec<(String, &String, Option<&String>)> {
     let all = sides(report).into_iter().filter_map(|(label, accounts)| {
-        let (_, spread) = accounts.suffered().next()?;
+        let spread = accounts.worst_kind()?;
         let with = if label.is_empty() { "" } else { " with " };
         Some((
             format!("The worst run{with}{label}: {}", spread.text),
@@ -70,7 +71,7 @@ pub(crate) fn section(report: &CampaignReport) -> Markup {
             section {
                 h2 { "What happened to the data" }
                 (crate::html::table(&table(report)))
-                @if report.account.worst_run().is_some() {
+                @if report.account.suffered().next().is_some() {
                     .spreads { @for (kind, all) in report.account.suffered() { (plot(kind, all.worst(), &sides(report))) } }
                     p.soft { "A larger dot stands for more runs. The bar marks the median." }
                 }

@@ -121,6 +121,7 @@ fn report(topic: &str) -> RunReport {
         required: true,
         step: None,
         links: Vec::new(),
+        clock_ms: None,
     };
     let timeline = Timeline {
         events: vec![Event { at: ms(5_000), node: NodeId(101), partition: Some(PARTITION), what: elected }],

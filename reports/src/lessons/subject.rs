@@ -62,7 +62,7 @@ fn duplicates(timeline: &Timeline) -> Vec<Remark> {
 }
 
 fn no_writes(timeline: &Timeline) -> Vec<Remark> {
-    let longest = outages::outages(&timeline.history).into_iter().max_by_key(|(_, outage)| outage.to - outage.from);
+    let longest = outages::of_run(timeline).into_iter().max_by_key(|(_, outage)| outage.to - outage.from);
     let Some((partition, outage)) = longest else { return Vec::new() };
     let (name, lasted) = (timeline.partition_name(partition), seconds(outage.to - outage.from));
     let why = "With acks=all, a write needs a leader, an answer from the whole ISR, and min.insync.replicas in it.";

@@ -80,6 +80,7 @@ fn crash(node: i32, from_ms: u64) -> crate::FaultLine {
         required: false,
         step: None,
         links: Vec::new(),
+        clock_ms: None,
     }
 }
 

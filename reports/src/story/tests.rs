@@ -54,6 +54,7 @@ fn fault(kind: &str, from: u64, to: u64) -> FaultLine {
         required: true,
         step: None,
         links: Vec::new(),
+        clock_ms: None,
     }
 }
 

@@ -256,6 +256,10 @@ impl Shared {
         }
     }
 
+    pub(crate) fn traffic_ended(&self, at: checker::SimTime) {
+        self.with(|inner| inner.view.facts.traffic_end = Some(std::time::Duration::from_nanos(at.0)));
+    }
+
     /// Errors that producers got, by name.
     #[must_use]
     pub fn refusals(&self) -> BTreeMap<&'static str, u64> {

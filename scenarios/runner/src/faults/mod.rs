@@ -75,6 +75,8 @@ struct Record {
     outside: Option<usize>,
     /// Effects that are counted here.
     own: BTreeMap<String, u64>,
+    /// See [`FaultLine::clock_ms`].
+    clock_ms: Option<i64>,
     /// See [`FaultLine::links`].
     links: Vec<(NodeId, NodeId)>,
 }
@@ -375,6 +377,7 @@ impl<'a> Faults<'a> {
             request: None,
             outside: None,
             own: BTreeMap::new(),
+            clock_ms: None,
             links: Vec::new(),
         });
         self.records.len() - 1
@@ -699,6 +702,9 @@ impl<'a> Faults<'a> {
 
     fn clock(&mut self, step: &Fired, target: &Target, fault: ClockFault) {
         let (record, nodes) = self.record_on(step, target);
+        if let ClockFault::Skew { by_ms } | ClockFault::Step { by_ms } = fault {
+            self.records[record].clock_ms = Some(by_ms);
+        }
         for node in nodes {
             self.install(record, Fault::Clock(self.host(node), fault));
         }
@@ -758,6 +764,7 @@ impl<'a> Faults<'a> {
                     nodes: record.nodes.clone(),
                     from: since_start(record.from),
                     to: to.map(since_start),
+                    clock_ms: record.clock_ms,
                     effects,
                     required: record.required,
                     step: record.step,

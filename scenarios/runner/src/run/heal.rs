@@ -112,6 +112,7 @@ pub(super) async fn heal<'a>(setup: &'a Setup, mut faults: Faults<'a>) -> Recove
         scene.shared.judge(|judge| judge.context().requires(Rule::IdleFollowerLearnsWatermark)).unwrap_or(true);
     world.sleep(LAST_TRAFFIC).await;
     setup.stop.send(true);
+    scene.shared.traffic_ended(scene.now());
     // Members of groups go on until their groups have recovered and read everything.
     let clients = setup.clients.len() - scene.shared.members.len();
     let clients = u32::try_from(clients).unwrap_or(u32::MAX);

@@ -224,7 +224,8 @@ fn since_start(at: SimTime) -> Duration {
 }
 
 fn client_results(history: &History, context: &Context, errors: BTreeMap<&'static str, u64>) -> ClientResults {
-    let mut results = ClientResults::default();
+    let (committed, aborted) = reports::accounting::ended_without_answer(history);
+    let mut results = ClientResults { committed, aborted, ..ClientResults::default() };
     // Records that were made from others.
     let mut copies = BTreeSet::new();
     for op in &history.ops {

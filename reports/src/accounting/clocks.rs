@@ -1,0 +1,67 @@
+//! The entries about records that retention deleted early, because the clock of their leader was ahead.
+
+use super::sends::Sends;
+use super::spans::of_op;
+use super::{Cause, Entry, Facts, Kind};
+use crate::Timeline;
+use crate::text::{counted, long_time};
+use broker_types::{NodeId, Observation, Offset};
+use checker::Reason;
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+/// By how much the faults had set a node's clock ahead.
+fn lead(timeline: &Timeline, node: NodeId, at: Duration) -> Duration {
+    let begun = timeline.faults.iter().filter(|fault| fault.nodes.contains(&node) && fault.from <= at);
+    let lasting = begun.filter(|fault| fault.kind == "clock-step" || fault.to.is_none_or(|to| at <= to));
+    Duration::from_millis(lasting.filter_map(|fault| fault.clock_ms).sum::<i64>().try_into().unwrap_or(0))
+}
+
+pub(super) fn entries(timeline: &Timeline, facts: &Facts, sends: &Sends<'_>) -> Vec<Entry> {
+    // An operator's step can explain a deletion, too.
+    let has_other_cause =
+        timeline.faults.iter().any(|fault| fault.kind == "delete-records" || fault.target.contains("retention."));
+    if has_other_cause || timeline.faults.iter().all(|fault| fault.clock_ms <= Some(0)) {
+        return Vec::new();
+    }
+
+    // By topic, and by node and error: the ages of the records.
+    let mut early = BTreeMap::<_, BTreeMap<_, Vec<Duration>>>::new();
+    let (mut leaders, mut starts) = (BTreeMap::new(), BTreeMap::new());
+    for one in &facts.observed {
+        match &one.fact {
+            Observation::PartitionChanged(fact) => _ = leaders.insert(fact.partition, fact.leader),
+            Observation::LogStart(fact) if leaders.get(&fact.partition) == Some(&Some(one.node)) => {
+                let start = starts.entry(fact.partition).or_insert(Offset::ZERO);
+                let deleted = Some(std::mem::replace(start, fact.log_start.max(*start)))..Some(fact.log_start);
+                let (cleanup, lead) =
+                    (timeline.context.rules(fact.partition).cleanup, lead(timeline, one.node, one.at));
+                let retention = cleanup.retention_ms.filter(|_| cleanup.retention_bytes.is_none() && !lead.is_zero());
+                let Some(retention) = retention.map(Duration::from_millis) else { continue };
+
+                let records = sends.get(&fact.partition.topic).into_iter().flatten();
+                let records =
+                    records.filter(|(_, send)| send.partition == fact.partition && deleted.contains(&send.offset));
+                let ages = records.map(|(op, _)| one.at.saturating_sub(of_op(op).0));
+                for age in ages.filter(|age| *age < retention && *age + lead >= retention) {
+                    early.entry(fact.partition.topic).or_default().entry((one.node, lead)).or_default().push(age);
+                }
+            }
+            _ => {}
+        }
+    }
+    early.iter().map(|(topic, clocks)| entry(timeline, &timeline.topic_name(*topic), clocks)).collect()
+}
+
+fn entry(timeline: &Timeline, topic: &str, clocks: &BTreeMap<(NodeId, Duration), Vec<Duration>>) -> Entry {
+    let causes = clocks.iter().map(|((node, lead), ages)| {
+        let sentence =
+            format!("The clock of their leader {} was {} ahead.", timeline.node_name(*node), long_time(*lead));
+        Cause { reason: Some(Reason::Trimmed.to_string()), ..Cause::new(ages.len() as u64, &sentence, None) }
+    });
+    let count = clocks.values().flatten().count() as u64;
+    let oldest = long_time(clocks.values().flatten().copied().max().unwrap_or_default());
+    let sentence =
+        format!("Retention deleted {} of {topic} too early; the oldest was {oldest} old.", counted(count, "record"));
+    Entry { causes: causes.collect(), ..Entry::new(Kind::DeletedEarly, Some(topic), count, sentence) }
+}

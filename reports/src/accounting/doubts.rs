@@ -1,0 +1,54 @@
+//! What a run could not measure. A limit on such an entry proves nothing.
+
+use super::sends::Sends;
+use super::{Account, Facts, Kind};
+use crate::Timeline;
+use broker_types::CoordinatorKind;
+use checker::{Isolation, Op, OpKind};
+
+pub(super) fn add(account: &mut Account, timeline: &Timeline, facts: &Facts, sends: &Sends<'_>) {
+    use Kind::*;
+    let context = &timeline.context;
+    let lacks = |kind| !account.entries.iter().chain(&account.ordinary).any(|entry| entry.kind == kind);
+    let has_shares = timeline.topics.values().any(|name| name == CoordinatorKind::Share.topic());
+    let has_groups = !timeline.clients.groups.is_empty();
+    let reads_committed = |op: &Op| matches!(&op.kind, OpKind::Poll(poll) if !poll.is_final && poll.isolation == Isolation::ReadCommitted);
+
+    // These have no total, unless something was found all the same.
+    let unseen: [(bool, &[Kind], _); 5] = [
+        (context.incomplete.is_some(), &[Lost, WrittenTwice], "the run ended before its final reads"),
+        (
+            context.is_from_wire,
+            &[NeverDelivered, MissedDeletions, DeliveredAgain, FailedSends, UnknownSends, NeverSent],
+            "requests and responses do not show what a client passes to its application",
+        ),
+        (
+            has_shares && facts.deliveries.is_empty(),
+            &[GivenUp, DeliveredAgain, Lag],
+            "no broker reported deliveries to share groups",
+        ),
+        (lacks(Lag), &[Lag], "no record was written while a group read its topic"),
+        (lacks(WorstLatency), &[WorstLatency, UsualLatency], "no broker acknowledged a send"),
+    ];
+    // These are zero only because nothing could have suffered.
+    let idle: [(bool, &[Kind], _); 5] = [
+        (
+            sends.is_empty(),
+            &[Lost, WrittenTwice, DeletedEarly, FailedSends, UnknownSends, NeverSent, WithoutWrites],
+            "no client sent a record",
+        ),
+        (!has_groups, &[NeverDelivered, MissedDeletions, WithoutConsumer], "no consumer group read a topic"),
+        (!has_groups && !has_shares, &[DeliveredAgain], "no group read a topic"),
+        (!has_shares, &[GivenUp], "no share group read a topic"),
+        (!timeline.history.ops.iter().any(reads_committed), &[BlockedReaders], "no client read with read_committed"),
+    ];
+
+    let doubts = |rows: &[(bool, &[Kind], &'static str)]| -> Vec<_> {
+        let holding = rows.iter().filter(|(holds, ..)| *holds);
+        holding.flat_map(|(_, kinds, why)| kinds.iter().map(|kind| (*kind, *why))).collect()
+    };
+    let unseen = doubts(&unseen);
+    let is_unmeasured = |kind: &Kind| unseen.iter().any(|(other, _)| other == kind) && lacks(*kind);
+    account.unmeasured = Kind::ALL.iter().copied().filter(is_unmeasured).collect();
+    account.doubts = [unseen, doubts(&idle)].concat();
+}

@@ -1,0 +1,112 @@
+//! The entries about how far groups were behind.
+//!
+//! A record waits for a group from its acknowledgement until the group first reads past it. The lag is the number of waiting records.
+
+use super::sends::{Sends, Sent};
+use super::spans::Advances;
+use super::{Account, Entry, Facts, Kind};
+use crate::Timeline;
+use crate::text::{counted, seconds, short_time};
+use broker_types::lean::{LeanCollect, LeanSort};
+use broker_types::{Offset, TopicId};
+use checker::{OpKind, Outcome, ValueId};
+use std::cell::LazyCell;
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+/// A group keeps up while no record waits longer than this. Its commits alone show that later, because most clients commit every 5 s.
+const LATE: Duration = Duration::from_secs(2);
+const LATE_COMMIT: Duration = Duration::from_secs(10);
+
+/// How one group moved through one topic. Times are nanoseconds.
+pub(super) struct Progress {
+    /// When it began to read. Earlier records do not count, because each group needs a few seconds to form.
+    pub(super) since: u64,
+    pub(super) partitions: BTreeMap<i32, Advances>,
+}
+
+pub(super) fn add(account: &mut Account, timeline: &Timeline, facts: &Facts, sends: &Sends<'_>) {
+    let late = if timeline.context.is_from_wire { LATE_COMMIT } else { LATE };
+    let offsets = LazyCell::new(|| read_offsets(timeline));
+
+    for ((group, topic), progress) in consumer_groups(timeline).into_iter().chain(facts.deliveries.progress()) {
+        let end = facts.end_of(timeline, topic).as_nanos() as u64;
+        let wait = |(op, send): &Sent<'_>| {
+            let from = op.returned.filter(|at| op.outcome == Outcome::Ok && (progress.since..end).contains(&at.0))?.0;
+            let offset = send.offset.or_else(|| offsets.get(&send.value).copied())?;
+            let passed = progress.partitions.get(&send.partition.partition).and_then(|one| one.passed(offset));
+            Some((from, passed.unwrap_or(end).clamp(from, end)))
+        };
+        let waits: Vec<(u64, u64)> = sends.get(&topic).into_iter().flatten().filter_map(wait).collect();
+        let Some(&(from, to)) = waits.iter().max_by_key(|(from, to)| to - from) else { continue };
+
+        let (time, name, (most, at)) = (Duration::from_nanos, timeline.topic_name(topic), peak(&waits));
+        let recovered = waits.iter().filter(|(from, to)| time(to - from) > late).map(|(_, to)| *to).max();
+        let outcome = match recovered {
+            Some(at) if at < end => format!(" It had caught up at {}.", seconds(time(at))),
+            Some(_) => format!(" It had not caught up when the traffic ended at {}.", seconds(time(end))),
+            None => String::new(),
+        };
+        let sentence = format!(
+            "Group {group} was up to {} of {name} behind (at {}); records waited for up to {}.{outcome}",
+            counted(most, "record"),
+            seconds(time(at)),
+            short_time(time(to - from)),
+        );
+        let entry = Entry::new(Kind::Lag, Some(&name), most, sentence);
+        account.add(
+            Entry { group: Some(group.to_owned()), span: Some((time(from), time(to))), ..entry },
+            recovered.is_some(),
+        );
+    }
+}
+
+/// The most waits at one time, and the first such time.
+fn peak(waits: &[(u64, u64)]) -> (u64, u64) {
+    let (mut starts, mut ends): (Vec<u64>, Vec<u64>) = waits.iter().copied().unzip();
+    starts.lean_sort();
+    ends.lean_sort();
+
+    let (mut most, mut when, mut ended) = (0, starts[0], 0);
+    for (started, at) in (1_usize..).zip(starts) {
+        ended += ends[ended..].iter().take_while(|end| **end <= at).count();
+        if started > most + ended {
+            (most, when) = (started - ended, at);
+        }
+    }
+    (most as u64, when)
+}
+
+/// The fetches of outside clients do not name their group, so their commits count.
+fn consumer_groups(timeline: &Timeline) -> BTreeMap<(&str, TopicId), Progress> {
+    let (mut all, mut members) = (BTreeMap::new(), BTreeMap::new());
+    for op in timeline.history.ops.iter().filter(|op| op.outcome == Outcome::Ok) {
+        let at = op.returned.unwrap_or(op.invoked).0;
+        let mut reach = |group, partition: broker_types::TopicIdPartition, offset| {
+            let progress =
+                all.entry((group, partition.topic)).or_insert(Progress { since: at, partitions: BTreeMap::new() });
+            progress.partitions.entry(partition.partition).or_default().add(at, offset);
+        };
+        match &op.kind {
+            OpKind::Assign(assign) => {
+                members.insert(op.session, assign.group.as_str());
+                assign.partitions.iter().for_each(|partition| reach(assign.group.as_str(), *partition, Offset::ZERO));
+            }
+            OpKind::Poll(poll) if let Some(group) = members.get(&op.session) => {
+                reach(group, poll.partition, poll.next_position)
+            }
+            OpKind::CommitOffsets(commit) if timeline.context.is_from_wire => {
+                commit.offsets.iter().for_each(|(partition, offset)| reach(&commit.group, *partition, *offset));
+            }
+            _ => {}
+        }
+    }
+    all
+}
+
+/// Where each record was last read. With `acks=0`, a send has no offset.
+fn read_offsets(timeline: &Timeline) -> BTreeMap<ValueId, Offset> {
+    let polls =
+        timeline.history.ops.iter().filter_map(|op| if let OpKind::Poll(poll) = &op.kind { Some(poll) } else { None });
+    polls.flat_map(|poll| &poll.records).filter_map(|read| Some((read.value?, read.offset))).lean_collect()
+}
