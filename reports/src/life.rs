@@ -6,7 +6,7 @@ use crate::{Observed, Timeline};
 use broker_types::lean::LeanSort;
 use broker_types::observation::{Appended, RemoteSegmentChanged, RemoteState, ReplicaRole};
 use broker_types::{LeaderEpoch, NodeId, Observation, Offset, TopicIdPartition};
-use checker::{Acks, OpKind, Outcome};
+use checker::{Acks, OpKind, Outcome, ValueId};
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
@@ -28,12 +28,22 @@ pub struct Step {
 /// A batch, as replicas recognize it.
 type Batch = (LeaderEpoch, u32);
 
+#[derive(Clone, Copy)]
+struct Ack {
+    sent: Duration,
+    at: Duration,
+    acks: Acks,
+    value: ValueId,
+}
+
 /// What is known about the record while the timeline is read.
 struct Life<'a> {
     timeline: &'a Timeline,
     offset: Offset,
     /// The batch with the record. Others may have had its offset before or after it.
     batch: Batch,
+    /// `None` if the record was never acknowledged at this offset.
+    value: Option<ValueId>,
     /// What each replica has at the offset.
     copies: BTreeMap<NodeId, Batch>,
     /// Replicas that ever had a log of the partition.
@@ -54,11 +64,15 @@ pub fn life(timeline: &Timeline, partition: TopicIdPartition, offset: Offset) ->
     let commit = timeline.observed.iter().find(|observed| {
         matches!(&observed.fact, Observation::HighWatermark(fact) if fact.partition == partition && fact.high_watermark > offset)
     });
-    let promised = acks.first().map(|(at, _)| commit.map_or(*at, |commit| commit.at.min(*at)));
-    let Some(batch) = batch_of(timeline, partition, offset, promised) else {
+    let promised = acks.first().map(|ack| commit.map_or(ack.at, |commit| commit.at.min(ack.at)));
+    let Some((written, batch)) = batch_of(timeline, partition, offset, promised) else {
         return Vec::new();
     };
+    // A record that was sent after the batch was written cannot be in it.
+    let value = acks.first().filter(|ack| ack.sent <= written + timeline.resolution).map(|ack| ack.value);
+
     let mut life = Life {
+        value,
         timeline,
         offset,
         batch,
@@ -72,12 +86,12 @@ pub fn life(timeline: &Timeline, partition: TopicIdPartition, offset: Offset) ->
     };
     let mut acks = acks.into_iter().peekable();
     for observed in timeline.observed.iter().filter(|observed| observed.fact.partition() == Some(partition)) {
-        while let Some((at, acks)) = acks.next_if(|(at, _)| *at < observed.at) {
-            life.acknowledged(at, acks);
+        while let Some(ack) = acks.next_if(|ack| ack.at < observed.at) {
+            life.acknowledged(ack);
         }
         life.observe(observed);
     }
-    acks.for_each(|(at, acks)| life.acknowledged(at, acks));
+    acks.for_each(|ack| life.acknowledged(ack));
     life.faults();
     // The sort is stable: of a fault and an event at the same time, the fault comes first.
     life.steps.lean_sort_by_key(|step| (step.at, step.fault.is_none()));
@@ -85,35 +99,36 @@ pub fn life(timeline: &Timeline, partition: TopicIdPartition, offset: Offset) ->
 }
 
 /// When records at this offset were acknowledged to their producers.
-fn acks(timeline: &Timeline, partition: TopicIdPartition, offset: Offset) -> Vec<(Duration, Acks)> {
+fn acks(timeline: &Timeline, partition: TopicIdPartition, offset: Offset) -> Vec<Ack> {
     let mut acks = Vec::new();
     for op in timeline.history.ops.iter().filter(|op| op.outcome == Outcome::Ok) {
         if let OpKind::Send(send) = &op.kind
             && (send.partition, send.offset) == (partition, Some(offset))
             && let Some(returned) = op.returned
         {
-            acks.push((Duration::from_nanos(returned.0), send.acks));
+            let [sent, at] = [op.invoked, returned].map(|time| Duration::from_nanos(time.0));
+            acks.push(Ack { sent, at, acks: send.acks, value: send.value });
         }
     }
-    acks.lean_sort_by_key(|(at, _)| *at);
+    acks.lean_sort_by_key(|ack| ack.at);
     acks
 }
 
-/// The batch that the leader had at this offset when the record was acknowledged, or the first one.
+/// The batch that the leader had at this offset when the record was acknowledged, or the first one, with its time.
 fn batch_of(
     timeline: &Timeline,
     partition: TopicIdPartition,
     offset: Offset,
     acked: Option<Duration>,
-) -> Option<Batch> {
+) -> Option<(Duration, Batch)> {
     let appended = timeline.observed.iter().filter_map(|observed| match &observed.fact {
         Observation::Appended(fact) if fact.partition == partition && covers(fact, offset) => Some((observed.at, fact)),
         _ => None,
     });
     let mut led = appended.filter(|(_, fact)| fact.role == ReplicaRole::Leader).peekable();
-    let first = led.peek().map(|(_, fact)| batch(fact));
+    let first = led.peek().copied();
     let last_before = led.take_while(|(at, _)| acked.is_some_and(|acked| *at <= acked)).last();
-    last_before.map(|(_, fact)| batch(fact)).or(first)
+    last_before.or(first).map(|(at, fact)| (at, batch(fact)))
 }
 
 fn covers(fact: &Appended, offset: Offset) -> bool {
@@ -138,7 +153,7 @@ impl Life<'_> {
         self.copies.remove(&node) == Some(self.batch)
     }
 
-    fn acknowledged(&mut self, at: Duration, acks: Acks) {
+    fn acknowledged(&mut self, Ack { at, acks, value, .. }: Ack) {
         let holders: Vec<NodeId> = self.copies.keys().copied().filter(|node| self.has_it(*node)).collect();
         let acks = match acks {
             Acks::All => "all",
@@ -146,7 +161,8 @@ impl Life<'_> {
             Acks::None => "0",
         };
         let text = match &holders[..] {
-            [] => format!("another record with this offset is acknowledged (acks={acks})"),
+            _ if Some(value) != self.value => format!("another record with this offset is acknowledged (acks={acks})"),
+            [] => format!("acknowledged (acks={acks}); no replica has it any more"),
             [one] => format!("acknowledged (acks={acks}); only {} has it", self.timeline.node_name(*one)),
             all => {
                 let names: Vec<String> = all.iter().map(|node| self.timeline.node_name(*node)).collect();

@@ -145,3 +145,18 @@ fn a_replica_can_lose_a_record_with_its_power() {
     assert_eq!(life(&kept, PARTITION, RECORD).len(), 3, "appended, acknowledged, crashed");
     assert_eq!(life(&kept, PARTITION, Offset(99)), [], "no such record");
 }
+
+#[test]
+fn the_acknowledgement_of_its_successor_is_not_the_records_own() {
+    let mut timeline =
+        timeline(&[(11, 1, appended(0, 50, ReplicaRole::Leader)), (61, 2, appended(1, 70, ReplicaRole::Leader))], 20);
+    let mut other = acknowledged(62);
+    if let OpKind::Send(send) = &mut other.kind {
+        send.value = ValueId(2);
+    }
+    timeline.history.ops.push(other);
+    assert_eq!(
+        texts(&life(&timeline, PARTITION, RECORD))[4],
+        "62 another record with this offset is acknowledged (acks=all)"
+    );
+}
