@@ -1,11 +1,11 @@
 //! Findings that Kafka allows: what was found, the losses behind it, Kafka's rule, and the setting that prevents it.
 
 use crate::CheckLine;
-use crate::account::Account;
+use crate::account::{Account, Cure};
 use crate::text::{counted, moment, number};
 use broker_types::lean::LeanSort;
 use checker::{CHECKS, CheckInfo, Context, LedgerEntry, Lost, Reason};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 /// The checks that find acknowledged records missing. No record counts in both.
@@ -51,12 +51,34 @@ pub(crate) fn allowances(checks: &[CheckLine]) -> Vec<Allowance<'_>> {
     all
 }
 
-/// Kafka's rule, and the setting that prevents it. Empty for an unknown reason.
+/// Kafka's rule, and what prevents it in general. Empty for an unknown reason.
 pub(crate) fn rule(reason: &str) -> String {
     Reason::find(reason).map_or(String::new(), |reason| match reason.prevention() {
+        // An operator or a wrong clock can also delete records.
+        Some(_) if reason == Reason::Trimmed => reason.rule().to_owned(),
         Some(setting) => format!("{} To prevent it: {setting}.", reason.rule()),
         None => format!("{} No setting prevents it.", reason.rule()),
     })
+}
+
+/// The same with only those cures whose conditions hold in one of a run's partitions.
+fn rule_in(context: &Context, name: &str) -> String {
+    let has_conditions =
+        |reason: &Reason| *reason != Reason::Trimmed && reason.prevention().is_some() && context.ledger.is_some();
+    let Some(reason) = Reason::find(name).filter(has_conditions) else { return rule(name) };
+    let partitions = context.partitions.values().chain(context.partitions.is_empty().then_some(&context.defaults));
+    let cures: BTreeSet<Cure> = partitions.flat_map(|rules| Cure::of_reason(reason, rules, context)).collect();
+    let advice = Cure::either(&Vec::from_iter(cures)).map(|cures| format!(" To prevent it: {cures}."));
+    format!("{}{}", reason.rule(), advice.unwrap_or_default())
+}
+
+/// What prevents a documented failure, after a space. Empty if the account has it, or nothing is known to help.
+#[must_use]
+pub fn advice(report: &crate::RunReport, reason: Reason) -> String {
+    if report.account().explains(reason.name()) {
+        return String::new();
+    }
+    rule_in(&report.timeline.context, reason.name()).split_off(reason.rule().len())
 }
 
 impl Allowance<'_> {
@@ -88,7 +110,7 @@ impl Allowance<'_> {
                 let checks: Vec<&str> = self.findings.keys().copied().collect();
                 format!("stale reads, which lost nothing ({})", checks.join(", "))
             }
-            Harm::Deleted => "old records were deleted, by retention or on request".to_owned(),
+            Harm::Deleted => "records were deleted, by retention or on request".to_owned(),
         };
         format!("Allowed ({}): {what}.", self.reason)
     }
@@ -98,7 +120,8 @@ impl Allowance<'_> {
             self.findings.iter().map(|(id, count)| (*id, *count)).filter(|(id, _)| !MISSING.contains(id)).collect();
         let order = || WORST.into_iter().chain(CHECKS.iter().map(|check| check.id));
         others.lean_sort_by_key(|(id, _)| order().position(|other| other == *id));
-        let lost = (self.missing() > 0).then(|| format!("{} lost", counted(self.missing(), "acknowledged record")));
+        let noun = if self.reason == Reason::AcksZero.name() { "record" } else { "acknowledged record" };
+        let lost = (self.missing() > 0).then(|| format!("{} lost", counted(self.missing(), noun)));
         let named = others.iter().take(NAMED).map(|(id, count)| {
             let what = CheckInfo::find(id).map_or(*id, |check| check.failure);
             let (first, rest) = what.split_at_checked(1).unwrap_or(("", what));
@@ -131,7 +154,9 @@ impl Allowance<'_> {
         let mut lines: Vec<String> = losses.into_iter().map(sentence).collect();
         lines.extend((more > 0).then(|| format!("… and {} more; -v lists all.", number(more as u64))));
         lines.extend(hangs.then(|| REMOVED_MARKER.to_owned()));
-        lines.extend(Some(rule(self.reason)).filter(|rule| !rule.is_empty() && !account.explains(self.reason)));
+        lines.extend(
+            Some(rule_in(context, self.reason)).filter(|rule| !rule.is_empty() && !account.explains(self.reason)),
+        );
         lines
     }
 }

@@ -3,7 +3,7 @@
 use crate::account::Kind;
 use crate::allowed::{Allowance, Harm, MISSING, allowances};
 use crate::text::{counted, number};
-use crate::{CheckLine, ClientResults, RunReport};
+use crate::{CheckLine, RunReport, Timeline};
 use checker::Verdict;
 
 /// Besides missing records, a finding of these checks refutes that each transaction took effect as a whole.
@@ -18,13 +18,13 @@ pub(crate) fn answer(report: &RunReport) -> Option<String> {
         if account.of(Kind::Lost).flat_map(|entry| &entry.causes).any(|cause| cause.reason.is_none()) {
             return "The cluster kept its guarantees, but not every acknowledged record was stored.".to_owned();
         }
-        sentence(&report.answer, &report.timeline.clients, &report.checks)
+        sentence(&report.answer, &report.timeline, &report.checks)
     })
 }
 
-fn sentence(intended: &str, clients: &ClientResults, checks: &[CheckLine]) -> String {
+fn sentence(intended: &str, timeline: &Timeline, checks: &[CheckLine]) -> String {
     let allowed = allowances(checks);
-    let (facts, had_cases) = facts(clients, checks, &allowed);
+    let (facts, had_cases) = facts(timeline, checks, &allowed);
     let intended = intended.trim_end_matches('.');
     let answer = match allowed.first().map(Allowance::harm) {
         Some(Harm::Damage) => "Not every guarantee held".to_owned(),
@@ -42,7 +42,8 @@ fn sentence(intended: &str, clients: &ClientResults, checks: &[CheckLine]) -> St
 }
 
 /// What clients got done, and whether the checks of that had any cases.
-fn facts(clients: &ClientResults, checks: &[CheckLine], allowed: &[Allowance<'_>]) -> (String, bool) {
+fn facts(timeline: &Timeline, checks: &[CheckLine], allowed: &[Allowance<'_>]) -> (String, bool) {
+    let (clients, success) = (&timeline.clients, timeline.success());
     let any = |ids: &[&str], has: fn(&CheckLine) -> bool| {
         checks.iter().any(|check| ids.contains(&check.id.as_str()) && has(check))
     };
@@ -50,9 +51,9 @@ fn facts(clients: &ClientResults, checks: &[CheckLine], allowed: &[Allowance<'_>
     let found = |ids: &[&str]| any(ids, |check| !check.allowed.is_empty());
     let missing = |harm| allowed.iter().filter(|one| one.harm() == harm).map(Allowance::missing).sum::<u64>();
     let were = |count: u64| if count == 1 { "was" } else { "were" };
-    let records = |count, noun| format!("{} {}", counted(count, noun), were(count));
+    let records = |count, noun: &str| format!("{} {}", counted(count, noun), were(count));
     let (lost, deleted) = (missing(Harm::Damage), missing(Harm::Deleted));
-    let loss = if lost > 0 { format!("; {} lost", records(lost, "acknowledged record")) } else { String::new() };
+    let loss = if lost > 0 { format!("; {} lost", records(lost, &format!("{success} record"))) } else { String::new() };
     let is_whole = !found(&ATOMICITY) && !found(&MISSING);
     let committed = counted(clients.committed, "transaction");
     if clients.copied > 0 {
@@ -86,13 +87,13 @@ fn facts(clients: &ClientResults, checks: &[CheckLine], allowed: &[Allowance<'_>
     };
     // The records of aborted transactions cannot be lost.
     let is_checked = had_cases(&MISSING) || had_cases(&["aborted-read"]);
-    (format!("{} acknowledged, {fate}", records(clients.sends.ok, "record")), is_checked)
+    (format!("{} {success}, {fate}", records(clients.sends.ok, "record")), is_checked)
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::Outcomes;
+    use crate::{ClientResults, Outcomes};
     use checker::{CHECKS, CheckResult};
 
     /// The answers for a producer, a bank and a copier, if each check had `cases`, and `found` allowed one finding.
@@ -108,7 +109,8 @@ mod tests {
         let checks: Vec<CheckLine> = CHECKS.iter().map(|check| line(check.id)).collect();
         let sends = Outcomes { ok: 9, ..Outcomes::default() };
         [(0, 0), (3, 0), (3, 4)].map(|(committed, copied)| {
-            sentence("Yes", &ClientResults { sends, committed, copied, ..ClientResults::default() }, &checks)
+            let clients = ClientResults { sends, committed, copied, ..ClientResults::default() };
+            sentence("Yes", &Timeline { clients, ..Timeline::default() }, &checks)
         })
     }
 

@@ -253,16 +253,11 @@ pub fn text(report: &CampaignReport) -> String {
         let _ = writeln!(text, "{note}");
     }
     text += &accounts::text(report);
-    if report.drawn > 0 { swarm_text(report) + &text } else { text }
+    if report.drawn > 0 { text + &swarm_text(report) } else { text }
 }
 
 fn swarm_text(report: &CampaignReport) -> String {
-    let mut text = "Runs in which each fault took effect, of those that drew it:\n".to_owned();
-    let cell =
-        |(kind, runs): (&String, &FaultRuns)| format!("  {kind:<24}{:>5} of {:<5}", runs.took_effect, runs.drawn);
-    for row in report.faults.iter().map(cell).collect::<Vec<_>>().chunks(3) {
-        let _ = writeln!(text, "{}", row.concat().trim_end());
-    }
+    let mut text = String::new();
     for group in report.inconclusive.iter().take(NAMED) {
         let _ = writeln!(text, "INCONCLUSIVE  {} · {}", counted(group.count, "run"), group.reproduce);
         let _ = writeln!(text, "{}", wrapped(&group.what, 6));
@@ -270,6 +265,9 @@ fn swarm_text(report: &CampaignReport) -> String {
     if report.inconclusive.len() > NAMED {
         let _ = writeln!(text, "      and {}", counted((report.inconclusive.len() - NAMED) as u64, "more reason"));
     }
+
+    let (all, idle) = (report.faults.len(), report.faults_without_effect().len());
+    let _ = writeln!(text, "{} of {all} kinds of fault took effect; the page and JSON have the counts.", all - idle);
     text
 }
 

@@ -23,7 +23,7 @@ pub(crate) struct Cause {
     pub(crate) sentence: String,
     /// In order of time.
     pub(crate) lines: Vec<Line>,
-    /// What the first violation is based on.
+    /// What the first violation is based on, unless the lines show that.
     pub(crate) evidence: Vec<String>,
 }
 
@@ -156,6 +156,8 @@ pub(crate) fn cause(report: &RunReport, verbose: bool) -> Option<Cause> {
     };
     let sentence = node_error(report, first) + &sentence;
     evidence.extend(state);
+    // The life of a record shows all that the evidence does.
+    evidence.retain(|_| verbose || !shows_violation);
     let mut seen = BTreeSet::new();
     evidence.retain(|line| seen.insert(line.clone()));
     Some(Cause { sentence, lines, evidence })
@@ -230,15 +232,16 @@ fn sentence(report: &RunReport, first: &Violation) -> String {
     };
     let (lost, twice) = (violations(&MISSING).min(account.total(Kind::Lost)), violations(&["duplicate"]));
     let first = place.replacen(": ", ", the first in ", 1);
+    let is_blind = report.violations.iter().any(|one| Reason::of(one) == Some(Reason::AcksZero));
+    let gone = format!(
+        "{} {} gone",
+        counted(lost, if is_blind { "sent record" } else { "acknowledged record" }),
+        if lost == 1 { "is" } else { "are" }
+    );
     match () {
-        () if lost > 1 && is_loss(shown) => format!("{} are gone{first}.", counted(lost, "acknowledged record")),
-        () if lost > 0 && !is_loss(shown) => {
-            format!(
-                "{} {} gone. {what}{place}.",
-                counted(lost, "acknowledged record"),
-                if lost == 1 { "is" } else { "are" }
-            )
-        }
+        () if lost == 1 && is_blind && is_loss(shown) => format!("{gone}{place}."),
+        () if lost > 1 && is_loss(shown) => format!("{gone}{first}."),
+        () if lost > 0 && !is_loss(shown) => format!("{gone}. {what}{place}."),
         () if twice > 1 && shown.check == "duplicate" => {
             format!("{} were written twice{first}.", counted(twice, "record"))
         }

@@ -1,7 +1,8 @@
 //! What a fault does, in words.
 
-use crate::text::list;
+use crate::text::{list, long_time};
 use crate::{FaultLine, Timeline};
+use std::time::Duration;
 
 /// The faults of a run. Those that hit several nodes at the same time become one: a power loss of the whole cluster, for example.
 #[must_use]
@@ -83,7 +84,8 @@ pub(crate) fn phrase(fault: &FaultLine, timeline: &Timeline) -> String {
     let nodes: Vec<String> = fault.nodes.iter().map(|node| timeline.node_name(*node)).collect();
     // The target of some faults is a client, a link or a request.
     let who = if nodes.is_empty() { fault.target.clone() } else { list(&nodes) };
-    let (target, one) = (&fault.target, nodes.len() <= 1);
+    let anywhere = fault.target.split_once(" at all = ").map(|(api, _)| format!("{api} at any node"));
+    let (target, one) = (anywhere.as_ref().unwrap_or(&fault.target), nodes.len() <= 1);
     let verb = |singular: &str, plural: &str| format!("{who} {}", if one { singular } else { plural });
     match fault.kind.as_str() {
         _ if let Some((rest, point)) = target.strip_suffix(']').and_then(|text| text.split_once(" ["))
@@ -91,6 +93,12 @@ pub(crate) fn phrase(fault: &FaultLine, timeline: &Timeline) -> String {
         {
             format!("{} {point}", phrase(&FaultLine { target: rest.to_owned(), ..fault.clone() }, timeline))
         }
+        _ if let Some(ms) = fault.clock_ms => {
+            let direction = if ms < 0 { "back" } else { "ahead" };
+            format!("the clock of {who} jumps {direction} by {}", long_time(Duration::from_millis(ms.unsigned_abs())))
+        }
+        "clock-drift" => format!("the clock of {who} drifts"),
+        "clock-freeze" => format!("the clock of {who} stands still"),
         "kill-command" => verb("is killed", "are killed"),
         "hold-requests" => format!("requests are held: {target}"),
         "refuse-requests" => format!("requests are refused: {target}"),

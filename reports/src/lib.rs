@@ -39,6 +39,7 @@ mod timeline;
 mod traffic;
 pub mod verify;
 
+pub use allowed::advice;
 pub use campaign::{AllowedRuns, CampaignReport, FailureReport, Guarantee, ScenarioRuns};
 pub use campaign_page::campaign_page;
 pub use cause::{

@@ -371,11 +371,14 @@ fn recovery(timeline: &Timeline) -> Option<String> {
 pub fn clients(timeline: &Timeline) -> String {
     let clients = &timeline.clients;
     let sent = counted(clients.sends.total(), "record");
-    let mut text = format!("Clients sent {sent}{}.", outcomes(clients.sends, "acknowledged"));
+    let mut text = format!(
+        "Clients sent {sent}{}.",
+        outcomes(clients.sends, if timeline.success() == "sent" { "without an error" } else { "acknowledged" })
+    );
     text.push_str(&format!(" They read {}.", counted(clients.read, "record")));
     if clients.committed + clients.aborted > 0 {
         let committed = counted(clients.committed, "transaction");
-        text.push_str(&format!(" They committed {committed} and aborted {}.", number(clients.aborted)));
+        text.push_str(&format!(" {committed} committed, and {} aborted.", number(clients.aborted)));
     }
     if clients.topic_requests.total() > 0 {
         let requests = counted(clients.topic_requests.total(), "request");
@@ -407,7 +410,7 @@ fn outcomes(outcomes: Outcomes, ok: &str) -> String {
     if count == outcomes.total() {
         return format!(", all {ok}");
     }
-    let parts = [(count, ok), (failed, "rejected"), (unknown, "with unknown outcome")];
+    let parts = [(count, ok), (failed, "failed"), (unknown, "with unknown outcome")];
     let parts = parts.into_iter().filter(|(count, _)| *count > 0);
     format!(": {}", parts.map(|(count, what)| format!("{} {what}", number(count))).collect::<Vec<_>>().join(", "))
 }

@@ -1,7 +1,7 @@
-//! The report for a terminal: the verdict, the evidence, what happened, and the command that runs it again.
+//! The report for a terminal: the verdict, what happened, the evidence, and the command that runs it again.
 
 use crate::account::Account;
-use crate::allowed::allowances;
+use crate::allowed::{Harm, allowances};
 use crate::cause::Cause;
 use crate::fault::merged;
 use crate::printable::{printable, printable_line};
@@ -26,6 +26,7 @@ pub fn render(report: &RunReport, color: bool, verbose: bool) -> String {
     let mut text = String::new();
     headline(&mut text, report, &paint);
     let account = report.account();
+
     let results = |text: &mut String| {
         text.push_str(&account.render(verbose, None, &|sentence| paint.warn(sentence)));
         allowed_summary(text, &report.checks, (&timeline.context, &account), &paint, verbose);
@@ -36,7 +37,8 @@ pub fn render(report: &RunReport, color: bool, verbose: bool) -> String {
             if verbose {
                 results(&mut text);
             } else {
-                text.push_str(&account.render(false, None, &|sentence| paint.warn(sentence)));
+                let stated = account.stated_by(&cause.sentence);
+                text.push_str(&account.render(false, stated, &|sentence| paint.warn(sentence)));
                 allowed_reasons(&mut text, &report.checks);
             }
         }
@@ -104,9 +106,7 @@ fn events(text: &mut String, timeline: &Timeline, max_lines: usize) {
 /// What broke, and how it came to that.
 fn cause(text: &mut String, cause: &Cause, paint: &Paint) {
     let _ = writeln!(text, "{}", paint.head(&wrapped(&cause.sentence, 2)));
-    for line in &cause.evidence {
-        let _ = writeln!(text, "{}", wrapped(line, 4));
-    }
+
     for line in &cause.lines {
         let at = line.at.map_or_else(|| "…".to_owned(), moment);
         let sign = if line.is_violation { paint.bad("✗") } else { " ".to_owned() };
@@ -118,6 +118,9 @@ fn cause(text: &mut String, cause: &Cause, paint: &Paint) {
         };
         let what = labeled(&" ".repeat(15), &line.text, 17);
         let _ = writeln!(text, "  {sign} {at:>9}  {}{note}", what.trim_start());
+    }
+    for line in &cause.evidence {
+        let _ = writeln!(text, "{}", wrapped(line, 4));
     }
 }
 
@@ -139,6 +142,10 @@ fn allowed_summary(
     verbose: bool,
 ) {
     for allowance in allowances(checks) {
+        // The account has these records, and the rule.
+        if !verbose && account.explains(allowance.reason) && allowance.harm() == Harm::Deleted {
+            continue;
+        }
         let _ = writeln!(text, "{}", paint.warn(&wrapped(&allowance.summary(), 2)));
         for line in allowance.explanation(context, account, verbose) {
             let _ = writeln!(text, "{}", wrapped(&line, 4));
@@ -489,7 +496,7 @@ mod tests {
         report.timeline.faults.push(other);
         let text = story(&report, false);
         assert!(text.starts_with("  At 8.000s, broker-2 cannot start: no space. "), "{text}");
-        assert!(text.find("was acknowledged").unwrap() < text.find("broker-2 loses power").unwrap(), "{text}");
+        assert!(text.find("was acknowledged").unwrap() > text.find("broker-2 loses power").unwrap(), "{text}");
         assert!(!text.contains("broker-3"), "{text}");
     }
 

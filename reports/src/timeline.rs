@@ -240,6 +240,13 @@ impl Timeline {
         own.map(|(session, _)| *session).collect()
     }
 
+    /// What a successful send was. With `acks=0`, no broker has acknowledged it.
+    pub(crate) fn success(&self) -> &'static str {
+        let is_blind =
+            |op: &checker::Op| matches!(&op.kind, checker::OpKind::Send(send) if send.acks == checker::Acks::None);
+        if self.history.ops.iter().any(is_blind) { "sent" } else { "acknowledged" }
+    }
+
     /// `broker-1`.
     #[must_use]
     pub fn node_name(&self, node: NodeId) -> String {

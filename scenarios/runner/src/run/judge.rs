@@ -156,9 +156,8 @@ pub(super) fn judge(
 /// Why a failure needs no bug of the broker.
 fn known_without_bug(report: &RunReport) -> Option<String> {
     if let Some(reason) = reports::documented_reason(report) {
-        let cure =
-            reason.prevention().map_or("No setting prevents it".to_owned(), |cure| format!("To prevent it: {cure}"));
-        return Some(format!("Yes, Kafka documents this ({reason}), but the scenario does not allow it. {cure}."));
+        let advice = reports::advice(report, reason);
+        return Some(format!("Yes, Kafka documents this ({reason}), but the scenario does not allow it.{advice}"));
     }
     let is_stuck = report
         .violations

@@ -168,10 +168,13 @@ impl Shrunk {
         }
         match (claims.is_empty(), needed.len()) {
             (true, 0) => claims.push("The run fails without any fault.".to_owned()),
-            (true, _) => claims.push("The run passes without each remaining fault.".to_owned()),
+            (true, 1) => claims.push("The remaining fault is needed: without it, the run passes.".to_owned()),
+            (true, _) => {
+                claims.push("Each remaining fault is needed: if any one is removed, the run passes.".to_owned())
+            }
             (false, 0) => {}
             (false, 1) => claims.insert(0, format!("The run passes without {}.", list(&needed))),
-            (false, _) => claims.insert(0, format!("The run passes without each of {}.", list(&needed))),
+            (false, _) => claims.insert(0, format!("The run passes if any one of {} is removed.", list(&needed))),
         }
         claims
     }
