@@ -13,7 +13,7 @@ pub fn generated_records(count: usize) -> Vec<(Bytes, Bytes)> {
     (1..=count).map(|id| (format!("key-{id}").into(), format!("{{\"id\":{id}}}").into())).collect()
 }
 
-/// Reads one record from each line that is not empty: a key, a tab and a value. If the first one has no tab, all lines are values.
+/// Reads one record from each line that is not empty: a key, a tab and a value. If none has a tab, all lines are values.
 ///
 /// # Errors
 /// What is wrong, and in which line.
@@ -25,8 +25,10 @@ pub fn read_records(file: &Bytes) -> Result<Vec<(Bytes, Bytes)>, String> {
     let end = if text.contains(&b'\n') { b'\n' } else { b'\r' };
     let lines = text.split(|byte| *byte == end).map(|line| line.strip_suffix(b"\r").unwrap_or(line));
     let mut lines = (1_usize..).zip(lines).filter(|(_, line)| !line.trim_ascii().is_empty()).peekable();
-    let (_, first) = lines.peek().ok_or("it has no records")?;
-    let has_keys = first.contains(&b'\t') && !first.trim_ascii_start().starts_with(b"{");
+    let &(first_number, first) = lines.peek().ok_or("it has no records")?;
+    let has_key = |line: &[u8]| line.contains(&b'\t') && !line.trim_ascii_start().starts_with(b"{");
+    let has_keys = has_key(first);
+
     let mut records = Vec::new();
     for (number, line) in lines {
         if line.len() > MAX_LINE_BYTES {
@@ -36,6 +38,11 @@ pub fn read_records(file: &Bytes) -> Result<Vec<(Bytes, Bytes)>, String> {
             return Err(format!("it has more than {MAX_RECORDS} records"));
         }
         let (key, value) = match line.iter().position(|byte| *byte == b'\t') {
+            _ if !has_keys && has_key(line) => {
+                return Err(format!(
+                    "line {first_number} has no key, but line {number} has one; remove a title, or give each line a key and a tab"
+                ));
+            }
             _ if !has_keys => (format!("key-{number}").into(), line),
             Some(0) | None => {
                 return Err(format!(
@@ -67,7 +74,12 @@ mod tests {
 
     #[test]
     fn an_input_that_cannot_be_counted_is_refused() {
-        for (text, why) in [("a\t1\nb", "line 2 has no key"), (" \n", "no records"), ("a\0\t\0", "UTF-16")] {
+        for (text, why) in [
+            ("a\t1\nb", "line 2 has no key"),
+            ("# title\na\t1", "line 1 has no key, but line 2"),
+            (" \n", "no records"),
+            ("a\0\t\0", "UTF-16"),
+        ] {
             assert!(read(text).unwrap_err().contains(why), "{text:?}");
         }
     }
