@@ -12,6 +12,8 @@ use std::time::Duration;
 /// The start of the line about a command that was stopped while keys were missing.
 pub const STOPPED: &str = "trial stopped the command";
 
+const RESTARTS: &str = "If a supervisor would start it again, allow that with --restarts";
+
 fn failure(who: &str, exit: &Exit) -> Option<String> {
     match exit {
         Exit::Code(0) => None,
@@ -79,6 +81,7 @@ impl Outside {
         let hint = short.as_ref().and_then(|short| short.hint.clone());
         if let (Some(short), Ending::Stopped(why), true) = (short, ending, has_command && notices.failure.is_none()) {
             let (when, option) = match why {
+                Stop::CaughtUp if short.is_final => ("when it was quiet", ""),
                 Stop::CaughtUp => ("when it was quiet", "; --quiet-time waits longer"),
                 Stop::TimeLimit => ("at the time limit", "; --time-limit waits longer"),
                 Stop::SizeLimit => ("at the size limit", "; --max-size waits longer"),
@@ -106,7 +109,15 @@ impl Outside {
                 judged.checks.iter().any(|check| check.id == "copies-complete" && check.violations_in_all > 0);
             match failed {
                 Some(what) => {
-                    let what = [what].into_iter().chain(cause).chain(unheard.or(hint)).collect::<Vec<_>>().join(". ");
+                    // Many correct programs exit after a fatal error, and rely on their platform.
+                    let has_worked = !activity.clients.is_empty() && self.plan.copies.is_some() && cause.is_none();
+                    let restart = (has_worked && matches!(ending, Ending::Exited(_))).then(|| RESTARTS.to_owned());
+                    let what = [what]
+                        .into_iter()
+                        .chain(cause)
+                        .chain(unheard.or(hint).or(restart))
+                        .collect::<Vec<_>>()
+                        .join(". ");
                     let last = activity.output.last_line(activity.instance);
                     let last = last.map(|line| format!("its last output, at {}: {}", moment(line.at), line.text));
                     let evidence: Vec<String> = [what].into_iter().chain(last).collect();

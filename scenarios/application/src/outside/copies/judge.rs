@@ -24,6 +24,8 @@ pub(in crate::outside) struct Shortfall {
     /// `3 of 30 keys`
     pub(in crate::outside) missing: String,
     pub(in crate::outside) hint: Option<String>,
+    /// A broker has refused all of them, so waiting longer would not help.
+    pub(in crate::outside) is_final: bool,
 }
 
 struct Case<'a> {
@@ -79,13 +81,19 @@ impl Copies {
             "In the end, {output} has {} of {input}{repeated}.",
             case.share(self.records.len() - missing)
         ));
-        (missing > 0).then(|| Shortfall { missing: case.share(missing), hint })
+        (missing > 0).then(|| Shortfall { missing: case.share(missing), hint, is_final: case.refusal().is_some() })
     }
 }
 
 impl Case<'_> {
     fn sum(&self, count: &dyn Fn(&KeyTrace<'_>) -> usize) -> usize {
         self.traces.iter().map(count).sum()
+    }
+
+    /// The error with which a broker refused all missing copies.
+    fn refusal(&self) -> Option<&'static str> {
+        let mut errors = self.traces.iter().filter(|trace| !trace.missing.is_empty()).map(KeyTrace::refusal);
+        errors.next()?.filter(|first| errors.all(|other| other == Some(*first))).map(|error| error.name())
     }
 
     fn doubled(&self) -> usize {
@@ -135,6 +143,9 @@ impl Case<'_> {
                 }
                 (.., Some(hint), _) => format!("topic {what}. {hint}"),
                 (.., Some(doubt)) => format!("topic {what}; {doubt}"),
+                _ if let Some(error) = self.refusal() => {
+                    format!("the application lost records: {what}. Their last copies were refused with {error}")
+                }
                 _ => format!("the application lost records: {what}"),
             };
             let mut lines = self.evidence(first, &|trace| overdue(trace) > 0 && trace.lost.is_some() == lost.is_some());

@@ -3,7 +3,7 @@
 use super::Copies;
 use crate::outside::Seen;
 use broker_types::lean::{LeanCollect, LeanSort};
-use broker_types::{Offset, TopicIdPartition};
+use broker_types::{ErrorCode, Offset, TopicIdPartition};
 use checker::{Acks, Context, Isolation, Op, OpKind, Outcome, Send, ValueId};
 use reports::text::moment;
 use scenarios_runner::recorder::wire::key_id;
@@ -78,6 +78,13 @@ impl KeyTrace<'_> {
         self.is_out_of_order = self.missing.is_empty()
             && partitions[0] == partitions[1]
             && !wanted.iter().all(|value| rest.any(|copy| copy == value));
+    }
+
+    /// The error with which a broker refused its last copy, unless clients retry after it.
+    pub(super) fn refusal(&self) -> Option<ErrorCode> {
+        let error = self.sends.last().filter(|(op, ..)| op.outcome != Outcome::Ok)?.1.error.as_deref()?;
+        let mut codes = (-1..=i16::from(u8::MAX)).filter_map(ErrorCode::from_code);
+        codes.find(|code| code.name() == error && !code.is_retriable())
     }
 
     /// Whether the cluster stored one send twice.
