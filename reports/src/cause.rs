@@ -55,7 +55,11 @@ pub(crate) fn first(report: &RunReport) -> Option<&Violation> {
 fn candidates(report: &RunReport) -> Vec<&Violation> {
     let kafka = report.timeline.kafka.as_ref().filter(|kafka| kafka.known_violations.contains(&kafka.known_bug));
     let is_shown = |index: usize| kafka.is_none_or(|kafka| kafka.known_violations.get(index) == Some(&kafka.known_bug));
-    report.violations.iter().enumerate().filter(|(index, _)| is_shown(*index)).map(|(_, one)| one).collect()
+    let shown = report.violations.iter().enumerate().filter(|(index, _)| is_shown(*index)).map(|(_, one)| one);
+
+    // A broken guarantee can be why a limit was exceeded.
+    let (limits, others): (Vec<_>, Vec<_>) = shown.partition(|one| one.check == AT_MOST);
+    if others.is_empty() { limits } else { others }
 }
 
 fn is_loss(violation: &Violation) -> bool {
@@ -74,6 +78,8 @@ pub fn first_check(report: &RunReport) -> Option<&str> {
     first(report).map(|violation| violation.check.as_str())
 }
 
+/// The check of the limits on the account.
+pub const AT_MOST: &str = "at-most";
 /// The checks of failures inside nodes.
 pub const NO_NODE_FAILURE: &str = "no-node-failure";
 pub const NO_EXCEPTION: &str = "no-exception";
@@ -129,9 +135,20 @@ pub fn life_in(report: &RunReport, subject: &Subject) -> Option<Vec<Step>> {
     Some(life(&report.timeline, partition, offset))
 }
 
-/// Returns `None` if nothing was violated.
+/// A sentence for each limit that the run has exceeded, with its entry unless the first screen of the account has that.
+pub(crate) fn exceeded_limits(report: &RunReport) -> Vec<String> {
+    let account = report.account();
+    let is_shown = |sentence: &String| account.lines(false).iter().any(|line| line.entry.sentence == *sentence);
+    let lines = report.violations.iter().filter(|one| one.check == AT_MOST).filter_map(|one| {
+        let [limit, entry, ..] = &one.evidence[..] else { return None };
+        Some(if is_shown(entry) { capitalized(limit) } else { format!("{} {entry}", capitalized(limit)) })
+    });
+    lines.collect()
+}
+
+/// Returns `None` if no guarantee was violated.
 pub(crate) fn cause(report: &RunReport, verbose: bool) -> Option<Cause> {
-    let first = first(report)?;
+    let first = first(report).filter(|first| first.check != AT_MOST)?;
     let subject = first.subject.as_ref();
     let record = subject.and_then(|subject| record(&report.timeline, subject, first.at_ns));
     let mut lines = record.map_or(Vec::new(), |(partition, offset)| of_record(report, partition, offset));

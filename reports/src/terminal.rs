@@ -31,9 +31,13 @@ pub fn render(report: &RunReport, color: bool, verbose: bool) -> String {
         text.push_str(&account.render(verbose, None, &|sentence| paint.warn(sentence)));
         allowed_summary(text, &report.checks, (&timeline.context, &account), &paint, verbose);
     };
+    let limits: String =
+        cause::exceeded_limits(report).iter().map(|line| paint.head(&wrapped(line, 2)) + "\n").collect();
+
     match cause::cause(report, verbose) {
         Some(cause) => {
             self::cause(&mut text, &cause, &paint);
+            text.push_str(&limits);
             if verbose {
                 results(&mut text);
             } else {
@@ -52,7 +56,8 @@ pub fn render(report: &RunReport, color: bool, verbose: bool) -> String {
             if let Some(sentence) = crate::coverage::sentence(report).filter(|_| report.verdict == Verdict::Pass) {
                 let _ = writeln!(text, "{}", paint.warn(&wrapped(&sentence, 2)));
             }
-            for reason in &report.reasons {
+            text.push_str(&limits);
+            for reason in report.reasons.iter().filter(|_| limits.is_empty()) {
                 let _ = writeln!(text, "{}", wrapped(reason, 2));
             }
             results(&mut text);

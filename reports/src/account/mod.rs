@@ -35,6 +35,9 @@ pub struct Entry {
     /// Another entry already shows it, so the first screen leaves it out.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub(crate) is_implied: bool,
+    /// The middle of its longest time.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) moment_ms: Option<u64>,
     /// The exact start and end of a time. A stored run does not have them.
     #[serde(skip)]
     pub(crate) span: Option<(Duration, Duration)>,
@@ -69,6 +72,7 @@ impl Entry {
             causes: Vec::new(),
             record: None,
             is_implied: false,
+            moment_ms: None,
             span: None,
         }
     }
@@ -143,6 +147,12 @@ impl Account {
         let is_newer =
             kind.is_gauge() || matches!(kind, DeletedEarly | FailedSends | UnknownSends | NeverSent | BlockedReaders);
         !self.unmeasured.contains(&kind) && (self.has_clients || !is_newer)
+    }
+
+    /// Why this run cannot show that it stays below a limit on this kind.
+    #[must_use]
+    pub fn doubt(&self, kind: Kind) -> Option<&'static str> {
+        self.doubts.iter().find(|(other, _)| *other == kind).map(|(_, why)| *why)
     }
 
     /// Removes the cures that the settings of the run rule out.

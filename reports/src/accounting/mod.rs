@@ -96,7 +96,8 @@ impl Account {
         account
     }
 
-    fn add(&mut self, entry: Entry, is_notable: bool) {
+    fn add(&mut self, mut entry: Entry, is_notable: bool) {
+        entry.moment_ms = entry.span.map(|(from, to)| (from + to).as_millis() as u64 / 2);
         if is_notable { self.entries.push(entry) } else { self.ordinary.push(Entry { causes: Vec::new(), ..entry }) }
     }
 

@@ -37,12 +37,17 @@ pub(super) fn opening(report: &RunReport) -> (View, Option<u64>) {
     if let Some(KeyMoment { view, ms }) = report.timeline.scenery.key_moment {
         return (view, Some(ms));
     }
-    let first = report.violations.iter().min_by_key(|violation| violation.at_ns.unwrap_or(u64::MAX));
+    let first = report
+        .violations
+        .iter()
+        .filter(|one| one.check != crate::AT_MOST)
+        .min_by_key(|violation| violation.at_ns.unwrap_or(u64::MAX));
     let (account, end) = (report.account(), Some(report.simulated_ms));
     if let Some(view) = first.map(|first| View::of_check(&first.check)).filter(|view| *view != View::Replicas) {
         return (view, None);
     }
     let is_large = account.brokers.len() > FEW_BROKERS || !report.timeline.scenery.racks.is_empty();
+    let middle = account.entries.first().and_then(|worst| worst.moment_ms);
     match account.entries.first().map(|worst| worst.kind) {
         Some(Kind::Lost) => (View::Truncation, None),
         _ if first.is_some() => (View::Replicas, None),
@@ -52,7 +57,9 @@ pub(super) fn opening(report: &RunReport) -> (View, Option<u64>) {
         Some(Kind::NeverDelivered | Kind::GivenUp | Kind::DeliveredAgain | Kind::WithoutConsumer) => {
             (View::Groups, None)
         }
+        Some(Kind::Lag) => (View::Groups, middle),
+        Some(Kind::BlockedReaders) => (View::Records, middle),
         _ if account.worst_moment_ms.is_some() => (View::Election, account.worst_moment_ms),
-        _ => (View::Replicas, None),
+        _ => (View::Replicas, middle),
     }
 }

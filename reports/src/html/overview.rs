@@ -28,14 +28,16 @@ pub(super) fn verdict(report: &RunReport) -> Markup {
         Verdict::Inconclusive => ("unsure", "? Inconclusive"),
         Verdict::NonDeterministic => ("bad", "✗ Not deterministic"),
     };
-    let reason = crate::failure(report).or_else(|| answer(report));
+    let limits = crate::cause::exceeded_limits(report);
+    let reason = crate::failure(report).or_else(|| answer(report)).or(report.reasons.first().cloned());
+    let reason = reason.filter(|_| crate::first_check(report) != Some(crate::AT_MOST));
     let coverage = crate::coverage::sentence(report).filter(|_| report.verdict == Verdict::Pass);
 
     html! {
         p.verdict.(class) { strong { (word) } }
         h1 { (report.title()) }
         p.question { (report.question) }
-        @if let Some(reason) = reason.as_ref().or(report.reasons.first()) { p.reason { (linked(reason)) } }
+        @for reason in reason.iter().chain(&limits) { p.reason { (linked(reason)) } }
         @if !report.timeline.application.is_empty() { p.question { (report.timeline.application.join(" ")) } }
         @for allowance in allowed {
             p.notice.allowed {

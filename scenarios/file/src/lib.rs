@@ -8,7 +8,7 @@
 //! |---|---|
 //! | action.rs | the table of all faults and operations |
 //! | arguments.rs outside.rs nemesis_rule.rs | their arguments in a `[[step]]` and in a `[[nemesis]]` |
-//! | scenario.rs cluster.rs run.rs workload.rs config_value.rs | the other types |
+//! | scenario.rs cluster.rs run.rs workload.rs config_value.rs limits.rs | the other types |
 //! | quantity.rs units.rs target.rs partition_name.rs predicate.rs marks.rs event.rs api.rs | values that are written as strings |
 //! | read.rs read_action.rs body.rs read_workload.rs read_values.rs table.rs references.rs clients.rs words.rs | reading |
 //! | kafka_configs.rs | Kafka's configuration keys and their values |
@@ -31,6 +31,7 @@ mod document;
 mod event;
 mod internal_topics;
 mod kafka_configs;
+mod limits;
 mod marks;
 mod nemesis_rule;
 mod node_edits;
@@ -73,6 +74,7 @@ pub use event::DISK_POINTS;
 pub use event::{Event, EventKind};
 pub use kafka_configs::is_usable_setting;
 pub use kafka_configs::{ConfigKey, ConfigScope, config_keys};
+pub use limits::Limit;
 pub use marks::NamedMark;
 pub use nemesis_rule::*;
 pub use node_edits::{DamageFile, FileDamage, LimitFiles, NodeChange, Reconfigure};

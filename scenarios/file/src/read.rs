@@ -367,8 +367,9 @@ fn read_expect<'a>(value: &Value<'a>, run: &Run, references: &References<'a>) ->
         value.choice(&[("counted", Allowed::Counted), ("none", Allowed::None), ("stale-reads", Allowed::StaleReads)])
     });
     let converges_within = fields.get("converges-within").and_then(|value| value.parse());
+    let at_most = fields.or("at-most", BTreeMap::new(), super::limits::read_limits);
     fields.finish();
-    Some(Expect { verdict, checks, marks, by, allowed, converges_within })
+    Some(Expect { verdict, checks, marks, by, allowed, converges_within, at_most })
 }
 
 /// Conditions by the time at which they must hold: `{ "20s" = "orders-0.acked >= 500" }`.

@@ -169,6 +169,10 @@ pub struct Expect {
     /// The time that the cluster has to recover. By default three times the sum of the timeouts involved.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub converges_within: Option<SimDuration>,
+    /// Limits on the entries of the account. A run that exceeds one is a violation, and one that cannot measure it is inconclusive.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    #[schemars(schema_with = "super::limits::schema")]
+    pub at_most: BTreeMap<String, super::Limit>,
 }
 
 impl Default for Expect {
@@ -180,6 +184,7 @@ impl Default for Expect {
             by: BTreeMap::new(),
             allowed: Allowed::Counted,
             converges_within: None,
+            at_most: BTreeMap::new(),
         }
     }
 }

@@ -95,13 +95,14 @@ pub(super) fn replace_workloads(scenario: &mut Scenario, named: Option<&str>, ke
         return;
     }
     if let Some(named) = named {
+        let limits = if scenario.expect.at_most.is_empty() { "" } else { ", apart from `at-most`" };
         let why =
             if keeps_workloads { "the workloads run until Ctrl+C" } else { "the application replaces the workloads" };
-        eprintln!("note: {named}: {why}, so their `[expect]` does not apply");
+        eprintln!("note: {named}: {why}, so their `[expect]` does not apply{limits}");
     }
-    // How the cluster is judged stays.
-    let Expect { allowed, converges_within, .. } = scenario.expect;
-    scenario.expect = Expect { allowed, converges_within, ..Expect::default() };
+    // How the cluster is judged stays, and so do the limits.
+    let Expect { allowed, converges_within, at_most, .. } = std::mem::take(&mut scenario.expect);
+    scenario.expect = Expect { allowed, converges_within, at_most, ..Expect::default() };
     (scenario.tags, scenario.question) = Default::default();
     scenario.workloads.retain(|_| keeps_workloads);
 }

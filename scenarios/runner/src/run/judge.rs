@@ -151,6 +151,7 @@ pub(super) fn judge(
         report.known = format!("The hanging transaction is known. {limit}");
     }
     software.name_known_bugs(report, &evidence.shared.signs(), &layout);
+    super::limits::judge(report, &scenario.expect.at_most);
 }
 
 /// Why a failure needs no bug of the broker.

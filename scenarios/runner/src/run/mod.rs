@@ -14,6 +14,7 @@ mod fresh_start;
 mod groups;
 mod heal;
 mod judge;
+mod limits;
 mod needs;
 mod node_failures;
 mod options;

@@ -47,7 +47,10 @@ fn shrink(simulate: Simulate, jobs: usize, runs: u64) -> Shrunk {
 fn only_what_the_failure_needs_remains_even_if_that_takes_another_seed() {
     let shrunk = shrink(wipe_and_pause, 1, RUNS);
     assert!(shrunk.size().to_string().starts_with("2 faults, 1 workload, 1 setting, 2 nodes"), "{}", shrunk.size());
-    assert_eq!(shrunk.claims(), ["10 of 20 seeds fail in this way.", "The run passes without each remaining fault."]);
+    assert_eq!(
+        shrunk.claims(),
+        ["10 of 20 seeds fail in this way.", "Each remaining fault is needed: if any one is removed, the run passes."]
+    );
     let text = shrunk.to_toml();
     assert!(text.contains(r#"produce = { topic = "a", rate = "20/s", compression = "lz4" }"#), "{text}");
     let read: Scenario = text.parse().unwrap();

@@ -1,0 +1,92 @@
+//! The check of `[expect] at-most`.
+
+use checker::{CheckResult, NO_EVIDENCE, Verdict};
+use reports::account::{Account, Entry, Kind};
+use reports::text::{moment, number};
+use reports::{AT_MOST, GROUPED_AS, RunReport};
+use scenarios_file::{Limit, SimDuration};
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+const GUARANTEE: &str = "The account stays within the limits in `[expect] at-most`.";
+
+/// Adds the check to a report that has its account and its verdict.
+pub(super) fn judge(report: &mut RunReport, limits: &BTreeMap<String, Limit>) {
+    let Some(account) = report.timeline.account.as_ref().filter(|_| !limits.is_empty()) else { return };
+    let has_copies = report.checks.iter().any(|check| check.id == "copies-complete");
+    let (mut check, mut gaps) = (CheckResult::new(AT_MOST), Vec::new());
+
+    for (key, limit) in limits {
+        let Some(kind) = Kind::ALL.iter().copied().find(|kind| kind.key() == *key) else {
+            gaps.push(format!("the account has no entry {key}"));
+            continue;
+        };
+
+        // An application gets an error for these sends, too.
+        let is_implied =
+            |other: &Kind| (kind, *limit) == (Kind::FailedSends, Limit::Count(0)) && !limits.contains_key(&other.key());
+        let mut kinds = [kind].into_iter().chain([Kind::UnknownSends, Kind::NeverSent].into_iter().filter(is_implied));
+        let doubt = account.doubt(kind).or((kind == Kind::OutOfOrder && !has_copies).then_some("it needs --copies"));
+
+        if let Some(mut evidence) = kinds.find_map(|kind| excess(account, kind, key, *limit)) {
+            evidence.push(format!("{GROUPED_AS}{key}"));
+            check.opportunity(1);
+            check.violate_and_keep(GUARANTEE, evidence.into(), None);
+        } else if let Some(why) = doubt {
+            check.not_judge(NO_EVIDENCE, 1);
+            gaps.push(format!("the scenario limits {key}, which was not measured: {why}"));
+        } else {
+            check.opportunity(1);
+        }
+    }
+
+    if !check.violations.is_empty() {
+        report.reasons.retain(|_| report.verdict == Verdict::Violation);
+        report.reasons.extend(check.violations.iter().map(|one| format!("{AT_MOST}: {}", one.evidence[0])));
+        report.verdict = Verdict::Violation;
+    } else if report.verdict != Verdict::Violation && !gaps.is_empty() {
+        report.reasons.extend(gaps);
+        report.verdict = Verdict::Inconclusive;
+    }
+    report.checks.insert(report.checks.partition_point(|other| other.id < check.id), (&check).into());
+    report.violations.extend(check.violations);
+}
+
+/// The evidence, if the run has exceeded a limit. Times are compared before they are rounded.
+fn excess(account: &Account, kind: Kind, key: &str, limit: Limit) -> Option<Vec<String>> {
+    let mut entries = account.entries.iter().chain(&account.ordinary).filter(|entry| entry.kind == kind);
+    let (worst, allowed, found): (&Entry, _, _) = match limit {
+        Limit::Time(most) => {
+            let worst = entries.max_by_key(|entry| entry.longest()).filter(|entry| entry.longest() > most.0)?;
+            let found = Duration::from_millis(worst.longest().as_nanos().div_ceil(1_000_000) as u64);
+            (
+                worst,
+                most.to_string(),
+                if found.as_secs() == 0 { SimDuration(found).to_string() } else { moment(found).replace('s', " s") },
+            )
+        }
+        Limit::Count(most) if account.total(kind) > most => {
+            (entries.next()?, number(most), number(account.total(kind)))
+        }
+        _ => return None,
+    };
+    let unit = if kind.key() == key { String::new() } else { format!(" {}", kind.key()) };
+    Some(vec![format!("the scenario limits {key} to {allowed}, but the run had {found}{unit}"), worst.sentence.clone()])
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_file_can_limit_each_entry_in_its_unit() {
+        for kind in Kind::ALL {
+            let parses = |value| {
+                format!("name = 'a'\nexpect.at-most.{} = {value}", kind.key())
+                    .parse::<scenarios_file::Scenario>()
+                    .is_ok()
+            };
+            assert_eq!(["0", "'2s'", "2"].map(parses), [true, kind.is_time(), !kind.is_time()], "{kind:?}");
+        }
+    }
+}
