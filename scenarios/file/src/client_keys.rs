@@ -9,7 +9,7 @@ const MEMBERS: &str = "group";
 const TRANSACTIONAL: [&str; 3] = ["consume-transform-produce", "transfer", "list-append"];
 
 /// The key, the workloads, and their field. `acks` comes before what depends on it.
-pub(super) const KEYS: [(&str, &[&str], &str); 19] = [
+pub(super) const KEYS: [(&str, &[&str], &str); 20] = [
     ("acks", &["produce"], "acks"),
     ("enable.idempotence", &["produce"], "idempotence"),
     ("linger.ms", &["produce"], "linger"),
@@ -29,6 +29,52 @@ pub(super) const KEYS: [(&str, &[&str], &str); 19] = [
     ("enable.auto.commit", &[MEMBERS], "commit"),
     ("group.protocol", &[MEMBERS, TRANSACTIONAL[0]], "protocol"),
     ("transaction.timeout.ms", &TRANSACTIONAL, "timeout"),
+    ("share.record.lock.duration.ms", &["share-consume"], "lock"),
+];
+
+/// The other keys of Kafka's producer and consumer, apart from those that brokers have too.
+pub(super) const UNSUPPORTED: &[&str] = &[
+    "allow.auto.create.topics",
+    "auto.commit.interval.ms",
+    "batch.size",
+    "bootstrap.servers",
+    "buffer.memory",
+    "check.crcs",
+    "client.dns.lookup",
+    "client.id",
+    "default.api.timeout.ms",
+    "enable.metrics.push",
+    "exclude.internal.topics",
+    "group.id",
+    "group.instance.id",
+    "group.remote.assignor",
+    "heartbeat.interval.ms",
+    "interceptor.classes",
+    "key.deserializer",
+    "key.serializer",
+    "max.block.ms",
+    "max.request.size",
+    "metadata.max.age.ms",
+    "metadata.max.idle.ms",
+    "metadata.recovery.rebootstrap.trigger.ms",
+    "metadata.recovery.strategy",
+    "partition.assignment.strategy",
+    "partitioner.adaptive.partitioning.enable",
+    "partitioner.availability.timeout.ms",
+    "partitioner.class",
+    "partitioner.ignore.keys",
+    "receive.buffer.bytes",
+    "reconnect.backoff.max.ms",
+    "reconnect.backoff.ms",
+    "retry.backoff.max.ms",
+    "retry.backoff.ms",
+    "sasl.mechanism",
+    "security.protocol",
+    "send.buffer.bytes",
+    "share.acknowledgement.mode",
+    "transactional.id",
+    "value.deserializer",
+    "value.serializer",
 ];
 
 fn typed(key: &str, text: &str) -> Value {
@@ -71,10 +117,14 @@ pub(super) fn apply(values: &BTreeMap<String, String>, scenario: &mut Scenario) 
         }
         lines.extend((!is_used).then(|| format!("{key} has no effect on clients: no workload has `{field}`")));
     }
-    let changed = parse_for(ClientKind::Outside, "", &file.to_string()).map_err(|errors| {
+    scenario.workloads = read_again(&file.to_string())?.workloads;
+    Ok(lines)
+}
+
+/// Checks a scenario that `--set` has changed.
+pub(super) fn read_again(file: &str) -> Result<Scenario, String> {
+    parse_for(ClientKind::Outside, "", file).map_err(|errors| {
         let parts = errors.errors.iter().take(1).flat_map(|error| [&error.message].into_iter().chain(&error.help));
         format!("--set: {}", parts.cloned().collect::<Vec<_>>().join("; "))
-    })?;
-    scenario.workloads = changed.workloads;
-    Ok(lines)
+    })
 }

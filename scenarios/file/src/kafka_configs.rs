@@ -2,6 +2,7 @@
 //!
 //! `kafka-configs.tsv` has the keys of topics, printed from Kafka's own definitions. The keys of brokers are [`KafkaKey`]s.
 
+use super::client_keys;
 use super::config_value::ConfigValue;
 use super::words;
 use broker_core::metadata::{THROTTLE_KEYS, TopicKey};
@@ -93,18 +94,6 @@ pub(super) const SET_AUTOMATICALLY: &[&str] = &[
     "process.roles",
 ];
 
-/// Keys of clients, each with its field in a workload.
-const OF_CLIENTS: &[(&str, &str)] = &[
-    ("acks", "acks"),
-    ("enable.idempotence", "idempotence"),
-    ("isolation.level", "isolation"),
-    ("linger.ms", "linger"),
-    ("max.in.flight.requests.per.connection", "max-in-flight"),
-    ("max.poll.interval.ms", "max-poll-interval"),
-    ("session.timeout.ms", "session-timeout"),
-    ("transaction.timeout.ms", "timeout"),
-];
-
 pub fn config_keys(scope: ConfigScope) -> impl Iterator<Item = &'static ConfigKey> {
     KEYS.iter().filter(move |key| key.scope == scope)
 }
@@ -126,8 +115,12 @@ pub(super) fn find(scope: ConfigScope, name: &str) -> Result<&'static ConfigKey,
             return Ok(key);
         }
     }
-    if let Some((_, field)) = OF_CLIENTS.iter().find(|(key, _)| *key == name) {
+    if let Some((.., field)) = client_keys::KEYS.iter().find(|(key, ..)| *key == name) {
         return Err((format!("`{name}` is a client setting"), format!("use `{field}` in a `[[workload]]`")));
+    }
+    if client_keys::UNSUPPORTED.contains(&name) {
+        let help = "docs/SCENARIO-FILES.md lists the keys and fields of the simulated clients".to_owned();
+        return Err((format!("`{name}` is a client setting that is not supported"), help));
     }
     let shown = words::shortened(name);
     let (message, other) = match scope {

@@ -12,7 +12,7 @@
 //! | quantity.rs units.rs target.rs partition_name.rs predicate.rs marks.rs event.rs api.rs | values that are written as strings |
 //! | read.rs read_action.rs body.rs read_workload.rs read_values.rs table.rs references.rs clients.rs words.rs | reading |
 //! | kafka_configs.rs | Kafka's configuration keys and their values |
-//! | overrides.rs software.rs | settings and the broker from the command line |
+//! | overrides.rs client_keys.rs size_keys.rs operators/ software.rs | settings and the broker from the command line |
 //! | write.rs document.rs schema.rs | writing; changing any field; the JSON schema |
 //! | diagnostics.rs not_built.rs supported.rs operations.rs | errors |
 //! | catalog.rs | the scenarios that come with the program |
@@ -51,6 +51,7 @@ mod references;
 mod run;
 mod scenario;
 mod schema;
+mod size_keys;
 mod software;
 mod supported;
 mod table;

@@ -8,6 +8,7 @@ use super::config_value::ConfigValue;
 use super::kafka_configs::check_value;
 use super::kafka_configs::{self, Complaint, ConfigScope, SET_AUTOMATICALLY, config_keys};
 use super::scenario::Scenario;
+use super::size_keys::Size;
 use super::words;
 use broker_node::{KafkaKey, KeyState};
 use std::collections::BTreeMap;
@@ -17,6 +18,7 @@ pub struct Overrides {
     nodes: Config,
     topics: Config,
     clients: BTreeMap<String, String>,
+    sizes: Vec<Size>,
     has_file: bool,
 }
 
@@ -25,13 +27,19 @@ impl Overrides {
     pub fn set(&mut self, assignment: &str) -> Result<(), String> {
         let (name, value) = assignment.split_once('=').ok_or("expected KEY=VALUE: min.insync.replicas=2")?;
         let (name, value) = (name.trim(), typed(value));
+        if let Some(size) = Size::parse(name, &value.to_string()) {
+            self.sizes.push(size?);
+            return Ok(());
+        }
+
         let is_in = |scope| config_keys(scope).any(|key| key.name == name);
         if client_keys::KEYS.iter().any(|(key, ..)| *key == name) {
             self.clients.insert(name.to_owned(), value.to_string());
             if !is_in(ConfigScope::Broker) {
                 return Ok(());
             }
-        } else if !is_in(ConfigScope::Broker) && !is_in(ConfigScope::Topic) {
+        } else if !is_in(ConfigScope::Broker) && !is_in(ConfigScope::Topic) && !client_keys::UNSUPPORTED.contains(&name)
+        {
             let of_nodes = config_keys(ConfigScope::Broker).map(|key| key.name);
             let near = words::closest(name, client_keys::KEYS.iter().map(|(key, ..)| *key).chain(of_nodes));
             if let Some(near) = near.filter(|near| client_keys::KEYS.iter().any(|(key, ..)| key == near)) {
@@ -104,8 +112,16 @@ impl Overrides {
         Ok(by_outcome.iter().map(|(outcome, keys)| format!("{outcome}: {}", keys.join(", "))).collect())
     }
 
+    /// Whether a key of clients was set.
+    pub fn has_client_keys(&self) -> bool {
+        !self.clients.is_empty()
+    }
+
     /// Changes the workloads, and returns warnings.
     pub fn apply_to_clients(&self, scenario: &mut Scenario) -> Result<Vec<String>, String> {
+        if !self.sizes.is_empty() {
+            client_keys::read_again(&scenario.to_toml())?;
+        }
         client_keys::apply(&self.clients, scenario).or_else(|why| {
             // Brokers have `request.timeout.ms` too, and take any value.
             let are_of_nodes = self.clients.keys().all(|key| self.nodes.contains_key(key));
@@ -115,7 +131,7 @@ impl Overrides {
 
     /// Changes the scenario. Returns lines about its own values that still count, because they can change the answer.
     pub fn apply(&self, scenario: &mut Scenario) -> Vec<String> {
-        let mut lines = Vec::new();
+        let mut lines: Vec<String> = self.sizes.iter().filter_map(|size| size.apply(scenario)).collect();
         let own = scenario.cluster.config.iter().filter(|(name, _)| !self.nodes.contains_key(*name));
         let own: Vec<_> = own.map(|(name, value)| format!("{name}={value}")).collect();
         if self.has_file && !own.is_empty() {
@@ -227,6 +243,9 @@ mod tests {
             ("min.insync.replicas=0", "at least 1"),
             ("node.id=3", "automatically"),
             ("acks", "KEY=VALUE"),
+            ("heartbeat.interval.ms=1000", "client setting that is not supported"),
+            ("batch.size=1", "client setting that is not supported"),
+            ("controllers=10", "from 0 to 9"),
             ("authorizer.class.name=x", "not supported"),
         ] {
             let error = Overrides::default().set(assignment).unwrap_err();
