@@ -13,6 +13,7 @@ mod cause;
 mod checked;
 mod coverage;
 pub mod diff;
+pub mod experiments;
 pub mod export;
 mod fault;
 pub mod glossary;

@@ -17,6 +17,12 @@ impl From<&Account> for Totals {
     }
 }
 
+impl Totals {
+    pub(crate) fn get(&self, kind: Kind) -> Option<u64> {
+        self.0.iter().find(|(other, ..)| *other == kind).map(|(_, amount, _)| *amount)
+    }
+}
+
 /// One run of a campaign.
 #[derive(Clone, Debug, Default)]
 pub struct Sample {

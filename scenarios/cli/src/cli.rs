@@ -1,5 +1,6 @@
 //! The command line of `trial`.
 
+pub(crate) mod cures;
 mod guests;
 mod outside;
 mod tuning;
@@ -264,12 +265,14 @@ pub struct LearnArgs {
 #[derive(Args, Debug, Clone)]
 pub struct ExplainArgs {
     /// A term, check, mark, fault, reason, setting or error code, or the folder of a run.
-    #[arg(value_name = "WORD|RUN")]
+    #[arg(value_name = "WORD|RUN", required_unless_present = "command", default_value = "", hide_default_value = true)]
     pub what: String,
     /// A partition and an offset: `orders-0@199`. Default: the requirements that the run did not meet, or the record that was lost first.
     pub record: Option<String>,
     #[command(flatten)]
     pub limit: TimelineLimit,
+    #[command(flatten)]
+    pub(crate) cures: cures::CureArgs,
 }
 
 /// `trial run`.

@@ -6,6 +6,7 @@ extern crate scenarios_program;
 
 pub mod bench;
 pub mod cluster;
+pub mod cures;
 pub mod faults;
 pub mod logs;
 pub mod nemesis;

@@ -15,6 +15,17 @@ use std::io::Write;
 use std::path::Path;
 use std::process::ExitCode;
 
+/// Without `--cures`, the words after `--` are the ordinary arguments. A topic's name can begin with a dash.
+pub(super) fn after_dashes(args: ExplainArgs, common: &Common) -> ExitCode {
+    let before = Some(args.what.clone()).filter(|what| !what.is_empty()).into_iter().chain(args.record.clone());
+    let words: Vec<String> =
+        before.chain(args.cures.command.iter().map(|word| word.to_string_lossy().into())).collect();
+    if words.len() > 2 {
+        return super::guests::refuse("only `explain --cures` takes a command");
+    }
+    explain(&ExplainArgs { what: words[0].clone(), record: words.get(1).cloned(), ..args }, common)
+}
+
 pub(super) fn explain(args: &ExplainArgs, common: &Common) -> ExitCode {
     let folder = &folder_of(Path::new(&args.what));
     // A source folder such as `broker` must not hide the term.

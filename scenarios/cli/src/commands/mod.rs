@@ -5,6 +5,7 @@ mod bench;
 mod bugs;
 mod check;
 mod compare;
+mod cures;
 mod doctor;
 mod explain;
 mod explore;
@@ -82,6 +83,10 @@ pub fn main(cli: Cli) -> ExitCode {
             let _ = std::io::stdout().write_all(&page);
             ExitCode::SUCCESS
         }
+        Command::Explain(args) if args.cures.cures => {
+            code(cures::cures(&folder_of(args.what.as_ref()), &args.cures, &common))
+        }
+        Command::Explain(args) if !args.cures.command.is_empty() => explain::after_dashes(args, &common),
         Command::Explain(args) => explain::explain(&args, &common),
         Command::Learn(args) => learn::learn(&args, &common),
         Command::Replay(args) => replay::replay(&args, &common).unwrap_or_else(|code| code),

@@ -9,6 +9,7 @@ use checker::Verdict;
 use reports::RunReport;
 use reports::text::{number, seconds};
 use scenarios_file::Software;
+use scenarios_program::shell::{program, quote_path};
 use scenarios_runner::run::{Options, Phase, Status};
 use scenarios_search::explore::{Done, Ending, Summary};
 use scenarios_spec::RunSpec;
@@ -113,14 +114,13 @@ pub(super) fn run(args: &RunArgs, common: &Common) -> Result<ExitCode, ExitCode>
             if report.timeline.kafka.is_some() {
                 outln!("Kafka's log  {}", out.join(recorded::KAFKA_LOG).display());
             }
+            if report.account().entries.iter().flat_map(|entry| &entry.causes).any(|cause| !cause.cures.is_empty()) {
+                outln!("Try cures    {} explain {} --cures", program(), quote_path(&out));
+            }
             if report.verdict == Verdict::Inconclusive
                 && !super::unproven::unproven(scenario, &loaded.text, report).is_empty()
             {
-                outln!(
-                    "What to change  {} explain {}",
-                    scenarios_program::shell::program(),
-                    scenarios_program::shell::quote_path(&out)
-                );
+                outln!("What to change  {} explain {}", program(), quote_path(&out));
             }
         }
         if args.open && !open_in_browser(&page) {

@@ -55,12 +55,18 @@ impl Settings {
         print("warning", named, &warnings);
         let mut shortened = scenario.clone();
         shortened.run.duration.0 = scenario.run.duration.0.min(until.unwrap_or(Duration::MAX));
-        let mut errors = unmet_needs(&shortened, self.max_memory);
-        errors.extend(scenarios_runner::cluster::refused_by_nodes(scenario).map(|error| error.to_string()));
-        errors.extend(refused_workloads(scenario));
-        errors.extend(scenarios_spec::refusals(&self.software, scenario));
+        let errors = objections(scenario, &shortened, self.max_memory);
         if errors.is_empty() { Ok(()) } else { Err(refuse(named, &errors, INVALID_FILE)) }
     }
+}
+
+/// Why a scenario cannot run. `shortened` is the part of it that will.
+pub(super) fn objections(scenario: &Scenario, shortened: &Scenario, max_memory: Bytes) -> Vec<String> {
+    let mut errors = unmet_needs(shortened, max_memory);
+    errors.extend(scenarios_runner::cluster::refused_by_nodes(scenario).map(|error| error.to_string()));
+    errors.extend(refused_workloads(scenario));
+    errors.extend(scenarios_spec::refusals(&scenario.cluster.software, scenario));
+    errors
 }
 
 /// # Errors

@@ -141,7 +141,9 @@ pub(super) fn judge(
         account: None,
     };
     software.add_logs(report);
-    report.timeline.account = Some(Account::new(&report.timeline, &facts, &harmed, entries));
+    let mut account = Account::new(&report.timeline, &facts, &harmed, entries);
+    account.retain_cures(&|entry, cure| crate::cures::settings(cure, entry, scenario).is_some());
+    report.timeline.account = Some(account);
 
     // Each of these explanations is more specific than the one before it.
     if let Some(known) = known_without_bug(report).filter(|_| cluster_failed && options.bug.is_none()) {

@@ -23,6 +23,7 @@ pub(crate) struct Execution {
     pub(crate) has_enough: fn(&Summary) -> bool,
     /// Each run must end before the campaign does, or its command would stay.
     pub(crate) is_in_real_time: bool,
+    pub(crate) prints_problems: bool,
 }
 
 /// The exit code for the signal that has arrived.
@@ -38,6 +39,7 @@ impl Execution {
             finished: BTreeSet::new(),
             has_enough: |_| false,
             is_in_real_time: false,
+            prints_problems: true,
         }
     }
 
@@ -69,7 +71,7 @@ impl Execution {
                 Ok(Some(_)) if result.is_err() => {}
                 Ok(Some(Err(error))) => result = Err(error),
                 Ok(Some(Ok(record))) => {
-                    if record.problem.is_some() && !common.quiet {
+                    if record.problem.is_some() && execution.prints_problems && !common.quiet {
                         status.clear();
                         print_problem(&record, summary);
                     }

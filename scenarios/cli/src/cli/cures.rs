@@ -1,0 +1,29 @@
+//! The arguments of `trial explain --cures`.
+
+use super::{outside, tuning};
+use clap::Args;
+
+#[derive(Args, Debug, Clone)]
+#[command(next_help_heading = "Cures")]
+pub(crate) struct CureArgs {
+    /// Runs the same faults again with each cure that the report offers, and prints the figures before and after.
+    #[arg(long, conflicts_with = "record")]
+    pub(crate) cures: bool,
+    /// The number of seeds for each cure. The first is that of the run.
+    #[arg(long, value_name = "N", default_value_t = 5, value_parser = clap::value_parser!(u64).range(1..=10_000), requires = "cures")]
+    pub(crate) seeds: u64,
+    /// The number of runs at the same time. Default: the number of cores.
+    #[arg(long, value_name = "N", requires = "cures")]
+    pub(crate) jobs: Option<std::num::NonZeroUsize>,
+    /// The users of a run with a command. Its folder has no passwords.
+    #[arg(long = "user", value_name = "NAME:PASSWORD", value_parser = outside::UserParser, requires = "command")]
+    pub(crate) users: Vec<broker_security::TestUser>,
+    /// The Apache Kafka of a run that had one. A folder never chooses it by itself.
+    #[arg(long, value_name = "VERSION|DIR", requires = "cures")]
+    pub(crate) kafka: Option<String>,
+    #[command(flatten)]
+    pub(crate) tuning: tuning::TuningArgs,
+    /// The command of a run that had one inside the simulated world. A folder never starts a command by itself.
+    #[arg(last = true, value_name = "COMMAND")]
+    pub(crate) command: Vec<std::ffi::OsString>,
+}

@@ -1,0 +1,127 @@
+//! The values of `--set` that try a cure in a scenario.
+
+use crate::time_limits::millis;
+use reports::account::{Cure, Entry};
+use scenarios_file::{Acks, Bytes, Cluster, Produce, Scenario, SimDuration, Workload};
+
+const DAY_MS: u64 = 86_400_000;
+
+/// Each `KEY=VALUE` that applies a cure to an entry of a run. `None` if the scenario's settings leave no room for it.
+#[must_use]
+pub fn settings(cure: Cure, entry: &Entry, scenario: &Scenario) -> Option<Vec<String>> {
+    let case = Case { entry, scenario };
+    let text = case.of_cluster(cure).or_else(|| case.of_clients(cure))?;
+    Some(text.split(' ').map(str::to_owned).collect())
+}
+
+struct Case<'a> {
+    entry: &'a Entry,
+    scenario: &'a Scenario,
+}
+
+fn ms(time: SimDuration) -> u64 {
+    time.nanos() / 1_000_000
+}
+
+/// `wanted`, if that is clearly below the `present` value.
+fn lower(present: u64, wanted: u64) -> Option<u64> {
+    (wanted <= present / 4 * 3).then_some(wanted)
+}
+
+impl Case<'_> {
+    fn producers(&self) -> impl Iterator<Item = &Produce> {
+        self.scenario.workloads.iter().filter_map(|workload| match workload {
+            Workload::Produce(one) if Some(&one.topic) == self.entry.topic.as_ref() => Some(one),
+            _ => None,
+        })
+    }
+
+    fn of_cluster(&self, cure: Cure) -> Option<String> {
+        let Case { entry, scenario } = *self;
+        let (cluster, number) = (&scenario.cluster, |key, default| millis(scenario, key, default));
+        let topic = scenario.topics.iter().find(|topic| Some(&topic.name) == entry.topic.as_ref());
+        let rules = || crate::partition_rules::partition(scenario, topic);
+        let long = DAY_MS.max(2 * ms(scenario.run.duration));
+
+        Some(match cure {
+            Cure::CleanElections | Cure::Flush => cure.text().to_owned(),
+            Cure::MinIsr if cluster.eligible_leaders => format!("min.insync.replicas={}", rules().min_isr + 1),
+            Cure::ProducerExpiration if number("producer.id.expiration.ms", DAY_MS) < long => {
+                format!("producer.id.expiration.ms={long}")
+            }
+            Cure::OffsetsRetention if number("offsets.retention.minutes", 10_080) < long / 60_000 => {
+                format!("offsets.retention.minutes={}", long / 60_000)
+            }
+            // With a longer one, only a wrong clock deletes records.
+            Cure::RetentionTime | Cure::RetentionAboveDelivery if rules().cleanup.retention_ms < Some(long) => {
+                format!("retention.ms={long}")
+            }
+            Cure::RetentionBytes => "retention.bytes=-1".to_owned(),
+            Cure::DeleteRetention => format!("delete.retention.ms={long}"),
+            Cure::TransactionVersion => "transaction.version=2".to_owned(),
+            Cure::ShareDeliveries if number("group.share.delivery.count.limit", 5) < 10 => {
+                "group.share.delivery.count.limit=10".to_owned()
+            }
+            Cure::LargerDisks => format!("disk.capacity={}", Bytes(scenario.disk.capacity?.0.saturating_mul(4))),
+            Cure::MessageBytes => format!("max.message.bytes={}", 16 << 20),
+            Cure::FasterFencing => {
+                // A session must outlast one late heartbeat.
+                let (session, heartbeat) =
+                    (number("broker.session.timeout.ms", 9000), number("broker.heartbeat.interval.ms", 2000));
+                format!("broker.session.timeout.ms={}", lower(session, (session / 2).max(2 * heartbeat))?)
+            }
+            Cure::MoreReplicas => {
+                let count = rules().replication_factor + rules().min_isr.saturating_sub(1).max(1);
+                format!("replication.factor={}", count.min(Cluster::MAX_BROKERS))
+            }
+            Cure::MoreControllers if (1..=Cluster::MAX_CONTROLLERS - 2).contains(&cluster.controllers) => {
+                format!("controllers={}", cluster.controllers + 2)
+            }
+            _ => return None,
+        })
+    }
+
+    /// Clients that the scenario does not describe count as having Kafka's defaults.
+    fn of_clients(&self, cure: Cure) -> Option<String> {
+        let Case { entry, scenario } = *self;
+        let (waited, run) = (entry.longest().as_millis() as u64, ms(scenario.run.duration));
+        let members = scenario.memberships().map(|(_, one)| one).filter(|one| Some(&one.group) == entry.group.as_ref());
+
+        Some(match cure {
+            Cure::AcksAll | Cure::Earliest => cure.text().to_owned(),
+            Cure::Idempotence if self.producers().all(|one| one.acks == Acks::All) => cure.text().to_owned(),
+            Cure::Idempotence => format!("acks=all {}", cure.text()),
+            Cure::DeliveryTimeout => {
+                // A producer that has used up its retries fails earlier.
+                let patient = self.producers().filter(|one| one.retries.is_none());
+                let timeout = patient.map(|one| one.delivery_timeout.map_or(120_000, ms)).min()?;
+                (timeout < 120_000 && waited >= timeout / 10 * 9).then(|| "delivery.timeout.ms=120000".to_owned())?
+            }
+            Cure::RequestTimeout => {
+                let timeout = self.producers().filter_map(|one| one.request_timeout).map(ms).max().unwrap_or(30_000);
+                format!("request.timeout.ms={}", lower(timeout, (waited.min(timeout) / 4000).clamp(1, 3) * 1000)?)
+            }
+            Cure::PollInterval => format!("max.poll.interval.ms={}", (2 * run).max(300_000)),
+            Cure::PollRecords => {
+                let fitting =
+                    members.filter_map(|one| ms(one.max_poll_interval).checked_div(2 * ms(one.processing.max)));
+                format!("max.poll.records={}", fitting.min().filter(|count| (1..500).contains(count))?)
+            }
+            Cure::SessionTimeout => {
+                let timeout = members.map(|one| ms(one.session_timeout)).max().unwrap_or(45_000);
+                let least = millis(scenario, "group.min.session.timeout.ms", 6000);
+                format!("session.timeout.ms={}", lower(timeout, least.max(timeout / 4))?)
+            }
+            // A member that never answers outlasts any lock.
+            Cure::ShareLock if scenario.share_groups().all(|one| one.stall.ppm == 0 && ms(one.lock) < 60_000) => {
+                "share.record.lock.duration.ms=60000".to_owned()
+            }
+            Cure::TransactionTimeout => {
+                let timeouts = scenario.workloads.iter().filter_map(Workload::transactional).map(|one| ms(one.timeout));
+                let timeout = timeouts.max().unwrap_or(60_000);
+                format!("transaction.timeout.ms={}", lower(timeout, (waited.min(timeout) / 6000).max(1) * 1000)?)
+            }
+            _ => return None,
+        })
+    }
+}
