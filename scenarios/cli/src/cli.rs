@@ -523,7 +523,8 @@ pub struct SettingArgs {
     /// Sets one of Kafka's keys on all nodes, topics or clients: `min.insync.replicas=1`. Can be repeated, and wins over --config.
     #[arg(long, value_name = "KEY=VALUE")]
     pub set: Vec<String>,
-    /// Applies a server.properties to all nodes, and lists the keys that are replaced or left out.
+    /// Applies the settings in a server.properties, a Strimzi resource, a Compose file, the output of kafka-configs or a broker's log
+    /// to all nodes, and lists the keys that are replaced or left out.
     #[arg(long, value_name = "FILE")]
     pub config: Option<PathBuf>,
     /// Refuses a scenario if one run is estimated to need more memory. Default: 4GiB.

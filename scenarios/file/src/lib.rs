@@ -37,6 +37,7 @@ mod nemesis_rule;
 mod node_edits;
 mod not_built;
 mod operations;
+mod operators;
 mod outside;
 mod overrides;
 mod partition_name;

@@ -16,6 +16,8 @@ use std::collections::BTreeMap;
 #[derive(Debug, Default)]
 pub struct Overrides {
     nodes: Config,
+    /// The keys that a listing has with Kafka's default. As if they were not set, they only replace the scenario's own values.
+    defaults: Config,
     topics: Config,
     clients: BTreeMap<String, String>,
     sizes: Vec<Size>,
@@ -60,18 +62,36 @@ impl Overrides {
         Ok(())
     }
 
-    /// Adds the keys of a server.properties that have an effect and no value yet. Returns lines that name all keys by
+    /// Adds the keys of an operator's file that have an effect and no value yet. Returns lines that name all keys by
     /// what happened to them. Values that are left out may be passwords, so they are neither printed nor stored.
     pub fn add_properties(&mut self, bytes: &[u8]) -> Result<Vec<String>, String> {
-        let properties = super::read_properties(bytes)?;
+        let found = super::operators::read(bytes)?;
+        let properties = found.merged(&|key| is_simulated(key) && !self.nodes.contains_key(key.name))?;
         let known = |name: &str| KafkaKey::all().iter().find(|key| key.name == name);
         check_is_for_nodes(&properties)?;
         if !properties.keys().any(|name| known(name).is_some()) {
-            return Err("the file has none of Kafka's broker keys; expected a server.properties".to_owned());
+            return Err("the file has none of Kafka's broker keys".to_owned());
         }
+        let is_open = |name: &&String| known(name).is_some_and(is_simulated) && !self.nodes.contains_key(*name);
+        let unresolved: Vec<_> = properties
+            .keys()
+            .filter(is_open)
+            .filter(|name| ["${", "{{"].iter().any(|start| properties[*name].contains(start)))
+            .collect();
+        if let Some(first) = unresolved.first() {
+            return Err(format!(
+                "unresolved variables in {}; give each value, as in --set {first}=VALUE",
+                words::list(&unresolved)
+            ));
+        }
+
         self.has_file = true;
         let mut by_outcome: BTreeMap<&str, Vec<String>> = BTreeMap::new();
         for (name, text) in &properties {
+            if let Some(key) = known(name).filter(|key| found.has_defaults && key.is_default(text)) {
+                self.defaults.extend(is_simulated(key).then(|| (name.clone(), typed(text))));
+                continue;
+            }
             let is_supported = check_value(ConfigScope::Broker, name, text).is_ok();
             let is_structural = SET_AUTOMATICALLY.contains(&name.as_str()) || name == "cluster.id";
             let outcome = match known(name).map(|key| key.state) {
@@ -90,9 +110,7 @@ impl Overrides {
                         UNSUPPORTED
                     }
                 }
-                Some(KeyState::Works) if text.contains("${") => {
-                    return Err(format!("`{name}` has a variable; give its value with --set {name}=VALUE"));
-                }
+
                 Some(KeyState::Works) => {
                     let (key, value) = (kafka_configs::find(ConfigScope::Broker, name), typed(text));
                     key.and_then(|key| key.accepts(&value)).map_err(sentence)?;
@@ -109,7 +127,11 @@ impl Overrides {
             let name = if known(name).is_some() { name } else { broker_node::shown_key(name, text) };
             by_outcome.entry(outcome).or_default().push(words::shortened(name));
         }
-        Ok(by_outcome.iter().map(|(outcome, keys)| format!("{outcome}: {}", keys.join(", "))).collect())
+        Ok(found
+            .notes
+            .into_iter()
+            .chain(by_outcome.iter().map(|(outcome, keys)| format!("{outcome}: {}", keys.join(", "))))
+            .collect())
     }
 
     /// Whether a key of clients was set.
@@ -132,7 +154,13 @@ impl Overrides {
     /// Changes the scenario. Returns lines about its own values that still count, because they can change the answer.
     pub fn apply(&self, scenario: &mut Scenario) -> Vec<String> {
         let mut lines: Vec<String> = self.sizes.iter().filter_map(|size| size.apply(scenario)).collect();
-        let own = scenario.cluster.config.iter().filter(|(name, _)| !self.nodes.contains_key(*name));
+        for (name, value) in &mut scenario.cluster.config {
+            if let Some(default) = self.defaults.get(name) {
+                value.clone_from(default);
+            }
+        }
+        let is_given = |name: &str| self.nodes.contains_key(name) || self.defaults.contains_key(name);
+        let own = scenario.cluster.config.iter().filter(|(name, _)| !is_given(name));
         let own: Vec<_> = own.map(|(name, value)| format!("{name}={value}")).collect();
         if self.has_file && !own.is_empty() {
             lines.push(format!("the scenario also sets {}; use --set for other values", own.join(", ")));
@@ -148,7 +176,7 @@ impl Overrides {
             topic.config.extend(self.topics.clone());
             for key in config_keys(ConfigScope::Topic).filter(|key| !self.topics.contains_key(key.name)) {
                 if let Some(value) = topic.config.get(key.name)
-                    && key.broker_keys.split(',').any(|name| self.nodes.contains_key(name))
+                    && key.broker_keys.split(',').any(is_given)
                 {
                     let (topic, key) = (&topic.name, key.name);
                     lines.push(format!("topic {topic} keeps its own {key}={value}; change it with --set {key}=VALUE"));
@@ -161,6 +189,14 @@ impl Overrides {
         }
         lines
     }
+}
+
+/// Whether the nodes of a simulated cluster take this key from a file.
+fn is_simulated(key: &KafkaKey) -> bool {
+    key.state == KeyState::Works
+        && !key.is_for_security()
+        && !SET_AUTOMATICALLY.contains(&key.name)
+        && key.name != "config.providers"
 }
 
 /// Whether `--set` takes this key for clients or topics.

@@ -14,7 +14,7 @@ pub fn read_properties(bytes: &[u8]) -> Result<BTreeMap<String, String>, String>
     }
 }
 
-fn other_format(text: &str) -> Option<&'static str> {
+pub(super) fn other_format(text: &str) -> Option<&'static str> {
     let indent = |line: &str| line.len() - line.trim_start().len();
     let lines =
         text.split(['\n', '\r']).filter(|line| !line.trim().is_empty() && !line.trim_start().starts_with(['#', '!']));

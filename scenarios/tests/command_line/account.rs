@@ -110,7 +110,23 @@ fn a_file_of_settings_applies_to_topics_or_is_refused() {
         0,
         &["no leader is left", "orders-5", "keys of security: super.users"],
     );
-    user.sees("run unplugged.toml --config cluster-and-topic.yaml", 14, &["YAML", "not a properties file"]);
+    user.sees(
+        "scenario check unplugged.toml --config cluster-and-topic.yaml",
+        0,
+        &["applied: default.replication.factor", "KafkaTopic"],
+    );
+}
+
+#[test]
+fn the_secrets_in_an_operators_file_reach_no_report() {
+    for file in ["compose.yaml", "strimzi.yaml", "described.txt", "logged.txt"] {
+        let user = User::new();
+        let text = user.sees(&format!("run idle --until 1s --seed 1 -v --out out --config {file}"), 0, &[]);
+        assert!(!text.contains("hunter2") && user.read("out/scenario.toml").contains("= 6000"), "{text}");
+        for entry in std::fs::read_dir(user.0.path().join("out")).unwrap() {
+            assert!(!String::from_utf8_lossy(&std::fs::read(entry.unwrap().path()).unwrap()).contains("hunter2"));
+        }
+    }
 }
 
 #[test]

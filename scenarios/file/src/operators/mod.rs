@@ -1,0 +1,90 @@
+//! The files in which operators keep the settings of brokers. Any value can be a secret, so no message here has one.
+
+mod compose;
+mod listings;
+mod strimzi;
+#[cfg(test)]
+mod tests;
+mod yaml;
+
+use super::properties::other_format;
+use super::words;
+use broker_node::KafkaKey;
+use std::collections::BTreeMap;
+
+type Properties = BTreeMap<String, String>;
+
+/// The most nodes or clusters in one file.
+const MAX_NODES: usize = 1000;
+
+#[derive(Default)]
+pub(super) struct Found {
+    /// The settings of each node or cluster, with what the file calls it.
+    nodes: Vec<(String, Properties)>,
+    /// The file also lists the keys that nobody has set.
+    pub(super) has_defaults: bool,
+    pub(super) notes: Vec<String>,
+}
+
+/// Recognizes the format by the content.
+pub(super) fn read(bytes: &[u8]) -> Result<Found, String> {
+    let text = decode(bytes).trim_start_matches('\u{feff}').replace("\r\n", "\n").replace('\r', "\n");
+    let found = match other_format(&text) {
+        _ if listings::is_log(&text) => listings::logged(&text),
+        _ if listings::is_description(&text) => listings::described(&text)?,
+        Some("YAML" | "JSON") => yaml::read(&text)?,
+        _ if text.lines().any(|line| line.starts_with("services:") || line.starts_with("apiVersion:")) => {
+            yaml::read(&text)?
+        }
+        _ => Found { nodes: vec![(String::new(), super::read_properties(bytes)?)], ..Found::default() },
+    };
+    if found.nodes.len() > MAX_NODES {
+        return Err(format!("it describes more than {MAX_NODES} nodes"));
+    }
+    Ok(found)
+}
+
+/// PowerShell saves the output of a command as UTF-16.
+fn decode(bytes: &[u8]) -> String {
+    let unit = match bytes {
+        [0xff, 0xfe, ..] => u16::from_le_bytes,
+        [0xfe, 0xff, ..] => u16::from_be_bytes,
+        _ => return String::from_utf8_lossy(bytes).into_owned(),
+    };
+    String::from_utf16_lossy(&bytes.as_chunks().0.iter().copied().map(unit).collect::<Vec<_>>())
+}
+
+impl Found {
+    /// One value for each key, because all simulated nodes have the same settings.
+    ///
+    /// # Errors
+    /// The nodes differ in a key that `matters`.
+    pub(super) fn merged(&self, matters: &dyn Fn(&KafkaKey) -> bool) -> Result<Properties, String> {
+        let mut all: Properties = self.nodes.iter().flat_map(|(_, properties)| properties.clone()).collect();
+        let mut differences = Vec::new();
+        for key in KafkaKey::all().iter().filter(|key| matters(key)) {
+            // `None` stands for Kafka's default.
+            let values = self.nodes.iter().map(|(name, properties)| {
+                let is_controller = properties.get("process.roles").is_some_and(|roles| roles == "controller");
+                (name, is_controller, properties.get(key.name).filter(|value| !key.is_default(value)))
+            });
+            let Some((first, its_role, value)) = values.clone().find(|(.., value)| value.is_some()) else { continue };
+
+            // Most keys apply only to brokers, or only to controllers.
+            let mut others =
+                values.filter(|(_, role, other)| *other != value && (*role == its_role || other.is_some()));
+            differences.extend(others.next().map(|(other, ..)| {
+                format!("{} ({} and {})", key.name, words::shortened(first), words::shortened(other))
+            }));
+            all.extend(value.map(|value| (key.name.to_owned(), value.clone())));
+        }
+
+        if differences.is_empty() {
+            return Ok(all);
+        }
+        Err(format!(
+            "it has several different brokers, but all simulated ones share their settings; choose with --set: {}",
+            differences.join(", ")
+        ))
+    }
+}
