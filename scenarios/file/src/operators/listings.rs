@@ -50,7 +50,7 @@ fn logged_setting(line: &str) -> Option<(&str, String)> {
     let (before, value) = line.split_once('=')?;
     // A timestamp can come before the tab.
     let key = before.trim_end().rsplit('\t').next()?.trim();
-    let value = value.trim().trim_end_matches("(kafka.server.KafkaConfig)").trim_end();
+    let value = value.trim().trim_start_matches("class ").trim_end_matches("(kafka.server.KafkaConfig)").trim_end();
     let list = value.strip_prefix('[').and_then(|rest| rest.strip_suffix(']')).map(|items| items.replace(", ", ","));
     (!key.contains(' ') && !["null", "[hidden]"].contains(&value))
         .then(|| (key, list.unwrap_or_else(|| value.to_owned())))
@@ -94,7 +94,7 @@ pub(super) fn described(text: &str) -> Result<Found, String> {
         let why = "this output of kafka-configs describes no broker; use --entity-type brokers, or --set for the keys of topics";
         sections.insert("", shared.clone().ok_or(why)?);
     }
-    if text.contains("Dynamic configs") || shared.is_some() {
+    if !text.contains("All configs") {
         notes.push("without --all, kafka-configs lists only what was changed at run time".to_owned());
     }
 

@@ -29,6 +29,8 @@ pub(super) struct Found {
 /// Recognizes the format by the content.
 pub(super) fn read(bytes: &[u8]) -> Result<Found, String> {
     let text = decode(bytes).trim_start_matches('\u{feff}').replace("\r\n", "\n").replace('\r', "\n");
+    // Text that was copied from a web page can have spaces that do not break.
+    let text = text.replace('\u{a0}', " ");
     let found = match other_format(&text) {
         _ if listings::is_log(&text) => listings::logged(&text),
         _ if listings::is_description(&text) => listings::described(&text)?,

@@ -21,7 +21,7 @@ fn applied(file: impl AsRef<[u8]>, own: &str, set: Option<&str>) -> Result<Strin
 fn each_format_gives_the_same_settings_however_it_was_saved() {
     let mixed: Vec<_> =
         LOGGED.lines().map(|line| format!("kafka-1  | {line}\nshop-1   | num.partitions = 7\n")).collect();
-    for text in [COMPOSE, STRIMZI, DESCRIBED, LOGGED, &mixed.concat()] {
+    for text in [COMPOSE, STRIMZI, DESCRIBED, LOGGED, &mixed.concat(), &DESCRIBED.replace(' ', "\u{a0}")] {
         let windows = format!("\u{feff}{}", text.replace('\n', "\r\n"));
         for bytes in [text.into(), windows.encode_utf16().flat_map(u16::to_le_bytes).collect(), windows.into_bytes()] {
             let expected = "broker.session.timeout.ms=6000 log.cleanup.policy=compact,delete min.insync.replicas=2";

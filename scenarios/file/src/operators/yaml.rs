@@ -41,6 +41,8 @@ fn explain(error: &serde_saphyr::Error, text: &str) -> String {
             MAX_TEXT_BYTES >> 20
         ),
         () if message.contains("duplicate") => format!("the YAML has a key twice{line}"),
+        () if text.contains("\n\t") => format!("invalid YAML{line}; indent with spaces, not with tabs"),
+        () if text.starts_with("```") => "remove the lines with ``` around the YAML".to_owned(),
         () if text.contains("{{") => {
             format!("invalid YAML{line}; a template has unresolved variables, so use the output of `helm template`")
         }
