@@ -2,7 +2,8 @@
 //!
 //! A partition has a consumer from the assignment that gives it to a member until that member gives it up. A member that
 //! crashes, stands still or is cut off gives nothing up. When another member takes over, the former one counts until its last
-//! successful operation before that. Times before the first consumer and after the last one are not gaps.
+//! successful operation before that. It also does not count while it is known to stand still.
+//! Times before the first consumer and after the last one are not gaps.
 
 use crate::evidence::context::Context;
 use crate::evidence::history::{History, OpKind, Outcome, SessionId, SimTime};
@@ -55,13 +56,16 @@ struct Held {
 pub fn group_gaps(history: &History, ctx: &Context) -> Vec<GroupGaps> {
     let all = held(history);
     let members: BTreeSet<SessionId> = all.values().flatten().map(|held| held.session).lean_collect();
+    let mut stops = Vec::new();
     let mut signs: BTreeMap<SessionId, Vec<SimTime>> = BTreeMap::new();
     for op in history.ops.iter().filter(|op| op.outcome == Outcome::Ok && members.contains(&op.session)) {
         signs.entry(op.session).or_default().extend(op.returned);
+        stops.extend(matches!(op.kind, OpKind::Stop).then_some((op.session, op.invoked)));
     }
     signs.values_mut().for_each(|signs| signs.lean_sort());
     let mut groups: BTreeMap<&str, Vec<PartitionGaps>> = BTreeMap::new();
     for ((group, partition), held) in all {
+        let held = stops.iter().fold(held, |held, stop| interrupted(held, *stop, &signs[&stop.0]));
         let left = held.iter().max_by_key(|one| one.from).and_then(|last| last.until);
         let gaps = PartitionGaps { partition: ctx.partition_name(partition), gaps: gaps(held, &signs), left };
         groups.entry(group).or_default().push(gaps);
@@ -105,6 +109,24 @@ fn held(history: &History) -> BTreeMap<(&str, TopicIdPartition), Vec<Held>> {
         }
     }
     all
+}
+
+/// Ends the time of a member when it stops. It begins again with its next sign of life, unless it has lost the partition by then.
+fn interrupted(mut held: Vec<Held>, (session, at): (SessionId, SimTime), signs: &[SimTime]) -> Vec<Held> {
+    /// A member that was removed meanwhile learns that within this time.
+    const NOTICE_NS: u64 = 1_000_000_000;
+
+    let is_open = |one: &Held| one.session == session && one.from <= at && one.until.is_none_or(|until| at < until);
+    let Some(index) = held.iter().position(is_open) else { return held };
+    let (since, until) = (held[index].from, held[index].until.replace(at));
+
+    let is_kept = |from: &SimTime| {
+        until.is_none_or(|until| from.0 + NOTICE_NS < until.0)
+            && !held.iter().any(|other| since < other.from && other.from <= *from)
+    };
+    let resumed = signs.get(signs.partition_point(|sign| *sign <= at)).copied().filter(is_kept);
+    held.extend(resumed.map(|from| Held { session, from, until }));
+    held
 }
 
 /// Returns the gaps of one partition.
@@ -187,6 +209,13 @@ mod tests {
         let woke_up = [op(5, 40, OpKind::Begin), revoke(5, 41, &[0]), assign(7, 45, &[0])];
         let paused: Vec<Op> = crashed.into_iter().chain(woke_up).collect();
         assert_eq!(found(paused), [[(15, 30), (30, 45)]], "the second one did nothing after its assignment");
+    }
+
+    #[test]
+    fn the_only_member_consumes_nothing_while_it_stands_still() {
+        let paused = vec![assign(5, 10, &[0]), op(5, 15, OpKind::Stop), op(5, 60, OpKind::Begin)];
+        assert_eq!(found(paused.clone()), [[(15, 60)]]);
+        assert_eq!(found([paused, vec![revoke(5, 61, &[0]), assign(6, 63, &[0])]].concat()), [[(15, 63)]]);
     }
 
     #[test]
