@@ -18,9 +18,10 @@ const PICTURE: [&str; 8] = [
 ];
 /// What turns the events of a run into states.
 const EVENTS: [&str; 2] = [include_str!("assets/state.js"), include_str!("assets/subjects.js")];
-const VIEWS: [&str; 10] = [
+const VIEWS: [&str; 11] = [
     include_str!("assets/terms.js"),
     include_str!("assets/views/parts.js"),
+    include_str!("assets/views/features.js"),
     include_str!("assets/views/election.js"),
     include_str!("assets/views/shares.js"),
     include_str!("assets/views/groups.js"),
@@ -30,9 +31,8 @@ const VIEWS: [&str; 10] = [
     include_str!("assets/views/racks.js"),
     include_str!("assets/views/views.js"),
 ];
-const REPORT: [&str; 7] = [
+const REPORT: [&str; 6] = [
     include_str!("assets/node-logs.js"),
-    include_str!("assets/logs.js"),
     include_str!("assets/lanes.js"),
     include_str!("assets/messages.js"),
     include_str!("assets/tables.js"),

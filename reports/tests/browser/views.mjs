@@ -15,7 +15,7 @@ const SHOWN = {
   'lessons/5': [/^(\d+) records of .*!!!/, /^No truncation removes/],
   'lessons/6': [/^(\d+) records of .*000001111/, /^No truncation removes/],
   'lessons/7': [/1 of 3 voters up.*ran out/, /2 of 3 votes/],
-  'lessons/8': [/8 of 12 partitions without a consumer.*coordinator broker/, /4 of 4 members|[1-3] of 12/],
+  'lessons/8': [/8 of 12 partitions without a consumer.*member-3 to give up 4.*member-3 · slow.*member-4 · joining/, /4 of 4 members|[1-3] of 12/],
   'lessons/9': [/^(\d+) duplicates/, /^[^×]*$/],
   'lessons/10': [/is at \d+last stable offset \d+\?/, /last stable offset.*is at/],
   'lessons/11': [/has \d\d records/, /has removed 0/],
@@ -26,6 +26,13 @@ const SHOWN = {
   'page-failed/report': [/for good.*!!!/],
   'page-replaced/report': [/^(?!.*no replica).*leader/],
   'page-racks/report': [/^30 of 90 partitions without a working leader.*rack a/],
+};
+
+// Tabs and signs for what the run lacks.
+const ABSENT = {
+  'lessons/8': /available|archived|Keys|Racks/,
+  'lessons/13': /Groups|cut link|join a group/,
+  'page-failed/report': /Groups|Keys|Racks|missing in this log/,
 };
 
 async function check(page, name, patterns) {
@@ -45,6 +52,13 @@ async function check(page, name, patterns) {
     const [, figure] = pattern.exec(pictures[index]);
     if (figure) assert.equal(Number(figure), parseInt(results[index]));
   });
+  const offered = (await texts('.views button, .legend')).join();
+  if (ABSENT[name]) assert.doesNotMatch(offered, ABSENT[name]);
+  for (const picture of await page.$$('.stage')) {
+    const hints = await picture.$$eval('.replica > title', (all) => all.map((one) => one.textContent));
+    const scales = new Set(hints.map((hint) => hint.replace(/:.*,/, '')));
+    assert.equal(scales.size, new Set(hints.map((hint) => hint.split(':')[0])).size, 'one scale for each partition');
+  }
   const bottom = await page.$eval('.conclusion, #stage .legend', (last) => last.getBoundingClientRect().bottom);
   assert.ok(bottom <= 768, `it ends at ${bottom} px`);
   await page.setViewport({ width: 390, height: 800 });

@@ -140,11 +140,10 @@ function replicaRow(replica, others, { x, y, w, h }, isNamed) {
     : { x: x + indent, y: y + 3, w: w - indent - 44, h: Math.min(16, h - 6) };
   const line = isTall ? y + 15 : strip.y + strip.h / 2 + 4;
   const cells = Math.max(4, Math.floor(strip.w / (isTall ? 11 : 8)));
-  // Logs that end near each other are drawn over the same offsets. One that is far behind shows its own end.
   const longest = Math.max(...others.map((other) => other.log.end));
-  const near = others.filter((other) => longest - other.log.end <= 5 * cells);
-  const isNear = near.includes(replica);
-  const offsets = offsetsOf(isNear ? near : [replica], cells);
+  const isNear = longest - log.end <= 5 * cells;
+  // All replicas have one scale, so that a shorter log has a shorter bar.
+  const offsets = offsetsOf(others, cells);
   const long = `${isNamed ? `${partition}: ` : ''}${title}${role === 'leader' ? `, epoch ${epoch}` : ''}`;
   const texts = isTall
     ? [words(long, x, line, w - 60, look)]

@@ -71,14 +71,22 @@ function messageSign(kind, isResponse, x, y) {
   );
 }
 
-/** What the signs of the picture mean. */
-export function clusterLegend() {
+/** What the signs of the picture mean. @param {(feature: string) => boolean} has */
+export function clusterLegend(has) {
   /** @type {(text: string, sign: SVGElement) => HTMLElement} */
   const item = (text, sign) =>
     element('span', {}, shape('svg', { viewBox: '-9 -9 18 18', class: 'cluster' }, sign), text);
   /** @type {(look: string) => SVGElement} */
   const cell = (look) => shape('rect', { x: -4, y: -7, width: 8, height: 14, class: `cell e0 ${look}` });
-  const kinds = Object.keys(KINDS).filter((kind) => kind !== 'member-heartbeat');
+  const kinds = Object.keys(KINDS).filter((kind) => kind !== 'member-heartbeat' && has(kind));
+  const rare = {
+    store: item('only in the object store', cell('remote')),
+    removed: item('removed', shape('path', { d: 'M-4-6l8 12m0-12l-8 12', class: 'removed' })),
+    epochs: item('next leader epoch', shape('path', { d: 'M0-8v16', class: 'edge' })),
+    lost: element('span', {}, '! acknowledged, lost later'),
+    cut: element('span', {}, '✂ cut link'),
+    slow: element('span', {}, '≈ slow or lossy link'),
+  };
   return element(
     'p',
     { className: 'legend' },
@@ -87,12 +95,7 @@ export function clusterLegend() {
     element('span', {}, '(a sample, slowed down)'),
     item('committed record', cell('committed')),
     item('not yet committed', cell('')),
-    item('only in the object store', cell('remote')),
-    item('removed', shape('path', { d: 'M-4-6l8 12m0-12l-8 12', class: 'removed' })),
-    item('next leader epoch', shape('path', { d: 'M0-8v16', class: 'edge' })),
-    element('span', {}, '! acknowledged, lost later'),
-    element('span', {}, '✂ cut link'),
-    element('span', {}, '≈ slow or lossy link'),
+    ...Object.entries(rare).flatMap(([feature, sign]) => (has(feature) ? [sign] : [])),
   );
 }
 

@@ -4,6 +4,7 @@ import { clock, element, readRun } from './older.js';
 import { Player } from './player.js';
 import { Stage, momentKey } from './stage.js';
 import { explainTerms } from './terms.js';
+import { featuresOf } from './views/features.js';
 import { ViewChoice } from './views/views.js';
 
 /** @typedef {{ title: string, outcome: string, run: import('./older.js').Run, story: Element }} Variant */
@@ -48,7 +49,7 @@ class Lesson {
   constructor(variants, asked) {
     this.bar = element('p', { className: 'controls after' });
     this.clock = element('output');
-    this.views = new ViewChoice(() => this.draw());
+    this.views = new ViewChoice(() => this.draw(), featuresOf(variants.map(({ run }) => run)));
     this.opening = variants[asked].run.opening;
     const onclick = () => {
       this.views.choose(this.opening.view);

@@ -25,7 +25,7 @@ class Explorer {
     this.player = new Player(run.moments, run.end, () => this.moved());
     this.stage = new Stage(run, document.getElementById('story'));
     this.list = new EventList(run, (time) => this.show(time));
-    this.views = new ViewChoice(() => this.moved());
+    this.views = new ViewChoice(() => this.moved(), featuresOf([run]));
     this.build();
     this.follow();
     const linked = this.fromLink();
@@ -49,14 +49,12 @@ class Explorer {
     this.clock = element('output');
     this.event = element('span', { className: 'event' });
     this.map = element('canvas', { tabIndex: 0, role: 'slider', ariaLabel: 'Time' });
-    this.logs = element('canvas', { role: 'img' });
     this.lanes = element('canvas', {
       role: 'img',
       ariaLabel: 'Leaders, clients, groups, transactions and controllers over time',
     });
     this.plots = element('canvas', { role: 'img', ariaLabel: 'Acknowledged records, latency and lag over time' });
     this.values = element('p', { className: 'soft' });
-    this.legend = element('p', { className: 'legend' });
     this.states = element('table');
     this.hint = element('p', { className: 'soft' });
     this.help = element(
@@ -99,7 +97,6 @@ class Explorer {
     document.getElementById('stage').append(this.views.root, this.stage.root, this.views.legend);
     document.querySelectorAll('.reason, .account').forEach(explainTerms);
     document.getElementById('explorer').append(
-      panel('The log of each replica at this moment', this.logs, this.legend),
       ...(run.plots.length ? [panel('What clients got', this.plots, this.values)] : []),
       panel('Over time', this.lanes, this.hint),
       panel('What each node reports at this moment', element('div', { className: 'states' }, this.states)),
@@ -241,42 +238,6 @@ class Explorer {
       { title: 'Transactions. Blue: open. Green: being committed. Red: being aborted.', lanes: transactionLanes(run) },
       { title: 'Controllers. Tick: asks for votes.', lanes: quorumLanes(run) },
     ].filter((group) => group.lanes.length > 0);
-    this.explain();
-  }
-
-  /** The legend of the logs, with the epochs of this partition. */
-  explain() {
-    const { run, history } = this;
-    const epochs = new Set();
-    for (const i of history.events) if (run.kindOf(i) === 'Appended') epochs.add(run.get(i, 'leader_epoch'));
-    const item = (color, text) => {
-      const sign = element('i');
-      sign.style.background = color;
-      return element('span', {}, sign, text);
-    };
-    const written = [...epochs]
-      .sort((a, b) => a - b)
-      .slice(0, 8)
-      .map((epoch) => item(epochColor(epoch), `written in leader epoch ${epoch}`));
-    const lost = history.lost.length
-      ? [
-          item(palette.bad, 'acknowledged, but missing in this log'),
-          element('span', { textContent: '□ red frame: acknowledged, and only left here' }),
-        ]
-      : [];
-    const stable = history.isTransactional
-      ? [
-          element('span', { textContent: '┊ last stable offset: the same for read_committed' }),
-          element('span', { textContent: 'C, A: a transaction was committed or aborted' }),
-        ]
-      : [];
-    this.legend.replaceChildren(
-      ...written,
-      ...lost,
-      element('span', { textContent: '▾ high watermark: consumers can read up to here' }),
-      ...stable,
-      element('span', { textContent: '▨ removed from the log' }),
-    );
   }
 
   zoom(factor) {
@@ -357,7 +318,6 @@ class Explorer {
     this.event.title = this.event.textContent;
     this.map.ariaValueText = this.clock.textContent;
     this.drawTimes();
-    drawLogs(this.logs, history, state, time, 0);
     fillStates(this.states, run, state, run.partitions[this.partition].name);
     this.stage.draw(this.player, this.views.name);
     this.markLife();

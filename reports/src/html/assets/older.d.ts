@@ -56,6 +56,7 @@ export class Run {
   is_merged: boolean;
   focus: string | null;
   faults: Fault[];
+  violations: { at: number }[];
   moments: Moment[];
   plots: Plot[];
   plot_step: number;

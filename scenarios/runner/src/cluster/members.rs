@@ -1,6 +1,7 @@
 //! Which consumers are members of the groups. Faults change this while the run goes on.
 
 use broker_env::watch;
+use broker_types::lean::LeanSort;
 use checker::{SessionId, SimTime};
 use scenarios_file::{NemesisRule, Scenario};
 use std::collections::BTreeMap;
@@ -71,6 +72,7 @@ pub(crate) fn planned_with(scenario: &Scenario, more: u32) -> Vec<(usize, Order)
             seen.push(group.group);
         }
     }
+    planned.lean_sort_by_key(|(_, order)| *order == Order::StayOutside);
     planned
 }
 

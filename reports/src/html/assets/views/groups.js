@@ -7,6 +7,24 @@ import { sharePainters } from './shares.js';
 /** @typedef {import('../older.js').Run} Run */
 
 const MOST_GROUPS = 4;
+/** Members learn of a rebalance within a heartbeat, in microseconds. */
+const HEARTBEAT = 3e6;
+
+/**
+ * The members that hold up a rebalance: they give up all their partitions before the next assignment, but long after the first one.
+ * @param {Run} run @param {number[]} events @param {number} time @param {Map<number, number[]>} owned
+ */
+function lateMembers(run, events, time, owned) {
+  const assignments = events.filter((event) => run.kindOf(event) === 'assign');
+  const last = assignments.filter((event) => run.at[event] <= time).at(-1) ?? -1;
+  const next = assignments.find((event) => run.at[event] > time) ?? -1;
+  const revocations = events.filter((event) => last < event && event < next && run.kindOf(event) === 'revoke');
+  const first = run.at[revocations[0]];
+  return revocations
+    .filter((event) => first <= time && run.at[event] > Math.max(time, first + HEARTBEAT))
+    .filter((event) => run.partitionList(event, 'partitions').length === owned.get(run.who[event])?.length)
+    .map((event) => run.who[event]);
+}
 
 /** @param {Run} run @param {string} group @param {number[]} events @returns {import('./parts.js').Painter} */
 function consumerGroup(run, group, events) {
@@ -21,6 +39,9 @@ function consumerGroup(run, group, events) {
     else if (kind === 'stop') state.owned.delete(who);
     else state.owned.set(who, kind === 'assign' ? named : before.filter((one) => !named.includes(one)));
   });
+  const assignments = events.filter((event) => run.kindOf(event) === 'assign').reverse();
+  /** The time of each member's first assignment. */
+  const sessions = new Map(assignments.map((event) => [run.who[event], run.at[event]]));
   return (time, { clients }) => {
     const { owned, freed, coordinator } = stateAt(time);
     const taken = [...owned.values()].flat();
@@ -47,18 +68,28 @@ function consumerGroup(run, group, events) {
         ),
       );
     };
-    const members = [...owned]
-      .sort(([a], [b]) => byName(run.actors[a], run.actors[b]))
-      .map(([who, partitions]) => {
+    const late = lateMembers(run, events, time, owned);
+    const joined = run.faults.filter(({ kind, from }) => kind === 'join-group' && from <= time).flatMap(({ hosts }) => hosts);
+    const waiting = [...sessions].filter(([who, first]) => time < first && joined.includes(run.actors[who]));
+    const members = [...owned.keys(), ...waiting.map(([who]) => who)]
+      .sort((a, b) => byName(run.actors[a], run.actors[b]))
+      .map((who) => {
         const name = run.actors[who].split('#')[0];
         const process = clients.find((one) => one.name === name)?.process ?? 'up';
-        return row(process === 'up' ? name : `${name} · ${process}`, `${hue(who)} full`, partitions);
+        const notes = [
+          process !== 'up' && process !== 'absent' && process,
+          joined.includes(name) && (owned.has(who) ? 'new' : 'joining'),
+          late.includes(who) && 'slow',
+        ];
+        return row([name, ...notes.filter(Boolean)].join(' · '), `${hue(who)} full`, owned.get(who) ?? []);
       });
+    const [slow, held] = [late.map((who) => run.actors[who]), late.flatMap((who) => owned.get(who) ?? [])];
+    const rest = late.length ? ` All wait for ${slow.join(' and ')} to give up ${held.length} more.` : '';
     const longest = tenths(time - Math.min(...free.map((one) => freed.get(one) ?? time)));
     const working = [...owned.values()].filter((partitions) => partitions.length).length;
     return {
       headline: free.length
-        ? `${group}: ${free.length} of ${counted(freed.size, 'partition')} without a consumer, for up to ${longest}.`
+        ? `${group}: ${free.length} of ${counted(freed.size, 'partition')} without a consumer, for up to ${longest}.${rest}`
         : `${group}: ${working} of ${counted(owned.size, 'member')} with partitions.`,
       body: [box('soft', `Group ${group} · ${coordinator}`), row('no consumer', 'bad', free), ...atMost(members, 20)],
     };
@@ -69,12 +100,14 @@ function consumerGroup(run, group, events) {
 export const GROUPS = {
   label: 'Groups',
   legend: [
-    ['e0 full', '1', 'a partition of a member; in a share group, a record that member 1 holds'],
-    ['bad full', '', 'two owners'],
-    ['', '', 'available'],
-    ['bad', '↺', 'available again'],
-    ['done', '✓', 'accepted'],
-    ['done', '✗', 'archived'],
+    ['e0 full', '1', 'partition 1 at its member', 'members'],
+    ['bad', '1', 'without a consumer', 'members'],
+    ['bad full', '', 'two owners', 'owners'],
+    ['e0 full', '1', 'a record that member 1 holds', 'shares'],
+    ['', '', 'available', 'shares'],
+    ['bad', '↺', 'available again', 'shares'],
+    ['done', '✓', 'accepted', 'shares'],
+    ['done', '✗', 'archived', 'shares'],
   ],
   prepare(run, partition) {
     const events = eventsOf(run, ['assign', 'revoke', 'stop', 'GroupChanged']);

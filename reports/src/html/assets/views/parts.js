@@ -8,7 +8,7 @@ import { eachEvent, element } from '../older.js';
  * @typedef {(time: number, scene: import('../scene.js').Scene) => Drawing} Painter
  * @typedef {object} View
  * @property {string} label
- * @property {string[][]} legend The look of a sign, its text and its meaning.
+ * @property {string[][]} legend The look of a sign, its text, its meaning, and the feature of a run that it needs.
  * @property {(run: Run, partition: number) => Painter | null} prepare `null` if the run lacks the subject.
  */
 

@@ -34,10 +34,10 @@ export const RECORDS = {
   legend: [
     ['e0 full', '', 'committed'],
     ['e0', '', 'not yet committed'],
-    ['e1 full', '?', 'in an open transaction'],
-    ['done', '✗', 'aborted'],
-    ['plain', 'C A', 'marker of a commit, of an abort'],
-    ['bad full', '2×', 'duplicate'],
+    ['e1 full', '?', 'in an open transaction', 'transactions'],
+    ['done', '✗', 'aborted', 'transactions'],
+    ['plain', 'C A', 'marker of a commit, of an abort', 'transactions'],
+    ['bad full', '2×', 'duplicate', 'duplicates'],
   ],
   prepare(run, partition) {
     const [history, { name }] = [new History(run, partition), run.partitions[partition]];

@@ -22,7 +22,7 @@ export const TRUNCATION = {
     ['e0 full', '0', 'committed record of leader epoch 0'],
     ['e0', '0', 'not yet committed'],
     ['bad', '✗', 'removed'],
-    ['bad full', '!', 'acknowledged, and lost'],
+    ['bad full', '!', 'acknowledged, and lost', 'lost'],
   ],
   prepare(run, partition) {
     const [history, { name }] = [new History(run, partition), run.partitions[partition]];

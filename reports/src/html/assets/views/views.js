@@ -25,11 +25,12 @@ export const REPLICAS = 'replicas';
 
 /** The buttons, and the legend of the chosen view. */
 export class ViewChoice {
-  /** @param {() => void} onChange */
-  constructor(onChange) {
+  /** @param {() => void} onChange @param {(feature: string) => boolean} has A live cluster can still get everything. */
+  constructor(onChange, has = () => true) {
+    this.has = has;
     this.name = REPLICAS;
     this.legend = box('');
-    this.buttons = [REPLICAS, ...Object.keys(VIEWS)].map((value) => {
+    this.buttons = [REPLICAS, ...Object.keys(VIEWS).filter(has)].map((value) => {
       const onclick = () => {
         this.choose(value);
         onChange();
@@ -44,10 +45,10 @@ export class ViewChoice {
   choose(name) {
     this.name = Object.hasOwn(VIEWS, name) ? name : REPLICAS;
     for (const button of this.buttons) button.ariaPressed = `${button.value === this.name}`;
-    const signs = VIEWS[this.name]?.legend.map(([look, text, meaning]) =>
-      element('span', {}, tile(look, text), ` ${meaning}`),
-    );
-    this.legend.replaceChildren(signs ? element('p', { className: 'legend' }, ...signs) : clusterLegend());
+    const signs = VIEWS[this.name]?.legend
+      .filter(([, , , feature]) => !feature || this.has(feature))
+      .map(([look, text, meaning]) => element('span', {}, tile(look, text), ` ${meaning}`));
+    this.legend.replaceChildren(signs ? element('p', { className: 'legend' }, ...signs) : clusterLegend(this.has));
     explainTerms(this.legend);
   }
 }
