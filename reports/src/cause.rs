@@ -1,6 +1,6 @@
 //! What broke in a run, and why: the first violation in time, the life of its record, and what followed from it.
 
-use crate::account::Kind;
+use crate::account::{Entry, Kind};
 use crate::allowed::MISSING;
 use crate::fault::{merged, phrase};
 use crate::life::{Step, life};
@@ -133,6 +133,11 @@ pub fn life_in(report: &RunReport, subject: &Subject) -> Option<Vec<Step>> {
     let violation = first(report).filter(|first| first.subject.as_ref() == Some(subject));
     let (partition, offset) = record(&report.timeline, subject, violation.and_then(|violation| violation.at_ns))?;
     Some(life(&report.timeline, partition, offset))
+}
+
+/// Whether the run has exceeded a limit by this entry.
+pub(crate) fn exceeds_limit(report: &RunReport, entry: &Entry) -> bool {
+    report.violations.iter().any(|one| one.check == AT_MOST && one.evidence.contains(&entry.sentence))
 }
 
 /// A sentence for each limit that the run has exceeded, with its entry unless the first screen of the account has that.

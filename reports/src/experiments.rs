@@ -106,7 +106,7 @@ struct Outcome<'a> {
     not_tried: Option<&'a String>,
     figures: Vec<Change>,
     worse: Vec<Change>,
-    /// The number of seeds that fail in a way in which they did not before.
+    /// The number of seeds that fail, and had another verdict before.
     new_failures: BTreeMap<&'a str, u64>,
 }
 
@@ -119,7 +119,7 @@ impl Experiment {
         let mut new_failures = BTreeMap::new();
         for (seed, run) in self.runs.iter().flatten() {
             if let Some(check) = &run.check
-                && before.get(seed).is_some_and(|former| former.check != run.check)
+                && before.get(seed).is_some_and(|former| former.verdict != run.verdict)
             {
                 *new_failures.entry(check.as_str()).or_default() += 1;
             }

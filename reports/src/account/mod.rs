@@ -129,6 +129,8 @@ pub struct Account {
     pub(crate) doubts: Vec<(Kind, &'static str)>,
     /// False in the accounts of 7e3fd76, which lack sends, latencies, lags and readers.
     pub(crate) has_clients: bool,
+    /// When the clients were stopped. Lags and waits count until then.
+    pub traffic_end: Option<Duration>,
     /// A moment of the longest time without a leader.
     pub worst_moment_ms: Option<u64>,
     pub brokers: Vec<BrokerState>,

@@ -1,8 +1,9 @@
 //! An account as sentences and as a table.
 
 use super::{Account, Entry, Kind};
-use crate::text::{columns, counted, wrapped};
+use crate::text::{columns, counted, seconds, wrapped};
 use std::fmt::Write;
+use std::time::Duration;
 
 /// The most sentences about records or errors of one kind. Of each kind of time, only the longest gets one.
 const SENTENCES: usize = 3;
@@ -19,7 +20,7 @@ impl Entry {
     /// Its causes and their cures. Leaves out the cures in `said`, and adds the others.
     fn why<'a>(&'a self, said: &mut Vec<&'a str>) -> String {
         let causes = self.causes.iter().map(|cause| match self.kind {
-            Kind::WithoutWrites => format!("{} {}", self.kind.show(cause.amount), cause.sentence),
+            Kind::WithoutWrites => format!("{} {}", seconds(Duration::from_millis(cause.amount)), cause.sentence),
             _ if cause.amount < self.amount => {
                 format!("For {} of them: {}", self.kind.show(cause.amount), cause.sentence)
             }
@@ -108,7 +109,7 @@ impl Account {
     }
 }
 
-/// The heads, and one row for each topic that suffered, the worst first. Empty unless there are several.
+/// The heads, and one row for each topic that suffered, the worst first. Empty unless there are several, and sentences leave some out.
 pub(crate) fn table(account: &Account, verbose: bool) -> Vec<Vec<String>> {
     let (mut topics, mut kinds) = (Vec::new(), Vec::new());
     for (topic, kind) in account
@@ -120,7 +121,7 @@ pub(crate) fn table(account: &Account, verbose: bool) -> Vec<Vec<String>> {
         topics.extend(Some(topic).filter(|topic| !topics.contains(topic)));
         kinds.push(kind);
     }
-    if topics.len() < 2 {
+    if topics.len() < 2 || !verbose && account.lines(false).len() == account.shown(false).len() {
         return Vec::new();
     }
     kinds.splice(..0, Some(Kind::Lost).filter(|lost| !account.unmeasured.contains(lost)));

@@ -58,7 +58,7 @@ pub(super) fn add(account: &mut Account, timeline: &Timeline, facts: &Facts) {
         if let Some((entry, index, span)) =
             worst(Kind::BelowMinIsr, name, what, &each(&|states| cluster.below_minimum(states)))
         {
-            account.add_time(cluster.with_faults(entry, id(index), span, Some(Cure::MoreReplicas)));
+            account.add_time(cluster.with_faults(entry, id(index), span, cluster.cure_of_shortage(id(index), span)));
         }
     }
     cluster.add_groups(account);
@@ -206,12 +206,14 @@ impl<'a> Cluster<'a> {
         });
 
         // A cure for one part helps only if no other part outlasts it.
-        let (short, wait) = (self.below_minimum(states), self.cure(id, window));
-        let ends_short = needs_isr && short.iter().any(|span| cures::ends_with(window, span.1));
+        let short = self.below_minimum(states);
+        let last = short.iter().copied().find(|span| needs_isr && cures::ends_with(window, span.1));
+        let cure = last.map_or_else(|| self.cure(id, window), |span| self.cure_of_shortage(id, span));
+        let cure = cure.filter(|cure| *cure == Cure::FasterFencing || !self.hides_new_leader(id, window));
         let parts = [
-            (self.without_leader(states), part_name(Kind::WithoutLeader), wait.filter(|_| !ends_short)),
-            (short, part_name(Kind::BelowMinIsr), ends_short.then_some(Cure::MoreReplicas)),
-            (members.collect(), "waiting for a member of the ISR", wait.filter(|_| !ends_short)),
+            (self.without_leader(states), part_name(Kind::WithoutLeader), cure.filter(|_| last.is_none())),
+            (short, part_name(Kind::BelowMinIsr), last.and(cure)),
+            (members.collect(), "waiting for a member of the ISR", cure.filter(|_| last.is_none())),
         ];
 
         let (mut causes, mut explained, mut sum) = (Vec::new(), Vec::new(), Duration::ZERO);

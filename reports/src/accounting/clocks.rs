@@ -17,11 +17,20 @@ fn lead(timeline: &Timeline, node: NodeId, at: Duration) -> Duration {
     Duration::from_millis(lasting.filter_map(|fault| fault.clock_ms).sum::<i64>().try_into().unwrap_or(0))
 }
 
-pub(super) fn entries(timeline: &Timeline, facts: &Facts, sends: &Sends<'_>) -> Vec<Entry> {
-    // An operator's step can explain a deletion, too.
-    let has_other_cause =
+fn has_fast_clock(timeline: &Timeline) -> bool {
+    timeline.faults.iter().any(|fault| fault.clock_ms > Some(0))
+}
+
+/// Whether a clock was ahead, but a step or a size can explain a deletion, too.
+pub(super) fn is_ambiguous(timeline: &Timeline) -> bool {
+    let by_step =
         timeline.faults.iter().any(|fault| fault.kind == "delete-records" || fault.target.contains("retention."));
-    if has_other_cause || timeline.faults.iter().all(|fault| fault.clock_ms <= Some(0)) {
+    has_fast_clock(timeline)
+        && (by_step || timeline.context.partitions.values().any(|rules| rules.cleanup.retention_bytes.is_some()))
+}
+
+pub(super) fn entries(timeline: &Timeline, facts: &Facts, sends: &Sends<'_>) -> Vec<Entry> {
+    if !has_fast_clock(timeline) || is_ambiguous(timeline) {
         return Vec::new();
     }
 
@@ -34,10 +43,10 @@ pub(super) fn entries(timeline: &Timeline, facts: &Facts, sends: &Sends<'_>) -> 
             Observation::LogStart(fact) if leaders.get(&fact.partition) == Some(&Some(one.node)) => {
                 let start = starts.entry(fact.partition).or_insert(Offset::ZERO);
                 let deleted = Some(std::mem::replace(start, fact.log_start.max(*start)))..Some(fact.log_start);
-                let (cleanup, lead) =
-                    (timeline.context.rules(fact.partition).cleanup, lead(timeline, one.node, one.at));
-                let retention = cleanup.retention_ms.filter(|_| cleanup.retention_bytes.is_none() && !lead.is_zero());
-                let Some(retention) = retention.map(Duration::from_millis) else { continue };
+                let lead = lead(timeline, one.node, one.at);
+                let Some(&retention) = facts.retention.get(&fact.partition.topic).filter(|_| !lead.is_zero()) else {
+                    continue;
+                };
 
                 let records = sends.get(&fact.partition.topic).into_iter().flatten();
                 let records =

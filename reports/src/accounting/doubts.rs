@@ -15,7 +15,8 @@ pub(super) fn add(account: &mut Account, timeline: &Timeline, facts: &Facts, sen
     let reads_committed = |op: &Op| matches!(&op.kind, OpKind::Poll(poll) if !poll.is_final && poll.isolation == Isolation::ReadCommitted);
 
     // These have no total, unless something was found all the same.
-    let unseen: [(bool, &[Kind], _); 5] = [
+    let unseen: [(bool, &[Kind], _); 6] = [
+        (super::clocks::is_ambiguous(timeline), &[DeletedEarly], "a step or retention.bytes also deletes records"),
         (context.incomplete.is_some(), &[Lost, WrittenTwice], "the run ended before its final reads"),
         (
             context.is_from_wire,
@@ -30,8 +31,13 @@ pub(super) fn add(account: &mut Account, timeline: &Timeline, facts: &Facts, sen
         (lacks(Lag), &[Lag], "no record was written while a group read its topic"),
         (lacks(WorstLatency), &[WorstLatency, UsualLatency], "no broker acknowledged a send"),
     ];
-    // These are zero only because nothing could have suffered.
-    let idle: [(bool, &[Kind], _); 5] = [
+    // These have a total that proves nothing.
+    let idle: [(bool, &[Kind], _); 6] = [
+        (
+            context.is_from_wire && account.worst(WithoutLeader).is_some(),
+            &[WithoutWrites, WorstLatency, UsualLatency],
+            "a client that finds no leader sends no request that would show its wait; limit without-leader",
+        ),
         (
             sends.is_empty(),
             &[Lost, WrittenTwice, DeletedEarly, FailedSends, UnknownSends, NeverSent, WithoutWrites],

@@ -1,5 +1,6 @@
 //! Finds the entries that only repeat another one, so that the first screen has each thing once.
 
+use super::lag::LATE;
 use super::spans::{length, overlap};
 use super::{Entry, Kind, NOTABLE};
 
@@ -21,8 +22,9 @@ fn implies(worse: &Entry, entry: &Entry) -> bool {
                 let name = super::availability::part_name(entry.kind);
                 outside < NOTABLE && worse.causes.iter().any(|part| part.sentence == name)
             }
-            (WithoutWrites, WorstLatency | BlockedReaders | Lag) => outside < NOTABLE * 2,
-            (WithoutConsumer | BlockedReaders, Lag) => worse.group == entry.group && outside < NOTABLE * 2,
+            (WithoutWrites, WorstLatency | BlockedReaders) => outside < NOTABLE * 2,
+            (WithoutWrites, Lag) => outside < LATE,
+            (WithoutConsumer | BlockedReaders, Lag) => worse.group == entry.group && outside < LATE,
             _ => false,
         }
 }

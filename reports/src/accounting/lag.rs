@@ -1,6 +1,7 @@
 //! The entries about how far groups were behind.
 //!
-//! A record waits for a group from its acknowledgement until the group first reads past it. The lag is the number of waiting records.
+//! A record waits for a group from its acknowledgement until the group first commits a later offset, or a share group acquires it.
+//! The lag is the number of waiting records.
 
 use super::sends::{Sends, Sent};
 use super::spans::Advances;
@@ -14,9 +15,8 @@ use std::cell::LazyCell;
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-/// A group keeps up while no record waits longer than this. Its commits alone show that later, because most clients commit every 5 s.
-const LATE: Duration = Duration::from_secs(2);
-const LATE_COMMIT: Duration = Duration::from_secs(10);
+/// A group keeps up while no record waits longer than this. Most clients commit every five seconds.
+pub(super) const LATE: Duration = Duration::from_secs(7);
 
 /// How one group moved through one topic. Times are nanoseconds.
 pub(super) struct Progress {
@@ -26,7 +26,6 @@ pub(super) struct Progress {
 }
 
 pub(super) fn add(account: &mut Account, timeline: &Timeline, facts: &Facts, sends: &Sends<'_>) {
-    let late = if timeline.context.is_from_wire { LATE_COMMIT } else { LATE };
     let offsets = LazyCell::new(|| read_offsets(timeline));
 
     for ((group, topic), progress) in consumer_groups(timeline).into_iter().chain(facts.deliveries.progress()) {
@@ -41,14 +40,16 @@ pub(super) fn add(account: &mut Account, timeline: &Timeline, facts: &Facts, sen
         let Some(&(from, to)) = waits.iter().max_by_key(|(from, to)| to - from) else { continue };
 
         let (time, name, (most, at)) = (Duration::from_nanos, timeline.topic_name(topic), peak(&waits));
-        let recovered = waits.iter().filter(|(from, to)| time(to - from) > late).map(|(_, to)| *to).max();
+        let is_late = |(from, to): &(u64, u64)| time(to - from) > LATE;
+        let behind = waits.iter().filter(|wait| is_late(wait) || wait.0 <= at);
+        let recovered = behind.map(|(_, to)| *to).max().filter(|_| is_late(&(from, to)));
         let outcome = match recovered {
             Some(at) if at < end => format!(" It had caught up at {}.", seconds(time(at))),
             Some(_) => format!(" It had not caught up when the traffic ended at {}.", seconds(time(end))),
             None => String::new(),
         };
         let sentence = format!(
-            "Group {group} was up to {} of {name} behind (at {}); records waited for up to {}.{outcome}",
+            "Group {group} was up to {} of {name} behind (at {}); the longest wait of a record was {}.{outcome}",
             counted(most, "record"),
             seconds(time(at)),
             short_time(time(to - from)),
@@ -77,28 +78,33 @@ fn peak(waits: &[(u64, u64)]) -> (u64, u64) {
     (most as u64, when)
 }
 
-/// The fetches of outside clients do not name their group, so their commits count.
 fn consumer_groups(timeline: &Timeline) -> BTreeMap<(&str, TopicId), Progress> {
-    let (mut all, mut members) = (BTreeMap::new(), BTreeMap::new());
+    let (mut all, mut commits, mut open) = (BTreeMap::new(), Vec::new(), BTreeMap::new());
+    let start = |since| Progress { since, partitions: BTreeMap::new() };
     for op in timeline.history.ops.iter().filter(|op| op.outcome == Outcome::Ok) {
         let at = op.returned.unwrap_or(op.invoked).0;
-        let mut reach = |group, partition: broker_types::TopicIdPartition, offset| {
-            let progress =
-                all.entry((group, partition.topic)).or_insert(Progress { since: at, partitions: BTreeMap::new() });
-            progress.partitions.entry(partition.partition).or_default().add(at, offset);
-        };
         match &op.kind {
             OpKind::Assign(assign) => {
-                members.insert(op.session, assign.group.as_str());
-                assign.partitions.iter().for_each(|partition| reach(assign.group.as_str(), *partition, Offset::ZERO));
+                for partition in &assign.partitions {
+                    all.entry((assign.group.as_str(), partition.topic)).or_insert(start(at));
+                }
             }
-            OpKind::Poll(poll) if let Some(group) = members.get(&op.session) => {
-                reach(group, poll.partition, poll.next_position)
-            }
-            OpKind::CommitOffsets(commit) if timeline.context.is_from_wire => {
-                commit.offsets.iter().for_each(|(partition, offset)| reach(&commit.group, *partition, *offset));
+            OpKind::Begin => _ = open.insert(op.session, Vec::new()),
+            OpKind::CommitOffsets(commit) if let Some(pending) = open.get_mut(&op.session) => pending.push(commit),
+            OpKind::CommitOffsets(commit) => commits.push((at, commit)),
+            OpKind::EndTransaction(end) => {
+                let pending = open.remove(&op.session).filter(|_| end.commit);
+                commits.extend(pending.into_iter().flatten().map(|commit| (at, commit)));
             }
             _ => {}
+        }
+    }
+
+    commits.lean_sort_by_key(|(at, _)| *at);
+    for (at, commit) in commits {
+        for (partition, offset) in &commit.offsets {
+            let progress = all.entry((commit.group.as_str(), partition.topic)).or_insert(start(at));
+            progress.partitions.entry(partition.partition).or_default().add(at, *offset);
         }
     }
     all

@@ -43,6 +43,8 @@ pub struct Facts {
     pub racks: BTreeMap<NodeId, String>,
     /// When the clients were stopped. What they read later, they read without their usual pauses.
     pub traffic_end: Option<Duration>,
+    /// `retention.ms` of each topic that has one.
+    pub retention: BTreeMap<TopicId, Duration>,
 }
 
 impl Facts {
@@ -82,7 +84,7 @@ impl Account {
         entries.extend(sends::entries(timeline, &sends));
         entries.extend(clocks::entries(timeline, facts, &sends));
 
-        let mut account = Account { entries, has_clients: true, ..Account::default() };
+        let mut account = Account { entries, has_clients: true, traffic_end: facts.traffic_end, ..Account::default() };
         availability::add(&mut account, timeline, facts);
         blocked::add(&mut account, timeline, facts, &sends);
         lag::add(&mut account, timeline, facts, &sends);

@@ -1,5 +1,6 @@
 //! The account of a run on its page.
 
+use crate::RunReport;
 use crate::account::{self, Account, BrokerState, Kind, Line};
 use crate::text::{number, seconds};
 use broker_types::lean::LeanSort;
@@ -9,13 +10,22 @@ use std::time::Duration;
 /// A cluster without racks gets its brokers listed if it has more than this.
 const FEW_BROKERS: usize = 5;
 
-pub(super) fn section(account: &Account) -> Markup {
+pub(super) fn section(report: &RunReport) -> Markup {
+    let account = &*report.account();
+    let stated =
+        crate::failure(report).and_then(|failure| account.stated_by(&failure)).filter(|entry| !entry.causes.is_empty());
+    let mut lines = account.lines(false);
+    lines.lean_sort_by_key(|line| !crate::cause::exceeds_limit(report, line.entry));
+
     html! {
         @if !account.entries.is_empty() {
             section.account aria-label="What happened to the data" {
                 ul {
-                    @for Line { entry, why } in account.lines(false) {
-                        li.harm[entry.kind <= Kind::FullDisks] { strong { (entry.sentence) } " " span.soft { (why) } }
+                    @for Line { entry, why } in lines {
+                        li.harm[entry.kind <= Kind::FullDisks] {
+                            @if stated != Some(entry) { strong { (entry.sentence) } " " }
+                            span.soft { (why) }
+                        }
                     }
                 }
                 (table(&account::table(account, false)))

@@ -72,7 +72,7 @@ pub fn page(report: &RunReport) -> std::io::Result<String> {
             ("title", &format!("{} · {}", report.scenario, report.verdict)),
             ("style", &scripts::style()),
             ("verdict", &overview::verdict(report)),
-            ("account", &account::section(&report.account())),
+            ("account", &account::section(report)),
             ("reproduce", &overview::reproduce(report)),
             ("life", &overview::life(report)),
             ("story", &overview::story(report)),

@@ -47,15 +47,17 @@ pub(super) fn opening(report: &RunReport) -> (View, Option<u64>) {
         return (view, None);
     }
     let is_large = account.brokers.len() > FEW_BROKERS || !report.timeline.scenery.racks.is_empty();
-    let middle = account.entries.first().and_then(|worst| worst.moment_ms);
-    match account.entries.first().map(|worst| worst.kind) {
+    let worst =
+        account.entries.iter().find(|entry| crate::cause::exceeds_limit(report, entry)).or(account.entries.first());
+    let middle = worst.and_then(|worst| worst.moment_ms);
+    match worst.map(|worst| worst.kind) {
         Some(Kind::Lost) => (View::Truncation, None),
         _ if first.is_some() => (View::Replicas, None),
         Some(Kind::WrittenTwice) => (View::Records, end),
         Some(Kind::MissedDeletions) => (View::Keys, end),
         _ if is_large => (View::Racks, account.worst_moment_ms),
         Some(Kind::NeverDelivered | Kind::GivenUp | Kind::DeliveredAgain | Kind::WithoutConsumer) => {
-            (View::Groups, None)
+            (View::Groups, middle)
         }
         Some(Kind::Lag) => (View::Groups, middle),
         Some(Kind::BlockedReaders) => (View::Records, middle),

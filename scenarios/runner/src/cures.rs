@@ -52,8 +52,8 @@ impl Case<'_> {
             Cure::OffsetsRetention if number("offsets.retention.minutes", 10_080) < long / 60_000 => {
                 format!("offsets.retention.minutes={}", long / 60_000)
             }
-            // With a longer one, only a wrong clock deletes records.
-            Cure::RetentionTime | Cure::RetentionAboveDelivery if rules().cleanup.retention_ms < Some(long) => {
+
+            Cure::RetentionTime | Cure::RetentionAboveDelivery => {
                 format!("retention.ms={long}")
             }
             Cure::RetentionBytes => "retention.bytes=-1".to_owned(),
@@ -112,8 +112,13 @@ impl Case<'_> {
                 let least = millis(scenario, "group.min.session.timeout.ms", 6000);
                 format!("session.timeout.ms={}", lower(timeout, least.max(timeout / 4))?)
             }
-            // A member that never answers outlasts any lock.
-            Cure::ShareLock if scenario.share_groups().all(|one| one.stall.ppm == 0 && ms(one.lock) < 60_000) => {
+            // A member that stalls on purpose outlasts any lock.
+            Cure::ShareLock
+                if scenario.share_groups().all(|one| {
+                    ms(one.lock) < 60_000
+                        && (one.stall.ppm == 0 || ms(one.processing.max) * u64::from(one.max_records) > ms(one.lock))
+                }) =>
+            {
                 "share.record.lock.duration.ms=60000".to_owned()
             }
             Cure::TransactionTimeout => {

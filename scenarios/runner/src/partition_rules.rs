@@ -45,6 +45,13 @@ pub fn may_be_compacted(scenario: &Scenario, name: &str) -> bool {
         || changes.into_iter().any(|config| removal(&config, &[&config]).is_compacted)
 }
 
+/// `retention.ms` of a topic when it is created.
+pub(crate) fn retention(scenario: &Scenario, name: &str) -> Option<Duration> {
+    let own = scenario.all_topics().find(|topic| topic.name == name).map(|topic| topic.config.clone());
+    let ms = removal(&own.unwrap_or_default(), &[&scenario.cluster.config]).retention_ms?;
+    Some(Duration::from_millis(ms.unsigned_abs()))
+}
+
 /// What may be removed from a topic. `brokers` have the defaults, the strongest first.
 pub(crate) fn removal(topic: &Config, brokers: &[&Config]) -> RemovalRules {
     let either = |topic_key: &str, cluster_key: &str| {

@@ -6,6 +6,8 @@ use std::time::Duration;
 
 /// A producer needs up to this long to notice that a partition works again.
 const BACKOFF: Duration = Duration::from_millis(1500);
+/// Kafka's default of `request.timeout.ms`.
+const REQUEST_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// Whether a time ended because of what happened `at`.
 pub(super) fn ends_with(window: Span, at: Duration) -> bool {
@@ -13,6 +15,22 @@ pub(super) fn ends_with(window: Span, at: Duration) -> bool {
 }
 
 impl Cluster<'_> {
+    /// Whether a client would have waited for the old leader all the time, because its connection was not closed.
+    pub(super) fn hides_new_leader(&self, id: TopicIdPartition, window: Span) -> bool {
+        let leader = self.states_during(id, window).next().and_then(|(_, state)| state.leader);
+        let mut silent =
+            self.faults_during(window).filter(|fault| !["crash", "shutdown", "restart"].contains(&fault.kind.as_str()));
+        length(window) < REQUEST_TIMEOUT + BACKOFF
+            && silent.any(|fault| leader.is_some_and(|node| fault.nodes.contains(&node)))
+    }
+
+    /// A further replica stands in for one that is down. Whatever hinders a running one can hinder it, too.
+    pub(super) fn cure_of_shortage(&self, id: TopicIdPartition, window: Span) -> Option<Cure> {
+        let (_, state) = self.states_during(id, window).next()?;
+        let mut missing = state.replicas.iter().filter(|node| !state.isr.contains(node));
+        missing.all(|node| self.away(*node, *node, window).next().is_some()).then_some(Cure::MoreReplicas)
+    }
+
     pub(super) fn cure(&self, id: TopicIdPartition, window: Span) -> Option<Cure> {
         let middle = window.0 + length(window) / 2;
         let instant = (middle, middle + Duration::from_nanos(1));

@@ -8,6 +8,7 @@ use crate::cli::cures::CureArgs;
 use crate::cli::{BrokerArgs, Common, Format};
 use reports::account::Account;
 use reports::experiments::{self, Experiment, Runs, Tried};
+use scenarios_application::outside::Finished;
 use scenarios_file::{ExpectedVerdict, Overrides, Scenario};
 use scenarios_runner::run::{MAX_MEMORY, Options, schedule};
 use scenarios_search::explore::{Executor, Named, Plan, Record, Repeated, Scenarios, Summary};
@@ -50,7 +51,8 @@ pub(super) fn cures(folder: &Path, args: &CureArgs, common: &Common) -> Result<(
         }
     }
 
-    let mut results = if sides.len() > 1 { compare(sides, &spec, args, common)? } else { Vec::new() }.into_iter();
+    let mut results =
+        if sides.len() > 1 { compare(sides, (&spec, run), args, common)? } else { Vec::new() }.into_iter();
     let before = results.next().unwrap_or_default();
     experiments.iter_mut().flat_map(|one| &mut one.runs).zip(results).for_each(|(runs, result)| *runs = result);
     match common.format {
@@ -90,8 +92,13 @@ fn cured(base: &Scenario, settings: &[String]) -> Result<Scenario, String> {
     settings::objections(&scenario, &scenario, MAX_MEMORY).into_iter().next().map_or(Ok(scenario), Err)
 }
 
-/// Runs all sides with the same seeds, as `explore --compare` does.
-fn compare(sides: Vec<Scenario>, spec: &RunSpec, args: &CureArgs, common: &Common) -> Result<Vec<Runs>, ExitCode> {
+/// Runs all sides with the same seeds, as `explore --compare` does. The `first` run is already done.
+fn compare(
+    sides: Vec<Scenario>,
+    (spec, first): (&RunSpec, Finished),
+    args: &CureArgs,
+    common: &Common,
+) -> Result<Vec<Runs>, ExitCode> {
     let count = sides.len() as u64;
     let named = |scenario| Named { scenario, named: spec.named.clone(), flags: Vec::new() };
     let plan = Arc::new(Plan {
@@ -108,17 +115,22 @@ fn compare(sides: Vec<Scenario>, spec: &RunSpec, args: &CureArgs, common: &Commo
         needs_each: true,
     });
     let source = Scenarios { plan: plan.clone(), clients: spec.clients.clone(), own_seeds: true };
-    let mut execution = Execution::new(&plan, Executor::new(Arc::new(source), Repeated::None, HANG_AFTER, None));
+    let executor = Executor::new(Arc::new(source), Repeated::None, HANG_AFTER, None);
+    let first = executor.record(0, spec, first, Duration::ZERO);
+    let mut execution = Execution::new(&plan, executor);
+    execution.finished.insert(0);
     execution.prints_problems = false;
 
     let (mut results, received) = (Vec::from_iter((0..count).map(|_| Runs::new())), signals::signals());
-    let store = |record: &Record| {
+    let mut store = |record: &Record| {
         let check = record.problem.as_ref().map(|problem| problem.check.clone());
         let tried = Tried { verdict: record.verdict.clone(), check, totals: record.account.clone() };
         results[(record.k % count) as usize].insert(record.k / count, tried);
         Ok(())
     };
-    if let Err(error) = execution.run(None, &received, common, &mut Summary::default(), store) {
+    let mut summary = Summary::default();
+    summary.add(&first);
+    if let Err(error) = store(&first).and_then(|()| execution.run(None, &received, common, &mut summary, store)) {
         eprintln!("trial: {error}");
         return Err(ExitCode::from(TRY_AGAIN));
     }

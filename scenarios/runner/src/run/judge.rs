@@ -111,6 +111,9 @@ pub(super) fn judge(
     let mut view = evidence.shared.take_view();
     let mut facts = std::mem::take(&mut view.facts);
     facts.racks = scenery(scenario).racks;
+    facts.retention.extend(
+        view.names.iter().filter_map(|(id, name)| Some((*id, crate::partition_rules::retention(scenario, name)?))),
+    );
     let layout = Layout::of(&view, scenario.cluster.node_ids());
     let of_nodes = tolerated.into_iter().chain(unseen).collect();
     report.timeline = Timeline {
