@@ -30,7 +30,7 @@ fn unread(user: &User, is_final: bool) -> usize {
 #[test]
 fn a_question_without_an_answer_gets_no_yes() {
     for run in ["leader-down.toml", "leader-down.toml --from-wire", "no-quorum.toml"] {
-        let text = User::new().sees(&format!("run {run} --seed 1"), 0, &["had no working leader for"]);
+        let text = User::new().sees(&format!("run {run} --seed 1"), 0, &["To shorten it"]);
         assert!(!text.contains("Yes"), "{text}");
     }
 }
@@ -46,7 +46,7 @@ fn a_failure_leads_with_its_lost_records_and_their_rule() {
             "{lost}: {text}"
         );
         assert_eq!(user.json("report out/report.html")["account"]["totals"]["lost"], lost);
-        assert!(user.read("out/report.html").contains(&format!("{lost} acknowledged records of orders were lost")));
+        assert!(user.read("out/report.html").contains(&format!("{lost} acknowledged records are gone")));
     }
 }
 
@@ -79,7 +79,7 @@ fn many_partitions_get_one_row_for_each_topic_and_one_line_for_a_fencing() {
     let phrases = [
         "12 partitions of clicks were below",
         "broker-2 is fenced, which leaves 12 partitions below",
-        "clicks 0 0 6, up to",
+        "in 6 partitions",
     ];
     user.sees("run rack-down.toml --seed 1 --out out", 0, &phrases);
     assert!(user.read("out/report.html").contains(phrases[0]));

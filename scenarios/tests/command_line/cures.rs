@@ -2,80 +2,76 @@
 
 use crate::user::User;
 use checker::Reason;
+use reports::account::Cure::{self, *};
 
-/// The arguments of a run, the cure in its report, and each way to follow it: a setting, or `old -> new` in the file.
-const CURES: [(&str, &str, &[&str]); 19] = [
-    ("acks-1-power-loss", "acks=all", &["acks=all"]),
-    ("unplugged.toml --set acks=0", "acks=all", &["acks=all"]),
+/// The arguments of a run, and the cures that its report must offer.
+const RUNS: [(&str, &[Cure]); 24] = [
+    ("acks-one.toml", &[AcksAll]),
+    ("unplugged.toml --set acks=0", &[AcksAll]),
     (
         "leader-alone --set min.insync.replicas=1 --set flush.messages=1 --set unclean.leader.election.enable=true",
-        "unclean.leader.election.enable=false",
-        &["unclean.leader.election.enable=false"],
+        &[CleanElections],
     ),
-    (
-        "leader-alone --set min.insync.replicas=1",
-        "flush.messages=1 against power losses, or a higher min.insync.replicas with eligible leaders",
-        &["flush.messages=1", "min.insync.replicas=2"],
-    ),
-    ("late-response.toml --set enable.idempotence=false", "enable.idempotence=true", &["enable.idempotence=true"]),
-    (
-        "late-response.toml --set producer.id.expiration.ms=5000",
-        "producer.id.expiration.ms above delivery.timeout.ms",
-        &["producer.id.expiration.ms=121000"],
-    ),
-    ("retry-at-new-replica.toml", "retention.ms above delivery.timeout.ms", &["retention.ms=121000"]),
-    ("empty-group.toml", "a higher offsets.retention.minutes", &["offsets.retention.minutes=10"]),
-    ("group-behind-retention.toml", "a higher retention.ms or retention.bytes", &["retention.ms=86400000"]),
-    ("new-partitions.toml", "auto.offset.reset=earliest", &["auto.offset.reset=earliest"]),
-    ("late-tombstone.toml", "a higher delete.retention.ms", &["delete.retention.ms=86400000"]),
-    (
-        "slow-member.toml",
-        "a higher max.poll.interval.ms or a lower max.poll.records",
-        &["max.poll.interval.ms=120000", "max.poll.records=10"],
-    ),
-    ("disks-fill.toml", "larger disks", &["8MiB -> 32MiB"]),
-    ("leader-down.toml --set max.message.bytes=300", "a higher max.message.bytes", &["max.message.bytes=100000"]),
-    ("leader-down.toml", "a lower broker.session.timeout.ms", &["broker.session.timeout.ms=5000"]),
-    ("rack-down.toml", "a lower request.timeout.ms of the producer", &["request.timeout.ms=3000"]),
-    ("rack-down.toml", "more replicas, in other racks", &["replication-factor = 2 -> replication-factor = 3"]),
-    (
-        "no-quorum.toml",
-        "more controllers, so that a majority stays up",
-        &["[run] -> [cluster]\ncontrollers = 5\n[run]"],
-    ),
-    ("member-down.toml", "a lower session.timeout.ms", &["session.timeout.ms=6000"]),
+    ("leader-alone --set min.insync.replicas=1", &[Flush, MinIsr]),
+    ("late-response.toml --set enable.idempotence=false", &[Idempotence]),
+    ("late-response.toml --set producer.id.expiration.ms=5000", &[ProducerExpiration]),
+    ("retry-at-new-replica.toml", &[RetentionAboveDelivery]),
+    ("empty-group.toml", &[OffsetsRetention]),
+    ("group-behind-retention.toml", &[RetentionTime]),
+    ("group-behind-retention.toml --set retention.ms=-1 --set retention.bytes=1000", &[RetentionBytes]),
+    ("new-partitions.toml", &[Earliest]),
+    ("late-tombstone.toml", &[DeleteRetention]),
+    ("slow-member.toml", &[PollInterval, PollRecords]),
+    ("disks-fill.toml", &[LargerDisks]),
+    ("leader-down.toml --set max.message.bytes=300", &[MessageBytes]),
+    ("leader-down.toml --set delivery.timeout.ms=3000", &[FasterFencing, DeliveryTimeout]),
+    ("rack-down.toml", &[RequestTimeout, MoreReplicas]),
+    ("new-disk.toml", &[MoreReplicas]),
+    ("unplugged.toml --set replication.factor=1", &[MoreReplicas]),
+    ("no-quorum.toml", &[MoreControllers]),
+    ("member-down.toml", &[SessionTimeout]),
+    ("open-transaction.toml", &[TransactionTimeout]),
+    ("slow-worker.toml", &[ShareLock]),
+    ("released-jobs.toml", &[ShareDeliveries]),
 ];
 
-fn try_cure((run, cure, ways): (&str, &str, &[&str])) {
-    let before = User::new().json(&format!("run {run} --seed 1 --no-files"));
-    let mut entries = before["account"]["entries"].as_array().unwrap().iter();
-    let offer = entries
-        .find_map(|entry| Some((entry, entry["causes"].as_array()?.iter().find(|cause| cause["cure"] == cure)?)));
-    let (entry, cause) = offer.unwrap_or_else(|| panic!("{run} does not offer {cure}: {}", before["account"]));
-    let (kind, amount) = (entry["kind"].as_str().unwrap(), entry["amount"].as_u64().unwrap());
-    for way in ways {
-        let (user, mut words) = (User::new(), format!("run {run} --seed 1 --no-files"));
-        match way.split_once(" -> ") {
-            Some((old, new)) => user.edit(run, old, new),
-            None => words += &format!(" --set {way}"),
-        }
-        let after = user.json(&words);
-        let cured = if kind.ends_with("_ms") { 1000 } else { cause["amount"].as_u64().unwrap() };
-        let left = after["account"]["totals"][kind].as_u64().unwrap();
-        assert!(
-            after["verdict"] == "pass" && left + cured <= amount,
-            "{run} with {way}: {kind} from {amount} to {left}, {}",
-            after["verdict"]
-        );
+/// Each figure for which the report offers a cure must fall with the same seed.
+fn try_cures((run, expected): (&str, &[Cure])) {
+    let user = User::new();
+    user.json(&format!("run {run} --seed 1 --out out"));
+    let tried = user.json("explain out --cures --seeds 1 --jobs 1");
+    let tried = tried["cures"].as_array().unwrap();
+
+    for cure in expected {
+        assert!(tried.iter().any(|one| one["cure"] == cure.text()), "{run} does not offer {cure:?}: {tried:?}");
+    }
+    for one in tried {
+        let falls = one["figures"].as_array().unwrap().iter().all(|figure| figure["lower"] == 1);
+        assert!(one["helps"] == true && falls && one["new_failures"] == serde_json::json!({}), "{run}: {one}");
     }
 }
 
 #[test]
 fn each_cure_prevents_or_shortens_what_it_is_offered_for() {
-    std::thread::scope(|scope| CURES.into_iter().for_each(|row| _ = scope.spawn(move || try_cure(row))));
-    for reason in Reason::ALL.iter().filter(|reason| **reason != Reason::LateEndTxn) {
-        assert!(reason.prevention().is_none_or(|cure| CURES.iter().any(|row| row.1 == cure)), "{reason} is not tried");
+    std::thread::scope(|scope| RUNS.into_iter().for_each(|row| _ = scope.spawn(move || try_cures(row))));
+    for cure in Cure::ALL.iter().filter(|cure| **cure != TransactionVersion) {
+        assert!(RUNS.iter().any(|(_, cures)| cures.contains(cure)), "{cure:?} is not tried");
     }
+}
+
+#[test]
+fn a_cure_comes_with_its_price() {
+    let user = User::new();
+    user.sees("run acks-one.toml --seed 1 --out out", 10, &["explain out --cures"]);
+    user.sees(
+        "explain out --cures --seeds 2",
+        0,
+        &["HELPS --set acks=all records lost", "(this seed: 7 → 0)", "Worse:"],
+    );
+    user.sees("explain -- out orders-0@1", 0, &["appends it"]);
+
+    user.sees("run leader-down.toml --seed 1 --set broker.session.timeout.ms=4500 --out tuned", 0, &["took no writes"]);
+    user.sees("explain tuned --cures", 0, &["No known cure"]);
 }
 
 #[test]
@@ -83,6 +79,10 @@ fn new_clients_cure_a_late_end_of_a_transaction() {
     let (user, text) = (User::new(), include_str!("../../catalog/transactions/late-commit-of-old-client.toml"));
     std::fs::write(user.0.path().join("late.toml"), text).unwrap();
     user.sees("run late.toml --seed 1 --no-files", 0, &[Reason::LateEndTxn.prevention().unwrap()]);
-    user.edit("late.toml", "transaction-version = 0", "transaction-version = 2");
-    assert!(!user.sees("run late.toml --seed 1 --no-files", 0, &["each as a whole"]).contains("Allowed"));
+
+    assert!(
+        !user
+            .sees("run late.toml --set transaction.version=2 --seed 1 --no-files", 0, &["each as a whole"])
+            .contains("Allowed")
+    );
 }

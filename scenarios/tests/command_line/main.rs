@@ -2,6 +2,7 @@
 
 mod account;
 mod apache;
+mod clients;
 mod crash_points;
 mod cures;
 mod explain;

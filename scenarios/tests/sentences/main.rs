@@ -1,15 +1,23 @@
 //! Compares what the sentences of a report claim with what nodes and clients observed.
 //!
-//! `SENTENCE_RUNS=500 cargo test --release -p scenarios --test sentences` examines more runs.
+//! `SENTENCE_DRAWS=500 cargo test --release -p scenarios --test sentences -- --ignored` examines the catalog and 500 draws.
+
+mod account;
+mod life;
+mod times;
 
 use broker_types::{Observation, TopicIdPartition};
 use checker::{OpKind, Outcome, Verdict};
 use reports::{RunReport, Timeline};
 use scenarios::run::Options;
+use std::panic::{AssertUnwindSafe, catch_unwind};
+use std::sync::Mutex;
+use std::sync::atomic::AtomicUsize;
+use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;
 
 /// Scenarios with different faults and workloads.
-const SCENARIOS: [&str; 10] = [
+const SCENARIOS: [&str; 16] = [
     "random-crashes",
     "random-partitions",
     "power-loss-whole-cluster",
@@ -20,6 +28,12 @@ const SCENARIOS: [&str; 10] = [
     "rolling-restart",
     "lossy-network",
     "acks-1-power-loss",
+    "producer-down.toml",
+    "open-transaction.toml",
+    "clock.toml",
+    "new-partitions.toml",
+    "../../examples/operators/frozen-service.toml",
+    "swarm",
 ];
 
 /// The text between `before` and `after`.
@@ -96,30 +110,76 @@ fn check_answer(report: &RunReport, line: &str) -> bool {
     true
 }
 
-fn check_run(name: &str, seed: u64) -> usize {
-    let scenario = scenarios::file::find(name).unwrap_or_else(|| panic!("no scenario {name}")).scenario;
-    let report = scenarios::run::run(&scenario, seed, &Options::default());
-    let text = reports::terminal::render(&report, false, false);
+fn check_run(report: &RunReport) -> usize {
+    let (name, seed) = (&report.scenario, report.seed_text());
+    let text = reports::terminal::render(report, false, false);
     let mut times = Vec::new();
-    let mut checked = 0;
+    let mut checked = account::audit(report) + life::audit(report);
     for line in text.lines() {
         let start = line.trim_start_matches([' ', '✗']).split("  ").next().unwrap_or_default();
         if let Some(at) = start.strip_suffix('s').and_then(|at| at.parse::<f64>().ok()) {
             times.push(at);
         }
-        checked += usize::from(check_outage(&report, line));
-        checked += usize::from(check_election(&report, line));
-        checked += usize::from(check_answer(&report, line));
+        checked += usize::from(check_outage(report, line));
+        checked += usize::from(check_election(report, line));
+        checked += usize::from(check_answer(report, line));
     }
     assert!(times.is_sorted(), "{name} seed {seed}: events are not in order\n{text}");
-    assert!(text.lines().all(|line| line.chars().count() <= 120), "{name} seed {seed}: a line is too long\n{text}");
+    assert!(
+        text.lines().all(|line| line.starts_with("Run again") || line.chars().count() <= 120),
+        "{name} seed {seed}: a line is too long\n{text}"
+    );
     assert_eq!(report.verdict == Verdict::Violation, text.starts_with("FAIL"), "{name} seed {seed}\n{text}");
     checked
 }
 
+fn run(name: &str, seed: u64) -> RunReport {
+    let scenario = match name {
+        "swarm" => scenarios::swarm::draw(seed),
+        _ if name.ends_with(".toml") => {
+            std::fs::read_to_string(format!("tests/inputs/{name}")).unwrap().parse().unwrap()
+        }
+        _ => scenarios::file::find(name).unwrap_or_else(|| panic!("no scenario {name}")).scenario,
+    };
+    scenarios::run::run(&scenario, seed, &Options::default())
+}
+
+/// Goes on after a contradiction, so that one campaign shows all of them.
+fn check_all(runs: &[(&str, u64)]) {
+    let (next, checked, failed) = (AtomicUsize::new(0), AtomicUsize::new(0), Mutex::new(Vec::new()));
+    let work = || {
+        while let Some((name, seed)) = runs.get(next.fetch_add(1, Relaxed)) {
+            let report = run(name, *seed);
+            println!("{name} --seed {seed}: {}", report.verdict);
+            match catch_unwind(AssertUnwindSafe(|| check_run(&report))) {
+                Ok(count) => _ = checked.fetch_add(count, Relaxed),
+                Err(_) => failed.lock().unwrap().push((name, seed)),
+            }
+        }
+    };
+    std::thread::scope(|scope| (0..2).for_each(|_| _ = scope.spawn(work)));
+
+    println!("{checked:?} figures and sentences in {} runs", runs.len());
+    assert_eq!(failed.into_inner().unwrap(), []);
+    assert!(checked.into_inner() >= 5 * runs.len());
+}
+
 #[test]
 fn no_sentence_contradicts_the_observations() {
-    let runs = std::env::var("SENTENCE_RUNS").ok().and_then(|runs| runs.parse().ok()).unwrap_or(SCENARIOS.len());
-    let checked: usize = (0..runs).map(|run| check_run(SCENARIOS[run % SCENARIOS.len()], 7000 + run as u64)).sum();
-    assert!(checked >= runs, "only {checked} sentences in {runs} runs");
+    check_all(&SCENARIOS.into_iter().zip(7000..).collect::<Vec<_>>());
+}
+
+#[test]
+#[ignore = "it takes half an hour"]
+fn no_sentence_of_the_catalog_or_the_swarm_contradicts_the_observations() {
+    // `SENTENCE_RUNS=swarm:7,idle:1` repeats single runs.
+    if let Ok(runs) = std::env::var("SENTENCE_RUNS") {
+        let runs =
+            runs.split(',').map(|run| run.split_once(':').map(|(name, seed)| (name, seed.parse().unwrap())).unwrap());
+        return check_all(&runs.collect::<Vec<_>>());
+    }
+    let draws = std::env::var("SENTENCE_DRAWS").map_or(100, |draws| draws.parse().unwrap());
+    let catalog = scenarios::file::list_catalog();
+    let named = catalog.iter().filter(|entry| entry.is_default()).map(|entry| (entry.name.as_str(), 1));
+    check_all(&named.chain((1..=draws).map(|seed| ("swarm", seed))).collect::<Vec<_>>());
 }

@@ -30,7 +30,10 @@ fn assert_in_order(text: &str, parts: &[&str]) {
 #[test]
 fn a_partition_without_writes_shows_its_isr_and_the_minimum() {
     let text = screen(include_str!("leader-without-followers.toml"), 10);
-    assert_in_order(&text, &["the ISR of orders-0", "log ends", "1 in sync, below min.insync.replicas=2; eligible: "]);
+    assert_in_order(
+        &text,
+        &["1 in sync, below min.insync.replicas=2; eligible: ", "the ISR of orders-0 was", "log ends"],
+    );
     assert!(!text.contains("Old bugs"), "{text}");
 }
 
