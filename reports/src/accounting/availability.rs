@@ -16,6 +16,8 @@ use std::time::Duration;
 
 /// How long after a short fault its effect can begin.
 const EFFECT: Duration = Duration::from_millis(200);
+/// Two times without a leader that are this close count as one.
+const INSTANT: Duration = Duration::from_millis(10);
 /// A sentence names at most this many partitions, or faults.
 const NAMED: usize = 4;
 
@@ -164,10 +166,25 @@ impl<'a> Cluster<'a> {
         for (span, state) in states {
             match state.leader {
                 Some(leader) => spans.extend(self.away(leader, Conditions::CLIENTS, *span)),
-                None => spans.push(*span),
+                None => spans.push((self.last_write(state.partition, *span).unwrap_or(span.0), span.1)),
             }
         }
-        joined(spans)
+
+        // A leader that fails right after its election has served nobody.
+        let longer = joined(spans.into_iter().map(|(from, to)| (from, to + INSTANT)).collect());
+        longer.into_iter().map(|(from, to)| (from, to - INSTANT)).collect()
+    }
+
+    /// A leader that is cut off from the controller does not learn of its end, and can go on acknowledging records.
+    fn last_write(&self, partition: TopicIdPartition, span: Span) -> Option<Duration> {
+        let (ops, time) = (&self.timeline.history.ops, |at: checker::SimTime| Duration::from_nanos(at.0));
+        let inside = ops[ops.partition_point(|op| time(op.invoked) < span.0)..]
+            .iter()
+            .take_while(|op| time(op.invoked) < span.1);
+        let written = inside.filter(
+            |op| matches!(&op.kind, OpKind::Send(send) if send.partition == partition && send.offset.is_some()),
+        );
+        written.filter_map(|op| op.returned.map(time)).filter(|at| *at < span.1).max()
     }
 
     /// Only while it has a leader.

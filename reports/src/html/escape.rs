@@ -8,19 +8,24 @@ pub(crate) fn fill(frame: &'static str, parts: &[(&str, &dyn Render)]) -> String
     for (index, piece) in frame.split("{{").enumerate() {
         match piece.split_once("}}") {
             Some((name, rest)) if index > 0 => {
-                parts.iter().filter(|part| part.0 == name).for_each(|(_, part)| part.render_to(&mut page));
+                for (_, part) in parts.iter().filter(|part| part.0 == name) {
+                    let text = part.render().0;
+                    page += &if matches!(name, "style" | "scripts") { text } else { without_controls(text) };
+                }
                 page.push_str(rest);
             }
             _ => page.push_str(piece),
         }
     }
+    page
+}
 
-    // HTML does not allow control characters, and maud leaves them to its caller.
-    let is_forbidden = |char: char| char.is_control() && char != '\n';
-    if !page.contains(is_forbidden) {
-        return page;
+/// HTML does not allow control characters, and maud leaves them to its caller. A line break in a name could forge a line.
+fn without_controls(text: String) -> String {
+    if !text.contains(char::is_control) {
+        return text;
     }
-    page.chars().map(|char| if is_forbidden(char) { char.escape_unicode().to_string() } else { char.into() }).collect()
+    text.chars().map(|char| if char.is_control() { char.escape_unicode().to_string() } else { char.into() }).collect()
 }
 
 /// Text in which every moment, such as `12.345s`, is a link to that moment.
@@ -48,9 +53,13 @@ fn moment(text: &str) -> Option<(usize, usize)> {
     None
 }
 
-/// JSON that can stand in a script element, because it contains no `<`.
+/// JSON that can stand in a script element, because it contains no `<` and no control character.
 pub(super) fn json_in_script(value: &serde_json::Value) -> Markup {
-    PreEscaped(value.to_string().replace('<', "\\u003c"))
+    let mut json = String::new();
+    for char in value.to_string().chars() {
+        if char == '<' || char.is_control() { json += &format!("\\u{:04x}", char as u32) } else { json.push(char) }
+    }
+    PreEscaped(json)
 }
 
 #[cfg(test)]

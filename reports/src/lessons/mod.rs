@@ -74,7 +74,7 @@ pub fn index_page(lessons: &[(&str, &str)]) -> String {
 
 fn render(lesson: &LessonPage<'_>, links: &Markup) -> std::io::Result<String> {
     let on_one_line = |text: &str| text.trim().replace('\n', " ");
-    let paragraphs = |text: &str| html! { @for one in text.trim().split("\n\n") { p { (on_one_line(one)) } "\n" } };
+    let paragraphs = |text: &str| html! { @for one in text.trim().split("\n\n") { p { (on_one_line(one)) } } };
     let choices = html! {
         @for choice in &lesson.choices {
             @let (class, word) = if choice.is_right { ("right", "Right.") } else { ("wrong", "No.") };

@@ -79,7 +79,7 @@ fn many_partitions_get_one_row_for_each_topic_and_one_line_for_a_fencing() {
     let phrases = [
         "12 partitions of clicks were below",
         "broker-2 is fenced, which leaves 12 partitions below",
-        "in 6 partitions",
+        "6 partitions of clicks had no working leader",
     ];
     user.sees("run rack-down.toml --seed 1 --out out", 0, &phrases);
     assert!(user.read("out/report.html").contains(phrases[0]));

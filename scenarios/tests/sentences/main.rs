@@ -17,7 +17,7 @@ use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;
 
 /// Scenarios with different faults and workloads.
-const SCENARIOS: [&str; 16] = [
+const SCENARIOS: [&str; 18] = [
     "random-crashes",
     "random-partitions",
     "power-loss-whole-cluster",
@@ -34,6 +34,8 @@ const SCENARIOS: [&str; 16] = [
     "new-partitions.toml",
     "../../examples/operators/frozen-service.toml",
     "swarm",
+    "controller-isolated-from-brokers",
+    "next-coordinator-crash",
 ];
 
 /// The text between `before` and `after`.
@@ -86,7 +88,8 @@ fn check_election(report: &RunReport, line: &str) -> bool {
     for partition in partitions(timeline, names) {
         let elected = timeline.observed.iter().any(|observed| match &observed.fact {
             Observation::PartitionChanged(fact) => {
-                fact.partition == partition
+                // A topic that was created again has the same name.
+                timeline.partition_name(fact.partition) == timeline.partition_name(partition)
                     && fact.leader_epoch.0 == epoch
                     && fact.leader.is_some_and(|node| timeline.node_name(node) == leader)
                     // One line stands for elections that are close.
@@ -116,7 +119,7 @@ fn check_run(report: &RunReport) -> usize {
     let mut times = Vec::new();
     let mut checked = account::audit(report) + life::audit(report);
     for line in text.lines() {
-        let start = line.trim_start_matches([' ', '✗']).split("  ").next().unwrap_or_default();
+        let start = line.trim_start_matches([' ', '✗']).split_once("  ").map_or("", |(start, _)| start);
         if let Some(at) = start.strip_suffix('s').and_then(|at| at.parse::<f64>().ok()) {
             times.push(at);
         }

@@ -97,6 +97,15 @@ fn registrations(topic: &Topic<'_>) {
     }) {
         disturbed.remove(&(send.partition.partition, op.invoked.0 / TICK));
     }
+    // A leader that has not heard of its end can still work.
+    for (op, send) in topic.sends.iter().filter(|(_, send)| send.offset.is_some()) {
+        let keys = |from, to| (from..=to).rev().map(|tick| (send.partition.partition, tick));
+        if keys(op.invoked.0 / TICK, returned(op) / TICK).any(|key| leaderless.contains(&key))
+            && returned(op) - op.invoked.0 < 100 * TICK
+        {
+            let _ = keys(0, op.invoked.0 / TICK).all(|key| leaderless.remove(&key));
+        }
+    }
     if !timeline.faults.is_empty() {
         topic.within(
             Kind::WithoutLeader,
