@@ -16,6 +16,20 @@ pub(crate) struct Host {
     /// The executor's node for this host.
     pub(crate) node: madsim::task::NodeId,
     pub(crate) process: Mutex<Process>,
+    pub(crate) past: Arc<Mutex<Past>>,
+}
+
+impl Host {
+    pub(crate) fn reboot(&self, now: crate::time::SimTime) {
+        crate::alarm::lock(&self.past).rebooted = Some(self.clock.read_mono(now));
+    }
+}
+
+/// See [`broker_env::Machine`].
+#[derive(Default)]
+pub(crate) struct Past {
+    pub(crate) rebooted: Option<broker_types::MonoTime>,
+    pub(crate) note: bytes::Bytes,
 }
 
 pub(crate) struct Process {

@@ -5,8 +5,8 @@ use crate::timers::Timers;
 use broker_env::{SharedEnv, Task};
 use madsim::runtime::NodeHandle;
 use std::fmt;
-use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, Mutex};
 
 /// Identifies a host: a machine with an address, a disk, a clock, and one process at a time. Numbered from 0 in the
 /// order of [`World::add_node`](crate::World::add_node).
@@ -94,11 +94,13 @@ pub(crate) struct Life {
     pub(crate) timers: Arc<Timers>,
     /// Spawns tasks in this incarnation. After its end, they never run.
     pub(crate) spawner: NodeHandle,
+    /// See [`broker_env::Machine::before_stop`].
+    pub(crate) last_work: Mutex<Vec<Box<dyn FnOnce() + Send>>>,
 }
 
 impl Life {
     pub(crate) fn new(host: HostId, incarnation: Incarnation, timers: Arc<Timers>, spawner: NodeHandle) -> Self {
-        Life { host, incarnation, alive: AtomicBool::new(true), timers, spawner }
+        Life { host, incarnation, alive: AtomicBool::new(true), timers, spawner, last_work: Mutex::default() }
     }
 
     pub(crate) fn is_alive(&self) -> bool {

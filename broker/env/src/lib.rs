@@ -11,6 +11,7 @@
 
 mod completion;
 mod disk;
+mod machine;
 mod network;
 mod objects;
 #[cfg(feature = "real")]
@@ -20,7 +21,10 @@ pub mod watch;
 
 pub use completion::{Completer, Completion};
 pub use disk::{DirEntry, Disk, DiskSpace, File, OpenMode};
-pub use network::{Accepted, Connection, Listener, Network, ReadHalf, StreamReader, StreamWriter, WriteHalf};
+pub use machine::Machine;
+pub use network::{
+    Accepted, Connection, KeepAlive, Listener, Network, ReadHalf, StreamReader, StreamWriter, TcpTimeouts, WriteHalf,
+};
 pub use objects::Objects;
 #[cfg(feature = "real")]
 pub use real::TokioEnv;
@@ -62,6 +66,11 @@ pub trait Env: Send + Sync + 'static {
 
     /// The store for tiered storage, if the node has one.
     fn objects(&self) -> Option<&dyn Objects> {
+        None
+    }
+
+    /// The host, if it is a simulated one.
+    fn machine(&self) -> Option<&dyn Machine> {
         None
     }
 }

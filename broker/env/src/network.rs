@@ -7,6 +7,7 @@ use std::io;
 use std::net::SocketAddr;
 use std::sync::Arc;
 use std::task::{Context, Poll};
+use std::time::Duration;
 
 /// A node's network.
 pub trait Network: Send + Sync {
@@ -82,6 +83,30 @@ pub trait StreamWriter: Send {
     fn set_corked(&mut self, _corked: bool) -> io::Result<()> {
         Ok(())
     }
+    /// Makes a simulated connection act like a socket of Linux with these options. Its bytes then arrive packet by packet.
+    fn act_like_linux(&mut self, _timeouts: TcpTimeouts) {}
+    /// Makes a simulated connection end with a reset when it is closed.
+    fn reset_on_close(&mut self) {}
+}
+
+/// When a socket gives up on a peer that does not answer.
+#[derive(Clone, Copy, Default, PartialEq, Eq, Debug)]
+pub struct TcpTimeouts {
+    /// `None` if an idle connection is never probed.
+    pub keep_alive: Option<KeepAlive>,
+    /// `TCP_USER_TIMEOUT`. `None` for the default of the system.
+    pub unacknowledged: Option<Duration>,
+}
+
+/// How an idle connection is probed.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub struct KeepAlive {
+    /// The time from the last packet to the first probe.
+    pub idle: Duration,
+    /// The time between probes that get no answer.
+    pub interval: Duration,
+    /// The number of such probes that end the connection.
+    pub probes: u32,
 }
 
 /// Reads from a connection.

@@ -97,7 +97,9 @@ impl FileData {
 
     /// Copies the data that earlier writes and the disk share with the page cache, before the page cache changes it.
     fn detach(&mut self) {
-        for write in &mut self.dirty {
+        // Only the appends since the last call share their data.
+        let is_shared = |write: &&mut Write| matches!(write.what, What::Data { bytes: None, .. });
+        for write in self.dirty.iter_mut().rev().take_while(is_shared) {
             if let What::Data { position, len, bytes: bytes @ None, .. } = &mut write.what {
                 *bytes = Some(Box::new(self.cache.read(*position, *len as usize)));
             }

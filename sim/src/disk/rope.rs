@@ -134,6 +134,16 @@ impl Rope {
             self.tail[at..at + bytes.len()].copy_from_slice(&bytes);
             return;
         }
+        // A database overwrites pages of large files, so the chunks behind them stay as they are.
+        if end <= self.tail_at {
+            let (first, last) = (self.chunk_at(position), self.chunk_at(end - 1));
+            let ((start, before), (last_start, after)) = (&self.chunks[first], &self.chunks[last]);
+            let before = (*start, before.slice(..(position - start) as usize));
+            let after = (end, after.slice((end - last_start) as usize..));
+            let parts = [before, (position, bytes), after].into_iter().filter(|(_, part)| !part.is_empty());
+            self.chunks.splice(first..=last, parts);
+            return;
+        }
         let rest = self.pieces(end, self.len());
         self.set_len(position);
         self.append(bytes);

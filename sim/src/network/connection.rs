@@ -1,11 +1,13 @@
 //! The state of a connection, and how faults, crashes and closing change it.
 
 use super::link::next_retransmission;
+use super::linux;
 use super::tap::ConnectionId;
 use super::{Departure, Net};
 use crate::alarm::Wakes;
 use crate::process::HostId;
 use crate::time::SimTime;
+use broker_env::TcpTimeouts;
 use bytes::Bytes;
 use std::collections::VecDeque;
 use std::io;
@@ -34,6 +36,22 @@ pub(crate) struct Packet {
     pub(crate) bytes: Bytes,
     /// Whether this is the end of the stream.
     pub(crate) fin: bool,
+}
+
+impl Packet {
+    /// Queues it in bursts. Each comes earlier than the last byte of its write, by the time that the bytes `behind` it need.
+    fn split_into(mut self, inbox: &mut VecDeque<Packet>, rate: Option<u64>, behind: usize, earliest: SimTime) {
+        if self.fin {
+            return inbox.push_back(self);
+        }
+        while !self.bytes.is_empty() {
+            let bytes = self.bytes.split_to(linux::burst_bytes(rate).min(self.bytes.len()));
+            let earlier =
+                |time: SimTime| SimTime(time.0.saturating_sub(linux::wire_nanos(behind + self.bytes.len(), rate)));
+            let at = if self.at == SimTime::NEVER { self.at } else { earlier(self.at).max(earliest) };
+            inbox.push_back(Packet { leaves: earlier(self.leaves), at, bytes, ..self });
+        }
+    }
 }
 
 /// A reset that is in flight, or an end's own decision to give up.
@@ -71,6 +89,11 @@ pub(crate) struct End {
     pub(crate) writer: Option<Waker>,
     /// The number of halves (reader and writer) that the process still holds.
     pub(crate) halves: u8,
+    /// `Some` for a socket of a guest.
+    pub(crate) linux: Option<TcpTimeouts>,
+    /// When it last sent or received something.
+    pub(crate) last_packet: SimTime,
+    pub(crate) resets_on_close: bool,
 }
 
 impl End {
@@ -90,6 +113,9 @@ impl End {
             reader_armed: SimTime::NEVER,
             writer: None,
             halves: 2,
+            linux: None,
+            last_packet: SimTime(0),
+            resets_on_close: false,
         }
     }
 
@@ -141,7 +167,14 @@ impl Net {
     /// When this end times out if the connection stays as it is.
     pub(crate) fn deadline(&self, conn: &Conn, side: usize) -> SimTime {
         let Some(broken) = conn.broken_since else { return SimTime::NEVER };
-        match (conn.ends[side].unacked_since, self.config.keepalive) {
+        let end = &conn.ends[side];
+        if let Some(timeouts) = end.linux {
+            return match end.unacked_since {
+                Some(since) => since + timeouts.unacknowledged.unwrap_or(self.config.guests_give_up),
+                None => linux::idle_deadline(timeouts, end.last_packet.min(broken), broken),
+            };
+        }
+        match (end.unacked_since, self.config.keepalive) {
             (Some(since), _) => since + self.config.give_up,
             (None, Some(keepalive)) => broken + keepalive + self.config.give_up,
             (None, None) => SimTime::NEVER,
@@ -152,6 +185,10 @@ impl Net {
     fn next_transmission(&self, conn: &Conn, side: usize, from: SimTime) -> SimTime {
         if let Some(since) = conn.ends[side].unacked_since {
             return next_retransmission(since, self.config.retransmission_timeout, from);
+        }
+        if let (Some(timeouts), Some(broken)) = (conn.ends[side].linux, conn.broken_since) {
+            let last = conn.ends[side].last_packet.min(broken);
+            return timeouts.keep_alive.map_or(SimTime::NEVER, |probes| linux::next_probe(probes, last, broken, from));
         }
         let (Some(keepalive), Some(broken)) = (self.config.keepalive, conn.broken_since) else {
             return if conn.broken_since.is_some() { SimTime::NEVER } else { from };
@@ -168,6 +205,28 @@ impl Net {
         let front = end.inbox.front().map_or(SimTime::NEVER, |packet| packet.at);
         end.wake_reader_at(verdict.min(front), now, wakes);
         end.wake_writer_at(verdict, wakes);
+    }
+
+    /// See [`broker_env::StreamWriter::act_like_linux`].
+    pub(crate) fn act_like_linux(
+        &mut self,
+        now: SimTime,
+        (slot, side): (usize, usize),
+        timeouts: TcpTimeouts,
+        wakes: &mut Wakes,
+    ) {
+        let Some(mut conn) = self.conns[slot].take() else { return };
+        let rate = self.link(conn.ends[other(side)].host, conn.ends[side].host).and_then(|link| link.rate());
+        let end = &mut conn.ends[side];
+        if end.linux.replace(timeouts).is_none() {
+            end.last_packet = now;
+            for packet in std::mem::take(&mut end.inbox) {
+                let earliest = end.inbox.back().map_or(packet.sent, |last| last.at);
+                packet.split_into(&mut end.inbox, rate, 0, earliest);
+            }
+        }
+        self.rearm(now, &mut conn, side, wakes);
+        self.conns[slot] = Some(conn);
     }
 
     /// Adds packets to the inbox of `to`. They do not arrive while the link is blocked.
@@ -195,13 +254,22 @@ impl Net {
             self.rearm(now, conn, other(to), wakes);
         }
         let leaves = self.link(from_host, to_host).map_or(now, |link| link.busy_until);
-        let end = &mut conn.ends[to];
+        let rate = conn.ends[to].linux.map(|_| self.link(from_host, to_host).and_then(|link| link.rate()));
+        let earliest = conn.ends[to].last_arrival.max(now);
         if at != SimTime::NEVER {
-            end.last_arrival = at;
+            conn.ends[to].last_arrival = at;
+            conn.ends.iter_mut().for_each(|end| end.last_packet = at);
         }
+
+        let (end, mut behind) = (&mut conn.ends[to], len);
         for (bytes, fin) in packets {
             end.unread += bytes.len();
-            end.inbox.push_back(Packet { sent: now, leaves, at, bytes, fin });
+            behind -= bytes.len();
+            let packet = Packet { sent: now, leaves, at, bytes, fin };
+            match rate {
+                Some(rate) => packet.split_into(&mut end.inbox, rate, behind, earliest),
+                None => end.inbox.push_back(packet),
+            }
         }
         if let Some(front) = end.inbox.front().map(|packet| packet.at) {
             end.wake_reader_at(front, now, wakes);
@@ -418,7 +486,7 @@ impl Net {
         let data = |packet: &&Packet| !packet.fin;
         let unread = conn.ends[side].inbox.front().is_some_and(|packet| packet.at <= now && !packet.fin);
         let in_flight = conn.ends[side].inbox.iter().filter(data).map(|packet| packet.at).find(|at| *at > now);
-        if unread {
+        if unread || conn.ends[side].resets_on_close {
             self.send_reset(now, conn, other(side), wakes);
         } else {
             if !conn.ends[side].shut {
@@ -442,7 +510,7 @@ impl Net {
         end.halves -= 1;
         if end.halves == 0 {
             self.close_end(now, &mut conn, side, wakes);
-        } else if writer && end.kernel == Kernel::Open && !end.shut {
+        } else if writer && end.kernel == Kernel::Open && !end.shut && !end.resets_on_close {
             end.shut = true;
             self.post(now, &mut conn, other(side), SimTime(0), [(Bytes::new(), true)].into_iter(), 40, wakes);
         }

@@ -91,6 +91,17 @@ impl StreamWriter for Writer {
         Poll::Ready(network.with(|net, wakes| net.shut(now, *slot, *side, wakes)))
     }
 
+    fn act_like_linux(&mut self, timeouts: broker_env::TcpTimeouts) {
+        let Half { network, slot, side, .. } = &self.half;
+        let now = network.now();
+        network.with(|net, wakes| net.act_like_linux(now, (*slot, *side), timeouts, wakes));
+    }
+
+    fn reset_on_close(&mut self) {
+        let Half { network, slot, side, .. } = &self.half;
+        network.with(|net, _| net.conns[*slot].iter_mut().for_each(|conn| conn.ends[*side].resets_on_close = true));
+    }
+
     fn poll_send_file(
         &mut self,
         cx: &mut Context<'_>,

@@ -10,7 +10,7 @@ use std::sync::Mutex;
 use std::time::Duration;
 
 /// The payload of one packet.
-const PACKET_BYTES: u64 = 1448;
+pub(super) const PACKET_BYTES: u64 = 1448;
 /// A packet is lost at most this many times in a row.
 const MAX_LOSSES: u32 = 6;
 

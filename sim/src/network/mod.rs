@@ -25,6 +25,7 @@ mod connection;
 mod dial;
 mod halves;
 mod link;
+mod linux;
 mod partition;
 mod tap;
 #[cfg(test)]
@@ -82,6 +83,8 @@ pub struct NetworkConfig {
     pub connect_timeout: Duration,
     /// An open connection fails with `TimedOut` if data is not acknowledged within this time.
     pub give_up: Duration,
+    /// The same for a socket of a guest that has not set a time of its own.
+    pub guests_give_up: Duration,
     /// How often an idle connection is probed while it is broken. `None` disables the probes.
     pub keepalive: Option<Duration>,
     /// The time before the first retransmission.
@@ -98,6 +101,7 @@ impl Default for NetworkConfig {
             send_buffer: 256 * 1024,
             connect_timeout: Duration::from_secs(5),
             give_up: Duration::from_secs(20),
+            guests_give_up: linux::GIVE_UP,
             keepalive: Some(Duration::from_secs(10)),
             retransmission_timeout: Duration::from_millis(200),
             backlog: 1024,

@@ -1,13 +1,14 @@
 //! The environment of a process: one [`Env`] per incarnation.
 
 use super::Shared;
+use crate::alarm::lock;
 use crate::disk::SimDisk;
 use crate::network::SimNetwork;
 use crate::process::{HostId, Incarnation, Life};
 use crate::remote::Request;
 use crate::seed::Seed;
 use crate::timers::SimTimer;
-use broker_env::{Completion, Disk, Env, Network, Objects, RawTimer, Task, Timer};
+use broker_env::{Completion, Disk, Env, Machine, Network, Objects, RawTimer, Task, Timer};
 use broker_types::{MonoTime, WallTime};
 use bytes::Bytes;
 use rand_chacha::ChaCha8Rng;
@@ -25,6 +26,7 @@ pub struct SimEnv {
     disk: SimDisk,
     seed: Seed,
     host_name: String,
+    past: Arc<Mutex<crate::host::Past>>,
     /// The number of times that each stream was requested.
     streams: Mutex<BTreeMap<String, u64>>,
 }
@@ -39,6 +41,7 @@ impl SimEnv {
             disk: SimDisk { disk: Arc::clone(&host.disk), life: Arc::clone(&life) },
             seed: world.seed,
             host_name: host.name.clone(),
+            past: Arc::clone(&host.past),
             life,
             streams: Mutex::default(),
         }
@@ -85,7 +88,7 @@ impl Env for SimEnv {
     }
 
     fn entropy(&self, stream: &str) -> ChaCha8Rng {
-        let mut streams = crate::alarm::lock(&self.streams);
+        let mut streams = lock(&self.streams);
         let nth = streams.entry(stream.to_owned()).or_default();
         *nth += 1;
         let (host, incarnation, nth) = (&self.host_name, self.life.incarnation, *nth - 1);
@@ -102,6 +105,24 @@ impl Env for SimEnv {
 
     fn disk(&self) -> &dyn Disk {
         &self.disk
+    }
+
+    fn machine(&self) -> Option<&dyn Machine> {
+        Some(self)
+    }
+}
+
+impl Machine for SimEnv {
+    fn rebooted(&self) -> Option<MonoTime> {
+        lock(&self.past).rebooted
+    }
+
+    fn before_stop(&self, last_work: Box<dyn FnOnce() + Send>) {
+        lock(&self.life.last_work).push(last_work);
+    }
+
+    fn swap_note(&self, note: Bytes) -> Bytes {
+        if self.life.is_alive() { std::mem::replace(&mut lock(&self.past).note, note) } else { Bytes::new() }
     }
 }
 

@@ -506,6 +506,7 @@ impl Shared {
             disk,
             node: node.id(),
             process: Mutex::new(process),
+            past: Arc::default(),
         };
         self.network.add_host(id, name, ip);
         lock(&self.hosts).push(Arc::new(host));
@@ -531,7 +532,9 @@ impl Shared {
         let spawner = self.executor.get_node(host.node).expect("the executor knows its nodes");
         let life = Arc::new(Life::new(id, incarnation, timers, spawner));
         process.life = Some(Arc::clone(&life));
-        process.state = ProcessState::Up;
+        if std::mem::replace(&mut process.state, ProcessState::Up) == ProcessState::PowerLost {
+            host.reboot(self.alarm.now());
+        }
         drop(process);
 
         self.network.power_on(id);
@@ -596,6 +599,9 @@ impl Shared {
         if state != ProcessState::PowerLost && !before.is_up() {
             return false;
         }
+
+        let last_work = lock(&host.process).life.as_ref().map(|life| std::mem::take(&mut *lock(&life.last_work)));
+        last_work.into_iter().flatten().for_each(|work| work());
         self.end(id, state, event);
         true
     }
@@ -646,6 +652,7 @@ impl Shared {
         if process.state == ProcessState::PowerLost {
             process.state = ProcessState::Crashed;
             drop(process);
+            host.reboot(self.alarm.now());
             self.network.power_on(id);
         }
     }

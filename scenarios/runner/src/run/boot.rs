@@ -34,7 +34,9 @@ pub(super) fn world_config(scenario: &Scenario, behavior: &Behavior) -> sim::Con
         config.network.link.bytes_per_second = Some(bandwidth.bytes_per_second);
     }
     config.network.send_buffer = usize::try_from(scenario.network.send_buffer.0).unwrap_or(256 << 10);
-    config.network.give_up = scenario.network.tcp_timeout.map_or(config.network.give_up, |timeout| timeout.0);
+    if let Some(timeout) = scenario.network.tcp_timeout {
+        (config.network.give_up, config.network.guests_give_up) = (timeout.0, timeout.0);
+    }
     config.disk.sync_latency = range(scenario.disk.sync_latency);
     config.disk.write_back = range(scenario.disk.write_back);
     if let Some(bandwidth) = scenario.disk.bandwidth {
