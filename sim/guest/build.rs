@@ -1,6 +1,6 @@
-//! Compiles `sim/loader`, which `src/process.rs` embeds.
+//! Compiles `sim/loader` as a program, which `src/process.rs` embeds.
 //!
-//! Cargo cannot: the workspace unwinds and links libc, and the loader may do neither.
+//! That takes a second Cargo: this build unwinds and links libc, and the loader may do neither.
 
 use std::path::PathBuf;
 use std::process::Command;
@@ -9,29 +9,48 @@ use std::{env, fs};
 /// `CODE` in the loader. lld and newer GNU linkers take the first option, older ones the second.
 const PLACES: [&str; 2] = ["--image-base=0x1f0000000000", "-Ttext-segment=0x1f0000000000"];
 
-fn main() {
-    let variable = |name: &str| env::var(name).unwrap_or_default();
-    println!("cargo::rerun-if-changed=../loader/src");
+fn variable(name: &str) -> String {
+    env::var(name).unwrap_or_default()
+}
+
+fn cargo(place: &str, is_offline: bool) -> Command {
+    let mut cargo = Command::new(variable("CARGO"));
+    cargo.args([
+        "rustc",
+        "--manifest-path=../loader/Cargo.toml",
+        "--bin=loader",
+        "--features=program",
+        "--profile=loader",
+    ]);
+    cargo.args(["--quiet", "--target", &variable("TARGET")]).args(is_offline.then_some("--offline"));
+    cargo.args(["--", &format!("-Clink-args=-nostdlib -static -no-pie -Wl,{place},--no-relax")]);
+    cargo.args(env::var("RUSTC_LINKER").map(|linker| format!("-Clinker={linker}")));
+
+    // The first Cargo has locked its own folders. Its flags, such as those for coverage, would need libc.
+    cargo.envs(["CARGO_TARGET_DIR", "CARGO_BUILD_BUILD_DIR"].map(|name| (name, variable("OUT_DIR") + "/build")));
+    cargo.envs(["CARGO_ENCODED_RUSTFLAGS", "RUSTC_WRAPPER", "RUSTC_WORKSPACE_WRAPPER"].map(|name| (name, "")));
+    cargo
+}
+
+fn main() -> std::io::Result<()> {
+    println!("cargo::rerun-if-changed=../loader");
     println!("cargo::rustc-check-cfg=cfg(has_guests)");
     if variable("CARGO_CFG_TARGET_OS") != "linux" || variable("CARGO_CFG_TARGET_ARCH") != "x86_64" {
-        return;
+        return Ok(());
     }
-    let loader = PathBuf::from(variable("OUT_DIR")).join("loader");
-    let mut errors = Vec::new();
-    for place in PLACES {
-        let mut rustc = Command::new(variable("RUSTC"));
-        rustc.args(["../loader/src/main.rs", "--crate-name=loader", "--edition=2024", "--target", &variable("TARGET")]);
-        rustc.args(["-Copt-level=2", "-Ccodegen-units=1", "-Cpanic=abort", "-Cstrip=debuginfo", "-o"]).arg(&loader);
-        rustc.arg(format!("-Clink-args=-nostdlib -static -no-pie -Wl,{place},--no-relax"));
-        rustc.args(env::var("RUSTC_LINKER").map(|linker| format!("-Clinker={linker}")));
-        match rustc.output() {
-            Ok(output) if output.status.success() => return println!("cargo::rustc-cfg=has_guests"),
-            Ok(output) => errors = output.stderr,
-            Err(error) => errors = error.to_string().into_bytes(),
+
+    // `cargo install` without `--locked` may have downloaded other versions than those of Cargo.lock.
+    let (out, mut errors) = (PathBuf::from(variable("OUT_DIR")), Vec::new());
+    for mut attempt in [true, false].into_iter().flat_map(|is_offline| PLACES.map(|place| cargo(place, is_offline))) {
+        let output = attempt.output()?;
+        if output.status.success() {
+            println!("cargo::rustc-cfg=has_guests");
+            return fs::copy(out.join("build").join(variable("TARGET")).join("loader/loader"), out.join("loader"))
+                .map(drop);
         }
+        let error = String::from_utf8_lossy(&output.stderr).into_owned();
+        errors.extend((!errors.contains(&error)).then_some(error));
     }
-    // Everything else works without guests.
-    let _ = fs::remove_file(loader);
-    println!("cargo::warning=the loader did not compile, so programs cannot run in the simulated world:");
-    String::from_utf8_lossy(&errors).lines().take(40).for_each(|line| println!("cargo::warning={line}"));
+    eprintln!("the loader does not compile:\n{}", errors.concat());
+    std::process::exit(1)
 }

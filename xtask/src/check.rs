@@ -1,6 +1,6 @@
 //! `cargo xtask check`: all checks that must pass before a commit.
 
-use crate::run::{cargo, code_and_output_of, command, output_of, stage, succeed, target_dir};
+use crate::run::{cargo, code_and_output_of, output_of, stage, succeed, target_dir};
 use crate::tidy;
 use anyhow::{Result, bail};
 use clap::Args;
@@ -61,19 +61,15 @@ pub(crate) fn check(root: &Path, args: &CheckArgs) -> Result<()> {
     stage("catalog", || catalog(root))
 }
 
-/// Checks the format and the lints of `sim/loader`, which is not a package of the workspace.
+/// Checks the lints of the loader as a program, which the workspace does not build itself.
 fn loader(root: &Path) -> Result<()> {
-    const MAIN: &str = "sim/loader/src/main.rs";
-    let mut rustfmt = command("rustfmt");
-    rustfmt.current_dir(root).args(["--check", MAIN]);
-    succeed(rustfmt)?;
     if !cfg!(all(target_os = "linux", target_arch = "x86_64")) {
         return Ok(());
     }
-    let mut clippy = command("clippy-driver");
-    clippy.current_dir(root).args([MAIN, "--edition=2024", "-Cpanic=abort", "--emit=metadata", "-Dwarnings"]);
-    clippy.args(["-Wclippy::semicolon_if_nothing_returned", "--out-dir"]).arg(target_dir(root).join("loader"));
-    succeed(clippy)
+    succeed(cargo(
+        root,
+        &["clippy", "--quiet", "-p", "sim-loader", "--features=program", "--profile=loader", "--", "-D", "warnings"],
+    ))
 }
 
 /// Checks licenses, sources, duplicate versions and security advisories of all dependencies, by the rules in deny.toml.

@@ -25,7 +25,7 @@ impl Host for Terminal {
     }
 
     fn notice(&mut self, notice: Notice) {
-        if !matches!(notice, Notice::Read(_)) {
+        if !matches!(notice, Notice::Read(_) | Notice::Absent(_) | Notice::Listens(_)) {
             eprintln!("note: {notice}");
         }
     }

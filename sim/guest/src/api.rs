@@ -7,6 +7,7 @@ use std::fmt;
 use std::net::{Ipv4Addr, SocketAddrV4};
 use std::path::PathBuf;
 use std::task::{Context, Poll};
+use std::time::Duration;
 
 /// A command, and the machine that it sees.
 #[derive(Clone, Debug)]
@@ -46,10 +47,23 @@ pub trait Host: Send {
     fn shared_folder(&mut self) -> Option<crate::shared::SharedFolder> {
         None
     }
+    /// How unpunctual the guest's machine is now.
+    fn delays(&mut self) -> Delays {
+        Delays::default()
+    }
     /// The next signal for all processes of the guest, such as 15 for SIGTERM.
     fn poll_signal(&mut self, _: &mut Context<'_>) -> Poll<u8> {
         Poll::Pending
     }
+}
+
+/// The longest delays of a busy machine. The seed draws each one, and most are much shorter.
+#[derive(Clone, Copy, Default, PartialEq, Eq, Debug)]
+pub struct Delays {
+    /// Each sleep, timeout and timer ends up to this much too late.
+    pub timers: Duration,
+    /// After one system call in 64, a thread stands still for up to this long.
+    pub stalls: Duration,
 }
 
 /// Something that happened while the guest went on.
@@ -66,6 +80,10 @@ pub enum Notice {
     Limit(Limit),
     /// A thread computed for seconds without a system call and was switched out. The run is not repeatable.
     ForcedSwitch,
+    /// The guest asked for something that a real Linux can lack too, such as IPv6. Healthy programs do that all the time.
+    Absent(String),
+    /// The guest listens on this port. An earlier attempt to reach it there only came too soon.
+    Listens(u16),
 }
 
 impl fmt::Display for Notice {
@@ -74,6 +92,8 @@ impl fmt::Display for Notice {
             Notice::Read(path) => write!(f, "it read {}", path.display()),
             Notice::Unsupported(call) => write!(f, "it made the system call {call}, which is not simulated"),
             Notice::Outside(place) => write!(f, "it tried to reach {place}, which is outside the simulated world"),
+            Notice::Absent(feature) => write!(f, "it asked for {feature}, which the simulated machine lacks"),
+            Notice::Listens(port) => write!(f, "it listened on port {port}"),
             Notice::Limit(limit) => write!(f, "it reached the limit of {limit}"),
             Notice::ForcedSwitch => {
                 write!(f, "a thread computed for seconds without a system call and was switched out")
@@ -100,6 +120,12 @@ pub enum Limit {
     Output,
     /// Resident memory of one process.
     Memory,
+    /// Processes that it starts within a simulated minute.
+    Forks,
+    /// The length of one file, with its holes.
+    FileSize,
+    /// The memory for its pipes, sockets and other objects of the kernel.
+    KernelMemory,
 }
 
 impl fmt::Display for Limit {
@@ -110,6 +136,11 @@ impl fmt::Display for Limit {
             Limit::OpenFiles => write!(f, "{} open files", protocol::MAX_OPEN_FILES),
             Limit::Files => write!(f, "{} written files and folders", protocol::MAX_FILES),
             Limit::FileBytes => write!(f, "{} GiB of written files", protocol::MAX_FILE_BYTES >> 30),
+            Limit::Forks => write!(f, "{} new processes in a simulated minute", protocol::MAX_FORKS_PER_MINUTE),
+            Limit::FileSize => write!(f, "{} GiB for the length of a file", protocol::MAX_FILE_SIZE >> 30),
+            Limit::KernelMemory => {
+                write!(f, "{} MiB for pipes, sockets and other objects", protocol::MAX_KERNEL_BYTES >> 20)
+            }
             Limit::Output => write!(f, "{} MiB of output", protocol::MAX_OUTPUT_BYTES >> 20),
             Limit::Memory => write!(f, "{} GiB of memory", protocol::MAX_MEMORY_BYTES >> 30),
         }

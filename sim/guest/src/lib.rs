@@ -5,22 +5,21 @@
 #![warn(missing_docs)]
 #![cfg_attr(not(has_guests), allow(dead_code))]
 
-extern crate alloc;
-
 mod api;
 mod disk;
+mod errno;
 mod machine;
 mod network;
 #[cfg(has_guests)]
 mod one_core;
 mod process;
-#[path = "../../loader/src/protocol.rs"]
-#[allow(dead_code, reason = "the loader uses the other half")]
-mod protocol;
+mod running;
 mod session;
 mod shared;
 
-pub use api::{End, Failure, Host, Limit, Notice, Program};
+use sim_loader::protocol;
+
+pub use api::{Delays, End, Failure, Host, Limit, Notice, Program};
 pub use machine::{cpu_features, environment};
 pub use process::image_key;
 pub use session::{freeze, probe, run, thaw};

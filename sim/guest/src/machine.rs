@@ -52,7 +52,7 @@ const PINS: &[(&str, &str, Option<&str>)] = &[
         Some(":"),
     ),
     ("GODEBUG", "cpu.avx512f=off,cpu.avx512bw=off,cpu.avx512vl=off", Some(",")),
-    ("JAVA_TOOL_OPTIONS", "-XX:UseAVX=2 -XX:-UsePerfData", Some(" ")),
+    ("JAVA_TOOL_OPTIONS", "-XX:UseAVX=2 -XX:-UsePerfData -XX:TieredStopAtLevel=1", Some(" ")),
     // RDRAND; then RDSEED and AVX-512.
     ("OPENSSL_ia32cap", "~0x4000000000000000:~0xc0270000", None),
 ];
@@ -154,7 +154,7 @@ mod tests {
         ];
         let all = environment(given.map(|(name, value)| (name.into(), value.into())));
         let value = |name: &str| all.iter().find(|(known, _)| known == name).map(|(_, value)| value.to_str().unwrap());
-        assert_eq!(value("JAVA_TOOL_OPTIONS"), Some("-XX:UseAVX=2 -XX:-UsePerfData -Xmx1g"));
+        assert_eq!(value("JAVA_TOOL_OPTIONS"), Some("-XX:UseAVX=2 -XX:-UsePerfData -XX:TieredStopAtLevel=1 -Xmx1g"));
         assert_eq!(["OPENSSL_ia32cap", "SSH_TTY", "TERMS", "TERM"].map(value), [Some("1"), None, Some("3"), None]);
     }
 }

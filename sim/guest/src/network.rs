@@ -1,27 +1,17 @@
 //! A guest's connections and listeners in the simulated network.
 
+use crate::errno;
 use crate::protocol::{ToGuest, WINDOW};
-use broker_env::{Completion, Connection, Listener};
+use broker_env::{Completion, Connection, Listener, TcpTimeouts};
 use bytes::{Bytes, BytesMut};
 use std::collections::{BTreeMap, VecDeque};
-use std::io::{self, ErrorKind};
+use std::io;
 use std::net::IpAddr;
 use std::pin::Pin;
 use std::task::{Context, Poll};
 
 /// The ids of incoming connections begin here. The guest chooses the others.
 const FIRST_INCOMING: u32 = 1 << 31;
-
-fn errno(error: &io::Error) -> u8 {
-    match error.kind() {
-        ErrorKind::BrokenPipe => 32,
-        ErrorKind::NetworkUnreachable => 101,
-        ErrorKind::TimedOut => 110,
-        ErrorKind::ConnectionRefused => 111,
-        ErrorKind::NotFound | ErrorKind::HostUnreachable => 113,
-        _ => 104,
-    }
-}
 
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 enum Writing {
@@ -31,6 +21,8 @@ enum Writing {
     Finished,
     /// Close once everything is sent.
     Closing,
+    /// Reset it after what has room in the network now.
+    Resetting,
 }
 
 struct Stream {
@@ -45,7 +37,8 @@ struct Stream {
 }
 
 impl Stream {
-    fn new(connection: Connection) -> Self {
+    fn new(mut connection: Connection) -> Self {
+        connection.writer.0.act_like_linux(TcpTimeouts::default());
         Stream { connection, unsent: VecDeque::new(), writing: Writing::Open, sent: 0, unread: 0, has_ended: false }
     }
 
@@ -59,6 +52,10 @@ impl Stream {
             self.sent += count as u64;
         }
         match self.writing {
+            Writing::Resetting => {
+                writer.reset_on_close();
+                return Ok(false);
+            }
             Writing::Closing => return Ok(!self.unsent.is_empty()),
             Writing::Finishing if self.unsent.is_empty() && writer.poll_shutdown(cx)?.is_ready() => {
                 self.writing = Writing::Finished;
@@ -115,16 +112,21 @@ impl Sockets {
         self.streams.entry(id).and_modify(|stream| stream.writing = stream.writing.max(Writing::Finishing));
     }
 
-    pub(crate) fn close(&mut self, id: u32) {
+    pub(crate) fn set_timeouts(&mut self, id: u32, timeouts: TcpTimeouts) {
+        self.streams.entry(id).and_modify(|stream| stream.connection.writer.0.act_like_linux(timeouts));
+    }
+
+    pub(crate) fn close(&mut self, id: u32, resets: bool) {
         self.dialing.remove(&id);
-        self.streams.entry(id).and_modify(|stream| stream.writing = Writing::Closing);
+        let Some(stream) = self.streams.get_mut(&id) else { return };
+        stream.writing = if resets { Writing::Resetting } else { Writing::Closing };
     }
 
     /// The guest has ended. What it has written is still sent.
     pub(crate) fn close_all(&mut self) {
         self.listeners.clear();
         self.dialing.clear();
-        self.streams.values_mut().for_each(|stream| stream.writing = Writing::Closing);
+        self.streams.values_mut().for_each(|stream| stream.writing = stream.writing.max(Writing::Closing));
     }
 
     pub(crate) fn is_empty(&self) -> bool {
@@ -148,17 +150,16 @@ impl Sockets {
         }
         self.dialing.retain(|&id, completion| {
             let Poll::Ready(result) = Pin::new(completion).poll(cx) else { return true };
-            news.push(
-                result
-                    .as_ref()
-                    .map_or_else(|error| ToGuest::Broken { id, errno: errno(error) }, |_| ToGuest::Connected { id }),
-            );
+            news.push(result.as_ref().map_or_else(
+                |error| ToGuest::Broken { id, errno: errno::of_network(error) },
+                |_| ToGuest::Connected { id },
+            ));
             self.streams.extend(result.map(|connection| (id, Stream::new(connection))));
             false
         });
         self.streams.retain(|&id, stream| {
             stream.poll(id, cx, news).unwrap_or_else(|error| {
-                news.push(ToGuest::Broken { id, errno: errno(&error) });
+                news.push(ToGuest::Broken { id, errno: errno::of_network(&error) });
                 false
             })
         });

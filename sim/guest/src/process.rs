@@ -1,12 +1,12 @@
 //! The real process of a guest, and the link to it.
 
 use crate::api::Failure;
-use crate::protocol::Wire;
+use crate::protocol::{Setup, ToGuest, ToWorld, Wire};
 use std::io::{self, Read, Write};
 use std::process::Child;
 
-/// No turn is longer, because a call moves at most 16 MiB and a turn is short. Copies of whole files are the exception.
-const MAX_TURN_BYTES: usize = 2 << 30;
+/// The loader splits a long turn, so only a damaged frame is longer.
+const MAX_FRAME_BYTES: usize = 64 << 20;
 
 #[cfg(has_guests)]
 mod real {
@@ -50,11 +50,7 @@ mod real {
     pub(super) static LOADER: &[u8] = &[];
 
     pub(super) fn start(_: Option<std::fs::File>) -> std::io::Result<(std::process::Child, Socket)> {
-        let cause = match cfg!(all(target_os = "linux", target_arch = "x86_64")) {
-            true => "this build has no loader; see the warnings of the build",
-            false => "they need Linux on x86-64",
-        };
-        Err(std::io::Error::other(cause))
+        Err(std::io::Error::other("they need Linux on x86-64"))
     }
 }
 
@@ -80,25 +76,41 @@ impl Process {
         Ok(Process { supervisor, link: io::BufReader::with_capacity(1 << 16, socket), buffer: Vec::new() })
     }
 
-    /// Gives the turn to the guest, and blocks the whole world until it is back. The error is why the guest has disappeared.
-    pub(crate) fn exchange<T: Wire>(&mut self, messages: &[impl Wire]) -> Result<Vec<T>, String> {
-        self.try_exchange(messages).map_err(|error| self.cause_of_end().unwrap_or_else(|| error.to_string()))
+    /// Sends the first turn with a frame for each message, so that the loader never holds all of it.
+    pub(crate) fn set_up(&mut self, setup: impl IntoIterator<Item = Setup>) -> Result<Vec<ToWorld>, String> {
+        setup.into_iter().try_for_each(|message| self.send(&[message])).map_err(|error| self.cause_of_end(&error))?;
+        self.exchange(&[])
     }
 
-    fn try_exchange<T: Wire>(&mut self, messages: &[impl Wire]) -> io::Result<Vec<T>> {
+    /// Gives the turn to the guest, and blocks the whole world until it is back. The error is why the guest has disappeared.
+    pub(crate) fn exchange(&mut self, messages: &[ToGuest]) -> Result<Vec<ToWorld>, String> {
+        self.send(messages).and_then(|()| self.receive()).map_err(|error| self.cause_of_end(&error))
+    }
+
+    fn send(&mut self, messages: &[impl Wire]) -> io::Result<()> {
         self.buffer.clear();
         0_u32.put(&mut self.buffer);
         messages.iter().for_each(|message| message.put(&mut self.buffer));
-        let mut length = u32::try_from(self.buffer.len() - 4).map_err(io::Error::other)?.to_le_bytes();
+        let length = u32::try_from(self.buffer.len() - 4).map_err(io::Error::other)?.to_le_bytes();
         self.buffer[..4].copy_from_slice(&length);
-        self.link.get_mut().write_all(&self.buffer)?;
+        self.link.get_mut().write_all(&self.buffer)
+    }
 
-        self.link.read_exact(&mut length)?;
-        self.buffer.resize((u32::from_le_bytes(length) as usize).min(MAX_TURN_BYTES), 0);
-        self.link.read_exact(&mut self.buffer)?;
-        let mut rest = &self.buffer[..];
-        let invalid = || io::Error::other("it has overwritten the loader's memory");
-        std::iter::from_fn(|| (!rest.is_empty()).then(|| T::take(&mut rest).ok_or_else(invalid))).collect()
+    fn receive(&mut self) -> io::Result<Vec<ToWorld>> {
+        let (mut turn, mut length) = (Vec::new(), [0; 4]);
+        while !matches!(turn.last(), Some(ToWorld::Report { .. })) {
+            self.link.read_exact(&mut length)?;
+            self.buffer.resize((u32::from_le_bytes(length) as usize).min(MAX_FRAME_BYTES), 0);
+            self.link.read_exact(&mut self.buffer)?;
+            let mut rest = &self.buffer[..];
+            while !rest.is_empty() {
+                turn.push(
+                    ToWorld::take(&mut rest)
+                        .ok_or_else(|| io::Error::other("it has overwritten the loader's memory"))?,
+                );
+            }
+        }
+        Ok(turn)
     }
 
     /// The guest waits on the link whenever the world runs, so it ends when the link does.
@@ -107,13 +119,13 @@ impl Process {
         self.supervisor.wait().ok().map(|status| status.code().unwrap_or(128 + 9))
     }
 
-    fn cause_of_end(&mut self) -> Option<String> {
-        let (code, mut text) = (self.stop()?, String::new());
-        let _ = self.supervisor.stderr.take()?.take(4096).read_to_string(&mut text);
+    fn cause_of_end(&mut self, error: &io::Error) -> String {
+        let (code, mut text) = (self.stop(), String::new());
+        let _ = self.supervisor.stderr.take().map(|errors| errors.take(4096).read_to_string(&mut text));
         match code {
-            _ if !text.is_empty() => Some(text),
-            129.. => Some(format!("its real process got signal {}", code - 128)),
-            _ => None,
+            _ if !text.is_empty() => text,
+            Some(code @ 129..) => format!("its real process got signal {}", code - 128),
+            _ => error.to_string(),
         }
     }
 }

@@ -1,12 +1,13 @@
 //! One start of a guest: the turns between it and its world.
 
-use crate::api::{End, Failure, Host, Limit, Notice, Program};
+use crate::api::{Delays, End, Failure, Host, Limit, Notice, Program};
 use crate::disk::Files;
 use crate::machine;
 use crate::network::Sockets;
 use crate::process::Process;
 use crate::protocol::{self, Bound, DiskWork, Ending, Setup, ToGuest, ToWorld};
-use broker_env::{Completion, SharedEnv};
+use crate::running::{Running, booted};
+use broker_env::{Completion, KeepAlive, SharedEnv, TcpTimeouts};
 use broker_types::MonoTime;
 use rand_core::Rng;
 use std::collections::BTreeSet;
@@ -37,6 +38,9 @@ fn limit_of(bound: &Bound) -> Limit {
         Bound::FileBytes => Limit::FileBytes,
         Bound::Output => Limit::Output,
         Bound::Memory => Limit::Memory,
+        Bound::Forks => Limit::Forks,
+        Bound::FileSize => Limit::FileSize,
+        Bound::KernelMemory => Limit::KernelMemory,
     }
 }
 
@@ -76,10 +80,14 @@ struct Session<'a> {
     shared: Option<crate::shared::Member>,
     /// The messages of the world's next turn.
     news: Vec<ToGuest>,
+    /// The answer of the disk, if the guest waits for one in the middle of a call.
+    answer: Option<ToGuest>,
+    delays: Delays,
     /// Of all bytes that the guest has sent or written, and whether the host has it.
     hash: u64,
     is_digested: bool,
-    refused: BTreeSet<SocketAddrV4>,
+    /// The notices that come from this side.
+    notices: BTreeSet<Notice>,
     /// The output after which it is frozen.
     last_words: Option<&'a str>,
 }
@@ -89,11 +97,15 @@ impl Session<'_> {
         (self.hash, self.is_digested) = (xxh3_64_with_seed(data, self.hash ^ channel), false);
     }
 
+    fn notice(&mut self, notice: Notice) {
+        if self.notices.insert(notice.clone()) {
+            self.host.notice(notice);
+        }
+    }
+
     fn connect(&mut self, id: u32, to: SocketAddrV4) {
         let connection = self.host.connect(to).unwrap_or_else(|| {
-            if self.refused.insert(to) {
-                self.host.notice(Notice::Outside(to.to_string()));
-            }
+            self.notice(Notice::Outside(to.to_string()));
             let kind = if to.ip().is_loopback() { ErrorKind::ConnectionRefused } else { ErrorKind::NetworkUnreachable };
             Completion::ready(Err(kind.into()))
         });
@@ -104,14 +116,23 @@ impl Session<'_> {
         match message {
             ToWorld::Connect { id, address, port } => self.connect(id, SocketAddrV4::new(address.into(), port)),
             // If the host has that port in use, only the guest's own connections reach it.
-            ToWorld::Listen { port } => self.sockets.listen(port, self.env.network().listen("", port).await.ok()),
+            ToWorld::Listen { port } => {
+                self.sockets.listen(port, self.env.network().listen("", port).await.ok());
+                self.notice(Notice::Listens(port));
+            }
             ToWorld::Unlisten { port } => self.sockets.listen(port, None),
             ToWorld::Data { id, data } => {
                 self.absorb(id.into(), &data);
                 self.sockets.send(id, data);
             }
             ToWorld::Finish { id } => self.sockets.finish(id),
-            ToWorld::Close { id } => self.sockets.close(id),
+            ToWorld::Close { id, resets } => self.sockets.close(id, resets),
+            ToWorld::Timeouts { id, idle, interval, probes, unacknowledged } => {
+                let [idle, interval] = [idle, interval].map(|seconds| Duration::from_secs(seconds.into()));
+                let keep_alive = (!idle.is_zero()).then_some(KeepAlive { idle, interval, probes });
+                let unacknowledged = (unacknowledged > 0).then(|| Duration::from_millis(unacknowledged.into()));
+                self.sockets.set_timeouts(id, TcpTimeouts { keep_alive, unacknowledged });
+            }
             ToWorld::Credit { id, bytes } => self.sockets.credit(id, bytes),
             ToWorld::Output { data } => {
                 self.absorb(0, &data);
@@ -124,8 +145,12 @@ impl Session<'_> {
                 if let DiskWork::Write { inode, data, .. } = &work {
                     self.absorb(u64::from(*inode) << 32, data);
                 }
-                self.files.push(work);
+                self.answer = Some(self.files.execute(work).await);
             }
+            ToWorld::WriteBack { inode, data, .. } => self.absorb(u64::from(inode) << 32, &data),
+            ToWorld::Sync { inode, thread } => self.files.sync(inode, thread),
+            ToWorld::Discard { inode } => self.files.discard(inode),
+            ToWorld::Absent { feature } => self.host.notice(Notice::Absent(text(&feature))),
             ToWorld::Shared { path, kind, content } => {
                 if let Some(member) = &mut self.shared {
                     member.publish(path, kind, content);
@@ -140,7 +165,7 @@ impl Session<'_> {
             ToWorld::Report { hash, .. } if !std::mem::replace(&mut self.is_digested, true) => {
                 self.host.digest(self.hash ^ hash);
             }
-            ToWorld::Report { .. } => {}
+            ToWorld::Report { .. } | ToWorld::Keep { .. } => {}
         }
     }
 
@@ -153,21 +178,34 @@ impl Session<'_> {
         if self.news.is_empty() { Poll::Pending } else { Poll::Ready(()) }
     }
 
-    /// Completes what the guest has written, as Linux does after a process has ended.
+    /// Waits for the world's next turn. It lacks only the time.
+    async fn next_turn(&mut self, wake_at: MonoTime) -> Vec<ToGuest> {
+        if let Some(answer) = self.answer.take() {
+            // What the guest has sent leaves now, but its news wait until the call has ended.
+            let _ = poll_fn(|cx| Poll::Ready(self.poll_news(cx))).await;
+            return vec![answer];
+        }
+        self.env.clone().until(wake_at, poll_fn(|cx| self.poll_news(cx))).await;
+
+        self.shared.iter_mut().for_each(|member| member.catch_up(&mut self.news));
+        let delays = self.host.delays();
+        if std::mem::replace(&mut self.delays, delays) != delays {
+            self.news.push(ToGuest::Delays {
+                timers: delays.timers.as_nanos() as u64,
+                stalls: delays.stalls.as_nanos() as u64,
+            });
+        }
+        std::mem::take(&mut self.news)
+    }
+
+    /// Completes what the guest has sent, as Linux does after a process has ended.
     async fn drain(&mut self) {
         self.sockets.close_all();
-        let (env, ready_if) = (self.env.clone(), |is_done| if is_done { Poll::Ready(()) } else { Poll::Pending });
-        poll_fn(|cx| {
-            self.sockets.poll(cx, &mut self.news);
-            self.files.poll(cx, &mut self.news);
-            ready_if(self.files.is_idle())
-        })
-        .await;
         let sent = poll_fn(|cx| {
             self.sockets.poll(cx, &mut self.news);
-            ready_if(self.sockets.is_empty())
+            if self.sockets.is_empty() { Poll::Ready(()) } else { Poll::Pending }
         });
-        env.until(env.mono() + LINGER, sent).await;
+        self.env.until(self.env.mono() + LINGER, sent).await;
     }
 }
 
@@ -181,7 +219,7 @@ async fn simulate(
         image.map(|(path, file)| file.map_err(|error| Failure::Machine(format!("{}: {error}", path.display()))));
     #[cfg(has_guests)]
     crate::one_core::stay();
-    let (mut process, mut setup) = (Process::start(image.transpose()?)?, machine::describe(program));
+    let (process, mut setup) = (Process::start(image.transpose()?)?, machine::describe(program));
     let files = Files::open(&env, &program.disk_folders, &mut setup).await;
     let files = files.map_err(|error| Failure::Disk(error.to_string()))?;
     let (seed, (name, address), mut offset) = (env.entropy("guest").next_u64(), &program.host, wall_offset(&env));
@@ -191,23 +229,25 @@ async fn simulate(
             seed,
             name: name.clone().into(),
             address: address.to_bits(),
+            booted: booted(&env),
             now: env.mono().0,
             wall_offset: offset,
         },
     );
-    let mut turn: Vec<ToWorld> = process.exchange(&setup).map_err(Failure::Machine)?;
-    drop(setup);
-    let (sockets, refused) = (Sockets::default(), BTreeSet::new());
+    let (guest, mut turn) = Running::start(&env, process, files.open.clone(), setup).map_err(Failure::Machine)?;
+
     let mut session = Session {
         shared: host.shared_folder().map(crate::shared::SharedFolder::join),
         env: env.clone(),
         host,
-        sockets,
+        sockets: Sockets::default(),
         files,
+        answer: None,
+        delays: Delays::default(),
         news: Vec::new(),
         hash: 0,
         is_digested: true,
-        refused,
+        notices: BTreeSet::new(),
         last_words,
     };
     loop {
@@ -228,14 +268,13 @@ async fn simulate(
             session.drain().await;
             return Ok(end_of(ending, program));
         }
-        env.until(MonoTime(wake_at.clamp(now, u64::MAX / 4)), poll_fn(|cx| session.poll_news(cx))).await;
+
+        let mut news = session.next_turn(MonoTime(wake_at.clamp(now, u64::MAX / 4))).await;
         if wall_offset(&env).abs_diff(offset) > WALL_STEP {
             offset = wall_offset(&env);
         }
-        session.shared.iter_mut().for_each(|member| member.catch_up(&mut session.news));
-        session.news.push(ToGuest::Step { now: env.mono().0, wall_offset: offset });
-        turn = process.exchange(&session.news).map_err(Failure::Lost)?;
-        session.news.clear();
+        news.push(ToGuest::Step { now: env.mono().0, wall_offset: offset });
+        turn = guest.exchange(&news).map_err(Failure::Lost)?;
     }
 }
 
@@ -257,7 +296,14 @@ pub async fn freeze(env: SharedEnv, program: &Program, host: &mut dyn Host, imag
 /// Like [`run`], but continues the process in `image`, with the host, the files and the seed of this start. The command and the
 /// variables stay those of the image. [`image_key`](crate::image_key) must be what it was at [`freeze`].
 pub async fn thaw(env: SharedEnv, program: &Program, host: &mut dyn Host, image: &Path) -> End {
-    simulate(env, program, host, (Some((image, File::open(image))), None)).await.unwrap_or_else(End::Failed)
+    simulate(env, program, host, (Some((image, File::open(image).and_then(not_empty))), None))
+        .await
+        .unwrap_or_else(End::Failed)
+}
+
+/// The loader would take an empty image for one that is to be written.
+fn not_empty(image: File) -> std::io::Result<File> {
+    if image.metadata()?.len() == 0 { Err(std::io::Error::other("the image is empty")) } else { Ok(image) }
 }
 
 /// Checks that this machine can run guests.
@@ -266,8 +312,5 @@ pub async fn thaw(env: SharedEnv, program: &Program, host: &mut dyn Host, image:
 /// [`Failure::Machine`] with the cause.
 pub fn probe() -> Result<(), Failure> {
     // The loader sets all its traps before it finds that there is no command.
-    Process::start(None)?
-        .exchange::<ToWorld>(&[Setup::WorkingFolder { path: "/".into() }])
-        .map(drop)
-        .map_err(Failure::Machine)
+    Process::start(None)?.set_up([Setup::WorkingFolder { path: "/".into() }]).map(drop).map_err(Failure::Machine)
 }

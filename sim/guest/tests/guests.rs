@@ -8,6 +8,7 @@ mod guests {
     mod images;
     mod like_linux;
     mod repeating;
+    mod survivors;
 }
 #[path = "../../../broker/env/tests/watchdog/mod.rs"]
 mod watchdog;

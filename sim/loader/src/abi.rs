@@ -1,4 +1,7 @@
-//! Constants of Linux on x86-64. Numbers that one call alone uses stand next to that call.
+//! The constants and structs of Linux on x86-64. They come from `linux-raw-sys`; only those that it lacks are spelled out.
+
+pub(crate) use linux_raw_sys::general::iovec;
+pub(crate) use linux_raw_sys::{auxvec::*, general::*, net::*, prctl::*};
 
 /// An error number.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -7,59 +10,156 @@ pub(crate) struct Errno(pub(crate) u16);
 /// The result of a system call.
 pub(crate) type Answer<T = u64> = Result<T, Errno>;
 
-macro_rules! constants {
-    ($type:ty, $make:path: $($name:ident = $value:literal,)*) => {
-        $(pub(crate) const $name: $type = $make($value);)*
+macro_rules! errors {
+    ($($name:ident)*) => {
+        $(pub(crate) const $name: Errno = Errno(linux_raw_sys::errno::$name as u16);)*
     };
 }
 
-constants! { Errno, Errno:
-    EPERM = 1, ENOENT = 2, ESRCH = 3, EINTR = 4, ENXIO = 6, E2BIG = 7, ENOEXEC = 8, EBADF = 9, ECHILD = 10, EAGAIN = 11,
-    ENOMEM = 12, EACCES = 13, EFAULT = 14, EEXIST = 17, EXDEV = 18, ENODEV = 19, ENOTDIR = 20, EISDIR = 21, EINVAL = 22,
-    EMFILE = 24, ENOTTY = 25, ENOSPC = 28, ESPIPE = 29, EPIPE = 32, ERANGE = 34, ENAMETOOLONG = 36, ENOSYS = 38,
-    ENOTEMPTY = 39, ELOOP = 40, ENOTSOCK = 88, EOPNOTSUPP = 95, EAFNOSUPPORT = 97, EADDRINUSE = 98, EADDRNOTAVAIL = 99,
-    ENETUNREACH = 101, ECONNABORTED = 103, ECONNRESET = 104, EISCONN = 106, ENOTCONN = 107, ETIMEDOUT = 110,
-    ECONNREFUSED = 111, EALREADY = 114, EINPROGRESS = 115,
+errors! {
+    E2BIG EACCES EADDRINUSE EADDRNOTAVAIL EAFNOSUPPORT EAGAIN EALREADY EBADF EBUSY ECHILD ECONNABORTED ECONNREFUSED ECONNRESET
+    EDEADLK EDESTADDRREQ EDOM EEXIST EFAULT EFBIG EINPROGRESS EINTR EINVAL EISCONN EISDIR ELOOP EMFILE EMSGSIZE ENAMETOOLONG
+    ENOBUFS ENODATA ENODEV ENOENT ENOEXEC ENOMEM ENOPROTOOPT ENOSPC ENOSYS ENOTCONN ENOTDIR ENOTEMPTY ENOTSOCK ENOTTY ENXIO
+    EOPNOTSUPP EOVERFLOW EPERM EPIPE EPROTONOSUPPORT EPROTOTYPE ERANGE ESOCKTNOSUPPORT ESPIPE ESRCH ETIMEDOUT EXDEV
 }
 
-constants! { u64, core::convert::identity:
-    O_ACCMODE = 3, O_RDONLY = 0, O_WRONLY = 1, O_RDWR = 2, O_CREAT = 0o100, O_EXCL = 0o200, O_TRUNC = 0o1000,
-    O_APPEND = 0o2000, O_NONBLOCK = 0o4000, O_DSYNC = 0o10000, O_DIRECTORY = 0o200000, O_NOFOLLOW = 0o400000,
-    O_CLOEXEC = 0o2000000, O_PATH = 0o10000000, O_TMPFILE = 0o20000000,
-    AT_SYMLINK_NOFOLLOW = 0x100, AT_REMOVEDIR = 0x200, AT_EMPTY_PATH = 0x1000, AT_FDCWD = 0xffff_ffff_ffff_ff9c,
-    PROT_READ = 1, PROT_WRITE = 2, PROT_EXEC = 4,
-    MAP_SHARED = 1, MAP_PRIVATE = 2, MAP_FIXED = 0x10, MAP_ANONYMOUS = 0x20, MAP_NORESERVE = 0x4000,
-    MAP_FIXED_NOREPLACE = 0x10_0000,
-    SA_NOCLDWAIT = 2, SA_SIGINFO = 4, SA_RESTORER = 0x0400_0000, SA_ONSTACK = 0x0800_0000, SA_RESTART = 0x1000_0000,
-    SA_NODEFER = 0x4000_0000, SA_RESETHAND = 0x8000_0000,
-    MSG_PEEK = 2, MSG_DONTWAIT = 0x40, MSG_WAITALL = 0x100, MSG_NOSIGNAL = 0x4000,
-    PAGE = 4096, SECOND = 1_000_000_000,
-}
-
-constants! { u32, core::convert::identity:
-    S_IFMT = 0o170000, S_IFIFO = 0o010000, S_IFCHR = 0o020000, S_IFDIR = 0o040000, S_IFREG = 0o100000,
-    S_IFLNK = 0o120000, S_IFSOCK = 0o140000,
-    POLLIN = 1, POLLPRI = 2, POLLOUT = 4, POLLERR = 8, POLLHUP = 0x10, POLLNVAL = 0x20, POLLRDHUP = 0x2000,
-}
-
-constants! { u8, core::convert::identity:
-    SIGILL = 4, SIGTRAP = 5, SIGBUS = 7, SIGFPE = 8, SIGKILL = 9, SIGSEGV = 11, SIGPIPE = 13, SIGALRM = 14, SIGCHLD = 17,
-    SIGCONT = 18, SIGSTOP = 19, SIGTTOU = 22, SIGURG = 23, SIGPROF = 27, SIGWINCH = 28, SIGSYS = 31,
-}
+pub(crate) const PAGE: u64 = 4096;
+pub(crate) const SECOND: u64 = 1_000_000_000;
+/// The unit of `times` and of `/proc`, in nanoseconds.
+pub(crate) const CLOCK_TICK: u64 = SECOND / 100;
+/// The user and the group of each guest.
+pub(crate) const USER: u32 = 1000;
 
 // Positions among the registers of a signal frame.
-constants! { usize, core::convert::identity:
-    R8 = 0, R9 = 1, R10 = 2, RDI = 8, RSI = 9, RDX = 12, RAX = 13, RCX = 14, RSP = 15, RIP = 16, FLAGS = 17,
+pub(crate) const R8: usize = 0;
+pub(crate) const R9: usize = 1;
+pub(crate) const R10: usize = 2;
+pub(crate) const RDI: usize = 8;
+pub(crate) const RSI: usize = 9;
+pub(crate) const RDX: usize = 12;
+pub(crate) const RAX: usize = 13;
+pub(crate) const RCX: usize = 14;
+pub(crate) const RSP: usize = 15;
+pub(crate) const RIP: usize = 16;
+pub(crate) const FLAGS: usize = 17;
+
+/// `struct sigaction`, with addresses in place of functions.
+#[derive(Clone, Copy, Default)]
+#[repr(C)]
+pub(crate) struct Action {
+    pub(crate) handler: u64,
+    pub(crate) flags: u64,
+    pub(crate) restorer: u64,
+    pub(crate) mask: u64,
 }
 
-/// The user and the group of each guest.
-pub(crate) const USER: u64 = 1000;
+impl Action {
+    pub(crate) const DEFAULT: u64 = 0;
+    pub(crate) const IGNORE: u64 = 1;
+
+    pub(crate) fn has(&self, flag: u32) -> bool {
+        self.flags as u32 & flag != 0
+    }
+}
+
+/// `siginfo_t`, without its unions.
+#[derive(Clone, Copy, Default)]
+#[repr(C)]
+pub(crate) struct SignalInfo {
+    pub(crate) signal: u32,
+    pub(crate) errno: i32,
+    pub(crate) code: i32,
+    pub(crate) unused: u32,
+    /// A process, or a timer.
+    pub(crate) sender: u32,
+    /// The sender's user, or the overruns of a timer.
+    pub(crate) user: u32,
+    /// What the sender has added, or the status of a child.
+    pub(crate) value: u64,
+    pub(crate) rest: [u64; 12],
+}
+
+impl SignalInfo {
+    pub(crate) fn new(signal: u32, code: i32, sender: u32) -> Self {
+        SignalInfo { signal, code, sender, user: when(sender != 0, USER), ..SignalInfo::default() }
+    }
+
+    /// The address of a fault.
+    pub(crate) fn address(&self) -> u64 {
+        u64::from(self.user) << 32 | u64::from(self.sender)
+    }
+}
+
+/// `struct signalfd_siginfo`
+#[derive(Default)]
+#[repr(C)]
+pub(crate) struct SignalRecord {
+    pub(crate) signal: u32,
+    pub(crate) errno: i32,
+    pub(crate) code: i32,
+    pub(crate) process: u32,
+    pub(crate) user: u32,
+    pub(crate) descriptor: i32,
+    pub(crate) timer: u32,
+    pub(crate) band: u32,
+    pub(crate) overruns: u32,
+    pub(crate) trap: u32,
+    pub(crate) status: u32,
+    pub(crate) number: u32,
+    pub(crate) pointer: u64,
+    pub(crate) rest: [u64; 9],
+}
+
+/// `struct sigevent`, without its unions.
+#[derive(Clone, Copy)]
+#[repr(C)]
+pub(crate) struct SignalEvent {
+    pub(crate) value: u64,
+    pub(crate) signal: u32,
+    pub(crate) notify: u32,
+    pub(crate) thread: u32,
+    pub(crate) unused: u32,
+}
+
+/// `struct shmid64_ds`
+#[derive(Clone, Copy, Default)]
+#[repr(C)]
+pub(crate) struct SegmentStatus {
+    pub(crate) key: i32,
+    pub(crate) owners: [u32; 4],
+    pub(crate) mode: u32,
+    pub(crate) unused: [u64; 3],
+    pub(crate) size: u64,
+    pub(crate) attached: u64,
+    pub(crate) detached: u64,
+    pub(crate) changed: u64,
+    pub(crate) creator: u32,
+    pub(crate) last_user: u32,
+    pub(crate) attachments: u64,
+    pub(crate) rest: [u64; 2],
+}
+
+/// `struct ifreq`, without its unions.
+#[repr(C)]
+pub(crate) struct InterfaceRequest {
+    pub(crate) name: [u8; 16],
+    pub(crate) value: [u8; 24],
+}
 
 pub(crate) fn page_up(size: u64) -> u64 {
     size.saturating_add(PAGE - 1) & !(PAGE - 1)
 }
 
-/// An argument of the C type `int`, whose upper half is undefined.
-pub(crate) fn int(argument: u64) -> i32 {
-    argument as i32
+/// The flags if the condition holds, and otherwise none.
+pub(crate) fn when(condition: bool, flags: u32) -> u32 {
+    if condition { flags } else { 0 }
+}
+
+pub(crate) fn require(condition: bool, errno: Errno) -> Answer<()> {
+    if condition { Ok(()) } else { Err(errno) }
+}
+
+/// Fails if there are other flags than the known ones.
+pub(crate) fn only(flags: u32, known: u32) -> Answer<()> {
+    require(flags & !known == 0, EINVAL)
 }

@@ -1,28 +1,34 @@
-//! The messages between a guest and its world. `sim/guest` includes this file too.
+//! The messages between a guest and its world.
 //!
 //! The two take turns. Each turn is a frame: its length in 4 bytes, then messages.
 
 use alloc::vec::Vec;
 
-pub(crate) const MAX_THREADS: usize = 1024;
-pub(crate) const MAX_PROCESSES: usize = 64;
-pub(crate) const MAX_OPEN_FILES: usize = 4096;
-pub(crate) const MAX_FILES: usize = 50_000;
-pub(crate) const MAX_FILE_BYTES: u64 = 1 << 30;
-pub(crate) const MAX_OUTPUT_BYTES: u64 = 256 << 20;
-pub(crate) const MAX_MEMORY_BYTES: u64 = 4 << 30;
+pub const MAX_THREADS: usize = 1024;
+pub const MAX_PROCESSES: usize = 256;
+/// The processes that a guest may start within a simulated minute.
+pub const MAX_FORKS_PER_MINUTE: u32 = 5000;
+pub const MAX_OPEN_FILES: usize = 4096;
+pub const MAX_FILES: usize = 50_000;
+pub const MAX_FILE_BYTES: u64 = 1 << 30;
+/// The length of a file on the disk, with its holes.
+pub const MAX_FILE_SIZE: u64 = 16 << 30;
+/// The memory for all objects of the kernel, with the buffers of pipes and sockets.
+pub const MAX_KERNEL_BYTES: u64 = 512 << 20;
+pub const MAX_OUTPUT_BYTES: u64 = 256 << 20;
+pub const MAX_MEMORY_BYTES: u64 = 4 << 30;
 /// The CPU time that a thread may use without a system call.
-pub(crate) const MAX_COMPUTING_SECONDS: u64 = 10;
+pub const MAX_COMPUTING_SECONDS: u64 = 10;
 /// The seconds of CPU time that a guest may use for one simulated second.
-pub(crate) const MAX_SLOWDOWN: u64 = 120;
+pub const MAX_SLOWDOWN: u64 = 120;
 
 /// The size of each buffer of a socket.
-pub(crate) const WINDOW: u64 = 208 << 10;
+pub const WINDOW: u64 = 208 << 10;
 /// A time that is never reached.
-pub(crate) const NEVER: u64 = u64::MAX;
+pub const NEVER: u64 = u64::MAX;
 
 /// A value with an encoding.
-pub(crate) trait Wire: Sized {
+pub trait Wire: Sized {
     fn put(&self, out: &mut Vec<u8>);
     fn take(from: &mut &[u8]) -> Option<Self>;
 }
@@ -42,7 +48,17 @@ macro_rules! numbers {
         }
     )*};
 }
-numbers!(u8, u16, u32, u64);
+numbers!(u8, u16, u32, u64, i64);
+
+impl Wire for bool {
+    fn put(&self, out: &mut Vec<u8>) {
+        out.push((*self).into());
+    }
+
+    fn take(from: &mut &[u8]) -> Option<Self> {
+        u8::take(from).map(|byte| byte != 0)
+    }
+}
 
 impl Wire for Vec<u8> {
     fn put(&self, out: &mut Vec<u8>) {
@@ -63,7 +79,7 @@ macro_rules! messages {
     }) => {
         $(#[$doc])*
         #[derive(Clone, PartialEq, Eq, Debug)]
-        pub(crate) enum $name {
+        pub enum $name {
             $($(#[$meta])* $variant $({ $($field: $type),* })?,)*
         }
 
@@ -90,7 +106,7 @@ macro_rules! messages {
 messages! {
     /// The first turn: what the guest starts with. Times are nanoseconds of the host's monotonic clock.
     enum Setup {
-        0 Machine { seed: u64, name: Vec<u8>, address: u32, now: u64, wall_offset: u64 },
+        0 Machine { seed: u64, name: Vec<u8>, address: u32, booted: u64, now: u64, wall_offset: u64 },
         1 Argument { text: Vec<u8> },
         2 Variable { text: Vec<u8> },
         3 WorkingFolder { path: Vec<u8> },
@@ -98,8 +114,16 @@ messages! {
         5 EmptyFolder { path: Vec<u8> },
         /// The records of [`DiskWork::Journal`] that have survived.
         6 Journal { records: Vec<u8> },
-        /// Zeros follow `content` up to `size`.
-        7 Content { inode: u32, content: Vec<u8>, size: u64 },
+        /// The length of a file. It has zeros wherever no `Content` follows.
+        7 Size { inode: u32, size: u64 },
+        8 Content { inode: u32, position: u64, data: Vec<u8> },
+        /// What the disk does not keep about a name. Times are nanoseconds of the wall clock.
+        9 Status { path: Vec<u8>, mode: u32, accessed: i64, modified: i64, changed: i64 },
+        /// A name in `/dev/shm`. A power loss drops this and the next message.
+        10 InMemory { path: Vec<u8>, mode: u32, target: Vec<u8>, size: u64 },
+        11 MemoryContent { path: Vec<u8>, position: u64, data: Vec<u8> },
+        /// The last id of a process or thread in the former start.
+        12 LastId { id: u32 },
     }
 }
 
@@ -115,14 +139,23 @@ messages! {
         /// These bytes have left the guest's send buffer.
         6 Credit { id: u32, bytes: u64 },
         7 Signal { signal: u8 },
-        /// The answer to [`DiskWork::Confirm`], with the first error.
-        8 Stored { thread: u32, errno: u8 },
+        /// The answer to [`ToWorld::Sync`].
+        8 Synced { thread: u32, errno: u8 },
         /// Save the image as soon as there is only one process.
         9 Freeze,
         /// What the guest writes below this folder, other guests get, too.
         10 SharedFolder { path: Vec<u8> },
         /// See [`ToWorld::Shared`].
         11 Shared { path: Vec<u8>, kind: u32, content: Vec<u8> },
+        /// The answer to [`ToWorld::Disk`]. A write that has failed can have stored some `bytes`.
+        12 Done { errno: u8, bytes: u64 },
+        /// The other answer: the disk hangs, and nothing was done. `DiskResumed` follows some time later.
+        13 DiskHangs,
+        14 DiskResumed,
+        /// The guest is killed. It runs no more code, and answers with its last turn.
+        15 Kill,
+        /// The most nanoseconds by which a timer is late, and for which a thread stalls.
+        16 Delays { timers: u64, stalls: u64 },
     }
 }
 
@@ -135,10 +168,11 @@ messages! {
         3 Unlisten { port: u16 },
         4 Data { id: u32, data: Vec<u8> },
         5 Finish { id: u32 },
-        6 Close { id: u32 },
+        6 Close { id: u32, resets: bool },
         /// These bytes have left the guest's receive buffer.
         7 Credit { id: u32, bytes: u64 },
         8 Output { data: Vec<u8> },
+        /// The last message before `Report`. The world's next turn has only the answer and the time.
         9 Disk { work: DiskWork },
         10 Read { path: Vec<u8> },
         11 Unsupported { call: Vec<u8> },
@@ -148,21 +182,31 @@ messages! {
         15 End { ending: Ending },
         /// What a name in the shared folder is now. `kind` is the type in its mode, or 0 if it is gone.
         16 Shared { path: Vec<u8>, kind: u32, content: Vec<u8> },
+        /// Bytes that were changed through a mapping. The file's next sync reports an error.
+        17 WriteBack { inode: u32, position: u64, data: Vec<u8> },
+        18 Discard { inode: u32 },
+        /// Syncs a file or a folder, and the journal. 0 stands for a real one.
+        19 Sync { inode: u32, thread: u32 },
+        /// For the next start on this host.
+        20 Keep { setup: Setup },
+        /// The options of a connection: keep-alive in seconds, and `TCP_USER_TIMEOUT` in milliseconds. 0 is off.
+        21 Timeouts { id: u32, idle: u32, interval: u32, probes: u32, unacknowledged: u32 },
+        /// It asked for something that a real Linux can lack, too.
+        22 Absent { feature: Vec<u8> },
     }
 }
 
 messages! {
-    /// A change of the guest's own files, for the host's disk.
+    /// A change of the guest's own files. The guest makes it only after the host's disk has.
     enum DiskWork {
         /// Appends changes of names. They survive together or not at all.
         0 Journal { records: Vec<u8> },
         1 Write { inode: u32, position: u64, data: Vec<u8> },
         2 Resize { inode: u32, size: u64 },
-        3 Discard { inode: u32 },
-        /// Syncs a file or a folder, and the journal. 0 stands for a real one.
-        4 Sync { inode: u32 },
-        /// Ends the work of one system call.
-        5 Confirm { thread: u32 },
+        /// Makes the copy of a real file as durable as that was.
+        3 Secure { inode: u32 },
+        /// Asks for the free bytes.
+        4 Space { path: Vec<u8> },
     }
 }
 
@@ -175,6 +219,9 @@ messages! {
         4 FileBytes,
         5 Output,
         6 Memory,
+        7 Forks,
+        8 FileSize,
+        9 KernelMemory,
     }
 }
 
@@ -200,5 +247,10 @@ messages! {
         2 Unlink { path: Vec<u8> },
         /// Moves a name of the guest's own, and all names below it.
         3 Move { from: Vec<u8>, to: Vec<u8> },
+        /// The copy of a real file keeps the number that `stat` has shown for that.
+        4 Number { inode: u32, number: u64 },
+        /// Sets an extended attribute.
+        5 Attribute { inode: u32, name: Vec<u8>, value: Vec<u8> },
+        6 NoAttribute { inode: u32, name: Vec<u8> },
     }
 }

@@ -1,21 +1,22 @@
 //! Keeps all files that a guest writes, wherever they are.
 //!
 //! Each inode is a file named by its number. The names are in a journal, which each sync makes durable, as on ext4. A record of the
-//! journal is a hash, a length and bytes that only the loader reads.
+//! journal is a hash, a length and changes. Each hash covers the one before it, so a record behind a lost one never counts again.
 
-use super::{Done, Work, restored, write};
-use crate::protocol::{DiskWork, Setup, Wire};
+use super::{OpenFiles, Work, changes};
+use crate::protocol::{Change, DiskWork, Setup, Wire};
 use broker_env::{Completion, File, OpenMode, SharedEnv};
-use std::collections::BTreeMap;
-use std::io;
+use std::io::{self, ErrorKind};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
-use xxhash_rust::xxh3::xxh3_64;
+use xxhash_rust::xxh3::xxh3_64_with_seed;
 
-const FOLDER: &str = "/guest";
+pub(super) const FOLDER: &str = "/guest";
 const JOURNAL: &str = "/guest/journal";
 /// More discarded files than this make the store sync its journal, so that it can remove them.
 const MAX_DISCARDED: usize = 256;
+/// The journal has this much room behind its end, so that names can be moved and removed on a full disk.
+const RESERVE: u64 = 64 << 10;
 
 fn path_of(inode: u32) -> PathBuf {
     Path::new(FOLDER).join(inode.to_string())
@@ -24,13 +25,15 @@ fn path_of(inode: u32) -> PathBuf {
 pub(super) struct Journal {
     env: SharedEnv,
     journal: Arc<dyn File>,
-    files: BTreeMap<u32, Arc<dyn File>>,
+    /// The end and the hash of its last record.
+    last: (u64, u64),
+    files: OpenFiles,
     /// Their files stay until the journal is durable. Otherwise a power loss could leave an old name without its content.
     discarded: Vec<u32>,
 }
 
 impl Journal {
-    pub(super) async fn open(env: &SharedEnv, setup: &mut Vec<Setup>) -> io::Result<Self> {
+    pub(super) async fn open(env: &SharedEnv, files: &OpenFiles, setup: &mut Vec<Setup>) -> io::Result<Self> {
         let disk = env.disk();
         disk.create_dir_all(Path::new(FOLDER)).await?;
         let journal = disk.open(Path::new(JOURNAL), OpenMode::Create).await?;
@@ -39,56 +42,79 @@ impl Journal {
             disk.sync_dir(Path::new(FOLDER)).await?;
             disk.sync_dir(Path::new("/")).await?;
         }
-        let (mut rest, mut intact) = (&all[..], 0);
-        while let Some((_, records)) =
-            u64::take(&mut rest).zip(Vec::take(&mut rest)).filter(|(hash, records)| *hash == xxh3_64(records))
+
+        let (mut rest, mut last) = (&all[..], (0, 0));
+        while let Some((hash, records)) = u64::take(&mut rest).zip(Vec::take(&mut rest))
+            && hash == xxh3_64_with_seed(&records, last.1)
         {
             setup.push(Setup::Journal { records });
-            intact = all.len() - rest.len();
+            last = ((all.len() - rest.len()) as u64, hash);
         }
-        if intact < all.len() {
-            journal.truncate(intact as u64).await?;
+        // The next start may repeat the lost record exactly, and must not bring back those behind it.
+        if let Some(stale) = all[last.0 as usize..].iter().rposition(|byte| *byte != 0) {
+            journal.write_at(last.0, vec![0; stale + 1].into()).await?;
+            journal.sync_data().await?;
         }
-        let mut store = Journal { env: env.clone(), journal, files: BTreeMap::new(), discarded: Vec::new() };
+
         for inode in disk.list(Path::new(FOLDER)).await?.into_iter().filter_map(|entry| entry.name.parse().ok()) {
-            setup.push(restored(inode, &store.file(inode).await?).await?);
+            files.restore(inode, disk.open(&path_of(inode), OpenMode::Write).await?, setup).await?;
         }
-        Ok(store)
+        Ok(Journal { env: env.clone(), journal, last, files: files.clone(), discarded: Vec::new() })
     }
 
-    async fn file(&mut self, inode: u32) -> io::Result<Arc<dyn File>> {
-        if !self.files.contains_key(&inode) {
+    /// Creates the file that some work needs, and frees the space of removed files if it runs short.
+    pub(super) async fn prepare(&mut self, work: &DiskWork, free: u64) -> io::Result<()> {
+        let (inode, needed) = match work {
+            DiskWork::Write { inode, data, .. } => (Some(*inode), data.len() as u64),
+            DiskWork::Resize { inode, size } => (Some(*inode), *size),
+            _ => (None, 1),
+        };
+        if free < needed && !self.discarded.is_empty() {
+            self.sync(0).await?;
+        }
+        if let Some(inode) = inode.filter(|inode| !self.files.contains(*inode)) {
             self.files.insert(inode, self.env.disk().open(&path_of(inode), OpenMode::Create).await?);
         }
-        Ok(self.files[&inode].clone())
+        Ok(())
     }
 
-    pub(super) async fn execute(&mut self, work: DiskWork) -> Done {
-        match work {
-            DiskWork::Journal { records } => {
-                let (mut framed, before) = (Vec::new(), self.journal.len());
-                xxh3_64(&records).put(&mut framed);
-                records.put(&mut framed);
-                if let Err(error) = self.journal.append(vec![framed.into()]).await {
-                    return self.journal.truncate(before).await.and(Err(error));
-                }
-            }
-            DiskWork::Write { inode, position, data } => write(&self.file(inode).await?, position, data).await?,
-            DiskWork::Resize { inode, size } => self.file(inode).await?.truncate(size).await?,
-            DiskWork::Discard { inode } => self.discarded.extend(self.files.remove(&inode).map(|_| inode)),
-            DiskWork::Sync { inode } => return Ok(Some(self.sync(inode))),
-            DiskWork::Confirm { .. } if self.discarded.len() > MAX_DISCARDED => return Ok(Some(self.sync(0))),
-            DiskWork::Confirm { .. } => {}
+    pub(super) async fn append(&mut self, records: Vec<u8>) -> io::Result<()> {
+        let adds_name = changes(&records).any(|change| matches!(change, Change::Link { .. }));
+        if adds_name && self.env.disk().space(Path::new(FOLDER)).await?.free == 0 {
+            return Err(ErrorKind::StorageFull.into());
         }
-        Ok(None)
+
+        let (mut framed, start, hash) = (Vec::new(), self.last.0, xxh3_64_with_seed(&records, self.last.1));
+        hash.put(&mut framed);
+        records.put(&mut framed);
+        let end = start + framed.len() as u64;
+        if self.journal.len() < end + RESERVE {
+            let _ = self.journal.truncate(end + 2 * RESERVE).await;
+        }
+
+        // A write that fails may have stored the whole record.
+        if let Err(error) = self.journal.write_at(start, framed.into()).await {
+            return self.journal.truncate(start).await.and(Err(error));
+        }
+        self.last = (end, hash);
+        Ok(())
     }
 
-    fn sync(&mut self, inode: u32) -> Work<io::Result<()>> {
-        let (env, journal, file) = (self.env.clone(), self.journal.clone(), self.files.get(&inode).cloned());
-        let discarded = std::mem::take(&mut self.discarded);
+    /// Returns whether it is time for a sync.
+    pub(super) fn discard(&mut self, inode: u32) -> bool {
+        self.discarded.push(inode);
+        self.discarded.len() > MAX_DISCARDED
+    }
+
+    pub(super) fn sync(&mut self, inode: u32) -> Work<io::Result<()>> {
+        let (env, has_file, discarded) =
+            (self.env.clone(), self.files.contains(inode), std::mem::take(&mut self.discarded));
+        let (content, journal) = (self.files.sync(inode), self.journal.clone());
         Box::pin(async move {
-            if let Some(file) = file {
-                file.sync_data().await?;
+            if let Some(content) = content {
+                content.await?;
+            }
+            if has_file {
                 env.disk().sync_dir(Path::new(FOLDER)).await?;
             }
             journal.sync_data().await?;

@@ -2,125 +2,130 @@
 
 mod folders;
 mod journal;
+mod open_files;
 
-use crate::protocol::{DiskWork, Setup, ToGuest};
-use broker_env::{File, SharedEnv};
+pub(crate) use open_files::OpenFiles;
+
+use crate::errno;
+use crate::protocol::{Change, DiskWork, Setup, ToGuest, Wire};
+use broker_env::SharedEnv;
 use folders::Folders;
 use journal::Journal;
-use std::collections::VecDeque;
 use std::io::{self, ErrorKind};
 use std::path::PathBuf;
 use std::pin::Pin;
-use std::sync::Arc;
-use std::task::{Context, Poll};
+use std::task::Context;
 
 type Work<T> = Pin<Box<dyn Future<Output = T> + Send>>;
-/// The result of one piece of work, with the sync that is still to be done.
-type Done = io::Result<Option<Work<io::Result<()>>>>;
 
-/// The message that gives the loader the content of a file.
-async fn restored(inode: u32, file: &Arc<dyn File>) -> io::Result<Setup> {
-    const PAGE: [u8; 4096] = [0; 4096];
-    let size = file.len();
-    let all = file.read_at(0, usize::try_from(size).map_err(io::Error::other)?).await?;
-    let used = all.chunks(PAGE.len()).rposition(|page| page != &PAGE[..page.len()]).map_or(0, |last| last + 1);
-    Ok(Setup::Content { inode, content: all[..all.len().min(used * PAGE.len())].to_vec(), size })
+fn changes(mut records: &[u8]) -> impl Iterator<Item = Change> {
+    std::iter::from_fn(move || Change::take(&mut records))
 }
 
-async fn write(file: &Arc<dyn File>, position: u64, data: Vec<u8>) -> io::Result<()> {
-    if file.len() < position {
-        file.truncate(position).await?;
-    }
-    file.write_at(position, data.into()).await
-}
-
+/// How the names are kept.
 enum Store {
     Journal(Journal),
     Folders(Folders),
 }
 
-impl Store {
-    /// Does everything but a sync, which it returns, so that a slow one holds only its own thread.
-    async fn execute(&mut self, work: DiskWork) -> Done {
-        match self {
-            Store::Journal(store) => store.execute(work).await,
-            Store::Folders(store) => store.execute(work).await,
-        }
-    }
-}
-
-/// The work of one system call: its syncs, and its first error.
-#[derive(Default)]
-struct Batch {
-    syncs: Vec<Work<io::Result<()>>>,
-    error: Option<io::Error>,
-}
-
-impl Batch {
-    async fn confirm(mut self, thread: u32) -> ToGuest {
-        for sync in self.syncs {
-            self.error = self.error.or(sync.await.err());
-        }
-        let errno = self.error.map_or(0, |error| if error.kind() == ErrorKind::StorageFull { 28 } else { 5 });
-        ToGuest::Stored { thread, errno }
-    }
-}
-
-enum Worker {
-    Idle(Box<Store>),
-    /// With the thread, if the work ends its batch.
-    Busy(Work<(Box<Store>, Done)>, Option<u32>),
-}
-
-/// Does a guest's work on the disk, in order.
+/// Does a guest's work on the disk.
 pub(crate) struct Files {
-    queue: VecDeque<DiskWork>,
-    worker: Option<Worker>,
-    batch: Batch,
-    confirming: Vec<Work<ToGuest>>,
+    env: SharedEnv,
+    store: Store,
+    pub(crate) open: OpenFiles,
+    /// The syncs that run, and the waits for a disk that hangs.
+    pending: Vec<Work<ToGuest>>,
 }
 
 impl Files {
     /// Appends what earlier starts have left to `setup`.
     pub(crate) async fn open(env: &SharedEnv, folders: &[PathBuf], setup: &mut Vec<Setup>) -> io::Result<Self> {
+        let open = OpenFiles::default();
         let store = match folders {
-            [] => Store::Journal(Journal::open(env, setup).await?),
-            _ => Store::Folders(Folders::open(env, folders, setup).await?),
+            [] => Store::Journal(Journal::open(env, &open, setup).await?),
+            _ => Store::Folders(Folders::open(env, folders, &open, setup).await?),
         };
-        let worker = Some(Worker::Idle(Box::new(store)));
-        Ok(Files { queue: VecDeque::new(), worker, batch: Batch::default(), confirming: Vec::new() })
+        Ok(Files { env: env.clone(), store, open, pending: Vec::new() })
     }
 
-    pub(crate) fn push(&mut self, work: DiskWork) {
-        self.queue.push_back(work);
+    /// The whole guest waits for this, so it begins no work on a disk that hangs.
+    pub(crate) async fn execute(&mut self, work: DiskWork) -> ToGuest {
+        let place = match &self.store {
+            Store::Journal(_) => Some(journal::FOLDER.as_ref()),
+            Store::Folders(store) => store.root_for(&work),
+        };
+        let free = match place.map(|place| self.env.disk().space(place).now()) {
+            Some(Ok(Ok(space))) => space.free,
+            Some(Err(hanging)) if !matches!(work, DiskWork::Space { .. }) => {
+                self.pending.push(Box::pin(async {
+                    let _ = hanging.await;
+                    ToGuest::DiskResumed
+                }));
+                return ToGuest::DiskHangs;
+            }
+            _ => u64::MAX,
+        };
+        match self.work(work, free).await {
+            Ok(bytes) => ToGuest::Done { errno: 0, bytes },
+            Err(error) => ToGuest::Done { errno: errno::of_disk(&error), bytes: 0 },
+        }
     }
 
-    pub(crate) fn is_idle(&self) -> bool {
-        self.queue.is_empty() && self.confirming.is_empty() && matches!(self.worker, Some(Worker::Idle(_)))
+    async fn work(&mut self, work: DiskWork, free: u64) -> io::Result<u64> {
+        if let Store::Journal(store) = &mut self.store {
+            store.prepare(&work, free).await?;
+        }
+        match (work, &mut self.store) {
+            (DiskWork::Space { .. }, _) => return Ok(free),
+            (DiskWork::Write { inode, position, data }, _) => {
+                return self.open.write(inode, position, data.into()).await;
+            }
+            (DiskWork::Journal { records }, Store::Journal(store)) => store.append(records).await?,
+            (DiskWork::Journal { records }, Store::Folders(store)) => {
+                for change in changes(&records) {
+                    store.change(change).await?;
+                }
+            }
+            (DiskWork::Secure { inode }, _) => self.start_sync(inode).await?,
+            (DiskWork::Resize { inode, size }, store) => {
+                // Kafka's indexes are mostly holes, which need no space. The next write makes such a file long enough.
+                let is_hole =
+                    |error: &io::Error| matches!(store, Store::Folders(_)) && error.kind() == ErrorKind::StorageFull;
+                if let Some(file) = self.open.to_change(inode) {
+                    file.truncate(size).await.or_else(|error| if is_hole(&error) { Ok(()) } else { Err(error) })?;
+                }
+            }
+        }
+        Ok(0)
+    }
+
+    fn start_sync(&mut self, inode: u32) -> Work<io::Result<()>> {
+        match &mut self.store {
+            Store::Journal(store) => store.sync(inode),
+            Store::Folders(store) => store.sync(inode),
+        }
+    }
+
+    /// A slow sync holds only its own thread.
+    pub(crate) fn sync(&mut self, inode: u32, thread: u32) {
+        let sync = self.start_sync(inode);
+        self.pending.push(Box::pin(async move {
+            ToGuest::Synced { thread, errno: sync.await.err().as_ref().map_or(0, errno::of_disk) }
+        }));
+    }
+
+    pub(crate) fn discard(&mut self, inode: u32) {
+        let had_file = self.open.remove(inode);
+        let needs_sync = match &mut self.store {
+            Store::Journal(store) => had_file && store.discard(inode),
+            Store::Folders(store) => return store.discard(inode),
+        };
+        if needs_sync {
+            self.sync(0, 0);
+        }
     }
 
     pub(crate) fn poll(&mut self, cx: &mut Context<'_>, news: &mut Vec<ToGuest>) {
-        loop {
-            if let Some(Worker::Busy(work, thread)) = &mut self.worker {
-                let Poll::Ready((store, result)) = work.as_mut().poll(cx) else { break };
-                match result {
-                    Ok(sync) => self.batch.syncs.extend(sync),
-                    Err(error) => _ = self.batch.error.get_or_insert(error),
-                }
-                if let Some(thread) = *thread {
-                    self.confirming.push(Box::pin(std::mem::take(&mut self.batch).confirm(thread)));
-                }
-                self.worker = Some(Worker::Idle(store));
-            }
-            let Some(work) = self.queue.pop_front() else { break };
-            let Some(Worker::Idle(mut store)) = self.worker.take() else { unreachable!("the worker has finished") };
-            let thread = if let DiskWork::Confirm { thread } = work { Some(thread) } else { None };
-            let busy = async move {
-                let result = store.execute(work).await;
-                (store, result)
-            };
-            self.worker = Some(Worker::Busy(Box::pin(busy), thread));
-        }
-        self.confirming.retain_mut(|batch| batch.as_mut().poll(cx).map(|stored| news.push(stored)).is_pending());
+        self.pending.retain_mut(|work| work.as_mut().poll(cx).map(|done| news.push(done)).is_pending());
     }
 }

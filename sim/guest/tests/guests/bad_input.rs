@@ -37,8 +37,9 @@ fn a_command_that_cannot_start_names_the_cause() {
 fn a_call_fails_at_each_limit_and_the_limit_is_reported() {
     for (habit, limit, output) in [
         ("threads", Limit::Threads, "= 1023\n"),
-        ("processes", Limit::Processes, "= 63\n"),
+        ("processes", Limit::Processes, "= 255\n"),
         ("descriptors", Limit::OpenFiles, "= 4093\n"),
+        ("length", Limit::FileSize, "= -1 File too large\n"),
         ("bytes", Limit::FileBytes, "= -1 No space left on device\n"),
     ] {
         let seen = run(1, &[&HABITS, habit]);
@@ -53,6 +54,13 @@ fn endless_output_ends_the_guest() {
 }
 
 #[test]
+fn endless_forks_and_endless_buffers_end_the_guest() {
+    let seen = run(1, &[&HABITS, "forks"]);
+    assert_eq!((&*seen.output, seen.end), ("begun", Some(End::Failed(Failure::Limit(Limit::Forks)))));
+    assert_eq!(run(1, &[&HABITS, "buffers"]).end, Some(End::Failed(Failure::Limit(Limit::KernelMemory))));
+}
+
+#[test]
 fn an_endless_loop_ends_the_guest() {
     let seen = run(1, &[&HABITS, "loop"]);
     assert!(matches!(seen.end, Some(End::Failed(Failure::EndlessLoop(_)))) && seen.notices.is_empty(), "{seen:?}");
@@ -61,6 +69,8 @@ fn an_endless_loop_ends_the_guest() {
 #[test]
 fn an_unsupported_call_and_a_place_outside_the_world_are_named() {
     assert_eq!(run(1, &[&HABITS, "ptrace"]).notices, [Notice::Unsupported("ptrace".to_owned())]);
+    let refused = ["prctl with request 22", "ioctl with request 0x1268", "open of /proc/PID/wchan"];
+    assert_eq!(run(1, &[&HABITS, "refused"]).notices, refused.map(|call| Notice::Unsupported(call.to_owned())));
     for (host, place, code) in
         [("db.invalid", "db.invalid", 3), ("192.0.2.1", "192.0.2.1:7", 101), ("localhost", "127.0.0.1:7", 111)]
     {

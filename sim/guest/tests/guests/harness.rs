@@ -91,6 +91,7 @@ impl Host for Witness {
         let mut seen = self.seen.lock().unwrap();
         match notice {
             Notice::Read(path) => seen.read.push(path),
+            Notice::Absent(_) | Notice::Listens(_) => {}
             notice => seen.notices.push(notice),
         }
     }

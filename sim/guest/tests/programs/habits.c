@@ -52,7 +52,14 @@ int main(int count, char **arguments) {
         while (dup(0) >= 0) total++;
         SHOW(total);
     }
-    HABIT("bytes") SHOW(ftruncate(creat("huge", 0644), 2l << 30));
+    HABIT("bytes") {
+        for (int fd = memfd_create("huge", 0); (more = write(fd, big, sizeof big)) > 0;) {}
+        SHOW(more);
+    }
+    HABIT("length") SHOW(ftruncate(creat("huge", 0644), 17l << 30));
+    HABIT("forks") for (write(1, "begun", 5);; wait(0)) if (!vfork()) _exit(1);
+    HABIT("buffers") for (int pair[2]; !pipe(pair);) fcntl(pair[1], F_SETPIPE_SZ, sizeof big), write(pair[1], big, sizeof big);
+    HABIT("refused") syscall(SYS_prctl, 22), ioctl(0, 0x1268), open("/proc/self/wchan", 0), open("/proc/99/stat", 0);
     HABIT("output") for (;;) write(1, big, sizeof big);
     HABIT("ptrace") SHOW(syscall(SYS_ptrace, 0));
     HABIT("dial") dial(arguments[2]);

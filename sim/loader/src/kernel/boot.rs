@@ -1,95 +1,70 @@
 //! Sets up the files and the first process, and starts the command.
 
-use super::Kernel;
-use super::objects::Kind;
-use super::state::{FIRST_PROCESS, Process, Random, STACK_SIZE, STACK_TOP, Thread};
-use crate::abi::{
-    EACCES, ELOOP, ENOENT, ENOEXEC, ENOTDIR, Errno, O_RDONLY, O_WRONLY, S_IFCHR, S_IFDIR, S_IFLNK, S_IFREG,
-};
-use crate::protocol::{Ending, Setup};
-use crate::real::{Context, clock};
-use alloc::format;
-use alloc::string::String;
-use alloc::vec::Vec;
+use crate::kernel::prelude::*;
+use crate::real::{Context, heap};
 
-const MEMORY: &str = "MemTotal:        4194304 kB\nMemFree:         3145728 kB\nMemAvailable:    3145728 kB\n";
-const PROCESSOR: &str = "processor\t: 0\nmodel name\t: simulated\ncpu MHz\t\t: 1000.000\n\n";
-
-/// The path, the type, and the content or the target.
-const BUILT_IN: &[(&str, u32, &str)] = &[
-    ("/dev", S_IFDIR, ""),
-    ("/dev/shm", S_IFDIR, ""),
-    ("/dev/null", S_IFCHR, "null"),
-    ("/dev/zero", S_IFCHR, "zero"),
-    ("/dev/random", S_IFCHR, "random"),
-    ("/dev/urandom", S_IFCHR, "random"),
-    ("/dev/tty", S_IFCHR, "tty"),
-    ("/dev/fd", S_IFLNK, "/proc/self/fd"),
-    ("/dev/stdin", S_IFLNK, "/proc/self/fd/0"),
-    ("/dev/stdout", S_IFLNK, "/proc/self/fd/1"),
-    ("/dev/stderr", S_IFLNK, "/proc/self/fd/2"),
-    ("/proc", S_IFDIR, ""),
-    ("/proc/self/fd", S_IFDIR, ""),
-    ("/proc/cpuinfo", S_IFREG, PROCESSOR),
-    ("/proc/meminfo", S_IFREG, MEMORY),
-    ("/proc/stat", S_IFREG, "cpu  0 0 0 0 0 0 0 0 0 0\ncpu0 0 0 0 0 0 0 0 0 0 0\nbtime 0\n"),
-    ("/sys", S_IFDIR, ""),
-    ("/sys/devices/system/cpu/online", S_IFREG, "0\n"),
-    ("/sys/devices/system/cpu/possible", S_IFREG, "0\n"),
-];
+/// After this id, the next start counts from the beginning.
+const LAST_CONTINUED_ID: Id = 1 << 21;
 
 #[derive(Default)]
-pub(super) struct Command {
+pub(crate) struct Command {
     arguments: Vec<Vec<u8>>,
     variables: Vec<Vec<u8>>,
-    pub(super) folder: Vec<u8>,
+    pub(crate) folder: Vec<u8>,
 }
 
 impl Kernel {
-    /// Takes the host and its files from the world's first turn.
-    pub(super) fn furnish(&mut self, keeps_clock: bool) -> Command {
-        self.tree.create_store();
-        for (path, kind, content) in BUILT_IN {
-            self.tree.give(path.as_bytes(), *kind, content.as_bytes());
-        }
-        // glibc finds the stack of the first thread there.
-        let stack = format!("{:x}-{STACK_TOP:x} rw-p 00000000 00:00 0 [stack]\n", STACK_TOP - STACK_SIZE);
-        self.tree.give(b"/proc/self/maps", S_IFREG, stack.as_bytes());
+    /// Takes the host and its files from the world's first turn. Each message has its own frame, and an empty one follows.
+    pub(crate) fn furnish(&mut self, keeps_clock: bool) -> Command {
+        self.tree.contents.create_store();
+        self.tree.give_system_files();
+
         let mut command = Command::default();
-        for message in self.link.receive() {
+        while let Some(message) = self.link.receive(0).pop() {
             match message {
-                Setup::Machine { seed, name, address, now, wall_offset } => {
+                Setup::Machine { seed, name, address, booted, now, wall_offset } => {
                     let mut seeds = Random(seed);
                     (self.entropy, self.scheduler.choices) = (Random(seeds.draw()), Random(seeds.draw()));
                     (self.host_name, self.address) = (name, address);
-                    self.link.lead = if keeps_clock { clock::now().wrapping_sub(now) } else { 0 };
+                    self.link.lead = if keeps_clock { clock::now().wrapping_sub(now) } else { booted.wrapping_neg() };
                     self.link.set_clock(now, wall_offset);
                 }
                 Setup::Argument { text } => command.arguments.push(text),
                 Setup::Variable { text } => command.variables.push(text),
                 Setup::WorkingFolder { path } => command.folder = path,
-                Setup::File { path, content } => self.tree.give(&path, S_IFREG, &content),
-                Setup::EmptyFolder { path } => self.tree.give(&path, S_IFDIR, b""),
-                Setup::Journal { records } => self.tree.replay(&records),
-                Setup::Content { inode, content, size } => self.tree.restore(inode, &content, size),
+                Setup::LastId { id } => self.last_id = self.last_id.max(id % LAST_CONTINUED_ID),
+                files => self.tree.restore(files),
             }
         }
         self.tree.drop_orphans();
+        self.link.setup_bytes = heap::used();
         command
     }
 
-    pub(super) fn set_up(&mut self, context: Context) {
+    pub(crate) fn set_up(&mut self, context: Context) {
+        let id = FIRST_PROCESS;
+        (self.current, self.last_id) = (id, id);
         let Command { arguments, variables, folder } = self.furnish(false);
-        let process = Process { parent: 1, group: FIRST_PROCESS, umask: 0o022, folder, ..Process::default() };
         self.scheduler.prints_calls = variables.iter().any(|variable| variable == b"SIM_GUEST_CALLS=1");
-        (self.current, self.last_id) = (FIRST_PROCESS, FIRST_PROCESS);
-        self.processes.insert(FIRST_PROCESS, process);
-        self.threads.insert(FIRST_PROCESS, Thread { process: FIRST_PROCESS, context, ..Thread::default() });
-        for (kind, flags) in [(Kind::Null, O_RDONLY), (Kind::Output, O_WRONLY), (Kind::Output, O_WRONLY)] {
-            self.install(kind, flags).expect("no descriptor is free");
+
+        let process = Process {
+            parent: INIT,
+            group: id,
+            session: INIT,
+            memory_of: id,
+            umask: 0o022,
+            folder,
+            started: clock::now(),
+            ..Process::default()
+        };
+        self.processes.insert(id, process);
+        self.threads.insert(id, Thread { process: id, context, ..Thread::default() });
+        for (device, flags) in [(Device::Null, O_RDONLY), (Device::Output, O_WRONLY), (Device::Output, O_WRONLY)] {
+            self.install(Kind::Device(device), flags).expect("no descriptor is free");
         }
+
         if let Err(cause) = self.start_command(&arguments, &variables) {
-            self.end(Ending::CannotStart { cause: cause.into_bytes() });
+            self.last_turn(Ending::CannotStart { cause: cause.into_bytes() });
         }
     }
 

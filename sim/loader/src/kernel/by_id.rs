@@ -1,14 +1,12 @@
 //! A map for threads and objects, which each call looks up many times.
 
-use super::state::Id;
-use alloc::boxed::Box;
-use alloc::vec::Vec;
+use crate::kernel::prelude::*;
 use core::cell::Cell;
 
 const HINTS: usize = 256;
 
 /// Sorted by id.
-pub(super) struct ById<T> {
+pub(crate) struct ById<T> {
     entries: Vec<(Id, Box<T>)>,
     /// Where an id with these low bits was found last.
     hints: [Cell<u16>; HINTS],
@@ -29,31 +27,31 @@ impl<T> ById<T> {
         self.entries.binary_search_by_key(&id, |(known, _)| *known).inspect(|at| hint.set(*at as u16))
     }
 
-    pub(super) fn len(&self) -> usize {
+    pub(crate) fn len(&self) -> usize {
         self.entries.len()
     }
 
-    pub(super) fn get(&self, id: Id) -> Option<&T> {
+    pub(crate) fn get(&self, id: Id) -> Option<&T> {
         Some(&self.entries[self.find(id).ok()?].1)
     }
 
-    pub(super) fn get_mut(&mut self, id: Id) -> Option<&mut T> {
+    pub(crate) fn get_mut(&mut self, id: Id) -> Option<&mut T> {
         self.find(id).ok().map(|at| &mut *self.entries[at].1)
     }
 
-    pub(super) fn insert(&mut self, id: Id, value: T) {
+    pub(crate) fn insert(&mut self, id: Id, value: T) {
         self.entries.insert(self.find(id).expect_err("an id is used twice"), (id, Box::new(value)));
     }
 
-    pub(super) fn remove(&mut self, id: Id) -> Option<T> {
+    pub(crate) fn remove(&mut self, id: Id) -> Option<T> {
         Some(*self.entries.remove(self.find(id).ok()?).1)
     }
 
-    pub(super) fn iter(&self) -> impl Iterator<Item = (&Id, &T)> {
+    pub(crate) fn iter(&self) -> impl Iterator<Item = (&Id, &T)> {
         self.entries.iter().map(|(id, value)| (id, &**value))
     }
 
-    pub(super) fn values_mut(&mut self) -> impl Iterator<Item = &mut T> {
+    pub(crate) fn values_mut(&mut self) -> impl Iterator<Item = &mut T> {
         self.entries.iter_mut().map(|(_, value)| &mut **value)
     }
 }

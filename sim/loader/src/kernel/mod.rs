@@ -1,42 +1,77 @@
 //! The kernel that a guest sees. All of its processes share this one value.
 //!
 //! A call never waits inside a function. It returns [`state::BLOCKED`], and is tried again when its thread wakes up.
+#![allow(non_upper_case_globals, reason = "these are Linux's names for the numbers of calls")]
 
 mod boot;
 mod by_id;
 mod calls;
 mod descriptors;
-mod exec;
-mod files;
+mod ending;
 mod identity;
-mod locks;
-mod mappings;
-mod names;
 mod objects;
+mod pipes;
 mod poll;
-mod processes;
-mod random_device;
+mod prelude;
 mod schedule;
-mod shortcuts;
-mod signals;
-mod sockets;
 mod state;
-mod streams;
+mod table;
 mod thaw;
-mod threads;
 mod time;
+mod timers;
 mod transfer;
-mod tree;
 mod waits;
 mod watchdog;
 mod world;
 
-use crate::abi::{Answer, Errno, RAX, RIP};
-use crate::protocol::Ending;
-use crate::real::{Context, Next, System, Trap};
-use alloc::collections::BTreeMap;
-use alloc::vec::Vec;
-use state::{Call, Id, Process, Random, Thread};
+mod files {
+    pub(crate) mod attributes;
+    pub(crate) mod contents;
+    pub(crate) mod data;
+    pub(crate) mod inotify;
+    pub(crate) mod locks;
+    pub(crate) mod names;
+    pub(crate) mod open;
+    pub(crate) mod paths;
+    pub(crate) mod proc;
+    pub(crate) mod shared;
+    pub(crate) mod status;
+    pub(crate) mod system;
+    pub(crate) mod tree;
+}
+mod memory {
+    pub(crate) mod elf;
+    pub(crate) mod mappings;
+    pub(crate) mod random_device;
+    pub(crate) mod segments;
+    pub(crate) mod shortcuts;
+}
+mod network {
+    pub(crate) mod addresses;
+    pub(crate) mod connections;
+    pub(crate) mod control;
+    pub(crate) mod interfaces;
+    pub(crate) mod messages;
+    pub(crate) mod options;
+    pub(crate) mod sockets;
+}
+mod tasks {
+    pub(crate) mod controls;
+    pub(crate) mod exec;
+    pub(crate) mod futexes;
+    pub(crate) mod handlers;
+    pub(crate) mod processes;
+    pub(crate) mod signals;
+    pub(crate) mod threads;
+}
+
+use crate::real::{self, Context, Next, System, Trap};
+use prelude::*;
+
+/// Runs on the stack that Linux gave to the loader.
+pub extern "C" fn main(stack: u64) -> ! {
+    real::start::<Kernel>(stack)
+}
 
 #[derive(Default)]
 pub(crate) struct Kernel {
@@ -48,12 +83,20 @@ pub(crate) struct Kernel {
     current: Id,
     /// The call that is being answered.
     call: Call,
-    /// A process that has no real process yet.
-    unborn: Option<Id>,
+    /// The processes that need a copy of the current real process.
+    unborn: Vec<Id>,
+    /// The start of the minute in which processes are counted, and their number.
+    forks: (u64, u32),
+    /// Once it is set, the guest runs no more code.
+    ending: Option<Ending>,
     scheduler: schedule::Scheduler,
     objects: objects::Objects,
-    tree: tree::Tree,
-    locks: Vec<locks::Lock>,
+    pipes: BTreeMap<u64, pipes::Pipe>,
+    ports: network::addresses::Ports,
+    tree: files::tree::Tree,
+    locks: files::locks::Locks,
+    /// System V memory, by its inode.
+    segments: BTreeMap<u32, SegmentStatus>,
     link: world::Link,
     watchdog: watchdog::Watchdog,
     /// The source of the guest's own random numbers.
@@ -78,7 +121,7 @@ impl Kernel {
 }
 
 impl System for Kernel {
-    const FIRST_PROCESS: u32 = state::FIRST_PROCESS;
+    const FIRST_PROCESS: u32 = FIRST_PROCESS;
     const TICK: u64 = 1_000_000 / watchdog::TICKS_PER_SECOND;
 
     fn boot(context: Context, hardware: u64) -> Self {
@@ -92,7 +135,7 @@ impl System for Kernel {
     }
 
     fn frozen(&mut self, result: Answer<()>) -> ! {
-        self.end(Ending::Frozen { errno: result.map_or_else(|Errno(errno)| errno, |()| 0) })
+        self.last_turn(Ending::Frozen { errno: result.map_or_else(|Errno(errno)| errno, |()| 0) })
     }
 
     fn thawed(&mut self) {
@@ -104,19 +147,22 @@ impl System for Kernel {
             Trap::Call | Trap::DirectCall => {
                 let registers = self.context().registers;
                 if matches!(trap, Trap::Call) {
-                    self.process().shortcuts.add(registers[RIP], registers[RAX]);
+                    self.space().shortcuts.add(registers[RIP], registers[RAX]);
                 }
-                self.attempt(Call::new(registers[RAX], &registers));
+                self.attempt(Call::new(&registers));
             }
             Trap::Fault { info, details } => self.fault(info, details),
             Trap::Tick => self.tick(),
         }
     }
 
-    fn next(&mut self, process: Id) -> Next<'_> {
+    fn next(&mut self, real: Id) -> Next<'_> {
         loop {
-            if let Some(child) = self.unborn.take() {
+            if let Some(child) = self.unborn.pop() {
                 return Next::Fork(child);
+            }
+            if self.ending.is_some() {
+                return Next::Pass { to: self.go_on_ending(real), has_ended: false };
             }
             if self.current == 0 {
                 self.pick();
@@ -124,10 +170,17 @@ impl System for Kernel {
             if self.link.is_freezing && self.processes.len() == 1 {
                 return Next::Freeze;
             }
-            if self.process_id() != process {
-                let has_ended = self.processes.get(&process).is_none_or(|process| process.status.is_some());
-                return Next::Pass { to: self.process_id(), has_ended };
+
+            let process = self.process();
+            let (owner, is_stale) = (process.memory_of, process.space.has_stale_mappings);
+            if owner != real {
+                let has_ended = self.processes.get(&real).is_none_or(|process| process.status.is_some());
+                return Next::Pass { to: owner, has_ended };
             }
+            if is_stale {
+                self.refresh_mappings();
+            }
+
             if let Some(call) = self.thread().call.take() {
                 self.scheduler.waits.remove(self.current, &call);
                 self.attempt(call);

@@ -1,168 +1,125 @@
 //! What descriptors refer to, and when it is ready.
 
 use super::by_id::ById;
-use super::state::{Id, Timer};
-use super::tree::Source;
-use crate::abi::{Errno, POLLERR, POLLHUP, POLLIN, POLLNVAL, POLLOUT, POLLRDHUP};
-use crate::protocol::WINDOW;
-use alloc::boxed::Box;
-use alloc::collections::{BTreeMap, VecDeque};
-use alloc::vec::Vec;
-use core::net::{Ipv4Addr, SocketAddrV4};
+use super::files::inotify::Inotify;
+use super::files::tree::Entry;
+use super::network::sockets::Socket;
+use super::pipes::PipeEnd;
+use super::poll::Watch;
+use super::timers::Timer;
+use crate::kernel::prelude::*;
 
-pub(super) const PIPE_SIZE: u64 = 64 << 10;
-/// A write of at most this size to a pipe is not split.
-pub(super) const PIPE_ATOM: u64 = 4096;
-pub(super) const EDGE_TRIGGERED: u32 = 1 << 31;
+/// The largest count of an `eventfd`.
+pub(crate) const FULL_EVENT: u64 = u64::MAX - 1;
 
 /// An open file description.
-pub(super) struct Object {
-    pub(super) kind: Kind,
+pub(crate) struct Object {
+    pub(crate) kind: Kind,
     /// The access mode and the status flags.
-    pub(super) flags: u64,
-    /// Its descriptors in all processes.
-    pub(super) users: u32,
+    pub(crate) flags: u32,
+    /// Its descriptors in all processes, the calls that wait with it, and the messages that carry it.
+    pub(crate) users: u32,
     /// Counts the events that trigger an edge.
-    pub(super) changes: u64,
+    pub(crate) changes: u64,
     /// The epoll of each watch for it.
-    pub(super) epolls: Vec<Id>,
+    pub(crate) epolls: Vec<Id>,
 }
 
-pub(super) enum Kind {
+impl Object {
+    pub(crate) fn reads(&self) -> bool {
+        matches!(self.flags & (O_ACCMODE | O_PATH), O_RDONLY | O_RDWR)
+    }
+
+    pub(crate) fn writes(&self) -> bool {
+        matches!(self.flags & (O_ACCMODE | O_PATH), O_WRONLY | O_RDWR)
+    }
+}
+
+pub(crate) enum Kind {
     File(File),
-    /// `entries` is read at the first listing: names and their `d_type`.
-    Folder {
+    /// A folder, or with `O_PATH` any name but a regular file. `entries` is read at the first listing.
+    Name {
         path: Vec<u8>,
-        entries: Option<Vec<(Vec<u8>, u8)>>,
+        status: Status,
+        entries: Option<Vec<Entry>>,
         position: usize,
     },
-    Null,
-    Zero,
-    Random,
-    /// Standard output and standard error.
-    Output,
-    Stream(Box<Stream>),
+    Device(Device),
+    Pipe(PipeEnd),
+    Socket(Box<Socket>),
     Event {
         count: u64,
         is_semaphore: bool,
     },
+    Epoll(Vec<Watch>),
     Timer {
-        clock: u64,
+        clock: u32,
         timer: Option<Timer>,
         count: u64,
     },
-    Epoll(Vec<Watch>),
-}
-
-pub(super) struct File {
-    pub(super) source: Source,
-    pub(super) path: Vec<u8>,
-    pub(super) position: u64,
-}
-
-#[derive(Clone, Copy)]
-pub(super) struct Watch {
-    pub(super) descriptor: i32,
-    pub(super) object: Id,
-    pub(super) events: u32,
-    pub(super) data: u64,
-    /// The object's changes at the last report.
-    pub(super) seen: Option<u64>,
+    /// A `signalfd`, with its set of signals.
+    Signals(u64),
+    /// A `pidfd`.
+    Process(Id),
+    Inotify(Inotify),
 }
 
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub(super) enum Family {
-    PipeReader,
-    PipeWriter,
-    Unix,
-    Tcp,
-    /// It can be connected, which resolvers do to find their own address. Nothing that it sends arrives.
-    Udp,
+pub(crate) enum Device {
+    Null,
+    Zero,
+    Full,
+    Random,
+    /// Standard output and standard error.
+    Output,
 }
 
-#[derive(Clone, Copy, PartialEq, Eq)]
-pub(super) enum State {
-    Fresh,
-    Connecting,
-    Open,
-    Listening,
-    Broken,
-}
-
-#[derive(Clone, Copy, PartialEq, Eq)]
-pub(super) enum Peer {
-    None,
-    Local(Id),
-    /// A connection of the world, with the stream's own id. `unsent` is in the send buffer; `consumed` is not yet reported.
-    World {
-        unsent: u64,
-        consumed: u64,
-    },
-}
-
-/// An end of a pipe, or a socket.
-#[derive(Clone)]
-pub(super) struct Stream {
-    pub(super) family: Family,
-    pub(super) state: State,
-    pub(super) peer: Peer,
-    pub(super) input: VecDeque<u8>,
-    /// Connections that are not accepted yet.
-    pub(super) backlog: VecDeque<Id>,
-    /// No more input will come.
-    pub(super) has_ended: bool,
-    /// It may not write any more.
-    pub(super) is_shut: bool,
-    pub(super) error: Option<Errno>,
-    pub(super) local: SocketAddrV4,
-    pub(super) remote: SocketAddrV4,
-    /// By level and name.
-    pub(super) options: BTreeMap<(i32, i32), Vec<u8>>,
-}
-
-impl Stream {
-    pub(super) fn new(family: Family, state: State) -> Box<Self> {
-        let nowhere = SocketAddrV4::new(Ipv4Addr::UNSPECIFIED, 0);
-        Box::new(Stream {
-            family,
-            state,
-            peer: Peer::None,
-            input: VecDeque::new(),
-            backlog: VecDeque::new(),
-            has_ended: false,
-            is_shut: false,
-            error: None,
-            local: nowhere,
-            remote: nowhere,
-            options: BTreeMap::new(),
-        })
-    }
+pub(crate) struct File {
+    pub(crate) source: Source,
+    pub(crate) path: Vec<u8>,
+    pub(crate) position: u64,
 }
 
 #[derive(Default)]
-pub(super) struct Objects {
+pub(crate) struct Objects {
     all: ById<Object>,
     last_id: Id,
-    pub(super) last_port: u16,
+    /// Those that follow something else: the time, signals, processes or files.
+    observers: BTreeSet<Id>,
+    pub(crate) has_inotify: bool,
     /// Those that may have become ready since the scheduler last looked.
     changed: Vec<Id>,
 }
 
 impl Objects {
-    /// The object has no descriptor yet. The world chooses the ids of incoming connections.
-    pub(super) fn add(&mut self, id: Option<Id>, kind: Kind, flags: u64) -> Id {
+    /// A number that no file and no other object has.
+    pub(crate) fn new_number(&mut self) -> u64 {
+        self.last_id += 1;
+        Self::number_of(self.last_id)
+    }
+
+    pub(crate) fn number_of(id: Id) -> u64 {
+        1 << 49 | u64::from(id)
+    }
+
+    /// The object has no user yet. The world chooses the ids of incoming connections.
+    pub(crate) fn add(&mut self, id: Option<Id>, kind: Kind, flags: u32) -> Id {
         self.last_id += 1;
         let id = id.unwrap_or(self.last_id);
+        if matches!(kind, Kind::Timer { .. } | Kind::Signals(_) | Kind::Process(_) | Kind::Inotify(_)) {
+            self.observers.insert(id);
+        }
         self.all.insert(id, Object { kind, flags, users: 0, changes: 0, epolls: Vec::new() });
         id
     }
 
-    pub(super) fn all_mut(&mut self) -> impl Iterator<Item = &mut Object> {
+    pub(crate) fn all_mut(&mut self) -> impl Iterator<Item = &mut Object> {
         self.all.values_mut()
     }
 
-    pub(super) fn remove(&mut self, id: Id) -> Object {
+    pub(crate) fn remove(&mut self, id: Id) -> Object {
         let object = self.all.remove(id).expect("the object was removed before");
+        self.observers.remove(&id);
         for epoll in &object.epolls {
             if let Kind::Epoll(watches) = &mut self.get(*epoll).kind {
                 watches.retain(|watch| watch.object != id);
@@ -171,33 +128,45 @@ impl Objects {
         if let Kind::Epoll(watches) = &object.kind {
             watches.iter().for_each(|watch| self.get(watch.object).epolls.retain(|epoll| *epoll != id));
         }
-        self.changed.push(id);
         object
     }
 
-    pub(super) fn get(&mut self, id: Id) -> &mut Object {
+    pub(crate) fn get(&mut self, id: Id) -> &mut Object {
         self.all.get_mut(id).expect("a descriptor has no object")
     }
 
-    pub(super) fn timers(&self) -> Vec<Id> {
-        self.all.iter().filter(|(_, object)| matches!(object.kind, Kind::Timer { .. })).map(|(id, _)| *id).collect()
+    pub(crate) fn view(&self, id: Id) -> &Object {
+        &self.all[&id]
     }
 
-    pub(super) fn streams(&self) -> impl Iterator<Item = (Id, &Stream)> {
-        self.all.iter().filter_map(
-            |(id, object)| if let Kind::Stream(stream) = &object.kind { Some((*id, &**stream)) } else { None },
-        )
+    /// `update` returns whether the object has changed.
+    pub(crate) fn update_observers(&mut self, mut update: impl FnMut(&mut Kind) -> bool) {
+        for id in &self.observers {
+            let object = self.all.get_mut(*id).expect("an observer has no object");
+            if update(&mut object.kind) {
+                object.changes += 1;
+                self.changed.push(*id);
+            }
+        }
     }
 
-    pub(super) fn find_stream(&mut self, id: Id) -> Option<&mut Stream> {
-        if let Kind::Stream(stream) = &mut self.all.get_mut(id)?.kind { Some(stream) } else { None }
+    pub(crate) fn sockets(&self) -> impl Iterator<Item = (Id, &Socket)> {
+        self.all.iter().filter_map(|(id, object)| match &object.kind {
+            Kind::Socket(socket) => Some((*id, &**socket)),
+            _ => None,
+        })
     }
 
-    pub(super) fn stream(&mut self, id: Id) -> &mut Stream {
-        self.find_stream(id).expect("the object is not a stream")
+    pub(crate) fn find_socket(&self, id: Id) -> Option<&Socket> {
+        if let Kind::Socket(socket) = &self.all.get(id)?.kind { Some(socket) } else { None }
     }
 
-    pub(super) fn changed(&mut self, id: Id) {
+    pub(crate) fn socket(&mut self, id: Id) -> &mut Socket {
+        let Kind::Socket(socket) = &mut self.get(id).kind else { unreachable!("the object is not a socket") };
+        socket
+    }
+
+    pub(crate) fn changed(&mut self, id: Id) {
         if let Some(object) = self.all.get_mut(id) {
             object.changes += 1;
             self.changed.push(id);
@@ -205,57 +174,54 @@ impl Objects {
     }
 
     /// Also returns the epolls that watch a changed object.
-    pub(super) fn pop_changed(&mut self) -> Option<Id> {
+    pub(crate) fn pop_changed(&mut self) -> Option<Id> {
         let id = self.changed.pop()?;
-        self.changed.extend(self.all.get(id).iter().flat_map(|object| &object.epolls));
+        for at in 0..self.all.get(id).map_or(0, |object| object.epolls.len()) {
+            self.changed(self.all[&id].epolls[at]);
+        }
         Some(id)
     }
+}
 
-    /// The bytes that a stream takes without waiting.
-    pub(super) fn room(&self, id: Id) -> u64 {
-        let stream = |id| {
-            if let Some(Object { kind: Kind::Stream(stream), .. }) = self.all.get(id) { Some(stream) } else { None }
+impl Kernel {
+    /// The events of an object, as this thread would get them from `poll`.
+    pub(crate) fn readiness(&self, id: Id, thread: Id) -> u32 {
+        let object = self.objects.view(id);
+        let events = match &object.kind {
+            Kind::Socket(socket) => self.readiness_of_socket(socket),
+            Kind::Pipe(end) => self.pipes[&end.pipe].readiness(object, end),
+            Kind::Event { count, .. } => when(*count < FULL_EVENT, POLLOUT) | when(*count > 0, POLLIN),
+            Kind::Epoll(watches) => when(watches.iter().any(|watch| self.events_of(watch, thread) != 0), POLLIN),
+            Kind::Timer { count, .. } => when(*count > 0, POLLIN),
+            Kind::Signals(set) => when(self.pending_set(thread) & set != 0, POLLIN),
+            Kind::Process(id) => when(self.processes.get(id).is_none_or(|process| process.status.is_some()), POLLIN),
+            Kind::Inotify(inotify) => when(!inotify.events.is_empty(), POLLIN),
+            Kind::Device(Device::Output) => POLLOUT,
+            Kind::File(_) | Kind::Name { .. } | Kind::Device(_) => POLLIN | POLLOUT,
         };
-        let Some(own) = stream(id) else { return 0 };
-        let size = if own.family == Family::PipeWriter { PIPE_SIZE } else { WINDOW };
-        match own.peer {
-            Peer::None => size,
-            Peer::Local(peer) => size.saturating_sub(stream(peer).map_or(0, |peer| peer.input.len() as u64)),
-            Peer::World { unsent, .. } => size.saturating_sub(unsent),
-        }
+        events | when(events & POLLIN != 0, POLLRDNORM) | when(events & POLLOUT != 0, POLLWRNORM)
     }
 
-    /// The events of a watch that `epoll_wait` would report.
-    pub(super) fn events_of(&self, watch: &Watch) -> u32 {
-        let is_seen = watch.events & EDGE_TRIGGERED != 0 && watch.seen == Some(self.all[&watch.object].changes);
-        if is_seen { 0 } else { self.readiness(watch.object) & watch.events }
-    }
+    /// Drops one user of an object, and closes it with the last.
+    pub(crate) fn release(&mut self, id: Id) {
+        // A socket can carry others, to any depth.
+        let (mut next, mut carried) = (Some(id), Vec::new());
+        while let Some(id) = next.take().or_else(|| carried.pop()) {
+            let object = self.objects.get(id);
+            object.users -= 1;
+            if object.users > 0 {
+                continue;
+            }
 
-    pub(super) fn readiness(&self, id: Id) -> u32 {
-        let when = |condition: bool, events: u32| if condition { events } else { 0 };
-        let Some(object) = self.all.get(id) else { return POLLNVAL };
-        let stream = match &object.kind {
-            Kind::Stream(stream) => stream,
-            Kind::Event { count, .. } => return POLLOUT | when(*count > 0, POLLIN),
-            Kind::Timer { count, .. } => return when(*count > 0, POLLIN),
-            Kind::Epoll(watches) => return when(watches.iter().any(|watch| self.events_of(watch) != 0), POLLIN),
-            Kind::Output => return POLLOUT,
-            _ => return POLLIN | POLLOUT,
-        };
-        let input = when(!stream.input.is_empty() || !stream.backlog.is_empty(), POLLIN);
-        match (stream.family, stream.state) {
-            (Family::PipeReader, _) => input | when(stream.has_ended, POLLHUP),
-            (Family::PipeWriter, _) => {
-                when(self.room(id) >= PIPE_ATOM, POLLOUT) | when(stream.peer == Peer::None, POLLERR)
+            let event = if object.writes() { IN_CLOSE_WRITE } else { IN_CLOSE_NOWRITE };
+            self.announce_object(id, event);
+            self.release_locks_of_object(id);
+            match self.objects.remove(id).kind {
+                Kind::File(file) => self.tree.close(file.source),
+                Kind::Pipe(end) => self.close_pipe(id, &end),
+                Kind::Socket(socket) => carried.extend(self.hang_up(id, *socket)),
+                _ => {}
             }
-            (Family::Udp, _) => POLLOUT,
-            (_, State::Fresh) => POLLOUT | POLLHUP,
-            (_, State::Connecting | State::Listening) => input,
-            (_, State::Open) => {
-                let output = when(stream.is_shut || self.room(id) >= WINDOW / 3, POLLOUT);
-                input | output | when(stream.has_ended, POLLIN | POLLRDHUP | when(stream.is_shut, POLLHUP))
-            }
-            (_, State::Broken) => POLLIN | POLLOUT | POLLHUP | POLLRDHUP | when(stream.error.is_some(), POLLERR),
         }
     }
 }

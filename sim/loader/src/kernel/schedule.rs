@@ -1,21 +1,15 @@
 //! Decides which thread runs, and what a call costs in simulated time.
 
-use super::Kernel;
-use super::state::{BLOCKED, Call, Id, NO_RESULT, Random, Wait, mix};
 use super::waits::Waits;
-use crate::abi::{Answer, Errno, RAX};
-use crate::numbers::Sys;
-use crate::protocol::NEVER;
-use crate::real::clock;
-use alloc::format;
-use alloc::string::String;
-use alloc::vec::Vec;
+use crate::kernel::prelude::*;
 
 /// Simulated nanoseconds. Computing costs nothing.
 const CALL_COST: u64 = 1000;
 /// How far a guest runs ahead of its world.
 const SLICE: u64 = 200_000;
 const SWITCH_ONE_IN: u64 = 16;
+/// While threads stall, they do so at one switch in this many.
+const STALL_ONE_IN: u64 = 4;
 /// The cost of a call doubles after this many in which the guest never waited, so that a busy loop gets through its time.
 const BUSY_CALLS: u64 = 100_000;
 /// The same for reads of the clock by one thread, with no other call between them.
@@ -23,107 +17,145 @@ const BUSY_READS: u64 = 32;
 const MOST_DOUBLINGS: u64 = 10;
 
 #[derive(Default)]
-pub(super) struct Scheduler {
-    pub(super) choices: Random,
+pub(crate) struct Scheduler {
+    pub(crate) choices: Random,
     ready: Vec<Id>,
-    pub(super) waits: Waits,
-    /// No alarm and no `timerfd` expires before this time.
-    pub(super) next_timer: u64,
+    pub(crate) waits: Waits,
+    /// No timer expires before this time.
+    pub(crate) next_timer: u64,
     horizon: u64,
     busy_calls: u64,
-    pub(super) futex_order: u64,
+    pub(crate) futex_order: u64,
+    /// See [`ToGuest::Delays`].
+    pub(crate) late_timers: u64,
+    pub(crate) stalls: u64,
+    /// The current call has used the disk, which is where a real thread often loses its core.
+    pub(crate) is_switch_due: bool,
     /// Of all calls.
-    pub(super) hash: u64,
-    pub(super) prints_calls: bool,
+    pub(crate) hash: u64,
+    pub(crate) prints_calls: bool,
+}
+
+impl Scheduler {
+    /// Draws a delay of at most `longest`. Each of eight powers of two is equally likely, because races have all sizes.
+    fn delay(&mut self, longest: u64) -> u64 {
+        if longest == 0 { 0 } else { (self.choices.draw() % longest) >> (self.choices.draw() % 8) }
+    }
+
+    fn late(&mut self, deadline: u64) -> u64 {
+        deadline.saturating_add(self.delay(self.late_timers))
+    }
 }
 
 /// How much memory a program allocates depends on the length of its paths and variables. These calls therefore take no time, draw
 /// nothing and stay out of the hash.
-fn is_free(call: Sys) -> bool {
-    matches!(call, Sys::mmap | Sys::munmap | Sys::mremap | Sys::mprotect | Sys::madvise | Sys::brk)
+fn is_free(call: u32) -> bool {
+    matches!(call, __NR_mmap | __NR_munmap | __NR_mremap | __NR_mprotect | __NR_madvise | __NR_brk)
 }
 
 impl Kernel {
     /// Makes the current call wait. `deadline` counts at its first attempt.
-    pub(super) fn block<T>(&mut self, wait: Wait, deadline: u64) -> Answer<T> {
-        self.call.deadline.get_or_insert(deadline);
+    pub(crate) fn block<T>(&mut self, wait: Wait, deadline: u64) -> Answer<T> {
+        self.call
+            .deadline
+            .get_or_insert_with(|| if wait == Wait::BackOff { deadline } else { self.scheduler.late(deadline) });
         self.call.waited_for = Some(wait);
         Err(BLOCKED)
     }
 
     /// Whether the deadline of the current call has passed. `deadline` counts at its first attempt.
-    pub(super) fn has_expired(&self, deadline: u64) -> bool {
+    pub(crate) fn has_expired(&self, deadline: u64) -> bool {
         self.call.deadline.unwrap_or(deadline) <= clock::now()
     }
 
     /// Returns `result` after a wait.
-    pub(super) fn finish_after(&mut self, wait: Wait, deadline: u64, result: Answer) -> Answer {
+    pub(crate) fn finish_after(&mut self, wait: Wait, deadline: u64, result: Answer) -> Answer {
         (self.call.result, self.call.deadline) = (Some(result), None);
         self.block(wait, deadline)
     }
 
     /// Returns 0 after a pause that grows, because a loop around a call that has nothing to do would take long to get anywhere.
-    pub(super) fn back_off(&mut self) -> Answer {
+    pub(crate) fn back_off(&mut self) -> Answer {
         let pause = 20_000 << (2 * self.thread().idle_calls).min(6);
         self.thread().idle_calls += 1;
         self.finish_after(Wait::BackOff, clock::now() + pause, Ok(0))
     }
 
-    pub(super) fn wake(&mut self, id: Id) {
+    /// Makes a call wait that has found nothing, and returns 0 at its deadline.
+    pub(crate) fn wait_until(&mut self, wait: Wait, deadline: u64) -> Answer {
+        match (self.has_expired(deadline), self.call.deadline) {
+            (true, None) => self.back_off(),
+            (true, Some(_)) => Ok(0),
+            (false, _) => self.block(wait, deadline),
+        }
+    }
+
+    pub(crate) fn wake(&mut self, id: Id) {
         if self.threads.get_mut(id).is_some_and(|thread| core::mem::take(&mut thread.is_blocked)) {
             self.scheduler.ready.push(id);
         }
     }
 
-    pub(super) fn remove_thread(&mut self, id: Id) {
-        if let Some(call) = self.threads.remove(id).and_then(|thread| thread.call) {
-            self.scheduler.waits.remove(id, &call);
-        }
+    pub(crate) fn remove_thread(&mut self, id: Id) {
+        let Some(thread) = self.threads.remove(id) else { return };
+        self.processes.entry(thread.process).and_modify(|process| process.former_cpu += thread.cpu);
         self.scheduler.ready.retain(|other| *other != id);
         if self.current == id {
             self.current = 0;
         }
+        if let Some(call) = thread.call {
+            self.scheduler.waits.remove(id, &call);
+            call.held.into_iter().for_each(|object| self.release(object));
+        }
     }
 
     /// Whether another thread could run now, or after a wait with a deadline.
-    pub(super) fn has_other_work(&self) -> bool {
+    pub(crate) fn has_other_work(&self) -> bool {
         !self.scheduler.ready.is_empty() || self.scheduler.waits.next_deadline() != NEVER
     }
 
-    pub(super) fn yield_thread(&mut self) {
+    pub(crate) fn yield_thread(&mut self) {
         self.scheduler.ready.push(core::mem::take(&mut self.current));
     }
 
     /// Tries a call of the current thread.
-    pub(super) fn attempt(&mut self, call: Call) {
-        let (id, sys, is_first) = (self.current, Sys::from_number(call.number), call.deadline.is_none());
+    pub(crate) fn attempt(&mut self, mut call: Call) {
+        let (id, number, is_first) = (self.current, call.number, call.deadline.is_none());
+        let held = core::mem::take(&mut call.held);
         self.call = call;
-        if is_first && !sys.is_some_and(is_free) {
-            self.charge(sys);
+        if is_first && !is_free(number) {
+            self.charge(number);
         }
-        let mut result = self.call.result.take().unwrap_or_else(|| self.answer(sys));
-        if self.confirm_disk_work() && !matches!(result, Err(BLOCKED | NO_RESULT)) && !sys.is_some_and(is_free) {
-            result = self.finish_after(Wait::Disk, NEVER, result);
-        }
+
+        let mut result = self.call.result.take().unwrap_or_else(|| self.answer());
         if result == Err(BLOCKED) {
             if self.call.waited_for.as_ref().is_some_and(Wait::is_interruptible) && self.deliverable(id).is_some() {
-                result = self.interrupt(sys);
+                result = self.interrupt();
             } else {
-                return self.suspend();
+                self.suspend();
             }
         }
+        held.into_iter().for_each(|object| self.release(object));
+        if result == Err(BLOCKED) {
+            return;
+        }
+
         let value = result.unwrap_or_else(|Errno(errno)| u64::from(errno).wrapping_neg());
         if result != Err(NO_RESULT) {
             self.thread().context.registers[RAX] = value;
         }
         if self.scheduler.prints_calls {
-            self.print_call(id, sys, result);
+            self.print_call(id, result);
         }
-        if !sys.is_some_and(is_free) {
+        if crate::real::heap::used() > MAX_KERNEL_BYTES + self.link.setup_bytes {
+            self.end(Ending::Reached { limit: Bound::KernelMemory });
+        }
+
+        if !is_free(number) {
             // A listing may show the folder of an earlier run.
-            let value = if sys == Some(Sys::getdents64) { 0 } else { value };
+            let value = if number == __NR_getdents64 { 0 } else { value };
             self.scheduler.hash =
-                [self.call.number, id.into(), value, clock::now()].into_iter().fold(self.scheduler.hash, mix);
+                [number.into(), id.into(), value, clock::now()].into_iter().fold(self.scheduler.hash, mix);
             clock::allow_reads(self.scheduler.choices.draw() % 128);
             if is_first {
                 self.maybe_switch();
@@ -131,33 +163,53 @@ impl Kernel {
         }
     }
 
-    fn charge(&mut self, call: Option<Sys>) {
-        let reads_clock = matches!(call, Some(Sys::clock_gettime | Sys::gettimeofday | Sys::time));
+    fn charge(&mut self, call: u32) {
+        let (reads_clock, busy_calls) =
+            (matches!(call, __NR_clock_gettime | __NR_gettimeofday | __NR_time), self.scheduler.busy_calls);
+        self.scheduler.busy_calls += 1;
+
         let thread = self.thread();
         thread.silent_ticks = 0;
         thread.clock_reads = if reads_clock { thread.clock_reads + 1 } else { 0 };
-        let doublings = (thread.clock_reads / BUSY_READS).max(self.scheduler.busy_calls / BUSY_CALLS);
-        self.scheduler.busy_calls += 1;
-        clock::advance(CALL_COST << doublings.min(MOST_DOUBLINGS));
+        let cost = CALL_COST << (thread.clock_reads / BUSY_READS).max(busy_calls / BUSY_CALLS).min(MOST_DOUBLINGS);
+        thread.cpu += cost;
+        clock::advance(cost);
     }
 
     /// `rdtsc` counts as a read of the clock.
-    pub(super) fn charge_counter(&mut self) {
-        self.charge(Some(Sys::clock_gettime));
+    pub(crate) fn charge_counter(&mut self) {
+        self.charge(__NR_clock_gettime);
         self.maybe_switch();
     }
 
     fn maybe_switch(&mut self) {
-        let is_due =
-            self.scheduler.choices.draw().is_multiple_of(SWITCH_ONE_IN) || clock::now() >= self.scheduler.horizon;
-        if is_due && self.current != 0 && self.deliverable(self.current).is_none() {
-            self.yield_thread();
+        let scheduler = &mut self.scheduler;
+        let is_drawn = scheduler.choices.draw().is_multiple_of(SWITCH_ONE_IN);
+        let is_due = core::mem::take(&mut scheduler.is_switch_due) || is_drawn || clock::now() >= scheduler.horizon;
+        if !is_due || self.current == 0 || self.deliverable(self.current).is_some() {
+            return;
         }
+
+        if is_drawn && self.scheduler.stalls > 0 && self.scheduler.choices.draw().is_multiple_of(STALL_ONE_IN) {
+            let until = clock::now() + self.scheduler.delay(self.scheduler.stalls);
+            self.call = Call { number: __NR_sched_yield, ..Call::default() };
+            let _ = self.finish_after(Wait::BackOff, until, Err(NO_RESULT));
+            return self.suspend();
+        }
+        self.yield_thread();
     }
 
     fn suspend(&mut self) {
-        let call = core::mem::take(&mut self.call);
+        let mut call = core::mem::take(&mut self.call);
         self.scheduler.waits.add(self.current, &call);
+
+        // As on Linux, a `close` in another thread neither ends the wait nor closes what the call uses.
+        call.held.extend(call.pinned.iter().flatten().map(|(_, object)| *object));
+        if let Some(Wait::Ready(list)) = &call.waited_for {
+            call.held.extend(list.iter().map(|(object, _)| *object));
+        }
+        call.held.iter().for_each(|object| self.objects.get(*object).users += 1);
+
         let thread = self.thread();
         if call.waited_for != Some(Wait::BackOff) {
             thread.idle_calls = 0;
@@ -166,44 +218,40 @@ impl Kernel {
         self.current = 0;
     }
 
-    fn print_call(&mut self, thread: Id, call: Option<Sys>, result: Answer) {
-        let [a, b, c, ..] = self.call.arguments;
-        let path = match call {
-            Some(Sys::openat | Sys::newfstatat | Sys::statx) => b,
-            Some(Sys::open | Sys::stat | Sys::lstat | Sys::access | Sys::readlink) => a,
-            _ => 0,
-        };
-        let path = crate::real::memory::text(path, 4096).unwrap_or_default();
-        let (now, path) = (clock::now(), String::from_utf8_lossy(&path));
-        let name = call.map_or_else(|| format!("{}", self.call.number), |call| format!("{call:?}"));
-        self.output(format!("{now} {thread} {name}({a:#x}, {b:#x}, {c:#x}) = {result:?} {path}\n").into_bytes());
-    }
-
     /// Wakes the threads whose wait has ended.
     fn scan(&mut self) {
         if clock::now() >= self.scheduler.next_timer {
-            self.scheduler.next_timer = self.fire_timers();
+            let next = self.fire_timers();
+            self.scheduler.next_timer = self.scheduler.late(next);
         }
         while let Some(id) = self.scheduler.waits.pop_expired(clock::now()) {
             self.wake(id);
         }
         while let Some(object) = self.objects.pop_changed() {
-            let is_ready = |(_, events): &(Id, u32)| self.objects.readiness(object) & events != 0;
+            let is_ready = |(thread, events): &(Id, u32)| self.readiness(object, *thread) & events != 0;
             for (id, _) in self.scheduler.waits.on_object(object).filter(is_ready).collect::<Vec<_>>() {
                 self.wake(id);
             }
         }
     }
 
+    /// Each waiting thread, with what it waits for.
+    pub(crate) fn waiting(&self) -> impl Iterator<Item = (Id, &Wait)> {
+        self.threads.iter().filter_map(|(id, thread)| Some((*id, thread.call.as_ref()?.waited_for.as_ref()?)))
+    }
+
+    pub(crate) fn wake_where(&mut self, is_chosen: impl Fn(&Wait) -> bool) {
+        let chosen: Vec<Id> = self.waiting().filter(|(_, wait)| is_chosen(wait)).map(|(id, _)| id).collect();
+        chosen.into_iter().for_each(|id| self.wake(id));
+    }
+
     /// Wakes the threads that wait for exactly this.
-    pub(super) fn wake_all(&mut self, wait: &Wait) {
-        let waits = |call: &Call| call.waited_for.as_ref() == Some(wait);
-        let waiting = self.threads.iter().filter(|(_, thread)| thread.call.as_ref().is_some_and(waits));
-        waiting.map(|(id, _)| *id).collect::<Vec<_>>().into_iter().for_each(|id| self.wake(id));
+    pub(crate) fn wake_all(&mut self, wait: &Wait) {
+        self.wake_where(|other| other == wait);
     }
 
     /// Chooses the next thread, and meets the world until there is one.
-    pub(super) fn pick(&mut self) {
+    pub(crate) fn pick(&mut self) {
         loop {
             self.scan();
             let is_idle = self.scheduler.ready.is_empty();
@@ -213,7 +261,8 @@ impl Kernel {
             if is_idle {
                 self.scheduler.busy_calls = 0;
             }
-            let next_timer = self.scheduler.next_timer.min(self.scheduler.waits.next_deadline());
+            let next_timer =
+                self.scheduler.next_timer.min(self.scheduler.waits.next_deadline()).min(self.write_back_if_due());
             self.meet_world(if is_idle { next_timer } else { clock::now() });
             self.scheduler.horizon = clock::now() + SLICE;
         }

@@ -1,149 +1,146 @@
-//! Clocks, sleeps and timers.
+//! Clocks and sleeps.
 
-use super::Kernel;
-use super::objects::Kind;
-use super::state::{Timer, Wait};
-use crate::abi::{Answer, EINVAL, SECOND, SIGALRM, int};
-use crate::protocol::NEVER;
-use crate::real::{clock, memory};
-use alloc::vec::Vec;
+use crate::kernel::prelude::*;
+use crate::real::pointer::Packed;
 
 /// Longer spans count as this one, of about 70 years.
 const LONGEST: u64 = 1 << 61;
-const ABSOLUTE: u64 = 1;
 
-/// A negative id is the CPU clock of a thread or process. Those follow the monotonic clock.
-fn value_of(id: u64) -> Answer {
-    match int(id) {
-        10 | 12.. => Err(EINVAL),
-        id @ 0.. if clock::WALL_CLOCKS >> id & 1 != 0 => Ok(clock::wall()),
-        _ => Ok(clock::now() + clock::UPTIME),
+/// Seconds and parts of a second.
+pub(crate) trait Span: Packed + Copy {
+    /// The nanoseconds of a part.
+    const UNIT: u64;
+
+    fn parts(self) -> (i64, i64);
+    fn of(nanoseconds: u64) -> Self;
+
+    fn nanoseconds(self) -> Answer {
+        let (seconds, parts) = self.parts();
+        require(seconds >= 0 && (parts as u64) < SECOND / Self::UNIT, EINVAL)?;
+        Ok((seconds as u64).saturating_mul(SECOND).saturating_add(parts as u64 * Self::UNIT).min(LONGEST))
     }
 }
 
-/// Converts seconds and parts of `unit` nanoseconds.
-pub(super) fn span([seconds, parts]: [u64; 2], unit: u64) -> Answer {
-    if (seconds as i64) < 0 || parts >= SECOND / unit {
-        return Err(EINVAL);
+impl Span for timespec {
+    const UNIT: u64 = 1;
+
+    fn parts(self) -> (i64, i64) {
+        (self.tv_sec, self.tv_nsec)
     }
-    Ok(seconds.saturating_mul(SECOND).saturating_add(parts * unit).min(LONGEST))
+
+    fn of(nanoseconds: u64) -> Self {
+        timespec { tv_sec: (nanoseconds / SECOND) as i64, tv_nsec: (nanoseconds % SECOND) as i64 }
+    }
 }
 
-pub(super) fn split(nanoseconds: u64, unit: u64) -> [u64; 2] {
-    [nanoseconds / SECOND, nanoseconds % SECOND / unit]
+impl Span for timeval {
+    const UNIT: u64 = 1000;
+
+    fn parts(self) -> (i64, i64) {
+        (self.tv_sec, self.tv_usec)
+    }
+
+    fn of(nanoseconds: u64) -> Self {
+        timeval { tv_sec: (nanoseconds / SECOND) as i64, tv_usec: (nanoseconds % SECOND / Self::UNIT) as i64 }
+    }
 }
 
-/// What `getitimer` and `timerfd_gettime` return.
-fn setting(timer: Option<Timer>, unit: u64) -> [u64; 4] {
-    let (every, left) = timer.map_or((0, 0), |timer| (timer.every, timer.next.saturating_sub(clock::now()).max(unit)));
-    let ([a, b], [c, d]) = (split(every, unit), split(left, unit));
-    [a, b, c, d]
+/// The deadline for a timeout, which may be null.
+pub(crate) fn after<T: Span>(timeout: Ptr<T>) -> Answer {
+    timeout.optional()?.map_or(Ok(NEVER), |timeout| Ok(clock::now() + timeout.nanoseconds()?))
 }
 
-/// Returns how often the timer has expired, and sets its next time.
-fn expire(slot: &mut Option<Timer>) -> u64 {
-    let Some(Timer { next, every }) = slot.take_if(|timer| timer.next <= clock::now()) else { return 0 };
-    let count = (clock::now() - next).checked_div(every).unwrap_or(0) + 1;
-    *slot = (every > 0).then_some(Timer { next: next + count * every, every });
-    count
+pub(crate) fn after_milliseconds(timeout: i32) -> u64 {
+    u64::try_from(timeout).map_or(NEVER, |milliseconds| clock::now() + milliseconds * 1_000_000)
+}
+
+pub(crate) fn counts_cpu_time(id: u32) -> bool {
+    (id as i32) < 0 || matches!(id, CLOCK_PROCESS_CPUTIME_ID | CLOCK_THREAD_CPUTIME_ID)
+}
+
+pub(crate) fn time_of_day(to: Ptr<timeval>, zone: Ptr<u64>) -> Answer<()> {
+    zone.write_optional(0)?;
+    to.write_optional(Span::of(clock::wall()))
+}
+
+pub(crate) fn seconds(to: Ptr<u64>) -> Answer {
+    to.write_optional(clock::wall() / SECOND).map(|()| clock::wall() / SECOND)
+}
+
+pub(crate) fn usage(cpu: u64) -> rusage {
+    let (tv_sec, tv_usec) = timeval::of(cpu).parts();
+    rusage { ru_utime: __kernel_old_timeval { tv_sec, tv_usec }, ..zeroed() }
 }
 
 impl Kernel {
-    /// The deadline for a `timespec`, which may be null.
-    pub(super) fn after(timeout: u64) -> Answer {
-        memory::optional_words(timeout)?.map_or(Ok(NEVER), |words| Ok(clock::now() + span(words, 1)?))
+    pub(crate) fn cpu_of(&self, process: Id) -> Option<u64> {
+        let living = self.threads.iter().filter(|(_, thread)| thread.process == process);
+        Some(self.processes.get(&process)?.former_cpu + living.map(|(_, thread)| thread.cpu).sum::<u64>())
     }
 
-    /// The same for a time of a clock.
-    pub(super) fn at(id: u64, time: u64) -> Answer {
-        let Some(words) = memory::optional_words(time)? else { return Ok(NEVER) };
-        Ok(clock::now() + span(words, 1)?.saturating_sub(value_of(id)?))
+    pub(crate) fn clock(&self, id: u32) -> Answer {
+        const OF_THREAD: u32 = 4;
+        let (is_thread, owner) = match id {
+            CLOCK_PROCESS_CPUTIME_ID | CLOCK_THREAD_CPUTIME_ID => (id == CLOCK_THREAD_CPUTIME_ID, 0),
+            // A negative id contains that of a thread or process.
+            _ if counts_cpu_time(id) => (id & OF_THREAD != 0, !id >> 3),
+            _ if id == CLOCK_SGI_CYCLE || id > CLOCK_TAI => return Err(EINVAL),
+            _ if clock::WALL_CLOCKS >> id & 1 != 0 => return Ok(clock::wall()),
+            _ => return Ok(clock::now() + clock::UPTIME),
+        };
+        let thread = self.threads.get(if owner == 0 { self.current } else { owner }).ok_or(EINVAL)?;
+        if is_thread { Ok(thread.cpu) } else { self.cpu_of(thread.process).ok_or(EINVAL) }
     }
 
-    pub(super) fn after_milliseconds(timeout: u64) -> u64 {
-        u64::try_from(int(timeout)).map_or(NEVER, |milliseconds| clock::now() + milliseconds * 1_000_000)
+    /// The deadline for a time of a clock, which may be null.
+    pub(crate) fn at(&self, id: u32, time: Ptr<timespec>) -> Answer {
+        let Some(time) = time.optional()? else { return Ok(NEVER) };
+        Ok(clock::now() + time.nanoseconds()?.saturating_sub(self.clock(id)?))
     }
 
-    pub(super) fn read_clock(id: u64, to: u64) -> Answer {
-        memory::put_words(to, split(value_of(id)?, 1)).map(|()| 0)
+    pub(crate) fn read_clock(&self, id: u32, to: Ptr<timespec>) -> Answer<()> {
+        to.write(Span::of(self.clock(id)?))
     }
 
-    pub(super) fn time_of_day(to: u64, zone: u64) -> Answer {
-        memory::put_optional_words(zone, [0])?;
-        memory::put_optional_words(to, split(clock::wall(), 1000)).map(|()| 0)
+    pub(crate) fn report_resolution(&self, id: u32, to: Ptr<timespec>) -> Answer<()> {
+        self.clock(id)?;
+        to.write_optional(Span::of(1))
     }
 
-    pub(super) fn seconds(to: u64) -> Answer {
-        memory::put_optional_words(to, [clock::wall() / SECOND]).map(|()| clock::wall() / SECOND)
+    pub(crate) fn times(&mut self, to: Ptr<[u64; 4]>) -> Answer {
+        let times = [self.clock(CLOCK_PROCESS_CPUTIME_ID)?, 0, self.process().children_cpu, 0];
+        to.write_optional(times.map(|time| time / CLOCK_TICK))?;
+        Ok((clock::now() + clock::UPTIME) / CLOCK_TICK)
     }
 
-    pub(super) fn times(to: u64) -> Answer {
-        memory::put_optional_words(to, [0; 4]).map(|()| (clock::now() + clock::UPTIME) / (SECOND / 100))
+    pub(crate) fn report_usage(&mut self, whose: i32, to: Ptr<rusage>) -> Answer<()> {
+        to.write(usage(match whose as u32 {
+            RUSAGE_SELF => self.clock(CLOCK_PROCESS_CPUTIME_ID)?,
+            RUSAGE_THREAD => self.thread().cpu,
+            _ if whose == RUSAGE_CHILDREN => self.process().children_cpu,
+            _ => return Err(EINVAL),
+        }))
     }
 
-    pub(super) fn sleep(&mut self, id: u64, flags: u64, time: u64) -> Answer {
-        let deadline = if flags & ABSOLUTE == 0 { Self::after(time) } else { Self::at(id, time) }?;
-        match (self.has_expired(deadline), self.call.deadline) {
-            (true, None) => self.back_off(),
-            (true, Some(_)) => Ok(0),
-            (false, _) => self.block(Wait::Sleep, deadline),
+    pub(crate) fn sleep(&mut self, id: u32, flags: u32, time: Ptr<timespec>) -> Answer {
+        self.clock(id)?;
+        require(!time.is_null(), EFAULT)?;
+        if counts_cpu_time(id) {
+            return self.unsupported(format_args!("clock_nanosleep for CPU time"), EOPNOTSUPP);
         }
+        let deadline = if flags & TIMER_ABSTIME == 0 { after(time) } else { self.at(id, time) }?;
+        self.wait_until(Wait::Sleep, deadline)
     }
+}
 
-    pub(super) fn alarm(&mut self, seconds: u64) -> Answer {
-        let new =
-            (seconds as u32 > 0).then(|| Timer { next: clock::now() + u64::from(seconds as u32) * SECOND, every: 0 });
-        self.scheduler.next_timer = 0;
-        let old = core::mem::replace(&mut self.process().alarm, new);
-        Ok(old.map_or(0, |timer| ((timer.next.saturating_sub(clock::now()) + SECOND / 2) / SECOND).max(1)))
-    }
+#[cfg(test)]
+mod tests {
+    use super::*;
 
-    pub(super) fn interval_timer(&mut self, which: u64, new: u64, old: u64) -> Answer {
-        if int(which) != 0 {
-            return self.unsupported(format_args!("setitimer for CPU time"), EINVAL);
-        }
-        let (new, before) = (memory::optional_words(new)?, self.process().alarm);
-        if let Some([a, b, c, d]) = new {
-            let (every, first) = (span([a, b], 1000)?, span([c, d], 1000)?);
-            self.process().alarm = (first > 0).then_some(Timer { next: clock::now() + first, every });
-            self.scheduler.next_timer = 0;
-        }
-        memory::put_optional_words(old, setting(before, 1000)).map(|()| 0)
-    }
-
-    pub(super) fn create_timer(&mut self, id: u64, flags: u64) -> Answer {
-        value_of(id)?;
-        self.install_both_ways(Kind::Timer { clock: id, timer: None, count: 0 }, flags)
-    }
-
-    pub(super) fn set_timer(&mut self, descriptor: u64, flags: u64, new: u64, old: u64) -> Answer {
-        let Kind::Timer { clock: id, timer, count } = &mut self.object(descriptor)?.kind else { return Err(EINVAL) };
-        let before = *timer;
-        if let Some([a, b, c, d]) = memory::optional_words(new)? {
-            let (every, first) = (span([a, b], 1)?, span([c, d], 1)?);
-            let wait = if flags & ABSOLUTE == 0 { first } else { first.saturating_sub(value_of(*id)?) };
-            (*timer, *count) = ((first > 0).then_some(Timer { next: clock::now() + wait, every }), 0);
-            self.scheduler.next_timer = 0;
-        }
-        memory::put_optional_words(old, setting(before, 1)).map(|()| 0)
-    }
-
-    /// Returns when the next timer expires.
-    pub(super) fn fire_timers(&mut self) -> u64 {
-        let (mut next, mut alarmed) = (NEVER, Vec::new());
-        for (id, process) in &mut self.processes {
-            alarmed.extend((expire(&mut process.alarm) > 0).then_some(*id));
-            next = process.alarm.map_or(next, |timer| next.min(timer.next));
-        }
-        alarmed.into_iter().for_each(|id| self.signal_process(id, SIGALRM, [0; 4]));
-        for id in self.objects.timers() {
-            let Kind::Timer { timer, count, .. } = &mut self.objects.get(id).kind else { continue };
-            let more = expire(timer);
-            (*count, next) = (*count + more, timer.map_or(next, |timer| next.min(timer.next)));
-            if more > 0 {
-                self.objects.changed(id);
-            }
-        }
-        next
+    #[test]
+    fn a_span_is_valid_bounded_and_not_negative() {
+        let span = |tv_sec, tv_usec| timeval { tv_sec, tv_usec }.nanoseconds();
+        assert_eq!([span(1, 2), span(i64::MAX, 0)], [Ok(SECOND + 2000), Ok(LONGEST)]);
+        assert_eq!([span(-1, 0), span(0, -1), span(0, 1_000_000)], [Err(EINVAL); 3]);
     }
 }

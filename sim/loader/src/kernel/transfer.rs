@@ -1,45 +1,49 @@
 //! Reads and writes, for each kind of object.
 
-use super::Kernel;
-use super::objects::Kind;
-use super::state::{Id, Wait};
-use crate::abi::{
-    Answer, EAGAIN, EBADF, EINVAL, EISDIR, ESPIPE, MSG_DONTWAIT, O_ACCMODE, O_NONBLOCK, O_PATH, O_RDONLY, O_WRONLY,
-    POLLERR, POLLHUP, POLLIN, POLLNVAL,
-};
-use crate::protocol::NEVER;
-use crate::real::memory;
-use alloc::vec;
-use alloc::vec::Vec;
+use super::network::messages::Envelope;
+use super::objects::FULL_EVENT;
+use crate::kernel::prelude::*;
 
-/// The most that one call writes to a file or to the output, or reads from a device.
-pub(super) const MAX_TRANSFER: u64 = 16 << 20;
+/// The most that is in the loader's memory at once while bytes are copied.
+pub(crate) const CHUNK: u64 = 1 << 20;
+/// The most that one call of Linux moves.
+const MAX_TRANSFER: u64 = 0x7fff_f000;
+
+/// Returns the bytes to write, given how many to skip and how many to take.
+pub(crate) type Producer<'a> = &'a dyn Fn(&Kernel, u64, u64) -> Answer<Vec<u8>>;
 
 /// Ranges of the guest's memory, as start and length.
-pub(super) struct Buffers(Vec<[u64; 2]>);
+pub(crate) struct Buffers {
+    ranges: Vec<(u64, u64)>,
+    /// What is read is dropped.
+    discards: bool,
+}
 
 impl Buffers {
-    pub(super) fn one(start: u64, length: u64) -> Self {
-        Buffers(vec![[start, length.min(i32::MAX as u64)]])
+    pub(crate) fn one(start: Ptr<u8>, length: u64) -> Self {
+        Buffers { ranges: vec![(start.0, length.min(MAX_TRANSFER))], discards: false }
     }
 
-    pub(super) fn many(list: u64, count: u64) -> Answer<Self> {
-        if count > 1024 {
-            return Err(EINVAL);
-        }
+    pub(crate) fn nowhere(length: u64) -> Self {
+        Buffers { ranges: vec![(0, length)], discards: true }
+    }
+
+    pub(crate) fn many(list: Ptr<iovec>, count: u64) -> Answer<Self> {
+        require(count <= UIO_MAXIOV.into(), EINVAL)?;
         let parts = (0..count).map(|at| {
-            memory::words(list.wrapping_add(16 * at)).map(|[start, length]| [start, length.min(i32::MAX as u64)])
+            let iovec { iov_base, iov_len } = list.at(at).read()?;
+            require(iov_len as i64 >= 0, EINVAL).map(|()| (iov_base as u64, iov_len.min(MAX_TRANSFER)))
         });
-        parts.collect::<Answer<_>>().map(Buffers)
+        Ok(Buffers { ranges: parts.collect::<Answer<_>>()?, discards: false })
     }
 
-    pub(super) fn length(&self) -> u64 {
-        self.0.iter().map(|[_, length]| length).sum()
+    pub(crate) fn length(&self) -> u64 {
+        self.ranges.iter().map(|(_, length)| length).sum::<u64>().min(MAX_TRANSFER)
     }
 
     /// The ranges of at most `count` bytes after the first `skip`.
-    fn part(&self, mut skip: u64, mut count: u64) -> impl Iterator<Item = (u64, usize)> {
-        self.0.iter().filter_map(move |&[start, length]| {
+    pub(crate) fn part(&self, mut skip: u64, mut count: u64) -> impl Iterator<Item = (u64, usize)> {
+        self.ranges.iter().filter_map(move |&(start, length)| {
             let skipped = skip.min(length);
             let taken = count.min(length - skipped);
             (skip, count) = (skip - skipped, count - taken);
@@ -47,7 +51,7 @@ impl Buffers {
         })
     }
 
-    pub(super) fn gather(&self, skip: u64, count: u64) -> Answer<Vec<u8>> {
+    pub(crate) fn gather(&self, skip: u64, count: u64) -> Answer<Vec<u8>> {
         let mut data = Vec::new();
         for (start, length) in self.part(skip, count) {
             let at = data.len();
@@ -58,98 +62,245 @@ impl Buffers {
     }
 
     /// Returns how much of `data` had room.
-    pub(super) fn scatter(&self, skip: u64, data: &[u8]) -> Answer {
+    pub(crate) fn scatter(&self, skip: u64, data: &[u8]) -> Answer {
         let mut done = 0;
         for (start, length) in self.part(skip, data.len() as u64) {
-            memory::write(start, &data[done..done + length])?;
+            if !self.discards {
+                memory::write(start, &data[done..done + length])?;
+            }
             done += length;
         }
         Ok(done as u64)
     }
 }
 
-impl Kernel {
-    /// Waits until an object has an event, or fails if the call may not wait.
-    pub(super) fn wait_for<T>(&mut self, id: Id, event: u32, flags: u64, deadline: u64) -> Answer<T> {
-        if self.objects.get(id).flags & O_NONBLOCK != 0 || flags & MSG_DONTWAIT != 0 || self.has_expired(deadline) {
-            return Err(EAGAIN);
-        }
-        self.block(Wait::Ready(vec![(id, event | POLLERR | POLLHUP | POLLNVAL)]), deadline)
+/// Splits a length into chunks, as start and length.
+pub(crate) fn chunks(length: u64) -> impl Iterator<Item = (u64, u64)> {
+    (0..length).step_by(CHUNK as usize).map(move |start| (start, CHUNK.min(length - start)))
+}
+
+/// Where and how a call reads or writes.
+#[derive(Clone, Copy, Default)]
+pub(crate) struct Access {
+    /// `None` for the object's own position.
+    pub(crate) position: Option<u64>,
+    /// Status flags that apply to this call alone.
+    pub(crate) flags: u32,
+}
+
+impl Access {
+    pub(crate) fn at(position: i64) -> Answer<Self> {
+        Ok(Access { position: Some(u64::try_from(position).or(Err(EINVAL))?), flags: 0 })
     }
 
-    /// The object, unless its access mode is `refused`.
-    fn accessible(&mut self, descriptor: u64, refused: u64) -> Answer<Id> {
-        let flags = self.object(descriptor)?.flags;
-        if flags & O_ACCMODE == refused || flags & O_PATH != 0 { Err(EBADF) } else { self.object_id(descriptor) }
+    /// For `preadv2` and `pwritev2`.
+    pub(crate) fn with(position: i64, flags: u32) -> Answer<Self> {
+        only(flags, RWF_HIPRI | RWF_DSYNC | RWF_SYNC | RWF_NOWAIT | RWF_APPEND).or(Err(EOPNOTSUPP))?;
+        let meanings = [(RWF_DSYNC | RWF_SYNC, O_DSYNC), (RWF_NOWAIT, O_NONBLOCK), (RWF_APPEND, O_APPEND)];
+        let flags = meanings.into_iter().map(|(given, meaning)| when(flags & given != 0, meaning)).sum();
+        Ok(Access { flags, ..if position == -1 { Access::default() } else { Access::at(position)? } })
     }
 
-    pub(super) fn read(&mut self, descriptor: u64, into: &Buffers, position: Option<u64>, flags: u64) -> Answer {
-        let (id, length) = (self.accessible(descriptor, O_WRONLY)?, into.length().min(MAX_TRANSFER));
-        match &mut self.objects.get(id).kind {
-            Kind::File(_) => self.read_file(id, into, position),
-            Kind::Folder { .. } => Err(EISDIR),
-            Kind::Null => Ok(0),
-            Kind::Zero => into.scatter(0, &vec![0; length as usize]),
-            Kind::Random => into.scatter(0, &self.entropy.bytes(length)),
-            _ if position.is_some() => Err(ESPIPE),
-            Kind::Stream(_) => self.read_stream(id, into, flags),
-            Kind::Output | Kind::Epoll(_) => Err(EINVAL),
-            _ if length < 8 => Err(EINVAL),
-            Kind::Event { count: 0, .. } | Kind::Timer { count: 0, .. } => self.wait_for(id, POLLIN, 0, NEVER),
-            Kind::Event { count, is_semaphore: true } => {
-                *count -= 1;
-                into.scatter(0, &1_u64.to_le_bytes())
-            }
-            Kind::Event { count, .. } | Kind::Timer { count, .. } => {
-                into.scatter(0, &core::mem::take(count).to_le_bytes())
-            }
-        }
+    fn stored_at(position: Ptr<i64>) -> Answer<Self> {
+        position.optional()?.map_or(Ok(Access::default()), Access::at)
     }
 
-    pub(super) fn write(&mut self, descriptor: u64, from: &Buffers, position: Option<u64>, flags: u64) -> Answer {
-        let id = self.accessible(descriptor, O_RDONLY)?;
-        self.put(id, from.length(), position, flags, &|_, skip, count| from.gather(skip, count))
-    }
-
-    pub(super) fn send_file(&mut self, to: u64, from: u64, position_at: u64, count: u64) -> Answer {
-        let (id, _) = (self.accessible(to, O_RDONLY)?, self.accessible(from, O_WRONLY)?);
-        let (source, current) = self.file(from).map(|file| (file.source, file.position))?;
-        let position = memory::optional_words(position_at)?.map_or(current, |[position]| position);
-        let length = count.min(self.tree.size(source).saturating_sub(position));
-        let sent =
-            self.put(id, length, None, 0, &|kernel, skip, count| kernel.tree.read(source, position + skip, count))?;
-        if position_at == 0 {
-            self.file(from)?.position += sent;
-        }
-        memory::put_optional_words(position_at, [position + sent]).map(|()| sent)
-    }
-
-    fn put(&mut self, id: Id, length: u64, position: Option<u64>, flags: u64, from: Producer<'_>) -> Answer {
-        let data = |kernel: &Kernel| from(kernel, 0, length.min(MAX_TRANSFER));
-        match self.objects.get(id).kind {
-            Kind::File(_) => self.write_file(id, data(self)?, position),
-            Kind::Null | Kind::Zero | Kind::Random => Ok(length),
-            _ if position.is_some() => Err(ESPIPE),
-            Kind::Output => {
-                self.output(data(self)?);
-                Ok(length.min(MAX_TRANSFER))
-            }
-            Kind::Stream(_) => self.write_stream(id, length, flags, from),
-            Kind::Event { count, is_semaphore } => {
-                let more = u64::from_le_bytes(*data(self)?.first_chunk().ok_or(EINVAL)?);
-                let count = count.checked_add(more).filter(|count| *count < u64::MAX).ok_or(EINVAL)?;
-                self.objects.get(id).kind = Kind::Event { count, is_semaphore };
-                self.objects.changed(id);
-                Ok(8)
-            }
-            Kind::Folder { .. } | Kind::Timer { .. } | Kind::Epoll(_) => Err(EINVAL),
-        }
-    }
-
-    pub(super) fn create_event(&mut self, count: u64, flags: u64) -> Answer {
-        self.install_both_ways(Kind::Event { count: u64::from(count as u32), is_semaphore: flags & 1 != 0 }, flags)
+    fn message_flags(self) -> u32 {
+        when(self.flags & O_NONBLOCK != 0, MSG_DONTWAIT)
     }
 }
 
-/// Returns the bytes to write, given how many to skip and how many to take.
-pub(super) type Producer<'a> = &'a dyn Fn(&Kernel, u64, u64) -> Answer<Vec<u8>>;
+impl Kernel {
+    /// Fails if a call with these flags of `send` may not wait, or not any longer.
+    pub(crate) fn may_wait(&self, id: Id, flags: u32, deadline: u64) -> Answer<()> {
+        require(
+            self.objects.view(id).flags & O_NONBLOCK == 0 && flags & MSG_DONTWAIT == 0 && !self.has_expired(deadline),
+            EAGAIN,
+        )
+    }
+
+    /// Waits until an object has an event. If the call may not wait, it returns the bytes that it has moved, or fails.
+    pub(crate) fn wait_for(&mut self, id: Id, event: u32, flags: u32, deadline: u64) -> Answer {
+        match self.may_wait(id, flags, deadline) {
+            Ok(()) => self.block(Wait::Ready(vec![(id, event | POLLERR | POLLHUP)]), deadline),
+            Err(errno) => self.progress_or(errno),
+        }
+    }
+
+    /// A call that has moved bytes returns their number instead of an error.
+    pub(crate) fn progress_or(&self, errno: Errno) -> Answer {
+        if self.call.done > 0 && errno != BLOCKED { Ok(self.call.done) } else { Err(errno) }
+    }
+
+    fn accessible(&mut self, fd: Fd, access: Access, writes: bool) -> Answer<Id> {
+        let id = self.object_id(fd)?;
+        let object = self.objects.get(id);
+        let has_positions = match object.kind {
+            Kind::Device(device) => device != Device::Output,
+            ref other => matches!(other, Kind::File(_) | Kind::Name { .. }),
+        };
+        require(has_positions || access.position.is_none(), ESPIPE)?;
+        require(if writes { object.writes() } else { object.reads() }, EBADF).map(|()| id)
+    }
+
+    pub(crate) fn read(&mut self, fd: Fd, into: &Buffers, access: Access) -> Answer {
+        let (id, length, flags) = (self.accessible(fd, access, false)?, into.length(), access.message_flags());
+        let count = match &mut self.objects.get(id).kind {
+            Kind::File(_) => return self.read_file(id, into, access),
+            Kind::Pipe(_) | Kind::Socket(_) if length == 0 => return Ok(0),
+            Kind::Pipe(_) => return self.read_pipe(id, into, flags),
+            Kind::Socket(_) => return self.receive_bytes(id, into, flags).map(|(count, _)| count),
+            Kind::Inotify(_) => return self.read_events(id, into),
+            &mut Kind::Signals(set) => return self.read_signals(id, set, into),
+            Kind::Name { .. } => return Err(EISDIR),
+            Kind::Device(Device::Null | Device::Output) => return Ok(0),
+            Kind::Device(Device::Random) => {
+                return chunks(length).map(|(at, count)| into.scatter(at, &self.entropy.bytes(count))).sum();
+            }
+            Kind::Device(Device::Zero | Device::Full) => {
+                return chunks(length).map(|(at, count)| into.scatter(at, &vec![0; count as usize])).sum();
+            }
+            Kind::Epoll(_) | Kind::Process(_) => return Err(EINVAL),
+            _ if length < 8 => return Err(EINVAL),
+            Kind::Event { count: 0, .. } | Kind::Timer { count: 0, .. } => {
+                return self.wait_for(id, POLLIN, flags, NEVER);
+            }
+            Kind::Timer { count, .. } => core::mem::take(count),
+            Kind::Event { count, is_semaphore } => {
+                let taken = if *is_semaphore { 1 } else { *count };
+                *count -= taken;
+                // A writer that waits for room.
+                for (thread, _) in
+                    self.scheduler.waits.on_object(id).filter(|(_, events)| events & POLLIN == 0).collect::<Vec<_>>()
+                {
+                    self.wake(thread);
+                }
+                taken
+            }
+        };
+        into.scatter(0, bytes_of(&count))
+    }
+
+    pub(crate) fn write(&mut self, fd: Fd, from: &Buffers, access: Access) -> Answer {
+        let id = self.accessible(fd, access, true)?;
+        let count = self.put(id, from.length(), access, &|_, skip, count| from.gather(skip, count))?;
+        self.finish_write(id, access, count)
+    }
+
+    fn put(&mut self, id: Id, length: u64, access: Access, from: Producer<'_>) -> Answer {
+        match self.objects.get(id).kind {
+            Kind::File(_) => self.write_file(id, length, access, from),
+            Kind::Pipe(_) => self.write_pipe(id, length, access.message_flags(), from),
+            Kind::Socket(_) => self.send(id, length, access.message_flags(), from, Envelope::default()),
+            Kind::Device(Device::Full) => Err(ENOSPC),
+            Kind::Device(Device::Output) => chunks(length)
+                .try_for_each(|(at, count)| from(self, at, count).map(|data| self.output(data)))
+                .map(|()| length),
+            Kind::Device(_) => Ok(length),
+            Kind::Event { count, is_semaphore } => {
+                let more: u64 = from_bytes(&from(self, 0, length.min(8))?)?;
+                require(more <= FULL_EVENT, EINVAL)?;
+                if more > FULL_EVENT - count {
+                    return self.wait_for(id, POLLOUT, access.message_flags(), NEVER);
+                }
+                self.objects.get(id).kind = Kind::Event { count: count + more, is_semaphore };
+                self.objects.changed(id);
+                Ok(8)
+            }
+            _ => Err(EINVAL),
+        }
+    }
+
+    /// `sendfile` and `copy_file_range`. Each end has a descriptor, and perhaps a position of its own.
+    pub(crate) fn copy_from_file(&mut self, from: (Fd, Ptr<i64>), to: (Fd, Ptr<i64>), count: u64) -> Answer {
+        let (reading, writing) = (Access::stored_at(from.1)?, Access::stored_at(to.1)?);
+        let (_, id) = (self.accessible(from.0, reading, false)?, self.accessible(to.0, writing, true)?);
+        let &mut File { source, position, .. } = self.file(from.0)?;
+        require(self.objects.get(id).flags & O_APPEND == 0, EINVAL)?;
+
+        // Another thread may have cut the file while this call waited.
+        let position = reading.position.unwrap_or(position);
+        let length = count.min(MAX_TRANSFER).min(self.tree.size(source).saturating_sub(position));
+        let sent = match length > self.call.done {
+            true => {
+                self.put(id, length, writing, &|kernel, skip, count| kernel.tree.read(source, position + skip, count))?
+            }
+            false => self.call.done,
+        };
+
+        if from.1.is_null() {
+            self.file(from.0)?.position = position + sent;
+        }
+        from.1.write_optional((position + sent) as i64)?;
+        to.1.write_optional((writing.position.unwrap_or(0) + sent) as i64)?;
+        self.finish_write(id, writing, sent)
+    }
+
+    pub(crate) fn copy_range(&mut self, from: (Fd, Ptr<i64>), to: (Fd, Ptr<i64>), count: u64, flags: u32) -> Answer {
+        let mut describe = |(fd, at): (Fd, Ptr<i64>)| {
+            require(!matches!(self.object(fd)?.kind, Kind::Name { .. }), EISDIR)?;
+            let &mut File { source, position, .. } = self.file(fd)?;
+            Ok((self.tree.node(source).status, Access::stored_at(at)?.position.unwrap_or(position)))
+        };
+        let ((source, start), (target, place)) = (describe(from)?, describe(to)?);
+        only(flags, 0)?;
+        require(self.object(to.0)?.flags & O_APPEND == 0, EBADF)?;
+        require(source.volume == target.volume, EXDEV)?;
+
+        let count = count.min(source.size.saturating_sub(start));
+        require(source.number != target.number || start.abs_diff(place) >= count, EINVAL)?;
+        self.copy_from_file(from, to, count)
+    }
+
+    /// One of the two ends is a pipe. Only what the other end has taken leaves the first one.
+    pub(crate) fn splice(&mut self, from: (Fd, Ptr<i64>), to: (Fd, Ptr<i64>), count: u64, flags: u32) -> Answer {
+        let (reading, writing) = (Access::stored_at(from.1)?, Access::stored_at(to.1)?);
+        let (source, target) = (self.accessible(from.0, reading, false)?, self.accessible(to.0, writing, true)?);
+        let [from_pipe, to_pipe] = [source, target].map(|id| self.pipe_of(id).ok().map(|pipe| pipe.status.number));
+        require(from_pipe != to_pipe && self.objects.get(target).flags & O_APPEND == 0, EINVAL)?;
+        for (id, event, pipe) in [(source, POLLIN, from_pipe), (target, POLLOUT, to_pipe)] {
+            if count > 0 && self.readiness(id, self.current) & (event | POLLERR | POLLHUP) == 0 {
+                return self.wait_for(
+                    id,
+                    event,
+                    when(flags & SPLICE_F_NONBLOCK != 0 && pipe.is_some(), MSG_DONTWAIT),
+                    NEVER,
+                );
+            }
+        }
+
+        let count = count.min(self.pipe_of(target).map_or(CHUNK, |pipe| pipe.room().max(1)));
+        let data: Vec<u8> = match &self.objects.view(source).kind {
+            Kind::File(_) => return self.copy_from_file(from, to, count),
+            Kind::Pipe(end) => self.pipes[&end.pipe].bytes().take(count as usize).collect(),
+            Kind::Socket(socket) if socket.protocol.is_stream() => socket.bytes().take(count as usize).collect(),
+            _ => return Err(EINVAL),
+        };
+        let part = |_: &Kernel, skip: u64, count: u64| Ok(data[skip as usize..][..count as usize].to_vec());
+        let sent = self.put(target, data.len() as u64, Access { flags: O_NONBLOCK, ..writing }, &part)?;
+
+        // Without bytes, this reads the end of the stream, or its error.
+        self.call.done = 0;
+        self.read(from.0, &Buffers::nowhere(sent.max(count.min(1))), reading)?;
+        to.1.write_optional((writing.position.unwrap_or(0) + sent) as i64)?;
+        self.finish_write(target, writing, sent)
+    }
+
+    pub(crate) fn create_event(&mut self, count: u32, flags: u32) -> Answer {
+        self.install_both_ways(
+            Kind::Event { count: count.into(), is_semaphore: flags & EFD_SEMAPHORE != 0 },
+            flags & !EFD_SEMAPHORE,
+        )
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_part_of_several_buffers_skips_empty_ones() {
+        let buffers = Buffers { ranges: vec![(100, 3), (200, 0), (300, 5), (400, 9)], discards: false };
+        assert_eq!(buffers.part(2, 7).collect::<Vec<_>>(), [(102, 1), (300, 5), (400, 1)]);
+    }
+}

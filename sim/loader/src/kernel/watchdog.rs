@@ -1,27 +1,29 @@
 //! Watches real CPU time and memory. Nothing here is repeatable, so the world learns of each effect.
 
-use super::Kernel;
-use crate::abi::SECOND;
-use crate::protocol::{Bound, Ending, MAX_COMPUTING_SECONDS, MAX_MEMORY_BYTES, MAX_SLOWDOWN, ToWorld};
-use crate::real::{calls, clock};
+use crate::kernel::prelude::*;
 
-pub(super) const TICKS_PER_SECOND: u64 = 4;
+pub(crate) const TICKS_PER_SECOND: u64 = 4;
 /// A thread that makes no call for this long may spin until another one has run.
 const SWITCH_AFTER_SECONDS: u64 = 3;
 /// The simulated time that passes at a forced switch, so that sleeping threads get their turn.
 const FORCED_PAUSE: u64 = SECOND / 100;
 
 #[derive(Default)]
-pub(super) struct Watchdog {
+pub(crate) struct Watchdog {
     /// The start of the simulated second that is being watched, and the ticks since then.
     second: (u64, u64),
 }
 
 impl Kernel {
-    pub(super) fn tick(&mut self) {
+    pub(crate) fn tick(&mut self) {
         if calls::resident_bytes() > MAX_MEMORY_BYTES {
             self.end(Ending::Reached { limit: Bound::Memory });
         }
+        // No call shows what is stored through a mapping.
+        if self.tree.contents.measured_bytes() > MAX_FILE_BYTES {
+            self.end(Ending::Reached { limit: Bound::FileBytes });
+        }
+
         let (now, (since, ticks)) = (clock::now(), self.watchdog.second);
         self.watchdog.second = if now - since < SECOND { (since, ticks + 1) } else { (now, 0) };
         let thread = self.thread();

@@ -1,49 +1,42 @@
 //! The guest's half of the link to its world.
 
-use super::Kernel;
-use crate::abi::{Answer, Errno};
-use crate::protocol::{Bound, DiskWork, Ending, MAX_OUTPUT_BYTES, NEVER, ToGuest, ToWorld, Wire};
-use crate::real::{calls, clock};
-use alloc::collections::BTreeSet;
-use alloc::format;
-use alloc::vec::Vec;
+use crate::kernel::prelude::*;
+use core::fmt::Arguments;
 
 /// The real descriptor of the link.
 const LINK: u64 = 0;
 /// The exit code after the world has closed the link.
-const WORLD_HAS_ENDED: u64 = 1;
+pub(crate) const WORLD_HAS_ENDED: u64 = 1;
 const MAX_NOTICES: usize = 100_000;
+/// A longer turn is sent in several frames.
+const LARGE_FRAME: usize = 4 << 20;
 
 #[derive(Default)]
-pub(super) struct Link {
+pub(crate) struct Link {
     outbox: Vec<u8>,
     inbox: Vec<u8>,
     /// The notices that were sent, encoded.
     notices: BTreeSet<Vec<u8>>,
     output_bytes: u64,
-    has_unconfirmed_work: bool,
-    pub(super) is_freezing: bool,
-    /// How far the guest's clock is ahead of its host's, wrapping. A guest from an image has kept its own.
-    pub(super) lead: u64,
+    /// The memory that the first turn has taken.
+    pub(crate) setup_bytes: u64,
+    pub(crate) is_freezing: bool,
+    /// How far the guest's clock is ahead of its host's, wrapping. It counts from the boot, or goes on from an image.
+    pub(crate) lead: u64,
 }
 
 impl Link {
-    pub(super) fn send(&mut self, message: &ToWorld) {
+    pub(crate) fn send(&mut self, message: &ToWorld) {
+        if self.outbox.len() > LARGE_FRAME {
+            self.flush();
+        }
         if self.outbox.is_empty() {
             0_u32.put(&mut self.outbox);
         }
         message.put(&mut self.outbox);
     }
 
-    /// Takes the host's time.
-    pub(super) fn set_clock(&self, now: u64, wall_offset: u64) {
-        clock::set(now.wrapping_add(self.lead), wall_offset.wrapping_sub(self.lead));
-    }
-
-    /// Ends the guest's turn.
-    fn report(&mut self, wake_at: u64, hash: u64) {
-        let on_host = |time: u64| if time == NEVER { NEVER } else { time.max(clock::now()).wrapping_sub(self.lead) };
-        self.send(&ToWorld::Report { now: on_host(clock::now()), wake_at: on_host(wake_at), hash });
+    fn flush(&mut self) {
         let length = self.outbox.len() as u32 - 4;
         self.outbox[..4].copy_from_slice(&length.to_le_bytes());
         if calls::write_all(LINK, &self.outbox).is_err() {
@@ -52,12 +45,28 @@ impl Link {
         self.outbox.clear();
     }
 
-    /// Waits for the world's turn to end.
-    pub(super) fn receive<T: Wire>(&mut self) -> Vec<T> {
+    /// Takes the host's time.
+    pub(crate) fn set_clock(&self, now: u64, wall_offset: u64) {
+        clock::set(now.wrapping_add(self.lead), wall_offset.wrapping_sub(self.lead));
+    }
+
+    /// Ends the guest's turn.
+    pub(crate) fn report(&mut self, wake_at: u64, hash: u64) {
+        let on_host = |time: u64| if time == NEVER { NEVER } else { time.max(clock::now()).wrapping_sub(self.lead) };
+        self.send(&ToWorld::Report { now: on_host(clock::now()), wake_at: on_host(wake_at), hash });
+        self.flush();
+    }
+
+    fn read_some(&mut self, part: Range<usize>) -> usize {
+        self.inbox.resize(self.inbox.len().max(part.end), 0);
+        calls::read_some(LINK, &mut self.inbox[part]).unwrap_or_else(|_| calls::exit(WORLD_HAS_ENDED))
+    }
+
+    /// Waits for a frame. With `read_ahead` bytes, most need a single call, but no second frame may follow.
+    pub(crate) fn receive<T: Wire>(&mut self, read_ahead: usize) -> Vec<T> {
         let (mut have, mut need) = (0, 4);
         while have < need {
-            self.inbox.resize(self.inbox.len().max(need).max(1 << 16), 0);
-            have += calls::read_some(LINK, &mut self.inbox[have..]).unwrap_or_else(|_| calls::exit(WORLD_HAS_ENDED));
+            have += self.read_some(have..need.max(read_ahead));
             need = 4 + u32::take(&mut &self.inbox[..have]).unwrap_or(0) as usize;
         }
         let mut rest = &self.inbox[4..need];
@@ -67,27 +76,34 @@ impl Link {
 
 impl Kernel {
     /// Sends a notice, unless an equal one was sent.
-    pub(super) fn notify(&mut self, notice: ToWorld) {
+    pub(crate) fn notify(&mut self, notice: ToWorld) {
         let mut key = Vec::new();
         notice.put(&mut key);
-        if (self.link.notices.len() < MAX_NOTICES || notice == ToWorld::ForcedSwitch) && self.link.notices.insert(key) {
+        let is_essential = matches!(notice, ToWorld::ForcedSwitch | ToWorld::Reached { .. });
+        if (self.link.notices.len() < MAX_NOTICES || is_essential) && self.link.notices.insert(key) {
             self.link.send(&notice);
         }
     }
 
     /// Fails a call that is not simulated, and reports it.
-    pub(super) fn unsupported<T>(&mut self, call: core::fmt::Arguments<'_>, errno: Errno) -> Answer<T> {
+    pub(crate) fn unsupported<T>(&mut self, call: Arguments<'_>, errno: Errno) -> Answer<T> {
         self.notify(ToWorld::Unsupported { call: format!("{call}").into_bytes() });
         Err(errno)
     }
 
+    /// Fails a call as a Linux does that was built without the feature, and reports it.
+    pub(crate) fn absent<T>(&mut self, feature: &str, errno: Errno) -> Answer<T> {
+        self.notify(ToWorld::Absent { feature: feature.into() });
+        Err(errno)
+    }
+
     /// Fails a call at a limit, and reports it.
-    pub(super) fn reached<T>(&mut self, limit: Bound, errno: Errno) -> Answer<T> {
+    pub(crate) fn reached<T>(&mut self, limit: Bound, errno: Errno) -> Answer<T> {
         self.notify(ToWorld::Reached { limit });
         Err(errno)
     }
 
-    pub(super) fn output(&mut self, data: Vec<u8>) {
+    pub(crate) fn output(&mut self, data: Vec<u8>) {
         self.link.output_bytes += data.len() as u64;
         if self.link.output_bytes > MAX_OUTPUT_BYTES {
             self.end(Ending::Reached { limit: Bound::Output });
@@ -95,66 +111,75 @@ impl Kernel {
         self.link.send(&ToWorld::Output { data });
     }
 
-    pub(super) fn store(&mut self, work: DiskWork) {
-        self.flush_journal();
-        self.link.has_unconfirmed_work = true;
+    /// Has the host's disk do some work at once, and returns the bytes of its answer. No other thread runs meanwhile. If the
+    /// disk hangs, the call waits, and is tried again from its start.
+    pub(crate) fn ask_disk(&mut self, work: DiskWork) -> Answer {
+        self.send_file_news();
         self.link.send(&ToWorld::Disk { work });
-    }
-
-    fn flush_journal(&mut self) {
-        if !self.tree.journal.is_empty() {
-            let records = core::mem::take(&mut self.tree.journal);
-            self.store(DiskWork::Journal { records });
+        self.scheduler.is_switch_due = true;
+        match self.exchange(clock::now()).expect("the disk has not answered") {
+            Err(BLOCKED) => self.block(Wait::Disk, NEVER),
+            answer => answer,
         }
     }
 
-    /// Ends the disk work of a call. Returns whether there was any.
-    pub(super) fn confirm_disk_work(&mut self) -> bool {
-        self.flush_journal();
-        for inode in core::mem::take(&mut self.tree.discarded) {
-            self.store(DiskWork::Discard { inode });
+    /// Returns `result` when these files, and all names, are durable.
+    pub(crate) fn sync_files(&mut self, inodes: impl IntoIterator<Item = u32>, result: u64) -> Answer {
+        for inode in inodes {
+            self.write_back(inode);
+            self.link.send(&ToWorld::Sync { inode, thread: self.current });
+            self.thread().unconfirmed += 1;
         }
-        let has_work = core::mem::take(&mut self.link.has_unconfirmed_work);
-        if has_work {
-            let thread = self.current;
-            self.link.send(&ToWorld::Disk { work: DiskWork::Confirm { thread } });
-            self.threads.get_mut(thread).into_iter().for_each(|thread| thread.unconfirmed += 1);
-        }
-        has_work
+        if self.thread().unconfirmed == 0 { Ok(result) } else { self.finish_after(Wait::Sync, NEVER, Ok(result)) }
     }
 
-    /// Ends the guest with all its processes.
-    pub(super) fn end(&mut self, ending: Ending) -> ! {
-        self.confirm_disk_work();
-        self.link.send(&ToWorld::End { ending });
-        self.link.report(NEVER, self.scheduler.hash);
-        calls::exit(WORLD_HAS_ENDED)
+    pub(crate) fn send_file_news(&mut self) {
+        self.tree.take_shared().iter().for_each(|change| self.link.send(change));
+        self.tree.discarded.drain(..).for_each(|inode| self.link.send(&ToWorld::Discard { inode }));
     }
 
     /// Gives the turn to the world, which returns it at `wake_at` or with news.
-    pub(super) fn meet_world(&mut self, wake_at: u64) {
-        self.tree.take_shared().iter().for_each(|change| self.link.send(change));
-        self.link.report(wake_at, self.scheduler.hash);
-        for message in self.link.receive() {
-            match message {
-                ToGuest::Step { now, wall_offset } => self.link.set_clock(now, wall_offset),
-                ToGuest::SharedFolder { path } => self.tree.share(&path),
-                ToGuest::Shared { path, kind, content } => self.tree.put_shared(&path, kind, &content),
-                ToGuest::Freeze => self.link.is_freezing = true,
-                ToGuest::Signal { signal } => self.signal_all(signal),
-                ToGuest::Stored { thread, errno } => self.stored(thread, errno),
-                message => self.network_event(message),
-            }
-        }
+    pub(crate) fn meet_world(&mut self, wake_at: u64) {
+        self.send_file_news();
+        self.exchange(wake_at);
     }
 
-    fn stored(&mut self, id: u32, errno: u8) {
+    /// Returns the answer of the disk, if the world's turn has one.
+    fn exchange(&mut self, wake_at: u64) -> Option<Answer> {
+        self.link.report(wake_at, self.scheduler.hash);
+        let mut answer = None;
+        for message in self.link.receive(1 << 16) {
+            match message {
+                ToGuest::Step { now, wall_offset } => self.link.set_clock(now, wall_offset),
+                ToGuest::Done { errno: errno @ 1.., bytes: 0 } => answer = Some(Err(Errno(errno.into()))),
+                ToGuest::Done { bytes, .. } => answer = Some(Ok(bytes)),
+                ToGuest::DiskHangs => answer = Some(Err(BLOCKED)),
+                ToGuest::DiskResumed => self.wake_all(&Wait::Disk),
+                ToGuest::Synced { thread, errno } => self.synced(thread, errno),
+                ToGuest::SharedFolder { path } => self.tree.share(&path),
+                ToGuest::Shared { path, kind, content } => self.tree.put_shared(&path, kind, &content),
+                ToGuest::Delays { timers, stalls } => {
+                    (self.scheduler.late_timers, self.scheduler.stalls) = (timers, stalls);
+                }
+                ToGuest::Freeze => self.link.is_freezing = true,
+                ToGuest::Signal { signal } => self.signal_all(signal.into()),
+                ToGuest::Kill => self.end(Ending::Signaled { signal: SIGKILL as u8 }),
+                ToGuest::Incoming { id, port, address, peer_port } => self.incoming(id, port, (address, peer_port)),
+                ToGuest::Connected { id }
+                | ToGuest::Data { id, .. }
+                | ToGuest::Finished { id }
+                | ToGuest::Broken { id, .. }
+                | ToGuest::Credit { id, .. } => self.connection_event(id, message),
+            }
+        }
+        answer
+    }
+
+    fn synced(&mut self, id: Id, errno: u8) {
         let Some(thread) = self.threads.get_mut(id) else { return };
         thread.unconfirmed = thread.unconfirmed.saturating_sub(1);
-        let Some(call) = thread.call.as_mut().filter(|call| call.waited_for == Some(super::state::Wait::Disk)) else {
-            return;
-        };
-        if errno != 0 {
+        let Some(call) = thread.call.as_mut().filter(|call| call.waited_for == Some(Wait::Sync)) else { return };
+        if errno != 0 && call.number != __NR_sync {
             call.result = Some(Err(Errno(errno.into())));
         }
         if thread.unconfirmed == 0 {

@@ -1,13 +1,14 @@
 //! Real system calls on files and processes.
 
-use crate::abi::{Answer, EINTR, EPIPE, Errno, O_NONBLOCK};
-use crate::numbers::Sys;
+use super::pointer::zeroed;
+use crate::abi::*;
 use alloc::vec;
 use alloc::vec::Vec;
+use core::ops::Range;
 
 /// # Safety
 /// Each pointer among the arguments must be valid for the call, and the call must not change memory that Rust refers to otherwise.
-pub(super) unsafe fn raw<const N: usize>(call: Sys, arguments: [u64; N]) -> Answer {
+pub(super) unsafe fn raw<const N: usize>(call: u32, arguments: [u64; N]) -> Answer {
     let mut a = [0; 6];
     a[..N].copy_from_slice(&arguments);
     let mut result = call as u64;
@@ -20,19 +21,19 @@ pub(super) unsafe fn raw<const N: usize>(call: Sys, arguments: [u64; N]) -> Answ
 }
 
 /// A call whose arguments are all numbers.
-pub(super) fn plain<const N: usize>(call: Sys, arguments: [u64; N]) -> Answer {
+pub(super) fn plain<const N: usize>(call: u32, arguments: [u64; N]) -> Answer {
     // SAFETY: the callers, which are all in `real`, pass no pointers and no calls that change the loader's memory.
     unsafe { raw(call, arguments) }
 }
 
 /// A call of the form (first, buffer, length, last) that fills the buffer.
-fn fill(call: Sys, first: u64, buffer: &mut [u8], last: u64) -> Answer<usize> {
+fn fill(call: u32, first: u64, buffer: &mut [u8], last: u64) -> Answer<usize> {
     // SAFETY: Linux writes at most `buffer.len()` bytes.
     unsafe { raw(call, [first, buffer.as_mut_ptr() as u64, buffer.len() as u64, last]) }.map(|done| done as usize)
 }
 
 /// A call of the form (descriptor, data, length, last) that reads the data.
-fn drain(call: Sys, file: u64, data: &[u8], last: u64) -> Answer<usize> {
+fn drain(call: u32, file: u64, data: &[u8], last: u64) -> Answer<usize> {
     // SAFETY: Linux reads at most `data.len()` bytes.
     unsafe { raw(call, [file, data.as_ptr() as u64, data.len() as u64, last]) }.map(|done| done as usize)
 }
@@ -43,13 +44,13 @@ fn terminated(path: &[u8]) -> Vec<u8> {
 
 pub(crate) fn exit(code: u64) -> ! {
     loop {
-        let _ = plain(Sys::exit_group, [code]);
+        let _ = plain(__NR_exit_group, [code]);
     }
 }
 
 pub(crate) fn write_all(file: u64, mut data: &[u8]) -> Answer<()> {
     while !data.is_empty() {
-        match drain(Sys::write, file, data, 0) {
+        match drain(__NR_write, file, data, 0) {
             Err(EINTR) => {}
             done => data = &data[done?..],
         }
@@ -60,7 +61,7 @@ pub(crate) fn write_all(file: u64, mut data: &[u8]) -> Answer<()> {
 /// Reads at least one byte.
 pub(crate) fn read_some(file: u64, buffer: &mut [u8]) -> Answer<usize> {
     loop {
-        match fill(Sys::read, file, buffer, 0) {
+        match fill(__NR_read, file, buffer, 0) {
             Err(EINTR) => {}
             Ok(0) => return Err(EPIPE),
             done => return done,
@@ -72,7 +73,7 @@ pub(crate) fn read_some(file: u64, buffer: &mut [u8]) -> Answer<usize> {
 pub(crate) fn read_at(file: u64, position: u64, length: u64) -> Answer<Vec<u8>> {
     let (mut data, mut done) = (vec![0; length as usize], 0);
     while done < data.len() {
-        match fill(Sys::pread64, file, &mut data[done..], position + done as u64)? {
+        match fill(__NR_pread64, file, &mut data[done..], position + done as u64)? {
             0 => break,
             more => done += more,
         }
@@ -81,19 +82,18 @@ pub(crate) fn read_at(file: u64, position: u64, length: u64) -> Answer<Vec<u8>> 
     Ok(data)
 }
 
-/// A position from which a sparse file has only zeros up to `end`. It is at least `from`.
-pub(crate) fn end_of_data(file: u64, mut from: u64, end: u64) -> u64 {
-    const SEEK_DATA: u64 = 3;
-    const SEEK_HOLE: u64 = 4;
-    while let Some(data) = plain(Sys::lseek, [file, from, SEEK_DATA]).ok().filter(|data| *data < end) {
-        from = plain(Sys::lseek, [file, data, SEEK_HOLE]).unwrap_or(end);
-    }
-    from
+/// The parts of a range of a sparse file that are not holes.
+pub(crate) fn filled_parts(file: u64, Range { mut start, end }: Range<u64>) -> impl Iterator<Item = Range<u64>> {
+    core::iter::from_fn(move || {
+        let data = plain(__NR_lseek, [file, start, SEEK_DATA.into()]).ok().filter(|data| *data < end)?;
+        start = plain(__NR_lseek, [file, data, SEEK_HOLE.into()]).map_or(end, |hole| hole.min(end));
+        Some(data..start)
+    })
 }
 
 pub(crate) fn write_at(file: u64, mut position: u64, mut data: &[u8]) -> Answer<()> {
     while !data.is_empty() {
-        let done = drain(Sys::pwrite64, file, data, position)?;
+        let done = drain(__NR_pwrite64, file, data, position)?;
         (data, position) = (&data[done..], position + done as u64);
     }
     Ok(())
@@ -102,24 +102,30 @@ pub(crate) fn write_at(file: u64, mut position: u64, mut data: &[u8]) -> Answer<
 /// Opens a real file. It is never opened for writing.
 pub(crate) fn open(path: &[u8]) -> Answer {
     // SAFETY: the path ends with a zero.
-    unsafe { raw(Sys::open, [terminated(path).as_ptr() as u64, O_NONBLOCK]) }
+    unsafe { raw(__NR_open, [terminated(path).as_ptr() as u64, O_NONBLOCK.into()]) }
 }
 
 pub(crate) fn close(file: u64) {
-    let _ = plain(Sys::close, [file]);
+    let _ = plain(__NR_close, [file]);
 }
 
-/// Returns `struct stat` as words.
-pub(crate) fn lstat(path: &[u8]) -> Answer<[u64; 18]> {
-    let mut words = [0; 18];
-    // SAFETY: the path ends with a zero, and `struct stat` has 144 bytes.
-    unsafe { raw(Sys::lstat, [terminated(path).as_ptr() as u64, words.as_mut_ptr() as u64]) }?;
-    Ok(words)
+pub(crate) fn lstat(path: &[u8]) -> Answer<stat> {
+    let mut status: stat = zeroed();
+    // SAFETY: the path ends with a zero, and the struct is the call's.
+    unsafe { raw(__NR_lstat, [terminated(path).as_ptr() as u64, &raw mut status as u64]) }.map(|_| status)
+}
+
+/// The memory that a sparse file uses.
+pub(crate) fn used_bytes(file: u64) -> u64 {
+    let mut status: stat = zeroed();
+    // SAFETY: the struct is the call's.
+    let _ = unsafe { raw(__NR_fstat, [file, &raw mut status as u64]) };
+    status.st_blocks as u64 * 512
 }
 
 pub(crate) fn read_link(path: &[u8]) -> Answer<Vec<u8>> {
     let (path, mut target) = (terminated(path), [0; 4096]);
-    let length = fill(Sys::readlink, path.as_ptr() as u64, &mut target, 0)?;
+    let length = fill(__NR_readlink, path.as_ptr() as u64, &mut target, 0)?;
     Ok(target[..length].to_vec())
 }
 
@@ -127,7 +133,7 @@ pub(crate) fn read_link(path: &[u8]) -> Answer<Vec<u8>> {
 pub(crate) fn list(path: &[u8]) -> Answer<Vec<(Vec<u8>, u8)>> {
     let (file, mut buffer, mut names) = (open(path)?, vec![0; 32 << 10], Vec::new());
     let result = loop {
-        let mut rest = match fill(Sys::getdents64, file, &mut buffer, 0) {
+        let mut rest = match fill(__NR_getdents64, file, &mut buffer, 0) {
             Ok(length @ 1..) => &buffer[..length],
             end => break end,
         };
@@ -144,20 +150,23 @@ pub(crate) fn list(path: &[u8]) -> Answer<Vec<(Vec<u8>, u8)>> {
 /// Creates a sparse file in memory.
 pub(crate) fn memory_file(size: u64) -> Answer {
     // SAFETY: the name ends with a zero.
-    let file = unsafe { raw(Sys::memfd_create, [c"guest-files".as_ptr() as u64, 0]) }?;
-    plain(Sys::ftruncate, [file, size]).map(|_| file)
+    let file = unsafe { raw(__NR_memfd_create, [c"guest-files".as_ptr() as u64, 0]) }?;
+    resize(file, size).map(|()| file)
+}
+
+pub(crate) fn resize(file: u64, size: u64) -> Answer<()> {
+    plain(__NR_ftruncate, [file, size]).map(drop)
 }
 
 /// Frees a range of a sparse file, which then reads as zeros.
 pub(crate) fn punch(file: u64, position: u64, length: u64) {
-    const KEEP_SIZE_AND_PUNCH_HOLE: u64 = 3;
-    let _ = plain(Sys::fallocate, [file, KEEP_SIZE_AND_PUNCH_HOLE, position, length]);
+    let _ = plain(__NR_fallocate, [file, (FALLOC_FL_KEEP_SIZE | FALLOC_FL_PUNCH_HOLE).into(), position, length]);
 }
 
 /// The most memory that this process has had resident, in bytes.
 pub(crate) fn resident_bytes() -> u64 {
-    let mut usage = [0_u64; 18];
-    // SAFETY: `struct rusage` has 144 bytes.
-    let _ = unsafe { raw(Sys::getrusage, [0, usage.as_mut_ptr() as u64]) };
-    usage[4] << 10
+    let mut usage: rusage = zeroed();
+    // SAFETY: the struct is the call's.
+    let _ = unsafe { raw(__NR_getrusage, [0, &raw mut usage as u64]) };
+    (usage.ru_maxrss as u64) << 10
 }

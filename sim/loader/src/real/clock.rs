@@ -2,8 +2,7 @@
 
 use super::calls::raw;
 use super::{SHARED, VDSO};
-use crate::abi::{MAP_ANONYMOUS, MAP_FIXED, MAP_PRIVATE, PAGE, PROT_EXEC, PROT_READ, PROT_WRITE, SECOND};
-use crate::numbers::Sys;
+use crate::abi::*;
 use core::sync::atomic::AtomicU64;
 use core::sync::atomic::Ordering::Relaxed;
 
@@ -12,7 +11,8 @@ pub(crate) const UPTIME: u64 = 1000 * SECOND;
 /// The simulated nanoseconds of a read through the vDSO.
 const READ_COST: u64 = 50;
 /// A bit for each id of a clock that shows the wall time.
-pub(crate) const WALL_CLOCKS: u64 = 1 | 1 << 5 | 1 << 8 | 1 << 11;
+pub(crate) const WALL_CLOCKS: u64 =
+    1 << CLOCK_REALTIME | 1 << CLOCK_REALTIME_COARSE | 1 << CLOCK_REALTIME_ALARM | 1 << CLOCK_TAI;
 
 #[repr(C)]
 struct Page {
@@ -92,7 +92,8 @@ vdso_start:
     add rax, [rcx]; xor edx, edx; mov ecx, 1000000000; div rcx; clc
 3:  ret
 .Lclock_gettime:
-    cmp edi, 9; ja 4f; mov r8d, edi; call .Lread; jc 4f
+    cmp edi, 9; ja 4f; mov edx, {cpu}; bt edx, edi; jc 4f
+    mov r8d, edi; call .Lread; jc 4f
     mov [rsi], rax; mov [rsi+8], rdx; xor eax, eax; ret
 4:  mov eax, 228; syscall; ret
 .Lgettimeofday:
@@ -110,6 +111,7 @@ vdso_end:
     cost = const READ_COST,
     uptime = const UPTIME,
     wall = const WALL_CLOCKS,
+cpu = const 1 << CLOCK_PROCESS_CPUTIME_ID | 1 << CLOCK_THREAD_CPUTIME_ID,
 );
 
 unsafe extern "C" {
@@ -122,9 +124,12 @@ pub(super) fn map_vdso() {
     let (start, end) = (&raw const vdso_start, &raw const vdso_end);
     // SAFETY: nothing else uses this page, and the image between the two symbols is smaller than a page.
     unsafe {
-        raw(Sys::mmap, [VDSO, PAGE, PROT_READ | PROT_WRITE, MAP_PRIVATE | MAP_ANONYMOUS | MAP_FIXED, u64::MAX])
-            .expect("cannot map the vDSO");
+        raw(
+            __NR_mmap,
+            [VDSO, PAGE, (PROT_READ | PROT_WRITE).into(), (MAP_PRIVATE | MAP_ANONYMOUS | MAP_FIXED).into(), u64::MAX],
+        )
+        .expect("cannot map the vDSO");
         core::ptr::copy_nonoverlapping(start, VDSO as *mut u8, end as usize - start as usize);
-        raw(Sys::mprotect, [VDSO, PAGE, PROT_READ | PROT_EXEC]).expect("cannot make the vDSO executable");
+        raw(__NR_mprotect, [VDSO, PAGE, (PROT_READ | PROT_EXEC).into()]).expect("cannot make the vDSO executable");
     }
 }

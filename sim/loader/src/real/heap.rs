@@ -1,7 +1,7 @@
 //! The allocator: lists of free blocks whose sizes are powers of two, in memory that all processes share.
 
 use super::{SHARED, SHARED_SIZE};
-use crate::abi::PAGE;
+use crate::abi::*;
 use core::alloc::{GlobalAlloc, Layout};
 
 /// All zeros at first.
@@ -14,13 +14,11 @@ struct Lists {
 /// The first half of this page has the turn.
 const LISTS: *mut Lists = (SHARED + PAGE + PAGE / 2) as *mut Lists;
 
-struct Heap;
-
-#[global_allocator]
-static HEAP: Heap = Heap;
+/// The allocator of the program.
+pub struct Heap;
 
 /// The bytes from the start of the shared memory to the end of the last block.
-pub(super) fn used() -> u64 {
+pub(crate) fn used() -> u64 {
     // SAFETY: as in `alloc`.
     unsafe { (*LISTS).used }
 }

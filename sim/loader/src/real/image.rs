@@ -4,15 +4,10 @@
 
 use super::calls::{self, plain, raw};
 use super::{SHARED, heap, memory};
-use crate::abi::{
-    Answer, EINTR, EINVAL, MAP_ANONYMOUS, MAP_FIXED, MAP_NORESERVE, MAP_PRIVATE, MAP_SHARED, PAGE, PROT_EXEC,
-    PROT_READ, PROT_WRITE,
-};
-use crate::numbers::Sys;
+use crate::abi::*;
 use alloc::vec::Vec;
 
 const IMAGE: u64 = 1;
-const SEEK_CUR: u64 = 1;
 /// Longer data is mapped, so that guests share it until they change it. Each such range is one more mapping for Linux.
 const MOST_COPIED: u64 = 8 * PAGE;
 
@@ -34,7 +29,7 @@ fn put(words: [u64; 6]) -> Answer<()> {
 ///
 /// # Safety
 /// For `read`, nothing may refer to the range.
-unsafe fn transfer(call: Sys, mut address: u64, length: u64) -> Answer<()> {
+unsafe fn transfer(call: u32, mut address: u64, length: u64) -> Answer<()> {
     let end = address + length;
     while address < end {
         // SAFETY: the caller's promise. Linux checks the range.
@@ -48,20 +43,20 @@ unsafe fn transfer(call: Sys, mut address: u64, length: u64) -> Answer<()> {
 }
 
 fn seek_next_page() -> Answer {
-    plain(Sys::lseek, [IMAGE, plain(Sys::lseek, [IMAGE, 0, SEEK_CUR])?.next_multiple_of(PAGE), 0])
+    plain(__NR_lseek, [IMAGE, plain(__NR_lseek, [IMAGE, 0, SEEK_CUR.into()])?.next_multiple_of(PAGE), 0])
 }
 
 fn load_data(start: u64, length: u64) -> Answer<()> {
     let position = seek_next_page()?;
     if length <= MOST_COPIED || start == SHARED {
         // SAFETY: `save` has named the guest's memory or the heap, which is not in use.
-        return unsafe { transfer(Sys::read, start, length) };
+        return unsafe { transfer(__NR_read, start, length) };
     }
     // A file system can forbid code, so this asks for the most that `PROTECT` may need.
-    match memory::map(start, length, PROT_READ | PROT_EXEC, MAP_PRIVATE | MAP_FIXED, IMAGE, position) {
-        Ok(_) => plain(Sys::lseek, [IMAGE, length, SEEK_CUR]).map(drop),
+    match memory::map(start, length, PROT_READ | PROT_EXEC, MAP_PRIVATE | MAP_FIXED, Some((IMAGE, position))) {
+        Ok(_) => plain(__NR_lseek, [IMAGE, length, SEEK_CUR.into()]).map(drop),
         // SAFETY: as above.
-        Err(_) => unsafe { transfer(Sys::read, start, length) },
+        Err(_) => unsafe { transfer(__NR_read, start, length) },
     }
 }
 
@@ -69,12 +64,12 @@ fn put_data(start: u64, length: u64) -> Answer<()> {
     put([DATA, start, length, 0, 0, 0])?;
     seek_next_page()?;
     // SAFETY: `write` changes no memory.
-    unsafe { transfer(Sys::write, start, length) }
+    unsafe { transfer(__NR_write, start, length) }
 }
 
 /// Leaves out the pages that are all zeros or cannot be read.
 fn put_pages(mut start: u64, end: u64) -> Answer<()> {
-    let is_used = |page: &u64| memory::words::<512>(*page).is_ok_and(|words| words.iter().any(|word| *word != 0));
+    let is_used = |page: &u64| memory::is_used(*page);
     let pages = |from| (from..end).step_by(PAGE as usize);
     while let Some(first) = pages(start).find(is_used) {
         start = pages(first).find(|page| !is_used(page)).unwrap_or(end);
@@ -93,7 +88,7 @@ fn put_mapping(line: &[u8]) -> Answer<()> {
         return Ok(());
     }
     let protection = rest.iter().zip([PROT_READ, PROT_WRITE, PROT_EXEC]).filter(|(letter, _)| **letter != b'-');
-    let protection = protection.map(|(_, bit)| bit).sum();
+    let protection = protection.map(|(_, bit)| u64::from(bit)).sum();
     let path = &rest[rest.iter().position(|byte| *byte == b'/').unwrap_or(rest.len())..];
     // The guest's own files, and shared memory without a file, count as deleted.
     if rest[3] == b's' && !path.is_empty() && !path.ends_with(b" (deleted)") {
@@ -101,8 +96,8 @@ fn put_mapping(line: &[u8]) -> Answer<()> {
         put([FILE, start, length, protection, offset, path.len() as u64])?;
         return calls::write_all(IMAGE, path);
     }
-    put([RESERVE, start, length, if protection == 0 { 0 } else { PROT_READ | PROT_WRITE }, 0, 0])?;
-    if protection & PROT_READ != 0 {
+    put([RESERVE, start, length, when(protection != 0, PROT_READ | PROT_WRITE).into(), 0, 0])?;
+    if protection as u32 & PROT_READ != 0 {
         put_pages(start, end)?;
     }
     put([PROTECT, start, length, protection, 0, 0])
@@ -121,27 +116,28 @@ pub(super) fn save(system: u64) -> Answer<()> {
 
 /// Returns the address of the system, or `None` without an image. Nothing may be on the heap yet.
 pub(super) fn load() -> Answer<Option<u64>> {
-    const SEEK_END: u64 = 2;
-    if plain(Sys::lseek, [IMAGE, 0, SEEK_END]).unwrap_or(0) == 0 {
+    if plain(__NR_lseek, [IMAGE, 0, SEEK_END.into()]).unwrap_or(0) == 0 {
         return Ok(None);
     }
-    plain(Sys::lseek, [IMAGE, 0, 0])?;
+    plain(__NR_lseek, [IMAGE, 0, 0])?;
     loop {
         let mut words = [0_u64; 6];
         // SAFETY: the array has this size.
-        unsafe { transfer(Sys::read, words.as_mut_ptr() as u64, 48) }?;
+        unsafe { transfer(__NR_read, words.as_mut_ptr() as u64, 48) }?;
         match words {
             [RESERVE, start, length, protection, ..] => {
-                memory::map(start, length, protection, MAP_PRIVATE | MAP_ANONYMOUS | MAP_NORESERVE, u64::MAX, 0)?;
+                memory::map(start, length, protection as u32, MAP_PRIVATE | MAP_NORESERVE, None)?;
             }
             [DATA, start, length, ..] => load_data(start, length)?,
-            [PROTECT, start, length, protection, ..] => _ = memory::change(Sys::mprotect, start, length, protection)?,
+            [PROTECT, start, length, protection, ..] => {
+                _ = memory::change(__NR_mprotect, start, length, protection as u32)?;
+            }
             [FILE, start, length, protection, offset, path_length @ ..PAGE] => {
                 let mut path = [0; PAGE as usize];
                 // SAFETY: the path is shorter than the array.
-                unsafe { transfer(Sys::read, path.as_mut_ptr() as u64, path_length) }?;
+                unsafe { transfer(__NR_read, path.as_mut_ptr() as u64, path_length) }?;
                 let file = calls::open(&path[..path_length as usize])?;
-                memory::map(start, length, protection, MAP_SHARED, file, offset)?;
+                memory::map(start, length, protection as u32, MAP_SHARED, Some((file, offset)))?;
                 calls::close(file);
             }
             [END, system, ..] => return Ok(Some(system)),

@@ -2,8 +2,7 @@
 
 use super::calls::raw;
 use super::{CODE, END_OF_GUEST, END_OF_LOADER};
-use crate::abi::{Answer, EFAULT, ENAMETOOLONG, ENOMEM, MAP_FIXED, MAP_FIXED_NOREPLACE, PAGE};
-use crate::numbers::Sys;
+use crate::abi::*;
 use alloc::vec;
 use alloc::vec::Vec;
 
@@ -45,34 +44,6 @@ pub(crate) fn read(address: u64, length: u64) -> Answer<Vec<u8>> {
     read_into(address, &mut data).map(|()| data)
 }
 
-pub(crate) fn words<const N: usize>(address: u64) -> Answer<[u64; N]> {
-    let mut bytes = [[0; 8]; N];
-    read_into(address, bytes.as_flattened_mut()).map(|()| bytes.map(u64::from_le_bytes))
-}
-
-/// `None` for a null pointer.
-pub(crate) fn optional_words<const N: usize>(address: u64) -> Answer<Option<[u64; N]>> {
-    if address == 0 { Ok(None) } else { words(address).map(Some) }
-}
-
-pub(crate) fn put_words<const N: usize>(address: u64, words: [u64; N]) -> Answer<()> {
-    write(address, words.map(u64::to_le_bytes).as_flattened())
-}
-
-/// Does nothing for a null pointer.
-pub(crate) fn put_optional_words<const N: usize>(address: u64, words: [u64; N]) -> Answer<()> {
-    if address == 0 { Ok(()) } else { put_words(address, words) }
-}
-
-pub(crate) fn half(address: u64) -> Answer<u32> {
-    let mut bytes = [0; 4];
-    read_into(address, &mut bytes).map(|()| u32::from_le_bytes(bytes))
-}
-
-pub(crate) fn put_half(address: u64, value: u32) -> Answer<()> {
-    write(address, &value.to_le_bytes())
-}
-
 /// Reads a string of fewer than `limit` bytes, without its zero.
 pub(crate) fn text(address: u64, limit: usize) -> Answer<Vec<u8>> {
     let mut text = Vec::new();
@@ -88,35 +59,56 @@ pub(crate) fn text(address: u64, limit: usize) -> Answer<Vec<u8>> {
     Err(ENAMETOOLONG)
 }
 
+/// Reads a real file straight into the guest's memory.
+pub(crate) fn read_file(address: u64, length: u64, (file, position): Backing) -> Answer {
+    require(is_guests(address, length), EFAULT)?;
+    // SAFETY: the range is the guest's.
+    unsafe { raw(__NR_pread64, [file, address, length, position]) }
+}
+
+/// Whether a page can be read, and has more than zeros.
+pub(crate) fn is_used(page: u64) -> bool {
+    let mut bytes = [0; PAGE as usize];
+    read_into(page, &mut bytes).is_ok() && bytes != [0; PAGE as usize]
+}
+
+/// A real descriptor, and a position in its file.
+pub(crate) type Backing = (u64, u64);
+
 /// Maps at exactly this address.
-pub(crate) fn map(address: u64, length: u64, protection: u64, flags: u64, file: u64, offset: u64) -> Answer {
+pub(crate) fn map(address: u64, length: u64, protection: u32, flags: u32, backing: Option<Backing>) -> Answer {
     if !is_guests(address, length) {
         return Err(ENOMEM);
     }
-    let flags = if flags & MAP_FIXED == 0 { flags | MAP_FIXED_NOREPLACE } else { flags };
+    let flags = flags | when(flags & MAP_FIXED == 0, MAP_FIXED_NOREPLACE) | when(backing.is_none(), MAP_ANONYMOUS);
+    let (file, position) = backing.unwrap_or((u64::MAX, 0));
     // SAFETY: the range is the guest's.
-    unsafe { raw(Sys::mmap, [address, length, protection, flags, file, offset]) }
+    unsafe { raw(__NR_mmap, [address, length, protection.into(), flags.into(), file, position]) }
 }
 
-/// `munmap`, `mprotect` or `madvise`.
-pub(crate) fn change(call: Sys, address: u64, length: u64, how: u64) -> Answer {
-    assert!(matches!(call, Sys::munmap | Sys::mprotect | Sys::madvise), "{call:?} does not change a range");
+/// `munmap`, `mprotect`, `msync` or `madvise`.
+pub(crate) fn change(call: u32, address: u64, length: u64, how: u32) -> Answer {
+    assert!(
+        [__NR_munmap, __NR_mprotect, __NR_msync, __NR_madvise].contains(&call),
+        "call {call} does not change a range"
+    );
     // SAFETY: the range is the guest's.
-    if is_guests(address, length) { unsafe { raw(call, [address, length, how]) } } else { Err(ENOMEM) }
+    if is_guests(address, length) { unsafe { raw(call, [address, length, how.into()]) } } else { Err(ENOMEM) }
 }
 
 /// Resizes a mapping. It moves if `to` differs from `from`.
 pub(crate) fn remap(from: u64, old_length: u64, to: u64, new_length: u64) -> Answer {
-    const MAY_MOVE_AND_FIXED: u64 = 3;
     if !is_guests(from, old_length) || !is_guests(to, new_length) {
         return Err(ENOMEM);
     }
     // SAFETY: both ranges are the guest's.
-    unsafe { raw(Sys::mremap, [from, old_length, new_length, if to == from { 0 } else { MAY_MOVE_AND_FIXED }, to]) }
+    unsafe {
+        raw(__NR_mremap, [from, old_length, new_length, when(to != from, MREMAP_MAYMOVE | MREMAP_FIXED).into(), to])
+    }
 }
 
 pub(crate) fn unmap_all() {
     for (start, end) in [(0, CODE), (END_OF_LOADER, END_OF_GUEST)] {
-        change(Sys::munmap, start, end - start, 0).expect("cannot unmap the guest's memory");
+        change(__NR_munmap, start, end - start, 0).expect("cannot unmap the guest's memory");
     }
 }

@@ -5,15 +5,16 @@
 
 pub(crate) mod calls;
 pub(crate) mod clock;
-mod heap;
+pub(crate) mod heap;
 mod image;
 pub(crate) mod memory;
-mod runtime;
+pub(crate) mod panics;
+pub(crate) mod pointer;
 mod switch;
 mod trap;
 
 pub(crate) use switch::entry;
-pub(crate) use trap::{Context, Next, System, Trap, start};
+pub(crate) use trap::{Context, Next, System, Trap, run_next, start};
 
 /// Far from where programs without PIE, and the heaps of Java and Go, want to be. The build script links the code here.
 const CODE: u64 = 0x1f00_0000_0000;

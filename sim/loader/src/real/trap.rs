@@ -6,12 +6,7 @@
 
 use super::calls::{exit, plain, raw};
 use super::{CODE, SHARED, SHARED_SIZE, clock, image, memory, switch};
-use crate::abi::{
-    Answer, EINTR, MAP_ANONYMOUS, MAP_FIXED, MAP_NORESERVE, MAP_SHARED, PAGE, PROT_READ, PROT_WRITE, RIP, SA_NODEFER,
-    SA_ONSTACK, SA_RESTART, SA_RESTORER, SA_SIGINFO, SIGBUS, SIGCHLD, SIGFPE, SIGILL, SIGKILL, SIGPIPE, SIGPROF,
-    SIGSEGV, SIGSYS, SIGTRAP,
-};
-use crate::numbers::Sys;
+use crate::abi::*;
 use alloc::boxed::Box;
 use alloc::vec::Vec;
 use core::sync::atomic::Ordering::{Acquire, Relaxed, Release};
@@ -32,7 +27,7 @@ pub(crate) enum Trap {
     /// One that came through [`switch::entry`].
     DirectCall,
     /// With `siginfo_t`, and the registers that describe the fault.
-    Fault { info: [u64; 16], details: [u64; 5] },
+    Fault { info: SignalInfo, details: [u64; 5] },
     /// The process has used [`System::TICK`] more of CPU time.
     Tick,
 }
@@ -116,6 +111,11 @@ fn turn() -> &'static AtomicU32 {
     unsafe { &*((SHARED + PAGE) as *const AtomicU32) }
 }
 
+/// The bit on which a process waits for its turn, so that few others wake up with it.
+fn bell(process: u32) -> u64 {
+    1 << (process % 32)
+}
+
 fn await_turn() {
     loop {
         let has_turn = turn().load(Acquire);
@@ -123,48 +123,50 @@ fn await_turn() {
             return;
         }
         // SAFETY: FUTEX_WAIT only reads the word.
-        let _ = unsafe { raw(Sys::futex, [turn().as_ptr() as u64, 0, has_turn.into(), 0]) };
+        let _ = unsafe {
+            raw(
+                __NR_futex,
+                [turn().as_ptr() as u64, FUTEX_WAIT_BITSET.into(), has_turn.into(), 0, 0, bell(PROCESS.load(Relaxed))],
+            )
+        };
     }
 }
 
 fn pass_turn(to: u32) {
     turn().store(to, Release);
     // SAFETY: FUTEX_WAKE only uses the address.
-    let _ = unsafe { raw(Sys::futex, [turn().as_ptr() as u64, 1, i32::MAX as u64]) };
+    let _ =
+        unsafe { raw(__NR_futex, [turn().as_ptr() as u64, FUTEX_WAKE_BITSET.into(), i32::MAX as u64, 0, 0, bell(to)]) };
 }
 
 /// The child shares the real descriptors. Returns 0 in the child.
-fn fork(flags: u64) -> u64 {
-    const CLONE_FILES: u64 = 0x400;
-    plain(Sys::clone, [flags | CLONE_FILES | u64::from(SIGCHLD)]).expect("the machine cannot start another process")
+fn fork(flags: u32) -> u64 {
+    plain(__NR_clone, [(flags | CLONE_FILES | SIGCHLD).into()]).expect("the machine cannot start another process")
 }
 
 fn end_with_parent() {
-    const PR_SET_PDEATHSIG: u64 = 1;
-    let _ = plain(Sys::prctl, [PR_SET_PDEATHSIG, SIGKILL.into()]);
+    let _ = plain(__NR_prctl, [PR_SET_PDEATHSIG.into(), SIGKILL.into()]);
 }
 
 /// Sets what a child does not inherit.
 fn enter_process<S: System>(process: u32) {
-    const ITIMER_PROF: u64 = 2;
     PROCESS.store(process, Relaxed);
     end_with_parent();
-    if plain(Sys::getppid, []) != Ok(SUPERVISOR.load(Relaxed)) {
+    if plain(__NR_getppid, []) != Ok(SUPERVISOR.load(Relaxed)) {
         exit(1);
     }
     let every = [0, S::TICK, 0, S::TICK];
     // SAFETY: the argument is a `struct itimerval`.
-    unsafe { raw(Sys::setitimer, [ITIMER_PROF, every.as_ptr() as u64, 0]) }.expect("cannot start the watchdog");
+    unsafe { raw(__NR_setitimer, [ITIMER_PROF.into(), every.as_ptr() as u64, 0]) }.expect("cannot start the watchdog");
 }
 
 fn set_thread_pointer(to: u64) {
-    const ARCH_SET_FS: u64 = 0x1002;
     if THREAD_POINTER.swap(to, Relaxed) == to {
     } else if HAS_WRFSBASE.load(Relaxed) {
         // SAFETY: Linux has enabled the instruction, and the loader has no thread-local data.
         unsafe { core::arch::asm!("wrfsbase {}", in(reg) to, options(nostack)) }
     } else {
-        let _ = plain(Sys::arch_prctl, [ARCH_SET_FS, to]);
+        let _ = plain(__NR_arch_prctl, [ARCH_SET_FS.into(), to]);
     }
 }
 
@@ -184,13 +186,17 @@ extern "C" fn on_direct_call<S: System>() -> ! {
 }
 
 /// It returns only into the loader. No signal is blocked during it, so Linux has nothing to restore.
-extern "C" fn on_signal<S: System>(signal: u8, info: &[u64; 16], frame: &mut Frame) {
+extern "C" fn on_signal<S: System>(signal: u32, info: &SignalInfo, frame: &mut Frame) {
     let (at, is_start) = (frame.registers[RIP], signal == SIGILL && SYSTEM.load(Relaxed) == 0);
     if at >> 32 == CODE >> 32 && !is_start {
         if signal == SIGPROF {
             return HAS_TICKED.store(true, Relaxed);
         }
-        assert!(at == memory::copy_may_fault as *const () as u64, "signal {signal} at {at:x}, for {:x}", info[2]);
+        assert!(
+            at == memory::copy_may_fault as *const () as u64,
+            "signal {signal} at {at:x}, for {:x}",
+            info.address()
+        );
         frame.registers[RIP] = memory::copy_failed as *const () as u64;
         return;
     }
@@ -216,8 +222,8 @@ extern "C" fn on_signal<S: System>(signal: u8, info: &[u64; 16], frame: &mut Fra
     run_next::<S>()
 }
 
-fn run_next<S: System>() -> ! {
-    const CLONE_PARENT: u64 = 0x8000;
+/// Leaves the current trap for good, and goes on with what the system chooses.
+pub(crate) fn run_next<S: System>() -> ! {
     // SAFETY: each reference ends before the next call.
     let system = || unsafe { system::<S>() };
     loop {
@@ -252,9 +258,8 @@ fn run_next<S: System>() -> ! {
 
 /// From here on, a system call from outside the loader's code raises SIGSYS, and `rdtsc` raises SIGSEGV. Neither needs a privilege.
 fn install_traps<S: System>() {
-    const PR_SET_TSC: u64 = 26;
-    const PR_SET_NO_NEW_PRIVS: u64 = 38;
-    const SPECULATION_ALLOWED: u64 = 4;
+    const SECCOMP_SET_MODE_FILTER: u64 = 1;
+    const SECCOMP_FILTER_FLAG_SPEC_ALLOW: u64 = 4;
     let instruction = |code: u64, skip_if_false: u64, operand: u64| code | skip_if_false << 24 | operand << 32;
     // Load the upper half of the instruction pointer; compare it; allow; trap.
     let filter = [
@@ -265,20 +270,22 @@ fn install_traps<S: System>() {
     ];
     let program = [filter.len() as u64, filter.as_ptr() as u64];
     let stack = [&raw mut switch::STACK as u64, 0, switch::STACK_SIZE as u64];
-    let flags = SA_SIGINFO | SA_ONSTACK | SA_NODEFER | SA_RESTART | SA_RESTORER;
+    let flags = u64::from(SA_SIGINFO | SA_ONSTACK | SA_NODEFER | SA_RESTART | SA_RESTORER);
     let action = [on_signal::<S> as *const () as u64, flags, leave_handler as *const () as u64, 0];
     switch::on_entry(on_direct_call::<S>);
     // SAFETY: the arrays have the layouts of Linux's structs, and only the handlers use `STACK`.
     unsafe {
-        raw(Sys::sigaltstack, [stack.as_ptr() as u64, 0]).expect("cannot set a stack for signals");
+        raw(__NR_sigaltstack, [stack.as_ptr() as u64, 0]).expect("cannot set a stack for signals");
         for signal in [SIGSYS, SIGPROF, SIGSEGV, SIGBUS, SIGFPE, SIGILL, SIGTRAP] {
-            raw(Sys::rt_sigaction, [signal.into(), action.as_ptr() as u64, 0, 8]).expect("cannot handle signals");
+            raw(__NR_rt_sigaction, [signal.into(), action.as_ptr() as u64, 0, 8]).expect("cannot handle signals");
         }
-        plain(Sys::prctl, [PR_SET_NO_NEW_PRIVS, 1])
-            .and_then(|_| raw(Sys::seccomp, [1, SPECULATION_ALLOWED, program.as_ptr() as u64]))
+        plain(__NR_prctl, [PR_SET_NO_NEW_PRIVS.into(), 1])
+            .and_then(|_| {
+                raw(__NR_seccomp, [SECCOMP_SET_MODE_FILTER, SECCOMP_FILTER_FLAG_SPEC_ALLOW, program.as_ptr() as u64])
+            })
             .expect("seccomp filters are not available");
     }
-    plain(Sys::prctl, [PR_SET_TSC, 2]).expect("the time stamp counter cannot be trapped");
+    plain(__NR_prctl, [PR_SET_TSC.into(), PR_TSC_SIGSEGV.into()]).expect("the time stamp counter cannot be trapped");
 }
 
 /// Waits for all processes. After the first that fails or has lost its world, it kills the others.
@@ -287,10 +294,10 @@ fn supervise(group: u64) -> ! {
     loop {
         let mut status = 0_u32;
         // SAFETY: Linux writes one `int`.
-        match unsafe { raw(Sys::wait4, [u64::MAX, &raw mut status as u64, 0, 0]) } {
+        match unsafe { raw(__NR_wait4, [u64::MAX, &raw mut status as u64, 0, 0]) } {
             Ok(_) if status != 0 && code.is_none() => {
                 code = Some(if status & 0x7f == 0 { status >> 8 } else { 128 + (status & 0x7f) });
-                let _ = plain(Sys::kill, [group.wrapping_neg(), SIGKILL.into()]);
+                let _ = plain(__NR_kill, [group.wrapping_neg(), SIGKILL.into()]);
             }
             Ok(_) | Err(EINTR) => {}
             Err(_) => exit(code.unwrap_or(0).into()),
@@ -300,10 +307,6 @@ fn supervise(group: u64) -> ! {
 
 /// Becomes the supervisor, and boots the system in a child. `stack` is the stack pointer at the loader's entry.
 pub(crate) fn start<S: System>(stack: u64) -> ! {
-    const AT_HWCAP: u64 = 16;
-    const AT_HWCAP2: u64 = 26;
-    const RLIMIT_CORE: u64 = 4;
-    const RLIMIT_NOFILE: u64 = 7;
     let (mut limit, zeros, ignore) = ([0_u64; 2], [0_u64; 2], [1_u64, 0, 0, 0]);
     // SAFETY: the stack has the count of arguments, two lists that end with null, and pairs that end with zero. The arrays have the
     // layouts of Linux's structs. Nothing of the loader is at `SHARED` yet.
@@ -314,30 +317,31 @@ pub(crate) fn start<S: System>(stack: u64) -> ! {
         }
         let mut pair = word.add(1).cast::<[u64; 2]>();
         while let [key @ (1..), value] = *pair {
-            match key {
+            match key as u32 {
                 AT_HWCAP => HARDWARE.store(value, Relaxed),
                 AT_HWCAP2 => HAS_WRFSBASE.store(value & 2 != 0, Relaxed),
                 _ => {}
             }
             pair = pair.add(1);
         }
-        let _ = raw(Sys::getrlimit, [RLIMIT_NOFILE, limit.as_mut_ptr() as u64]);
-        let _ = raw(Sys::setrlimit, [RLIMIT_NOFILE, [limit[1], limit[1]].as_ptr() as u64]);
-        let _ = raw(Sys::setrlimit, [RLIMIT_CORE, zeros.as_ptr() as u64]);
-        let _ = raw(Sys::rt_sigprocmask, [2, zeros.as_ptr() as u64, 0, 8]);
-        let _ = raw(Sys::rt_sigaction, [SIGCHLD.into(), [0_u64; 4].as_ptr() as u64, 0, 8]);
-        let _ = raw(Sys::rt_sigaction, [SIGPIPE.into(), ignore.as_ptr() as u64, 0, 8]);
+        let _ = raw(__NR_getrlimit, [RLIMIT_NOFILE.into(), limit.as_mut_ptr() as u64]);
+        let _ = raw(__NR_setrlimit, [RLIMIT_NOFILE.into(), [limit[1], limit[1]].as_ptr() as u64]);
+        let _ = raw(__NR_setrlimit, [RLIMIT_CORE.into(), zeros.as_ptr() as u64]);
+        let _ = raw(__NR_rt_sigprocmask, [2, zeros.as_ptr() as u64, 0, 8]);
+        let _ = raw(__NR_rt_sigaction, [SIGCHLD.into(), [0_u64; 4].as_ptr() as u64, 0, 8]);
+        let _ = raw(__NR_rt_sigaction, [SIGPIPE.into(), ignore.as_ptr() as u64, 0, 8]);
         let flags = MAP_SHARED | MAP_ANONYMOUS | MAP_NORESERVE | MAP_FIXED;
-        raw(Sys::mmap, [SHARED, SHARED_SIZE, PROT_READ | PROT_WRITE, flags, u64::MAX]).expect("cannot map the heap");
+        raw(__NR_mmap, [SHARED, SHARED_SIZE, (PROT_READ | PROT_WRITE).into(), flags.into(), u64::MAX])
+            .expect("cannot map the heap");
     }
     end_with_parent();
     // In a session of their own, the processes get no signals from the terminal.
-    let _ = plain(Sys::setsid, []);
-    SUPERVISOR.store(plain(Sys::getpid, []).unwrap_or(0), Relaxed);
+    let _ = plain(__NR_setsid, []);
+    SUPERVISOR.store(plain(__NR_getpid, []).unwrap_or(0), Relaxed);
     if let first @ 1.. = fork(0) {
         supervise(first);
     }
-    let _ = plain(Sys::setpgid, [0, 0]);
+    let _ = plain(__NR_setpgid, [0, 0]);
     turn().store(S::FIRST_PROCESS, Relaxed);
     clock::map_vdso();
     install_traps::<S>();

@@ -1,13 +1,10 @@
 //! A folder that guests share. Others get a file whole when it is closed, and can read or delete it.
 
-use super::{Source, Tree};
-use crate::abi::{S_IFDIR, S_IFMT, S_IFREG};
-use crate::protocol::{Change, ToWorld};
-use alloc::collections::BTreeSet;
-use alloc::vec::Vec;
+use super::tree::Tree;
+use crate::kernel::prelude::*;
 
 #[derive(Default)]
-pub(super) struct Folder {
+pub(crate) struct Folder {
     /// With a slash at its end.
     root: Option<Vec<u8>>,
     /// The names that the world may not have in their present state.
@@ -15,7 +12,7 @@ pub(super) struct Folder {
 }
 
 impl Folder {
-    pub(super) fn touch(&mut self, path: &[u8]) {
+    pub(crate) fn touch(&mut self, path: &[u8]) {
         if self.root.as_ref().is_some_and(|root| path.starts_with(root)) {
             self.changed.insert(path.to_vec());
         }
@@ -23,14 +20,14 @@ impl Folder {
 }
 
 impl Tree {
-    pub(in crate::kernel) fn share(&mut self, root: &[u8]) {
-        self.shared.root = Some(super::join(root, b""));
+    pub(crate) fn share(&mut self, root: &[u8]) {
+        self.shared.root = Some(join(root, b""));
     }
 
     /// Call this before the change.
-    pub(super) fn note_shared(&mut self, change: &Change) {
+    pub(crate) fn note_shared(&mut self, change: &Change) {
         match change {
-            Change::Inode { .. } => {}
+            Change::Inode { .. } | Change::Number { .. } | Change::Attribute { .. } | Change::NoAttribute { .. } => {}
             Change::Link { path, .. } | Change::Unlink { path } => self.shared.touch(path),
             Change::Move { from, to } => {
                 let moved: Vec<_> = self.below(from).map(|(name, _)| [to, &name[from.len()..]].concat()).collect();
@@ -39,14 +36,14 @@ impl Tree {
         }
     }
 
-    pub(in crate::kernel) fn take_shared(&mut self) -> Vec<ToWorld> {
+    pub(crate) fn take_shared(&mut self) -> Vec<ToWorld> {
         let mut messages = Vec::new();
         for path in core::mem::take(&mut self.shared.changed) {
             let (kind, content) =
                 match self.names.get(&path).copied().flatten().map(|number| (number, &self.inodes[&number])) {
                     None => (0, Vec::new()),
                     Some((_, inode)) if !inode.status.is(S_IFREG) => (inode.status.mode & S_IFMT, inode.target.clone()),
-                    Some((number, inode)) if inode.opens == 0 => (
+                    Some((number, inode)) if inode.users == 0 => (
                         S_IFREG,
                         self.read(Source::Own(number), 0, inode.status.size).expect("no memory for a shared file"),
                     ),
@@ -61,7 +58,7 @@ impl Tree {
     }
 
     /// Applies the change of another guest.
-    pub(in crate::kernel) fn put_shared(&mut self, path: &[u8], kind: u32, content: &[u8]) {
+    pub(crate) fn put_shared(&mut self, path: &[u8], kind: u32, content: &[u8]) {
         match kind {
             0 => self.unlink(path),
             // A new folder would hide the files of this one.

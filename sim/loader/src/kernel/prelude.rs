@@ -1,0 +1,17 @@
+//! The names that nearly each part of the kernel uses.
+
+pub(crate) use super::Kernel;
+pub(crate) use super::descriptors::Fd;
+pub(crate) use super::files::paths::{Place, join, last_name, parent};
+pub(crate) use super::files::tree::{Node, Source, Status, Volume};
+pub(crate) use super::objects::{Device, File, Kind};
+pub(crate) use super::state::*;
+pub(crate) use super::time::{Span, after};
+pub(crate) use super::transfer::Buffers;
+pub(crate) use crate::abi::*;
+pub(crate) use crate::protocol::*;
+pub(crate) use crate::real::pointer::{Ptr, bytes_of, from_bytes, zeroed};
+pub(crate) use crate::real::{calls, clock, memory};
+pub(crate) use alloc::collections::{BTreeMap, BTreeSet, VecDeque};
+pub(crate) use alloc::{boxed::Box, format, rc::Rc, string::String, vec, vec::Vec};
+pub(crate) use core::ops::Range;
