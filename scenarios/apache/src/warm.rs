@@ -126,6 +126,19 @@ fn remove_old(folder: &Path) {
     }
 }
 
+fn checksum(mut file: &File) -> std::io::Result<u64> {
+    let (mut hash, mut buffer) = (xxhash_rust::xxh3::Xxh3::new(), vec![0; 1 << 17]);
+    while let read @ 1.. = std::io::Read::read(&mut file, &mut buffer)? {
+        hash.update(&buffer[..read]);
+    }
+    Ok(hash.digest())
+}
+
+/// A path under which this process and its workers find the file, also after another process has removed it from the cache.
+fn held(file: File) -> PathBuf {
+    format!("/proc/{}/fd/{}", std::process::id(), std::os::fd::IntoRawFd::into_raw_fd(file)).into()
+}
+
 /// Takes the image from the cache, or makes it.
 pub(super) fn image(kafka: &Apache) -> Result<PathBuf, Box<dyn Error>> {
     let scenarios_file::Installation { java, class_path, jars, tuning, .. } = &**kafka;
@@ -133,22 +146,26 @@ pub(super) fn image(kafka: &Apache) -> Result<PathBuf, Box<dyn Error>> {
         (sim_guest::image_key(), scenarios_program::version::build()?, java, class_path, jars, tuning.jvm_flags());
     let (folder, key) = (cache()?.join("images"), xxhash_rust::xxh3::xxh3_64(format!("{parts:?}").as_bytes()));
     let [image, list] = ["image", "json"].map(|kind| folder.join(format!("{key:016x}.{kind}")));
-    let known = fs::read(&list).ok().and_then(|bytes| serde_json::from_slice::<Inputs>(&bytes).ok());
-    if known.is_some_and(|inputs| inputs.iter().all(|(path, was)| stamp(path) == *was))
+    let known = fs::read(&list).ok().and_then(|bytes| serde_json::from_slice::<(u64, Inputs)>(&bytes).ok());
+    if let Some((sum, _)) = known.filter(|(_, inputs)| inputs.iter().all(|(path, was)| stamp(path) == *was))
         && let Ok(file) = File::open(&image)
     {
-        #[expect(clippy::disallowed_methods, reason = "it only decides which image is removed first")]
-        let _ = file.set_modified(SystemTime::now());
-        return Ok(image);
+        if checksum(&file).is_ok_and(|found| found == sum) {
+            #[expect(clippy::disallowed_methods, reason = "it only decides which image is removed first")]
+            let _ = file.set_modified(SystemTime::now());
+            return Ok(held(file));
+        }
+        eprintln!("note: {} is damaged, and is made again", image.display());
     }
+
     eprintln!("warming up a JVM for Apache Kafka {}; later runs take it from {}", kafka.version, folder.display());
     fs::create_dir_all(&folder)?;
     // One that an interruption leaves behind is removed like any other.
     let new = tempfile::Builder::new().suffix(".image").tempfile_in(&folder)?;
     let inputs = warm_up(kafka, new.path().to_owned())?;
     new.as_file().sync_all()?;
-    new.persist(&image)?;
-    fs::write(list, serde_json::to_vec(&inputs)?)?;
+    let file = new.persist(&image)?;
+    fs::write(list, serde_json::to_vec(&(checksum(&file)?, inputs))?)?;
     remove_old(&folder);
-    Ok(image)
+    Ok(held(file))
 }
