@@ -112,6 +112,7 @@ pub(crate) fn phrase(fault: &FaultLine, timeline: &Timeline) -> String {
         "restart" | "restart-command" | "restart-consumer" | "restart-producer" => verb("restarts", "restart"),
         "rolling-restart" => verb("restarts", "restart one after the other"),
         "pause" | "pause-command" | "pause-client" | "pause-producer" => verb("stands still", "stand still"),
+        "slow-command" => verb("runs on a busy machine", "run on busy machines"),
         "join-group" => verb("joins", "join"),
         "leave-group" => verb("leaves", "leave"),
         "isolate" | "isolate-command" => verb("is cut off from all others", "are cut off from all others"),

@@ -9,7 +9,7 @@ use super::cluster::Topic;
 use super::event::Event;
 use super::nemesis_rule::*;
 use super::node_edits::{DamageFile, LimitFiles, Reconfigure};
-use super::outside::{CommandDown, CommandPause, HoldRequests, RefuseRequests, SkipTime};
+use super::outside::{CommandDelays, CommandDown, CommandPause, HoldRequests, RefuseRequests, SkipTime};
 use super::predicate::Predicate;
 use super::quantity::{DurationRange, SimDuration};
 use super::target::{Target, Targets};
@@ -210,6 +210,7 @@ actions! {
     "pause-command" PauseCommand(CommandPause) [] Nothing "only with an application: the command stands still, as in a long garbage collection";
     "isolate-command" IsolateCommand(CommandPause) [] Nothing "only with a simulated command: its host is cut off from all others";
     "power-off-command" PowerOffCommand(CommandDown) [] Nothing "only with a simulated command: its host loses power, and what it had not synced";
+    "slow-command" SlowCommand(CommandDelays) [] Nothing "only with a simulated command: its timers are late and its threads stall, as on a busy machine";
     "rebalance" Rebalance(NoArguments) [] Nothing "only with an application: one more member joins the group of the outside clients, reads nothing, and leaves";
     "skip-time" SkipTime(SkipTime) [] Nothing "only with an application: time passes at full speed in the cluster, which receives nothing from outside clients; a simulated command stands still";
     "heal" Heal(NoArguments) [] Nothing "every fault ends now";
@@ -238,6 +239,7 @@ impl Action {
                 fault.instance
             }
             Action::PauseCommand(fault) | Action::IsolateCommand(fault) => fault.instance,
+            Action::SlowCommand(fault) => fault.of.instance,
             _ => None,
         }
     }

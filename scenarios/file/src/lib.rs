@@ -81,7 +81,7 @@ pub use marks::NamedMark;
 pub use nemesis_rule::*;
 pub use node_edits::{DamageFile, FileDamage, LimitFiles, NodeChange, Reconfigure};
 pub use not_built::{NOT_BUILT, WordKind};
-pub use outside::{CommandDown, CommandPause, HoldRequests, RefuseRequests, SkipTime};
+pub use outside::{CommandDelays, CommandDown, CommandPause, HoldRequests, RefuseRequests, SkipTime};
 pub use outside::{LONGEST_SKIP, MAX_INSTANCES, OUTSIDE_ACTIONS};
 pub use overrides::Overrides;
 pub use partition_name::PartitionName;

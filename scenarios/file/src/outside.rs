@@ -4,13 +4,14 @@ use super::api::Api;
 use super::arguments::Arguments;
 use super::body::Body;
 use super::quantity::SimDuration;
+use super::read_values::read_time;
 use super::words;
 use broker_types::ErrorCode;
 use schemars::JsonSchema;
 use serde::Serialize;
 
 /// The actions that hit outside clients or their command.
-pub const OUTSIDE_ACTIONS: [&str; 9] = [
+pub const OUTSIDE_ACTIONS: [&str; 10] = [
     "hold-requests",
     "refuse-requests",
     "kill-command",
@@ -18,12 +19,13 @@ pub const OUTSIDE_ACTIONS: [&str; 9] = [
     "pause-command",
     "isolate-command",
     "power-off-command",
+    "slow-command",
     "rebalance",
     "skip-time",
 ];
 
 /// Those of them that need the command inside the simulated world.
-pub(crate) const GUEST_ACTIONS: [&str; 2] = ["isolate-command", "power-off-command"];
+pub(crate) const GUEST_ACTIONS: [&str; 3] = ["slow-command", "isolate-command", "power-off-command"];
 
 /// The most copies of a command.
 pub const MAX_INSTANCES: u32 = 16;
@@ -92,6 +94,9 @@ pub struct RefuseRequests {
     /// The number of requests.
     #[schemars(default = "super::arguments::one", range(min = 1, max = 1_000_000))]
     pub times: u32,
+    /// It ends after this time, also if fewer requests have come.
+    #[serde(rename = "for", skip_serializing_if = "Option::is_none")]
+    pub lasts: Option<SimDuration>,
 }
 
 fn error_name<S: serde::Serializer>(error: &ErrorCode, serializer: S) -> Result<S::Ok, S::Error> {
@@ -119,7 +124,12 @@ impl Arguments for RefuseRequests {
             error
         });
         let times = body.fields.or("times", 1, |value| value.integer(1..=1_000_000));
-        Some(RefuseRequests { api: api?, error: error?, times })
+        let lasts = body.lasts();
+        Some(RefuseRequests { api: api?, error: error?, times, lasts: lasts? })
+    }
+
+    fn lasts(&self) -> Option<SimDuration> {
+        self.lasts
     }
 }
 
@@ -130,6 +140,9 @@ pub struct CommandDown {
     /// When it starts again. Without it, at once after a restart; after a kill or a power loss, at a `heal = {}`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub down: Option<SimDuration>,
+    /// Only for `restart-command`: the time from SIGTERM to SIGKILL, at most 10m. 5s by default.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub grace: Option<SimDuration>,
     /// With `--instances`: its number, from 1. Without it, the instance whose message fires the step, or else a drawn one.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(range(min = 1, max = MAX_INSTANCES))]
@@ -139,7 +152,9 @@ pub struct CommandDown {
 impl Arguments for CommandDown {
     fn read(body: &mut Body<'_, '_>) -> Option<Self> {
         let (down, instance) = (body.down(), instance(body));
-        Some(CommandDown { down: down?, instance })
+        let grace =
+            (body.word == "restart-command").then(|| read_time(&body.fields.get("grace")?, 0..=600_000)).flatten();
+        Some(CommandDown { down: down?, grace, instance })
     }
 
     fn lasts(&self) -> Option<SimDuration> {
@@ -158,6 +173,36 @@ pub struct CommandPause {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(range(min = 1, max = MAX_INSTANCES))]
     pub instance: Option<u32>,
+}
+
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, JsonSchema)]
+#[schemars(deny_unknown_fields)]
+#[non_exhaustive]
+pub struct CommandDelays {
+    /// Each sleep, timeout and timer ends up to this much too late, at most 1s.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub timers: Option<SimDuration>,
+    /// After one system call in 64, a thread stands still for up to this long, at most 100ms.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub stalls: Option<SimDuration>,
+    #[serde(flatten)]
+    pub of: CommandPause,
+}
+
+impl Arguments for CommandDelays {
+    fn read(body: &mut Body<'_, '_>) -> Option<Self> {
+        let [timers, stalls] =
+            [("timers", 1000), ("stalls", 100)].map(|(key, most)| read_time(&body.fields.get(key)?, 0..=most));
+        let of = CommandPause::read(body);
+        if stalls.is_none() {
+            body.fields.need("timers", "give `timers = \"1ms\"`, `stalls = \"10ms\"`, or both")?;
+        }
+        Some(CommandDelays { timers, stalls, of: of? })
+    }
+
+    fn lasts(&self) -> Option<SimDuration> {
+        self.of.lasts
+    }
 }
 
 fn instance(body: &mut Body<'_, '_>) -> Option<u32> {

@@ -98,7 +98,7 @@ pub struct Network {
     pub bandwidth: Option<ByteRate>,
     /// The most bytes that can be in flight before the sender has to wait.
     pub send_buffer: Bytes,
-    /// TCP ends a connection whose data is not acknowledged for this long, from 1s to 20m. 20s by default; Linux takes about 15m.
+    /// TCP ends a connection whose data is not acknowledged for this long, from 1s to 20m. 20s by default, and about 15m, as on Linux, for a simulated command and Apache Kafka.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub tcp_timeout: Option<SimDuration>,
 }

@@ -32,7 +32,10 @@ fn a_hunt_finds_a_lost_write_and_its_line_repeats_the_run() {
     let (line, folder) = (failure["witness"]["reproduce"].as_str().unwrap(), failure["folder"].as_str().unwrap());
     let found = stored(&user, folder);
     crate::schemas::assert_matches("run", &found);
-    assert_eq!(found["failure"], "The application lost records: out lacks 20 of 20 keys of in.");
+    assert_eq!(
+        found["failure"],
+        "The application lost records: out lacks 20 of 20 keys of in. Their last copies were refused with INVALID_RECORD."
+    );
     assert!(user.read(&format!("{folder}/command.log")).contains("<20 records from 0: error 87>"));
     assert!(user.read(&format!("{folder}/report.html")).contains("&lt;20 records from 0: error 87&gt;"));
     let line = line.strip_prefix("trial ").unwrap();

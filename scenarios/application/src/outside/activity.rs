@@ -23,7 +23,7 @@ pub(crate) enum Ending {
 }
 
 impl Ending {
-    pub(super) fn is_failure(&self) -> bool {
+    pub(crate) fn is_failure(&self) -> bool {
         matches!(self, Ending::Exited(exit) if *exit != Exit::Code(0))
     }
 }
@@ -55,7 +55,7 @@ pub(crate) struct Activity {
     pub(super) has_workloads: bool,
     /// The first topics that clients asked for.
     pub(super) topics: Vec<String>,
-    /// For each record of the input of `--copies`, whether a group has committed it.
+    /// For each record of the input of `--copies`, whether the command is past it.
     pub(super) committed: Vec<bool>,
 }
 

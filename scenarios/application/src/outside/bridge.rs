@@ -8,11 +8,11 @@ mod simulated;
 use super::commands::Commands;
 use super::link::{Link, Surroundings};
 use super::picture::Picture;
-use super::progress::Progress;
+use super::progress::{Progress, Work};
 use super::{Exchange, Exit, Grant, Input, MAX_TIME_LIMIT, Output, Outside, Source, Stop, state};
 use broker_env::SharedEnv;
 use broker_wire::ApiKey;
-use scenarios_runner::cluster::mailbox::Interference;
+use scenarios_runner::cluster::mailbox::{Interference, OutsideFault};
 use scenarios_runner::recorder::wire::News;
 use scenarios_runner::workload::Scene;
 use sim::{HostId, SimTime, World};
@@ -210,10 +210,17 @@ impl Bridge {
     }
 
     fn receive(&mut self, id: u64, frame: bytes::Bytes) {
-        if let Some(link) = self.links.get_mut(&id)
-            && link.receive(&self.around, frame) == Some(ApiKey::Fetch)
-        {
-            self.commands.fetched(link.instance);
+        let Some(link) = self.links.get_mut(&id) else { return };
+        match (link.receive(&self.around, frame), &mut self.progress) {
+            (Some(ApiKey::Fetch), _) => self.commands.fetched(link.instance),
+            (
+                Some(ApiKey::JoinGroup | ApiKey::ConsumerGroupHeartbeat | ApiKey::StreamsGroupHeartbeat),
+                Some(progress),
+            ) => progress.uses_group = true,
+            (Some(ApiKey::OffsetCommit | ApiKey::TxnOffsetCommit | ApiKey::ShareFetch), Some(progress)) => {
+                progress.has_tried_to_commit = true
+            }
+            _ => {}
         }
     }
 
@@ -221,8 +228,8 @@ impl Bridge {
     fn reason_to_stop(&mut self, tick: u64, is_hindered: bool) -> Option<Stop> {
         let Surroundings { scene, outside, .. } = &self.around;
         let (news, history_bytes) = scene.recorder.wire(|wire| (wire.take_news(), wire.bytes()))?;
-        let news = state::publish(scene, news);
-        if news.iter().any(|news| matches!(news, News::Acked(..))) {
+        let mut news = state::publish(scene, news);
+        if news.iter().any(|news| matches!(news, News::Acked(..) | News::Committed(_))) {
             outside.activity().notices.progressed();
         }
         if self.recorded_bytes + history_bytes > outside.plan.max_bytes {
@@ -236,13 +243,19 @@ impl Bridge {
         let progress = self.progress.as_mut()?;
         let was_starting =
             std::mem::replace(&mut progress.is_starting, self.commands.are_starting(self.around.world.now()));
-        let is_busy = is_hindered
-            || was_starting != progress.is_starting
-            || scene.shared.view(|view| view.has_open_transactions())
-            || self.around.world.now() < self.skips_until
-            || self.links.values().any(Link::is_busy);
-        let is_calm = scene.shared.mailbox(|mailbox| mailbox.is_calm);
-        let has_caught_up = progress.has_caught_up(tick, &news, is_busy, is_calm);
+        let now = self.around.world.now();
+        let is_hindered = is_hindered || was_starting != progress.is_starting || now < self.skips_until;
+        let work = self
+            .links
+            .values()
+            .map(|link| link.work(now))
+            .fold(scene.shared.view(|view| progress.ask_cluster(view, &mut news)), Work::max);
+        // A refusal that still waits for its requests is calm, but not while it hits them.
+        let is_refused = news.iter().any(|news| matches!(news, News::Refused(_)));
+        let refuses = |fault: &mut OutsideFault| is_refused && matches!(fault.what, Interference::Refuse { .. });
+        let is_calm = scene.shared.mailbox(|mailbox| mailbox.is_calm && !mailbox.active().any(refuses));
+        let has_caught_up =
+            progress.has_caught_up(tick, &news, if is_hindered { Work::Pending } else { work }, is_calm);
         (has_caught_up && outside.plan.has_command).then_some(Stop::CaughtUp)
     }
 }

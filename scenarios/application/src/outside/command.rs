@@ -2,16 +2,13 @@
 
 use super::{Activity, Ending, Exit, Order, Output, Stop};
 use scenarios_file::LONGEST_SKIP;
-use scenarios_runner::cluster::mailbox::{BridgeMailbox, Interference, OutsideFault};
+use scenarios_runner::cluster::mailbox::{BridgeMailbox, GRACE, Interference, OutsideFault};
 use scenarios_runner::recorder::moment;
 use sim::SimTime;
 use std::time::Duration;
 
 /// How long a failed command stays down: longer than the default session of a group's member.
-const AFTER_FAILURE: Duration = Duration::from_secs(50);
-
-/// The time from SIGTERM to SIGKILL.
-pub(crate) const GRACE: Duration = Duration::from_secs(5);
+pub const AFTER_FAILURE: Duration = Duration::from_secs(50);
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 enum State {
@@ -81,7 +78,7 @@ impl Command {
         }
         match fault.what {
             Interference::Stop { order, .. } => self.signal(order, out),
-            Interference::Pause | Interference::Isolate => {}
+            Interference::Pause | Interference::Isolate | Interference::Slow { .. } => {}
             _ => return,
         }
         fault.hits = 1;
@@ -152,7 +149,7 @@ impl Command {
     pub(super) fn stop(&mut self, why: Stop, out: &mut Vec<Output>) {
         self.ending.get_or_insert(Ending::Stopped(why));
         if matches!(self.state, State::Running | State::Paused) {
-            self.signal(Order::Terminate, out);
+            self.signal(Order::Terminate(GRACE), out);
         }
     }
 }

@@ -105,7 +105,7 @@ mod tests {
         let (mut commands, mut out) = (three(), Vec::new());
         commands.exited(0, SimTime(1), Exit::Code(0), &mut out);
         commands.exited(2, SimTime(2), Exit::Code(3), &mut out);
-        assert!(matches!(out[..], [Output::Order(1, Order::Terminate)]) && commands.ending().is_none());
+        assert!(matches!(out[..], [Output::Order(1, Order::Terminate(_))]) && commands.ending().is_none());
         commands.exited(1, SimTime(3), Exit::Signal(15), &mut out);
         assert_eq!(commands.ending(), Some(&Ending::Exited(Exit::Code(3))));
     }

@@ -2,6 +2,7 @@
 //!
 //! Requests and responses keep their order, so a held request holds those behind it, and a refusal waits for earlier responses.
 
+use super::progress::Work;
 use super::{Output, Outside, refusal};
 use broker_env::{Completion, Connection, SharedEnv};
 use broker_types::NodeId;
@@ -15,7 +16,7 @@ use scenarios_runner::cluster::mailbox::{Interference, OUTSIDE_PORT};
 use scenarios_runner::cluster::node_name;
 use scenarios_runner::recorder::wire::{Origin, Pending};
 use scenarios_runner::workload::{RequestWatcher, Scene};
-use sim::{HostId, World};
+use sim::{HostId, SimTime, World};
 use std::collections::VecDeque;
 use std::pin::Pin;
 use std::sync::Arc;
@@ -24,6 +25,9 @@ use xxhash_rust::xxh3::xxh3_64;
 
 /// The kind of the trace's event for a response. Payload: its connection and its hash.
 const RESPONSE: u16 = scenarios_runner::cluster::OBSERVATION + 1;
+
+/// A write that waits this long is not a mere heartbeat.
+const STUCK: std::time::Duration = std::time::Duration::from_millis(500);
 
 /// Keeps the connections of outside clients apart from those of the runner's.
 const FIRST_PEER: u64 = 1 << 32;
@@ -40,6 +44,7 @@ pub(super) struct Surroundings {
 /// A request, from its arrival until its response leaves.
 struct Call {
     instance: usize,
+    since: SimTime,
     frame: Bytes,
     /// `None` if it is invalid. The broker gets it anyway, and decides what happens.
     decoded: Option<(RequestHeader, Request)>,
@@ -97,6 +102,8 @@ pub(super) struct Link {
     unwritten: VecDeque<Bytes>,
     sent: VecDeque<Call>,
     arrived: BytesMut,
+    /// The bytes of the next response that the client has already got.
+    passed: usize,
     is_hung_up: bool,
 }
 
@@ -122,6 +129,7 @@ impl Link {
             unwritten: VecDeque::new(),
             sent: VecDeque::new(),
             arrived: BytesMut::new(),
+            passed: 0,
             is_hung_up: false,
         }
     }
@@ -150,6 +158,7 @@ impl Link {
         });
         let call = Call {
             instance: self.instance,
+            since: around.world.now(),
             frame,
             decoded,
             pending,
@@ -167,11 +176,15 @@ impl Link {
         self.is_hung_up = true;
     }
 
-    /// Whether the client waits for a write, a commit or a rebalance.
-    pub(super) fn is_busy(&self) -> bool {
+    /// What the client waits for.
+    pub(super) fn work(&self, now: SimTime) -> Work {
         use ApiKey::{EndTxn, InitProducerId, JoinGroup, Produce, SyncGroup, TxnOffsetCommit};
-        let mut apis = self.waiting.iter().chain(&self.sent).filter_map(Call::api);
-        apis.any(|api| matches!(api, Produce | TxnOffsetCommit | EndTxn | InitProducerId | JoinGroup | SyncGroup))
+        let work = |call: &Call| match call.api() {
+            Some(Produce | TxnOffsetCommit | EndTxn | InitProducerId) if now < call.since + STUCK => Work::Other,
+            Some(Produce | TxnOffsetCommit | EndTxn | InitProducerId | JoinGroup | SyncGroup) => Work::Pending,
+            _ => Work::None,
+        };
+        self.waiting.iter().chain(&self.sent).map(work).max().unwrap_or_default()
     }
 
     pub(super) fn close(mut self, around: &Surroundings) {
@@ -255,7 +268,13 @@ impl Link {
                 call.end(around, &mut self.watcher, decoded.map(|(_, response)| response));
             }
             around.world.record(around.host, RESPONSE, [self.id, xxh3_64(&frame)].map(u64::to_le_bytes).as_flattened());
-            out.push(Output::Frame(self.id, frame));
+            out.push(Output::Frame(self.id, frame.slice(std::mem::take(&mut self.passed)..)));
+        }
+
+        // A guest gets bytes as they arrive, so a response can come in parts, and can be cut off.
+        if around.outside.application.is_some() && !self.sent.is_empty() && self.passed < self.arrived.len() {
+            out.push(Output::Frame(self.id, Bytes::copy_from_slice(&self.arrived[self.passed..])));
+            self.passed = self.arrived.len();
         }
         false
     }

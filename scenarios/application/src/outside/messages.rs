@@ -55,7 +55,7 @@ pub(crate) enum Query {
 pub(crate) enum Output {
     /// The cluster has its topics and its input.
     Ready,
-    /// A whole response, with its length.
+    /// A response with its length. For a guest, it can also be the next part of one.
     Frame(u64, Bytes),
     /// A request of this size has left the bridge.
     Taken(u64, usize),

@@ -34,7 +34,8 @@ mod summary;
 mod traffic;
 
 pub(crate) use activity::{Activity, Ending};
-pub(crate) use command::GRACE;
+
+pub use command::AFTER_FAILURE;
 pub use copies::{Copies, Extras, Guarantee};
 pub use defaults::add_defaults;
 pub use finished::Finished;

@@ -19,6 +19,10 @@ const NAMED: usize = 3;
 pub(crate) struct Notices {
     /// In order, each with whether it is harmless.
     all: Vec<(Notice, bool)>,
+    /// What guests asked for that a real Linux can lack too.
+    absent: BTreeSet<Notice>,
+    /// The ports on which a guest has listened.
+    ports: BTreeSet<u16>,
     pub(crate) files: BTreeSet<PathBuf>,
     pub(crate) has_forced_switch: bool,
     /// The run is ending, so no later notice can explain it.
@@ -29,19 +33,31 @@ pub(crate) struct Notices {
     pub(super) refused: Option<String>,
 }
 
+/// The port of its own host that a guest could not reach.
+fn local_port(notice: &Notice) -> Option<u16> {
+    let Notice::Outside(place) = notice else { return None };
+    place.parse::<std::net::SocketAddrV4>().ok().filter(|to| to.ip().is_loopback()).map(|to| to.port())
+}
+
 impl Notices {
     pub(super) fn add(&mut self, notice: Notice) {
         let is_limit = matches!(notice, Notice::Limit(_));
         match notice {
             Notice::Read(path) => self.files.extend((self.files.len() < MAX_FILES).then_some(path)),
             Notice::ForcedSwitch => self.has_forced_switch = true,
+            Notice::Absent(_) => self.absent.extend((self.absent.len() < MAX_NOTICES).then_some(notice)),
+            Notice::Listens(port) => {
+                self.ports.insert(port);
+                self.all.retain(|(notice, _)| local_port(notice) != Some(port));
+            }
+            _ if local_port(&notice).is_some_and(|port| self.ports.contains(&port)) => {}
             _ if self.all.iter().any(|(known, _)| *known == notice) => {}
             _ if self.all.len() < MAX_NOTICES || is_limit => self.all.push((notice, self.is_over && !is_limit)),
             _ => {}
         }
     }
 
-    /// The command has got a record acknowledged.
+    /// The command has got a record or a commit acknowledged.
     pub(super) fn progressed(&mut self) {
         self.all.iter_mut().for_each(|(notice, is_harmless)| *is_harmless = !matches!(notice, Notice::Limit(_)));
     }
@@ -49,6 +65,18 @@ impl Notices {
     /// The notices that may be why the command failed, in a phrase: `it tried to reach ...`.
     pub(super) fn cause(&self) -> Option<String> {
         self.phrase(|_, is_harmless| !is_harmless)
+    }
+
+    /// Those of them that are about a gap of the simulation, and not about a place outside it.
+    pub(super) fn own_gaps(&self) -> Option<String> {
+        self.phrase(|notice, is_harmless| !is_harmless && !matches!(notice, Notice::Outside(_)))
+    }
+
+    /// The absent features that some programs cannot do without.
+    pub(super) fn lacks(&self) -> Option<String> {
+        let is_needed = |name: &str| ["IPv6", "io_uring", "the right to"].iter().any(|start| name.starts_with(start));
+        let notable = self.absent.iter().filter(|notice| matches!(notice, Notice::Absent(name) if is_needed(name)));
+        notable.take(NAMED).map(ToString::to_string).reduce(|all, one| format!("{all}; {one}"))
     }
 
     /// The harmless notices. Unsupported calls are common, so they are left out unless `with_calls`.
@@ -66,8 +94,14 @@ impl Notices {
         (!parts.is_empty()).then(|| parts.join("; "))
     }
 
-    pub(crate) fn texts(&self) -> Vec<String> {
-        self.all.iter().map(|(notice, _)| notice.to_string()).collect()
+    /// `with_absent` adds what nearly each program asks for in vain.
+    pub(crate) fn texts(&self, with_absent: bool) -> Vec<String> {
+        self.all
+            .iter()
+            .map(|(notice, _)| notice)
+            .chain(self.absent.iter().filter(|_| with_absent))
+            .map(ToString::to_string)
+            .collect()
     }
 }
 

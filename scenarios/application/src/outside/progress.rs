@@ -1,7 +1,10 @@
 //! Decides when a command that copies records has caught up.
+//!
+//! Only progress on its input and its output keeps it busy for good. A heartbeat or a checkpoint never ends.
 
 use super::Copies;
 use broker_types::{Offset, TopicId, TopicIdPartition};
+use scenarios_runner::cluster::View;
 use scenarios_runner::recorder::wire::{News, key_id};
 use scenarios_runner::workload::Scene;
 use std::collections::BTreeMap;
@@ -12,24 +15,55 @@ const WHEN_DONE: u64 = 1000;
 const WHEN_COMMITTED: u64 = 5000;
 /// When it has written everything, but has not committed it: automatic commits come every five seconds.
 const WHEN_WRITTEN: u64 = 10_000;
-
-/// When it has written and committed everything, after a start, as long as it has not fetched. With less than everything, it is never stopped then.
+/// When it never commits and has read everything, but keys are missing: it may write only with a checkpoint each minute.
+const WHEN_READ: u64 = 70_000;
+/// When it has written and committed everything, after a start, as long as it has not fetched. With less than everything, it is
+/// never stopped then.
 const WHEN_STARTING: u64 = 30_000;
+
+/// How long [`Work::Other`] counts after the last progress or fault: when no key is missing, and when some are.
+const OTHER_WORK: (u64, u64) = (10_000, 70_000);
+
+/// What the command is in the middle of.
+#[derive(Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Work {
+    #[default]
+    None,
+    /// It may be a heartbeat, or a step on the way to the output.
+    Other,
+    /// A transaction is open in other topics, and can hold back their readers.
+    Transaction,
+    /// The output can still change because of it.
+    Pending,
+}
+
+/// A partition of the input.
+#[derive(Clone, Copy, Default)]
+struct Positions {
+    read: Offset,
+    committed: Offset,
+    end: Offset,
+}
 
 #[derive(Default)]
 pub(super) struct Progress {
     output: Option<TopicId>,
-    /// The number of copies that each key still needs.
-    unwritten: BTreeMap<u64, u64>,
-    /// The committed offset and the end of each partition of the input that is not committed yet.
-    uncommitted: BTreeMap<TopicIdPartition, (Offset, Offset)>,
+    /// The number of copies that each key still needs, and their sum.
+    needed: BTreeMap<u64, u64>,
+    unwritten: usize,
+    input: BTreeMap<TopicIdPartition, Positions>,
     places: Vec<(TopicIdPartition, Offset)>,
     /// `--quiet-time` in ticks.
     least: u64,
     /// The command's process has not fetched yet.
     pub(super) is_starting: bool,
+    /// It has joined a group, or has tried to commit.
+    pub(super) uses_group: bool,
+    pub(super) has_tried_to_commit: bool,
+    /// The last ticks with progress, with other work, with no open transaction, and with a fault.
     last_work: u64,
-    /// The last tick with a fault.
+    last_other: u64,
+    last_stable: u64,
     last_trouble: u64,
 }
 
@@ -40,57 +74,101 @@ impl Progress {
             (view.topic_id(&copies.input), view.topic_id(&copies.output), view.partition_count(&copies.input))
         });
         let least = copies.extras.quiet_time.map_or(0, |time| time.as_millis() as u64);
-        let mut progress = Progress { output, least, ..Progress::default() };
+        let mut progress = Progress { output, least, unwritten: copies.records.len(), ..Progress::default() };
         for (topic, (partition, offset)) in input.into_iter().cycle().zip(copies.places(partitions)) {
             progress.places.push((TopicIdPartition { topic, partition }, offset));
-            progress.uncommitted.insert(TopicIdPartition { topic, partition }, (Offset::ZERO, offset + 1));
+            progress.input.entry(TopicIdPartition { topic, partition }).or_default().end = offset + 1;
         }
-        copies.records.iter().for_each(|(key, _)| *progress.unwritten.entry(key_id(key)).or_default() += 1);
+        copies.records.iter().for_each(|(key, _)| *progress.needed.entry(key_id(key)).or_default() += 1);
         progress
     }
 
-    /// For each record of the input, whether a group has committed it.
-    pub(super) fn committed(&self) -> Vec<bool> {
-        self.places
-            .iter()
-            .map(|(partition, offset)| self.uncommitted.get(partition).is_none_or(|(committed, _)| offset < committed))
-            .collect()
+    /// A framework that keeps its own offsets never commits. A member of a group that has written nothing may not have begun.
+    fn keeps_own_offsets(&self) -> bool {
+        !self.has_tried_to_commit && (!self.uses_group || self.unwritten < self.places.len())
     }
 
-    pub(super) fn has_caught_up(&mut self, tick: u64, news: &[News], is_busy: bool, is_calm: bool) -> bool {
-        let mut has_worked = is_busy;
-        for one in news {
-            match one {
-                News::Acked(partition, keys) => {
-                    has_worked = true;
-                    for key in keys.iter().flatten().filter(|_| Some(partition.topic) == self.output) {
-                        if let Some(needed @ 2..) = self.unwritten.remove(key) {
-                            self.unwritten.insert(*key, needed - 1);
-                        }
-                    }
+    /// Where the command would go on.
+    fn next(&self, positions: &Positions) -> Offset {
+        if self.keeps_own_offsets() { positions.read } else { positions.committed }
+    }
+
+    /// For each record of the input, whether the command is past it.
+    pub(super) fn committed(&self) -> Vec<bool> {
+        self.places.iter().map(|(partition, offset)| *offset < self.next(&self.input[partition])).collect()
+    }
+
+    /// Adds what the coordinators have, because the response to a commit can be lost. Returns the work that they show.
+    pub(super) fn ask_cluster(&self, view: &View, news: &mut Vec<News>) -> Work {
+        let open = self.input.iter().filter(|(_, known)| known.committed < known.end);
+        let newer = open.filter_map(|(id, known)| {
+            Some((*id, view.committed_offset(*id).filter(|offset| *offset > known.committed)?))
+        });
+        news.extend(newer.map(|commit| News::Committed(vec![commit])));
+
+        match view.has_open_transactions() {
+            true if self.output.is_some_and(|topic| view.has_open_transaction_in(topic)) => Work::Pending,
+            true => Work::Transaction,
+            false => Work::None,
+        }
+    }
+
+    fn follow(&mut self, news: &News) -> Work {
+        let mut has_advanced = false;
+        match news {
+            News::Acked(partition, keys) => {
+                for key in keys.iter().flatten().filter(|_| Some(partition.topic) == self.output) {
+                    let Some(needed) = self.needed.get_mut(key) else { continue };
+                    self.unwritten -= usize::from(*needed > 0);
+                    (*needed, has_advanced) = (needed.saturating_sub(1), true);
                 }
-                News::Committed(offsets) => {
-                    for (partition, offset) in offsets {
-                        if let Some((committed, end)) = self.uncommitted.remove(partition) {
-                            has_worked |= *offset > committed;
-                            self.uncommitted.extend((*offset < end).then_some((*partition, (*offset, end))));
-                        }
-                    }
-                }
-                News::Refused(_) => has_worked = true,
             }
+            News::Committed(offsets) => {
+                for (partition, offset) in offsets {
+                    let Some(known) = self.input.get_mut(partition).filter(|known| known.committed < known.end) else {
+                        continue;
+                    };
+                    has_advanced |= std::mem::replace(&mut known.committed, *offset) < *offset;
+                    self.has_tried_to_commit = true;
+                }
+            }
+            News::Read(partition, offset) => {
+                let known = self.input.get_mut(partition);
+                has_advanced =
+                    known.is_some_and(|known| std::mem::replace(&mut known.read, known.end.min(*offset)) < known.read);
+            }
+            News::Refused(_) => {}
         }
-        self.last_work = if has_worked { tick } else { self.last_work };
-        self.last_trouble = if is_calm { self.last_trouble } else { tick };
-        let calm_since = self.last_work.max(self.last_trouble);
-        match (self.unwritten.is_empty(), self.uncommitted.is_empty()) {
-            (true, true) if self.is_starting => tick >= self.last_work + WHEN_STARTING.max(self.least),
-            _ if self.is_starting => false,
-            (true, true) => tick >= self.last_work + WHEN_DONE.max(self.least),
-            (false, true) => tick >= calm_since + WHEN_COMMITTED.max(self.least),
-            (true, false) => tick >= calm_since + WHEN_WRITTEN.max(self.least),
-            (false, false) => false,
+        match news {
+            _ if has_advanced => Work::Pending,
+            News::Acked(..) | News::Refused(_) => Work::Other,
+            _ => Work::None,
         }
+    }
+
+    pub(super) fn has_caught_up(&mut self, tick: u64, news: &[News], work: Work, is_calm: bool) -> bool {
+        let work = news.iter().map(|one| self.follow(one)).fold(work, Work::max);
+        let (is_written, note) =
+            (self.unwritten == 0, |last: &mut u64, holds| *last = if holds { tick } else { *last });
+        let is_held_back = !is_written && work == Work::Transaction && tick > self.last_stable + OTHER_WORK.1;
+        note(&mut self.last_work, work == Work::Pending || is_held_back);
+        note(&mut self.last_other, work != Work::None);
+        note(&mut self.last_stable, work != Work::Transaction);
+        note(&mut self.last_trouble, !is_calm);
+
+        let allowed = if is_written { OTHER_WORK.0 } else { OTHER_WORK.1 };
+        let quiet_since = self.last_other.min(self.last_work.max(self.last_trouble) + allowed);
+        let calm_since = quiet_since.max(self.last_trouble);
+        let (since, wait) = match (is_written, self.input.values().all(|known| known.committed >= known.end)) {
+            (true, true) if self.is_starting => (quiet_since, WHEN_STARTING),
+            _ if self.is_starting => return false,
+            (true, true) => (quiet_since, WHEN_DONE),
+            (false, true) => (calm_since, WHEN_COMMITTED),
+            (true, false) => (calm_since, WHEN_WRITTEN),
+            (false, false) if self.input.values().all(|known| self.next(known) >= known.end) => (calm_since, WHEN_READ),
+            (false, false) => return false,
+        };
+        tick >= since + wait.max(self.least)
     }
 }
 
@@ -98,22 +176,35 @@ impl Progress {
 mod tests {
     use super::*;
 
-    /// The first tick at which the command is stopped. Its last news come at tick 0, and faults end at tick 2,000.
-    fn stopped_at(keys: &[u64], committed: i64) -> Option<u64> {
-        let [input, output] = [1, 2].map(|id| TopicIdPartition { topic: broker_types::Uuid(id), partition: 0 });
-        let (unwritten, uncommitted) = ([(7, 1), (8, 1)].into(), [(input, (Offset(0), Offset(2)))].into());
-        let mut progress = Progress { output: Some(output.topic), unwritten, uncommitted, ..Progress::default() };
+    /// The first tick at which the command is stopped. It has read everything, its last news come at tick 0, and faults end at
+    /// tick 2,000.
+    fn stopped_at(keys: &[u64], committed: Option<i64>, work: Work) -> Option<u64> {
+        let [from, to] = [1, 2].map(|id| TopicIdPartition { topic: broker_types::Uuid(id), partition: 0 });
+        let (needed, input) =
+            ([(7, 1), (8, 1)].into(), [(from, Positions { end: Offset(2), ..Positions::default() })].into());
+        let mut progress = Progress { output: Some(to.topic), needed, unwritten: 2, input, ..Progress::default() };
         let news = [
-            News::Acked(output, keys.iter().copied().map(Some).collect()),
-            News::Committed(vec![(input, Offset(committed))]),
+            News::Read(from, Offset(2)),
+            News::Acked(to, keys.iter().copied().map(Some).collect()),
+            News::Committed(committed.map(|offset| (from, Offset(offset))).into_iter().collect()),
         ];
-        (0..20_000)
-            .find(|tick| progress.has_caught_up(*tick, if *tick == 0 { &news } else { &[] }, false, *tick > 2000))
+        (0..200_000)
+            .find(|tick| progress.has_caught_up(*tick, if *tick == 0 { &news } else { &[] }, work, *tick > 2000))
     }
 
     #[test]
     fn a_command_that_lacks_keys_or_commits_gets_time_after_the_last_fault() {
-        let stops = [stopped_at(&[7, 8], 2), stopped_at(&[7], 2), stopped_at(&[7, 8], 1), stopped_at(&[7], 1)];
-        assert_eq!(stops, [Some(1000), Some(7000), Some(12_000), None]);
+        let cases: [(&[u64], _); 5] =
+            [(&[7, 8], Some(2)), (&[7], Some(2)), (&[7, 8], Some(1)), (&[7], Some(1)), (&[7], None)];
+        assert_eq!(
+            cases.map(|(keys, committed)| stopped_at(keys, committed, Work::None)),
+            [Some(1000), Some(7000), Some(12_000), None, Some(72_000)]
+        );
+    }
+
+    #[test]
+    fn a_heartbeat_counts_only_for_a_while_and_a_stuck_write_for_good() {
+        let stops = |keys| [Work::Other, Work::Transaction, Work::Pending].map(|work| stopped_at(keys, Some(2), work));
+        assert_eq!([stops(&[7, 8]), stops(&[7])], [[Some(13_000), Some(13_000), None], [Some(77_000), None, None]]);
     }
 }

@@ -69,7 +69,7 @@ impl Outside {
             _ => None,
         };
         let due = match ending {
-            _ if notices.failure.is_some() => Due::None,
+            _ if notices.failure.is_some() || notices.own_gaps().is_some() => Due::None,
             Ending::Stopped(Stop::CaughtUp) => Due::Committed,
             Ending::Exited(_) if failed.is_none() => Due::All,
             Ending::Stopped(Stop::Asked) if gap.is_none() => Due::All,
@@ -78,6 +78,12 @@ impl Outside {
         let copies = self.plan.copies.as_ref().filter(|_| seen.ctx.incomplete.is_none());
         let short = copies
             .and_then(|copies| copies.judge((seen, &activity), (due, cluster_failed, self.plan.wall_ms), &mut judged));
+        // A gap of the simulation may have kept the command from working, and then the run shows nothing about it.
+        let problem = failed.clone().or_else(|| Some(format!("{} have no copy", short.as_ref()?.missing)));
+        let unjudged =
+            problem.zip(notices.own_gaps()).map(|(what, why)| format!("{what}, and the simulation may be why: {why}"));
+        let (failed, gap) =
+            (failed.filter(|_| unjudged.is_none()), unjudged.clone().filter(|_| notices.failure.is_none()).or(gap));
         let hint = short.as_ref().and_then(|short| short.hint.clone());
         if let (Some(short), Ending::Stopped(why), true) = (short, ending, has_command && notices.failure.is_none()) {
             let (when, option) = match why {
@@ -93,7 +99,7 @@ impl Outside {
         }
         if has_command {
             let unheard = match activity.has_connected {
-                _ if notices.failure.is_some() => None,
+                _ if notices.failure.is_some() || unjudged.is_some() => None,
                 _ if !activity.clients.is_empty() || matches!(ending, Ending::Exited(Exit::NotStarted(_))) => None,
                 true => Some("A client connected, but sent no valid request; check its security.protocol".to_owned()),
                 false => {
@@ -101,13 +107,18 @@ impl Outside {
                 }
             };
             let mut check = CheckResult::new("command");
-            check.opportunity(u64::from(notices.failure.is_none() || failed.is_some()));
+            check.opportunity(u64::from(notices.failure.is_none() && unjudged.is_none() || failed.is_some()));
             let refused = |what: String| format!("The simulation refused a call of the command: {what}");
             let (cause, others) = (notices.cause().map(refused), notices.others(failed.is_some()).map(refused));
             // That check names the cause itself.
             let lacks_copies =
                 judged.checks.iter().any(|check| check.id == "copies-complete" && check.violations_in_all > 0);
+            let last = activity.output.last_line(activity.instance);
+            let last = last.map(|line| format!("its last output, at {}: {}", moment(line.at), line.text));
             match failed {
+                None if unjudged.is_some() || notices.failure.is_some() => {
+                    judged.lines.extend(last.map(|line| format!("This is {line}")))
+                }
                 Some(what) => {
                     // Many correct programs exit after a fatal error, and rely on their platform.
                     let has_worked = !activity.clients.is_empty() && self.plan.copies.is_some() && cause.is_none();
@@ -118,8 +129,12 @@ impl Outside {
                         .chain(unheard.or(hint).or(restart))
                         .collect::<Vec<_>>()
                         .join(". ");
-                    let last = activity.output.last_line(activity.instance);
-                    let last = last.map(|line| format!("its last output, at {}: {}", moment(line.at), line.text));
+                    judged.lines.extend(
+                        notices
+                            .lacks()
+                            .filter(|_| activity.clients.is_empty())
+                            .map(|what| format!("Before that, {what}.")),
+                    );
                     let evidence: Vec<String> = [what].into_iter().chain(last).collect();
                     check.violate("The command ends in time, with exit code 0.", evidence, Some(activity.exited.0));
                 }

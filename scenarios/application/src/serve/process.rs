@@ -1,7 +1,7 @@
 //! The command's process. It has a process group of its own, so that signals reach its children, too.
 
 use super::events::{Addresses, Event};
-use crate::outside::{Exit, GRACE, Input, Order};
+use crate::outside::{Exit, Input, Order};
 use rustix::process::{Pid, Signal, kill_process_group};
 use std::ffi::OsString;
 use std::io::IsTerminal;
@@ -107,12 +107,12 @@ impl Process {
             Order::Kill | Order::PowerOff => self.0.signal(Signal::KILL),
             Order::Pause => self.0.signal(Signal::STOP),
             Order::Resume => self.0.signal(Signal::CONT),
-            Order::Terminate => {
+            Order::Terminate(grace) => {
                 self.0.signal(Signal::TERM);
                 self.0.signal(Signal::CONT);
                 let group = self.0.clone();
                 tokio::spawn(async move {
-                    tokio::time::sleep(GRACE).await;
+                    tokio::time::sleep(grace).await;
                     group.signal(Signal::KILL);
                 });
             }

@@ -4,7 +4,7 @@
 mod inputs;
 
 use crate::outside::guests::Application;
-use crate::outside::{ClientSetup, Copies, Finished, Outside};
+use crate::outside::{ClientSetup, Copies, Ending, Finished, Outside};
 use reports::guests::Guests;
 use scenarios_file::Scenario;
 use scenarios_runner::cluster::NodeSoftware;
@@ -38,7 +38,8 @@ pub fn run(
     let (mut report, checkpoints) = scenarios_runner::run::run_with(scenario, seed, options, software, outside.clone());
     let activity = std::mem::take(&mut *outside.activity());
     let mut guests = Guests::default();
-    (guests.instances, guests.notices) = (own.instances, activity.notices.texts());
+    (guests.instances, guests.notices) =
+        (own.instances, activity.notices.texts(activity.ending.as_ref().is_some_and(Ending::is_failure)));
     guests.has_forced_switch = activity.notices.has_forced_switch;
     // Such a run is not stored.
     if !options.without_observations {

@@ -16,13 +16,16 @@ pub fn instance_name(index: usize) -> String {
     format!("instance-{}", index + 1)
 }
 
+/// The usual time from SIGTERM to SIGKILL.
+pub const GRACE: Duration = Duration::from_secs(5);
+
 /// What has to happen to the command and its children.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Order {
     Start,
     Kill,
-    /// SIGTERM, and SIGKILL a while later.
-    Terminate,
+    /// SIGTERM, and SIGKILL this much later.
+    Terminate(Duration),
     Pause,
     Resume,
     /// Only for guests: the host loses its power.
@@ -48,6 +51,11 @@ pub enum Interference {
     Pause,
     /// The host of a guest is cut off.
     Isolate,
+    /// The timers of a guest are late, and its threads stall, by up to these times.
+    Slow {
+        timers: Duration,
+        stalls: Duration,
+    },
     Skip(Duration),
     /// A member joins and leaves.
     Rebalance,
@@ -74,6 +82,7 @@ impl OutsideFault {
             Interference::Stop { .. } => "commands stopped",
             Interference::Pause => "commands paused",
             Interference::Isolate => "commands cut off",
+            Interference::Slow { .. } => "commands slowed",
             Interference::Rebalance => "members joined",
             Interference::Skip(_) => "times skipped",
         }

@@ -495,6 +495,18 @@ impl View {
         !self.open_transactions.is_empty()
     }
 
+    /// Whether an open transaction has written to this topic.
+    #[doc(hidden)]
+    pub fn has_open_transaction_in(&self, topic: TopicId) -> bool {
+        self.open_transactions.values().flatten().any(|partition| partition.topic == topic)
+    }
+
+    /// The highest offset that a coordinator has for a partition, in any group.
+    #[doc(hidden)]
+    pub fn committed_offset(&self, partition: TopicIdPartition) -> Option<Offset> {
+        self.positions.values().filter_map(|offsets| offsets.get(&partition)).max().copied()
+    }
+
     pub(crate) fn has_open_transaction(&self, partition: TopicIdPartition) -> bool {
         self.open_transactions.values().any(|partitions| partitions.contains(&partition))
     }

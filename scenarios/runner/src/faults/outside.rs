@@ -1,7 +1,7 @@
 //! Faults of outside clients and of their command. The bridge carries them out.
 
 use super::{Faults, Fired};
-use crate::cluster::mailbox::{BridgeMailbox, Interference, Order, OutsideFault, instance_name};
+use crate::cluster::mailbox::{BridgeMailbox, GRACE, Interference, Order, OutsideFault, instance_name};
 use crate::nemesis::ScheduledStep;
 use rand_core::Rng;
 use reports::FaultLine;
@@ -27,13 +27,19 @@ impl Faults<'_> {
             Action::HoldRequests(hold) => (Interference::Hold(hold.api.key), hold.api.to_string(), step.lasts),
             Action::RefuseRequests(fault) => {
                 let what = Interference::Refuse { api: fault.api.key, error: fault.error, times: fault.times };
-                (what, format!("{} with {}", fault.api, fault.error.name()), None)
+                (what, format!("{} with {}", fault.api, fault.error.name()), step.lasts)
             }
             Action::KillCommand(_) | Action::CrashClient(_) | Action::CrashProducer(_) => stop(Order::Kill, step.lasts),
             Action::PowerOffCommand(_) => stop(Order::PowerOff, step.lasts),
             Action::RestartProducer(_) => stop(Order::Kill, Some(Duration::ZERO)),
-            Action::RestartCommand(_) | Action::RestartConsumer(_) => {
-                stop(Order::Terminate, Some(step.lasts.unwrap_or_default()))
+            Action::RestartConsumer(_) => stop(Order::Terminate(GRACE), Some(Duration::ZERO)),
+            Action::RestartCommand(fault) => {
+                stop(Order::Terminate(fault.grace.map_or(GRACE, |grace| grace.0)), Some(step.lasts.unwrap_or_default()))
+            }
+            Action::SlowCommand(fault) => {
+                let [timers, stalls] =
+                    [fault.timers, fault.stalls].map(|most| most.map_or(Duration::ZERO, |most| most.0));
+                (Interference::Slow { timers, stalls }, command, step.lasts)
             }
             Action::PauseCommand(_) | Action::PauseClient(_) | Action::PauseProducer(_) => {
                 (Interference::Pause, command, step.lasts)
@@ -81,11 +87,13 @@ impl Faults<'_> {
         }
     }
 
-    /// Whether all faults that have started are over, and all nodes work. A fault that waits for a request harms nothing.
+    /// Whether all faults that have started are over, and all nodes work. A fault that waits for a request harms nothing, and a
+    /// busy machine still works.
     #[doc(hidden)]
     pub fn is_calm(&mut self) -> bool {
         let waits = |word| {
-            ["refuse-requests", "drop-request", "drop-response", "delay-request", "delay-response"].contains(word)
+            ["refuse-requests", "drop-request", "drop-response", "delay-request", "delay-response", "slow-command"]
+                .contains(word)
         };
         let has_ended = |index: usize| self.cluster.shared.mailbox(|mailbox| mailbox.faults[index].ended.is_some());
         self.records

@@ -5,11 +5,12 @@ use super::socket::Dial;
 use crate::outside::Outside;
 use broker_env::{Completion, Connection, SharedEnv};
 use broker_types::NodeId;
-use scenarios_runner::cluster::mailbox::OUTSIDE_PORT;
+use scenarios_runner::cluster::mailbox::{Interference, OUTSIDE_PORT};
 use scenarios_runner::cluster::node_name;
 use scenarios_runner::recorder::moment;
+use scenarios_runner::workload::Scene;
 use sim::{HostId, World};
-use sim_guest::{End, Notice, Program};
+use sim_guest::{Delays, End, Notice, Program};
 use std::collections::BTreeMap;
 use std::net::SocketAddrV4;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -51,6 +52,7 @@ pub(super) struct Process {
     /// The broker behind each port of the loopback interface.
     pub(super) brokers: BTreeMap<u16, NodeId>,
     pub(super) outside: Arc<Outside>,
+    pub(super) scene: Scene,
     pub(super) mailbox: Mailbox,
     pub(super) signals: Signals,
 }
@@ -88,6 +90,22 @@ impl sim_guest::Host for Process {
 
     fn notice(&mut self, notice: Notice) {
         self.outside.activity().notices.add(notice);
+    }
+
+    fn delays(&mut self) -> Delays {
+        let add = |most: Delays, what| match what {
+            Interference::Slow { timers, stalls } => {
+                Delays { timers: most.timers.max(timers), stalls: most.stalls.max(stalls) }
+            }
+            _ => most,
+        };
+        self.scene.shared.mailbox(|mailbox| {
+            mailbox
+                .active()
+                .filter(|fault| fault.instance == self.instance)
+                .map(|fault| fault.what)
+                .fold(Delays::default(), add)
+        })
     }
 
     fn poll_signal(&mut self, cx: &mut Context<'_>) -> Poll<u8> {

@@ -7,6 +7,7 @@
 mod application;
 mod instance;
 mod pipe;
+mod relay;
 mod socket;
 mod tls;
 
@@ -171,10 +172,10 @@ impl Guests {
             Order::Start => self.start(around, index),
             Order::Pause => drop(world.pause(instance.host)),
             Order::Resume => drop(world.resume(instance.host)),
-            Order::Kill | Order::Terminate => {
+            Order::Kill | Order::Terminate(_) => {
                 let Some(signals) = &instance.signals else { return };
                 signals.send(if order == Order::Kill { SIGKILL } else { SIGTERM });
-                instance.kill_at = (order == Order::Terminate).then(|| world.now() + super::command::GRACE);
+                instance.kill_at = if let Order::Terminate(grace) = order { Some(world.now() + grace) } else { None };
                 world.resume(instance.host);
             }
             Order::PowerOff => {
@@ -202,6 +203,7 @@ impl Guests {
                 .shared
                 .mailbox(|mailbox| mailbox.ports.iter().map(|(node, port)| (*port, *node)).collect()),
             outside: around.outside.clone(),
+            scene: around.scene.clone(),
             mailbox: self.mailbox.clone(),
             signals: signals.insert(Signals::default()).clone(),
         };

@@ -1,6 +1,6 @@
 //! The bridge's end of a guest's connection to a broker: it connects, admits the client, and then passes frames.
 
-use super::{Arrival, pipe};
+use super::{Arrival, pipe, relay};
 use crate::outside::authentication::{Authenticator, LEAST_BYTES, UNREAD_BYTES, WAITING_BYTES, weight};
 use broker_env::{Completer, Completion, Connection};
 use broker_security::Admitted;
@@ -83,6 +83,7 @@ impl Socket {
                         let client = (*dial.to.ip(), onward.local.port()).into();
                         let ((client, server), authenticator) =
                             (pipe::pair(client, dial.to.into()), authenticator.clone());
+                        let (client, onward) = relay::join(client, onward);
                         dial.guest.complete(Ok(client));
                         let admitting = async move { authenticator.admit(server).await };
                         self.state = State::Admitting(admitting.boxed(), dial.broker, onward);

@@ -60,6 +60,8 @@ pub enum News {
     Acked(TopicIdPartition, Vec<Option<u64>>),
     /// A group has committed these offsets.
     Committed(Vec<(TopicIdPartition, Offset)>),
+    /// A consumer has got all records of a partition below this offset.
+    Read(TopicIdPartition, Offset),
     /// A producer got this error.
     Refused(ErrorCode),
 }
