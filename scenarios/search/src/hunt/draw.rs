@@ -11,7 +11,13 @@ const DOWN: &str = "50s";
 /// Longer than the default `request.timeout.ms` of clients, on their own clocks.
 pub(super) const LONG_OUTAGE: std::time::Duration = std::time::Duration::from_secs(35);
 
-/// How long one of several instances stands still or is cut off: the others take its partitions, and it returns as a zombie.
+/// Longer than the default delivery timeouts: 120 s in Java, and 300 s in librdkafka.
+const BEYOND_DELIVERY: &str = "330s";
+
+/// What Kubernetes leaves between SIGTERM and SIGKILL.
+const GRACE: &str = "30s";
+
+/// How long an instance stands still or is cut off: it loses its partitions, and it returns as a zombie.
 pub(super) const BEYOND_SESSION: SimDuration = SimDuration::from_secs(70);
 
 const WRITES: [ApiKey; 1] = [Produce];
@@ -57,8 +63,14 @@ const EPISODES: [(Episode, bool); 14] = [
     (|draw| draw.kill_with_unsent_records(true), true),
 ];
 
-/// Further episodes for several instances. Each hits the one that has sent the request.
-const OF_INSTANCES: [(Episode, bool); 3] = [
+/// Further episodes inside the simulated world. Each hits the instance that has sent the request.
+const OF_GUESTS: [(Episode, bool); 9] = [
+    (|draw| draw.slow(true, false), false),
+    (|draw| draw.at("response", &COMMITS, &format!("power-off-command = {{ down = '{DOWN}' }}")), true),
+    (|draw| draw.outlast_delivery(), true),
+    (|draw| draw.slow(false, true), false),
+    (|draw| draw.stop_with_unsent_records(), true),
+    (|draw| draw.slow(true, true), false),
     (|draw| draw.at("response", &WORK, &format!("pause-command = {{ for = '{BEYOND_SESSION}' }}")), true),
     (|draw| draw.at("request", &WORK, &format!("isolate-command = {{ for = '{BEYOND_SESSION}' }}")), true),
     (|draw| draw.at("response", &WORK, &format!("power-off-command = {{ down = '{DOWN}' }}")), true),
@@ -73,7 +85,7 @@ pub(super) fn steps(
     instances: u32,
 ) -> Vec<Step> {
     let mut draw = Draw { dice: Dice::new(seed, "hunt"), requests };
-    let episodes = EPISODES.iter().chain(OF_INSTANCES.iter().filter(|_| instances > 1));
+    let episodes = EPISODES.iter().chain(OF_GUESTS.iter().filter(|_| instances > 0));
     let usable = episodes.filter(|(_, restarts)| may_restart || !restarts);
     let drawn: Vec<String> = usable.filter_map(|(episode, _)| episode(&mut draw)).collect();
     let first = k.checked_rem(drawn.len() as u64).map(|turn| &drawn[turn as usize]);
@@ -127,6 +139,28 @@ impl Draw<'_> {
         self.at("request", apis, &format!("{word} = {{ node = 'event-node', {length} = '2s' }}"))
     }
 
+    /// From the first request on, because a race can be anywhere.
+    fn slow(&mut self, has_timers: bool, has_stalls: bool) -> Option<String> {
+        self.request(&WORK)?;
+        let timers = if has_timers { self.dice.of(["50us", "1ms", "20ms"]) } else { "0s" };
+        let stalls = if has_stalls { self.dice.of(["2ms", "20ms", "100ms"]) } else { "0s" };
+        Some(format!("[[step]]\nat = '0s'\nslow-command = {{ timers = '{timers}', stalls = '{stalls}' }}\n"))
+    }
+
+    /// The producer's retries fail until it gives up.
+    fn outlast_delivery(&mut self) -> Option<String> {
+        let refusal = "api = 'Produce', error = 'NOT_ENOUGH_REPLICAS', times = 1000000";
+        self.at("request", &WRITES, &format!("refuse-requests = {{ {refusal}, for = '{BEYOND_DELIVERY}' }}"))
+    }
+
+    /// Records wait for longer than a framework's own grace period, which ends before the platform's.
+    fn stop_with_unsent_records(&mut self) -> Option<String> {
+        let (api, nth) = self.request(&WRITES)?;
+        let hold = format!("hold-requests = {{ api = 'Produce', for = '{}s' }}", LONG_OUTAGE.as_secs());
+        let restart = format!("restart-command = {{ grace = '{GRACE}', down = '80s' }}");
+        Some(step("request", api, nth, &hold) + &step("request", api, nth, &restart))
+    }
+
     /// Early, because the application notices it only with its next heartbeat.
     fn rebalance(&mut self) -> Option<String> {
         self.request(&[JoinGroup, ConsumerGroupHeartbeat])?;
@@ -163,7 +197,7 @@ mod tests {
 
     fn words(apis: &[ApiKey], may_restart: bool) -> BTreeSet<&'static str> {
         let requests = apis.iter().map(|api| (*api, 20)).collect();
-        (0..200).flat_map(|k| steps(k, k, &requests, may_restart, 2)).map(|step| step.action.word()).collect()
+        (0..200).flat_map(|k| steps(k, k, &requests, may_restart, 1)).map(|step| step.action.word()).collect()
     }
 
     #[test]
@@ -173,7 +207,9 @@ mod tests {
 
     #[test]
     fn faults_fit_the_application() {
-        assert!(words(ApiKey::ALL, false).is_disjoint(&["kill-command", "restart-command", "skip-time"].into()));
+        assert!(words(ApiKey::ALL, false).is_disjoint(
+            &["kill-command", "restart-command", "power-off-command", "isolate-command", "skip-time"].into()
+        ));
         assert_eq!(words(&[Metadata], true), ["crash", "isolate", "power-loss", "shutdown"].into());
         assert_eq!(words(&[], true), BTreeSet::new());
     }

@@ -7,7 +7,7 @@ mod reduce;
 
 use crate::explore::{Failure, Record, Source, seed_of};
 use broker_wire::ApiKey;
-use scenarios_application::outside::{Finished, MAX_TIME_LIMIT};
+use scenarios_application::outside::{AFTER_FAILURE, Finished, MAX_TIME_LIMIT};
 use scenarios_file::{Action, ClientKind, NoArguments, Scenario, SimDuration, Step, Trigger};
 use scenarios_runner::run::Options;
 use scenarios_spec::folder::SCENARIO;
@@ -61,17 +61,23 @@ impl Hunter {
 
     /// The run with these faults only. Its command names the scenario in its folder.
     pub fn spec(&self, seed: u64, steps: Vec<Step>) -> RunSpec {
-        let is_long_outage = |step: &Step| matches!(&step.action, Action::HoldRequests(hold) if hold.lasts.is_some_and(|time| time.0 == draw::LONG_OUTAGE));
-        // The application cannot use that time.
-        let outage = draw::LONG_OUTAGE * u32::from(steps.iter().any(is_long_outage));
+        // The application cannot use the time of a long outage.
+        let outage_of = |step: &Step| match &step.action {
+            Action::HoldRequests(fault) => fault.lasts.filter(|time| time.0 == draw::LONG_OUTAGE),
+            Action::RefuseRequests(fault) => fault.lasts,
+            _ => None,
+        };
+        let outage: Duration = steps.iter().filter_map(outage_of).map(|time| time.0).sum();
         let is_fatal = |step: &Step| match &step.action {
             Action::RefuseRequests(fault) => !fault.error.is_retriable(),
             Action::PauseCommand(fault) | Action::IsolateCommand(fault) => {
-                self.guests() > 1 && fault.lasts == Some(draw::BEYOND_SESSION)
+                self.guests() > 0 && fault.lasts == Some(draw::BEYOND_SESSION)
             }
-            action => matches!(action, Action::SkipTime(_) | Action::Rebalance(_)) || is_long_outage(step),
+            action => matches!(action, Action::SkipTime(_) | Action::Rebalance(_)),
         };
-        let restarts = if steps.iter().any(is_fatal) { RESTARTS } else { 0 };
+        // Each start during an outage can fail again.
+        let during_outage = (outage.as_secs() / AFTER_FAILURE.as_secs()) as u32;
+        let restarts = if steps.iter().any(is_fatal) || !outage.is_zero() { RESTARTS + during_outage } else { 0 };
 
         let mut clients = self.base.clients.clone();
         let allow = |own_restarts: &mut u32, time_limit: &mut Duration| {
