@@ -163,3 +163,9 @@ pub(crate) fn require(condition: bool, errno: Errno) -> Answer<()> {
 pub(crate) fn only(flags: u32, known: u32) -> Answer<()> {
     require(flags & !known == 0, EINVAL)
 }
+
+/// A hash of only zeros stays 0.
+pub(crate) fn mix(hash: u64, value: u64) -> u64 {
+    let hash = (hash ^ value).wrapping_mul(0xbf58_476d_1ce4_e5b9);
+    (hash ^ hash >> 29).wrapping_mul(0x94d0_49bb_1331_11eb)
+}

@@ -44,9 +44,18 @@ fn a_loop_on_the_clock_gets_through_five_minutes() {
 }
 
 #[test]
-fn a_thread_that_spins_until_another_has_run_is_switched_out_and_reported() {
+fn a_thread_that_only_spins_lets_others_run_and_its_run_repeats() {
+    for seed in 1..4 {
+        let [first, again] = [0; 2].map(|_| run(seed, &[&HABITS, "spin-on-flag"]));
+        assert_eq!((first.end, first.notices, first.digest), (Some(End::Exited(0)), vec![], again.digest));
+    }
+}
+
+#[test]
+fn a_thread_that_counts_until_another_has_run_is_switched_out_and_reported() {
     // With most seeds, the spinning thread goes on first.
-    let seen = (1..9).map(|seed| run(seed, &[&HABITS, "spin-on-flag"])).find(|seen| !seen.notices.is_empty()).unwrap();
+    let seen =
+        (1..9).map(|seed| run(seed, &[&HABITS, "count-until-flag"])).find(|seen| !seen.notices.is_empty()).unwrap();
     assert_eq!((seen.end, seen.notices), (Some(End::Exited(0)), vec![Notice::ForcedSwitch]));
 }
 

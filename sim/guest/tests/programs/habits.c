@@ -39,6 +39,7 @@ int main(int count, char **arguments) {
     HABIT("random-device") SHOW(_ZNSt13random_device9_M_getvalEv());
     HABIT("spin-on-clock") for (time_t end = time(0) + 300; time(0) < end;) {}
     HABIT("spin-on-flag") for (pthread_create(&threads[0], 0, rest, 0); !flag;) {}
+    HABIT("count-until-flag") for (volatile long n = pthread_create(&threads[0], 0, rest, 0); !flag;) n++;
     HABIT("loop") for (;;) {}
     HABIT("threads") {
         while (!pthread_create(&threads[0], 0, rest, (void *)99)) total++;

@@ -142,6 +142,10 @@ impl System for Kernel {
         self.move_in();
     }
 
+    fn may_spin(&mut self) -> bool {
+        self.threads.len() > 1 && self.thread().silent_ticks.is_power_of_two()
+    }
+
     fn trapped(&mut self, trap: Trap) {
         match trap {
             Trap::Call | Trap::DirectCall => {
@@ -153,6 +157,7 @@ impl System for Kernel {
             }
             Trap::Fault { info, details } => self.fault(info, details),
             Trap::Tick => self.tick(),
+            Trap::Spin => self.spin(),
         }
     }
 

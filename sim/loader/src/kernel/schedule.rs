@@ -169,7 +169,7 @@ impl Kernel {
         self.scheduler.busy_calls += 1;
 
         let thread = self.thread();
-        thread.silent_ticks = 0;
+        (thread.silent_ticks, thread.spins) = (0, 0);
         thread.clock_reads = if reads_clock { thread.clock_reads + 1 } else { 0 };
         let cost = CALL_COST << (thread.clock_reads / BUSY_READS).max(busy_calls / BUSY_CALLS).min(MOST_DOUBLINGS);
         thread.cpu += cost;
@@ -191,12 +191,17 @@ impl Kernel {
         }
 
         if is_drawn && self.scheduler.stalls > 0 && self.scheduler.choices.draw().is_multiple_of(STALL_ONE_IN) {
-            let until = clock::now() + self.scheduler.delay(self.scheduler.stalls);
-            self.call = Call { number: __NR_sched_yield, ..Call::default() };
-            let _ = self.finish_after(Wait::BackOff, until, Err(NO_RESULT));
-            return self.suspend();
+            let time = self.scheduler.delay(self.scheduler.stalls);
+            return self.stall(time);
         }
         self.yield_thread();
+    }
+
+    /// Lets the current thread stand still between two of its instructions.
+    pub(crate) fn stall(&mut self, time: u64) {
+        self.call = Call { number: __NR_sched_yield, ..Call::default() };
+        let _ = self.finish_after(Wait::BackOff, clock::now() + time, Err(NO_RESULT));
+        self.suspend();
     }
 
     fn suspend(&mut self) {

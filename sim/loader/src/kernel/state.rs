@@ -119,6 +119,8 @@ pub(crate) struct Thread {
     pub(crate) clock_reads: u64,
     /// The watchdog's ticks since its last call.
     pub(crate) silent_ticks: u64,
+    /// How often it was found to spin since its last call.
+    pub(crate) spins: u32,
     /// Its syncs that the world has not confirmed.
     pub(crate) unconfirmed: u32,
 }
@@ -186,10 +188,4 @@ impl Random {
     pub(crate) fn bytes(&mut self, count: u64) -> Vec<u8> {
         core::iter::repeat_with(|| self.draw().to_le_bytes()).flatten().take(count as usize).collect()
     }
-}
-
-/// A hash of only zeros stays 0.
-pub(crate) fn mix(hash: u64, value: u64) -> u64 {
-    let hash = (hash ^ value).wrapping_mul(0xbf58_476d_1ce4_e5b9);
-    (hash ^ hash >> 29).wrapping_mul(0x94d0_49bb_1331_11eb)
 }

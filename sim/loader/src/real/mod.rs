@@ -10,6 +10,7 @@ mod image;
 pub(crate) mod memory;
 pub(crate) mod panics;
 pub(crate) mod pointer;
+mod spins;
 mod switch;
 mod trap;
 

@@ -3,6 +3,8 @@
 use core::sync::atomic::AtomicU64;
 use core::sync::atomic::Ordering::Relaxed;
 
+/// The arithmetic flags and the direction.
+pub(super) const OWN_FLAGS: u64 = 0xcd5;
 pub(super) const STACK_SIZE: usize = 1 << 20;
 pub(super) static mut STACK: [u8; STACK_SIZE] = [0; STACK_SIZE];
 
@@ -65,8 +67,7 @@ pub(super) fn registers() -> [u64; 18] {
 /// Runs a thread. The loader's stack is abandoned, so nothing on it may need a drop.
 pub(super) fn resume(registers: [u64; 18], vectors: &mut [u8]) -> ! {
     const PROTECTION_KEYS: u32 = 1 << 9;
-    /// The arithmetic flags and the direction.
-    const OWN_FLAGS: u64 = 0xcd5;
+
     // Linux has noted there which parts the area has room for.
     let parts = vectors[472..].first_chunk().map_or(0, |bytes| u32::from_le_bytes(*bytes));
     VECTORS[0].store(vectors.as_mut_ptr() as u64, Relaxed);

@@ -5,6 +5,7 @@
 //! when one fails or the world disappears.
 
 use super::calls::{exit, plain, raw};
+use super::spins::{self, Finding, Probe, TRAP_FLAG};
 use super::{CODE, SHARED, SHARED_SIZE, clock, image, memory, switch};
 use crate::abi::*;
 use alloc::boxed::Box;
@@ -30,6 +31,8 @@ pub(crate) enum Trap {
     Fault { info: SignalInfo, details: [u64; 5] },
     /// The process has used [`System::TICK`] more of CPU time.
     Tick,
+    /// The thread makes no progress until another one changes its memory.
+    Spin,
 }
 
 pub(crate) enum Next<'a> {
@@ -58,6 +61,8 @@ pub(crate) trait System {
     fn frozen(&mut self, result: Answer<()>) -> !;
     /// It was loaded from an image, in place of `boot`.
     fn thawed(&mut self);
+    /// Whether the running thread has been silent for so long that it may spin.
+    fn may_spin(&mut self) -> bool;
     fn trapped(&mut self, trap: Trap);
     fn next(&mut self, process: u32) -> Next<'_>;
 }
@@ -98,6 +103,9 @@ static THREAD_POINTER: AtomicU64 = AtomicU64::new(0);
 static HAS_WRFSBASE: AtomicBool = AtomicBool::new(false);
 /// A tick has interrupted the loader.
 static HAS_TICKED: AtomicBool = AtomicBool::new(false);
+
+/// Of the thread that runs one instruction at a time.
+static mut PROBE: Option<Probe> = None;
 
 core::arch::global_asm!(".globl leave_handler", "leave_handler: mov eax, 15; syscall; ud2");
 
@@ -185,7 +193,30 @@ extern "C" fn on_direct_call<S: System>() -> ! {
     run_next::<S>()
 }
 
-/// It returns only into the loader. No signal is blocked during it, so Linux has nothing to restore.
+/// Starts, continues or ends a probe. `None` if the signal has nothing to do with one.
+fn probe(signal: u32, frame: &mut Frame, may_spin: impl FnOnce() -> bool) -> Option<Finding> {
+    // SAFETY: the process has one real thread, and a signal that interrupts the loader does not use it.
+    let mut probe = unsafe { PROBE };
+    let finding = match (signal, &mut probe) {
+        (SIGPROF, Some(_)) => Some(Finding::Open),
+        (SIGPROF, None) if may_spin() => {
+            probe = spins::state(frame.registers, frame.vectors()).map(Probe::new);
+            probe.map(|_| Finding::Open)
+        }
+        (SIGTRAP, Some(probe)) => {
+            Some(spins::state(frame.registers, frame.vectors()).map_or(Finding::Works, |state| probe.step(state)))
+        }
+        _ => None,
+    };
+
+    let goes_on = finding == Some(Finding::Open);
+    frame.registers[FLAGS] = frame.registers[FLAGS] & !TRAP_FLAG | if goes_on { TRAP_FLAG } else { 0 };
+    // SAFETY: as above.
+    unsafe { PROBE = probe.filter(|_| goes_on) };
+    finding
+}
+
+/// It returns only into the loader, or during a probe. No signal is blocked during it, so Linux has nothing to restore.
 extern "C" fn on_signal<S: System>(signal: u32, info: &SignalInfo, frame: &mut Frame) {
     let (at, is_start) = (frame.registers[RIP], signal == SIGILL && SYSTEM.load(Relaxed) == 0);
     if at >> 32 == CODE >> 32 && !is_start {
@@ -212,8 +243,14 @@ extern "C" fn on_signal<S: System>(signal: u32, info: &SignalInfo, frame: &mut F
             SYSTEM.store(Box::into_raw(Box::new(S::boot(context, HARDWARE.load(Relaxed)))) as u64, Relaxed);
         }
     } else {
+        let finding = probe(signal, frame, || system().may_spin());
+        if finding == Some(Finding::Open) {
+            return;
+        }
         frame.save(system().context());
         system().trapped(match signal {
+            _ if finding == Some(Finding::Spins) => Trap::Spin,
+            _ if finding == Some(Finding::Works) => Trap::Tick,
             SIGSYS => Trap::Call,
             SIGPROF => Trap::Tick,
             _ => Trap::Fault { info: *info, details: frame.details },

@@ -77,6 +77,10 @@ const OPTIONAL: &[&str] = &[
     "udp6",
     "uid_map",
     "xen",
+    "vz",
+    "modules",
+    "vmstat",
+    "zone_reclaim_mode",
 ];
 
 pub(crate) fn device_at(path: &[u8]) -> Option<Device> {

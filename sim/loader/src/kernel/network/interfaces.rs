@@ -126,6 +126,8 @@ impl Kernel {
             SIOCGIFADDR | SIOCGIFDSTADDR => socket_address(address),
             SIOCGIFNETMASK => socket_address(MASK),
             SIOCGIFBRDADDR => socket_address(when(!interface.address.is_loopback(), address | !MASK)),
+            // `SIOCETHTOOL`, which a virtual interface need not have.
+            0x8946 => return self.absent("ethtool", EOPNOTSUPP),
             SIOCGIFHWADDR => [bytes_of(&interface.kind), &interface.hardware].concat(),
             _ => return self.unsupported(format_args!("ioctl with request {request:#x}"), EOPNOTSUPP),
         };

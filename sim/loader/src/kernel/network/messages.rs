@@ -215,7 +215,10 @@ impl Kernel {
             socket.error = Some(ECONNREFUSED);
             self.socket_changed(id);
         }
-        self.notify(ToWorld::Outside { place: name.unwrap_or_else(|| format!("{to} (UDP)").into_bytes()) });
+        // Resolvers also ask for the IPv6 address of this one.
+        if name.as_deref() != Some(b"localhost") {
+            self.notify(ToWorld::Outside { place: name.unwrap_or_else(|| format!("{to} (UDP)").into_bytes()) });
+        }
         require(!is_query, ECONNREFUSED)
     }
 
