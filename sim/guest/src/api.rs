@@ -43,6 +43,12 @@ pub trait Host: Send {
     fn digest(&mut self, hash: u64);
     /// Takes something that the user may need to read. Each notice comes at most once for each start.
     fn notice(&mut self, notice: Notice);
+    /// Sees a connection before the guest does. With a loopback address as its peer, it also reaches a listener on that interface.
+    fn accepted(&mut self, connection: Connection) -> Connection {
+        connection
+    }
+    /// Takes bytes for the device [`NOTES`](crate::NOTES). Those of one open file have the same `writer`.
+    fn note(&mut self, _writer: u32, _bytes: &[u8]) {}
     /// The folder that the guest shares with others.
     fn shared_folder(&mut self) -> Option<crate::shared::SharedFolder> {
         None

@@ -20,7 +20,9 @@ mod shared;
 use sim_loader::protocol;
 
 pub use api::{Delays, End, Failure, Host, Limit, Notice, Program};
+pub use disk::{DiskContent, join_disks};
 pub use machine::{cpu_features, environment};
 pub use process::image_key;
+pub use protocol::NOTES;
 pub use session::{freeze, probe, run, thaw};
 pub use shared::SharedFolder;

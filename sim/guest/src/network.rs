@@ -133,9 +133,10 @@ impl Sockets {
         self.streams.is_empty()
     }
 
-    pub(crate) fn poll(&mut self, cx: &mut Context<'_>, news: &mut Vec<ToGuest>) {
+    pub(crate) fn poll(&mut self, host: &mut dyn crate::Host, cx: &mut Context<'_>, news: &mut Vec<ToGuest>) {
         for (port, listener) in &mut self.listeners {
             while let Poll::Ready(Ok(connection)) = listener.poll_accept(cx) {
+                let connection = host.accepted(connection);
                 let IpAddr::V4(peer) = connection.peer.ip() else { continue };
                 self.accepted += 1;
                 let id = FIRST_INCOMING + self.accepted;
@@ -159,6 +160,7 @@ impl Sockets {
         });
         self.streams.retain(|&id, stream| {
             stream.poll(id, cx, news).unwrap_or_else(|error| {
+                stream.connection.writer.0.reset_on_close();
                 news.push(ToGuest::Broken { id, errno: errno::of_network(&error) });
                 false
             })

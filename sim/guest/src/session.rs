@@ -141,6 +141,10 @@ impl Session<'_> {
                     self.news.push(ToGuest::Freeze);
                 }
             }
+            ToWorld::Note { writer, data } => {
+                self.absorb(writer.into(), &data);
+                self.host.note(writer, &data);
+            }
             ToWorld::Disk { work } => {
                 if let DiskWork::Write { inode, data, .. } = &work {
                     self.absorb(u64::from(*inode) << 32, data);
@@ -170,7 +174,7 @@ impl Session<'_> {
     }
 
     fn poll_news(&mut self, cx: &mut Context<'_>) -> Poll<()> {
-        self.sockets.poll(cx, &mut self.news);
+        self.sockets.poll(self.host, cx, &mut self.news);
         self.files.poll(cx, &mut self.news);
         while let Poll::Ready(signal) = self.host.poll_signal(cx) {
             self.news.push(ToGuest::Signal { signal });
@@ -202,7 +206,7 @@ impl Session<'_> {
     async fn drain(&mut self) {
         self.sockets.close_all();
         let sent = poll_fn(|cx| {
-            self.sockets.poll(cx, &mut self.news);
+            self.sockets.poll(self.host, cx, &mut self.news);
             if self.sockets.is_empty() { Poll::Ready(()) } else { Poll::Pending }
         });
         self.env.until(self.env.mono() + LINGER, sent).await;

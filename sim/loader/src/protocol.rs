@@ -22,6 +22,9 @@ pub const MAX_COMPUTING_SECONDS: u64 = 10;
 /// The seconds of CPU time that a guest may use for one simulated second.
 pub const MAX_SLOWDOWN: u64 = 120;
 
+/// What a guest writes to this device reaches the world at once, so no power loss erases it.
+pub const NOTES: &str = "/dev/notes";
+
 /// The size of each buffer of a socket.
 pub const WINDOW: u64 = 208 << 10;
 /// A time that is never reached.
@@ -193,6 +196,8 @@ messages! {
         21 Timeouts { id: u32, idle: u32, interval: u32, probes: u32, unacknowledged: u32 },
         /// It asked for something that a real Linux can lack, too.
         22 Absent { feature: Vec<u8> },
+        /// Bytes for the device of notes. `writer` identifies the open file.
+        23 Note { writer: u32, data: Vec<u8> },
     }
 }
 

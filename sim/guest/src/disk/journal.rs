@@ -12,7 +12,7 @@ use std::sync::Arc;
 use xxhash_rust::xxh3::xxh3_64_with_seed;
 
 pub(super) const FOLDER: &str = "/guest";
-const JOURNAL: &str = "/guest/journal";
+pub(super) const JOURNAL: &str = "/guest/journal";
 /// More discarded files than this make the store sync its journal, so that it can remove them.
 const MAX_DISCARDED: usize = 256;
 /// The journal has this much room behind its end, so that names can be moved and removed on a full disk.
@@ -20,6 +20,26 @@ const RESERVE: u64 = 64 << 10;
 
 fn path_of(inode: u32) -> PathBuf {
     Path::new(FOLDER).join(inode.to_string())
+}
+
+/// The records that count, and the end and the hash of the last one.
+pub(super) fn read(all: &[u8]) -> (Vec<Vec<u8>>, (u64, u64)) {
+    let (mut rest, mut found, mut last) = (all, Vec::new(), (0, 0));
+    while let Some((hash, records)) = u64::take(&mut rest).zip(Vec::take(&mut rest))
+        && hash == xxh3_64_with_seed(&records, last.1)
+    {
+        found.push(records);
+        last = ((all.len() - rest.len()) as u64, hash);
+    }
+    (found, last)
+}
+
+/// Returns a record and its hash.
+pub(super) fn frame(records: Vec<u8>, last_hash: u64) -> (Vec<u8>, u64) {
+    let (mut framed, hash) = (Vec::new(), xxh3_64_with_seed(&records, last_hash));
+    hash.put(&mut framed);
+    records.put(&mut framed);
+    (framed, hash)
 }
 
 pub(super) struct Journal {
@@ -43,13 +63,8 @@ impl Journal {
             disk.sync_dir(Path::new("/")).await?;
         }
 
-        let (mut rest, mut last) = (&all[..], (0, 0));
-        while let Some((hash, records)) = u64::take(&mut rest).zip(Vec::take(&mut rest))
-            && hash == xxh3_64_with_seed(&records, last.1)
-        {
-            setup.push(Setup::Journal { records });
-            last = ((all.len() - rest.len()) as u64, hash);
-        }
+        let (found, last) = read(&all);
+        setup.extend(found.into_iter().map(|records| Setup::Journal { records }));
         // The next start may repeat the lost record exactly, and must not bring back those behind it.
         if let Some(stale) = all[last.0 as usize..].iter().rposition(|byte| *byte != 0) {
             journal.write_at(last.0, vec![0; stale + 1].into()).await?;
@@ -84,9 +99,7 @@ impl Journal {
             return Err(ErrorKind::StorageFull.into());
         }
 
-        let (mut framed, start, hash) = (Vec::new(), self.last.0, xxh3_64_with_seed(&records, self.last.1));
-        hash.put(&mut framed);
-        records.put(&mut framed);
+        let (start, (framed, hash)) = (self.last.0, frame(records, self.last.1));
         let end = start + framed.len() as u64;
         if self.journal.len() < end + RESERVE {
             let _ = self.journal.truncate(end + 2 * RESERVE).await;

@@ -1,9 +1,11 @@
 //! Keeps a guest's own files on its host's disk, so that the disk decides what a crash or a power loss leaves.
 
 mod folders;
+mod joining;
 mod journal;
 mod open_files;
 
+pub use joining::{DiskContent, join_disks};
 pub(crate) use open_files::OpenFiles;
 
 use crate::errno;

@@ -70,6 +70,8 @@ pub(crate) enum Device {
     Zero,
     Full,
     Random,
+    /// See [`NOTES`]. It takes the calls for a file, because libraries expect one.
+    Notes,
     /// Standard output and standard error.
     Output,
 }

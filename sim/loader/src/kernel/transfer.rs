@@ -153,7 +153,7 @@ impl Kernel {
             Kind::Inotify(_) => return self.read_events(id, into),
             &mut Kind::Signals(set) => return self.read_signals(id, set, into),
             Kind::Name { .. } => return Err(EISDIR),
-            Kind::Device(Device::Null | Device::Output) => return Ok(0),
+            Kind::Device(Device::Null | Device::Output | Device::Notes) => return Ok(0),
             Kind::Device(Device::Random) => {
                 return chunks(length).map(|(at, count)| into.scatter(at, &self.entropy.bytes(count))).sum();
             }
@@ -195,6 +195,11 @@ impl Kernel {
             Kind::Device(Device::Full) => Err(ENOSPC),
             Kind::Device(Device::Output) => chunks(length)
                 .try_for_each(|(at, count)| from(self, at, count).map(|data| self.output(data)))
+                .map(|()| length),
+            Kind::Device(Device::Notes) => chunks(length)
+                .try_for_each(|(at, count)| {
+                    from(self, at, count).map(|data| self.link.send(&ToWorld::Note { writer: id, data }))
+                })
                 .map(|()| length),
             Kind::Device(_) => Ok(length),
             Kind::Event { count, is_semaphore } => {

@@ -150,6 +150,9 @@ impl Kernel {
     pub(crate) fn truncate(&mut self, fd: Fd, size: i64) -> Answer<()> {
         require(size >= 0, EINVAL)?;
         let (path, node) = self.usable(fd)?;
+        if path == NOTES.as_bytes() {
+            return Ok(());
+        }
         require(self.object(fd)?.writes() && node.status.is(S_IFREG), EINVAL)?;
         self.resize(&path, node.inode.ok_or(EINVAL)?, size as u64)
     }
@@ -207,8 +210,9 @@ impl Kernel {
         Ok(file.position)
     }
 
-    pub(crate) fn sync(&mut self, (_, Node { inode, status }): Found) -> Answer {
+    pub(crate) fn sync(&mut self, (path, Node { inode, status }): Found) -> Answer {
         match status.volume {
+            _ if path == NOTES.as_bytes() => Ok(0),
             _ if !status.is(S_IFREG) && !status.is(S_IFDIR) => Err(EINVAL),
             Volume::Disk => self.sync_files([inode.unwrap_or(0)], 0),
             volume => require(volume != Volume::Proc, EINVAL).map(|()| 0),

@@ -9,7 +9,8 @@ use crate::kernel::pipes::MAX_PIPE_BYTES;
 use crate::kernel::prelude::*;
 
 /// Each with its major and minor number.
-const DEVICES: [(&str, Option<Device>, [u8; 2]); 6] = [
+const DEVICES: [(&str, Option<Device>, [u8; 2]); 7] = [
+    (NOTES, Some(Device::Notes), [10, 240]),
     ("/dev/null", Some(Device::Null), [1, 3]),
     ("/dev/zero", Some(Device::Zero), [1, 5]),
     ("/dev/full", Some(Device::Full), [1, 7]),

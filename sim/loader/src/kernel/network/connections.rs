@@ -186,7 +186,11 @@ impl Kernel {
     pub(crate) fn incoming(&mut self, id: Id, port: u16, (address, peer_port): (u32, u16)) {
         let (local, remote) =
             (SocketAddrV4::new(self.address.into(), port), SocketAddrV4::new(address.into(), peer_port));
-        match self.arrive_by_tcp(Some(id), local, remote, Peer::World { unsent: 0, consumed: 0 }) {
+
+        // The world can forward a connection to the loopback interface.
+        let forwarded = remote.ip().is_loopback().then(|| SocketAddrV4::new(*remote.ip(), port));
+        let arrive = |local| self.arrive_by_tcp(Some(id), local, remote, Peer::World { unsent: 0, consumed: 0 });
+        match forwarded.into_iter().chain([local]).find_map(arrive) {
             Some(id) => self.send_timeouts(id),
             None => self.link.send(&ToWorld::Close { id, resets: true }),
         }

@@ -1,0 +1,69 @@
+//! Puts the files of several guests on one disk, so that another guest can look at all of them.
+
+use super::changes;
+use super::journal::{self, FOLDER, JOURNAL};
+use crate::protocol::{Change, Wire};
+use bytes::Bytes;
+
+/// The files of a host's disk, by path.
+pub type DiskContent = Vec<(String, Bytes)>;
+
+const SYMBOLIC_LINK: u32 = 0o120_777;
+/// From here on, inodes are not on the disk.
+const FIRST_VOLATILE: u32 = 1 << 31;
+
+/// Returns a disk with all files of the first guest. The `folder` of each guest is also at the path that comes with its disk,
+/// which must be one of the program's `empty_folders`.
+#[must_use]
+pub fn join_disks(disks: Vec<(String, DiskContent)>, folder: &str) -> DiskContent {
+    let (mut joined, mut records, mut last_inode) = (Vec::new(), Vec::new(), 0);
+    let first_place = disks.first().map(|(place, _)| place.clone());
+    for (index, (place, files)) in disks.into_iter().enumerate() {
+        let offset = last_inode;
+        let mut renumber = |inode: u32| match inode {
+            FIRST_VOLATILE.. => u32::MAX,
+            _ => {
+                last_inode = last_inode.max(inode + offset);
+                inode + offset
+            }
+        };
+        // Other names are kept below a folder that does not exist, because a later change may move them into view.
+        let relocate = |path: &mut Vec<u8>| match path.strip_prefix(folder.as_bytes()) {
+            _ if index == 0 => {}
+            Some(rest @ ([] | [b'/', ..])) => *path = [place.as_bytes(), rest].concat(),
+            _ => *path = [place.as_bytes(), b".hidden", path].concat(),
+        };
+
+        for (path, content) in files {
+            if path == JOURNAL {
+                let own = journal::read(&content).0.concat();
+                changes(&own).for_each(|change| translated(change, &mut renumber, &relocate).put(&mut records));
+            } else if let Some(inode) = path.strip_prefix(FOLDER).and_then(|rest| rest.get(1..)?.parse().ok()) {
+                joined.push((format!("{FOLDER}/{}", renumber(inode)), content));
+            }
+        }
+    }
+
+    if let Some(place) = first_place {
+        Change::Inode { inode: last_inode + 1, mode: SYMBOLIC_LINK, target: folder.into() }.put(&mut records);
+        Change::Link { path: place.into(), inode: last_inode + 1 }.put(&mut records);
+    }
+    joined.push((JOURNAL.to_owned(), journal::frame(records, 0).0.into()));
+    joined
+}
+
+fn translated(mut change: Change, renumber: &mut dyn FnMut(u32) -> u32, relocate: &dyn Fn(&mut Vec<u8>)) -> Change {
+    match &mut change {
+        Change::Link { path, inode } => {
+            relocate(path);
+            *inode = renumber(*inode);
+        }
+        Change::Unlink { path } => relocate(path),
+        Change::Move { from, to } => [from, to].into_iter().for_each(relocate),
+        Change::Inode { inode, .. }
+        | Change::Number { inode, .. }
+        | Change::Attribute { inode, .. }
+        | Change::NoAttribute { inode, .. } => *inode = renumber(*inode),
+    }
+    change
+}
