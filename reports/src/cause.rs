@@ -21,6 +21,8 @@ const SHORT: usize = 10;
 pub(crate) struct Cause {
     /// `An acknowledged record is gone: orders-0, offset 199.`
     pub(crate) sentence: String,
+    /// See [`check_output`].
+    pub(crate) output: Vec<String>,
     /// In order of time.
     pub(crate) lines: Vec<Line>,
     /// What the first violation is based on, unless the lines show that.
@@ -80,6 +82,8 @@ pub fn first_check(report: &RunReport) -> Option<&str> {
 
 /// The check of the limits on the account.
 pub const AT_MOST: &str = "at-most";
+/// The check that the owner of an application gives as a command.
+pub const OWN_CHECK: &str = "own-check";
 /// The checks of failures inside nodes.
 pub const NO_NODE_FAILURE: &str = "no-node-failure";
 pub const NO_EXCEPTION: &str = "no-exception";
@@ -96,6 +100,11 @@ pub fn group_of(violation: &Violation) -> Option<&str> {
 #[must_use]
 pub fn first_group(report: &RunReport) -> Option<&str> {
     group_of(first(report)?)
+}
+
+/// The lines of the application's own check that head the report of its failure.
+pub(crate) fn check_output(report: &RunReport) -> &[String] {
+    first(report).filter(|first| first.check == OWN_CHECK).and_then(|first| first.evidence.get(1..)).unwrap_or_default()
 }
 
 /// What broke first, in one sentence; `None` if nothing was violated. It does not need the timeline.
@@ -177,12 +186,14 @@ pub(crate) fn cause(report: &RunReport, verbose: bool) -> Option<Cause> {
         false => sentence(report, first),
     };
     let sentence = node_error(report, first) + &sentence;
+    let output = check_output(report).to_vec();
+    evidence.drain(..output.len());
     evidence.extend(state);
     // The life of a record shows all that the evidence does.
     evidence.retain(|_| verbose || !shows_violation);
     let mut seen = BTreeSet::new();
     evidence.retain(|line| seen.insert(line.clone()));
-    Some(Cause { sentence, lines, evidence })
+    Some(Cause { sentence, output, lines, evidence })
 }
 
 /// The replicas of a partition at the time of a violation.

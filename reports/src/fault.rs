@@ -57,7 +57,9 @@ pub(crate) fn is_cut(fault: &FaultLine) -> bool {
 pub(crate) fn hosts(fault: &FaultLine, timeline: &Timeline) -> Vec<String> {
     match fault.target.split_once(" of ") {
         _ if fault.target == "the command" => vec!["application".to_owned()],
-        _ if fault.target.starts_with("instance-") && fault.kind != "partition" => vec![fault.target.clone()],
+        _ if fault.kind.ends_with("-command") || fault.target.starts_with("instance-") && fault.kind != "partition" => {
+            vec![fault.target.clone()]
+        }
         Some((client, _)) if fault.nodes.is_empty() => vec![client.to_owned()],
         _ => fault.nodes.iter().map(|node| timeline.node_name(*node)).collect(),
     }
@@ -102,6 +104,8 @@ pub(crate) fn phrase(fault: &FaultLine, timeline: &Timeline) -> String {
         "kill-command" => verb("is killed", "are killed"),
         "hold-requests" => format!("requests are held: {target}"),
         "refuse-requests" => format!("requests are refused: {target}"),
+        "cut-connection" => format!("a message from {target} is lost, and its connection breaks"),
+        "delay-message" => format!("a message from {target} is late"),
         "rebalance" => format!("{target} joins the group"),
         "skip-time" => format!("the cluster skips {target}"),
         "crash" | "crash-client" | "crash-producer" => verb("crashes", "crash"),

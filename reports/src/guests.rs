@@ -24,7 +24,24 @@ pub struct Guests {
     /// The number of lines between those that were not kept.
     pub output_dropped: u64,
     pub inputs: Inputs,
+    /// The name of each host, with that of the check at the end. Empty in older timelines.
+    pub hosts: Vec<String>,
+    /// When services started and ended.
+    pub events: Vec<ServiceEvent>,
 }
+
+/// A line of the story.
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
+pub struct ServiceEvent {
+    pub at: Duration,
+    pub text: String,
+    pub is_routine: bool,
+}
+
+/// Begins the name of a mark that stands for an assertion of the application.
+pub const ASSERTION: &str = "assertion: ";
+/// Begins the line of [`crate::Timeline::application`] that shows the application's own check. It heads a report.
+pub const CHECK_PASSED: &str = "The check passed";
 
 /// One line of output.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
@@ -40,6 +57,9 @@ pub struct Printed {
 #[serde(default)]
 pub struct Inputs {
     pub command: Vec<String>,
+    /// `--check`
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub check: Option<String>,
     /// The working folder.
     pub folder: String,
     /// A hash of each variable's value.
@@ -50,9 +70,19 @@ pub struct Inputs {
 }
 
 impl Guests {
+    /// Who has printed a line, with a colon. Empty if there is only one host.
+    pub(crate) fn prefix(&self, line: &Printed) -> String {
+        match self.hosts.get((line.instance as usize).wrapping_sub(1)) {
+            Some(name) if self.hosts.len() > 1 => format!("{name}: "),
+            None if self.instances > 1 => format!("instance-{}: ", line.instance),
+            _ => String::new(),
+        }
+    }
+
     pub(crate) fn json(&self) -> Value {
         json!({
             "instances": self.instances,
+            "hosts": self.hosts,
             "repeatable": !self.has_forced_switch,
             "notices": self.notices,
             "inputs": self.inputs,
@@ -66,6 +96,7 @@ impl Inputs {
     pub fn changes(&self, later: &Inputs) -> Vec<String> {
         let mut changes = Vec::new();
         changes.extend((self.command != later.command).then(|| "the command has changed".to_owned()));
+        changes.extend((self.check != later.check).then(|| "the check has changed".to_owned()));
         changes.extend((self.folder != later.folder).then(|| format!("the working folder was {}", self.folder)));
         let [changed, gone, new] = differences(&self.files, &later.files);
         let [other_values, unset, set] = differences(&self.environment, &later.environment);

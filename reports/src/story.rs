@@ -107,7 +107,8 @@ pub(crate) fn events(timeline: &Timeline, concern: &Concern<'_>) -> Vec<(Duratio
         let lines = self::event(event, timeline, &replicas).into_iter();
         lines.filter(move |line| is_shown.unwrap_or(line.importance <= Importance::IsrShrink))
     });
-    lines.map(|line| (line.at, text(&line, timeline))).collect()
+    let of_services = services(timeline).filter(|line| line.importance != Importance::Routine);
+    lines.chain(of_services).map(|line| (line.at, text(&line, timeline))).collect()
 }
 
 /// The events in order of time. The controller records a fencing after the changes that follow from it.
@@ -115,6 +116,19 @@ fn causes_first(timeline: &Timeline) -> Vec<&Event> {
     let mut events: Vec<&Event> = timeline.events.iter().collect();
     events.lean_sort_by_key(|event| (event.at, !is_fencing(event)));
     events
+}
+
+fn services(timeline: &Timeline) -> impl Iterator<Item = Line> {
+    timeline.guests.iter().flat_map(|guests| &guests.events).map(|event| Line {
+        at: event.at,
+        last: event.at,
+        importance: if event.is_routine { Importance::Routine } else { Importance::Change },
+        weight: 0,
+        before: event.text.clone(),
+        partitions: Vec::new(),
+        after: String::new(),
+        why: String::new(),
+    })
 }
 
 fn is_fencing(event: &Event) -> bool {
@@ -150,8 +164,13 @@ fn lines(timeline: &Timeline, max_lines: usize) -> Vec<Line> {
         after: String::new(),
         why: remark.why.clone(),
     });
-    let mut all: Vec<Line> =
-        faults.into_iter().chain(events).chain(Owners::of(timeline).lines()).chain(remarks).collect();
+    let mut all: Vec<Line> = faults
+        .into_iter()
+        .chain(events)
+        .chain(Owners::of(timeline).lines())
+        .chain(remarks)
+        .chain(services(timeline))
+        .collect();
     // The sort is stable: of a fault and an event at the same time, the fault comes first.
     all.lean_sort_by_key(|line| line.at);
     let mut lines: Vec<Line> = Vec::new();

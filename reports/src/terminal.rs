@@ -34,6 +34,7 @@ pub fn render(report: &RunReport, color: bool, verbose: bool) -> String {
     let limits: String =
         cause::exceeded_limits(report).iter().map(|line| paint.head(&wrapped(line, 2)) + "\n").collect();
 
+    let mut application = timeline.application.iter().peekable();
     match cause::cause(report, verbose) {
         Some(cause) => {
             self::cause(&mut text, &cause, &paint);
@@ -53,6 +54,9 @@ pub fn render(report: &RunReport, color: bool, verbose: bool) -> String {
             if let Some(answer) = answer::answer(report) {
                 let _ = writeln!(text, "{}", wrapped(&printable_line(&answer), 2));
             }
+            if let Some(line) = application.next_if(|line| line.starts_with(crate::guests::CHECK_PASSED)) {
+                let _ = writeln!(text, "{}", wrapped(&printable_line(line), 2));
+            }
             if let Some(sentence) = crate::coverage::sentence(report).filter(|_| report.verdict == Verdict::Pass) {
                 let _ = writeln!(text, "{}", paint.warn(&wrapped(&sentence, 2)));
             }
@@ -64,7 +68,7 @@ pub fn render(report: &RunReport, color: bool, verbose: bool) -> String {
             events(&mut text, timeline, if verbose { usize::MAX } else { SHORT_STORY });
         }
     }
-    for line in &timeline.application {
+    for line in application {
         let _ = writeln!(text, "{}", wrapped(&printable_line(line), 2));
     }
     for line in if verbose { groups::lines(&timeline.clients.groups, true) } else { Vec::new() } {
@@ -111,6 +115,9 @@ fn events(text: &mut String, timeline: &Timeline, max_lines: usize) {
 /// What broke, and how it came to that.
 fn cause(text: &mut String, cause: &Cause, paint: &Paint) {
     let _ = writeln!(text, "{}", paint.head(&wrapped(&cause.sentence, 2)));
+    for line in &cause.output {
+        let _ = writeln!(text, "    {}", printable_line(line));
+    }
 
     for line in &cause.lines {
         let at = line.at.map_or_else(|| "…".to_owned(), moment);

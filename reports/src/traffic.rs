@@ -31,6 +31,8 @@ pub enum MessageKind {
     IsrChange,
     /// JoinGroup and SyncGroup.
     Join,
+    /// Any bytes between two services of a system.
+    Service,
 }
 
 /// Messages that differ only in their times. Hosts are indexes in [`Traffic::hosts`].

@@ -38,6 +38,7 @@ pub(super) fn verdict(report: &RunReport) -> Markup {
         h1 { (report.title()) }
         p.question { (report.question) }
         @for reason in reason.iter().chain(&limits) { p.reason { (linked(reason)) } }
+        @for line in crate::cause::check_output(report) { div { code { (line) } } }
         @if !report.timeline.application.is_empty() { p.question { (report.timeline.application.join(" ")) } }
         @for allowance in allowed {
             p.notice.allowed {
@@ -125,18 +126,16 @@ pub(super) fn output(report: &RunReport) -> Markup {
     let Some(guests) = timeline.guests.as_ref().filter(|guests| !guests.output.is_empty()) else {
         return html! {};
     };
-    let printed = guests.output.iter().map(|line| {
-        let who = if guests.instances > 1 { format!("instance-{}: ", line.instance) } else { String::new() };
-        (line.at, html! { (who) code { (line.text) } })
-    });
+    let printed = guests.output.iter().map(|line| (line.at, html! { (guests.prefix(line)) code { (line.text) } }));
+    let events = guests.events.iter().map(|event| (event.at, html! { em { (event.text) } }));
     let faults = crate::fault::merged(&timeline.faults).into_iter();
     let faults = faults.map(|fault| (fault.from, html! { strong { (crate::fault::phrase(&fault, timeline)) } }));
-    let mut lines: Vec<(Duration, Markup)> = faults.chain(printed).collect();
+    let mut lines: Vec<(Duration, Markup)> = faults.chain(events).chain(printed).collect();
     lines.lean_sort_by_key(|(at, _)| *at);
 
     html! {
         section aria-labelledby="printed" {
-            h2 #printed { "What the command printed" }
+            h2 #printed { "What the " @if guests.events.is_empty() { "command" } @else { "services" } " printed" }
             ol.story { @for (at, line) in lines { (timed(&moment(at), &line)) } }
             @if guests.output_dropped > 0 {
                 p.soft { "Left out in the middle: " (counted(guests.output_dropped, "line")) ". See command.log." }

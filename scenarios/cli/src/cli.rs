@@ -1,11 +1,13 @@
 //! The command line of `trial`.
 
 pub(crate) mod cures;
+mod goal;
 mod guests;
 mod outside;
 mod tuning;
 mod uses;
 
+pub(crate) use goal::ProgramArgs;
 pub(crate) use guests::GuestArgs;
 pub(crate) use outside::HostArgs;
 pub use outside::{ApplicationArgs, Expectation, HuntArgs, ServeArgs};
@@ -160,13 +162,15 @@ pub struct ReplayArgs {
     #[arg(long, value_name = "TIME", value_parser = parse_time)]
     pub until: Option<std::time::Duration>,
     /// The users of a run with a command. Its folder has no passwords.
-    #[arg(long = "user", value_name = "NAME:PASSWORD", value_parser = outside::UserParser, requires = "command")]
+    #[arg(long = "user", value_name = "NAME:PASSWORD", value_parser = outside::UserParser)]
     pub(crate) users: Vec<broker_security::TestUser>,
     /// The Apache Kafka of a run that had one. A folder never chooses it by itself.
     #[arg(long, value_name = "VERSION|DIR")]
     pub(crate) kafka: Option<String>,
     #[command(flatten)]
     pub(crate) tuning: tuning::TuningArgs,
+    #[command(flatten)]
+    pub(crate) programs: ProgramArgs,
     /// The command of a run that had one inside the simulated world. A folder never starts a command by itself.
     #[arg(last = true, value_name = "COMMAND")]
     pub(crate) command: Vec<std::ffi::OsString>,

@@ -12,6 +12,7 @@ use super::node_edits::{DamageFile, LimitFiles, Reconfigure};
 use super::outside::{CommandDelays, CommandDown, CommandPause, HoldRequests, RefuseRequests, SkipTime};
 use super::predicate::Predicate;
 use super::quantity::{DurationRange, SimDuration};
+use super::services::MessageDelay;
 use super::target::{Target, Targets};
 use schemars::JsonSchema;
 use serde::Serialize;
@@ -211,6 +212,8 @@ actions! {
     "isolate-command" IsolateCommand(CommandPause) [] Nothing "only with a simulated command: its host is cut off from all others";
     "power-off-command" PowerOffCommand(CommandDown) [] Nothing "only with a simulated command: its host loses power, and what it had not synced";
     "slow-command" SlowCommand(CommandDelays) [] Nothing "only with a simulated command: its timers are late and its threads stall, as on a busy machine";
+    "cut-connection" CutConnection(NoArguments) [] Nothing "only at the event `message`: that message between two services is lost, and its connection is reset";
+    "delay-message" DelayMessage(MessageDelay) [] Nothing "only at the event `message`: that message between two services arrives late";
     "rebalance" Rebalance(NoArguments) [] Nothing "only with an application: one more member joins the group of the outside clients, reads nothing, and leaves";
     "skip-time" SkipTime(SkipTime) [] Nothing "only with an application: time passes at full speed in the cluster, which receives nothing from outside clients; a simulated command stands still";
     "heal" Heal(NoArguments) [] Nothing "every fault ends now";
@@ -240,6 +243,19 @@ impl Action {
             }
             Action::PauseCommand(fault) | Action::IsolateCommand(fault) => fault.instance,
             Action::SlowCommand(fault) => fault.of.instance,
+            _ => None,
+        }
+    }
+
+    /// The service whose process it hits, if it names one.
+    #[doc(hidden)]
+    pub fn service(&self) -> Option<&str> {
+        match self {
+            Action::KillCommand(fault) | Action::RestartCommand(fault) | Action::PowerOffCommand(fault) => {
+                fault.service.as_deref()
+            }
+            Action::PauseCommand(fault) | Action::IsolateCommand(fault) => fault.service.as_deref(),
+            Action::SlowCommand(fault) => fault.of.service.as_deref(),
             _ => None,
         }
     }

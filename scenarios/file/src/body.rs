@@ -87,6 +87,11 @@ impl<'a> Body<'_, 'a> {
         Some(self.fields.get(key).and_then(|value| value.parse()))
     }
 
+    /// A text that may be missing.
+    pub(super) fn name(&mut self, key: &'static str) -> Option<String> {
+        self.fields.get(key)?.text().map(str::to_owned)
+    }
+
     pub(super) fn down(&mut self) -> Option<Option<SimDuration>> {
         self.optional("down")
     }

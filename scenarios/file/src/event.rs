@@ -32,6 +32,12 @@ pub struct Event {
     /// With an event of the disk: only paths that contain this text count.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub file: Option<String>,
+    /// With `message`: only those that this service or host has sent count.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub from: Option<String>,
+    /// With `message`: only those for this service or host count.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub to: Option<String>,
     /// 1 is the first one.
     #[schemars(default = "super::arguments::one", range(min = 1, max = 1_000_000))]
     pub nth: u32,
@@ -43,31 +49,38 @@ impl Event {
         let event = event.and_then(|value| value.parse());
         let node = body.fields.get("node").and_then(|value| {
             let node = body.node()?;
-            if node == Target::EventNode {
-                value.contradicts("`event-node` is not allowed here", "without `node`, the events of all nodes count");
+            if matches!(node, Target::EventNode | Target::Service(_)) {
+                value.contradicts(
+                    format!("`{node}` is not allowed here"),
+                    "without `node`, the events of all nodes count",
+                );
             }
             Some(node)
         });
         let partition = body.fields.get("partition").and_then(|_| body.partition());
         let (api, nth) = (body.api(), body.nth());
-        let file = body.fields.get("file").and_then(|value| value.text()).map(str::to_owned);
+        let [file, from, to] = ["file", "from", "to"].map(|key| body.name(key));
         let own = match event? {
-            EventKind::Request | EventKind::Response => "api",
-            EventKind::Disk(_) => "file",
-            _ => "partition",
+            EventKind::Request | EventKind::Response => ["api", "node"],
+            EventKind::Disk(_) => ["file", "node"],
+            EventKind::Message => ["from", "to"],
+            _ => ["partition", "node"],
         };
         let of_partition =
-            if own == "api" { "a request can have several partitions" } else { "write `file = \"orders-0/\"`" };
+            if own[0] != "file" { "a request can have several partitions" } else { "write `file = \"orders-0/\"`" };
         for (key, help) in [
             ("partition", of_partition),
             ("api", "only `request` and `response` have an API"),
             ("file", "only the events of a disk have a file"),
+            ("from", "only a `message` has a sender"),
+            ("to", "only a `message` has a receiver"),
+            ("node", "a `message` has `from` and `to`"),
         ] {
-            if let Some(value) = body.fields.get(key).filter(|_| key != own) {
+            if let Some(value) = body.fields.get(key).filter(|_| !own.contains(&key)) {
                 value.contradicts(format!("`{key}` cannot be combined with this event"), help);
             }
         }
-        Some(Event { event: event?, node, partition, api: api?, file, nth: nth? })
+        Some(Event { event: event?, node, partition, api: api?, file, from, to, nth: nth? })
     }
 }
 
@@ -84,6 +97,8 @@ pub enum EventKind {
     Response,
     /// A point in the work of a node's disk; `None` stands for any.
     Disk(Option<DiskPoint>),
+    /// Bytes of one service are about to reach another.
+    Message,
 }
 
 /// The points of a disk, with their names in files and in reports.
@@ -108,7 +123,7 @@ impl EventKind {
             .copied()
             .map(EventKind::Mark)
             .chain(observations)
-            .chain([EventKind::Request, EventKind::Response, EventKind::Disk(None)])
+            .chain([EventKind::Request, EventKind::Response, EventKind::Message, EventKind::Disk(None)])
             .chain(DISK_POINTS.map(|(point, ..)| EventKind::Disk(Some(point))))
     }
 
@@ -131,6 +146,7 @@ impl fmt::Display for EventKind {
                 f.write_str(DISK_POINTS.iter().find(|row| Some(row.0) == *point).map_or("disk-point", |row| row.1))
             }
             EventKind::Request => f.write_str("request"),
+            EventKind::Message => f.write_str("message"),
             EventKind::Response => f.write_str("response"),
             EventKind::Observation(name) => name.char_indices().try_for_each(|(at, letter)| {
                 let hyphen = if at > 0 && letter.is_ascii_uppercase() { "-" } else { "" };

@@ -11,7 +11,9 @@ use schemars::JsonSchema;
 use serde::Serialize;
 
 /// The actions that hit outside clients or their command.
-pub const OUTSIDE_ACTIONS: [&str; 10] = [
+pub const OUTSIDE_ACTIONS: [&str; 12] = [
+    "cut-connection",
+    "delay-message",
     "hold-requests",
     "refuse-requests",
     "kill-command",
@@ -147,14 +149,17 @@ pub struct CommandDown {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(range(min = 1, max = MAX_INSTANCES))]
     pub instance: Option<u32>,
+    /// With `--system`: the name of the service that it hits.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub service: Option<String>,
 }
 
 impl Arguments for CommandDown {
     fn read(body: &mut Body<'_, '_>) -> Option<Self> {
-        let (down, instance) = (body.down(), instance(body));
+        let (down, instance, service) = (body.down(), instance(body), body.name("service"));
         let grace =
             (body.word == "restart-command").then(|| read_time(&body.fields.get("grace")?, 0..=600_000)).flatten();
-        Some(CommandDown { down: down?, grace, instance })
+        Some(CommandDown { down: down?, grace, instance, service })
     }
 
     fn lasts(&self) -> Option<SimDuration> {
@@ -173,6 +178,9 @@ pub struct CommandPause {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(range(min = 1, max = MAX_INSTANCES))]
     pub instance: Option<u32>,
+    /// With `--system`: the name of the service that it hits.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub service: Option<String>,
 }
 
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, JsonSchema)]
@@ -211,8 +219,8 @@ fn instance(body: &mut Body<'_, '_>) -> Option<u32> {
 
 impl Arguments for CommandPause {
     fn read(body: &mut Body<'_, '_>) -> Option<Self> {
-        let (lasts, instance) = (body.lasts(), instance(body));
-        Some(CommandPause { lasts: lasts?, instance })
+        let (lasts, instance, service) = (body.lasts(), instance(body), body.name("service"));
+        Some(CommandPause { lasts: lasts?, instance, service })
     }
 
     fn lasts(&self) -> Option<SimDuration> {

@@ -54,6 +54,9 @@ pub(super) fn read_step<'a>(item: &Value<'a>, run: &Run, references: &References
         if needs_event && matches!(trigger, Some(Trigger::At(_) | Trigger::When(_))) {
             value.contradicts("`event-node` needs an event", "let the step fire with `on = { event = \"...\" }`");
         }
+        if let Some((trigger, action)) = trigger.as_ref().zip(action.as_ref()) {
+            super::services::check(&value, trigger, action);
+        }
         if let Some(Action::CreateTopic(topic)) = &action {
             references.topics.borrow_mut().push(topic.clone());
         }

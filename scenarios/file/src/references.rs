@@ -195,7 +195,12 @@ impl<'a> References<'a> {
             Place::Node => !matches!(target, Target::Rest | Target::Clients),
             Place::Pool => !matches!(
                 target,
-                Target::Rest | Target::Clients | Target::Isr(_) | Target::Replicas(_) | Target::EventNode
+                Target::Rest
+                    | Target::Clients
+                    | Target::Isr(_)
+                    | Target::Replicas(_)
+                    | Target::EventNode
+                    | Target::Service(_)
             ),
             Place::Broker => matches!(target, Target::Broker(_)),
             Place::Controller => {

@@ -39,6 +39,15 @@ pub fn check_supported_for(
         ClientKind::Outside | ClientKind::Running => found.extend(needs_guests(scenario, 0)),
         ClientKind::Guests(instances) => found.extend(needs_guests(scenario, instances)),
     }
+    if !matches!(clients, ClientKind::Guests(_)) {
+        for (index, step) in scenario.steps.iter().enumerate().filter(|(_, step)| step.needs_services()) {
+            let error = Diagnostic::new(DiagnosticKind::Unsupported, None, "this step needs services");
+            found.push((
+                vec![At::Key("step"), At::Item(index), At::Key(step.action.word())],
+                error.help("run this file with `trial run FILE --system FILE`"),
+            ));
+        }
+    }
     if found.is_empty() {
         return Ok(());
     }
@@ -83,6 +92,7 @@ pub fn broken_rule(scenario: &Scenario) -> Option<String> {
 fn needs_outside_clients(scenario: &Scenario) -> impl Iterator<Item = (Vec<At<'_>>, Diagnostic)> {
     scenario.steps.iter().enumerate().filter_map(|(index, step)| {
         let (key, word) = match &step.trigger {
+            _ if step.needs_services() => return None,
             _ if OUTSIDE_ACTIONS.contains(&step.action.word()) => (step.action.word(), step.action.word().to_owned()),
             Trigger::On(on) if matches!(on.event, EventKind::Request | EventKind::Response) => {
                 ("on", on.event.to_string())
@@ -102,6 +112,7 @@ fn needs_guests(scenario: &Scenario, instances: u32) -> impl Iterator<Item = (Ve
     scenario.steps.iter().enumerate().filter_map(move |(index, step)| {
         let (word, simulate) = (step.action.word(), "run this file with `trial run FILE -- COMMAND`");
         let (message, help) = match step.action.instance() {
+            _ if step.needs_services() => return None,
             _ if instances == 0 && GUEST_ACTIONS.contains(&word) => {
                 (format!("`{word}` needs a command in the simulated world"), simulate.to_owned())
             }

@@ -48,6 +48,8 @@ pub enum Target {
     Clients,
     /// `event-node`: the node that had the event of a step with `on`.
     EventNode,
+    /// `service(NAME)`: the hosts of a service of `--system`, or one of them.
+    Service(String),
 }
 
 /// Every form of [`Target`] with its meaning, for error messages and documentation.
@@ -69,6 +71,10 @@ pub const TARGETS: &[(&str, &str)] = &[
     ("rest", "in a partition: all nodes that no other group names"),
     ("clients", "in a partition: the clients, which otherwise reach both sides"),
     ("event-node", "in a step with `on`: the node that had the event"),
+    (
+        "service(NAME)",
+        "in a fault of the network, a disk or a clock: all hosts of a service of `--system`, or one such as `billing-2`",
+    ),
 ];
 
 impl Target {
@@ -77,7 +83,13 @@ impl Target {
     pub fn is_set(&self) -> bool {
         matches!(
             self,
-            Target::Isr(_) | Target::Replicas(_) | Target::Rack(_) | Target::All | Target::Rest | Target::Clients
+            Target::Isr(_)
+                | Target::Replicas(_)
+                | Target::Rack(_)
+                | Target::All
+                | Target::Rest
+                | Target::Clients
+                | Target::Service(_)
         )
     }
 
@@ -200,6 +212,7 @@ impl FromStr for Target {
                 Some(("transaction", name)) if !name.is_empty() => Ok(Target::TransactionCoordinator(name.to_string())),
                 _ => Err("`coordinator` takes `group NAME` or `transaction NAME`".to_string()),
             },
+            "service" if !argument.is_empty() => Ok(Target::Service(argument.to_string())),
             "rack" if !argument.is_empty() => Ok(Target::Rack(argument.to_string())),
             "rack" => Err("`rack` takes the name of a rack: `rack(a)`".to_string()),
             _ => Err(unknown_target(text)),
@@ -219,6 +232,7 @@ impl fmt::Display for Target {
             Target::ActiveController => f.write_str("active-controller"),
             Target::GroupCoordinator(group) => write!(f, "coordinator(group {group})"),
             Target::TransactionCoordinator(id) => write!(f, "coordinator(transaction {id})"),
+            Target::Service(name) => write!(f, "service({name})"),
             Target::Rack(rack) => write!(f, "rack({rack})"),
             Target::AnyBroker => f.write_str("any broker"),
             Target::AnyController => f.write_str("any controller"),
@@ -233,7 +247,7 @@ impl fmt::Display for Target {
 
 const TARGET_PATTERN: &str = concat!(
     r"^(broker-\d+|controller-\d+|leader\(.+-\d+\)|follower\(.+-\d+\s*,\s*\d+\)|isr\(.+-\d+\)|replicas\(.+-\d+\)",
-    r"|active-controller|coordinator\((group|transaction) .+\)|rack\(.+\)|any broker|any controller|any node|all|rest|clients|event-node)$"
+    r"|active-controller|coordinator\((group|transaction) .+\)|rack\(.+\)|service\(.+\)|any broker|any controller|any node|all|rest|clients|event-node)$"
 );
 
 written_as_text!(Target, TARGET_PATTERN, "Nodes by name or by role: `broker-1`, `leader(orders-0)`, `any broker`.");
@@ -298,6 +312,7 @@ mod tests {
             Target::GroupCoordinator("billing (eu)".into()),
             Target::TransactionCoordinator("tx-1".into()),
             Target::Rack("a".into()),
+            Target::Service("db".into()),
             Target::AnyBroker,
             Target::AnyController,
             Target::AnyNode,

@@ -54,6 +54,7 @@ impl RunSpec {
         quoted(&[
             flag("--port", Some(service.port)),
             service.copy_flags.clone(),
+            flag("--check", service.check.as_ref()),
             flag("--restarts", Some(service.restarts).filter(|restarts| *restarts > 0)),
             flag("--time-limit", Some(SimDuration(service.time_limit.min(MAX_TIME_LIMIT)))),
             flag("--bug", self.bug.map(|bug| bug.id())),

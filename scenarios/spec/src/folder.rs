@@ -118,6 +118,15 @@ impl RunSpec {
         if let ClientSpec::Simulated(application) = &self.clients {
             std::fs::write(out.join(COMMAND_OPTIONS), application.options.encode())?;
             std::fs::write(out.join(COMMAND_LOG), &run.log)?;
+            for member in application.members.iter().filter(|_| application.system.is_some()) {
+                let prefix = format!("{}: ", member.name);
+                let own: Vec<&[u8]> = run
+                    .log
+                    .split_inclusive(|byte| *byte == b'\n')
+                    .filter_map(|line| line.strip_prefix(prefix.as_bytes()))
+                    .collect();
+                std::fs::write(out.join(format!("service-{}.log", member.name)), own.concat())?;
+            }
         }
 
         // What shows it.

@@ -3,6 +3,7 @@
 mod command;
 mod encoding;
 pub mod folder;
+mod reference;
 mod software;
 
 pub use command::MUSEUM;
@@ -97,7 +98,16 @@ impl RunSpec {
         scenario.expect.marks.clear();
         scenario.expect.by.clear();
 
-        let on = Event { event: EventKind::Disk(None), node: None, partition: None, api: Api::any(), file: None, nth };
+        let on = Event {
+            event: EventKind::Disk(None),
+            node: None,
+            partition: None,
+            api: Api::any(),
+            file: None,
+            from: None,
+            to: None,
+            nth,
+        };
         let loss = NodeDown { node: Target::EventNode, directory: None, down: Some(SimDuration::from_secs(1)) };
         scenario.steps.push(Step { trigger: Trigger::On(on), action: Action::PowerLoss(loss), required: true });
         self.crash_point = Some(nth);
@@ -108,6 +118,10 @@ impl RunSpec {
     /// # Errors
     /// The machine has no port, file or thread for a run in real time.
     pub fn try_run(&self, options: &Options, ready: &dyn Fn(&Addresses)) -> Result<Finished, String> {
+        self.with_reference()?.as_ref().unwrap_or(self).run_as_it_is(options, ready)
+    }
+
+    fn run_as_it_is(&self, options: &Options, ready: &dyn Fn(&Addresses)) -> Result<Finished, String> {
         let RunSpec { ref scenario, seed, bug, until, from_wire, .. } = *self;
         let options = &Options { bug, until, from_wire, ..options.clone() };
         let software = node_software(&scenario.cluster.software, options.guest_logs.as_deref());

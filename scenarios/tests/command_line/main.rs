@@ -9,10 +9,12 @@ mod explain;
 mod guests;
 mod hunts;
 mod omissions;
+mod own_checks;
 mod pipes;
 mod schemas;
 mod serve;
 mod specs;
+mod systems;
 mod user;
 #[path = "../../../broker/env/tests/watchdog/mod.rs"]
 mod watchdog;

@@ -183,11 +183,13 @@ fn assert_values_kept(path: &str, released: &Value, current: &Value) {
             assert_eq!(current, "9 acknowledged records are gone, the first in t-0, offset 6.");
         }
         // Not each abort is the clients' own.
-(Value::String(released), Value::String(current)) if path.ends_with(".traffic") => {
-let numbers = |text: &str| text.replace(|c: char| !c.is_ascii_digit(), " ").split_whitespace().collect::<Vec<_>>().join(" ");
-assert_eq!(numbers(current), numbers(released), "{path}");
-}
-_ if path == "transactions-power-loss.story" => assert_eq!(current[0], released[0]),
+        (Value::String(released), Value::String(current)) if path.ends_with(".traffic") => {
+            let numbers = |text: &str| {
+                text.replace(|c: char| !c.is_ascii_digit(), " ").split_whitespace().collect::<Vec<_>>().join(" ")
+            };
+            assert_eq!(numbers(current), numbers(released), "{path}");
+        }
+        _ if path == "transactions-power-loss.story" => assert_eq!(current[0], released[0]),
         (Value::Object(fields), Value::Object(_)) => {
             fields.iter().for_each(|(key, value)| assert_values_kept(&format!("{path}.{key}"), value, &current[key]));
         }

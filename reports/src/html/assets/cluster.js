@@ -12,7 +12,7 @@ import { CLIENTS } from './scene.js';
  */
 
 const [CLIENT, BROKER, CONTROLLER] = [0, 1, 2];
-const MOST_CLIENTS = 8;
+const MOST_CLIENTS = 10;
 /** With more faulty links, only those are drawn that would carry messages. */
 const MOST_BAD_LINKS = 14;
 /** The letter of each kind of message, its name, and the columns of its sender and its receiver. @type {Record<string, [string, string, number[], number]>} */
@@ -24,6 +24,7 @@ const KINDS = {
   vote: ['V', 'vote', [CONTROLLER], CONTROLLER],
   'isr-change': ['I', 'ISR change', [BROKER], CONTROLLER],
   join: ['J', 'join a group', [CLIENT], BROKER],
+  service: ['S', 'between services', [CLIENT], CLIENT],
   'metadata-fetch': ['', 'metadata', [CONTROLLER, BROKER], CONTROLLER],
 };
 

@@ -55,7 +55,8 @@ export function faultsAt(faults, nodes, time) {
       links.push({ from: names.get(from) ?? CLIENTS, to: names.get(to) ?? CLIENTS, isCut: fault.is_cut });
     }
     // Nodes report themselves when they are down.
-    const process = fault.kind.startsWith('pause') ? 'paused' : /^crash-|-command$/.test(fault.kind) ? 'down' : null;
+    const isDown = /^crash-|^(kill|restart|power-off)-command$/.test(fault.kind);
+    const process = fault.kind.startsWith('pause') ? 'paused' : isDown ? 'down' : null;
     if (process) for (const host of fault.hosts) processes.set(host, process);
   }
   return { links, processes };

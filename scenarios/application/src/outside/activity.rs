@@ -57,12 +57,31 @@ pub(crate) struct Activity {
     pub(super) topics: Vec<String>,
     /// For each record of the input of `--copies`, whether the command is past it.
     pub(super) committed: Vec<bool>,
+    /// The records of the input that the application has neither read nor committed.
+    pub(super) unread: usize,
+    /// With `--rate`, the records of the input that are not in their topic yet.
+    pub(super) unfed: usize,
+    /// The check has begun. Its requests are not those of the application.
+    pub(super) is_checking: bool,
+    /// The end of what its latest process has printed.
+    pub(super) check_output: Vec<u8>,
+    pub(super) check: Option<super::check::Outcome>,
+    pub(super) assertions: super::assertions::Assertions,
+    /// The number of messages between services, in all, and by the hosts of client and server.
+    pub(super) messages: u64,
+    pub(crate) conversations: BTreeMap<(usize, usize), [u64; 2]>,
+    /// Those at the last progress. Later ones are mostly polls that find nothing.
+    pub(crate) busy_conversations: BTreeMap<(usize, usize), [u64; 2]>,
+    pub(crate) events: Vec<reports::guests::ServiceEvent>,
+    pub(crate) results: super::same_result::Results,
 }
 
 impl Activity {
     /// Counts a request, and returns the name of its client.
     pub(super) fn count(&mut self, client_id: Option<&str>, api: ApiKey) -> Arc<str> {
-        *self.requests.entry(api).or_default() += 1;
+        if !self.is_checking {
+            *self.requests.entry(api).or_default() += 1;
+        }
         let name = client_id.filter(|id| !id.is_empty()).unwrap_or("a client without an id");
         let name = &name[..name.floor_char_boundary(NAME_LENGTH)];
         let name = self.clients.get_key_value(name).map_or_else(|| name.into(), |(known, _)| known.clone());

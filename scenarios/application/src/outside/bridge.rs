@@ -5,6 +5,7 @@
 
 mod simulated;
 
+use super::check::Check;
 use super::commands::Commands;
 use super::link::{Link, Surroundings};
 use super::picture::Picture;
@@ -13,6 +14,7 @@ use super::{Exchange, Exit, Grant, Input, MAX_TIME_LIMIT, Output, Outside, Sourc
 use broker_env::SharedEnv;
 use broker_wire::ApiKey;
 use scenarios_runner::cluster::mailbox::{Interference, OutsideFault};
+use scenarios_runner::recorder::moment;
 use scenarios_runner::recorder::wire::News;
 use scenarios_runner::workload::Scene;
 use sim::{HostId, SimTime, World};
@@ -29,9 +31,17 @@ const LINGER: Duration = Duration::from_secs(1);
 /// What a recorded input takes besides its bytes.
 const INPUT_BYTES: u64 = size_of::<(u64, Input)>() as u64;
 
+/// The ticks for which guests go on after the last fault, so that a retry after the usual timeout of 30 s comes before the check.
+const AFTERMATH: u64 = 35_000;
+
+fn is_refusal(fault: &OutsideFault) -> bool {
+    matches!(fault.what, Interference::Refuse { .. })
+}
+
 struct Bridge {
     around: Surroundings,
     commands: Commands,
+    check: Check,
     progress: Option<Progress>,
     picture: Picture,
     links: BTreeMap<u64, Link>,
@@ -52,10 +62,12 @@ pub async fn run(world: World, (host, env): (HostId, SharedEnv), scene: Scene, o
     }
     let start = world.now();
     outside.activity().has_workloads = scene.shared.mailbox(|mailbox| !mailbox.scenario.workloads.is_empty());
+    let (commands, goal) = (Commands::new(outside.members(), &outside.plan, start), &outside.plan.goal);
     let mut bridge = Bridge {
         picture: Picture::default(),
-        commands: Commands::new(outside.instances().max(1), outside.plan.has_command, outside.plan.restarts),
-        progress: outside.plan.copies.as_ref().map(|copies| Progress::new(copies, &scene)),
+        check: Check::new(commands.count(), goal.has_check),
+        commands,
+        progress: (goal.feed.is_some() || outside.is_system()).then(|| Progress::new(goal, &scene)),
         around: Surroundings { world, host, env, scene, outside: outside.clone() },
         links: BTreeMap::new(),
         outputs: vec![Output::Ready],
@@ -71,6 +83,7 @@ pub async fn run(world: World, (host, env): (HostId, SharedEnv), scene: Scene, o
     }
     std::mem::take(&mut bridge.links).into_values().for_each(|link| link.close(&bridge.around));
     outside.activity().committed = bridge.progress.as_ref().map(Progress::committed).unwrap_or_default();
+    outside.activity().unread = bridge.progress.as_ref().map_or(0, Progress::unread);
     bridge.commands.finish(&mut outside.activity());
 }
 
@@ -80,7 +93,7 @@ impl Bridge {
         loop {
             self.tick(source, tick);
             let is_cut_off = matches!(source, Source::Replay(_, last) if tick >= *last);
-            if self.commands.ending().is_some() && over_since.is_none() {
+            if self.has_ended() && over_since.is_none() {
                 over_since = Some(tick);
             }
             // Only the connections of a command close by themselves.
@@ -111,7 +124,7 @@ impl Bridge {
         let has_inputs = !inputs.is_empty();
         for input in inputs {
             let bytes = match &input {
-                Input::Frame(_, frame) => frame.len(),
+                Input::Frame(_, bytes) | Input::Checked(_, bytes) | Input::Asserted(bytes) => bytes.len(),
                 Input::Step(_, text) => text.len(),
                 _ => 0,
             };
@@ -124,7 +137,35 @@ impl Bridge {
         }
         self.around.outside.activity().last_tick = tick;
         if let Some(why) = self.reason_to_stop(tick, !self.commands.work()) {
-            self.commands.stop(why, &mut self.outputs);
+            self.stop(why);
+        }
+    }
+
+    fn has_ended(&self) -> bool {
+        self.commands.ending().is_some() && self.check.is_over()
+    }
+
+    fn stop(&mut self, why: Stop) {
+        self.around.outside.activity().notices.is_over = true;
+        self.check.cancel(&mut self.outputs);
+        self.commands.stop(why, &mut self.outputs);
+    }
+
+    /// A process of an instance or of the check has ended.
+    fn exited(&mut self, index: usize, exit: Exit) {
+        let (now, mut activity) = (self.around.world.now(), self.around.outside.activity());
+        activity.assertions.close(index, moment(now));
+        if index == self.commands.count() {
+            return self.check.exited(now, exit, self.commands.ending().is_none(), &mut activity);
+        }
+
+        let is_calm = self.around.scene.shared.mailbox(|mailbox| {
+            !mailbox.has_schedule
+                || mailbox.is_calm && !mailbox.active().any(|fault| is_refusal(fault) && fault.hits > 0)
+        });
+        self.commands.exited(index, now, exit, is_calm, &mut self.outputs);
+        if self.commands.have_failed() {
+            self.check.cancel(&mut self.outputs);
         }
     }
 
@@ -204,8 +245,13 @@ impl Bridge {
             Input::Frame(id, frame) => self.receive(id, frame),
             Input::Close(id) => self.links.get_mut(&id).into_iter().for_each(Link::hang_up),
             Input::Step(id, step) => shared.mailbox(|mailbox| mailbox.steps.push((id, step))),
-            Input::Exited(exit) => self.commands.exited(0, now, exit, &mut self.outputs),
-            Input::Stop(why) => self.commands.stop(why, &mut self.outputs),
+            Input::Exited(exit) => self.exited(0, exit),
+            Input::Stop(why) => self.stop(why),
+            Input::Checked(exit, output) => {
+                self.around.outside.activity().check_output = output.into();
+                self.exited(self.commands.count(), exit);
+            }
+            Input::Asserted(lines) => self.around.outside.activity().assertions.write((0, 0), moment(now), &lines),
         }
     }
 
@@ -217,8 +263,12 @@ impl Bridge {
                 Some(ApiKey::JoinGroup | ApiKey::ConsumerGroupHeartbeat | ApiKey::StreamsGroupHeartbeat),
                 Some(progress),
             ) => progress.uses_group = true,
-            (Some(ApiKey::OffsetCommit | ApiKey::TxnOffsetCommit | ApiKey::ShareFetch), Some(progress)) => {
+            (Some(ApiKey::OffsetCommit | ApiKey::TxnOffsetCommit), Some(progress)) => {
                 progress.has_tried_to_commit = true
+            }
+            (Some(ApiKey::ShareFetch), Some(progress)) => {
+                progress.has_tried_to_commit = true;
+                self.commands.fetched(link.instance);
             }
             _ => {}
         }
@@ -228,9 +278,11 @@ impl Bridge {
     fn reason_to_stop(&mut self, tick: u64, is_hindered: bool) -> Option<Stop> {
         let Surroundings { scene, outside, .. } = &self.around;
         let (news, history_bytes) = scene.recorder.wire(|wire| (wire.take_news(), wire.bytes()))?;
-        let mut news = state::publish(scene, news);
+        let news = state::publish(scene, news);
         if news.iter().any(|news| matches!(news, News::Acked(..) | News::Committed(_))) {
-            outside.activity().notices.progressed();
+            let activity = &mut *outside.activity();
+            activity.notices.progressed();
+            activity.busy_conversations.clone_from(&activity.conversations);
         }
         if self.recorded_bytes + history_bytes > outside.plan.max_bytes {
             // What comes from now on would only take more.
@@ -240,11 +292,32 @@ impl Bridge {
         if Duration::from_millis(tick) > MAX_TIME_LIMIT {
             return Some(Stop::TimeLimit);
         }
-        let progress = self.progress.as_mut()?;
+
+        // What the check reads is no progress of the application.
+        let has_caught_up = !self.check.has_begun() && self.has_caught_up(tick, news, is_hindered);
+        let Surroundings { scene, outside, world, .. } = &self.around;
+        if !outside.plan.goal.has_check {
+            return (has_caught_up && outside.plan.has_command).then_some(Stop::CaughtUp);
+        }
+        let (is_done, mut activity) = (has_caught_up || self.commands.ending().is_some(), outside.activity());
+        if is_done && activity.unfed > 0 {
+            self.check.cancel(&mut self.outputs);
+        }
+        scene
+            .shared
+            .mailbox(|mailbox| self.check.advance((world.now(), is_done), mailbox, &mut activity, &mut self.outputs));
+        self.check.is_over().then_some(Stop::CaughtUp)
+    }
+
+    fn has_caught_up(&mut self, tick: u64, mut news: Vec<News>, is_hindered: bool) -> bool {
+        let (Surroundings { scene, outside, .. }, Some(progress)) = (&self.around, &mut self.progress) else {
+            return false;
+        };
         let was_starting =
             std::mem::replace(&mut progress.is_starting, self.commands.are_starting(self.around.world.now()));
         let now = self.around.world.now();
-        let is_hindered = is_hindered || was_starting != progress.is_starting || now < self.skips_until;
+        let is_hindered =
+            is_hindered || was_starting != progress.is_starting || now < self.skips_until || self.commands.have_load();
         let work = self
             .links
             .values()
@@ -252,10 +325,15 @@ impl Bridge {
             .fold(scene.shared.view(|view| progress.ask_cluster(view, &mut news)), Work::max);
         // A refusal that still waits for its requests is calm, but not while it hits them.
         let is_refused = news.iter().any(|news| matches!(news, News::Refused(_)));
-        let refuses = |fault: &mut OutsideFault| is_refused && matches!(fault.what, Interference::Refuse { .. });
+        let refuses = |fault: &mut OutsideFault| is_refused && is_refusal(fault);
         let is_calm = scene.shared.mailbox(|mailbox| mailbox.is_calm && !mailbox.active().any(refuses));
-        let has_caught_up =
-            progress.has_caught_up(tick, &news, if is_hindered { Work::Pending } else { work }, is_calm);
-        (has_caught_up && outside.plan.has_command).then_some(Stop::CaughtUp)
+
+        if outside.application.is_some()
+            && (outside.plan.goal.has_check || outside.is_system())
+            && scene.shared.mailbox(|mailbox| !mailbox.account.is_empty())
+        {
+            progress.aftermath = AFTERMATH;
+        }
+        progress.has_caught_up(tick, &news, if is_hindered { Work::Pending } else { work }, is_calm)
     }
 }

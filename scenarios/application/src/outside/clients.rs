@@ -1,10 +1,11 @@
 //! Guests and programs in real time as the clients of a run.
 
+use super::guests::Role;
 use super::{MAX_TIME_LIMIT, Outside, bridge, filling, traffic};
 use broker_env::Task;
 use broker_types::WallTime;
-use futures_util::future::LocalBoxFuture;
-use scenarios_runner::cluster::mailbox::instance_name;
+use futures_util::future::{Either, LocalBoxFuture, select};
+use scenarios_runner::cluster::mailbox::Instance;
 use scenarios_runner::faults::Faults;
 use scenarios_runner::nemesis::Schedule;
 use scenarios_runner::recorder::START;
@@ -31,16 +32,26 @@ impl Clients for Outside {
 
     fn add_hosts(self: Arc<Self>, world: &World, scene: &Scene) -> Vec<HostId> {
         // Such a process stands for the kernel. The bridge starts the guests in it.
-        let add = |index| world.add_node(&instance_name(index), Arc::new(|_, _| Box::pin(std::future::pending())));
-        let hosts: Vec<HostId> = (0..self.instances()).map(add).collect();
-        scene.shared.mailbox(|mailbox| (mailbox.has_process, mailbox.instances) = (vec![false; hosts.len()], hosts));
+        let instances = self.members().iter().map(|member| Instance {
+            host: world.add_node(&member.name, Arc::new(|_, _| Box::pin(std::future::pending()))),
+            name: member.name.clone(),
+            service: member.service.clone(),
+            is_spared: matches!(member.role, Role::Once | Role::Check),
+            has_process: false,
+        });
+        let instances = instances.collect();
+        scene.shared.mailbox(|mailbox| mailbox.instances = instances);
         vec![add_outside_host(world, scene, self)]
     }
 
     fn work<'a>(&'a self, setup: &'a Setup, schedule: Schedule) -> LocalBoxFuture<'a, Result<Faults<'a>, String>> {
         Box::pin(async move {
-            filling::fill(setup, self).await?;
-            Ok(traffic::run(setup, schedule, self).await)
+            let feeding = filling::fill(setup, self).await?;
+            let working = std::pin::pin!(traffic::run(setup, schedule, self));
+            match select(working, feeding).await {
+                Either::Left((faults, _)) => Ok(faults),
+                Either::Right(((), working)) => Ok(working.await),
+            }
         })
     }
 

@@ -1,6 +1,7 @@
 //! Decides when one instance of the command starts, stands still and ends. The event loop or a guest has its process.
 
-use super::{Activity, Ending, Exit, Order, Output, Stop};
+use super::guests::{Member, Role, WARMING_UP};
+use super::{Activity, ClientSetup, Ending, Exit, Order, Output, Stop};
 use scenarios_file::LONGEST_SKIP;
 use scenarios_runner::cluster::mailbox::{BridgeMailbox, GRACE, Interference, OutsideFault};
 use scenarios_runner::recorder::moment;
@@ -9,6 +10,13 @@ use std::time::Duration;
 
 /// How long a failed command stays down: longer than the default session of a group's member.
 pub const AFTER_FAILURE: Duration = Duration::from_secs(50);
+
+/// A service is started again after this many failures in a row without a fault. The delay doubles each time, from a second.
+const FAILURES_IN_A_ROW: u32 = 6;
+/// A service that has run for this long begins a new row.
+const HEALTHY: Duration = Duration::from_secs(60);
+/// The delay while a fault is active. Such a failure is expected, and a start costs much.
+const DURING_FAULT: Duration = Duration::from_secs(15);
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 enum State {
@@ -24,10 +32,21 @@ enum State {
 pub(super) struct Command {
     instance: usize,
     state: State,
+    pub(super) member: Member,
+    /// Those that wait for it can start.
+    pub(super) is_ready: bool,
+    /// When it first listened on the port of its service.
+    pub(super) listened: Option<SimTime>,
     /// When its latest process started.
     pub(super) started: SimTime,
     /// Whether that process has fetched.
     pub(super) has_fetched: bool,
+    /// Whether a process is expected to. A service is, once one has.
+    pub(super) is_consumer: bool,
+    /// In a row.
+    failures: u32,
+    /// The number of faults so far. Each one begins a new row.
+    faults: usize,
     restarts: u32,
     not_before: SimTime,
     /// Why the run ends, once the process has.
@@ -39,15 +58,20 @@ pub(super) struct Command {
 }
 
 impl Command {
-    pub(super) fn new(instance: usize, exists: bool, restarts: u32) -> Self {
-        let state = if exists { State::Down } else { State::Absent };
+    pub(super) fn new(instance: usize, member: Member, plan: &ClientSetup, now: SimTime) -> Self {
         Command {
             instance,
-            state,
+            state: if plan.has_command { State::Down } else { State::Absent },
             started: SimTime(0),
             has_fetched: false,
-            restarts,
-            not_before: SimTime(0),
+            is_consumer: member.role == Role::Command,
+            is_ready: false,
+            listened: None,
+            member,
+            restarts: plan.restarts,
+            failures: 0,
+            faults: 0,
+            not_before: now + plan.goal.late_start,
             ending: None,
             survived: Vec::new(),
             exited: checker::SimTime(0),
@@ -98,9 +122,14 @@ impl Command {
     ) -> Option<SimTime> {
         let (mut is_paused, mut down_until) = (false, Some(self.not_before));
         let mut is_down = now < self.not_before;
-        if let Some(has_process) = mailbox.has_process.get_mut(self.instance) {
-            *has_process = self.has_process();
+        if let Some(instance) = mailbox.instances.get_mut(self.instance) {
+            instance.has_process = self.has_process();
         }
+        if std::mem::replace(&mut self.faults, mailbox.account.len()) != self.faults {
+            self.failures = 0;
+        }
+        self.is_ready |= self.listened.is_some_and(|at| now >= at + WARMING_UP);
+
         let is_guest = !mailbox.instances.is_empty();
         for fault in mailbox.active() {
             match fault.what {
@@ -124,31 +153,52 @@ impl Command {
         };
         if order == Order::Start {
             (self.started, self.has_fetched) = (now, false);
+            self.is_ready |= self.member.port.is_none() && self.member.role != Role::Once;
         }
         self.state = state;
         out.push(Output::Order(self.instance, order));
         None
     }
 
-    pub(super) fn exited(&mut self, now: SimTime, exit: Exit) {
-        let was_expected = !matches!(self.state, State::Running | State::Paused);
+    /// `is_calm`: no fault is active.
+    pub(super) fn exited(&mut self, now: SimTime, exit: Exit, is_calm: bool) {
+        let was_expected = !self.has_process() || self.ending.is_some();
         if self.state != State::Absent {
             (self.state, self.exited) = (State::Down, moment(now));
         }
         match exit {
             _ if was_expected => {}
-            Exit::Code(1..) | Exit::Signal(_) if self.restarts > 0 => {
-                (self.restarts, self.not_before) = (self.restarts - 1, now + AFTER_FAILURE);
+            Exit::Code(1..) | Exit::Signal(_) if let Some(delay) = self.next_restart(now, is_calm) => {
+                self.not_before = now + delay;
                 self.survived.push((moment(now), self.instance, exit));
             }
-            exit => self.ending = Some(Ending::Exited(exit)),
+            exit => {
+                self.is_ready |= self.member.port.is_none();
+                self.ending = Some(Ending::Exited(exit));
+            }
         }
     }
 
+    /// Counts a failure. Returns the time until the next start, if there is one.
+    fn next_restart(&mut self, now: SimTime, is_calm: bool) -> Option<Duration> {
+        if self.member.role == Role::Service {
+            self.failures = if is_calm && now < self.started + HEALTHY { self.failures + 1 } else { 1 };
+            if self.failures <= FAILURES_IN_A_ROW {
+                return Some(if is_calm { Duration::from_secs(1 << (self.failures - 1)) } else { DURING_FAULT });
+            }
+        }
+        self.restarts = self.restarts.checked_sub(1)?;
+        Some(AFTER_FAILURE)
+    }
+
     /// The first reason counts.
-    pub(super) fn stop(&mut self, why: Stop, out: &mut Vec<Output>) {
+    pub(super) fn stop(&mut self, why: Stop) {
         self.ending.get_or_insert(Ending::Stopped(why));
-        if matches!(self.state, State::Running | State::Paused) {
+    }
+
+    /// Sends SIGTERM if it has to stop.
+    pub(super) fn follow_stop(&mut self, out: &mut Vec<Output>) {
+        if self.ending.is_some() && self.has_process() {
             self.signal(Order::Terminate(GRACE), out);
         }
     }
@@ -157,6 +207,19 @@ impl Command {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    fn command(role: Role, restarts: u32) -> Command {
+        let plan = ClientSetup { has_command: true, restarts, ..ClientSetup::default() };
+        Command::new(0, Member { role, ..Member::default() }, &plan, SimTime(0))
+    }
+
+    #[test]
+    fn a_service_starts_again_until_it_keeps_failing_without_a_fault() {
+        let mut service = command(Role::Service, 0);
+        assert!((0..100).all(|_| service.next_restart(SimTime(0), false).is_some()));
+        let delays = std::iter::from_fn(|| service.next_restart(SimTime(0), true)).map(|delay| delay.as_secs());
+        assert_eq!(delays.collect::<Vec<_>>(), [2, 4, 8, 16, 32]);
+    }
 
     fn orders(command: &mut Command, seconds: u64, mailbox: &mut BridgeMailbox) -> Vec<Order> {
         let mut out = Vec::new();
@@ -172,26 +235,26 @@ mod tests {
 
     #[test]
     fn a_killed_command_starts_again_when_the_fault_ends_and_its_next_failure_counts() {
-        let (mut command, mut mailbox) = (Command::new(0, true, 0), BridgeMailbox::default());
+        let (mut command, mut mailbox) = (command(Role::Command, 0), BridgeMailbox::default());
         assert_eq!(orders(&mut command, 0, &mut mailbox), [Order::Start]);
         let what = Interference::Stop { order: Order::Kill, until: None };
         mailbox.faults.push(OutsideFault { what, instance: 0, is_new: true, ended: None, hits: 0 });
         assert_eq!(orders(&mut command, 1, &mut mailbox), [Order::Kill]);
-        command.exited(SimTime::from_secs(1), Exit::Signal(9));
+        command.exited(SimTime::from_secs(1), Exit::Signal(9), true);
         assert_eq!((orders(&mut command, 2, &mut mailbox), command.ending()), (vec![], None));
         mailbox.faults[0].ended = Some(SimTime::from_secs(3));
         assert_eq!(orders(&mut command, 3, &mut mailbox), [Order::Start]);
-        command.exited(SimTime::from_secs(4), Exit::Code(3));
+        command.exited(SimTime::from_secs(4), Exit::Code(3), true);
         assert_eq!(command.ending(), Some(&Ending::Exited(Exit::Code(3))));
     }
 
     #[test]
     fn a_failed_command_is_started_only_as_often_as_allowed() {
-        let (mut command, mut mailbox) = (Command::new(0, true, 1), BridgeMailbox::default());
+        let (mut command, mut mailbox) = (command(Role::Command, 1), BridgeMailbox::default());
         orders(&mut command, 0, &mut mailbox);
-        command.exited(SimTime::from_secs(1), Exit::Code(1));
+        command.exited(SimTime::from_secs(1), Exit::Code(1), true);
         assert_eq!([50, 51].map(|at| orders(&mut command, at, &mut mailbox)), [vec![], vec![Order::Start]]);
-        command.exited(SimTime::from_secs(52), Exit::Code(1));
+        command.exited(SimTime::from_secs(52), Exit::Code(1), true);
         assert_eq!(command.ending(), Some(&Ending::Exited(Exit::Code(1))));
     }
 }

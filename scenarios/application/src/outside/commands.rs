@@ -1,7 +1,8 @@
-//! All instances of a command. Under `trial serve` there is one.
+//! All instances of a command, or of the services of a system. Under `trial serve` there is one.
 
 use super::command::Command;
-use super::{Activity, Ending, Exit, Output, Stop};
+use super::guests::{Member, READY_TIME, Role};
+use super::{Activity, ClientSetup, Ending, Exit, Output, Stop};
 use broker_types::lean::LeanSort;
 use scenarios_runner::cluster::mailbox::{BridgeMailbox, OutsideFault};
 use sim::SimTime;
@@ -13,8 +14,58 @@ const WITHOUT_PARTITIONS: Duration = Duration::from_secs(30);
 pub(super) struct Commands(Vec<Command>);
 
 impl Commands {
-    pub(super) fn new(instances: usize, exists: bool, restarts: u32) -> Self {
-        Commands((0..instances).map(|index| Command::new(index, exists, restarts)).collect())
+    /// In real time, `members` is empty.
+    pub(super) fn new(members: &[Member], plan: &ClientSetup, now: SimTime) -> Self {
+        let all = members
+            .iter()
+            .filter(|member| member.role != Role::Check)
+            .cloned()
+            .chain(members.is_empty().then(Member::default));
+        Commands(all.enumerate().map(|(index, member)| Command::new(index, member, plan, now)).collect())
+    }
+
+    /// The check has this index.
+    pub(super) fn count(&self) -> usize {
+        self.0.len()
+    }
+
+    /// Returns whether that is the port of its service.
+    pub(super) fn listens(&mut self, instance: usize, port: u16, now: SimTime) -> bool {
+        self.0
+            .get_mut(instance)
+            .filter(|command| command.member.port == Some(port))
+            .map(|command| command.listened.get_or_insert(now))
+            .is_some()
+    }
+
+    /// A service that has run for too long, or has ended, without ever listening on its port. Returns its index, and why.
+    pub(super) fn never_ready(&self, now: SimTime) -> Option<(usize, String)> {
+        self.0.iter().enumerate().filter(|(_, command)| command.listened.is_none()).find_map(|(index, command)| {
+            let port = command.member.port?;
+            let why = match command.ending() {
+                Some(Ending::Exited(exit)) => format!("it {} before it listened on port {port}", exit.phrase()),
+                None if command.works() && now >= command.started + READY_TIME => {
+                    format!("it did not listen on port {port} within {READY_TIME:?}")
+                }
+                _ => return None,
+            };
+            Some((index, format!("{why}, so it never became ready")))
+        })
+    }
+
+    /// Whether all services are ready, or with `once` have started.
+    pub(super) fn are_up(&self) -> bool {
+        self.0.iter().all(|command| command.is_ready || command.works() && command.member.port.is_none())
+    }
+
+    /// Whether a service with `once` has not ended yet.
+    pub(super) fn have_load(&self) -> bool {
+        self.remaining().any(|command| command.member.role == Role::Once)
+    }
+
+    /// Whether all services in its `after` are ready.
+    fn may_start(&self, command: &Command) -> bool {
+        command.member.after.iter().all(|index| self.0[*index].is_ready)
     }
 
     /// The instances that have not ended for good.
@@ -22,20 +73,26 @@ impl Commands {
         self.0.iter().filter(|command| command.ending().is_none())
     }
 
-    /// Whether all remaining instances run.
+    /// Whether all remaining instances run, unless they still wait for another service.
     pub(super) fn work(&self) -> bool {
-        self.remaining().all(Command::works)
+        self.remaining().all(|command| command.works() || !self.may_start(command))
     }
 
     pub(super) fn fetched(&mut self, instance: usize) {
-        self.0[instance].has_fetched = true;
+        if let Some(command) = self.0.get_mut(instance) {
+            (command.has_fetched, command.is_consumer) = (true, true);
+        }
     }
 
     /// Whether a process has not fetched yet.
     pub(super) fn are_starting(&self, now: SimTime) -> bool {
         let has_begun = self.0.iter().any(|command| command.has_fetched);
         let is_idle = |command: &Command| has_begun && now >= command.started + WITHOUT_PARTITIONS;
-        self.remaining().any(|command| !command.has_process() || !command.has_fetched && !is_idle(command))
+        self.remaining().any(|command| {
+            !command.has_process()
+                || !command.is_ready
+                || command.is_consumer && !command.has_fetched && !is_idle(command)
+        })
     }
 
     pub(super) fn fault_started(&mut self, fault: &mut OutsideFault, out: &mut Vec<Output>) {
@@ -51,19 +108,36 @@ impl Commands {
         mailbox: &mut BridgeMailbox,
         out: &mut Vec<Output>,
     ) -> Option<SimTime> {
-        self.0.iter_mut().map(|command| command.advance(now, mailbox, out)).min()?
+        (0..self.0.len())
+            .map(|index| self.may_start(&self.0[index]).then(|| self.0[index].advance(now, mailbox, out))?)
+            .min()?
     }
 
     /// An instance that has failed for good ends the others.
-    pub(super) fn exited(&mut self, instance: usize, now: SimTime, exit: Exit, out: &mut Vec<Output>) {
-        self.0[instance].exited(now, exit);
-        if self.0[instance].ending().is_some_and(Ending::is_failure) {
+    pub(super) fn exited(&mut self, instance: usize, now: SimTime, exit: Exit, is_calm: bool, out: &mut Vec<Output>) {
+        self.0[instance].exited(now, exit, is_calm);
+        if self.have_failed() {
             self.stop(Stop::Asked, out);
         }
+        self.follow_stop(out);
+    }
+
+    pub(super) fn have_failed(&self) -> bool {
+        self.0.iter().any(|command| command.ending().is_some_and(Ending::is_failure))
     }
 
     pub(super) fn stop(&mut self, why: Stop, out: &mut Vec<Output>) {
-        self.0.iter_mut().for_each(|command| command.stop(why, out));
+        self.0.iter_mut().for_each(|command| command.stop(why));
+        self.follow_stop(out);
+    }
+
+    /// A service gets its signal when those that need it have ended.
+    fn follow_stop(&mut self, out: &mut Vec<Output>) {
+        for index in 0..self.0.len() {
+            if !self.remaining().any(|other| other.member.after.contains(&index)) {
+                self.0[index].follow_stop(out);
+            }
+        }
     }
 
     /// `None` while an instance goes on.
@@ -95,7 +169,11 @@ mod tests {
     use crate::outside::Order;
 
     fn three() -> Commands {
-        let mut commands = Commands::new(3, true, 0);
+        let mut commands = Commands::new(
+            &vec![Member::default(); 3],
+            &ClientSetup { has_command: true, ..ClientSetup::default() },
+            SimTime(0),
+        );
         commands.advance(SimTime(0), &mut BridgeMailbox::default(), &mut Vec::new());
         commands
     }
@@ -103,10 +181,10 @@ mod tests {
     #[test]
     fn a_failed_instance_stops_the_others_and_explains_the_end() {
         let (mut commands, mut out) = (three(), Vec::new());
-        commands.exited(0, SimTime(1), Exit::Code(0), &mut out);
-        commands.exited(2, SimTime(2), Exit::Code(3), &mut out);
+        commands.exited(0, SimTime(1), Exit::Code(0), true, &mut out);
+        commands.exited(2, SimTime(2), Exit::Code(3), true, &mut out);
         assert!(matches!(out[..], [Output::Order(1, Order::Terminate(_))]) && commands.ending().is_none());
-        commands.exited(1, SimTime(3), Exit::Signal(15), &mut out);
+        commands.exited(1, SimTime(3), Exit::Signal(15), true, &mut out);
         assert_eq!(commands.ending(), Some(&Ending::Exited(Exit::Code(3))));
     }
 

@@ -1,15 +1,16 @@
 //! What a scenario gets for an application.
 
-use super::Copies;
+use super::Goal;
 use scenarios_file::{Bytes, Omitted, Scenario, Topic};
 
 /// Of each topic of `--copies` that nothing else defines.
 const COPIED_PARTITIONS: u32 = 3;
 
-/// Adds the topics of `--topic` and `--copies`, a question, and the defaults for outside clients. A second call changes nothing.
-pub fn add_defaults(scenario: &mut Scenario, topics: &[(String, u32)], copies: Option<&Copies>, max_bytes: u64) {
+/// Adds the topics of `--topic`, `--feed` and `--copies`, a question, and the defaults for outside clients. A second call changes nothing.
+pub fn add_defaults(scenario: &mut Scenario, topics: &[(String, u32)], goal: &Goal, max_bytes: u64) {
     let replicas = scenario.cluster.brokers.min(3);
-    let copied = copies.into_iter().flat_map(|copies| [(&copies.input, None), (&copies.output, None)]);
+    let copied =
+        goal.feed.iter().flat_map(|feed| [&feed.input].into_iter().chain(&feed.outputs)).map(|name| (name, None));
     for (name, partitions) in topics.iter().map(|(name, partitions)| (name, Some(*partitions))).chain(copied) {
         match scenario.topics.iter_mut().find(|topic| topic.name == *name) {
             Some(topic) => {
@@ -24,10 +25,7 @@ pub fn add_defaults(scenario: &mut Scenario, topics: &[(String, u32)], copies: O
     }
     if scenario.question.is_empty() {
         scenario.answer = "Yes".to_owned();
-        scenario.question =
-            copies.map_or("Does the cluster keep Kafka's guarantees to these clients?".to_owned(), |copies| {
-                format!("Does each key of {} get into {} {}?", copies.input, copies.output, copies.guarantee.words())
-            });
+        scenario.question = goal.question();
     }
     // The consumers of a test should not wait for others.
     scenario.cluster.config.entry("group.initial.rebalance.delay.ms".to_owned()).or_insert_with(|| "0".into());

@@ -1,9 +1,9 @@
-//! Writes the input of `--copies` before the application starts.
+//! Writes the input of `--feed` and `--copies`.
 
-use super::{Copies, Outside};
+use super::{Feed, MAX_TIME_LIMIT, Outside};
 use broker_client::{Admin, Client, Producer, ProducerConfig, Record, TransactionalConfig, TransactionalProducer};
 use broker_types::ErrorCode;
-use bytes::Bytes;
+use futures_util::future::LocalBoxFuture;
 use scenarios_runner::run::Setup;
 use scenarios_runner::workload::Scene;
 use std::time::Duration;
@@ -15,43 +15,74 @@ const SHARE_POLL: Duration = Duration::from_millis(250);
 /// The most bytes of the input that are on their way at once.
 const IN_FLIGHT_BYTES: usize = 1 << 20;
 
-/// Fills the input topic of `--copies`.
+/// Fills the input topic. With `--rate`, that is left to the returned future, which runs beside the application.
 ///
 /// # Errors
-/// Why the cluster did not take it.
-pub(super) async fn fill(setup: &Setup, outside: &Outside) -> Result<(), String> {
+/// Why the cluster did not take the input.
+pub(super) async fn fill<'a>(setup: &'a Setup, outside: &'a Outside) -> Result<LocalBoxFuture<'a, ()>, String> {
     // From now on, acknowledged records count for predicates.
     setup.scene.recorder.wire(|wire| wire.take_news());
-    let Some(copies) = &outside.plan.copies else { return Ok(()) };
+    setup.scene.recorder.wire(|wire| wire.texts = outside.plan.goal.compares_results().then(Default::default));
+    let Some(feed) = &outside.plan.goal.feed else { return Ok(Box::pin(async {})) };
     let client = setup.scene.client(setup.admin.clone(), "input");
     setup.admin.spawn(
         "share-groups",
         Box::pin(start_at_the_beginning(setup.admin.clone(), setup.scene.clone(), client.admin())),
     );
-    let producer = Producer::new(&client, ProducerConfig::default());
-    let partitions = setup.scene.shared.view(|view| view.partition_count(&copies.input));
-    let record = |partition, key: Bytes, value: Option<&Bytes>| Record {
-        topic: copies.input.as_str().into(),
-        partition: Some(partition),
-        timestamp: setup.admin.wall().0,
-        key: Some(key),
-        value: value.cloned(),
-        headers: Vec::new(),
-    };
-    let failed = |error: ErrorCode| format!("{} could not be filled: {}", copies.input, error.name());
-    if copies.extras.has_aborted {
-        let aborted =
-            (0..).take(partitions).map(|partition| record(partition, Copies::ABORTED.into(), copies.value(0)));
+
+    let partitions = setup.scene.shared.view(|view| view.partition_count(&feed.input));
+    let failed = |error: ErrorCode| format!("{} could not be filled: {}", feed.input, error.name());
+    if feed.has_aborted {
+        let aborted = (0..)
+            .take(partitions)
+            .map(|partition| Record { key: Some(Feed::ABORTED.into()), ..record(setup, feed, 0, partition) });
         write_and_abort(setup, &client, aborted.collect()).await.map_err(failed)?;
     }
-    let (mut deliveries, mut bytes) = (Vec::new(), 0);
-    for (index, ((key, value), (partition, _))) in copies.records.iter().zip(copies.places(partitions)).enumerate() {
+    if feed.interval.is_none() {
+        write(setup, outside, feed, Producer::new(&client, ProducerConfig::default())).await.map_err(failed)?;
+        return Ok(Box::pin(async {}));
+    }
+
+    // The input has to outlast each fault, and its times count from the first connection, as theirs do.
+    outside.activity().unfed = feed.records.len();
+    let producer =
+        Producer::new(&client, ProducerConfig { delivery_timeout: MAX_TIME_LIMIT, ..ProducerConfig::default() });
+    Ok(Box::pin(async move {
+        while !setup.scene.shared.mailbox(|mailbox| mailbox.has_schedule) {
+            setup.cluster.world.sleep(POLL).await;
+        }
+        if let Err(error) = write(setup, outside, feed, producer).await {
+            outside.activity().gaps.push(failed(error));
+        }
+    }))
+}
+
+fn record(setup: &Setup, feed: &Feed, index: usize, partition: i32) -> Record {
+    Record {
+        topic: feed.input.as_str().into(),
+        partition: Some(partition),
+        timestamp: setup.admin.wall().0,
+        key: Some(feed.records[index].0.clone()),
+        value: feed.value(index).cloned(),
+        headers: Vec::new(),
+    }
+}
+
+async fn write(setup: &Setup, outside: &Outside, feed: &Feed, producer: Producer) -> Result<(), ErrorCode> {
+    let (world, partitions) = (&setup.cluster.world, setup.scene.shared.view(|view| view.partition_count(&feed.input)));
+    let (start, mut deliveries, mut bytes) = (world.now(), Vec::new(), 0);
+    for (index, ((key, value), (partition, _))) in feed.records.iter().zip(feed.places(partitions)).enumerate() {
+        if let Some(interval) = feed.interval {
+            world.sleep_until(start + interval * index as u32).await;
+        }
+        deliveries.push(producer.send(record(setup, feed, index, partition)));
+        outside.activity().unfed = feed.records.len() - index - 1;
+
         bytes += key.len() + value.len() + 100;
-        deliveries.push(producer.send(record(partition, key.clone(), copies.value(index))));
-        if bytes >= IN_FLIGHT_BYTES || index + 1 == copies.records.len() {
+        if bytes >= IN_FLIGHT_BYTES || index + 1 == feed.records.len() {
             bytes = 0;
             for delivery in deliveries.drain(..) {
-                delivery.await.map_err(|error| failed(error.code))?;
+                delivery.await.map_err(|error| error.code).inspect_err(|_| outside.activity().unfed += 1)?;
             }
         }
     }

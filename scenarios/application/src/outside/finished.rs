@@ -8,11 +8,17 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 use tempfile::NamedTempFile;
 
+/// For each service and another one that it has connected to, the number of messages that it sent, and that it got.
+pub type Conversations = BTreeMap<(String, String), [u64; 2]>;
+
 pub struct Finished {
     pub report: RunReport,
     pub checkpoints: Vec<Checkpoint>,
     /// The number of requests that an application sent.
     pub requests: BTreeMap<ApiKey, u64>,
+    pub conversations: Conversations,
+    /// The last value of each key that it wrote, with `--expect same-result`.
+    pub results: super::same_result::Results,
     /// What it printed inside the world.
     pub log: Vec<u8>,
     /// What it printed in real time, if that was kept.
@@ -25,7 +31,17 @@ pub struct Finished {
 
 impl From<(RunReport, Vec<Checkpoint>)> for Finished {
     fn from((report, checkpoints): (RunReport, Vec<Checkpoint>)) -> Self {
-        let (requests, log, given_up) = Default::default();
-        Finished { report, checkpoints, requests, log, log_file: None, recording: None, given_up }
+        let (requests, conversations, results, log, given_up) = Default::default();
+        Finished {
+            report,
+            checkpoints,
+            requests,
+            conversations,
+            results,
+            log,
+            log_file: None,
+            recording: None,
+            given_up,
+        }
     }
 }

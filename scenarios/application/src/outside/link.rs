@@ -65,12 +65,10 @@ impl Call {
     /// Returns whether a step may have to fire first.
     fn announce(&mut self, around: &Surroundings, kind: EventKind, broker: NodeId) -> bool {
         let event = Happened {
-            kind,
             node: Some(broker),
-            partition: None,
             api: self.api().map(ApiKey::code),
             instance: Some(self.instance),
-            path: None,
+            ..kind.into()
         };
         !std::mem::replace(&mut self.is_announced, true) && around.scene.shared.events(|events| events.announce(event))
     }

@@ -18,6 +18,10 @@ pub enum Input {
     Step(u64, String),
     Exited(Exit),
     Stop(Stop),
+    /// The check has ended, with the end of its output.
+    Checked(Exit, Bytes),
+    /// The lines of assertions that a process has written.
+    Asserted(Bytes),
 }
 
 /// How a process of the command ended.
@@ -26,6 +30,23 @@ pub enum Exit {
     Code(i32),
     Signal(i32),
     NotStarted(String),
+}
+
+impl Exit {
+    /// What follows the name of the process in a sentence.
+    pub(super) fn phrase(&self) -> String {
+        match self {
+            Exit::Code(0) => "ended with exit code 0".to_owned(),
+            Exit::Code(code) => format!("failed with exit code {code}"),
+            Exit::Signal(signal) => format!("was ended by signal {signal}"),
+            Exit::NotStarted(why) => format!("could not start: {why}"),
+        }
+    }
+
+    /// Whether the program did not start, if a shell was to run it.
+    pub(super) fn is_refusal_of_shell(&self) -> bool {
+        matches!(self, Exit::Code(126 | 127) | Exit::NotStarted(_))
+    }
 }
 
 /// Why the run has to end although the command may still work.
@@ -62,7 +83,7 @@ pub(crate) enum Output {
     Close(u64),
     /// The answer to a step or a query.
     Answer(u64, Result<Value, String>),
-    /// For the instance with this index.
+    /// For the instance with this index. The check comes after all instances.
     Order(usize, Order),
 }
 

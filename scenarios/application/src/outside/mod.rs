@@ -7,8 +7,10 @@
 //! With [`guests`], the clients run inside the world, too. The bridge then has no source, and no ticks.
 
 mod activity;
+mod assertions;
 pub(crate) mod authentication;
 mod bridge;
+mod check;
 mod clients;
 mod command;
 mod commands;
@@ -17,17 +19,20 @@ mod copies;
 mod defaults;
 mod filling;
 mod finished;
+mod goal;
 pub mod guests;
 mod idle_member;
 mod input;
 mod link;
 mod messages;
 mod notices;
+mod older;
 mod picture;
 mod printing;
 mod progress;
 mod recording;
 mod refusal;
+pub mod same_result;
 mod script;
 mod state;
 mod summary;
@@ -35,10 +40,12 @@ mod traffic;
 
 pub(crate) use activity::{Activity, Ending};
 
+pub(crate) use assertions::{ASSERTIONS, MAX_ASSERTION_BYTES};
+pub(crate) use check::{CHECK_TIME, MAX_CHECK_OUTPUT};
 pub use command::AFTER_FAILURE;
-pub use copies::{Copies, Extras, Guarantee};
 pub use defaults::add_defaults;
-pub use finished::Finished;
+pub use finished::{Conversations, Finished};
+pub use goal::{Feed, Goal, Guarantee};
 pub use input::{MAX_RECORDS, generated_records, read_records};
 pub(crate) use messages::{Exchange, Grant, Output, Query};
 pub use messages::{Exit, Input, Stop};
@@ -75,9 +82,13 @@ impl Outside {
         Arc::new(Outside { plan, application: Some(application), source: Mutex::default(), activity: Mutex::default() })
     }
 
-    /// The number of hosts for guests.
-    pub(crate) fn instances(&self) -> usize {
-        self.application.as_ref().map_or(0, |application| application.options.instances as usize)
+    /// The guests. Empty in real time.
+    pub(crate) fn members(&self) -> &[guests::Member] {
+        self.application.as_ref().map_or(&[], |application| &application.members)
+    }
+
+    pub(crate) fn is_system(&self) -> bool {
+        self.application.as_ref().is_some_and(|application| application.system.is_some())
     }
 
     /// Repeats a recording, but only up to `until`.

@@ -29,6 +29,7 @@ pub(crate) struct Notices {
     pub(super) is_over: bool,
     /// The first guest that could not be simulated to its end.
     pub(super) failure: Option<Failure>,
+    pub(super) failed_instance: Option<usize>,
     /// Why the first client was not admitted.
     pub(super) refused: Option<String>,
 }

@@ -1,9 +1,9 @@
 //! What the instances of a command print.
 
+use super::guests::{Member, Secrets};
 use broker_types::lean::LeanSort;
 use checker::SimTime;
 use reports::guests::Printed;
-use scenarios_runner::cluster::mailbox::instance_name;
 use std::collections::VecDeque;
 use std::time::Duration;
 
@@ -36,6 +36,10 @@ impl Line {
 pub(crate) struct Printing {
     /// The unfinished line of each instance, and when it began.
     open: Vec<(SimTime, Vec<u8>)>,
+    names: Vec<String>,
+    /// Whether each line of the log has its simulated time.
+    has_times: bool,
+    pub(super) secrets: Secrets,
     log: Vec<u8>,
     is_log_full: bool,
     /// Gets each part of `log` at once.
@@ -46,8 +50,14 @@ pub(crate) struct Printing {
 }
 
 impl Printing {
-    pub(super) fn new(instances: usize) -> Self {
-        Printing { open: vec![(SimTime(0), Vec::new()); instances], ..Printing::default() }
+    pub(super) fn new(members: &[Member]) -> Self {
+        Printing {
+            open: vec![(SimTime(0), Vec::new()); members.len()],
+            names: members.iter().map(|member| member.name.clone()).collect(),
+            has_times: members.iter().any(|member| member.service.is_some()),
+            secrets: Secrets::of(members),
+            ..Printing::default()
+        }
     }
 
     pub(super) fn write(&mut self, instance: usize, at: SimTime, bytes: &[u8]) {
@@ -65,15 +75,21 @@ impl Printing {
 
     /// Adds what an instance has printed since its last line end.
     pub(super) fn end_line(&mut self, instance: usize) {
-        let (has_prefix, (at, open)) = (self.open.len() > 1, &mut self.open[instance]);
+        let (has_prefix, (at, open)) = (self.open.len() > 1 || self.has_times, &mut self.open[instance]);
         if open.is_empty() {
             return;
+        }
+        if !self.secrets.is_empty() {
+            *open = self.secrets.hide(&String::from_utf8_lossy(open)).into();
         }
         let line = open.strip_suffix(b"\n").unwrap_or(open);
         let written = self.log.len();
         if self.log.len() + line.len() < MAX_LOG_MIB << 20 && !self.is_log_full {
             if has_prefix {
-                self.log.extend(format!("{}: ", instance_name(instance)).bytes());
+                self.log.extend(format!("{}: ", self.names[instance]).bytes());
+            }
+            if self.has_times {
+                self.log.extend(format!("{} ", reports::text::moment(Duration::from_nanos(at.0))).bytes());
             }
             self.log.extend_from_slice(line);
             self.log.push(b'\n');
@@ -103,6 +119,7 @@ impl Printing {
         (guests.output, guests.output_dropped) =
             (self.first.iter().chain(&self.last).map(Line::printed).collect(), self.dropped);
         guests.output.lean_sort_by_key(|line| line.at);
+        guests.hosts = self.names;
         self.log
     }
 }
@@ -114,7 +131,7 @@ mod tests {
 
     #[test]
     fn lines_of_instances_do_not_mix() {
-        let (mut output, mut guests) = (Printing::new(2), Guests::default());
+        let (mut output, mut guests) = (Printing::new(&Member::of_command(&[], 2)), Guests::default());
         for (at, (instance, bytes)) in (0..).zip([(0, "a"), (1, "b\nc"), (0, "d\n")]) {
             output.write(instance, SimTime(at), bytes.as_bytes());
         }
@@ -125,7 +142,7 @@ mod tests {
 
     #[test]
     fn the_timeline_keeps_the_first_and_the_last_lines() {
-        let (mut output, mut guests) = (Printing::new(1), Guests::default());
+        let (mut output, mut guests) = (Printing::new(&Member::of_command(&[], 1)), Guests::default());
         (0..2500).for_each(|number| output.write(0, SimTime(number), format!("{number}\n").as_bytes()));
         output.finish(&mut guests);
         let texts = [999, 1000, 1999].map(|index| &*guests.output[index].text);

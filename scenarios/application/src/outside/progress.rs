@@ -1,8 +1,8 @@
-//! Decides when a command that copies records has caught up.
+//! Decides when an application has caught up.
 //!
 //! Only progress on its input and its output keeps it busy for good. A heartbeat or a checkpoint never ends.
 
-use super::Copies;
+use super::Goal;
 use broker_types::{Offset, TopicId, TopicIdPartition};
 use scenarios_runner::cluster::View;
 use scenarios_runner::recorder::wire::{News, key_id};
@@ -47,14 +47,19 @@ struct Positions {
 
 #[derive(Default)]
 pub(super) struct Progress {
-    output: Option<TopicId>,
+    outputs: Vec<TopicId>,
+    /// No copies show how far the application is.
+    is_blind: bool,
+    has_check: bool,
+    /// How long the result can still change after the last fault, in ticks.
+    pub(super) aftermath: u64,
     /// The number of copies that each key still needs, and their sum.
     needed: BTreeMap<u64, u64>,
     unwritten: usize,
     input: BTreeMap<TopicIdPartition, Positions>,
     places: Vec<(TopicIdPartition, Offset)>,
     /// `--quiet-time` in ticks.
-    least: u64,
+    least: Option<u64>,
     /// The command's process has not fetched yet.
     pub(super) is_starting: bool,
     /// It has joined a group, or has tried to commit.
@@ -68,19 +73,36 @@ pub(super) struct Progress {
 }
 
 impl Progress {
-    /// The input must be complete.
-    pub(super) fn new(copies: &Copies, scene: &Scene) -> Self {
-        let (input, output, partitions) = scene.shared.view(|view| {
-            (view.topic_id(&copies.input), view.topic_id(&copies.output), view.partition_count(&copies.input))
+    pub(super) fn new(goal: &Goal, scene: &Scene) -> Self {
+        let mut progress = Progress {
+            least: goal.quiet_time.map(|time| time.as_millis() as u64),
+            is_blind: goal.copies().is_none(),
+            has_check: goal.has_check,
+            ..Progress::default()
+        };
+        let Some(feed) = &goal.feed else { return progress };
+
+        scene.shared.view(|view| {
+            progress.outputs = feed.outputs.iter().filter_map(|name| view.topic_id(name)).collect();
+            let places = feed.places(view.partition_count(&feed.input));
+            for (topic, (partition, offset)) in view.topic_id(&feed.input).into_iter().cycle().zip(places) {
+                progress.places.push((TopicIdPartition { topic, partition }, offset));
+                progress.input.entry(TopicIdPartition { topic, partition }).or_default().end = offset + 1;
+            }
         });
-        let least = copies.extras.quiet_time.map_or(0, |time| time.as_millis() as u64);
-        let mut progress = Progress { output, least, unwritten: copies.records.len(), ..Progress::default() };
-        for (topic, (partition, offset)) in input.into_iter().cycle().zip(copies.places(partitions)) {
-            progress.places.push((TopicIdPartition { topic, partition }, offset));
-            progress.input.entry(TopicIdPartition { topic, partition }).or_default().end = offset + 1;
+        for (key, _) in goal.copies().iter().flat_map(|feed| &feed.records) {
+            *progress.needed.entry(key_id(key)).or_default() += 1;
+            progress.unwritten += 1;
         }
-        copies.records.iter().for_each(|(key, _)| *progress.needed.entry(key_id(key)).or_default() += 1);
         progress
+    }
+
+    /// The records of the input that the command has neither read nor committed.
+    pub(super) fn unread(&self) -> usize {
+        self.places
+            .iter()
+            .filter(|(partition, offset)| *offset >= self.input[partition].read.max(self.input[partition].committed))
+            .count()
     }
 
     /// A framework that keeps its own offsets never commits. A member of a group that has written nothing may not have begun.
@@ -107,8 +129,10 @@ impl Progress {
         news.extend(newer.map(|commit| News::Committed(vec![commit])));
 
         match view.has_open_transactions() {
-            true if self.output.is_some_and(|topic| view.has_open_transaction_in(topic)) => Work::Pending,
+            true if self.outputs.iter().any(|topic| view.has_open_transaction_in(*topic)) => Work::Pending,
             true => Work::Transaction,
+            // A later stage of the application has not committed its own input, and so may process it again.
+            false if (self.is_blind || self.has_check) && view.has_lag() => Work::Other,
             false => Work::None,
         }
     }
@@ -117,7 +141,7 @@ impl Progress {
         let mut has_advanced = false;
         match news {
             News::Acked(partition, keys) => {
-                for key in keys.iter().flatten().filter(|_| Some(partition.topic) == self.output) {
+                for key in keys.iter().flatten().filter(|_| self.outputs.contains(&partition.topic)) {
                     let Some(needed) = self.needed.get_mut(key) else { continue };
                     self.unwritten -= usize::from(*needed > 0);
                     (*needed, has_advanced) = (needed.saturating_sub(1), true);
@@ -148,8 +172,9 @@ impl Progress {
 
     pub(super) fn has_caught_up(&mut self, tick: u64, news: &[News], work: Work, is_calm: bool) -> bool {
         let work = news.iter().map(|one| self.follow(one)).fold(work, Work::max);
-        let (is_written, note) =
-            (self.unwritten == 0, |last: &mut u64, holds| *last = if holds { tick } else { *last });
+        let (is_written, note) = (self.unwritten == 0 && !self.is_blind && !self.has_check, |last: &mut u64, holds| {
+            *last = if holds { tick } else { *last }
+        });
         let is_held_back = !is_written && work == Work::Transaction && tick > self.last_stable + OTHER_WORK.1;
         note(&mut self.last_work, work == Work::Pending || is_held_back);
         note(&mut self.last_other, work != Work::None);
@@ -165,10 +190,16 @@ impl Progress {
             (true, true) => (quiet_since, WHEN_DONE),
             (false, true) => (calm_since, WHEN_COMMITTED),
             (true, false) => (calm_since, WHEN_WRITTEN),
+            (false, false)
+                if self.unwritten == 0
+                    && self.input.values().all(|known| known.read.max(known.committed) >= known.end) =>
+            {
+                (calm_since, self.least.unwrap_or(WHEN_READ))
+            }
             (false, false) if self.input.values().all(|known| self.next(known) >= known.end) => (calm_since, WHEN_READ),
             (false, false) => return false,
         };
-        tick >= since + wait.max(self.least)
+        tick >= since + wait.max(self.least.unwrap_or(0)) && tick >= self.last_trouble + self.aftermath
     }
 }
 
@@ -182,7 +213,7 @@ mod tests {
         let [from, to] = [1, 2].map(|id| TopicIdPartition { topic: broker_types::Uuid(id), partition: 0 });
         let (needed, input) =
             ([(7, 1), (8, 1)].into(), [(from, Positions { end: Offset(2), ..Positions::default() })].into());
-        let mut progress = Progress { output: Some(to.topic), needed, unwritten: 2, input, ..Progress::default() };
+        let mut progress = Progress { outputs: vec![to.topic], needed, unwritten: 2, input, ..Progress::default() };
         let news = [
             News::Read(from, Offset(2)),
             News::Acked(to, keys.iter().copied().map(Some).collect()),

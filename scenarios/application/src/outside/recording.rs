@@ -1,9 +1,8 @@
 //! The file with which `trial replay` repeats a run with outside clients.
 //!
-//! It has [`MAGIC`], a version byte, a [`Recording`] and from version 2 on its [`Extras`] in the format of postcard, and an XXH3 of
-//! all that in eight bytes.
+//! It has [`MAGIC`], a version byte, a [`Recording`] in the format of postcard, and an XXH3 of all that in eight bytes.
 
-use super::{Copies, Extras, Input};
+use super::{Goal, Input, older};
 use serde::{Deserialize, Serialize};
 use std::time::Duration;
 use xxhash_rust::xxh3::xxh3_64;
@@ -18,10 +17,10 @@ pub const MAX_TIME_LIMIT: Duration = Duration::from_secs(12 * 3600);
 pub const MAX_SIZE: u64 = 16 << 30;
 
 const MAGIC: &[u8] = b"kafka-trial outside\n";
-const VERSION: u8 = 2;
+const VERSION: u8 = 3;
 
 /// What decides a run with outside clients, besides its scenario, its seed and its inputs.
-#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
+#[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
 pub struct ClientSetup {
     /// The real port of each broker.
     pub(crate) ports: Vec<u16>,
@@ -32,7 +31,7 @@ pub struct ClientSetup {
     pub restarts: u32,
     /// The limit of the recording and the history together.
     pub(crate) max_bytes: u64,
-    pub copies: Option<Copies>,
+    pub goal: Goal,
 }
 
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
@@ -45,19 +44,31 @@ pub struct Recording {
 
 impl Recording {
     pub fn encode(&self) -> Vec<u8> {
-        let extras = self.plan.copies.as_ref().map(|copies| &copies.extras);
-        seal(MAGIC, VERSION, &(self, extras))
+        seal(MAGIC, VERSION, self)
     }
 
     /// # Errors
     /// Why the bytes are not a recording.
     pub fn decode(bytes: &[u8]) -> Result<Self, String> {
         let (version, content) = unseal(MAGIC, VERSION, "a recording of `trial serve`", bytes)?;
-        let (mut recording, rest) = postcard::take_from_bytes::<Recording>(content).map_err(|_| damaged())?;
-        if let Some(copies) = recording.plan.copies.as_mut().filter(|_| version > 1) {
-            copies.extras = postcard::from_bytes::<Option<Extras>>(rest).ok().flatten().ok_or_else(damaged)?;
-        }
-        Ok(recording)
+        let recording =
+            if version < VERSION { Self::of_older(version, content) } else { postcard::from_bytes(content).ok() };
+        recording.filter(|recording| recording.plan.goal.is_valid()).ok_or_else(damaged)
+    }
+
+    fn of_older(version: u8, content: &[u8]) -> Option<Self> {
+        let ((ports, wall_ms, has_command, restarts, max_bytes, copies, inputs, last_tick), rest) =
+            postcard::take_from_bytes(content).ok()?;
+        let extras = if version == 1 { Some(Default::default()) } else { postcard::from_bytes(rest).ok()? };
+        let plan = ClientSetup {
+            ports,
+            wall_ms,
+            has_command,
+            restarts,
+            max_bytes,
+            goal: older::goal(Option::zip(copies, extras)),
+        };
+        Some(Recording { plan, inputs, last_tick })
     }
 }
 
@@ -89,10 +100,9 @@ mod tests {
 
     #[test]
     fn a_recording_reads_back_and_any_damage_is_found() {
-        let (extras, guarantee) =
-            (Extras { has_aborted: true, ..Extras::default() }, crate::outside::Guarantee::ExactlyOnce);
-        let copies = Some(Copies { input: "a".into(), output: "b".into(), guarantee, records: Vec::new(), extras });
-        let plan = ClientSetup { ports: vec![9092], wall_ms: 7, has_command: true, restarts: 0, max_bytes: 99, copies };
+        let feed = crate::outside::Feed { records: crate::outside::generated_records(1), ..Default::default() };
+        let goal = Goal { feed: Some(feed), has_check: true, ..Goal::default() };
+        let plan = ClientSetup { ports: vec![9092], wall_ms: 7, has_command: true, restarts: 0, max_bytes: 99, goal };
         let recording = Recording { plan, inputs: vec![(3, Input::Frame(1, "abc".into()))], last_tick: 5 };
         let bytes = recording.encode();
         assert_eq!(Recording::decode(&bytes), Ok(recording));

@@ -1,11 +1,10 @@
 //! The verdict on outside clients and their command.
 
-use super::copies::Due;
-use super::{Ending, Judged, Seen};
+use super::copies::{Due, Shortfall};
+use super::{Activity, Ending, Judged, Seen, check, same_result};
 use super::{Exit, Outside, Stop};
-use checker::{CheckResult, SimTime};
-use reports::text::moment;
-use scenarios_runner::cluster::mailbox::instance_name;
+use checker::{CheckResult, Reason};
+use reports::text::{counted, moment};
 use scenarios_runner::run::NOT_REPEATABLE;
 use std::time::Duration;
 
@@ -14,139 +13,224 @@ pub const STOPPED: &str = "trial stopped the command";
 
 const RESTARTS: &str = "If a supervisor would start it again, allow that with --restarts";
 
-fn failure(who: &str, exit: &Exit) -> Option<String> {
-    match exit {
-        Exit::Code(0) => None,
-        Exit::Code(code) => Some(format!("{who} failed with exit code {code}")),
-        Exit::Signal(signal) => Some(format!("{who} was ended by signal {signal}")),
-        Exit::NotStarted(why) => Some(format!("{who} could not start: {why}")),
+/// The most restarts that get a sentence each.
+const NAMED_RESTARTS: usize = 5;
+
+/// Why the application may not be at fault. A record that was lost or rewritten can make a correct one skip or repeat its input.
+fn doubt(seen: &Seen<'_>, cluster_failed: bool) -> Option<&'static str> {
+    let has_lost = seen
+        .ctx
+        .ledger
+        .iter()
+        .flatten()
+        .any(|entry| matches!(entry.reason, Reason::UncleanElection | Reason::LossBeyondBudget));
+    match (cluster_failed, has_lost) {
+        (true, _) => Some("the cluster failed a check of its own, and that may be why"),
+        (_, true) => Some("the cluster lost committed records to these faults, and that may be why"),
+        _ => None,
     }
 }
 
 impl Outside {
     pub(super) fn verdict(&self, seen: &Seen<'_>, cluster_failed: bool) -> Judged {
-        let activity = self.activity();
-        let time = |at: SimTime| moment(Duration::from_nanos(at.0));
+        let (mut activity, goal, doubt) = (self.activity(), &self.plan.goal, doubt(seen, cluster_failed));
         let mut judged = Judged {
-            checks: Vec::new(),
             gaps: activity.gaps.clone(),
-            lines: activity.clients().into_iter().collect(),
+            lines: self.opening(&activity),
             entries: seen.replaced_records(),
+            ..Judged::default()
         };
-        let notices = &activity.notices;
-        judged.lines.extend(notices.has_forced_switch.then(|| NOT_REPEATABLE.to_owned()));
-        judged.lines.extend(notices.refused.iter().map(|why| format!("A client {why}.")));
-        let Some(ending) = &activity.ending else { return judged };
-        let who = |index| if self.instances() > 1 { instance_name(index) } else { "the command".to_owned() };
-        for (at, instance, exit) in &activity.survived {
-            judged.lines.extend(
-                failure(&who(*instance), exit).map(|what| format!("At {}, {what}, and was started again.", time(*at))),
-            );
-        }
-        let has_command = self.plan.has_command;
-        let failed = match ending {
-            Ending::Exited(exit) => failure(&who(activity.instance), exit),
-            Ending::Stopped(Stop::TimeLimit) if has_command => {
-                let goal = if self.plan.copies.is_some() { "caught up" } else { "ended" };
-                Some(format!("the command had not {goal} at the time limit, so it was stopped"))
-            }
-            Ending::Stopped(_) => None,
-        };
-        let gap = match ending {
-            _ if notices.failure.is_some() => notices.failure.as_ref().map(ToString::to_string),
-            Ending::Stopped(Stop::SizeLimit) => Some(format!(
-                "the run was ended at its size limit of {}; raise --max-size",
-                scenarios_file::Bytes(self.plan.max_bytes)
-            )),
-            Ending::Stopped(Stop::TimeLimit) if !has_command => Some("the run was ended at its time limit".to_owned()),
-            Ending::Stopped(Stop::Asked) if has_command && self.plan.copies.is_some() => {
-                Some("the run was ended before the command had caught up".to_owned())
-            }
-            _ if activity.clients.is_empty() && !activity.has_workloads => {
-                let cause = notices.cause().map(|cause| format!("; {cause}")).unwrap_or_default();
-                Some(format!("no outside client sent a request{cause}"))
-            }
-            _ => None,
-        };
+        activity.assertions.judge(&|index| self.who(index), &activity.output.secrets, &mut judged);
+        let Some(ending) = &activity.ending.clone() else { return judged };
+
+        // How the run has ended decides how much of the result is due.
+        let (failed, gap, notices) = (self.failure(&activity, ending), self.gap(&activity, ending), &activity.notices);
         let due = match ending {
-            _ if notices.failure.is_some() || notices.own_gaps().is_some() => Due::None,
+            _ if notices.failure.is_some() || activity.unfed > 0 => Due::None,
             Ending::Stopped(Stop::CaughtUp) => Due::Committed,
             Ending::Exited(_) if failed.is_none() => Due::All,
             Ending::Stopped(Stop::Asked) if gap.is_none() => Due::All,
             _ => Due::None,
         };
-        let copies = self.plan.copies.as_ref().filter(|_| seen.ctx.incomplete.is_none());
-        let short = copies
-            .and_then(|copies| copies.judge((seen, &activity), (due, cluster_failed, self.plan.wall_ms), &mut judged));
+        let (is_readable, due_copies) =
+            (seen.ctx.incomplete.is_none(), if notices.own_gaps().is_some() { Due::None } else { due });
+        let short = goal
+            .copies()
+            .filter(|_| is_readable)
+            .and_then(|copies| copies.judge((seen, &activity), (due_copies, doubt, self.plan.wall_ms), &mut judged));
+        if let (Some(short), Ending::Stopped(why), true) =
+            (&short, ending, self.plan.has_command && notices.failure.is_none())
+        {
+            stopped_short(short, *why, due_copies, &mut judged);
+        }
+
         // A gap of the simulation may have kept the command from working, and then the run shows nothing about it.
         let problem = failed.clone().or_else(|| Some(format!("{} have no copy", short.as_ref()?.missing)));
         let unjudged =
             problem.zip(notices.own_gaps()).map(|(what, why)| format!("{what}, and the simulation may be why: {why}"));
-        let (failed, gap) =
-            (failed.filter(|_| unjudged.is_none()), unjudged.clone().filter(|_| notices.failure.is_none()).or(gap));
-        let hint = short.as_ref().and_then(|short| short.hint.clone());
-        if let (Some(short), Ending::Stopped(why), true) = (short, ending, has_command && notices.failure.is_none()) {
-            let (when, option) = match why {
-                Stop::CaughtUp if short.is_final => ("when it was quiet", ""),
-                Stop::CaughtUp => ("when it was quiet", "; --quiet-time waits longer"),
-                Stop::TimeLimit => ("at the time limit", "; --time-limit waits longer"),
-                Stop::SizeLimit => ("at the size limit", "; --max-size waits longer"),
-                Stop::Asked => ("on request", ""),
-            };
-            judged.lines.push(format!("{STOPPED} {when}, with {} missing{option}.", short.missing));
-            let unproven = "the command was stopped while keys were missing whose input it had not committed";
-            judged.gaps.extend((due == Due::Committed).then(|| unproven.to_owned()));
+        if self.plan.has_command {
+            let unread = goal.feed.as_ref().filter(|feed| {
+                goal.copies().is_none() && activity.unread == feed.records.len() && !ending.is_failure()
+            });
+            let hint = short.and_then(|short| short.hint).or_else(|| unread?.hint(seen, &activity));
+            self.judge_command(
+                &activity,
+                (failed.filter(|_| unjudged.is_none()), hint),
+                unjudged.is_some(),
+                &mut judged,
+            );
         }
-        if has_command {
-            let unheard = match activity.has_connected {
-                _ if notices.failure.is_some() || unjudged.is_some() => None,
-                _ if !activity.clients.is_empty() || matches!(ending, Ending::Exited(Exit::NotStarted(_))) => None,
-                true => Some("A client connected, but sent no valid request; check its security.protocol".to_owned()),
-                false => {
-                    Some("No client connected; the command gets the addresses in KAFKA_BOOTSTRAP_SERVERS".to_owned())
-                }
-            };
-            let mut check = CheckResult::new("command");
-            check.opportunity(u64::from(notices.failure.is_none() && unjudged.is_none() || failed.is_some()));
-            let refused = |what: String| format!("The simulation refused a call of the command: {what}");
-            let (cause, others) = (notices.cause().map(refused), notices.others(failed.is_some()).map(refused));
-            // That check names the cause itself.
-            let lacks_copies =
-                judged.checks.iter().any(|check| check.id == "copies-complete" && check.violations_in_all > 0);
-            let last = activity.output.last_line(activity.instance);
-            let last = last.map(|line| format!("its last output, at {}: {}", moment(line.at), line.text));
-            match failed {
-                None if unjudged.is_some() || notices.failure.is_some() => {
-                    judged.lines.extend(last.map(|line| format!("This is {line}")))
-                }
-                Some(what) => {
-                    // Many correct programs exit after a fatal error, and rely on their platform.
-                    let has_worked = !activity.clients.is_empty() && self.plan.copies.is_some() && cause.is_none();
-                    let restart = (has_worked && matches!(ending, Ending::Exited(_))).then(|| RESTARTS.to_owned());
-                    let what = [what]
-                        .into_iter()
-                        .chain(cause)
-                        .chain(unheard.or(hint).or(restart))
-                        .collect::<Vec<_>>()
-                        .join(". ");
-                    judged.lines.extend(
-                        notices
-                            .lacks()
-                            .filter(|_| activity.clients.is_empty())
-                            .map(|what| format!("Before that, {what}.")),
-                    );
-                    let evidence: Vec<String> = [what].into_iter().chain(last).collect();
-                    check.violate("The command ends in time, with exit code 0.", evidence, Some(activity.exited.0));
-                }
-                None => judged
-                    .lines
-                    .extend(cause.filter(|_| !lacks_copies).into_iter().chain(unheard).map(|line| line + ".")),
-            }
-            judged.lines.extend(others.map(|line| line + "."));
-            judged.checks.push(check);
+        judged.gaps.extend(unjudged.filter(|_| notices.failure.is_none()).or(gap));
+
+        if let Some(feed) = goal.feed.as_ref().filter(|_| goal.compares_results() && due != Due::None && is_readable) {
+            let (results, keyless) = same_result::results(feed, seen, &activity);
+            goal.reference.iter().for_each(|reference| same_result::judge(&results, reference, doubt, &mut judged));
+            judged
+                .lines
+                .extend((keyless > 0).then(|| format!("Not compared: {} without a key.", counted(keyless, "record"))));
+            activity.results = results;
         }
-        judged.gaps.extend(gap);
+        if goal.has_check {
+            check::judge(&activity, doubt, &mut judged);
+        } else if goal.feed.as_ref().map_or(self.is_system(), |feed| feed.guarantee.is_none()) {
+            judged.lines.push("The result of the application was not judged; add --check.".to_owned());
+        }
         judged.lines.extend(activity.remarks.iter().cloned());
         judged
     }
+
+    fn who(&self, index: usize) -> String {
+        let instances = self.application.as_ref().map_or(1, |application| application.options.instances as usize);
+        match self.members().get(index) {
+            _ if index >= instances => "the check".to_owned(),
+            Some(member) if member.service.is_some() => format!("the service {}", member.name),
+            Some(member) if instances > 1 => member.name.clone(),
+            _ => "the command".to_owned(),
+        }
+    }
+
+    /// The sentences about what happened while the clients worked.
+    fn opening(&self, activity: &Activity) -> Vec<String> {
+        let mut lines = Vec::from_iter(activity.clients());
+        lines.extend(activity.notices.has_forced_switch.then(|| NOT_REPEATABLE.to_owned()));
+        lines.extend(activity.notices.refused.iter().map(|why| format!("A client {why}.")));
+
+        for (at, instance, exit) in activity.survived.iter().take(NAMED_RESTARTS) {
+            let at = moment(Duration::from_nanos(at.0));
+            lines.push(format!("At {at}, {} {}, and was started again.", self.who(*instance), exit.phrase()));
+        }
+        let more = activity.survived.len().saturating_sub(NAMED_RESTARTS) as u64;
+        lines.extend((more > 0).then(|| format!("{} followed.", counted(more, "more restart"))));
+        lines
+    }
+
+    /// How the command has failed.
+    fn failure(&self, activity: &Activity, ending: &Ending) -> Option<String> {
+        match ending {
+            _ if self.is_system() && activity.notices.failure.is_some() => None,
+            Ending::Exited(exit) if ending.is_failure() => {
+                Some(format!("{} {}", self.who(activity.instance), exit.phrase()))
+            }
+            Ending::Stopped(Stop::TimeLimit) if self.plan.has_command && activity.unfed == 0 => {
+                let who = if self.is_system() { "system" } else { "command" };
+                let goal = if self.plan.goal.feed.is_some() { "caught up" } else { "ended" };
+                Some(format!("the {who} had not {goal} at the time limit, so it was stopped"))
+            }
+            _ => None,
+        }
+    }
+
+    /// Why the run cannot pass, whatever its checks find.
+    fn gap(&self, activity: &Activity, ending: &Ending) -> Option<String> {
+        let (notices, goal, has_command) = (&activity.notices, &self.plan.goal, self.plan.has_command);
+        let of_input = |count: usize| format!("{} of the input", counted(count as u64, "record"));
+        Some(match ending {
+            _ if let Some(failure) = &notices.failure => failure.to_string(),
+            Ending::Stopped(Stop::SizeLimit) => format!(
+                "the run was ended at its size limit of {}; raise --max-size",
+                scenarios_file::Bytes(self.plan.max_bytes)
+            ),
+            Ending::Stopped(Stop::TimeLimit) if !has_command => "the run was ended at its time limit".to_owned(),
+            Ending::Stopped(Stop::Asked) if has_command && (goal.feed.is_some() || self.is_system()) => {
+                "the run was ended before the command had caught up".to_owned()
+            }
+            _ if activity.clients.is_empty() && !activity.has_workloads && !(self.is_system() && goal.has_check) => {
+                let cause = notices.cause().map(|cause| format!("; {cause}")).unwrap_or_default();
+                format!("no outside client sent a request{cause}")
+            }
+            _ if activity.unfed > 0 => format!("the run ended before --rate had written {}", of_input(activity.unfed)),
+            _ if activity.unread > 0 && goal.copies().is_none() && has_command => {
+                format!("the application ended without reading {}", of_input(activity.unread))
+            }
+            _ => return None,
+        })
+    }
+
+    /// Adds the check `command`. `is_excused`: a gap of the simulation may have kept it from working.
+    fn judge_command(
+        &self,
+        activity: &Activity,
+        (failed, hint): (Option<String>, Option<String>),
+        is_excused: bool,
+        judged: &mut Judged,
+    ) {
+        let (notices, has_exited) = (&activity.notices, matches!(activity.ending, Some(Ending::Exited(_))));
+        let is_unjudged = is_excused || notices.failure.is_some();
+        let unheard = match (&activity.ending, activity.has_connected) {
+            _ if is_unjudged || !activity.clients.is_empty() || self.is_system() && has_exited => None,
+            (Some(Ending::Exited(Exit::NotStarted(_))), _) => None,
+            (_, true) => Some("A client connected, but sent no valid request; check its security.protocol".to_owned()),
+            (_, false) => {
+                Some("No client connected; the command gets the addresses in KAFKA_BOOTSTRAP_SERVERS".to_owned())
+            }
+        };
+        let refused = |what: String| format!("The simulation refused a call of the command: {what}");
+        let (cause, others) = (notices.cause().map(refused), notices.others(failed.is_some()).map(refused));
+        let instance = notices.failed_instance.or(Some(activity.instance).filter(|_| has_exited || !self.is_system()));
+        let last = instance.and_then(|index| activity.output.last_line(index));
+        let last = last.map(|line| format!("its last output, at {}: {}", moment(line.at), line.text));
+
+        let mut check = CheckResult::new("command");
+        check.opportunity(u64::from(!is_unjudged || failed.is_some()));
+        match failed {
+            None if is_unjudged => judged.lines.extend(last.map(|line| format!("This is {line}"))),
+            None => {
+                // That check names the cause itself.
+                let lacks_copies =
+                    judged.checks.iter().any(|check| check.id == "copies-complete" && check.violations_in_all > 0);
+                judged.lines.extend(cause.filter(|_| !lacks_copies).into_iter().chain(unheard).map(|line| line + "."));
+            }
+            Some(what) => {
+                // Many correct programs exit after a fatal error, and rely on their platform.
+                let has_worked = !activity.clients.is_empty() && self.plan.goal.feed.is_some() && cause.is_none();
+                let restart = (has_worked && has_exited && !self.is_system()).then(|| RESTARTS.to_owned());
+                let what =
+                    [what].into_iter().chain(cause).chain(unheard.or(hint).or(restart)).collect::<Vec<_>>().join(". ");
+                judged.lines.extend(
+                    notices.lacks().filter(|_| activity.clients.is_empty()).map(|what| format!("Before that, {what}.")),
+                );
+                check.violate(
+                    "The command ends in time, with exit code 0.",
+                    [what].into_iter().chain(last).collect::<Vec<_>>(),
+                    Some(activity.exited.0),
+                );
+            }
+        }
+        judged.lines.extend(others.map(|line| line + "."));
+        judged.checks.push(check);
+    }
+}
+
+/// Reports that the command was stopped while copies were missing.
+fn stopped_short(short: &Shortfall, why: Stop, due: Due, judged: &mut Judged) {
+    let (when, option) = match why {
+        Stop::CaughtUp if short.is_final => ("when it was quiet", ""),
+        Stop::CaughtUp => ("when it was quiet", "; --quiet-time waits longer"),
+        Stop::TimeLimit => ("at the time limit", "; --time-limit waits longer"),
+        Stop::SizeLimit => ("at the size limit", "; --max-size waits longer"),
+        Stop::Asked => ("on request", ""),
+    };
+    judged.lines.push(format!("{STOPPED} {when}, with {} missing{option}.", short.missing));
+    let unproven = "the command was stopped while keys were missing whose input it had not committed";
+    judged.gaps.extend((due == Due::Committed).then(|| unproven.to_owned()));
 }

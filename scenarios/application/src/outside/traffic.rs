@@ -70,7 +70,12 @@ pub(super) async fn run<'a>(setup: &'a Setup, mut schedule: Schedule, outside: &
         }
 
         traffic.run_until(now + POLL).await;
-        if outside.plan.copies.is_some() {
+        if shared.mailbox(|mailbox| mailbox.ends_faults) {
+            schedule.steps.drain(..).for_each(|step| traffic.faults.add(step, now));
+            traffic.faults.call_off();
+            shared.mailbox(|mailbox| mailbox.ends_faults = false);
+        }
+        if outside.plan.goal.feed.is_some() || outside.plan.goal.has_check || outside.is_system() {
             let is_calm = traffic.faults.is_calm();
             shared.mailbox(|mailbox| mailbox.is_calm = is_calm);
         }

@@ -1,11 +1,11 @@
 //! Keeps the world at the pace of the real clock, and passes everything between it and the real world.
 
 use super::events::{Addresses, Event, Reply, Time};
-use super::process::Process;
+use super::process::{Process, start_check};
 use super::sockets::{self, Socket};
 use super::{Service, control};
 use crate::outside::authentication::{Authenticator, MAX_CONNECTIONS};
-use crate::outside::{Exchange, Grant, Input, Order, Output, Stop};
+use crate::outside::{CHECK_TIME, Exchange, Grant, Input, Order, Output, Stop};
 use broker_types::NodeId;
 use serde_json::json;
 use std::collections::BTreeMap;
@@ -37,6 +37,7 @@ pub(super) struct EventLoop<'a> {
     /// The last number of a connection or a control request.
     last_id: u64,
     process: Option<Process>,
+    check: Option<Process>,
     /// A tick, and its real time.
     anchor: (u64, Instant),
     last_traffic: Instant,
@@ -59,6 +60,7 @@ impl<'a> EventLoop<'a> {
             replies: BTreeMap::new(),
             last_id: 0,
             process: None,
+            check: None,
             anchor: (0, now),
             last_traffic: now,
             deadline: None,
@@ -98,7 +100,8 @@ impl<'a> EventLoop<'a> {
             Output::Ready => {
                 (self.ready)(self.addresses);
                 let now = Instant::now();
-                (self.anchor, self.deadline) = ((0, now), Some(now + self.service.time_limit));
+                (self.anchor, self.deadline) =
+                    ((0, now), Some(now + self.service.time_limit + self.service.goal.feeding_time()));
             }
             Output::Frame(id, frame) => {
                 self.last_traffic = Instant::now();
@@ -115,6 +118,13 @@ impl<'a> EventLoop<'a> {
                 }
                 drop(self.replies.remove(&id).map(|reply| reply.send(answer)));
             }
+            Output::Order(1, Order::Start) => {
+                // The check has its own limit of time.
+                self.deadline = self.deadline.map(|_| Instant::now() + 2 * CHECK_TIME);
+                self.check =
+                    self.service.check.as_ref().and_then(|line| start_check(line, self.addresses, &self.events.0));
+            }
+            Output::Order(1, order) => self.check.iter().for_each(|process| process.apply(order)),
             Output::Order(_, order) => match (&self.service.command, order) {
                 (Some(command), Order::Start) => self.process = command.start(self.addresses, &self.events.0),
                 _ => self.process.iter().for_each(|process| process.apply(order)),

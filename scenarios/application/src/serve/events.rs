@@ -17,6 +17,9 @@ pub struct Addresses {
     /// An empty folder for the command's own state. It stays when the command starts again.
     #[serde(skip)]
     pub(super) folder: std::path::PathBuf,
+    /// A folder for our own files.
+    #[serde(skip)]
+    pub(super) private: std::path::PathBuf,
 }
 
 pub(super) type Reply = oneshot::Sender<Result<Value, String>>;

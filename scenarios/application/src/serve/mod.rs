@@ -12,7 +12,7 @@ mod sockets;
 pub use events::Addresses;
 pub use process::{Command, Destination};
 
-use crate::outside::{ClientSetup, Copies, Finished, Outside, Source};
+use crate::outside::{ClientSetup, Feed, Finished, Goal, Outside, Source};
 use scenarios_file::Scenario;
 use scenarios_runner::cluster::NodeSoftware;
 use scenarios_runner::run::Options;
@@ -37,7 +37,9 @@ pub struct Service {
     /// In real time.
     pub time_limit: Duration,
     pub max_bytes: u64,
-    pub copies: Option<Copies>,
+    pub goal: Goal,
+    /// `--check`
+    pub check: Option<String>,
     /// The arguments that describe the copies.
     pub copy_flags: Vec<String>,
     /// The run ends when this is not zero.
@@ -77,11 +79,17 @@ pub fn serve(
     let private = tempfile::Builder::new().permissions(std::fs::Permissions::from_mode(0o700)).tempdir();
     let private = private.map_err(|error| format!("no folder for the settings of clients: {error}"))?;
     let (authenticator, files) = runtime.block_on(authentication::open(service.tls, &service.users, private.path()))?;
+    if service.check.is_some() {
+        let input = service.goal.feed.as_ref().map(Feed::as_file).unwrap_or_default();
+        std::fs::write(private.path().join(process::INPUT), input)
+            .map_err(|error| format!("no file for the check's input: {error}"))?;
+    }
     let addresses = Addresses {
         bootstrap_servers: servers.join(","),
         control: control.url(),
         files,
         folder: folder.path().to_owned(),
+        private: private.path().to_owned(),
     };
 
     let now = SystemTime::now().duration_since(SystemTime::UNIX_EPOCH).unwrap_or_default();
@@ -91,7 +99,7 @@ pub fn serve(
         has_command: service.command.is_some(),
         restarts: service.restarts,
         max_bytes: service.max_bytes,
-        copies: service.copies.clone(),
+        goal: service.goal.clone(),
     };
     let ((to_loop, from_world), (to_world, from_loop)) =
         (tokio::sync::mpsc::unbounded_channel(), std::sync::mpsc::channel());
@@ -106,7 +114,8 @@ pub fn serve(
         drop(runtime);
         let run = world.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic));
         let requests = outside.activity().requests.clone();
-        Ok(Finished { recording: Some(outside.take_recording()), requests, log_file, given_up, ..run.into() })
+        let results = std::mem::take(&mut outside.activity().results);
+        Ok(Finished { recording: Some(outside.take_recording()), requests, results, log_file, given_up, ..run.into() })
     })
 }
 

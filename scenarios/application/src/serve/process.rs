@@ -1,16 +1,20 @@
 //! The command's process. It has a process group of its own, so that signals reach its children, too.
 
 use super::events::{Addresses, Event};
-use crate::outside::{Exit, Input, Order};
+use crate::outside::{ASSERTIONS, Exit, Input, MAX_ASSERTION_BYTES, MAX_CHECK_OUTPUT, Order};
+use bytes::Bytes;
 use rustix::process::{Pid, Signal, kill_process_group};
 use std::ffi::OsString;
-use std::io::IsTerminal;
+use std::io::{IsTerminal, Read, Seek, SeekFrom};
 use std::os::unix::process::ExitStatusExt;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::process::Stdio;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use tokio::sync::mpsc::UnboundedSender;
+
+/// The name of `KAFKA_TRIAL_INPUT`.
+pub(super) const INPUT: &str = "input.tsv";
 
 #[derive(Clone, Debug)]
 pub struct Command {
@@ -46,12 +50,56 @@ impl Group {
     }
 }
 
+/// Removes a file, and returns its last bytes. A missing file is empty.
+fn take_end(path: &Path, limit: usize) -> Bytes {
+    let mut bytes = Vec::new();
+    let _ = std::fs::File::open(path).and_then(|mut file| {
+        file.seek(SeekFrom::Start(file.metadata()?.len().saturating_sub(limit as u64)))?;
+        file.take(limit as u64).read_to_end(&mut bytes)
+    });
+    let _ = std::fs::remove_file(path);
+    bytes.into()
+}
+
+/// Each start leads to one [`Input::Checked`].
+pub(super) fn start_check(line: &str, addresses: &Addresses, events: &UnboundedSender<Event>) -> Option<Process> {
+    let (words, output) = (crate::outside::guests::in_shell(line), addresses.private.join("check.log"));
+    let command =
+        Command { words: words.into_iter().map(Into::into).collect(), prints_to: Destination::File(output.clone()) };
+    command.launch(addresses, events, Some(output))
+}
+
 impl Command {
     /// Each start leads to one [`Input::Exited`].
     pub(super) fn start(&self, addresses: &Addresses, events: &UnboundedSender<Event>) -> Option<Process> {
-        let events = events.clone();
-        let exited = move |exit| drop(events.send(Event::Input(Input::Exited(exit))));
-        let mut child = match self.spawn(addresses) {
+        self.launch(addresses, events, None)
+    }
+
+    /// `of_check` is the file with the output of the check, if this is that.
+    fn launch(
+        &self,
+        addresses: &Addresses,
+        events: &UnboundedSender<Event>,
+        of_check: Option<PathBuf>,
+    ) -> Option<Process> {
+        let (events, assertions) =
+            (events.clone(), addresses.private.join(if of_check.is_some() { "check.jsonl" } else { "command.jsonl" }));
+        let mut files = vec![(ASSERTIONS, assertions.clone())];
+        files.extend(of_check.as_ref().map(|_| ("KAFKA_TRIAL_INPUT", addresses.private.join(INPUT))));
+        let exited = move |exit| {
+            let lines = Some(take_end(&assertions, MAX_ASSERTION_BYTES + 1)).filter(|lines| !lines.is_empty());
+            let end = match of_check {
+                Some(output) => Input::Checked(exit, take_end(&output, MAX_CHECK_OUTPUT)),
+                None => Input::Exited(exit),
+            };
+            lines
+                .map(Input::Asserted)
+                .into_iter()
+                .chain([end])
+                .for_each(|input| drop(events.send(Event::Input(input))));
+        };
+
+        let mut child = match self.spawn(addresses, files) {
             Ok(child) => child,
             Err(error) => {
                 exited(Exit::NotStarted(format!("{}: {error}", self.words[0].to_string_lossy())));
@@ -72,13 +120,13 @@ impl Command {
         Some(process)
     }
 
-    fn spawn(&self, addresses: &Addresses) -> std::io::Result<tokio::process::Child> {
+    fn spawn(&self, addresses: &Addresses, files: Vec<(&str, PathBuf)>) -> std::io::Result<tokio::process::Child> {
         let mut command = tokio::process::Command::new(&self.words[0]);
         command.args(&self.words[1..]).process_group(0);
         command
             .env("KAFKA_BOOTSTRAP_SERVERS", &addresses.bootstrap_servers)
             .env("KAFKA_TRIAL_CONTROL", &addresses.control);
-        command.env("KAFKA_TRIAL_DIR", &addresses.folder);
+        command.env("KAFKA_TRIAL_DIR", &addresses.folder).envs(files);
         if let Some(files) = &addresses.files {
             command
                 .env("KAFKA_CLIENT_PROPERTIES", &files.client_properties)

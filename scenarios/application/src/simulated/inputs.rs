@@ -33,6 +33,7 @@ pub(super) fn inputs(application: &Application, files: &BTreeSet<PathBuf>) -> In
     });
     Inputs {
         command: application.command.clone(),
+        check: application.options.check.clone(),
         folder: application.folder.to_string_lossy().into_owned(),
         environment: variables.collect(),
         files: files.iter().map(file).collect(),

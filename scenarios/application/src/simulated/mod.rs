@@ -4,7 +4,7 @@
 mod inputs;
 
 use crate::outside::guests::Application;
-use crate::outside::{ClientSetup, Copies, Ending, Finished, Outside};
+use crate::outside::{ClientSetup, Conversations, Ending, Finished, Outside};
 use reports::guests::Guests;
 use scenarios_file::Scenario;
 use scenarios_runner::cluster::NodeSoftware;
@@ -14,7 +14,7 @@ use scenarios_runner::run::Options;
 use std::sync::Arc;
 
 /// The port of the first broker on each instance's loopback interface.
-const FIRST_PORT: u16 = 9092;
+pub(crate) const FIRST_PORT: u16 = 9092;
 
 pub fn run(
     application: &Arc<Application>,
@@ -30,22 +30,43 @@ pub fn run(
         has_command: true,
         restarts: own.restarts,
         max_bytes: own.max_bytes,
-        copies: own.copies.clone().map(|(copies, extras)| Copies { extras, ..copies }),
+        goal: own.goal.clone(),
     };
     let outside = Outside::of_guests(plan, application.clone());
     outside.activity().output.file =
         options.guest_logs.as_ref().and_then(|folder| logs::create(&folder.join(logs::COMMAND_LOG)));
     let (mut report, checkpoints) = scenarios_runner::run::run_with(scenario, seed, options, software, outside.clone());
-    let activity = std::mem::take(&mut *outside.activity());
+    let mut activity = std::mem::take(&mut *outside.activity());
+    activity.notices.files.extend(application.system.clone());
+
     let mut guests = Guests::default();
     (guests.instances, guests.notices) =
         (own.instances, activity.notices.texts(activity.ending.as_ref().is_some_and(Ending::is_failure)));
-    guests.has_forced_switch = activity.notices.has_forced_switch;
+    (guests.has_forced_switch, guests.events) = (activity.notices.has_forced_switch, activity.events);
     // Such a run is not stored.
     if !options.without_observations {
         guests.inputs = inputs::inputs(application, &activity.notices.files);
     }
     let log = activity.output.finish(&mut guests);
     report.timeline.guests = Some(guests);
-    Finished { requests: activity.requests, log, ..(report, checkpoints).into() }
+
+    let mut conversations = Conversations::new();
+    for (ends, counts) in &activity.conversations {
+        let (Some(client), Some(server)) = (&application.members[ends.0].service, &application.members[ends.1].service)
+        else {
+            continue;
+        };
+        let (sums, counts) = (
+            conversations.entry((client.clone(), server.clone())).or_default(),
+            activity.busy_conversations.get(ends).unwrap_or(counts),
+        );
+        *sums = [sums[0] + counts[0], sums[1] + counts[1]];
+    }
+    Finished {
+        requests: activity.requests,
+        conversations,
+        results: activity.results,
+        log,
+        ..(report, checkpoints).into()
+    }
 }

@@ -16,13 +16,15 @@ pub(crate) struct CureArgs {
     #[arg(long, value_name = "N", requires = "cures")]
     pub(crate) jobs: Option<std::num::NonZeroUsize>,
     /// The users of a run with a command. Its folder has no passwords.
-    #[arg(long = "user", value_name = "NAME:PASSWORD", value_parser = outside::UserParser, requires = "command")]
+    #[arg(long = "user", value_name = "NAME:PASSWORD", value_parser = outside::UserParser, requires = "cures")]
     pub(crate) users: Vec<broker_security::TestUser>,
     /// The Apache Kafka of a run that had one. A folder never chooses it by itself.
     #[arg(long, value_name = "VERSION|DIR", requires = "cures")]
     pub(crate) kafka: Option<String>,
     #[command(flatten)]
     pub(crate) tuning: tuning::TuningArgs,
+    #[command(flatten)]
+    pub(crate) programs: super::ProgramArgs,
     /// The command of a run that had one inside the simulated world. A folder never starts a command by itself.
     #[arg(last = true, value_name = "COMMAND")]
     pub(crate) command: Vec<std::ffi::OsString>,

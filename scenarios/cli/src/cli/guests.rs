@@ -1,5 +1,6 @@
 //! The arguments for a command that runs inside the simulated world.
 
+use super::goal::{FeedArgs, ProgramArgs};
 use super::outside::{HostArgs, first_given, parse_copies, parse_size, parse_time_limit, parse_topic};
 use super::{ApplicationArgs, Expectation, SettingArgs};
 use clap::Args;
@@ -15,23 +16,25 @@ pub(crate) struct GuestArgs {
     /// Creates a topic with N partitions, by default 1. Can be repeated.
     #[arg(long, value_name = "NAME[:N]", value_parser = parse_topic)]
     topic: Vec<(String, u32)>,
-    /// Creates both topics and fills IN. The command must write each key of IN to OUT. It is stopped once it has caught up.
-    #[arg(long, value_name = "IN:OUT", value_parser = parse_copies, requires = "expect")]
+    /// Creates these topics and fills IN. The command must write each key of IN to one OUT. It is stopped once it has caught up.
+    #[arg(long, value_name = "IN:OUT[,OUT]", group = "fed", value_parser = parse_copies, requires = "expect")]
     copies: Option<(String, String)>,
-    /// How often each key must be in OUT, for a consumer with read_committed.
-    #[arg(long, value_enum, requires = "copies")]
+    #[command(flatten)]
+    feeding: FeedArgs,
+    /// What a consumer with read_committed must find in OUT: how often each key, or the same last values as without faults.
+    #[arg(long, value_enum, requires = "fed")]
     expect: Option<Expectation>,
     /// The records of IN, one in each line: a key, a tab and a value, or values alone. Default: key-1 with {"id":1}, and so on.
-    #[arg(long, value_name = "FILE", requires = "copies")]
+    #[arg(long, value_name = "FILE", requires = "fed")]
     input: Option<PathBuf>,
     /// A value of --input that stands for a tombstone.
-    #[arg(long, value_name = "TEXT", requires = "input")]
+    #[arg(long, value_name = "TEXT", requires = "fed")]
     null_marker: Option<String>,
     /// Stops the command only after it has been quiet for at least this long. Default: 1s to 10s, by what it still lacks.
-    #[arg(long, value_name = "TIME", requires = "copies", value_parser = parse_time_limit)]
+    #[arg(long, value_name = "TIME", value_parser = parse_time_limit)]
     quiet_time: Option<Duration>,
     /// The number of records in IN, without --input. Default: 300.
-    #[arg(long, value_name = "N", requires = "copies", conflicts_with = "input")]
+    #[arg(long, value_name = "N", requires = "fed", conflicts_with = "input")]
     #[arg(value_parser = clap::value_parser!(u32).range(1..=scenarios_application::outside::MAX_RECORDS as i64))]
     records: Option<u32>,
     /// Starts each failed instance again, at most this often, as a supervisor would. Default: 0.
@@ -46,17 +49,21 @@ pub(crate) struct GuestArgs {
     max_size: Option<scenarios_file::Bytes>,
     #[command(flatten)]
     pub(crate) hosts: HostArgs,
+    #[command(flatten)]
+    pub(crate) programs: ProgramArgs,
     /// Your application. It runs inside the simulated world, in place of the workloads. Needs Linux on x86-64.
     #[arg(last = true, value_name = "COMMAND")]
     pub(crate) command: Vec<OsString>,
 }
 
 impl GuestArgs {
-    /// The name of a flag that is on the command line. Those that are not listed need `--copies`.
+    /// The name of a flag that is on the command line. Those that are not listed need `--copies` or `--feed`.
     pub(crate) fn given(&self) -> Option<&'static str> {
         let own = [
             ("--topic", !self.topic.is_empty()),
             ("--copies", self.copies.is_some()),
+            ("--feed", self.feeding.feed.is_some()),
+            ("--quiet-time", self.quiet_time.is_some()),
             ("--restarts", self.restarts.is_some()),
             ("--time-limit", self.time_limit.is_some()),
             ("--max-size", self.max_size.is_some()),
@@ -69,6 +76,7 @@ impl GuestArgs {
         let GuestArgs { topic, copies, expect, input, null_marker, quiet_time, records, time_limit, .. } = self.clone();
         ApplicationArgs {
             scenario: None,
+            feeding: self.feeding.clone(),
             topic,
             copies,
             expect,

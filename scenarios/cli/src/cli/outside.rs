@@ -1,5 +1,6 @@
 //! The arguments of `trial serve` and `trial hunt`.
 
+use super::goal::{CheckLine, FeedArgs, ProgramArgs};
 use super::{SettingArgs, parse_limit, parse_seed, parse_shard};
 use clap::builder::ArgPredicate;
 use clap::{Args, ValueEnum};
@@ -41,6 +42,8 @@ pub struct ServeArgs {
     /// workloads; without a scenario, a producer and a group use the topic `demo`.
     #[arg(long)]
     pub open: bool,
+    #[command(flatten)]
+    pub(crate) check: CheckLine,
     /// The application. Without it, the cluster runs until Ctrl+C.
     #[arg(last = true, value_name = "COMMAND")]
     pub command: Vec<OsString>,
@@ -98,12 +101,14 @@ pub struct HuntArgs {
     #[arg(long, value_name = "DIR", env = "TRIAL_OUT")]
     pub out: Option<PathBuf>,
     /// The application.
-    #[arg(last = true, required = true, value_name = "COMMAND")]
+    #[arg(last = true, required_unless_present = "system", value_name = "COMMAND")]
     pub command: Vec<OsString>,
     /// Runs the application inside the simulated world: faster than real time, and a failure repeats from its seed. Needs Linux
     /// on x86-64.
     #[arg(long)]
     pub(crate) simulated: bool,
+    #[command(flatten)]
+    pub(crate) programs: ProgramArgs,
     /// Ends and reports a simulated run with faults that makes no progress for this much real time.
     #[arg(long, value_name = "TIME", default_value = "5m", value_parser = parse_limit, requires = "simulated")]
     pub(crate) hang_after: Duration,
@@ -115,11 +120,14 @@ impl HuntArgs {
     pub(crate) const MAX_RUNS: u64 = 100_000;
 }
 
-const HUNT_HELP: &str = "Each run has a cluster of its own. With --copies, the command is also killed and started again, and it may
-fail and be started again after an error that Kafka calls fatal. Without --copies, only its exit code judges the application.
+const HUNT_HELP: &str =
+    "Each run has a cluster of its own. With --copies, --feed or --system, the application is also killed and started
+again, and it may fail and be started again after an error that Kafka calls fatal.
 
 Examples:
   trial hunt --simulated --copies orders:invoices --expect at-least-once -- python billing.py
+  trial hunt --simulated --feed orders --check 'python check.py' -- python sink.py
+  trial hunt --simulated --feed orders --system shop.toml
   trial hunt --runs 50 --copies orders:invoices --expect exactly-once -- python billing.py";
 
 /// The cluster that an application gets, and what is expected of the application.
@@ -132,23 +140,25 @@ pub struct ApplicationArgs {
     /// Creates a topic with N partitions, by default 1. Can be repeated.
     #[arg(long, value_name = "NAME[:N]", value_parser = parse_topic)]
     pub topic: Vec<(String, u32)>,
-    /// Creates both topics and fills IN. The application must write each key of IN to OUT. It is stopped once it has caught up.
-    #[arg(long, value_name = "IN:OUT", value_parser = parse_copies, requires = "expect")]
+    /// Creates these topics and fills IN. The application must write each key of IN to one OUT. It is stopped once it has caught up.
+    #[arg(long, value_name = "IN:OUT[,OUT]", group = "fed", value_parser = parse_copies, requires = "expect")]
     pub copies: Option<(String, String)>,
-    /// How often each key must be in OUT, for a consumer with read_committed.
-    #[arg(long, value_enum, requires = "copies")]
+    #[command(flatten)]
+    pub(crate) feeding: FeedArgs,
+    /// What a consumer with read_committed must find in OUT: how often each key, or the same last values as without faults.
+    #[arg(long, value_enum, requires = "fed")]
     pub expect: Option<Expectation>,
     /// The records of IN, one in each line: a key, a tab and a value, or values alone. Default: key-1 with {"id":1}, and so on.
-    #[arg(long, value_name = "FILE", requires = "copies")]
+    #[arg(long, value_name = "FILE", requires = "fed")]
     pub input: Option<PathBuf>,
     /// A value of --input that stands for a tombstone.
-    #[arg(long, value_name = "TEXT", requires = "input")]
+    #[arg(long, value_name = "TEXT", requires = "fed")]
     pub null_marker: Option<String>,
     /// Stops the command only after it has been quiet for at least this long. Default: 1s to 10s, by what it still lacks.
-    #[arg(long, value_name = "TIME", requires = "copies", value_parser = parse_time_limit)]
+    #[arg(long, value_name = "TIME", value_parser = parse_time_limit)]
     pub quiet_time: Option<Duration>,
     /// The number of records in IN, without --input. Default: 300.
-    #[arg(long, value_name = "N", requires = "copies", conflicts_with = "input")]
+    #[arg(long, value_name = "N", requires = "fed", conflicts_with = "input")]
     #[arg(value_parser = clap::value_parser!(u32).range(1..=scenarios_application::outside::MAX_RECORDS as i64))]
     pub records: Option<u32>,
     /// Starts a failed command again, at most this often, as a supervisor would.
@@ -203,6 +213,7 @@ impl HostArgs {
 pub enum Expectation {
     AtLeastOnce,
     ExactlyOnce,
+    SameResult,
 }
 
 pub(super) fn parse_topic(text: &str) -> Result<(String, u32), String> {
@@ -213,8 +224,8 @@ pub(super) fn parse_topic(text: &str) -> Result<(String, u32), String> {
 
 pub(super) fn parse_copies(text: &str) -> Result<(String, String), String> {
     match text.split_once(':') {
-        Some((input, output)) if input != output => Ok((input.to_owned(), output.to_owned())),
-        _ => Err("expected two different topics: orders:invoices".to_owned()),
+        Some((input, output)) if output.split(',').all(|one| one != input) => Ok((input.to_owned(), output.to_owned())),
+        _ => Err("expected two different topics, or more: orders:invoices,dead".to_owned()),
     }
 }
 

@@ -1,12 +1,15 @@
 //! The scenario and the service that `trial serve` and `trial hunt` make of their common arguments.
 
+use super::guests::refuse;
 use super::selection::{load_scenario_for, selected_bug};
 use super::settings::Settings;
 use super::signals::signals;
 use super::{INVALID_FILE, USAGE, color};
 use crate::cli::{ApplicationArgs, Common, Expectation};
 use broker_types::planted::Bug;
-use scenarios_application::outside::{Copies, Extras, Guarantee, add_defaults, generated_records, read_records};
+use scenarios_application::outside::{
+    Feed, Goal, Guarantee, MAX_TIME_LIMIT, add_defaults, generated_records, read_records,
+};
 use scenarios_application::serve::Service;
 use scenarios_file::{ClientKind, Expect, Scenario};
 use std::io::Read;
@@ -49,6 +52,7 @@ pub(super) struct Prepared {
 /// The exit code, after the error was printed.
 pub(super) fn prepare(
     args: &ApplicationArgs,
+    check: Option<&str>,
     common: &Common,
     time_limit: Duration,
     keeps_workloads: bool,
@@ -60,8 +64,8 @@ pub(super) fn prepare(
     };
     let named = args.scenario.as_deref().unwrap_or("serve");
     replace_workloads(&mut scenario, args.scenario.as_deref().filter(|_| !common.quiet), keeps_workloads);
-    let copies = copies(args)?;
-    add_defaults(&mut scenario, &args.topic, copies.as_ref(), args.max_size.0);
+    let goal = goal(args, check.is_some(), false)?;
+    add_defaults(&mut scenario, &args.topic, &goal, args.max_size.0);
     check_topics(&scenario)?;
     if args.settings.broker.kafka.is_some() || args.settings.broker.derive_facts {
         eprintln!("trial: --kafka and --derive-facts do not apply in real time; use `run` or `hunt --simulated`");
@@ -77,7 +81,8 @@ pub(super) fn prepare(
         restarts: args.restarts,
         time_limit: args.time_limit.unwrap_or(time_limit),
         max_bytes: args.max_size.0,
-        copies,
+        goal,
+        check: check.map(str::to_owned),
         copy_flags: copy_flags(args),
         signal: signals(),
     };
@@ -113,7 +118,7 @@ pub(super) fn check_topics(scenario: &Scenario) -> Result<(), ExitCode> {
         scenarios_file::parse_for(ClientKind::Outside, "", &scenario.to_toml()).err().map(|errors| errors.errors);
     let Some(error) = errors.iter().flatten().next() else { return Ok(()) };
     eprintln!(
-        "trial: --topic or --copies: {}",
+        "trial: --feed, --topic or --copies: {}",
         [&error.message].into_iter().chain(&error.help).cloned().collect::<Vec<_>>().join("; ")
     );
     Err(ExitCode::from(USAGE))
@@ -124,6 +129,14 @@ pub(super) fn copy_flags(args: &ApplicationArgs) -> Vec<String> {
     let expectation = args.expect.and_then(|expectation| clap::ValueEnum::to_possible_value(&expectation));
     let flags = [
         ("--copies", args.copies.as_ref().map(|(input, output)| format!("{input}:{output}"))),
+        (
+            "--feed",
+            args.feeding
+                .feed
+                .as_ref()
+                .map(|(topic, file)| file.as_ref().map_or(topic.clone(), |file| format!("{topic}={}", file.display()))),
+        ),
+        ("--rate", args.feeding.rate.map(|rate| rate.to_string())),
         ("--expect", expectation.map(|value| value.get_name().to_owned())),
         ("--input", args.input.as_ref().map(|path| path.display().to_string())),
         ("--null-marker", args.null_marker.clone()),
@@ -138,23 +151,51 @@ pub(super) fn copy_flags(args: &ApplicationArgs) -> Vec<String> {
     flags.into_iter().flat_map(words).collect()
 }
 
-pub(super) fn copies(args: &ApplicationArgs) -> Result<Option<Copies>, ExitCode> {
-    let (Some((input, output)), Some(expectation)) = (args.copies.clone(), args.expect) else { return Ok(None) };
-    let records = match &args.input {
+/// `is_system`: the application has services.
+pub(super) fn goal(args: &ApplicationArgs, has_check: bool, is_system: bool) -> Result<Goal, ExitCode> {
+    let goal = Goal { feed: feed(args)?, quiet_time: args.quiet_time, has_check, ..Goal::default() };
+    if goal.quiet_time.is_some() && goal.feed.is_none() && !is_system {
+        return Err(refuse("--quiet-time needs --copies, --feed or --system"));
+    }
+    if goal.feeding_time() >= MAX_TIME_LIMIT {
+        return Err(refuse("at this --rate, the input takes 12h or more, which is the limit of a run"));
+    }
+    Ok(goal)
+}
+
+fn feed(args: &ApplicationArgs) -> Result<Option<Feed>, ExitCode> {
+    let (input, outputs, file) = match (args.copies.clone(), args.feeding.feed.clone()) {
+        (Some((input, outputs)), _) => (input, outputs.split(',').map(str::to_owned).collect(), None),
+        (_, Some((input, file))) => (input, Vec::new(), file),
+        _ => return Ok(None),
+    };
+    let guarantee = match args.expect {
+        None => None,
+        Some(Expectation::SameResult) => Some(Guarantee::SameResult),
+        Some(_) if outputs.is_empty() => {
+            return Err(refuse("this --expect needs --copies; with --feed, use --check or `--expect same-result`"));
+        }
+        Some(Expectation::AtLeastOnce) => Some(Guarantee::AtLeastOnce),
+        Some(Expectation::ExactlyOnce) => Some(Guarantee::ExactlyOnce),
+    };
+
+    let records = match file.as_ref().or(args.input.as_ref()) {
+        _ if file.is_some() && (args.input.is_some() || args.records.is_some()) => {
+            return Err(refuse("--feed names a file; remove --input and --records"));
+        }
+        None if args.null_marker.is_some() => {
+            return Err(refuse("--null-marker needs --input, or a file after --feed"));
+        }
         None => generated_records(args.records.unwrap_or(DEFAULT_RECORDS) as usize),
         Some(path) => read_input(path).map_err(|why| {
             eprintln!("trial: {}: {why}", path.display());
             ExitCode::from(INVALID_FILE)
         })?,
     };
-    let guarantee = match expectation {
-        Expectation::AtLeastOnce => Guarantee::AtLeastOnce,
-        Expectation::ExactlyOnce => Guarantee::ExactlyOnce,
-    };
-    let has_aborted = guarantee == Guarantee::ExactlyOnce && records.iter().all(|(key, _)| key != Copies::ABORTED);
-    let extras =
-        Extras { null_marker: args.null_marker.clone().map(Into::into), has_aborted, quiet_time: args.quiet_time };
-    Ok(Some(Copies { input, output, guarantee, records, extras }))
+    let has_aborted = guarantee == Some(Guarantee::ExactlyOnce) && records.iter().all(|(key, _)| key != Feed::ABORTED);
+    let (null_marker, interval) =
+        (args.null_marker.clone().map(Into::into), args.feeding.rate.map(|rate| rate.interval()));
+    Ok(Some(Feed { input, outputs, guarantee, records, null_marker, has_aborted, interval }))
 }
 
 fn read_input(path: &Path) -> Result<Vec<(bytes::Bytes, bytes::Bytes)>, String> {

@@ -1,16 +1,19 @@
 //! The application and the scenario of a command that runs inside the simulated world.
 
-use super::application::{check_topics, copies, copy_flags, replace_workloads};
+use super::application::{check_topics, copy_flags, goal, replace_workloads};
 use super::selection::load_scenario_for;
-use super::{TRY_AGAIN, USAGE, color};
-use crate::cli::{ApplicationArgs, Common, GuestArgs, HostArgs};
+use super::{INVALID_FILE, TRY_AGAIN, USAGE, color};
+use crate::cli::{ApplicationArgs, Common, GuestArgs, HostArgs, ProgramArgs};
 use broker_security::{TestListener, TestUser};
-use scenarios_application::outside::guests::{Application, CommandOptions};
+use scenarios_application::outside::guests::{Application, CommandOptions, Member, Role, read_system};
 use scenarios_file::{ClientKind, Loaded, Scenario};
 use std::ffi::OsString;
 use std::path::Path;
 use std::process::ExitCode;
 use std::sync::Arc;
+
+/// The programs on the command line: the flags, and the words after `--`.
+pub(super) type Typed<'a> = (&'a ProgramArgs, &'a [OsString]);
 
 pub(super) fn refuse(why: &str) -> ExitCode {
     eprintln!("trial: {why}");
@@ -22,44 +25,67 @@ pub(super) fn refuse(why: &str) -> ExitCode {
 /// # Errors
 /// The exit code, after the error was printed.
 pub(super) fn optional(args: &GuestArgs) -> Result<Option<Application>, ExitCode> {
-    match args.given() {
-        _ if !args.command.is_empty() => application(&args.shared(), &args.hosts, &args.command).map(Some),
+    match args.given().or(args.programs.check.line.as_ref().map(|_| "--check")) {
+        _ if !args.command.is_empty() || args.programs.system.is_some() => {
+            application(&args.shared(), &args.hosts, (&args.programs, &args.command)).map(Some)
+        }
         Some(flag) => Err(refuse(&format!("{flag} needs a command; add `-- COMMAND` at the end"))),
         None => Ok(None),
     }
 }
 
-pub(super) fn application(
-    args: &ApplicationArgs,
-    hosts: &HostArgs,
-    command: &[OsString],
-) -> Result<Application, ExitCode> {
+pub(super) fn application(args: &ApplicationArgs, hosts: &HostArgs, typed: Typed<'_>) -> Result<Application, ExitCode> {
+    if hosts.instances.is_some() && typed.0.system.is_some() {
+        return Err(refuse("--instances does not apply to --system; give a service the key `instances`"));
+    }
     let options = CommandOptions {
         instances: hosts.instances.unwrap_or(1),
         topics: args.topic.clone(),
-        copies: copies(args)?.map(|copies| {
-            let extras = copies.extras.clone();
-            (copies, extras)
-        }),
+        goal: goal(args, false, typed.0.system.is_some())?,
         restarts: args.restarts,
         time_limit: args.time_limit.unwrap_or(CommandOptions::TIME_LIMIT),
         max_bytes: args.max_size.0,
         tls: hosts.tls,
         users: hosts.users.iter().map(|user| user.name.clone()).collect(),
         copy_flags: copy_flags(args),
+        system: None,
+        check: None,
     };
-    with_options(options, &hosts.users, command)
+    with_options(options, &hosts.users, typed)
 }
 
-/// Adds the command, and the folder and the environment of this process.
+/// The hosts of a system or of a command, and then that of the check.
+fn members(programs: &ProgramArgs, command: &[String], instances: u32) -> Result<Vec<Member>, ExitCode> {
+    let mut members = match &programs.system {
+        None => Member::of_command(command, instances),
+        Some(file) => read_system(file.as_ref()).map_err(|why| {
+            eprintln!("trial: {file}: {}", broker_types::OneLine(&why));
+            ExitCode::from(INVALID_FILE)
+        })?,
+    };
+    if let Some(line) = &programs.check.line {
+        members.pop_if(|last| last.role == Role::Check);
+        members.push(Member::of_check(line));
+    }
+    Ok(members)
+}
+
+/// Adds the programs, and the folder and the environment of this process. Runs the setups of services.
 pub(super) fn with_options(
-    options: CommandOptions,
+    mut options: CommandOptions,
     users: &[TestUser],
-    command: &[OsString],
+    (programs, command): Typed<'_>,
 ) -> Result<Application, ExitCode> {
     sim_guest::probe().map_err(|why| refuse(&format!("{why}\n       {}", in_real_time())))?;
     TestListener::new(false, users, Path::new("")).map_err(|why| refuse(&format!("--user: {why}")))?;
     let command: Option<Vec<String>> = command.iter().map(|word| Some(word.to_str()?.to_owned())).collect();
+    let command = command.ok_or_else(|| refuse("the command is not valid UTF-8; put it into a script"))?;
+
+    let members = members(programs, &command, options.instances)?;
+    options.goal.has_check = members.last().is_some_and(|last| last.role == Role::Check);
+    options.instances = members.len() as u32 - u32::from(options.goal.has_check);
+    (options.system, options.check) = (programs.system.clone(), programs.check.line.clone());
+
     let folder = std::env::current_dir().map_err(|error| {
         eprintln!("trial: cannot find the working folder: {error}");
         ExitCode::from(TRY_AGAIN)
@@ -67,14 +93,22 @@ pub(super) fn with_options(
     // These variables are options of `trial`, or belong to a `trial serve` around it.
     let is_ours = |name: &str| name.starts_with("TRIAL_") || name.starts_with("KAFKA_TRIAL_");
     let variables = std::env::vars_os().filter(|(name, _)| !is_ours(&name.to_string_lossy()));
-    Ok(Application {
-        command: command.ok_or_else(|| refuse("the command is not valid UTF-8; put it into a script"))?,
+    let mut application = Application {
+        command,
+        members,
+        system: programs.system.as_ref().map(|file| folder.join(file)),
+        prepared: None,
         environment: sim_guest::environment(variables),
         folder: folder.into(),
         passwords: users.iter().map(|user| user.password.clone()).collect(),
         options,
         signal: Arc::default(),
-    })
+    };
+    application.set_up().map_err(|error| {
+        eprintln!("trial: cannot keep the result of the setup: {error}");
+        ExitCode::from(TRY_AGAIN)
+    })?;
+    Ok(application)
 }
 
 /// What to do on a machine without guests.
@@ -105,7 +139,32 @@ pub(super) fn adapt(
 ) -> Result<(), ExitCode> {
     replace_workloads(scenario, (!common.quiet).then_some(named), false);
     application.add_defaults(scenario);
+    check_services(scenario, named, application)?;
     check_topics(scenario)
+}
+
+/// Refuses a scenario that names a service or an instance which the application lacks.
+pub(super) fn check_services(scenario: &Scenario, named: &str, application: &Application) -> Result<(), ExitCode> {
+    let count = |name: &str| application.members.iter().filter(|member| member.is_called(name)).count() as u32;
+    let mut known: Vec<&str> = application.members.iter().filter_map(|member| member.service.as_deref()).collect();
+    known.dedup();
+
+    for (number, step) in (1..).zip(&scenario.steps) {
+        let why =
+            match (step.services().iter().find(|name| count(name) == 0), step.action.service(), step.action.instance())
+            {
+                (Some(name), ..) if known.is_empty() => format!("unknown service `{name}`; only --system has services"),
+                (Some(name), ..) => format!("unknown service `{name}`; expected one of {}", known.join(", ")),
+                (_, Some(name), Some(instance)) if instance > count(name) => {
+                    format!("`{name}` has no instance {instance}")
+                }
+                (_, None, Some(_)) if !known.is_empty() => "with --system, `instance` needs `service`".to_owned(),
+                _ => continue,
+            };
+        eprintln!("trial: {named}: step {number}: {}", broker_types::OneLine(&why));
+        return Err(ExitCode::from(INVALID_FILE));
+    }
+    Ok(())
 }
 
 /// Creates the folder for results before the first run. A guest that lists its parent then finds the same names in a later run.

@@ -47,7 +47,7 @@ pub(super) fn hunt(args: &HuntArgs, common: &Common) -> Result<ExitCode, ExitCod
 fn hunter(args: &HuntArgs, common: &Common) -> Result<Hunter, ExitCode> {
     let given = &args.application;
     let (scenario, bug, signal, clients) = if args.simulated {
-        let mut application = guests::application(given, &args.hosts, &args.command)?;
+        let mut application = guests::application(given, &args.hosts, (&args.programs, &args.command))?;
         let mut scenario = match &given.scenario {
             Some(named) => guests::load(named, &application, common)?.scenario,
             None => Scenario { name: "hunt".to_owned(), ..healthy() },
@@ -59,10 +59,11 @@ fn hunter(args: &HuntArgs, common: &Common) -> Result<Hunter, ExitCode> {
         args.out.as_deref().map_or(Ok(()), guests::create_out)?;
         application.signal = signals();
         (scenario, bug, application.signal.clone(), ClientSpec::Simulated(application.into()))
-    } else if let Some(flag) = args.hosts.given() {
+    } else if let Some(flag) = args.hosts.given().or(args.programs.system.as_ref().map(|_| "--system")) {
         return Err(guests::refuse(&format!("{flag} needs --simulated")));
     } else {
-        let Prepared { scenario, bug, service } = prepare(given, common, RUN_TIME, false)?;
+        let Prepared { scenario, bug, service } =
+            prepare(given, args.programs.check.line.as_deref(), common, RUN_TIME, false)?;
         let command = Some(Command { words: args.command.clone(), prints_to: Destination::Own });
         (
             scenario,
@@ -76,7 +77,8 @@ fn hunter(args: &HuntArgs, common: &Common) -> Result<Hunter, ExitCode> {
         jobs: jobs_for(args.jobs, [&scenario].into_iter()),
         base: RunSpec { clients, bug, ..RunSpec::new("", scenario, args.campaign) },
         dir: args.out.clone().unwrap_or("target/trial".into()),
-        may_restart: given.copies.is_some() && !args.no_kills,
+        may_restart: (given.copies.is_some() || given.feeding.feed.is_some() || args.programs.system.is_some())
+            && !args.no_kills,
         signal,
         deadline: Duration::MAX,
     })

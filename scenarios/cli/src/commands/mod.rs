@@ -86,6 +86,9 @@ pub fn main(cli: Cli) -> ExitCode {
         Command::Explain(args) if args.cures.cures => {
             code(cures::cures(&folder_of(args.what.as_ref()), &args.cures, &common))
         }
+        Command::Explain(args) if args.cures.programs.system.is_some() || args.cures.programs.check.line.is_some() => {
+            guests::refuse("only `explain --cures` takes --system and --check")
+        }
         Command::Explain(args) if !args.cures.command.is_empty() => explain::after_dashes(args, &common),
         Command::Explain(args) => explain::explain(&args, &common),
         Command::Learn(args) => learn::learn(&args, &common),

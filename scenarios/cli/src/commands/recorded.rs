@@ -6,7 +6,7 @@ use crate::cli::BrokerArgs;
 use broker_security::TestUser;
 use reports::RunReport;
 use reports::guests::Inputs;
-use scenarios_application::outside::guests::{Application, COMMAND_OPTIONS, CommandOptions, after_dashes};
+use scenarios_application::outside::guests::{Application, COMMAND_OPTIONS, CommandOptions};
 use scenarios_application::outside::{Finished, MAX_SIZE, RECORDING, Recording};
 use scenarios_file::{ClientKind, Loaded, Scenario};
 use scenarios_runner::run::Options;
@@ -15,7 +15,6 @@ use scenarios_spec::folder::{CHECKPOINTS, SPEC, StoredClients, StoredSpec};
 use scenarios_spec::{ClientSpec, RunSpec};
 use serde_json::Value;
 use sim::trace::Checkpoint;
-use std::ffi::OsString;
 use std::fs::File;
 use std::io::Read;
 use std::path::{Path, PathBuf};
@@ -270,19 +269,36 @@ impl Recorded {
         &self,
         (verb, folder): (&str, &Path),
         users: &[TestUser],
-        command: &[OsString],
+        typed @ (programs, command): guests::Typed<'_>,
     ) -> Result<Option<Application>, ExitCode> {
+        let has_programs = !command.is_empty() || programs.system.is_some();
         let Some((options, inputs)) = &self.guests else {
-            let why = format!("{} had no command inside the simulated world; remove `-- COMMAND`", folder.display());
-            return if command.is_empty() { Ok(None) } else { Err(guests::refuse(&why)) };
+            let why = format!(
+                "{} had no command inside the simulated world; remove `-- COMMAND` and its flags",
+                folder.display()
+            );
+            return if !has_programs && programs.check.line.is_none() && users.is_empty() {
+                Ok(None)
+            } else {
+                Err(guests::refuse(&why))
+            };
         };
         let why = match () {
-            () if command.is_empty() => "this run had a command, which only runs if you type it",
+            () if !has_programs && options.system.is_some() => {
+                "this run had a system, which only runs if you name its file"
+            }
+            () if !has_programs => "this run had a command, which only runs if you type it",
+            () if options.check.is_some() && programs.check.line.is_none() => {
+                "this run had a check, which only runs if you type it"
+            }
             () if !users.iter().map(|user| &user.name).eq(&options.users) => "--user must name the users of this run",
-            () => return guests::with_options(options.clone(), users, command).map(Some),
+            () => {
+                let application = guests::with_options(options.clone(), users, typed)?;
+                return guests::check_services(self.scenario(), self.file(), &application).map(|()| Some(application));
+            }
         };
         let (program, folder) = (scenarios_program::shell::program(), scenarios_program::shell::quote_path(folder));
-        let line = format!("{program} {verb} {folder}{}{}", options.user_flags(), after_dashes(&inputs.command));
+        let line = format!("{program} {verb} {folder}{}", options.typed(&inputs.command));
         Err(guests::refuse(&format!("{why}. Read this line before you run it:\n       {line}")))
     }
 

@@ -20,7 +20,7 @@ pub(super) fn replay(args: &ReplayArgs, common: &Common) -> Result<ExitCode, Exi
     if until.is_some() && recorded.has_guests() {
         return Err(guests::refuse("--until and @TIME do not apply to a run with a command"));
     }
-    let application = recorded.application(("replay", &folder), &args.users, &args.command)?;
+    let application = recorded.application(("replay", &folder), &args.users, (&args.programs, &args.command))?;
     let Finished { report, checkpoints, .. } = recorded.spec(application, until)?.run(&Options::default());
     super::run::print(&report, common, color(common));
     if let Some(until) = until.filter(|_| !common.quiet) {

@@ -25,9 +25,22 @@ pub(super) fn serve(args: &ServeArgs, common: &Common) -> Result<ExitCode, ExitC
         return Err(ExitCode::from(USAGE));
     }
     let has_command = !args.command.is_empty();
-    let keeps_workloads = args.open && !has_command && args.application.copies.is_none();
-    let Prepared { scenario, bug, mut service } =
-        prepare(&args.application, common, if has_command { COMMAND_TIME } else { MAX_TIME_LIMIT }, keeps_workloads)?;
+    if !has_command
+        && (args.check.line.is_some() || args.application.expect == Some(crate::cli::Expectation::SameResult))
+    {
+        return Err(super::guests::refuse(
+            "--check and `--expect same-result` need a command; add `-- COMMAND` at the end",
+        ));
+    }
+    let keeps_workloads =
+        args.open && !has_command && args.application.copies.is_none() && args.application.feeding.feed.is_none();
+    let Prepared { scenario, bug, mut service } = prepare(
+        &args.application,
+        args.check.line.as_deref(),
+        common,
+        if has_command { COMMAND_TIME } else { MAX_TIME_LIMIT },
+        keeps_workloads,
+    )?;
     let seed = args.seed.or(scenario.run.seed).unwrap_or_else(random_seed);
     let out = new_folder(args.out.as_deref(), &scenario.name, seed)?;
     let log = args.log.clone().map(|filter| (filter, out.join("all.log")));

@@ -81,11 +81,11 @@ fn with_stored_run(args: &ShrinkArgs) -> Result<(ShrinkArgs, Option<Application>
         .seed_and_bug()
         .ok_or_else(|| refuse("this run had an application; `trial hunt` shrinks its faults", USAGE))?;
     let scenario = folder.join(SCENARIO).to_string_lossy().into_owned();
-    let GuestArgs { hosts, command, .. } = &args.guests;
+    let GuestArgs { hosts, programs, command, .. } = &args.guests;
     if let Some(flag) = args.guests.given().filter(|flag| *flag != "--user" || !recorded.has_guests()) {
         return Err(refuse(&format!("the folder of a run has its options; remove {flag}"), USAGE));
     }
-    let application = recorded.application(("shrink", &folder), &hosts.users, command)?;
+    let application = recorded.application(("shrink", &folder), &hosts.users, (programs, command))?;
     let mut settings = args.settings.clone();
     settings.broker = recorded.broker(("shrink", &folder), settings.broker)?;
     let args = ShrinkArgs {

@@ -24,6 +24,14 @@ pub struct Happened {
     pub instance: Option<usize>,
     /// The file or folder of an event of the disk.
     pub path: Option<String>,
+    /// The number of a message between services, and the index of its sender. `instance` receives it.
+    pub message: Option<(u64, usize)>,
+}
+
+impl From<EventKind> for Happened {
+    fn from(kind: EventKind) -> Self {
+        Happened { kind, node: None, partition: None, api: None, instance: None, path: None, message: None }
+    }
 }
 
 #[derive(Clone, Debug, Default)]
@@ -46,7 +54,7 @@ pub struct Events {
 impl Events {
     pub(super) fn add(&mut self, kind: EventKind) {
         let (node, partition) = self.source;
-        self.announce(Happened { kind, node, partition, api: None, instance: None, path: None });
+        self.announce(Happened { node, partition, ..kind.into() });
     }
 
     /// Returns whether a step waits for events of this kind.
@@ -82,7 +90,7 @@ pub(super) fn watch_disk(world: &World, shared: Arc<Shared>, node: NodeId, host:
             let is_watched = watched.any(|(of, part)| of.includes(kind) && path.to_string_lossy().contains(part));
             if is_watched {
                 let path = Some(path.display().to_string());
-                events.hand_over(Happened { kind, node: Some(node), partition: None, api: None, instance: None, path });
+                events.hand_over(Happened { node: Some(node), path, ..kind.into() });
                 events.held.extend(own.pause(host).then_some(host));
                 events.disk_points += 1;
             }

@@ -11,9 +11,21 @@ use std::time::Duration;
 /// The port of each broker's listener for outside clients, in the simulated network.
 pub const OUTSIDE_PORT: u16 = 9094;
 
-/// The name of an instance of the command, and of its host. `index` counts from 0.
-pub fn instance_name(index: usize) -> String {
-    format!("instance-{}", index + 1)
+/// The host of a guest.
+pub struct Instance {
+    pub host: HostId,
+    pub name: String,
+    /// `None` for an instance of a plain command.
+    pub service: Option<String>,
+    /// Faults of processes hit it only if they name it.
+    pub is_spared: bool,
+    pub has_process: bool,
+}
+
+impl Instance {
+    pub(crate) fn is_called(&self, name: &str) -> bool {
+        self.name == name || self.service.as_deref() == Some(name)
+    }
 }
 
 /// The usual time from SIGTERM to SIGKILL.
@@ -59,6 +71,10 @@ pub enum Interference {
     Skip(Duration),
     /// A member joins and leaves.
     Rebalance,
+    /// The message between services with this number is lost, with its connection.
+    CutAt(u64),
+    /// That message waits.
+    Delay(u64),
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -84,6 +100,8 @@ impl OutsideFault {
             Interference::Isolate => "commands cut off",
             Interference::Slow { .. } => "commands slowed",
             Interference::Rebalance => "members joined",
+            Interference::CutAt(_) => "connections cut",
+            Interference::Delay(_) => "messages delayed",
             Interference::Skip(_) => "times skipped",
         }
     }
@@ -94,9 +112,7 @@ pub struct BridgeMailbox {
     /// The real port that each broker advertises. Empty in a run without outside clients.
     pub ports: BTreeMap<NodeId, u16>,
     /// The hosts of the guests. Empty unless the command runs inside the world.
-    pub instances: Vec<HostId>,
-    /// Whether each of them has a process.
-    pub has_process: Vec<bool>,
+    pub instances: Vec<Instance>,
     /// The bridge of guests, which has no ticks.
     pub bridge: Option<Waker>,
     /// In the order of their start.
@@ -113,6 +129,8 @@ pub struct BridgeMailbox {
     pub answers: Vec<(u64, Result<serde_json::Value, String>)>,
     /// All faults that have started are over, and all nodes work.
     pub is_calm: bool,
+    /// The application's check is due, so all faults have to end, and no step may fire any more.
+    pub ends_faults: bool,
     /// The scenario that runs.
     pub scenario: Scenario,
     /// The steps that the runner has taken on, each with the time from which its `at` counts.
@@ -122,6 +140,10 @@ pub struct BridgeMailbox {
 }
 
 impl BridgeMailbox {
+    pub(crate) fn hosts(&self) -> Vec<HostId> {
+        self.instances.iter().map(|instance| instance.host).collect()
+    }
+
     /// Call it after a change that the bridge has to follow.
     pub fn wake_bridge(&mut self) {
         self.bridge.take().into_iter().for_each(Waker::wake);

@@ -8,13 +8,13 @@ use super::capture::Capture;
 use super::derived::{Inbox, Streams};
 use super::traffic::{self, Sample};
 use bytes::Bytes;
-use reports::Flow;
+use reports::{Flow, MessageKind};
 use scenarios_file::{Action, Api, Scenario};
 use sim::{ConnectionId, HostId, NetworkTap, Sent, SimTime, TapVerdict, World};
 use std::collections::{BTreeMap, VecDeque};
 use std::io;
 use std::path::Path;
-use std::sync::{Arc, Mutex, MutexGuard};
+use std::sync::{Arc, Mutex, MutexGuard, OnceLock};
 use std::time::Duration;
 use tokio::sync::Notify;
 
@@ -53,7 +53,12 @@ impl RequestFault {
 
 /// The request faults of a run, in the order in which they started.
 #[derive(Clone, Default)]
-pub struct RequestFaults(Arc<Mutex<Vec<RequestFault>>>, Arc<Notify>, Arc<Mutex<BTreeMap<usize, LateReaders>>>);
+pub struct RequestFaults {
+    faults: Arc<Mutex<Vec<RequestFault>>>,
+    hits: Arc<Notify>,
+    late_readers: Arc<Mutex<BTreeMap<usize, LateReaders>>>,
+    guests: Arc<OnceLock<Vec<HostId>>>,
+}
 
 /// Brokers that get each response with `__remote_log_metadata` late.
 pub(crate) struct LateReaders {
@@ -115,12 +120,17 @@ impl RequestFaults {
     }
 
     fn lock(&self) -> MutexGuard<'_, Vec<RequestFault>> {
-        self.0.lock().expect("a world has one thread")
+        self.faults.lock().expect("a world has one thread")
+    }
+
+    /// What these hosts send to each other is not in Kafka's protocol.
+    pub(crate) fn set_guests(&self, hosts: Vec<HostId>) {
+        self.guests.get_or_init(|| hosts);
     }
 
     /// By the number of their fault.
     pub(crate) fn late_readers(&self) -> MutexGuard<'_, BTreeMap<usize, LateReaders>> {
-        self.2.lock().expect("a world has one thread")
+        self.late_readers.lock().expect("a world has one thread")
     }
 
     /// Returns the fault's index.
@@ -139,7 +149,7 @@ impl RequestFaults {
 
     /// Notified when a fault hits its message.
     pub(crate) fn hits(&self) -> &Arc<Notify> {
-        &self.1
+        &self.hits
     }
 
     /// The hosts that have missed a message at or after this time.
@@ -192,6 +202,12 @@ impl NetworkTap for Watcher {
     fn on_send(&mut self, sent: &Sent<'_>) -> TapVerdict {
         if let Some(capture) = &mut self.capture {
             capture.add(sent);
+        }
+        if self.faults.guests.get().is_some_and(|hosts| hosts.contains(&sent.from) && hosts.contains(&sent.to)) {
+            let flow =
+                Flow { from: sent.from.0, to: sent.to.0, kind: MessageKind::Service, is_response: !sent.by_initiator };
+            self.sending.push((sent.at, flow));
+            return TapVerdict::Pass;
         }
         if let Some(streams) = &mut self.streams {
             streams.add(sent);

@@ -507,6 +507,12 @@ impl View {
         self.positions.values().filter_map(|offsets| offsets.get(&partition)).max().copied()
     }
 
+    /// Whether a group has committed less than a partition has.
+    #[doc(hidden)]
+    pub fn has_lag(&self) -> bool {
+        self.positions.keys().any(|group| self.reading(&Subject::GroupLag(group.to_string())) > Some(0))
+    }
+
     pub(crate) fn has_open_transaction(&self, partition: TopicIdPartition) -> bool {
         self.open_transactions.values().any(|partitions| partitions.contains(&partition))
     }

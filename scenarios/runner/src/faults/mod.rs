@@ -134,6 +134,8 @@ pub struct Faults<'a> {
     event_node: Option<NodeId>,
     /// The instance of the command whose message fires a step now.
     event_instance: Option<usize>,
+    /// The number and the sender of that message, if it is between services.
+    event_message: Option<(u64, usize)>,
     /// When the judge last got the conditions.
     reported: SimTime,
     cut: conditions::CutLinks,
@@ -176,6 +178,7 @@ impl<'a> Faults<'a> {
             listening: Vec::new(),
             event_node: None,
             event_instance: None,
+            event_message: None,
             reported: zero,
             operations: Vec::new(),
             departures: operations::Departures::default(),
@@ -354,6 +357,15 @@ impl<'a> Faults<'a> {
         }
     }
 
+    fn heal_now(&mut self) {
+        self.end_all();
+        let cluster = self.cluster;
+        for node in cluster.hosts.keys() {
+            self.start_healed(*node);
+        }
+        self.start_clients();
+    }
+
     fn end_all(&mut self) {
         for record in 0..self.records.len() {
             self.end(record);
@@ -458,7 +470,7 @@ impl<'a> Faults<'a> {
             }
             Action::Isolate(fault) => {
                 let (record, nodes) = self.record_on(&step, &fault.node);
-                let hosts = nodes.iter().map(|node| self.host(*node)).collect();
+                let hosts = self.hosts_of(&fault.node, &nodes);
                 self.install(record, NetworkFault::Isolate { hosts });
                 self.end_after(record, step.lasts);
             }
@@ -522,14 +534,7 @@ impl<'a> Faults<'a> {
                 self.clock(&step, &fault.node, ClockFault::Drift { ppm: i64::from(fault.ppm) });
             }
             Action::ClockFreeze(fault) => self.clock(&step, &fault.node, ClockFault::Freeze),
-            Action::Heal(_) => {
-                self.end_all();
-                let cluster = self.cluster;
-                for node in cluster.hosts.keys() {
-                    self.start_healed(*node);
-                }
-                self.start_clients();
-            }
+            Action::Heal(_) => self.heal_now(),
             Action::DamageFile(_) | Action::Reconfigure(_) | Action::LimitFiles(_) => self.edit_node(&step, action),
             Action::BitRot(fault) => self.rot(&step, &fault.node),
             Action::SetTransactionVersion(change) => self.set_transaction_version(&step, change.level),
@@ -685,8 +690,8 @@ impl<'a> Faults<'a> {
             Some(number) => DiskFault::Within { directory: log_dir(number).into(), fault: Box::new(fault) },
             None => fault,
         };
-        for node in nodes {
-            self.install(record, Fault::Disk(self.host(node), fault.clone()));
+        for host in self.hosts_of(target, &nodes) {
+            self.install(record, Fault::Disk(host, fault.clone()));
         }
         self.end_after(record, step.lasts);
     }
@@ -705,8 +710,8 @@ impl<'a> Faults<'a> {
         if let ClockFault::Skew { by_ms } | ClockFault::Step { by_ms } = fault {
             self.records[record].clock_ms = Some(by_ms);
         }
-        for node in nodes {
-            self.install(record, Fault::Clock(self.host(node), fault));
+        for host in self.hosts_of(target, &nodes) {
+            self.install(record, Fault::Clock(host, fault));
         }
         self.end_after(record, step.lasts);
     }

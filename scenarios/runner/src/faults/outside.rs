@@ -1,7 +1,7 @@
 //! Faults of outside clients and of their command. The bridge carries them out.
 
-use super::{Faults, Fired};
-use crate::cluster::mailbox::{BridgeMailbox, GRACE, Interference, Order, OutsideFault, instance_name};
+use super::{Due, Faults, Fired};
+use crate::cluster::mailbox::{BridgeMailbox, GRACE, Instance, Interference, Order, OutsideFault};
 use crate::nemesis::ScheduledStep;
 use rand_core::Rng;
 use reports::FaultLine;
@@ -19,7 +19,7 @@ impl Faults<'_> {
             return false;
         }
         let now = self.cluster.world.now();
-        let (instance, command) = self.instance(action);
+        let ((instance, command), (message, way)) = (self.instance(action), self.current_message());
         let stop = |order, down: Option<Duration>| {
             (Interference::Stop { order, until: down.map(|down| now + down) }, command.clone(), down)
         };
@@ -45,6 +45,8 @@ impl Faults<'_> {
                 (Interference::Pause, command, step.lasts)
             }
             Action::IsolateCommand(_) => (Interference::Isolate, command, step.lasts),
+            Action::CutConnection(_) => (Interference::CutAt(message), way, Some(Duration::ZERO)),
+            Action::DelayMessage(delay) => (Interference::Delay(message), way, Some(delay.by.0)),
             Action::Rebalance(_) => (Interference::Rebalance, "a member that reads nothing".to_owned(), None),
             Action::SkipTime(skip) => (Interference::Skip(skip.by.0), skip.by.to_string(), Some(skip.by.0)),
             _ => return false,
@@ -55,7 +57,7 @@ impl Faults<'_> {
             mailbox.wake_bridge();
             mailbox.faults.len() - 1
         }));
-        let host = self.cluster.shared.mailbox(|mailbox| mailbox.instances.get(instance).copied());
+        let host = self.cluster.shared.mailbox(|mailbox| mailbox.instances.get(instance).map(|one| one.host));
         if let Some(host) = host.filter(|_| what == Interference::Isolate) {
             self.install(record, NetworkFault::Isolate { hosts: vec![host] });
         }
@@ -63,18 +65,43 @@ impl Faults<'_> {
         true
     }
 
-    /// The index and the name of the instance that a fault of the command hits: the one that the step names, the one whose message
-    /// has fired the step, or one that runs.
+    /// The index and the name of the instance that a fault of the command hits. Of those that the step allows, it is the one whose
+    /// message has fired the step, or else one that runs.
     fn instance(&mut self, action: &Action) -> (usize, String) {
-        let has_process = self.cluster.shared.mailbox(|mailbox| mailbox.has_process.clone());
-        if has_process.len() < 2 {
-            return (0, "the command".to_owned());
-        }
-        let index = action.instance().map(|number| number as usize - 1).or(self.event_instance).unwrap_or_else(|| {
-            let running: Vec<usize> = (0..has_process.len()).filter(|index| has_process[*index]).collect();
-            (self.chance.next_u32() as usize).checked_rem(running.len()).map_or(0, |at| running[at])
-        });
-        (index, instance_name(index))
+        self.cluster.shared.mailbox(|BridgeMailbox { instances, .. }| {
+            let is_allowed = |one: &Instance| action.service().map_or(!one.is_spared, |name| one.is_called(name));
+            let allowed: Vec<usize> = (0..instances.len()).filter(|index| is_allowed(&instances[*index])).collect();
+            if allowed.len() < 2
+                && instances.first().is_none_or(|one| one.service.is_none() && action.service().is_none())
+            {
+                return (0, "the command".to_owned());
+            }
+
+            let numbered = action.instance().and_then(|number| allowed.get(number as usize - 1).copied());
+            let mut involved = self.event_instance.into_iter().chain(self.event_message.map(|(_, sender)| sender));
+            let index = numbered.or(involved.find(|index| allowed.contains(index))).or_else(|| {
+                let running: Vec<&usize> = allowed.iter().filter(|index| instances[**index].has_process).collect();
+                let drawn = (self.chance.next_u32() as usize).checked_rem(running.len());
+                drawn.map(|at| running[at]).or(allowed.first()).copied()
+            });
+            index.map_or((instances.len(), "no service".to_owned()), |index| (index, instances[index].name.clone()))
+        })
+    }
+
+    /// The number of the message between services that fires a step now, and its way: `db to billing-1`.
+    fn current_message(&self) -> (u64, String) {
+        let Some(((number, from), to)) = self.event_message.zip(self.event_instance) else { return Default::default() };
+        let way = |all: &[Instance]| format!("{} to {}", all[from].name, all[to].name);
+        (number, self.cluster.shared.mailbox(|mailbox| way(&mailbox.instances)))
+    }
+
+    /// Ends all faults, and drops the steps that have not fired.
+    #[doc(hidden)]
+    pub fn call_off(&mut self) {
+        self.due.retain(|_, due| !matches!(due, Due::Fire(_)));
+        (self.waiting, self.listening) = Default::default();
+        self.watch_predicates();
+        self.heal_now();
     }
 
     pub(super) fn end_interference(&self, record: usize) {

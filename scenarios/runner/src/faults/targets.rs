@@ -58,7 +58,7 @@ impl Faults<'_> {
                 self.cluster.shared.view(|view| view.coordinator(kind, id)).into_iter().collect()
             }
             Target::EventNode => self.event_node.into_iter().collect(),
-            Target::Rest | Target::Clients => Vec::new(),
+            Target::Rest | Target::Clients | Target::Service(_) => Vec::new(),
         };
         nodes.lean_sort();
         nodes
@@ -107,8 +107,19 @@ impl Faults<'_> {
     pub(super) fn resolve_side(&mut self, target: &Target) -> Vec<HostId> {
         match target {
             Target::Clients => self.clients.clone(),
-            target => self.resolve(target).into_iter().map(|node| self.host(node)).collect(),
+            target => {
+                let nodes = self.resolve(target);
+                self.hosts_of(target, &nodes)
+            }
         }
+    }
+
+    /// The hosts of a service, or else those of the target's nodes.
+    pub(super) fn hosts_of(&self, target: &Target, nodes: &[NodeId]) -> Vec<HostId> {
+        let Target::Service(name) = target else { return nodes.iter().map(|node| self.host(*node)).collect() };
+        self.cluster
+            .shared
+            .mailbox(|mailbox| mailbox.instances.iter().filter(|one| one.is_called(name)).map(|one| one.host).collect())
     }
 
     /// The fault of the simulated network, and its description for the report.
@@ -168,9 +179,9 @@ impl Faults<'_> {
         if targets.0.contains(&Target::Clients) {
             return self.clients.clone();
         }
-        let mut nodes: Vec<NodeId> = targets.0.iter().flat_map(|target| self.resolve(target)).collect();
-        nodes.dedup();
-        nodes.into_iter().map(|node| self.host(node)).collect()
+        let mut hosts: Vec<HostId> = targets.0.iter().flat_map(|target| self.resolve_side(target)).collect();
+        hosts.dedup();
+        hosts
     }
 
     fn names(&self, hosts: &[HostId]) -> String {
@@ -184,6 +195,9 @@ impl Faults<'_> {
 
 /// `leader(orders-0) = broker-2`, or just `broker-2` if the target is a name.
 pub(super) fn describe(target: &Target, nodes: &[NodeId]) -> String {
+    if let Target::Service(name) = target {
+        return name.clone();
+    }
     let names: Vec<String> = nodes.iter().map(|node| node_name(*node)).collect();
     let (target, names) = (target.to_string(), names.join(", "));
     match (target == names, names.is_empty()) {

@@ -79,13 +79,13 @@ impl Faults<'_> {
             if let Happened { kind: APPENDED, node: Some(node), partition: Some(partition), .. } = event {
                 self.rot_appended(node, partition);
             }
-            (self.event_node, self.event_instance) = (event.node, event.instance);
+            (self.event_node, self.event_instance, self.event_message) = (event.node, event.instance, event.message);
             for (index, mut on) in std::mem::take(&mut self.listening) {
                 on.nth -= u32::from(on.nth > 0 && self.is_match(&on, &event));
                 if on.nth == 0 { self.fire_on(index, &event) } else { self.listening.push((index, on)) }
             }
         }
-        self.event_instance = None;
+        (self.event_instance, self.event_message) = (None, None);
     }
 
     /// Fires a step, and notes the point of the disk in its records.
@@ -103,7 +103,14 @@ impl Faults<'_> {
     fn is_match(&mut self, on: &Event, event: &Happened) -> bool {
         let shared = &self.cluster.shared;
         let name = || event.partition.map(|id| shared.judge(|judge| judge.context().partition_name(id)))?;
+        let is_host = |name: &Option<String>, index: Option<usize>| {
+            name.as_ref()
+                .zip(index)
+                .is_none_or(|(name, index)| shared.mailbox(|mailbox| mailbox.instances[index].is_called(name)))
+        };
         on.event.includes(event.kind)
+            && is_host(&on.from, event.message.map(|(_, sender)| sender))
+            && is_host(&on.to, event.instance)
             && on.file.as_ref().is_none_or(|part| event.path.as_ref().is_some_and(|path| path.contains(part)))
             && (on.api.is_any() || event.api == Some(on.api.key))
             && on.partition.as_ref().is_none_or(|partition| name() == Some(partition.0.to_string()))

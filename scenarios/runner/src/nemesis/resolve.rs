@@ -128,7 +128,7 @@ fn fixed(target: &Target, cluster: &Cluster) -> Option<Vec<NodeId>> {
         Target::AnyBroker => cluster.broker_ids().collect(),
         Target::AnyController => cluster.controller_ids().collect(),
         Target::AnyNode | Target::All => cluster.node_ids().collect(),
-        Target::Rest | Target::Clients => Vec::new(),
+        Target::Rest | Target::Clients | Target::Service(_) => Vec::new(),
         _ => return None,
     })
 }

@@ -92,7 +92,8 @@ pub(super) fn start_nodes(
     let mut clients = workload::add_hosts(&world, &scenario, &options.workloads, &scene);
     clients.extend(of_run.clone().add_hosts(&world, &scene));
     let admin = world.add_node("admin", Arc::new(|_, _| Box::pin(std::future::pending())));
-    let instances = scene.shared.mailbox(|mailbox| mailbox.instances.clone());
+    let instances = scene.shared.mailbox(|mailbox| mailbox.hosts());
+    cluster.requests.set_guests(instances.clone());
     if let Some((file, captured)) = captured
         && let Err(error) =
             captured.and_then(|()| name_hosts(&cluster, file, clients.iter().chain(&instances).chain([&admin])))

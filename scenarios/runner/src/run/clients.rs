@@ -59,6 +59,11 @@ impl Seen<'_> {
         all.binary_search_by_key(&value, |(value, _)| *value).ok().map(|index| all[index].1)
     }
 
+    /// The beginning of the key or value with this id, or else that id.
+    pub fn text(&self, id: u64) -> String {
+        self.details.texts.get(&id).cloned().unwrap_or_else(|| format!("bytes with the hash {id:016x}"))
+    }
+
     pub fn replaced_records(&self) -> Vec<Entry> {
         let entries = self.details.replaced.iter().map(|(topic, count)| {
             let sentence = format!("The log of {topic} lacks {}.", counted(*count, "acknowledged record"));
@@ -78,4 +83,6 @@ pub struct Judged {
     /// Sentences for the report.
     pub lines: Vec<String>,
     pub entries: Vec<Entry>,
+    /// The application's own marks, also those that it has not reached.
+    pub marks: Vec<(String, u64)>,
 }

@@ -63,7 +63,7 @@ pub(super) fn judge(
     // Clients are not blamed for what a broken cluster did to them.
     let cluster_failed = checks.iter().any(|check| check.outcome == CheckOutcome::Violation);
     let seen = Seen { history: &history, details: &details, ctx: &evidence.context };
-    let Judged { checks: of_application, gaps, lines, entries } = clients.judge(&seen, cluster_failed);
+    let Judged { checks: of_application, gaps, lines, entries, marks } = clients.judge(&seen, cluster_failed);
     checks.extend(of_application);
     checks.lean_sort_by(|a, b| a.id.cmp(&b.id));
 
@@ -71,6 +71,7 @@ pub(super) fn judge(
     let (acked, read) = evidence.recorder.counts();
     report.marks =
         evidence.shared.view(|view| view.marks.iter().map(|(name, count)| (name.to_string(), *count)).lean_collect());
+    report.marks.extend(marks);
     let missing = scenario.expect.marks.iter().filter(|mark| !report.marks.contains_key(&mark.to_string()));
     let (missing, unseen) = missing.partition::<Vec<&scenarios_file::NamedMark>, _>(|mark| {
         behavior.reports_facts() || derived::is_seen(EventKind::Mark(mark.0))

@@ -34,7 +34,7 @@ impl<'a> Traffic<'a> {
             cluster.world.start(*host);
         }
 
-        let targets = scene.shared.mailbox(|mailbox| [&clients[..], &mailbox.instances].concat());
+        let targets = scene.shared.mailbox(|mailbox| [&clients[..], &mailbox.hosts()].concat());
         let faults = Faults::new(cluster, scene, admin.clone(), schedule, zero, targets);
         Traffic { setup, faults, conditions: scenario.expect.by.iter().peekable() }
     }

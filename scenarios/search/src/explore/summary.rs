@@ -230,6 +230,13 @@ impl Summary {
         }
     }
 
+    /// The assertions of the application that have to hold at least once, and have not.
+    fn never_held(&self) -> impl Iterator<Item = &str> {
+        self.marks
+            .iter()
+            .filter_map(|(name, count)| name.strip_prefix(reports::guests::ASSERTION).filter(|_| *count == 0))
+    }
+
     fn inconclusive_runs(&self) -> u64 {
         self.inconclusive.values().map(|group| group.count).sum()
     }
@@ -300,6 +307,9 @@ impl Summary {
                 100.0 * self.inconclusive_share(),
             ));
         }
+        remarks.extend(
+            self.never_held().map(|name| format!("This assertion held in no run: {}", broker_types::OneLine(name))),
+        );
         if interrupted {
             gaps.push("The campaign was interrupted, so it is incomplete.".to_owned());
         }
@@ -417,6 +427,7 @@ impl Summary {
                 "why": why,
             })).collect::<Vec<_>>(),
             "marks": self.marks,
+            "assertions_never_held": self.never_held().collect::<Vec<_>>(),
             "compared": { "equal": self.compared_equal, "different": self.different, "failed": self.not_compared.0 },
             "interrupted": interrupted,
             "missing_shards": [],

@@ -1,12 +1,13 @@
 //! The faults of one run. They fire at requests that the application sent in a run without faults.
 
+use super::services::System;
 use crate::swarm::Dice;
 use broker_wire::ApiKey::{self, *};
 use scenarios_file::{ClientKind, SimDuration, Step};
 use std::collections::BTreeMap;
 
 /// How long a stopped command stays down: until its sessions have ended. That time passes at full speed.
-const DOWN: &str = "50s";
+pub(super) const DOWN: &str = "50s";
 
 /// Longer than the default `request.timeout.ms` of clients, on their own clocks.
 pub(super) const LONG_OUTAGE: std::time::Duration = std::time::Duration::from_secs(35);
@@ -46,13 +47,14 @@ struct Draw<'a> {
 type Episode = fn(&mut Draw<'_>) -> Option<String>;
 
 /// Each with whether the command must be able to start again.
-const EPISODES: [(Episode, bool); 14] = [
+const EPISODES: [(Episode, bool); 15] = [
     (|draw| draw.lose("response", &WRITES), false),
     (|draw| draw.kill_with_unsent_records(false), true),
     (|draw| draw.at("request", &WRITES, "refuse-requests = { api = 'Produce', error = 'INVALID_RECORD' }"), true),
     (|draw| draw.at("response", &COMMITS, &format!("kill-command = {{ down = '{DOWN}' }}")), true),
     (|draw| draw.stop_broker(), false),
     (|draw| draw.at("response", &WRITES, &format!("kill-command = {{ down = '{DOWN}' }}")), true),
+    (|draw| draw.kill_before_commit(), true),
     (|draw| draw.refuse(), false),
     (|draw| draw.lose("response", &COMMITS), false),
     (|draw| draw.at("request", &WORK, &format!("skip-time = {{ by = '{DOWN}' }}")), true),
@@ -80,14 +82,22 @@ const OF_GUESTS: [(Episode, bool); 9] = [
 pub(super) fn steps(
     seed: u64,
     k: u64,
-    requests: &BTreeMap<ApiKey, u64>,
+    (requests, system): (&BTreeMap<ApiKey, u64>, &System),
     may_restart: bool,
     instances: u32,
 ) -> Vec<Step> {
     let mut draw = Draw { dice: Dice::new(seed, "hunt"), requests };
     let episodes = EPISODES.iter().chain(OF_GUESTS.iter().filter(|_| instances > 0));
     let usable = episodes.filter(|(_, restarts)| may_restart || !restarts);
-    let drawn: Vec<String> = usable.filter_map(|(episode, _)| episode(&mut draw)).collect();
+    let mut drawn: Vec<String> = usable.filter_map(|(episode, _)| episode(&mut draw)).collect();
+
+    // A system has more episodes than a short hunt has runs, so each run takes one of its own and one of Kafka.
+    let of_system = system.episodes(&mut draw.dice, may_restart);
+    let in_turn = |all: &[String]| k.checked_rem(all.len() as u64).map(|turn| all[turn as usize].clone());
+    if let Some(own) = in_turn(&of_system) {
+        drawn = vec![own + &in_turn(&drawn).unwrap_or_default()];
+    }
+
     let first = k.checked_rem(drawn.len() as u64).map(|turn| &drawn[turn as usize]);
     let second = draw
         .dice
@@ -168,6 +178,16 @@ impl Draw<'_> {
         Some(step("request", api, nth.div_ceil(3), "rebalance = {}"))
     }
 
+    /// The work is done, but the commit never arrives. Without its loss, the request would still leave the kernel's buffer.
+    fn kill_before_commit(&mut self) -> Option<String> {
+        let (api, nth) = self.request(&COMMITS)?;
+        let lose = format!("drop-request = {{ api = '{}', node = 'event-node' }}", api.name());
+        Some(
+            step("request", api, nth, &lose)
+                + &step("request", api, nth, &format!("kill-command = {{ down = '{DOWN}' }}")),
+        )
+    }
+
     /// Records wait, and the command dies at the response to a commit.
     fn kill_with_unsent_records(&mut self, is_long: bool) -> Option<String> {
         let (api, nth) = self.request(&COMMITS).filter(|_| self.requests.contains_key(&Produce))?;
@@ -197,7 +217,17 @@ mod tests {
 
     fn words(apis: &[ApiKey], may_restart: bool) -> BTreeSet<&'static str> {
         let requests = apis.iter().map(|api| (*api, 20)).collect();
-        (0..200).flat_map(|k| steps(k, k, &requests, may_restart, 1)).map(|step| step.action.word()).collect()
+        let mut system = System::default();
+        if apis.len() > 1 {
+            system = System {
+                conversations: [(("a".into(), "b".into()), [9, 1])].into(),
+                supervised: vec!["a".into(), "b".into(), "c".into()],
+            };
+        }
+        (0..200)
+            .flat_map(|k| steps(k, k, (&requests, &system), may_restart, 1))
+            .map(|step| step.action.word())
+            .collect()
     }
 
     #[test]
@@ -207,9 +237,10 @@ mod tests {
 
     #[test]
     fn faults_fit_the_application() {
-        assert!(words(ApiKey::ALL, false).is_disjoint(
-            &["kill-command", "restart-command", "power-off-command", "isolate-command", "skip-time"].into()
-        ));
+        assert!(
+            words(ApiKey::ALL, false)
+                .is_disjoint(&["kill-command", "restart-command", "power-off-command", "skip-time"].into())
+        );
         assert_eq!(words(&[Metadata], true), ["crash", "isolate", "power-loss", "shutdown"].into());
         assert_eq!(words(&[], true), BTreeSet::new());
     }

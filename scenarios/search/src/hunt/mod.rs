@@ -4,9 +4,11 @@
 
 mod draw;
 mod reduce;
+mod services;
 
 use crate::explore::{Failure, Record, Source, seed_of};
 use broker_wire::ApiKey;
+use scenarios_application::outside::guests::Role;
 use scenarios_application::outside::{AFTER_FAILURE, Finished, MAX_TIME_LIMIT};
 use scenarios_file::{Action, ClientKind, NoArguments, Scenario, SimDuration, Step, Trigger};
 use scenarios_runner::run::Options;
@@ -114,13 +116,21 @@ pub struct Draws {
     hunter: Hunter,
     /// Those of run 0.
     requests: BTreeMap<ApiKey, u64>,
+    system: services::System,
     /// For each kind of failure, the run of this process with the fewest faults.
     failed: Mutex<BTreeMap<String, Attempt>>,
 }
 
 impl Draws {
     pub fn new(hunter: Hunter, without_faults: &Finished) -> Self {
-        Draws { hunter, requests: without_faults.requests.clone(), failed: Mutex::default() }
+        let mut system =
+            services::System { conversations: without_faults.conversations.clone(), supervised: Vec::new() };
+        if let ClientSpec::Simulated(application) = &hunter.base.clients {
+            let supervised = application.members.iter().filter(|member| member.role == Role::Service);
+            system.supervised.extend(supervised.filter_map(|member| member.service.clone()));
+            system.supervised.dedup();
+        }
+        Draws { hunter, system, requests: without_faults.requests.clone(), failed: Mutex::default() }
     }
 
     fn failed(&self) -> MutexGuard<'_, BTreeMap<String, Attempt>> {
@@ -146,7 +156,7 @@ impl Draws {
 impl Source for Draws {
     /// The scenario's own faults together with drawn ones.
     fn spec(&self, k: u64) -> RunSpec {
-        let Draws { hunter, requests, .. } = self;
+        let Draws { hunter, requests, system, .. } = self;
         let (seed, scenario) = (seed_of(hunter.base.seed, k), &hunter.base.scenario);
         let Some(turn) = k.checked_sub(1) else { return hunter.spec(seed, Vec::new()) };
 
@@ -155,7 +165,7 @@ impl Source for Draws {
             let (trigger, action) = (Trigger::At(scenario.run.duration), Action::Heal(NoArguments {}));
             steps.push(Step { trigger, action, required: false });
         }
-        steps.extend(draw::steps(seed, turn, requests, hunter.may_restart, hunter.guests()));
+        steps.extend(draw::steps(seed, turn, (requests, system), hunter.may_restart, hunter.guests()));
         steps.iter_mut().for_each(|step| step.required = false);
         hunter.spec(seed, steps)
     }

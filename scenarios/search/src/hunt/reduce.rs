@@ -33,7 +33,10 @@ struct Rate {
 
 impl Attempt {
     fn fails(&self, check: &str) -> bool {
-        self.run.report.violations.iter().any(|violation| violation.check == check)
+        self.run.report.violations.iter().any(|violation| match reports::group_of(violation) {
+            Some(group) => format!("{}: {group}", violation.check) == check,
+            None => violation.check == check,
+        })
     }
 
     pub(super) fn signature(&self) -> String {
@@ -102,7 +105,8 @@ impl Draws {
 
 /// The failure, then `sentences`, and then what the run itself says about its causes.
 fn explanation(report: &RunReport, sentences: Vec<String>) -> String {
-    let failure = reports::failure(report).or_else(|| Some(format!("{}.", report.reasons.first()?)));
+    let failure =
+        reports::failure(report).or_else(|| Some(format!("{}.", report.reasons.first()?.trim_end_matches('.'))));
     let errors = report.account().worst(reports::account::Kind::Errors).map(|entry| entry.sentence.clone());
     let lines = report.timeline.application.iter().filter(|line| line.starts_with(STOPPED) || *line == NOT_REPEATABLE);
     failure.into_iter().chain(sentences).chain(errors).chain(lines.cloned()).collect::<Vec<_>>().join(" ")
@@ -111,6 +115,9 @@ fn explanation(report: &RunReport, sentences: Vec<String>) -> String {
 fn rate_sentence(steps: &[Step], with: Rate, without: Rate, are_seeds: bool) -> String {
     let faults = steps.iter().map(|step| match &step.trigger {
         Trigger::On(on) if !on.api.is_any() => format!("{} at {} {} {}", step.action.word(), on.api, on.event, on.nth),
+        Trigger::On(on) if let Some((from, to)) = on.from.as_ref().zip(on.to.as_ref()) => {
+            format!("{} at message {} from {from} to {to}", step.action.word(), on.nth)
+        }
         Trigger::At(at) => format!("{} at {at}", step.action.word()),
         _ => step.action.word().to_owned(),
     });

@@ -1,10 +1,12 @@
 //! The bridge's loop for guests. It has no ticks: it runs when a connection, a process or a fault wakes it.
 
 use super::{Bridge, LINGER};
-use crate::outside::guests::{Application, Arrival, Guests};
+use crate::outside::guests::{Application, Arrival, Guests, Role};
 use crate::outside::link::Link;
 use crate::outside::{Exit, Stop};
+use reports::guests::ServiceEvent;
 use scenarios_runner::cluster::mailbox::Interference;
+use scenarios_runner::recorder::START;
 use sim::SimTime;
 use sim_guest::Failure;
 use std::sync::atomic::Ordering;
@@ -18,6 +20,9 @@ const TURN_OF_STEPS: Duration = Duration::from_micros(50);
 /// How long an instance that was cut off counts as busy. librdkafka waits up to this long before it connects again.
 const RECONNECTING: Duration = Duration::from_secs(10);
 
+/// The most lines about services in a story.
+const MAX_EVENTS: usize = 1000;
+
 struct Driver<'a> {
     bridge: &'a mut Bridge,
     guests: Guests,
@@ -27,6 +32,8 @@ struct Driver<'a> {
     now: SimTime,
     /// The time that counts against the limit.
     used: Duration,
+    /// It is added to the limit.
+    feeding_time: Duration,
     /// When the last process ended.
     over_since: Option<SimTime>,
 }
@@ -35,13 +42,14 @@ pub(super) async fn run(bridge: &mut Bridge, application: &Application) {
     let world = bridge.around.world.clone();
     let guests = match Guests::new(&bridge.around, application).await {
         Ok(guests) => guests,
-        Err(why) => {
-            return bridge.around.outside.activity().notices.failure =
-                Some(Failure::CannotStart(application.command[0].clone(), why));
+        Err((index, why)) => {
+            let notices = &mut bridge.around.outside.activity().notices;
+            notices.failure = Some(Failure::CannotStart(application.members[index].name.clone(), why));
+            return notices.failed_instance = Some(index);
         }
     };
-    let (start, used) = (world.now(), Duration::ZERO);
-    let mut driver = Driver { bridge, guests, application, start, now: start, used, over_since: None };
+    let (start, used, feeding_time) = (world.now(), Duration::ZERO, application.options.goal.feeding_time());
+    let mut driver = Driver { bridge, guests, application, start, now: start, used, feeding_time, over_since: None };
     while !driver.is_over() {
         let mut rest = std::pin::pin!(world.sleep(REST));
         std::future::poll_fn(|cx| {
@@ -78,17 +86,22 @@ impl Driver<'_> {
         loop {
             self.bridge.follow_faults();
             let arrivals = self.guests.exchange(&self.bridge.around, std::mem::take(&mut self.bridge.outputs), cx);
-            let has_exits = arrivals.iter().any(|arrival| matches!(arrival, Arrival::Exited(..)));
+            let can_start_more = arrivals
+                .iter()
+                .any(|arrival| matches!(arrival, Arrival::Exited(..) | Arrival::Listens(..) | Arrival::Started { .. }));
             arrivals.into_iter().for_each(|arrival| self.apply(arrival));
             self.bridge.advance_links(cx);
-            if let Some(why) = self.reason_to_stop() {
-                self.stop(why);
+            if self.application.system.is_some() {
+                self.watch_services();
             }
-            if self.bridge.outputs.is_empty() && !has_exits || self.has_events() {
+            if let Some(why) = self.reason_to_stop() {
+                self.bridge.stop(why);
+            }
+            if self.bridge.outputs.is_empty() && !can_start_more || self.has_events() {
                 break;
             }
         }
-        if self.bridge.commands.ending().is_some() {
+        if self.bridge.has_ended() {
             self.over_since.get_or_insert(now);
         }
     }
@@ -105,18 +118,61 @@ impl Driver<'_> {
     fn reason_to_stop(&mut self) -> Option<Stop> {
         let tick = u64::try_from(self.now.since(self.start).as_millis()).unwrap_or(u64::MAX);
         let is_asked = self.application.signal.load(Ordering::Relaxed) != 0;
-        let is_late = self.used >= self.application.options.time_limit;
+        let is_late =
+            !self.bridge.check.has_begun() && self.used >= self.application.options.time_limit + self.feeding_time;
         let why = self.bridge.reason_to_stop(tick, self.is_hindered(RECONNECTING));
         why.or(is_asked.then_some(Stop::Asked)).or(is_late.then_some(Stop::TimeLimit))
     }
 
-    fn stop(&mut self, why: Stop) {
-        self.bridge.around.outside.activity().notices.is_over = true;
-        self.bridge.commands.stop(why, &mut self.bridge.outputs);
+    /// Ends the run without a verdict on the application.
+    fn give_up(&mut self, instance: usize, failure: Failure) {
+        self.bridge.stop(Stop::Asked);
+        let notices = &mut self.bridge.around.outside.activity().notices;
+        notices.failure.get_or_insert(failure);
+        notices.failed_instance.get_or_insert(instance);
+    }
+
+    /// Adds a line about a service to the story.
+    fn note(&self, instance: usize, what: &str, is_routine: bool) {
+        let (member, mut activity) = (&self.application.members[instance], self.bridge.around.outside.activity());
+        if member.service.is_some() && !activity.notices.is_over && activity.events.len() < MAX_EVENTS {
+            activity.events.push(ServiceEvent {
+                at: self.now.since(START),
+                text: format!("{} {what}", member.name),
+                is_routine,
+            });
+        }
+    }
+
+    /// Starts the schedule when all services run, and ends the run if one never becomes ready.
+    fn watch_services(&mut self) {
+        let Bridge { around, commands, .. } = &*self.bridge;
+        if commands.are_up() {
+            around.scene.shared.mailbox(|mailbox| *mailbox.first_contact.get_or_insert(self.now));
+        } else if let Some((instance, why)) = commands.never_ready(self.now) {
+            let ports = self.guests.ports_of(instance);
+            let why =
+                if ports.is_empty() { why } else { format!("{why}; it listens on {}", reports::text::list(&ports)) };
+            self.give_up(instance, Failure::CannotStart(self.application.members[instance].name.clone(), why));
+        }
+    }
+
+    fn exited(&mut self, instance: usize, exit: Exit) {
+        let member = &self.application.members[instance];
+        if let Exit::Code(code) = exit {
+            self.note(instance, &format!("exits with code {code}"), code == 0);
+        }
+        if member.service.is_some() && exit.is_refusal_of_shell() {
+            self.give_up(
+                instance,
+                Failure::CannotStart(member.name.clone(), "the shell cannot run its command".to_owned()),
+            );
+        }
+        self.bridge.exited(instance, exit);
     }
 
     fn apply(&mut self, arrival: Arrival) {
-        let Bridge { around, links, commands, outputs, .. } = &mut *self.bridge;
+        let Bridge { around, links, commands, .. } = &mut *self.bridge;
         match arrival {
             Arrival::Connected => around.outside.activity().has_connected = true,
             Arrival::Refused(why) => drop(around.outside.activity().notices.refused.get_or_insert(why)),
@@ -129,11 +185,22 @@ impl Driver<'_> {
             Arrival::PowerLost(instance) => {
                 links.extract_if(.., |_, link| link.instance == instance).for_each(|(_, link)| link.close(around));
             }
-            Arrival::Exited(instance, exit) => commands.exited(instance, self.now, exit, outputs),
+            Arrival::Started { instance, is_first } => {
+                self.note(instance, if is_first { "starts" } else { "starts again" }, is_first)
+            }
+            Arrival::Listens(instance, port) => {
+                if commands.listens(instance, port, self.now) {
+                    self.note(instance, &format!("listens on port {port}"), true);
+                }
+            }
+            Arrival::Exited(instance, exit) => self.exited(instance, exit),
+            // No program starts from a disk that fails, and its supervisor tries again.
+            Arrival::Failed(instance, Failure::Disk(_)) if self.application.members[instance].role == Role::Service => {
+                self.exited(instance, Exit::Code(1))
+            }
             Arrival::Failed(instance, failure) => {
-                around.outside.activity().notices.failure.get_or_insert(failure);
-                self.stop(Stop::Asked);
-                self.bridge.commands.exited(instance, self.now, Exit::Code(0), &mut self.bridge.outputs);
+                self.give_up(instance, failure);
+                self.bridge.exited(instance, Exit::Code(0));
             }
         }
     }

@@ -1,13 +1,13 @@
 //! The usual mistakes of a first try, where the requests show them.
 
-use super::Copies;
+use crate::outside::Feed;
 use crate::outside::{Activity, Seen};
 use broker_types::{TopicIdPartition, TopicName};
 use checker::{Isolation, OpKind, Poll};
 use reports::text::list;
 use std::collections::BTreeMap;
 
-impl Copies {
+impl Feed {
     /// The application's fetches of the input.
     fn polls<'a>(&'a self, seen: &'a Seen<'_>) -> impl Iterator<Item = &'a Poll> {
         seen.history.ops.iter().filter_map(|op| match &op.kind {
@@ -23,8 +23,8 @@ impl Copies {
     }
 
     /// Why no copy may have arrived.
-    pub(super) fn hint(&self, seen: &Seen<'_>, activity: &Activity) -> Option<String> {
-        let Copies { input, output, .. } = self;
+    pub(in crate::outside) fn hint(&self, seen: &Seen<'_>, activity: &Activity) -> Option<String> {
+        let (Feed { input, outputs, .. }, output) = (self, self.output());
         let mut firsts = BTreeMap::<TopicIdPartition, &Poll>::new();
         self.polls(seen).for_each(|poll| _ = firsts.entry(poll.partition).or_insert(poll));
         let is_at_end =
@@ -47,10 +47,11 @@ impl Copies {
             }
         }
         let is_other =
-            |name: &&String| *name != input && *name != output && !TopicName::from(name.as_str()).is_internal();
+            |name: &&String| *name != input && !outputs.contains(name) && !TopicName::from(name.as_str()).is_internal();
         let asked: Vec<String> = activity.topics.iter().filter(is_other).cloned().collect();
         match () {
-            () if written.contains(output) => None,
+            () if outputs.is_empty() => firsts.is_empty().then(|| format!("No client fetched from {input}")),
+            () if written.iter().any(|name| outputs.contains(name)) => None,
             () if !written.is_empty() => {
                 Some(format!("Its clients wrote to {}, but --copies expects {output}", list(&written)))
             }

@@ -1,9 +1,9 @@
 //! The checks of an application that copies records.
 
 use super::traces::{KeyTrace, SHOWN};
-use super::{Copies, Guarantee};
 use crate::outside::Judged;
 use crate::outside::{Activity, Seen};
+use crate::outside::{Feed, Guarantee};
 use checker::{Acks, CheckResult, Context};
 use reports::account::{Entry, Kind};
 use reports::text::{counted, number};
@@ -29,7 +29,7 @@ pub(in crate::outside) struct Shortfall {
 }
 
 struct Case<'a> {
-    copies: &'a Copies,
+    copies: &'a Feed,
     ctx: &'a Context,
     traces: Vec<KeyTrace<'a>>,
     /// Why the application may not be at fault.
@@ -38,25 +38,17 @@ struct Case<'a> {
     refused: Option<String>,
 }
 
-impl Copies {
-    /// Adds the checks, and returns what is missing. `cluster_failed`: a check of the cluster has. The run began at `wall_ms`.
+impl Feed {
+    /// Adds the checks, and returns what is missing. The run began at `wall_ms`.
     pub(in crate::outside) fn judge(
         &self,
         (seen, activity): (&Seen<'_>, &Activity),
-        (due, cluster_failed, wall_ms): (Due, bool, i64),
+        (due, doubt, wall_ms): (Due, Option<&'static str>, i64),
         out: &mut Judged,
     ) -> Option<Shortfall> {
-        let (Copies { input, output, .. }, ctx, (traces, aborted)) = (self, seen.ctx, self.traces(seen, wall_ms));
-        // A record that was lost or rewritten can also make a correct application skip or repeat its input.
-        let has_lost =
-            ctx.ledger.iter().flatten().any(|entry| {
-                matches!(entry.reason, checker::Reason::UncleanElection | checker::Reason::LossBeyondBudget)
-            });
-        let doubt = match (cluster_failed, has_lost) {
-            (true, _) => Some("the cluster failed a check of its own, and that may be why"),
-            (_, true) => Some("the cluster lost committed records to these faults, and that may be why"),
-            _ => None,
-        };
+        let (input, output, ctx, (traces, aborted)) =
+            (&self.input, self.output(), seen.ctx, self.traces(seen, wall_ms));
+
         let case = Case { copies: self, ctx, traces, doubt, refused: activity.notices.cause() };
         let missing = case.sum(&|trace| trace.missing.len());
         let hint = if missing == self.records.len() { self.hint(seen, activity) } else { None };
@@ -66,12 +58,14 @@ impl Copies {
             out,
         );
         case.once(out);
-        if self.extras.has_aborted {
+        if self.has_aborted {
             case.committed(&aborted, self.reads_uncommitted(seen), out);
         }
         let disordered = case.sum(&|trace| trace.is_out_of_order.into()) as u64;
         let sentence = format!("The copies of {} are out of order in {output}.", counted(disordered, "key"));
-        out.entries.extend((disordered > 0).then(|| Entry::new(Kind::OutOfOrder, Some(output), disordered, sentence)));
+        out.entries.extend(
+            (disordered > 0).then(|| Entry::new(Kind::OutOfOrder, Some(&self.outputs[0]), disordered, sentence)),
+        );
         let repeated = match case.doubled() {
             0 if missing == self.records.len() => String::new(),
             0 => ", each once".to_owned(),
@@ -122,7 +116,8 @@ impl Case<'_> {
     }
 
     fn complete(&self, is_due: &dyn Fn(usize) -> bool, hint: Option<&str>, out: &mut Judged) {
-        let (Copies { input, output, records, .. }, mut check) = (self.copies, CheckResult::new("copies-complete"));
+        let (Feed { input, records, .. }, output, mut check) =
+            (self.copies, self.copies.output(), CheckResult::new("copies-complete"));
         let overdue = |trace: &KeyTrace<'_>| trace.missing.iter().filter(|index| is_due(**index)).count();
         let (count, mut cases) = (self.sum(&overdue), self.traces.iter().filter(|trace| overdue(trace) > 0));
         check.opportunity((records.len() - self.sum(&|trace| trace.missing.len()) + count) as u64);
@@ -156,20 +151,22 @@ impl Case<'_> {
             // The account of the cluster has the others.
             let own = self.sum(&|trace| if trace.lost.is_none() { overdue(trace) } else { 0 }) as u64;
             let sentence = format!("There is no copy in {output} of {} of {input}.", counted(own, "record"));
-            out.entries.extend((own > 0).then(|| Entry::new(Kind::Lost, Some(output), own, sentence)));
+            out.entries.extend((own > 0).then(|| Entry::new(Kind::Lost, Some(&self.copies.outputs[0]), own, sentence)));
         }
         out.checks.push(check);
     }
 
     fn once(&self, out: &mut Judged) {
-        let (Copies { input, output, records, guarantee, .. }, count) = (self.copies, self.doubled());
+        let (Feed { input, records, guarantee, .. }, output, count) =
+            (self.copies, self.copies.output(), self.doubled());
         let what = format!("{output} has {} of {input} more than once", self.share(count));
         let is_of_cluster = self.traces.iter().any(KeyTrace::was_stored_twice);
         if count > 0 && !is_of_cluster {
-            let entry = Entry::new(Kind::WrittenTwice, Some(output), count as u64, format!("Topic {what}."));
+            let entry =
+                Entry::new(Kind::WrittenTwice, Some(&self.copies.outputs[0]), count as u64, format!("Topic {what}."));
             out.entries.push(entry.because("The application sent them again.", None));
         }
-        if *guarantee == Guarantee::ExactlyOnce {
+        if *guarantee == Some(Guarantee::ExactlyOnce) {
             let mut check = CheckResult::new("copies-once");
             check.opportunity((records.len() - self.sum(&|trace| trace.missing.len())) as u64);
             let first = match (is_of_cluster, self.doubt) {
@@ -189,7 +186,8 @@ impl Case<'_> {
     }
 
     fn committed(&self, aborted: &KeyTrace<'_>, reads_uncommitted: bool, out: &mut Judged) {
-        let (Copies { input, output, .. }, mut check) = (self.copies, CheckResult::new("copies-committed"));
+        let (input, output, mut check) =
+            (&self.copies.input, self.copies.output(), CheckResult::new("copies-committed"));
         let how = "It fetched with read_uncommitted; set isolation.level=read_committed";
         check.opportunity(1);
         if !aborted.found.is_empty() {
@@ -201,7 +199,7 @@ impl Case<'_> {
             };
             check.violate(
                 "No aborted record of the input is in the output.",
-                vec![first, aborted.describe(Copies::ABORTED, self.ctx)],
+                vec![first, aborted.describe(Feed::ABORTED, self.ctx)],
                 None,
             );
         } else if reads_uncommitted {

@@ -1,6 +1,6 @@
 //! Finds the copies of each record of the input.
 
-use super::Copies;
+use crate::outside::Feed;
 use crate::outside::Seen;
 use broker_types::lean::{LeanCollect, LeanSort};
 use broker_types::{ErrorCode, Offset, TopicIdPartition};
@@ -113,14 +113,14 @@ impl KeyTrace<'_> {
     }
 }
 
-impl Copies {
+impl Feed {
     /// The traces of the keys of the input, in its order, and that of the aborted key.
     pub(super) fn traces<'a>(&self, seen: &Seen<'a>, wall_ms: i64) -> (Vec<KeyTrace<'a>>, KeyTrace<'a>) {
         let mut by_key = self.sent(seen);
         for (index, (key, _)) in self.records.iter().enumerate() {
             by_key.entry(key_id(key)).or_default().records.push(index);
         }
-        let aborted = if self.extras.has_aborted { by_key.remove(&key_id(Self::ABORTED)) } else { None };
+        let aborted = if self.has_aborted { by_key.remove(&key_id(Self::ABORTED)) } else { None };
         let mut all: Vec<_> = by_key.into_values().filter(|trace| !trace.records.is_empty()).collect();
         all.lean_sort_by_key(|trace| trace.records[0]);
         all.iter_mut().for_each(|trace| trace.follow_removed(seen, wall_ms));
@@ -143,7 +143,9 @@ impl Copies {
 
     /// The trace of each key that was sent to the output.
     fn sent<'a>(&self, &Seen { history, ctx, .. }: &Seen<'a>) -> BTreeMap<u64, KeyTrace<'a>> {
-        let is_output = |partition: TopicIdPartition| ctx.topics.get(&partition.topic) == Some(&self.output);
+        let is_output = |partition: TopicIdPartition| {
+            ctx.topics.get(&partition.topic).is_some_and(|name| self.outputs.contains(name))
+        };
         let (mut traces, mut keys) = (BTreeMap::<u64, KeyTrace<'a>>::new(), BTreeMap::new());
         // The key and the index of each send in a session's open transaction.
         let mut open = BTreeMap::new();

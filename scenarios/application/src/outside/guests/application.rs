@@ -1,12 +1,14 @@
 //! A command with its options.
 
+use super::Member;
 use crate::outside::recording::{seal, unseal};
-use crate::outside::{Copies, Extras, MAX_SIZE, MAX_TIME_LIMIT, add_defaults};
+use crate::outside::{Goal, MAX_SIZE, MAX_TIME_LIMIT, add_defaults, older};
 use broker_security::TestUser;
 use scenarios_file::{MAX_INSTANCES, Scenario};
 use scenarios_program::shell::quote;
 use serde::{Deserialize, Serialize};
 use std::ffi::OsString;
+use std::path::PathBuf;
 use std::sync::Arc;
 use std::sync::atomic::AtomicUsize;
 use std::time::Duration;
@@ -18,15 +20,14 @@ pub const COMMAND_OPTIONS: &str = "guests.bin";
 pub(crate) const RUNS: &str = "target/trial";
 
 const MAGIC: &[u8] = b"kafka-trial guests\n";
-const VERSION: u8 = 1;
+const VERSION: u8 = 2;
 
 /// The options of a command, which the folder of a run keeps. They have no password.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct CommandOptions {
     pub instances: u32,
     pub topics: Vec<(String, u32)>,
-    /// With its extras, which it does not store itself.
-    pub copies: Option<(Copies, Extras)>,
+    pub goal: Goal,
     /// For each instance.
     pub restarts: u32,
     /// In simulated time.
@@ -36,13 +37,22 @@ pub struct CommandOptions {
     pub users: Vec<String>,
     /// The arguments that describe the copies.
     pub copy_flags: Vec<String>,
+    /// `--system` and `--check`. From a folder, they are only ever printed.
+    pub system: Option<String>,
+    pub check: Option<String>,
 }
 
 /// It has no `Debug`, because of its passwords.
 #[derive(Clone, Serialize, Deserialize)]
 pub struct Application {
-    /// Only ever from the command line.
+    /// The words after `--`. Empty for a system.
     pub command: Vec<String>,
+    /// Only ever from the command line, or from the file that it names. The check is the last one.
+    pub members: Vec<Member>,
+    /// The file of `--system`.
+    pub system: Option<PathBuf>,
+    /// Where [`Application::set_up`] has left its result.
+    pub prepared: Option<PathBuf>,
     pub environment: Vec<(OsString, OsString)>,
     pub folder: OsString,
     /// Of the users of the options.
@@ -64,26 +74,52 @@ impl CommandOptions {
     /// # Errors
     /// Why the bytes are not such a file.
     pub fn decode(bytes: &[u8]) -> Result<Self, String> {
-        let (_, content) = unseal(MAGIC, VERSION, "the options of a command", bytes)?;
+        let (version, content) = unseal(MAGIC, VERSION, "the options of a command", bytes)?;
         let is_valid = |options: &CommandOptions| {
             (1..=MAX_INSTANCES).contains(&options.instances)
                 && options.time_limit <= MAX_TIME_LIMIT
                 && options.max_bytes <= MAX_SIZE
-                && options.copies.as_ref().is_none_or(|(copies, _)| !copies.records.is_empty())
+                && options.goal.is_valid()
         };
-        postcard::from_bytes(content).ok().filter(is_valid).ok_or_else(|| "it is damaged".to_owned())
+        let options = if version == 1 { Self::of_version_1(content) } else { postcard::from_bytes(content).ok() };
+        options.filter(is_valid).ok_or_else(|| "it is damaged".to_owned())
     }
 
-    /// The arguments for the users, with a placeholder for each password.
-    pub fn user_flags(&self) -> String {
-        self.users.iter().map(|name| format!(" --user {}", quote(&format!("{name}:PASSWORD")))).collect()
+    fn of_version_1(content: &[u8]) -> Option<Self> {
+        let (instances, topics, copies, restarts, time_limit, max_bytes, tls, users, copy_flags) =
+            postcard::from_bytes(content).ok()?;
+        Some(CommandOptions {
+            instances,
+            topics,
+            goal: older::goal(copies),
+            restarts,
+            time_limit,
+            max_bytes,
+            tls,
+            users,
+            copy_flags,
+            system: None,
+            check: None,
+        })
+    }
+
+    /// The end of a line for a shell, with all that no folder supplies: ` --user ann:PASSWORD -- python billing.py`.
+    pub fn typed(&self, command: &[String]) -> String {
+        let users = self.users.iter().map(|name| format!(" --user {}", quote(&format!("{name}:PASSWORD"))));
+        let programs =
+            [("--system", &self.system), ("--check", &self.check)].into_iter().filter_map(|(flag, value)| {
+                let value = value.as_ref()?;
+                Some(format!(" {flag}{}{}", if value.starts_with('-') { '=' } else { ' ' }, quote(value)))
+            });
+        let dashes = command.first().map(|_| " --".to_owned());
+        users.chain(programs).chain(dashes).chain(command.iter().map(|word| format!(" {}", quote(word)))).collect()
     }
 
     /// The arguments of `trial run` for a shell, without defaults.
     fn flags(&self) -> String {
         let topics = self.topics.iter().map(|(name, count)| format!("--topic {}", quote(&format!("{name}:{count}"))));
         let others = [
-            (self.instances > 1).then(|| format!("--instances {}", self.instances)),
+            (self.instances > 1 && self.system.is_none()).then(|| format!("--instances {}", self.instances)),
             (self.restarts > 0).then(|| format!("--restarts {}", self.restarts)),
             (self.time_limit != Self::TIME_LIMIT)
                 .then(|| format!("--time-limit {}", scenarios_file::SimDuration(self.time_limit))),
@@ -92,19 +128,14 @@ impl CommandOptions {
             self.tls.then(|| "--tls".to_owned()),
         ];
         let all = topics.chain(self.copy_flags.iter().map(|flag| quote(flag))).chain(others.into_iter().flatten());
-        all.fold(String::new(), |line, flag| format!("{line} {flag}")) + &self.user_flags()
+        all.fold(String::new(), |line, flag| format!("{line} {flag}"))
     }
-}
-
-/// The end of a line for a shell: ` -- python billing.py`.
-pub fn after_dashes(command: &[String]) -> String {
-    command.iter().fold(" --".to_owned(), |line, word| format!("{line} {}", quote(word)))
 }
 
 impl Application {
     /// What follows the seed and the settings in the command that repeats a run.
     pub fn arguments(&self) -> String {
-        self.options.flags() + &after_dashes(&self.command)
+        self.options.flags() + &self.options.typed(&self.command)
     }
 
     pub(super) fn users(&self) -> Vec<TestUser> {
@@ -114,7 +145,7 @@ impl Application {
 
     /// Gives a scenario the topics and the settings that the command needs.
     pub fn add_defaults(&self, scenario: &mut Scenario) {
-        let CommandOptions { topics, copies, max_bytes, .. } = &self.options;
-        add_defaults(scenario, topics, copies.as_ref().map(|(copies, _)| copies), *max_bytes);
+        let CommandOptions { topics, goal, max_bytes, .. } = &self.options;
+        add_defaults(scenario, topics, goal, *max_bytes);
     }
 }

@@ -1,8 +1,10 @@
 //! One process of the command, as a task on the host of its instance.
 
-use super::Mailbox;
+use super::directory::Directory;
 use super::socket::Dial;
-use crate::outside::Outside;
+use super::tap::Way;
+use super::{Mailbox, Role};
+use crate::outside::{MAX_CHECK_OUTPUT, Outside};
 use broker_env::{Completion, Connection, SharedEnv};
 use broker_types::NodeId;
 use scenarios_runner::cluster::mailbox::{Interference, OUTSIDE_PORT};
@@ -37,10 +39,18 @@ impl Signals {
         state.1.take().into_iter().for_each(Waker::wake);
     }
 
-    fn poll(&self, signal: u8, cx: &Context<'_>) -> Poll<u8> {
+    pub(super) fn poll(&self, signal: u8, cx: &Context<'_>) -> Poll<u8> {
         let mut state = self.lock();
         state.1 = Some(cx.waker().clone());
         state.0.take_if(|pending| *pending == signal).map_or(Poll::Pending, Poll::Ready)
+    }
+}
+
+/// Appends bytes, and keeps at least the last `limit` of all, and at most twice as many.
+pub(super) fn keep_end(kept: &mut Vec<u8>, bytes: &[u8], limit: usize) {
+    kept.extend_from_slice(bytes);
+    if kept.len() > 2 * limit {
+        kept.drain(..kept.len() - limit);
     }
 }
 
@@ -51,6 +61,7 @@ pub(super) struct Process {
     pub(super) env: SharedEnv,
     /// The broker behind each port of the loopback interface.
     pub(super) brokers: BTreeMap<u16, NodeId>,
+    pub(super) directory: Arc<Directory>,
     pub(super) outside: Arc<Outside>,
     pub(super) scene: Scene,
     pub(super) mailbox: Mailbox,
@@ -69,18 +80,65 @@ impl Process {
         .await;
         self.mailbox.post(|mail| mail.ends.push((self.instance, end)));
     }
+
+    /// `None` for a connection of the check, which no fault hits.
+    fn way(&self, ends: (usize, usize), is_answer: bool) -> Option<Way> {
+        let (world, env, scene, outside) =
+            (self.world.clone(), self.env.clone(), self.scene.clone(), self.outside.clone());
+        [ends.0, ends.1].iter().all(|end| self.directory.members[*end].role != Role::Check).then_some(Way {
+            ends,
+            is_answer,
+            world,
+            env,
+            scene,
+            outside,
+        })
+    }
+
+    fn connect_to_member(&self, to: SocketAddrV4) -> Option<Completion<Connection>> {
+        let server = self.directory.route(self.instance, to)?;
+        let connecting = self.env.network().connect(&self.directory.members[server].name, to.port());
+        let Some(way) = self.way((self.instance, server), true) else { return Some(connecting) };
+
+        let (guest, completion) = Completion::pending();
+        self.env.spawn(
+            "connect",
+            Box::pin(async move { guest.complete(connecting.await.map(|connection| way.tap(connection))) }),
+        );
+        Some(completion)
+    }
 }
 
 impl sim_guest::Host for Process {
     fn connect(&mut self, to: SocketAddrV4) -> Option<Completion<Connection>> {
-        let broker = *self.brokers.get(&to.port()).filter(|_| to.ip().is_loopback())?;
+        let Some(&broker) = self.brokers.get(&to.port()).filter(|_| to.ip().is_loopback()) else {
+            return self.connect_to_member(to);
+        };
         let (guest, completion) = Completion::pending();
         let connecting = self.env.network().connect(&node_name(broker), OUTSIDE_PORT);
         self.mailbox.post(|mail| mail.dials.push(Dial { instance: self.instance, broker, to, connecting, guest }));
         Some(completion)
     }
 
+    fn accepted(&mut self, mut connection: Connection) -> Connection {
+        match self
+            .directory
+            .admit(self.instance, &mut connection)
+            .and_then(|client| self.way((client, self.instance), false))
+        {
+            Some(way) => way.tap(connection),
+            None => connection,
+        }
+    }
+
+    fn note(&mut self, writer: u32, bytes: &[u8]) {
+        self.outside.activity().assertions.write((self.instance, writer), moment(self.world.now()), bytes);
+    }
+
     fn output(&mut self, bytes: &[u8]) {
+        if self.directory.members[self.instance].role == Role::Check {
+            keep_end(&mut self.outside.activity().check_output, bytes, MAX_CHECK_OUTPUT);
+        }
         self.outside.activity().output.write(self.instance, moment(self.world.now()), bytes);
     }
 
@@ -89,6 +147,10 @@ impl sim_guest::Host for Process {
     }
 
     fn notice(&mut self, notice: Notice) {
+        if let Notice::Listens(port) = notice {
+            self.directory.listeners().insert((self.instance, port));
+            self.mailbox.post(|mail| mail.listeners.push((self.instance, port)));
+        }
         self.outside.activity().notices.add(notice);
     }
 

@@ -1,18 +1,27 @@
-//! A command inside the simulated world. Each of its instances is a guest on a host of its own.
+//! An application inside the simulated world. Each instance of its command or its services is a guest on a host of its own.
 //!
 //! [`Guests`] does for the bridge what the event loop of [`crate::serve`] does in real time: it has the processes and their sockets. A
 //! guest finds the brokers on its loopback interface, as under `trial serve`. Each such connection ends in the bridge, whose link
 //! continues it from the guest's host, so that faults of that host hit it.
 
 mod application;
+mod directory;
 mod instance;
+mod member;
 mod pipe;
+mod program;
 mod relay;
+mod setup;
 mod socket;
+mod system;
+mod tap;
 mod tls;
 
 pub(crate) use application::RUNS;
-pub use application::{Application, COMMAND_OPTIONS, CommandOptions, after_dashes};
+pub use application::{Application, COMMAND_OPTIONS, CommandOptions};
+pub use member::{Member, Role};
+pub(crate) use member::{READY_TIME, Secrets, WARMING_UP, in_shell};
+pub use system::read_system;
 
 use super::authentication::{Authenticator, MAX_CONNECTIONS};
 use super::link::Surroundings;
@@ -23,21 +32,16 @@ use broker_security::{Gate, TestListener};
 use broker_types::NodeId;
 use broker_wire::Listener;
 use bytes::Bytes;
+use directory::Directory;
 use instance::{Process, SIGKILL, SIGTERM, Signals};
-use scenarios_runner::cluster::mailbox::instance_name;
+use setup::Prepared;
 use sim::{HostId, SimTime};
 use sim_guest::{End, Failure, Program};
 use socket::{Dial, Socket};
 use std::collections::BTreeMap;
-use std::ffi::OsString;
 use std::path::Path;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::task::{Context, Waker};
-
-/// `KAFKA_TRIAL_DIR`
-const DATA: &str = "/kafka-trial/data";
-/// The folder with the certificates and the settings of clients.
-const SETTINGS: &str = "/kafka-trial/client";
 
 /// Something that the bridge has to follow. Connections have a number.
 pub(super) enum Arrival {
@@ -56,6 +60,12 @@ pub(super) enum Arrival {
     HungUp(u64),
     /// The host of an instance has lost its power, and with it all connections.
     PowerLost(usize),
+    Started {
+        instance: usize,
+        is_first: bool,
+    },
+    /// An instance listens on this port.
+    Listens(usize, u16),
     Exited(usize, Exit),
     Failed(usize, Failure),
 }
@@ -64,6 +74,7 @@ pub(super) enum Arrival {
 #[derive(Default)]
 struct Mail {
     dials: Vec<Dial>,
+    listeners: Vec<(usize, u16)>,
     ends: Vec<(usize, End)>,
     bridge: Option<Waker>,
 }
@@ -87,6 +98,7 @@ impl Mailbox {
 struct Instance {
     host: HostId,
     program: Program,
+    has_started: bool,
     /// Of its process, while it has one.
     signals: Option<Signals>,
     /// When SIGKILL follows SIGTERM.
@@ -95,6 +107,7 @@ struct Instance {
 
 pub(super) struct Guests {
     instances: Vec<Instance>,
+    directory: Arc<Directory>,
     authenticator: Arc<Authenticator>,
     mailbox: Mailbox,
     sockets: BTreeMap<u64, Socket>,
@@ -103,30 +116,47 @@ pub(super) struct Guests {
 
 impl Guests {
     /// # Errors
-    /// The listener cannot have these users.
-    pub(super) async fn new(around: &Surroundings, application: &Application) -> Result<Self, String> {
-        let users = application.users();
-        let certificates = application.options.tls.then(tls::certificates).transpose()?;
-        let listener = TestListener::with_certificates(certificates, &users, Path::new(SETTINGS))?;
-        let settings = listener.settings().map_err(|error| error.to_string())?;
-        let gate = Gate::with_provider(around.env.disk(), Listener::Broker, &settings, tls::provider()).await;
-        let authenticator = Authenticator::new(around.env.clone(), gate.map_err(|error| error.to_string())?, &users);
-        let listener = (application.options.tls || !users.is_empty()).then_some(&listener);
-        let hosts = around.scene.shared.mailbox(|mailbox| mailbox.instances.clone());
-        let mut output = Printing::new(hosts.len());
+    /// The index of a member that cannot start, and why.
+    pub(super) async fn new(around: &Surroundings, application: &Application) -> Result<Self, (usize, String)> {
+        let (Application { members, options, .. }, ports) = (application, &around.outside.plan.ports);
+        let hosts: Vec<HostId> =
+            around.scene.shared.mailbox(|mailbox| mailbox.instances.iter().map(|one| one.host).collect());
+        let mut output = Printing::new(members);
         output.file = around.outside.activity().output.file.take();
         around.outside.activity().output = output;
+
+        let clash = members
+            .iter()
+            .enumerate()
+            .find_map(|(index, member)| Some((index, member.port.filter(|port| ports.contains(port))?)));
+        if let Some((index, port)) = clash {
+            return Err((index, format!("port {port} is used twice, also by a broker")));
+        }
+        if let Some(path) = &application.prepared {
+            let prepared = Prepared::load(path)
+                .map_err(|error| (0, format!("the result of the setup cannot be read: {error}")))?;
+            take_over(around, &hosts, &prepared).map_or(Ok(()), Err)?;
+        }
+
+        let (authenticator, listener) = admission(around, application).await.map_err(|why| (0, why))?;
+        let listener = (options.tls || !options.users.is_empty()).then_some(&listener);
+        let directory = Directory::new(members, hosts.iter().map(|host| around.world.ip(*host)).collect());
         let instances = hosts.into_iter().enumerate().map(|(index, host)| {
-            let program = program(around, application, (index, host), listener);
-            Instance { host, program, signals: None, kill_at: None }
+            let program = program::program(application, (&directory, index), ports, listener);
+            Instance { host, program, has_started: false, signals: None, kill_at: None }
         });
         Ok(Guests {
             instances: instances.collect(),
+            directory: Arc::new(directory),
             authenticator: Arc::new(authenticator),
             mailbox: Mailbox::default(),
             sockets: BTreeMap::new(),
             last_id: 0,
         })
+    }
+
+    pub(super) fn ports_of(&self, index: usize) -> Vec<String> {
+        self.directory.listeners().iter().filter(|(host, _)| *host == index).map(|(_, port)| port.to_string()).collect()
     }
 
     /// Executes the outputs of the bridge, and returns what has happened since the last call.
@@ -151,7 +181,8 @@ impl Guests {
                 self.apply(around, index, Order::Kill, &mut arrivals);
             }
         }
-        let Mail { dials, ends, .. } = self.mailbox.take(cx);
+        let Mail { dials, listeners, ends, .. } = self.mailbox.take(cx);
+        arrivals.extend(listeners.into_iter().map(|(index, port)| Arrival::Listens(index, port)));
         for dial in dials {
             if self.sockets.len() < MAX_CONNECTIONS {
                 self.last_id += 1;
@@ -169,7 +200,13 @@ impl Guests {
     fn apply(&mut self, around: &Surroundings, index: usize, order: Order, arrivals: &mut Vec<Arrival>) {
         let (world, instance) = (&around.world, &mut self.instances[index]);
         match order {
-            Order::Start => self.start(around, index),
+            Order::Start => {
+                arrivals.push(Arrival::Started {
+                    instance: index,
+                    is_first: !std::mem::replace(&mut instance.has_started, true),
+                });
+                self.start(around, index);
+            }
             Order::Pause => drop(world.pause(instance.host)),
             Order::Resume => drop(world.resume(instance.host)),
             Order::Kill | Order::Terminate(_) => {
@@ -189,6 +226,14 @@ impl Guests {
     }
 
     fn start(&mut self, around: &Surroundings, index: usize) {
+        if self.directory.members[index].role == Role::Check {
+            program::copy_for_check(
+                &around.world,
+                self.instances[index].host,
+                self.instances[..index].iter().map(|other| other.host),
+            );
+        }
+
         let (world, Instance { host, program, signals, .. }) = (&around.world, &mut self.instances[index]);
         world.start(*host);
         // The last process may have ended just before a pause.
@@ -202,6 +247,7 @@ impl Guests {
                 .scene
                 .shared
                 .mailbox(|mailbox| mailbox.ports.iter().map(|(node, port)| (*port, *node)).collect()),
+            directory: self.directory.clone(),
             outside: around.outside.clone(),
             scene: around.scene.clone(),
             mailbox: self.mailbox.clone(),
@@ -213,6 +259,7 @@ impl Guests {
     fn ended(&mut self, around: &Surroundings, index: usize, end: End, arrivals: &mut Vec<Arrival>) {
         let instance = &mut self.instances[index];
         instance.kill_at = None;
+        self.directory.listeners().retain(|(host, _)| *host != index);
         around.outside.activity().output.end_line(index);
         let had_process = instance.signals.take().is_some();
         arrivals.extend(match end {
@@ -231,34 +278,27 @@ impl Guests {
     }
 }
 
-/// The command and its machine. `listener` has the settings of clients, if they need any.
-fn program(
-    around: &Surroundings,
-    application: &Application,
-    (index, host): (usize, HostId),
-    listener: Option<&TestListener>,
-) -> Program {
-    let servers: Vec<String> = around.outside.plan.ports.iter().map(|port| format!("127.0.0.1:{port}")).collect();
-    let mut own = vec![
-        ("KAFKA_BOOTSTRAP_SERVERS", servers.join(",")),
-        ("KAFKA_TRIAL_DIR", DATA.to_owned()),
-        ("KAFKA_TRIAL_INSTANCE", (index + 1).to_string()),
-    ];
-    if listener.is_some() {
-        own.push(("KAFKA_CLIENT_PROPERTIES", format!("{SETTINGS}/{}", TestListener::JAVA)));
-        own.push(("KAFKA_LIBRDKAFKA_CONF", format!("{SETTINGS}/{}", TestListener::LIBRDKAFKA)));
+/// What admits clients, and their settings.
+async fn admission(around: &Surroundings, application: &Application) -> Result<(Authenticator, TestListener), String> {
+    let users = application.users();
+    let certificates = application.options.tls.then(tls::certificates).transpose()?;
+    let listener = TestListener::with_certificates(certificates, &users, Path::new(program::SETTINGS))?;
+    let settings = listener.settings().map_err(|error| error.to_string())?;
+    let gate = Gate::with_provider(around.env.disk(), Listener::Broker, &settings, tls::provider()).await;
+    Ok((Authenticator::new(around.env.clone(), gate.map_err(|error| error.to_string())?, &users), listener))
+}
+
+/// Gives the hosts what their setups have left. Returns the index of a member whose setup has failed, and how.
+fn take_over(around: &Surroundings, hosts: &[HostId], prepared: &Prepared) -> Option<(usize, String)> {
+    let (mut activity, start) = (around.outside.activity(), checker::SimTime(0));
+    prepared.assertions.iter().for_each(|(writer, bytes)| activity.assertions.write(*writer, start, bytes));
+    for (index, host) in hosts.iter().enumerate() {
+        program::fill_disk(&around.world, *host, &prepared.disks[index]);
+        activity.output.write(index, start, &prepared.outputs[index]);
+        activity.output.end_line(index);
+        activity.assertions.close(index, start);
     }
-    let mut environment: BTreeMap<OsString, OsString> = application.environment.iter().cloned().collect();
-    environment.extend(own.into_iter().map(|(name, value)| (name.into(), value.into())));
-    let (files, folder) = (listener.into_iter().flat_map(|listener| &listener.files), Path::new(&application.folder));
-    Program {
-        command: application.command.iter().map(Into::into).collect(),
-        environment: environment.into_iter().collect(),
-        folder: folder.to_owned(),
-        host: (instance_name(index), around.world.ip(host)),
-        names: Vec::new(),
-        files: files.map(|(name, text)| (Path::new(SETTINGS).join(name), text.clone().into_bytes())).collect(),
-        empty_folders: vec![DATA.into(), folder.join(RUNS)],
-        disk_folders: Vec::new(),
-    }
+    activity.notices.files.extend(prepared.files.iter().map(Into::into));
+    activity.notices.has_forced_switch = prepared.has_forced_switch;
+    prepared.failure.clone()
 }

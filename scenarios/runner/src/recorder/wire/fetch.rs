@@ -99,7 +99,9 @@ impl Wire {
                     is_from_follower,
                 };
                 self.read(&mut poll, one);
-if !is_final { self.announce(|_| super::News::Read(partition, poll.next_position)); }
+                if !is_final {
+                    self.announce(|_| super::News::Read(partition, poll.next_position));
+                }
                 let session = self.connection(&pending.origin);
                 self.done(session, pending.at, at, OpKind::Poll(poll));
             }

@@ -79,7 +79,7 @@ impl Wire {
             ids: judged.map(|(id, _)| (*id, *id)).chain(named.map(|(id, name)| (id_of_name(name), *id))).lean_collect(),
             deleted: names.keys().copied().filter(|id| !exists(*id)).lean_collect(),
         };
-        let mut details = Details::default();
+        let mut details = Details { texts: self.texts.take().unwrap_or_default(), ..Details::default() };
         for batch in &self.sends.batches {
             details
                 .payloads

@@ -74,6 +74,9 @@ pub struct Payload {
     pub timestamp: i64,
 }
 
+/// The beginnings of keys and values, by their [`key_id`].
+pub type Texts = BTreeMap<u64, String>;
+
 /// What a history does not have of its sends.
 #[derive(Default)]
 pub struct Details {
@@ -81,6 +84,7 @@ pub struct Details {
     pub(crate) payloads: Vec<(checker::ValueId, Payload)>,
     /// For each topic, the records that their producers sent with the sequence numbers of other records.
     pub(crate) replaced: BTreeMap<String, u64>,
+    pub(crate) texts: Texts,
 }
 
 /// Who a session belongs to.
@@ -128,6 +132,8 @@ impl Attempts {
 
 #[derive(Default)]
 pub struct Wire {
+    /// `None` unless a report has to show what records contain.
+    pub texts: Option<Texts>,
     ops: Vec<Op>,
     sessions: BTreeMap<Owner, SessionId>,
     /// The client of each session.

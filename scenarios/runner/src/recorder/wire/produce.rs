@@ -11,6 +11,15 @@ use checker::{Acks, OpKind, Outcome, Send, SimTime, ValueId};
 use std::collections::BTreeMap;
 use xxhash_rust::xxh3::xxh3_64;
 
+/// The most keys and values that are kept as text, and the most bytes of each.
+const MAX_TEXTS: usize = 200_000;
+const TEXT_BYTES: usize = 100;
+
+fn beginning(bytes: &[u8]) -> String {
+    let (shown, rest) = bytes.split_at(bytes.len().min(TEXT_BYTES));
+    String::from_utf8_lossy(shown).into_owned() + if rest.is_empty() { "" } else { "…" }
+}
+
 /// A batch and its retries.
 pub(super) struct Batch {
     pub(super) partition: TopicIdPartition,
@@ -163,6 +172,11 @@ impl Wire {
     ) -> Option<usize> {
         let records: Vec<Record> = batch.records(MAX_BATCH_BYTES).ok()?.collect::<Result<_, _>>().ok()?;
         let digests: Vec<Digests> = records.iter().map(Digests::of).collect();
+        if let Some(texts) = self.texts.as_mut().filter(|texts| texts.len() < MAX_TEXTS) {
+            let parts = records.iter().flat_map(|record| record.key.iter().chain(&record.value));
+            texts.extend(parts.map(|bytes| (key_id(bytes), beginning(bytes))));
+        }
+
         let producer = batch.summary().producer;
         let session = match producer {
             Some(producer) => self.session(origin, Owner::Producer(producer.id, producer.epoch)),

@@ -1,0 +1,155 @@
+//! The user's own check: when it runs, and what its result means.
+
+use super::{Activity, Exit, Judged, Order, Output};
+use checker::CheckResult;
+use reports::guests::CHECK_PASSED;
+use reports::text::{counted, moment};
+use scenarios_runner::cluster::mailbox::BridgeMailbox;
+use sim::SimTime;
+use std::time::Duration;
+
+/// The pauses between its tries, in seconds. They add up to a minute.
+const PAUSES: [u64; 4] = [2, 6, 16, 36];
+/// One try may take this long.
+pub(crate) const CHECK_TIME: Duration = Duration::from_secs(300);
+/// This many of its last bytes are kept.
+pub(crate) const MAX_CHECK_OUTPUT: usize = 64 << 10;
+/// A report shows this many of its last lines, and this many characters of each.
+const SHOWN: (usize, usize) = (20, 300);
+/// After a pass, it shows fewer.
+const SHOWN_AFTER_PASS: usize = 3;
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum State {
+    /// The application still works.
+    Waiting,
+    /// It starts at this time, or later if the cluster has not recovered.
+    Due(SimTime),
+    Running(SimTime),
+    Over,
+}
+
+pub(super) struct Check {
+    /// The index of its process.
+    index: usize,
+    state: State,
+    tries: usize,
+}
+
+/// How its last try ended.
+pub(super) struct Outcome {
+    /// `None` if it took too long.
+    exit: Option<Exit>,
+    tries: usize,
+    at: checker::SimTime,
+    lines: Vec<String>,
+}
+
+impl Check {
+    pub(super) fn new(index: usize, exists: bool) -> Self {
+        Check { index, state: if exists { State::Waiting } else { State::Over }, tries: 0 }
+    }
+
+    pub(super) fn is_over(&self) -> bool {
+        self.state == State::Over
+    }
+
+    /// From then on, it has its own limits of time.
+    pub(super) fn has_begun(&self) -> bool {
+        self.tries > 0
+    }
+
+    /// `is_done`: the application has caught up, or has ended by itself.
+    pub(super) fn advance(
+        &mut self,
+        (now, is_done): (SimTime, bool),
+        mailbox: &mut BridgeMailbox,
+        activity: &mut Activity,
+        out: &mut Vec<Output>,
+    ) {
+        match self.state {
+            State::Waiting if is_done => (self.state, mailbox.ends_faults) = (State::Due(now), true),
+            State::Due(at) if at <= now && (self.has_begun() || mailbox.is_calm && !mailbox.ends_faults) => {
+                (self.state, self.tries) = (State::Running(now), self.tries + 1);
+                (activity.is_checking, activity.check_output) = (true, Vec::new());
+                out.push(Output::Order(self.index, Order::Start));
+            }
+            State::Running(since) if now >= since + CHECK_TIME => {
+                self.cancel(out);
+                self.conclude(now, None, activity);
+            }
+            _ => {}
+        }
+    }
+
+    /// `can_change`: the application still has a process, so a later try can have another result.
+    pub(super) fn exited(&mut self, now: SimTime, exit: Exit, can_change: bool, activity: &mut Activity) {
+        let State::Running(_) = self.state else { return };
+        match PAUSES.get(self.tries - 1).filter(|_| can_change && exit != Exit::Code(0) && !exit.is_refusal_of_shell())
+        {
+            Some(pause) => self.state = State::Due(now + Duration::from_secs(*pause)),
+            None => self.conclude(now, Some(exit), activity),
+        }
+    }
+
+    pub(super) fn cancel(&mut self, out: &mut Vec<Output>) {
+        if let State::Running(_) = std::mem::replace(&mut self.state, State::Over) {
+            out.push(Output::Order(self.index, Order::Kill));
+        }
+    }
+
+    fn conclude(&mut self, now: SimTime, exit: Option<Exit>, activity: &mut Activity) {
+        let output = activity.output.secrets.hide(&String::from_utf8_lossy(&activity.check_output));
+        let lines = output.lines().map(str::trim_end).filter(|line| !line.is_empty()).rev().take(SHOWN.0);
+        let mut lines: Vec<String> = lines
+            .map(|line| format!("{line:.*}{}", SHOWN.1, if line.chars().count() > SHOWN.1 { "…" } else { "" }))
+            .collect();
+        lines.reverse();
+
+        self.state = State::Over;
+        activity.check = Some(Outcome { exit, tries: self.tries, at: scenarios_runner::recorder::moment(now), lines });
+    }
+}
+
+/// `doubt`: why the application may not be at fault.
+pub(super) fn judge(activity: &Activity, doubt: Option<&str>, out: &mut Judged) {
+    let mut check = CheckResult::new(reports::OWN_CHECK);
+    let Some(Outcome { exit, tries, at, lines }) = &activity.check else {
+        out.gaps.push("the run ended before the check had a result".to_owned());
+        return out.checks.push(check);
+    };
+    let last = |count| {
+        if lines.is_empty() {
+            String::new()
+        } else {
+            format!(": {}", lines[lines.len().saturating_sub(count)..].join(" · "))
+        }
+    };
+
+    match (exit, activity.notices.own_gaps()) {
+        (None, _) => out.gaps.push(format!("the check did not end within {CHECK_TIME:?}{}", last(1))),
+        (Some(Exit::Code(0)), _) => {
+            check.opportunity(1);
+            out.lines.insert(0, format!("{CHECK_PASSED}{}.", last(SHOWN_AFTER_PASS).trim_end_matches('.')));
+        }
+        (Some(Exit::NotStarted(why)), _) => out.gaps.push(format!("the check could not start: {why}")),
+        (Some(exit), _) if exit.is_refusal_of_shell() => out.gaps.push(format!("the check could not start{}", last(1))),
+        (Some(exit), Some(why)) => {
+            out.gaps.push(format!("the check {}{}. The simulation may be why: {why}", exit.phrase(), last(1)))
+        }
+        (Some(exit), None) => {
+            let first = format!("the check {}{}", exit.phrase(), last(1));
+            check.opportunity(1);
+            check.violate(
+                "The application's own check passes.",
+                [first].into_iter().chain(lines.iter().filter(|_| lines.len() > 1).cloned()).collect::<Vec<_>>(),
+                Some(at.0),
+            );
+
+            let (times, at) = (counted(*tries as u64, "time"), moment(Duration::from_nanos(at.0)));
+            out.lines.extend((*tries > 1).then(|| format!("The check failed {times}, the last time at {at}.")));
+            out.lines.extend(doubt.map(|doubt| format!("Before the check, {doubt}.")));
+        }
+    }
+    out.checks.push(check);
+}

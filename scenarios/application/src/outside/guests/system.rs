@@ -1,0 +1,231 @@
+//! Reads the file of `--system`. Its errors quote no line, because a line can have a password.
+
+use super::member::{Member, Role, in_shell};
+use scenarios_file::MAX_INSTANCES;
+use serde::Deserialize;
+use std::collections::{BTreeMap, BTreeSet};
+use std::io::Read;
+use std::num::{NonZeroU16, NonZeroU32};
+use std::path::Path;
+use toml::{Spanned, Value};
+
+const MAX_BYTES: u64 = 1 << 20;
+const MAX_NAME: usize = 40;
+/// The world has hosts with these names, or with a number after them.
+const RESERVED: [&str; 7] = ["admin", "application", "broker", "check", "clients", "controller", "localhost"];
+
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
+struct File {
+    #[serde(default)]
+    service: BTreeMap<Spanned<String>, Service>,
+    check: Option<Check>,
+}
+
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields, expecting = "a table such as [service.db]")]
+struct Service {
+    command: String,
+    setup: Option<String>,
+    port: Option<NonZeroU16>,
+    instances: Option<NonZeroU32>,
+    #[serde(default)]
+    after: Vec<String>,
+    #[serde(default)]
+    once: bool,
+    environment: Option<Value>,
+}
+
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields, expecting = "the table [check]")]
+struct Check {
+    command: String,
+    environment: Option<Value>,
+}
+
+/// Returns the hosts in the order of the file, and the check after them.
+///
+/// # Errors
+/// What is wrong with the file.
+pub fn read_system(path: &Path) -> Result<Vec<Member>, String> {
+    let mut bytes = Vec::new();
+    std::fs::File::open(path)
+        .and_then(|file| file.take(MAX_BYTES + 1).read_to_end(&mut bytes))
+        .map_err(|error| error.to_string())?;
+    if bytes.len() as u64 > MAX_BYTES {
+        return Err(format!("it has more than {} MiB", MAX_BYTES >> 20));
+    }
+    let text =
+        String::from_utf8(bytes).ok().filter(|text| !text.contains('\0')).ok_or("it is not UTF-8; save it as UTF-8")?;
+
+    // Its commands name files beside it.
+    let folder = path.with_file_name(".").canonicalize().ok().filter(|_| path.is_file());
+    let members = parse(&text.trim_start_matches('\u{feff}').replace("\r\n", "\n"))?;
+    Ok(members.into_iter().map(|member| Member { folder: folder.clone(), ..member }).collect())
+}
+
+fn parse(text: &str) -> Result<Vec<Member>, String> {
+    let file: File = toml::from_str(text).map_err(|error| {
+        let line =
+            text.bytes().take(error.span().map_or(0, |span| span.start)).filter(|byte| *byte == b'\n').count() + 1;
+        format!("line {line}: {}", error.message())
+    })?;
+    let in_order: BTreeMap<usize, _> =
+        file.service.iter().map(|(name, service)| (name.span().start, (name.get_ref(), service))).collect();
+    let services: Vec<(&String, &Service)> = in_order.into_values().collect();
+    let hosts: u64 = services.iter().map(|(_, service)| u64::from(service.count())).sum();
+    if !(1..=MAX_INSTANCES.into()).contains(&hosts) {
+        return Err(format!("it has {hosts} instances in tables such as [service.db]; expected 1 to {MAX_INSTANCES}"));
+    }
+
+    let mut members = Vec::new();
+    for (name, service) in &services {
+        members.extend(service.members(name, &services).map_err(|why| format!("service `{name}`: {why}"))?);
+    }
+    if let Some(twice) = members
+        .iter()
+        .find(|one| members.iter().any(|other| other.service != one.service && other.is_called(&one.name)))
+    {
+        return Err(format!("a service and an instance of another one are both called `{}`", twice.name));
+    }
+    starting_order(&members)?;
+
+    if let Some(Check { command, environment }) = file.check {
+        let environment = line("command", &command)
+            .and_then(|_| variables(environment.as_ref()))
+            .map_err(|why| format!("[check]: {why}"))?;
+        members.push(Member { environment, ..Member::of_check(&command) });
+    }
+    Ok(members)
+}
+
+impl Service {
+    fn count(&self) -> u32 {
+        self.instances.map_or(1, NonZeroU32::get)
+    }
+
+    fn members(&self, name: &String, all: &[(&String, &Service)]) -> Result<Vec<Member>, String> {
+        check_name(name)?;
+        if let Some(unknown) = self.after.iter().find(|wanted| all.iter().all(|(name, _)| name != wanted)) {
+            let known: Vec<&str> = all.iter().map(|(name, _)| name.as_str()).collect();
+            return Err(format!("unknown service `{unknown}` in `after`; expected one of {}", known.join(", ")));
+        }
+        if let Some((port, (other, _))) =
+            self.port.zip(all.iter().find(|(other, service)| *other != name && service.port == self.port))
+        {
+            return Err(format!(
+                "port {port} is used twice, also by `{other}`; each host reaches all ports on its loopback interface"
+            ));
+        }
+
+        let of_hosts = all.iter().flat_map(|(name, service)| (0..service.count()).map(|_| *name));
+        let first = Member {
+            name: name.clone(),
+            service: Some(name.clone()),
+            number: 1,
+            role: if self.once { Role::Once } else { Role::Service },
+            command: line("command", &self.command)?,
+            setup: self.setup.as_ref().map(|text| line("setup", text)).transpose()?,
+            port: self.port.map(NonZeroU16::get),
+            after: of_hosts.enumerate().filter(|(_, name)| self.after.contains(name)).map(|(index, _)| index).collect(),
+            environment: variables(self.environment.as_ref())?,
+            folder: None,
+        };
+        Ok(match self.count() {
+            1 => vec![first],
+            count => {
+                (1..=count).map(|number| Member { name: format!("{name}-{number}"), number, ..first.clone() }).collect()
+            }
+        })
+    }
+}
+
+fn check_name(name: &str) -> Result<(), String> {
+    let is_allowed = |char: char| char.is_ascii_lowercase() || char.is_ascii_digit() || "-_".contains(char);
+    if !name.starts_with(char::is_alphabetic) || !name.chars().all(is_allowed) || name.len() > MAX_NAME {
+        return Err(format!(
+            "expected a name of at most {MAX_NAME} small letters, digits, `-` and `_`, with a letter first"
+        ));
+    }
+    match RESERVED.contains(&name.trim_end_matches(|char: char| char.is_ascii_digit() || char == '-')) {
+        true => Err("the simulated world uses that name itself; choose another one".to_owned()),
+        false => Ok(()),
+    }
+}
+
+fn line(key: &str, text: &str) -> Result<Vec<String>, String> {
+    if text.trim().is_empty() || text.contains('\0') {
+        Err(format!("`{key}` is empty, or has a zero byte"))
+    } else {
+        Ok(in_shell(text))
+    }
+}
+
+fn variables(given: Option<&Value>) -> Result<Vec<(String, String)>, String> {
+    let table =
+        given.map(|value| value.as_table().ok_or("`environment` must be a table: { PGHOST = \"db\" }")).transpose()?;
+    let variable = |(name, value): (&String, &Value)| match value {
+        _ if name.is_empty() || name.contains(['=', '\0']) => Err("`environment` has an invalid name".to_owned()),
+        _ if super::program::is_ours(name) => Err(format!("trial sets {name} itself; remove it from `environment`")),
+        Value::String(text) if !text.contains('\0') => Ok((name.clone(), text.clone())),
+        Value::Integer(_) | Value::Boolean(_) => Ok((name.clone(), value.to_string())),
+        _ => Err(format!("the value of {name} must be a text in quotes")),
+    };
+    table.into_iter().flatten().map(variable).collect()
+}
+
+/// The indexes of all members, each behind those that it waits for.
+///
+/// # Errors
+/// A sentence that names a circle.
+pub(super) fn starting_order(members: &[Member]) -> Result<Vec<usize>, String> {
+    let (mut order, mut left) = (Vec::new(), BTreeSet::from_iter(0..members.len()));
+    while let Some(first) = left.first() {
+        let mut path = vec![*first];
+        while let Some(next) = members[path[path.len() - 1]].after.iter().find(|index| left.contains(index)) {
+            if let Some(start) = path.iter().position(|index| index == next) {
+                let names: Vec<&str> =
+                    path[start..].iter().chain([next]).filter_map(|index| members[*index].service.as_deref()).collect();
+                return Err(format!("`after` has a circle, so these never start: {}", names.join(" waits for ")));
+            }
+            path.push(*next);
+        }
+        order.extend(path.last().and_then(|last| left.take(last)));
+    }
+    Ok(order)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn hosts_keep_the_order_of_the_file_and_start_in_that_of_after() {
+        let members = parse("service.z = { command = 'x', after = ['a'] }\nservice.a = { command = 'x', instances = 2 }\ncheck.command = 'y'").unwrap();
+        assert_eq!(members.iter().map(|member| &member.name).collect::<Vec<_>>(), ["z", "a-1", "a-2", "check"]);
+        assert_eq!(starting_order(&members), Ok(vec![1, 2, 0, 3]));
+    }
+
+    #[test]
+    fn each_mistake_is_named_and_no_value_is_quoted() {
+        for (a, b, why) in [
+            ("after = ['b']", "after = ['a']", "a waits for b waits for a"),
+            ("after = ['b']", "after = ['b']", "start: b waits for b"),
+            ("port = 1", "port = 1", "port 1 is used twice, also by `b`"),
+            ("after = ['c']", "", "unknown service `c`"),
+            ("instances = 4000000000", "instances = 4000000000", "expected 1 to 16"),
+            ("ports = 1", "", "line 3: unknown field `ports`"),
+            ("environment = 'A=hunter2'", "", "must be a table"),
+            ("environment = { A = hunter2 }", "", "line 3"),
+            ("environment.KAFKA_TRIAL_DIR = 'hunter2'", "", "trial sets KAFKA_TRIAL_DIR"),
+            ("instances = 2", "[service.a-1]\ncommand = 'x'", "both called `a-1`"),
+            ("", "[service.broker-1]\ncommand = 'x'", "uses that name"),
+            ("", "[service.'../x']\ncommand = 'x'", "small letters"),
+            ("", "[check]\ncommand = ' '", "is empty"),
+        ] {
+            let error =
+                parse(&format!("[service.a]\ncommand = 'x'\n{a}\n[service.b]\ncommand = 'x'\n{b}")).err().unwrap();
+            assert!(error.contains(why) && !error.contains("hunter2"), "{error}");
+        }
+    }
+}

@@ -1,0 +1,122 @@
+//! `--expect same-result`: each key must end with the value that it has without faults.
+
+use super::{Activity, Feed, Finished, Judged, Seen};
+use checker::{CheckResult, Isolation, OpKind, Verdict};
+use reports::text::counted;
+use serde::{Deserialize, Serialize};
+use std::collections::{BTreeMap, BTreeSet};
+
+/// The most keys in the evidence.
+const SHOWN: usize = 5;
+
+/// The last record of a key.
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
+pub struct Last {
+    key: String,
+    /// The id and the beginning of its value.
+    value: (u64, String),
+}
+
+/// By the topic, and the id of the key. A key that ends with a tombstone is left out.
+pub type Results = BTreeMap<(String, u64), Last>;
+
+/// The result without faults, or why there is none.
+pub type Reference = Result<Results, String>;
+
+/// Compares two runs without faults.
+pub fn reference([first, second]: [Finished; 2]) -> Reference {
+    if let Some(report) = [&first.report, &second.report].into_iter().find(|report| report.verdict != Verdict::Pass) {
+        let why = reports::failure(report).or(report.reasons.first().cloned()).unwrap_or_default();
+        return Err(format!("a run without faults did not pass: {why}"));
+    }
+    match differences(&first.results, &second.results).first() {
+        Some([key, one, other]) => Err(format!(
+            "two runs without faults already differ: {key} ends with {one} in one, and with {other} in the other"
+        )),
+        None if first.results.is_empty() => {
+            Err("without faults, the application wrote no record with a key".to_owned())
+        }
+        None => Ok(first.results),
+    }
+}
+
+/// Each key that differs, with its two values.
+fn differences(one: &Results, other: &Results) -> Vec<[String; 3]> {
+    let ids: BTreeSet<_> = one.keys().chain(other.keys()).collect();
+    let differing = ids.into_iter().filter_map(|id| {
+        let both = [one.get(id), other.get(id)];
+        let last =
+            both[0].or(both[1]).filter(|_| both[0].map(|last| last.value.0) != both[1].map(|last| last.value.0))?;
+        let [one, other] = both.map(|last| last.map_or("no value".to_owned(), |last| format!("`{}`", last.value.1)));
+        Some([format!("key `{}` of {}", last.key, id.0), one, other])
+    });
+    differing.collect::<BTreeSet<_>>().into_iter().collect()
+}
+
+/// What a consumer with read_committed finds in the end. Also returns the number of records without a key.
+pub(super) fn results(feed: &Feed, seen: &Seen<'_>, activity: &Activity) -> (Results, u64) {
+    // Kafka Streams has topics of its own, whose content depends on timing.
+    let is_output = |name: &&String| match &feed.outputs[..] {
+        [] => **name != feed.input && !name.ends_with("-repartition") && !name.ends_with("-changelog"),
+        outputs => outputs.contains(name),
+    };
+    let (mut sent, mut last, mut keyless) = (BTreeMap::new(), BTreeMap::new(), BTreeSet::new());
+    for op in &seen.history.ops {
+        match &op.kind {
+            OpKind::Send(send) if activity.has_client(&seen.ctx.session_name(op.session)) => {
+                _ = sent.insert(send.value, send.key)
+            }
+            OpKind::Poll(poll) if poll.is_final && poll.isolation == Isolation::ReadCommitted => {
+                let Some(topic) = seen.ctx.topics.get(&poll.partition.topic).filter(is_output) else { continue };
+                for value in poll.records.iter().filter_map(|read| read.value) {
+                    match sent.get(&value) {
+                        Some(Some(key)) => _ = last.insert((topic, *key, poll.partition), value),
+                        Some(None) => _ = keyless.insert(value),
+                        None => {}
+                    }
+                }
+            }
+            _ => {}
+        }
+    }
+
+    // If a key is in several partitions, the record that was sent last counts.
+    let mut results = Results::new();
+    for (value, (topic, key, _)) in last.into_iter().map(|(id, value)| (value, id)).collect::<BTreeMap<_, _>>() {
+        match seen.payload(value).and_then(|payload| payload.value) {
+            Some(id) => results.insert((topic.clone(), key), Last { key: seen.text(key), value: (id, seen.text(id)) }),
+            None => results.remove(&(topic.clone(), key)),
+        };
+    }
+    (results, keyless.len() as u64)
+}
+
+/// `doubt`: why the application may not be at fault.
+pub(super) fn judge(results: &Results, reference: &Reference, doubt: Option<&str>, out: &mut Judged) {
+    let expected = match reference {
+        Ok(expected) => expected,
+        Err(why) => return out.gaps.push(format!("the result cannot be compared, because {why}")),
+    };
+    let (mut check, differences) = (CheckResult::new("same-result"), differences(results, expected));
+    check.opportunity(expected.len() as u64);
+
+    let mut lines = differences
+        .iter()
+        .take(SHOWN)
+        .map(|[key, found, wanted]| format!("{key} ends with {found}, but with {wanted} without faults"));
+    if let Some(first) = lines.next() {
+        let doubt = doubt.map(|doubt| format!("; {doubt}")).unwrap_or_default();
+        let first = format!("the result differs in {}: {first}{doubt}", counted(differences.len() as u64, "key"));
+        check.violate(
+            "Each key ends with the same value as without faults.",
+            [first].into_iter().chain(lines).collect::<Vec<_>>(),
+            None,
+        );
+    } else {
+        out.lines.push(format!(
+            "The result has {}, with the same last values as without faults.",
+            counted(expected.len() as u64, "key")
+        ));
+    }
+    out.checks.push(check);
+}

@@ -1,0 +1,54 @@
+//! The arguments that give an application its input, its services and its check.
+
+use clap::Args;
+use scenarios_file::Rate;
+use std::path::PathBuf;
+
+/// `--feed` and `--copies` form the group `fed`.
+#[derive(Args, Debug, Clone)]
+pub(crate) struct FeedArgs {
+    /// Creates a topic and fills it, from FILE as with --input. The application is stopped once it has committed all of it.
+    #[arg(long, value_name = "TOPIC[=FILE]", group = "fed", value_parser = parse_feed)]
+    pub(crate) feed: Option<(String, Option<PathBuf>)>,
+    /// Writes the input while the application runs, at this rate: `50/s`, `30/m`. Default: all of it before the start.
+    #[arg(long, value_name = "N/s", requires = "fed", value_parser = parse_rate)]
+    pub(crate) rate: Option<Rate>,
+}
+
+/// No folder of a run supplies it.
+#[derive(Args, Debug, Clone)]
+pub(crate) struct CheckLine {
+    /// A line for the shell that judges the result by its exit code, when the faults have ended and the input is committed. It gets
+    /// the application's files in KAFKA_TRIAL_DIR, and the input in the file KAFKA_TRIAL_INPUT.
+    #[arg(id = "own-check", long = "check", value_name = "COMMAND", value_parser = parse_line)]
+    pub(crate) line: Option<String>,
+}
+
+/// The programs of a run besides `-- COMMAND`. No folder of a run supplies them.
+#[derive(Args, Debug, Clone)]
+pub(crate) struct ProgramArgs {
+    /// A file with named services, which run inside the simulated world in place of a command. Each has a host of its own.
+    #[arg(long, value_name = "FILE", conflicts_with = "command")]
+    pub(crate) system: Option<String>,
+    #[command(flatten)]
+    pub(crate) check: CheckLine,
+}
+
+fn parse_feed(text: &str) -> Result<(String, Option<PathBuf>), String> {
+    match text.split_once('=') {
+        Some(("", _) | (_, "")) => Err("expected a topic, and perhaps a file: orders=orders.tsv".to_owned()),
+        Some((topic, file)) => Ok((topic.to_owned(), Some(file.into()))),
+        None => Ok((text.to_owned(), None)),
+    }
+}
+
+fn parse_rate(text: &str) -> Result<Rate, String> {
+    text.parse()
+        .or_else(|_| format!("{text}/s").parse())
+        .map_err(|_: String| "expected 1 to 1000000 records per s, m or h: 50/s".to_owned())
+}
+
+/// A shell passes an empty line, which is what an unset variable gives.
+fn parse_line(text: &str) -> Result<String, String> {
+    if text.trim().is_empty() { Err("expected a command".to_owned()) } else { Ok(text.to_owned()) }
+}

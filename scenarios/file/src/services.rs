@@ -1,0 +1,85 @@
+//! The part of the grammar that names the services of a system. A scenario has only their names, and never their commands.
+
+use super::action::{Action, Step, Trigger};
+use super::arguments::Arguments;
+use super::body::Body;
+use super::event::EventKind;
+use super::quantity::SimDuration;
+use super::table::Value;
+use super::target::Target;
+use schemars::JsonSchema;
+use serde::Serialize;
+
+/// The actions that take the target `service(NAME)`.
+const OF_HOSTS: [&str; 17] = [
+    "partition",
+    "isolate",
+    "slow-link",
+    "lossy-link",
+    "flaky-link",
+    "throttle",
+    "slow-disk",
+    "stall-disk",
+    "stall-syncs",
+    "full-disk",
+    "read-error",
+    "write-error",
+    "sync-error",
+    "clock-skew",
+    "clock-step",
+    "clock-drift",
+    "clock-freeze",
+];
+
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, JsonSchema)]
+#[schemars(deny_unknown_fields)]
+#[non_exhaustive]
+pub struct MessageDelay {
+    /// How much later it arrives. Later messages of its connection wait behind it.
+    pub by: SimDuration,
+}
+
+impl Arguments for MessageDelay {
+    fn read(body: &mut Body<'_, '_>) -> Option<Self> {
+        Some(MessageDelay { by: body.by()? })
+    }
+}
+
+fn targeted(action: &Action) -> Vec<String> {
+    let name = |target: &mut Target| if let Target::Service(name) = target { Some(name.clone()) } else { None };
+    action.clone().targets_mut().into_iter().filter_map(name).collect()
+}
+
+/// Reports an action that cannot be combined with its trigger, or with a service.
+pub(super) fn check(value: &Value<'_>, trigger: &Trigger, action: &Action) {
+    let (word, is_on_message) = (action.word(), matches!(trigger, Trigger::On(on) if on.event == EventKind::Message));
+    if matches!(action, Action::CutConnection(_) | Action::DelayMessage(_)) && !is_on_message {
+        let help = "let the step fire with `on = { event = \"message\", from = \"db\", to = \"billing\" }`";
+        value.contradicts(format!("`{word}` needs a message"), help);
+    }
+
+    let Some(name) = targeted(action).pop() else { return };
+    if !OF_HOSTS.contains(&word) {
+        let help = format!("faults of its processes have their own steps: `kill-command = {{ service = {name:?} }}`");
+        value.contradicts(format!("`{word}` cannot hit a service"), help);
+    } else if action.directory().is_some() || matches!(action, Action::Partition(super::Partition::Bridge(_))) {
+        value.contradicts("`directory` and `bridge` are only for brokers and controllers", "");
+    }
+}
+
+impl Step {
+    /// The services and hosts that it names.
+    #[doc(hidden)]
+    pub fn services(&self) -> Vec<String> {
+        let mut names = targeted(&self.action);
+        names.extend(self.action.service().map(str::to_owned));
+        if let Trigger::On(on) = &self.trigger {
+            names.extend(on.from.iter().chain(&on.to).cloned());
+        }
+        names
+    }
+
+    pub(super) fn needs_services(&self) -> bool {
+        !self.services().is_empty() || matches!(&self.trigger, Trigger::On(on) if on.event == EventKind::Message)
+    }
+}

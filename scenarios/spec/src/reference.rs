@@ -1,0 +1,70 @@
+//! The two runs without faults that `--expect same-result` compares with.
+
+use super::{ClientSpec, RunSpec};
+use scenarios_application::outside::Goal;
+use scenarios_application::outside::same_result::{self, Reference};
+use scenarios_file::Scenario;
+use scenarios_runner::run::Options;
+use std::sync::{Arc, Mutex, PoisonError};
+use std::time::Duration;
+
+/// The second one begins later, so that a time in the result differs even if it has only minutes.
+const LATE_START: Duration = Duration::from_secs(61);
+const MAX_KNOWN: usize = 32;
+
+/// By the scenario without its faults. A process has only one application.
+static KNOWN: Mutex<Vec<(Scenario, Reference)>> = Mutex::new(Vec::new());
+
+impl ClientSpec {
+    /// `None` unless they are a program that is about to run.
+    pub fn goal(&self) -> Option<&Goal> {
+        match self {
+            ClientSpec::Simulated(application) => Some(&application.options.goal),
+            ClientSpec::RealTime(service) => Some(&service.goal),
+            ClientSpec::Workloads | ClientSpec::Recorded(_) => None,
+        }
+    }
+}
+
+impl RunSpec {
+    /// The same run with its reference. `None` if it needs none.
+    pub(super) fn with_reference(&self) -> Result<Option<RunSpec>, String> {
+        if !self.clients.goal().is_some_and(Goal::compares_results) {
+            return Ok(None);
+        }
+        let (mut spec, reference) = (self.clone(), Some(self.reference()?));
+        match &mut spec.clients {
+            ClientSpec::Simulated(application) => Arc::make_mut(application).options.goal.reference = reference,
+            ClientSpec::RealTime(service) => Arc::make_mut(service).goal.reference = reference,
+            ClientSpec::Workloads | ClientSpec::Recorded(_) => {}
+        }
+        Ok(Some(spec))
+    }
+
+    fn reference(&self) -> Result<Reference, String> {
+        let mut calm = self.scenario.clone();
+        (calm.steps, calm.nemesis, calm.expect, calm.run.seed) = Default::default();
+        let mut known = KNOWN.lock().unwrap_or_else(PoisonError::into_inner);
+        if let Some((_, reference)) = known.iter().find(|(scenario, _)| *scenario == calm) {
+            return Ok(reference.clone());
+        }
+
+        // Their seeds are fixed, so that the verdict on a seed is the same in a campaign and alone.
+        let run = |number: u32| {
+            let mut clients = self.clients.clone();
+            match &mut clients {
+                ClientSpec::Simulated(application) => {
+                    Arc::make_mut(application).options.goal.late_start = LATE_START * number
+                }
+                ClientSpec::RealTime(service) => Arc::make_mut(service).keeps_output = true,
+                ClientSpec::Workloads | ClientSpec::Recorded(_) => {}
+            }
+            let spec = RunSpec { clients, ..RunSpec::new(&self.named, calm.clone(), number.into()) };
+            spec.run_as_it_is(&Options { without_observations: true, ..Options::default() }, &|_| {})
+        };
+        let reference = same_result::reference([run(0)?, run(1)?]);
+        known.insert(0, (calm, reference.clone()));
+        known.truncate(MAX_KNOWN);
+        Ok(reference)
+    }
+}
