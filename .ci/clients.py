@@ -681,7 +681,7 @@ def main():
     parser = argparse.ArgumentParser()
     parser.add_argument("--kills", type=int, default=3)
     parser.add_argument("--records", type=int, default=100_000)
-    parser.add_argument("--only", default="bad-input,dev,processes,groups,transactions,kill,full-disk,cleanup,reassignment,quorum,tiered,shares,security,upgrade,applications,guests,apache")
+    parser.add_argument("--only", default="bad-input,dev,processes,groups,transactions,kill,full-disk,cleanup,reassignment,quorum,tiered,shares,security,upgrade,applications,guests,linux,systems,apache")
     parser.add_argument("--keep", action="store_true", help="leave the folder with data and logs")
     args = parser.parse_args()
     # A shell lets its background jobs ignore Ctrl+C, and their children with them. Our consumers need it.
@@ -711,7 +711,7 @@ def main():
             elif part == "bad-input":
                 bad_input_checks(folder)
             else:
-                parser.error(f"--only {part}: bad-input, dev, processes, groups, transactions, kill, full-disk, cleanup, reassignment, quorum, tiered, shares, security, upgrade, applications, guests, apache")
+                parser.error(f"--only {part}: bad-input, dev, processes, groups, transactions, kill, full-disk, cleanup, reassignment, quorum, tiered, shares, security, upgrade, applications, guests, linux, systems, apache")
         except Exception as error:
             TALLY.failed += 1
             TALLY.failures.append(f"FAIL the rest of {part} ({type(error).__name__}: {error})")

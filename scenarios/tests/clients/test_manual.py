@@ -5,6 +5,7 @@ Shown lines must appear in their order. `...` stands for any text, and a number 
 
 import os
 import re
+import shutil
 import signal
 import subprocess
 import sys
@@ -12,7 +13,7 @@ from pathlib import Path
 
 import pytest
 from testbed import BROKER, until
-from trials import EXAMPLES, ROOT
+from trials import EXAMPLES, ROOT, shop_path
 
 PAGES = ["docs/TUTORIAL.md", "README.md"]
 SHORTER = {"--time 10m": "--seeds 10", "--seeds 500": "--seeds 10", " --open": ""}
@@ -34,7 +35,7 @@ def assert_shows(shown, printed):
 
 def assert_runs(folder, command, shown):
     programs = [Path(program).parent for program in (os.environ["TRIAL"], BROKER, sys.executable)]
-    env, log = {**os.environ, "PATH": os.pathsep.join([*map(str, programs), os.environ["PATH"]])}, folder / "printed"
+    env, log = {**os.environ, "PATH": os.pathsep.join([*map(str, programs), shop_path()])}, folder / "printed"
     with log.open("w") as out:
         process = subprocess.Popen(f"exec {command}", shell=True, cwd=folder, env=env, stdin=subprocess.DEVNULL, stdout=out, stderr=out)
     try:
@@ -53,7 +54,7 @@ def assert_runs(folder, command, shown):
 def commands(page):
     """Yields each command with the output that the page shows. Other stages of CI run the commands of cargo."""
     text = (ROOT / page).read_text()
-    for command, shown in re.findall(r"^\$ ((?:trial|broker) [^#\n]*).*\n((?:[^$`].*\n)*)", text, re.MULTILINE):
+    for command, shown in re.findall(r"^\$ ((?:trial|broker|env) [^#\n]*).*\n((?:[^$`].*\n)*)", text, re.MULTILINE):
         yield re.sub("|".join(SHORTER), lambda found: SHORTER[found[0]], command.strip()), shown
 
 
@@ -73,6 +74,7 @@ def folder(folder):
             (folder / name).parent.mkdir(exist_ok=True)
             (folder / name).write_text(content)
 
+    shutil.copytree(EXAMPLES / "shop", folder / "shop")
     program = (EXAMPLES / "applications" / "billing_once.py").read_text()
     (folder / "app.py").write_text(program.replace('"orders"', '"in"').replace('"invoices"', '"out"'))
     (folder / "test_cluster.py").write_text(

@@ -4,6 +4,7 @@ import json
 import os
 import pathlib
 import subprocess
+import sys
 
 import pytest
 
@@ -29,6 +30,12 @@ def trial(folder, *args, **variables):
     done = subprocess.run(command, cwd=folder, capture_output=True, text=True, env={**os.environ, **variables}, check=False)
     assert done.stdout.startswith("{"), done.stderr[-600:]
     return done.returncode, json.loads(done.stdout), done.stderr
+
+
+def shop_path():
+    """A PATH with this Python, and with Debian's PostgreSQL."""
+    folders = [pathlib.Path(sys.executable).parent, *sorted(pathlib.Path("/usr/lib/postgresql").glob("*/bin"))[-1:]]
+    return os.pathsep.join([*map(str, folders), os.environ["PATH"]])
 
 
 def long(*values):
