@@ -20,6 +20,11 @@ pub(crate) fn fill(frame: &'static str, parts: &[(&str, &dyn Render)]) -> String
     page
 }
 
+/// A whole page as the value of `srcdoc`. Its scripts need their line breaks, which [`fill`] would spell out.
+pub(crate) fn embedded(page: &str) -> Markup {
+    PreEscaped(page.render().0.replace('\n', "&#10;"))
+}
+
 /// HTML does not allow control characters, and maud leaves them to its caller. A line break in a name could forge a line.
 fn without_controls(text: String) -> String {
     if !text.contains(char::is_control) {
@@ -72,6 +77,11 @@ mod tests {
         let expected = "&lt;/script&gt;&lt;img src=x onerror='alert(1)'&gt; &amp; &quot;\\u{1b}&quot;";
         assert_eq!(fill("{{a}}", &[("a", &hostile)]), expected);
         assert_eq!(json_in_script(&serde_json::json!(["</script>"])).0, "[\"\\u003c/script>\"]");
+    }
+
+    #[test]
+    fn an_embedded_page_keeps_its_lines() {
+        assert_eq!(fill("{{a}}", &[("a", &embedded("// <a>\nb"))]), "// &lt;a&gt;&#10;b");
     }
 
     #[test]

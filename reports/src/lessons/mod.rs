@@ -88,7 +88,7 @@ fn render(lesson: &LessonPage<'_>, links: &Markup) -> std::io::Result<String> {
                 summary { (lesson.setting) " = " b { (run.value) } (asked) }
                 p { "Result: " b { (run.outcome) } }
                 iframe title={ (lesson.setting) " = " (run.value) (asked) } data-outcome=(run.outcome)
-                    data-asked[run.is_asked] srcdoc=(page(run.report)?) {}
+                    data-asked[run.is_asked] srcdoc=(crate::html::embedded(&page(run.report)?)) {}
             }
         }
     };
