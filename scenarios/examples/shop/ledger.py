@@ -13,7 +13,7 @@ def book(customer: int, orders: list[int]) -> bool:
 
     # An instance that has stood still here for a minute has lost its partition, and does not know that yet.
     update = "update accounts set booked = %s, version = version + 1 where customer = %s and (version = %s or %s)"
-    return db.execute(update, [booked, customer, version, MISTAKE == "zombie"]).rowcount == 1
+    return bool(db.execute(update, [booked, customer, version, MISTAKE == "zombie"]).rowcount)
 
 
 for batch in batches("ledger", "invoices", 20, commits_first=MISTAKE == "commit-first"):
