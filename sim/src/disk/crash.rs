@@ -5,6 +5,9 @@
 //! unsynced write can survive completely, partially (a torn write), or not at all. The **length** of a file is
 //! metadata, which the file system's journal writes in order: it is the length after some prefix of the unsynced
 //! writes. Sectors within that length whose writes are lost contain their previous durable contents, or zeros.
+//!
+//! With **ordered appends**, the length grows only over data that is written, as on ext4 with `data=ordered` and on XFS. The kernel
+//! writes whole pages, so a file can still end inside a write. Writes within the length are torn as before.
 
 use super::page_cache::{FileData, What, Write};
 use super::rope::Rope;
@@ -17,6 +20,8 @@ use std::collections::BTreeMap;
 
 /// The unit in which a disk writes atomically.
 pub(crate) const SECTOR: u64 = 512;
+/// The unit in which the kernel writes back.
+const PAGE: u64 = 4096;
 
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Fate {
@@ -49,6 +54,7 @@ pub(crate) fn draw_prefix(rng: &mut ChaCha8Rng, least: usize, count: usize) -> u
 pub(crate) fn content_after_power_loss(
     file: &mut FileData,
     now: SimTime,
+    orders_appends: bool,
     rng: &mut ChaCha8Rng,
     losses: &mut Losses,
 ) -> Rope {
@@ -70,16 +76,29 @@ pub(crate) fn content_after_power_loss(
         extent(&mut final_len, write);
     }
 
+    let next_append = extents
+        .get(journaled)
+        .filter(|(from, _)| *from == final_len && matches!(writes[journaled].what, What::Data { .. }));
+    if let Some((from, end)) = next_append.filter(|_| orders_appends) {
+        final_len = final_len.max((from / PAGE + below(rng, end / PAGE - from / PAGE + 1)) * PAGE);
+    }
+
     // 2. The sectors: for each one, the latest write that survives. All earlier writes of the sector survive as well.
     let mut newest: BTreeMap<u64, usize> = BTreeMap::new();
+    let mut len = disk.len();
     for (index, (write, (from, end))) in writes.iter().zip(&extents).enumerate() {
+        let is_ordered = orders_appends && matches!(write.what, What::Data { .. }) && *end > len;
+        extent(&mut len, write);
         let fate = match below(rng, 3) {
             _ if write.due <= now => Fate::Keep,
+            _ if is_ordered && index <= journaled && *from < final_len => Fate::Keep,
+            _ if is_ordered => Fate::Drop,
             0 => Fate::Keep,
             1 => Fate::Drop,
             _ => Fate::Tear,
         };
         match fate {
+            Fate::Keep if is_ordered && index == journaled && *end > final_len => losses.torn += 1,
             Fate::Keep => losses.kept += 1,
             Fate::Drop => losses.dropped += 1,
             Fate::Tear => losses.torn += 1,

@@ -51,6 +51,8 @@ pub struct DiskConfig {
     pub bytes_per_second: Option<u64>,
     /// The time after which the kernel writes a change back by itself. At most 30 s.
     pub write_back: DurationRange,
+    /// A file grows only after its data is written, so a power loss leaves a prefix of its appends.
+    pub orders_appends: bool,
 }
 
 impl Default for DiskConfig {
@@ -61,6 +63,7 @@ impl Default for DiskConfig {
             sync_latency: DurationRange::micros(100, 1_000),
             bytes_per_second: Some(1_000_000_000),
             write_back: DurationRange::millis(1_000, 30_000),
+            orders_appends: false,
         }
     }
 }
@@ -312,7 +315,7 @@ impl HostDisk {
         let mut state = lock(&self.state);
         state.generation += 1;
         let mut rng = self.seed.stream(&format!("disk/{}/power-loss/{}", self.name, state.generation));
-        let losses = state.tree.power_loss(self.alarm.now(), &mut rng);
+        let losses = state.tree.power_loss(self.alarm.now(), self.config.orders_appends, &mut rng);
         let void = std::mem::take(&mut state.faults.stalled);
         drop(state);
         drop(void);

@@ -125,7 +125,7 @@ proptest! {
     ) {
         let (mut file, model, now) = play(&ops, seed);
         let mut losses = Losses::default();
-        let left = content_after_power_loss(&mut file, now, &mut Seed(seed).stream("power"), &mut losses).read(0, usize::MAX);
+        let left = content_after_power_loss(&mut file, now, false, &mut Seed(seed).stream("power"), &mut losses).read(0, usize::MAX);
 
         let allowed = &model.versions[model.oldest_length(now)..];
         prop_assert!(allowed.iter().any(|version| version.len() == left.len()), "no version has {} bytes", left.len());
@@ -140,7 +140,7 @@ proptest! {
     fn what_is_synced_survives_whole(ops in proptest::collection::vec(op(), 1..30), seed in any::<u64>()) {
         let (mut file, model, now) = play(&ops, seed);
         file.synced(file.next_write());
-        let left = content_after_power_loss(&mut file, now, &mut Seed(seed).stream("power"), &mut Losses::default());
+        let left = content_after_power_loss(&mut file, now, false, &mut Seed(seed).stream("power"), &mut Losses::default());
         prop_assert_eq!(&left.read(0, usize::MAX)[..], &model.now_is()[..]);
     }
 
@@ -148,7 +148,7 @@ proptest! {
     fn after_thirty_seconds_everything_survives(ops in proptest::collection::vec(op(), 1..30), seed in any::<u64>()) {
         let (mut file, model, now) = play(&ops, seed);
         let later = now + std::time::Duration::from_secs(30);
-        let left = content_after_power_loss(&mut file, later, &mut Seed(seed).stream("power"), &mut Losses::default());
+        let left = content_after_power_loss(&mut file, later, false, &mut Seed(seed).stream("power"), &mut Losses::default());
         prop_assert_eq!(&left.read(0, usize::MAX)[..], &model.now_is()[..]);
     }
 }
@@ -161,8 +161,8 @@ fn every_fate_of_an_unsynced_write_occurs() {
         file.append(Bytes::from(vec![1; 2048]), SimTime::from_secs(30));
         file.append(Bytes::from(vec![2; 2048]), SimTime::from_secs(30));
         let mut rng = Seed(seed).stream("power");
-        let left =
-            content_after_power_loss(&mut file, SimTime(0), &mut rng, &mut Losses::default()).read(0, usize::MAX);
+        let left = content_after_power_loss(&mut file, SimTime(0), false, &mut rng, &mut Losses::default())
+            .read(0, usize::MAX);
         let has = |byte, range: std::ops::Range<usize>| {
             left.get(range).map(|bytes| bytes.iter().filter(|b| **b == byte).count())
         };
@@ -188,7 +188,7 @@ fn what_a_failed_sync_has_marked_clean_never_becomes_durable() {
     assert_eq!(file.cache.read(0, 99), "safelostmore", "readers see it until the power goes");
     file.synced(file.next_write());
     let mut rng = Seed(1).stream("power");
-    let left = content_after_power_loss(&mut file, SimTime::from_secs(60), &mut rng, &mut Losses::default());
+    let left = content_after_power_loss(&mut file, SimTime::from_secs(60), false, &mut rng, &mut Losses::default());
     assert_eq!(left.read(0, 99), &b"safe\0\0\0\0more"[..], "a later sync succeeds, but does not bring it back");
 }
 
@@ -233,11 +233,26 @@ proptest! {
                 0..3 if tree.find(paths[a]).is_err() => files.push(tree.create_file(one, due).unwrap()),
                 3 if a < 4 => drop(tree.rename(one, other, due)),
                 4 => drop(tree.remove(one, due)),
-                5 => _ = tree.power_loss(SimTime(0), &mut rng),
+                5 => _ = tree.power_loss(SimTime(0), false, &mut rng),
                 _ => _ = files.iter().rev().nth(a).map(|file| tree.change_file(*file, |data| data.set_len(b as u64, due))),
             }
             let used: u64 = tree.files().iter().map(|(_, file)| tree.file(*file).unwrap().data.cache.len()).sum();
             prop_assert_eq!(tree.used, used);
         }
     }
+}
+
+#[test]
+fn ordered_appends_leave_a_prefix_that_ends_at_a_write_or_at_a_page() {
+    let mut lengths = std::collections::BTreeSet::new();
+    for seed in 0..200 {
+        let mut file = FileData::empty();
+        (1..=3).for_each(|byte| file.append(Bytes::from(vec![byte; 3000]), SimTime::from_secs(30)));
+        let (whole, mut rng) = (file.cache.read(0, usize::MAX), Seed(seed).stream("power"));
+        let left =
+            content_after_power_loss(&mut file, SimTime(0), true, &mut rng, &mut Losses::default()).read(0, usize::MAX);
+        assert!(whole.starts_with(&left), "seed {seed}");
+        lengths.insert(left.len());
+    }
+    assert_eq!(Vec::from_iter(lengths), [0, 3000, 4096, 6000, 8192, 9000]);
 }

@@ -317,13 +317,13 @@ impl Tree {
             .retain(|id, inode| reached.contains_key(id) || matches!(inode, Inode::File(file) if file.handles > 0));
     }
 
-    pub(crate) fn power_loss(&mut self, now: SimTime, rng: &mut ChaCha8Rng) -> Losses {
+    pub(crate) fn power_loss(&mut self, now: SimTime, orders_appends: bool, rng: &mut ChaCha8Rng) -> Losses {
         let mut losses = Losses::default();
         for inode in self.inodes.values_mut() {
             match inode {
                 Inode::Dir(dir) => dir.power_loss(now, rng, &mut losses),
                 Inode::File(file) => {
-                    let content = content_after_power_loss(&mut file.data, now, rng, &mut losses);
+                    let content = content_after_power_loss(&mut file.data, now, orders_appends, rng, &mut losses);
                     file.data = FileData::found(content);
                     (file.handles, file.has_name) = (0, true);
                 }
