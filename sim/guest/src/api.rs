@@ -70,6 +70,8 @@ pub struct Delays {
     pub timers: Duration,
     /// After one system call in 64, a thread stands still for up to this long.
     pub stalls: Duration,
+    /// A thread that polls or waits thousands of times in a second gets pauses, so that time passes in a busy loop.
+    pub slows_busy_threads: bool,
 }
 
 /// Something that happened while the guest went on.
@@ -90,6 +92,8 @@ pub enum Notice {
     Absent(String),
     /// The guest listens on this port. An earlier attempt to reach it there only came too soon.
     Listens(u16),
+    /// The thread with this name was slowed down; see [`Delays::slows_busy_threads`].
+    Busy(String),
 }
 
 impl fmt::Display for Notice {
@@ -100,6 +104,7 @@ impl fmt::Display for Notice {
             Notice::Outside(place) => write!(f, "it tried to reach {place}, which is outside the simulated world"),
             Notice::Absent(feature) => write!(f, "it asked for {feature}, which the simulated machine lacks"),
             Notice::Listens(port) => write!(f, "it listened on port {port}"),
+            Notice::Busy(thread) => write!(f, "its thread {thread} hardly ever waited"),
             Notice::Limit(limit) => write!(f, "it reached the limit of {limit}"),
             Notice::ForcedSwitch => {
                 write!(f, "a thread computed for seconds without a system call and was switched out")

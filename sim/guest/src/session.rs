@@ -164,6 +164,7 @@ impl Session<'_> {
             ToWorld::Unsupported { call } => self.host.notice(Notice::Unsupported(text(&call))),
             ToWorld::Outside { place } => self.host.notice(Notice::Outside(text(&place))),
             ToWorld::Reached { limit } => self.host.notice(Notice::Limit(limit_of(&limit))),
+            ToWorld::Busy { thread } => self.host.notice(Notice::Busy(String::from_utf8_lossy(&thread).into_owned())),
             ToWorld::ForcedSwitch => self.host.notice(Notice::ForcedSwitch),
             ToWorld::End { .. } => self.is_digested = false,
             ToWorld::Report { hash, .. } if !std::mem::replace(&mut self.is_digested, true) => {
@@ -197,6 +198,7 @@ impl Session<'_> {
             self.news.push(ToGuest::Delays {
                 timers: delays.timers.as_nanos() as u64,
                 stalls: delays.stalls.as_nanos() as u64,
+                slows_busy_threads: delays.slows_busy_threads.into(),
             });
         }
         std::mem::take(&mut self.news)

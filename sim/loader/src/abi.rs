@@ -169,3 +169,11 @@ pub(crate) fn mix(hash: u64, value: u64) -> u64 {
     let hash = (hash ^ value).wrapping_mul(0xbf58_476d_1ce4_e5b9);
     (hash ^ hash >> 29).wrapping_mul(0x94d0_49bb_1331_11eb)
 }
+
+pub(crate) const fn bit(signal: u32) -> u64 {
+    1 << (signal - 1)
+}
+
+pub(crate) fn set_of(pending: &[SignalInfo]) -> u64 {
+    pending.iter().fold(0, |set, info| set | bit(info.signal))
+}

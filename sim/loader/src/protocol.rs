@@ -158,7 +158,7 @@ messages! {
         /// The guest is killed. It runs no more code, and answers with its last turn.
         15 Kill,
         /// The most nanoseconds by which a timer is late, and for which a thread stalls.
-        16 Delays { timers: u64, stalls: u64 },
+        16 Delays { timers: u64, stalls: u64, slows_busy_threads: u8 },
     }
 }
 
@@ -198,6 +198,8 @@ messages! {
         22 Absent { feature: Vec<u8> },
         /// Bytes for the device of notes. `writer` identifies the open file.
         23 Note { writer: u32, data: Vec<u8> },
+        /// A thread with this name is slowed down.
+        24 Busy { thread: Vec<u8> },
     }
 }
 

@@ -28,6 +28,15 @@ impl Ending {
     }
 }
 
+/// How the last try of the user's check ended.
+pub(super) struct Outcome {
+    /// `None` if it took too long.
+    pub(super) exit: Option<Exit>,
+    pub(super) tries: usize,
+    pub(super) at: SimTime,
+    pub(super) lines: Vec<String>,
+}
+
 #[derive(Default)]
 pub(crate) struct Activity {
     pub(super) inputs: Vec<(u64, Input)>,
@@ -65,7 +74,7 @@ pub(crate) struct Activity {
     pub(super) is_checking: bool,
     /// The end of what its latest process has printed.
     pub(super) check_output: Vec<u8>,
-    pub(super) check: Option<super::check::Outcome>,
+    pub(super) check: Option<Outcome>,
     pub(super) assertions: super::assertions::Assertions,
     /// The number of messages between services, in all, and by the hosts of client and server.
     pub(super) messages: u64,
@@ -73,7 +82,7 @@ pub(crate) struct Activity {
     /// Those at the last progress. Later ones are mostly polls that find nothing.
     pub(crate) busy_conversations: BTreeMap<(usize, usize), [u64; 2]>,
     pub(crate) events: Vec<reports::guests::ServiceEvent>,
-    pub(crate) results: super::same_result::Results,
+    pub(crate) results: super::results::Results,
 }
 
 impl Activity {

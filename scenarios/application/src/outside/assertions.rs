@@ -1,7 +1,7 @@
 //! Assertions inside the application, in the local output format of the Antithesis SDKs: one JSON object in each line.
 
 use super::Judged;
-use super::guests::Secrets;
+use super::member::Secrets;
 use checker::{CheckResult, SimTime};
 use reports::GROUPED_AS;
 use reports::guests::ASSERTION;
@@ -113,7 +113,7 @@ impl Assertions {
         match (assertion.assert_type, assertion.condition, assertion.must_hit) {
             _ if !assertion.hit => {}
             (Kind::Always, false, _) | (Kind::Reachability, _, false) => {
-                _ = tally.failure.get_or_insert_with(|| (at, instance, assertion.evidence()))
+                _ = tally.failure.get_or_insert_with(|| (at, instance, assertion.evidence()));
             }
             (Kind::Sometimes, false, _) => {}
             _ => tally.held += 1,
@@ -125,8 +125,10 @@ impl Assertions {
         let mut check = CheckResult::new("assertions");
         for (id, tally) in &self.by_id {
             let id = broker_types::OneLine(&secrets.hide(id)).to_string();
-            check.opportunity(tally.held + u64::from(tally.failure.is_some()));
-            out.marks.extend(tally.must_hold.then(|| (format!("{ASSERTION}{id}"), tally.held)));
+            // One that has failed is listed as a failure, and not again as never reached.
+            let judged = tally.held + u64::from(tally.failure.is_some());
+            check.opportunity(judged);
+            out.marks.extend(tally.must_hold.then(|| (format!("{ASSERTION}{id}"), judged)));
             if let Some((at, instance, details)) = &tally.failure {
                 let mut evidence = vec![format!("an assertion of {} failed: {id}", who(*instance))];
                 evidence.extend(details.iter().map(|line| secrets.hide(line)).chain([format!("{GROUPED_AS}{id}")]));

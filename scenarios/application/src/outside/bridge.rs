@@ -264,7 +264,7 @@ impl Bridge {
                 Some(progress),
             ) => progress.uses_group = true,
             (Some(ApiKey::OffsetCommit | ApiKey::TxnOffsetCommit), Some(progress)) => {
-                progress.has_tried_to_commit = true
+                progress.has_tried_to_commit = true;
             }
             (Some(ApiKey::ShareFetch), Some(progress)) => {
                 progress.has_tried_to_commit = true;

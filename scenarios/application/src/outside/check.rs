@@ -1,5 +1,6 @@
 //! The user's own check: when it runs, and what its result means.
 
+use super::activity::Outcome;
 use super::{Activity, Exit, Judged, Order, Output};
 use checker::CheckResult;
 use reports::guests::CHECK_PASSED;
@@ -34,15 +35,6 @@ pub(super) struct Check {
     index: usize,
     state: State,
     tries: usize,
-}
-
-/// How its last try ended.
-pub(super) struct Outcome {
-    /// `None` if it took too long.
-    exit: Option<Exit>,
-    tries: usize,
-    at: checker::SimTime,
-    lines: Vec<String>,
 }
 
 impl Check {
@@ -135,7 +127,7 @@ pub(super) fn judge(activity: &Activity, doubt: Option<&str>, out: &mut Judged) 
         (Some(Exit::NotStarted(why)), _) => out.gaps.push(format!("the check could not start: {why}")),
         (Some(exit), _) if exit.is_refusal_of_shell() => out.gaps.push(format!("the check could not start{}", last(1))),
         (Some(exit), Some(why)) => {
-            out.gaps.push(format!("the check {}{}. The simulation may be why: {why}", exit.phrase(), last(1)))
+            out.gaps.push(format!("the check {}{}. The simulation may be why: {why}", exit.phrase(), last(1)));
         }
         (Some(exit), None) => {
             let first = format!("the check {}{}", exit.phrase(), last(1));

@@ -18,7 +18,7 @@ pub struct Finished {
     pub requests: BTreeMap<ApiKey, u64>,
     pub conversations: Conversations,
     /// The last value of each key that it wrote, with `--expect same-result`.
-    pub results: super::same_result::Results,
+    pub results: super::results::Results,
     /// What it printed inside the world.
     pub log: Vec<u8>,
     /// What it printed in real time, if that was kept.

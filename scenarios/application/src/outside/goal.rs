@@ -1,11 +1,14 @@
 //! What an application gets as its input, and what is expected of it.
 
-use super::same_result::Reference;
+use super::results::Reference;
 use broker_types::Offset;
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::time::Duration;
+
+/// The most simulated time with outside clients.
+pub const MAX_TIME_LIMIT: Duration = Duration::from_secs(12 * 3600);
 
 #[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
 pub struct Goal {
@@ -61,7 +64,7 @@ impl Goal {
     pub(super) fn is_valid(&self) -> bool {
         self.feed.as_ref().is_none_or(|feed| !feed.records.is_empty())
             && self.copies().is_none_or(|feed| !feed.outputs.is_empty())
-            && self.feeding_time().max(self.late_start) <= super::MAX_TIME_LIMIT
+            && self.feeding_time().max(self.late_start) <= MAX_TIME_LIMIT
     }
 
     /// How long it takes until the input is complete.

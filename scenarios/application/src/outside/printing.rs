@@ -1,6 +1,6 @@
 //! What the instances of a command print.
 
-use super::guests::{Member, Secrets};
+use super::member::{Member, Secrets};
 use broker_types::lean::LeanSort;
 use checker::SimTime;
 use reports::guests::Printed;

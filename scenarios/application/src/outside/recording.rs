@@ -4,14 +4,10 @@
 
 use super::{Goal, Input, older};
 use serde::{Deserialize, Serialize};
-use std::time::Duration;
 use xxhash_rust::xxh3::xxh3_64;
 
 /// Its name in the folder of a run.
 pub const RECORDING: &str = "outside.bin";
-
-/// The most simulated time with outside clients.
-pub const MAX_TIME_LIMIT: Duration = Duration::from_secs(12 * 3600);
 
 /// The highest value of `--max-size`.
 pub const MAX_SIZE: u64 = 16 << 30;

@@ -1,27 +1,13 @@
 //! `--expect same-result`: each key must end with the value that it has without faults.
 
+pub use super::results::{Last, Reference, Results};
 use super::{Activity, Feed, Finished, Judged, Seen};
 use checker::{CheckResult, Isolation, OpKind, Verdict};
 use reports::text::counted;
-use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// The most keys in the evidence.
 const SHOWN: usize = 5;
-
-/// The last record of a key.
-#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
-pub struct Last {
-    key: String,
-    /// The id and the beginning of its value.
-    value: (u64, String),
-}
-
-/// By the topic, and the id of the key. A key that ends with a tombstone is left out.
-pub type Results = BTreeMap<(String, u64), Last>;
-
-/// The result without faults, or why there is none.
-pub type Reference = Result<Results, String>;
 
 /// Compares two runs without faults.
 pub fn reference([first, second]: [Finished; 2]) -> Reference {
@@ -60,12 +46,18 @@ pub(super) fn results(feed: &Feed, seen: &Seen<'_>, activity: &Activity) -> (Res
         [] => **name != feed.input && !name.ends_with("-repartition") && !name.ends_with("-changelog"),
         outputs => outputs.contains(name),
     };
+
+    // A program that forwards whole batches keeps the producer id of the input, and with it the session.
+    let feeder = seen.history.ops.iter().find_map(|op| match &op.kind {
+        OpKind::Send(send) if seen.ctx.topics.get(&send.partition.topic) == Some(&feed.input) => Some(op.session),
+        _ => None,
+    });
+    let is_applications = |session| Some(session) == feeder || activity.has_client(&seen.ctx.session_name(session));
+
     let (mut sent, mut last, mut keyless) = (BTreeMap::new(), BTreeMap::new(), BTreeSet::new());
     for op in &seen.history.ops {
         match &op.kind {
-            OpKind::Send(send) if activity.has_client(&seen.ctx.session_name(op.session)) => {
-                _ = sent.insert(send.value, send.key)
-            }
+            OpKind::Send(send) if is_applications(op.session) => _ = sent.insert(send.value, send.key),
             OpKind::Poll(poll) if poll.is_final && poll.isolation == Isolation::ReadCommitted => {
                 let Some(topic) = seen.ctx.topics.get(&poll.partition.topic).filter(is_output) else { continue };
                 for value in poll.records.iter().filter_map(|read| read.value) {

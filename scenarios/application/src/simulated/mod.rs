@@ -3,7 +3,7 @@
 
 mod inputs;
 
-use crate::outside::guests::Application;
+use crate::outside::guests::{Application, FIRST_PORT};
 use crate::outside::{ClientSetup, Conversations, Ending, Finished, Outside};
 use reports::guests::Guests;
 use scenarios_file::Scenario;
@@ -12,9 +12,6 @@ use scenarios_runner::logs;
 use scenarios_runner::recorder::START;
 use scenarios_runner::run::Options;
 use std::sync::Arc;
-
-/// The port of the first broker on each instance's loopback interface.
-pub(crate) const FIRST_PORT: u16 = 9092;
 
 pub fn run(
     application: &Arc<Application>,

@@ -120,7 +120,7 @@ impl Folders {
                 let Some(root) = self.root_of(&path) else { return Ok(()) };
                 match std::mem::take(&mut self.newest) {
                     newest if newest == (inode, FILE & TYPE) => {
-                        self.files.insert(inode, env.disk().open(&path, OpenMode::Create).await?)
+                        self.files.insert(inode, env.disk().open(&path, OpenMode::Create).await?);
                     }
                     newest if newest == (inode, FOLDER & TYPE) => env.disk().create_dir_all(&path).await?,
                     // The disk has no links.

@@ -52,7 +52,7 @@ impl OpenFiles {
                     Some(Setup::Content { position, data, .. })
                         if *position + data.len() as u64 == at && data.len() < 1 << 20 =>
                     {
-                        data.extend_from_slice(page)
+                        data.extend_from_slice(page);
                     }
                     _ => setup.push(Setup::Content { inode, position: at, data: page.to_vec() }),
                 }

@@ -1,5 +1,6 @@
 //! The table of system calls. docs/SYSTEM-CALLS.md is made from it.
 
+use super::access::Access;
 use super::files::status;
 use super::identity::{capabilities, keep_user, report_groups, report_users};
 use super::memory::mappings::mincore;
@@ -8,7 +9,6 @@ use super::table::{Argument, Outcome, Row, table};
 use super::tasks::controls::{memory_barrier, priorities};
 use super::tasks::threads::VFORK;
 use super::time::{after_milliseconds, seconds, time_of_day};
-use super::transfer::Access;
 use crate::kernel::prelude::*;
 
 table! {
@@ -386,5 +386,11 @@ table! {
         __NR_kcmp __NR_sched_setattr __NR_sched_getattr __NR_seccomp __NR_bpf __NR_userfaultfd __NR_io_pgetevents
         __NR_open_tree __NR_fsconfig __NR_pidfd_getfd __NR_process_madvise __NR_quotactl_fd __NR_landlock_create_ruleset
         __NR_landlock_add_rule __NR_landlock_restrict_self __NR_memfd_secret __NR_process_mrelease
+    }
+}
+
+impl Row {
+    pub(super) fn of(number: u32) -> Option<&'static Row> {
+        ROWS.iter().find(|row| row.number == number)
     }
 }

@@ -3,19 +3,25 @@
 //! A call never waits inside a function. It returns [`state::BLOCKED`], and is tried again when its thread wakes up.
 #![allow(non_upper_case_globals, reason = "these are Linux's names for the numbers of calls")]
 
+mod access;
 mod boot;
 mod by_id;
 mod calls;
 mod descriptors;
 mod ending;
+mod files;
 mod identity;
+mod memory;
+mod network;
 mod objects;
 mod pipes;
 mod poll;
 mod prelude;
 mod schedule;
 mod state;
+mod sysctl;
 mod table;
+mod tasks;
 mod thaw;
 mod time;
 mod timers;
@@ -23,47 +29,6 @@ mod transfer;
 mod waits;
 mod watchdog;
 mod world;
-
-mod files {
-    pub(crate) mod attributes;
-    pub(crate) mod contents;
-    pub(crate) mod data;
-    pub(crate) mod inotify;
-    pub(crate) mod locks;
-    pub(crate) mod names;
-    pub(crate) mod open;
-    pub(crate) mod paths;
-    pub(crate) mod proc;
-    pub(crate) mod shared;
-    pub(crate) mod status;
-    pub(crate) mod system;
-    pub(crate) mod tree;
-}
-mod memory {
-    pub(crate) mod elf;
-    pub(crate) mod mappings;
-    pub(crate) mod random_device;
-    pub(crate) mod segments;
-    pub(crate) mod shortcuts;
-}
-mod network {
-    pub(crate) mod addresses;
-    pub(crate) mod connections;
-    pub(crate) mod control;
-    pub(crate) mod interfaces;
-    pub(crate) mod messages;
-    pub(crate) mod options;
-    pub(crate) mod sockets;
-}
-mod tasks {
-    pub(crate) mod controls;
-    pub(crate) mod exec;
-    pub(crate) mod futexes;
-    pub(crate) mod handlers;
-    pub(crate) mod processes;
-    pub(crate) mod signals;
-    pub(crate) mod threads;
-}
 
 use crate::real::{self, Context, Next, System, Trap};
 use prelude::*;
@@ -92,7 +57,7 @@ pub(crate) struct Kernel {
     scheduler: schedule::Scheduler,
     objects: objects::Objects,
     pipes: BTreeMap<u64, pipes::Pipe>,
-    ports: network::addresses::Ports,
+    ports: network::ports::Ports,
     tree: files::tree::Tree,
     locks: files::locks::Locks,
     /// System V memory, by its inode.

@@ -2,9 +2,9 @@
 
 use super::by_id::ById;
 use super::files::inotify::Inotify;
-use super::files::tree::Entry;
+use super::files::tree::{Entry, number_of_object};
 use super::network::sockets::Socket;
-use super::pipes::PipeEnd;
+
 use super::poll::Watch;
 use super::timers::Timer;
 use crate::kernel::prelude::*;
@@ -64,6 +64,13 @@ pub(crate) enum Kind {
     Inotify(Inotify),
 }
 
+pub(crate) struct PipeEnd {
+    /// The number that `stat` shows.
+    pub(crate) pipe: u64,
+    /// If the other side was not open when this end was opened: how often it had been opened before.
+    pub(crate) alone_at: Option<u64>,
+}
+
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Device {
     Null,
@@ -97,11 +104,7 @@ impl Objects {
     /// A number that no file and no other object has.
     pub(crate) fn new_number(&mut self) -> u64 {
         self.last_id += 1;
-        Self::number_of(self.last_id)
-    }
-
-    pub(crate) fn number_of(id: Id) -> u64 {
-        1 << 49 | u64::from(id)
+        number_of_object(self.last_id)
     }
 
     /// The object has no user yet. The world chooses the ids of incoming connections.

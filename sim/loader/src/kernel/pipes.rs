@@ -1,11 +1,11 @@
 //! Pipes, with and without names. As on Linux, a pipe has a number of pages, so small writes can fill it early.
 
-use super::objects::Object;
-use super::transfer::Producer;
+use super::access::Producer;
+use super::objects::{Object, PipeEnd};
 use crate::kernel::prelude::*;
+use crate::kernel::sysctl::MAX_PIPE_BYTES;
 
 const DEFAULT_PAGES: usize = 16;
-pub(crate) const MAX_PIPE_BYTES: u32 = 1 << 20;
 
 pub(crate) struct Pipe {
     pub(crate) status: Status,
@@ -18,13 +18,6 @@ pub(crate) struct Pipe {
     /// How often it was opened for reading, and for writing.
     read_opens: u64,
     write_opens: u64,
-}
-
-pub(crate) struct PipeEnd {
-    /// The number that `stat` shows.
-    pub(crate) pipe: u64,
-    /// If the other side was not open when this end was opened: how often it had been opened before.
-    alone_at: Option<u64>,
 }
 
 impl Pipe {

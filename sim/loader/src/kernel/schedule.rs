@@ -15,6 +15,11 @@ const BUSY_CALLS: u64 = 100_000;
 /// The same for reads of the clock by one thread, with no other call between them.
 const BUSY_READS: u64 = 32;
 const MOST_DOUBLINGS: u64 = 10;
+/// What a call that polls, waits or wakes costs a thread in the long run, if busy threads are slowed down.
+const POLL_COST: u64 = 250_000;
+/// A thread is busy once it owes this much time for such calls. It then pays in pauses of [`BUSY_PAUSE`].
+const BUSY_DEBT: u64 = 1_000_000_000;
+const BUSY_PAUSE: u64 = 4_000_000;
 
 #[derive(Default)]
 pub(crate) struct Scheduler {
@@ -29,6 +34,7 @@ pub(crate) struct Scheduler {
     /// See [`ToGuest::Delays`].
     pub(crate) late_timers: u64,
     pub(crate) stalls: u64,
+    pub(crate) slows_busy_threads: bool,
     /// The current call has used the disk, which is where a real thread often loses its core.
     pub(crate) is_switch_due: bool,
     /// Of all calls.
@@ -173,6 +179,11 @@ impl Kernel {
         thread.clock_reads = if reads_clock { thread.clock_reads + 1 } else { 0 };
         let cost = CALL_COST << (thread.clock_reads / BUSY_READS).max(busy_calls / BUSY_CALLS).min(MOST_DOUBLINGS);
         thread.cpu += cost;
+        if reads_clock || matches!(call, __NR_futex | __NR_epoll_wait | __NR_epoll_pwait | __NR_poll | __NR_sched_yield)
+        {
+            thread.busy_until =
+                (thread.busy_until + POLL_COST).clamp(clock::now(), clock::now() + BUSY_DEBT + BUSY_PAUSE);
+        }
         clock::advance(cost);
     }
 
@@ -190,6 +201,11 @@ impl Kernel {
             return;
         }
 
+        if self.scheduler.slows_busy_threads && self.thread().busy_until > clock::now() + BUSY_DEBT {
+            let thread = self.thread().name.clone();
+            self.notify(ToWorld::Busy { thread });
+            return self.stall(BUSY_PAUSE);
+        }
         if is_drawn && self.scheduler.stalls > 0 && self.scheduler.choices.draw().is_multiple_of(STALL_ONE_IN) {
             let time = self.scheduler.delay(self.scheduler.stalls);
             return self.stall(time);

@@ -115,6 +115,8 @@ pub(crate) struct Thread {
     pub(crate) cpu: u64,
     /// The calls in a row that had nothing to do.
     pub(crate) idle_calls: u64,
+    /// When it would have ended its polls so far, if each took its time.
+    pub(crate) busy_until: u64,
     /// The calls in a row that read the clock.
     pub(crate) clock_reads: u64,
     /// The watchdog's ticks since its last call.

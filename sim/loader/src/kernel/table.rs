@@ -25,10 +25,6 @@ pub(crate) struct Row {
 }
 
 impl Row {
-    fn of(number: u32) -> Option<&'static Row> {
-        super::calls::ROWS.iter().find(|row| row.number == number)
-    }
-
     fn name(&self) -> &'static str {
         self.constant.trim_start_matches("__NR_")
     }
@@ -151,6 +147,7 @@ impl Kernel {
 }
 
 #[cfg(test)]
+#[allow(clippy::disallowed_methods, reason = "a test compares the table with the manual")]
 mod tests {
     use super::*;
     use crate::kernel::calls::ROWS;

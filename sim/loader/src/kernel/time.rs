@@ -1,7 +1,7 @@
 //! Clocks and sleeps.
 
 use crate::kernel::prelude::*;
-use crate::real::pointer::Packed;
+use crate::real::layouts::Packed;
 
 /// Longer spans count as this one, of about 70 years.
 const LONGEST: u64 = 1 << 61;

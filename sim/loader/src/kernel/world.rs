@@ -158,7 +158,8 @@ impl Kernel {
                 ToGuest::Synced { thread, errno } => self.synced(thread, errno),
                 ToGuest::SharedFolder { path } => self.tree.share(&path),
                 ToGuest::Shared { path, kind, content } => self.tree.put_shared(&path, kind, &content),
-                ToGuest::Delays { timers, stalls } => {
+                ToGuest::Delays { timers, stalls, slows_busy_threads } => {
+                    self.scheduler.slows_busy_threads = slows_busy_threads != 0;
                     (self.scheduler.late_timers, self.scheduler.stalls) = (timers, stalls);
                 }
                 ToGuest::Freeze => self.link.is_freezing = true,

@@ -1,6 +1,6 @@
 //! Real system calls on files and processes.
 
-use super::pointer::zeroed;
+use super::layouts::zeroed;
 use crate::abi::*;
 use alloc::vec;
 use alloc::vec::Vec;

@@ -7,6 +7,7 @@ pub(crate) mod calls;
 pub(crate) mod clock;
 pub(crate) mod heap;
 mod image;
+pub(crate) mod layouts;
 pub(crate) mod memory;
 pub(crate) mod panics;
 pub(crate) mod pointer;

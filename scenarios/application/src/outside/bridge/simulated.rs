@@ -186,7 +186,7 @@ impl Driver<'_> {
                 links.extract_if(.., |_, link| link.instance == instance).for_each(|(_, link)| link.close(around));
             }
             Arrival::Started { instance, is_first } => {
-                self.note(instance, if is_first { "starts" } else { "starts again" }, is_first)
+                self.note(instance, if is_first { "starts" } else { "starts again" }, is_first);
             }
             Arrival::Listens(instance, port) => {
                 if commands.listens(instance, port, self.now) {
@@ -196,7 +196,7 @@ impl Driver<'_> {
             Arrival::Exited(instance, exit) => self.exited(instance, exit),
             // No program starts from a disk that fails, and its supervisor tries again.
             Arrival::Failed(instance, Failure::Disk(_)) if self.application.members[instance].role == Role::Service => {
-                self.exited(instance, Exit::Code(1))
+                self.exited(instance, Exit::Code(1));
             }
             Arrival::Failed(instance, failure) => {
                 self.give_up(instance, failure);

@@ -1,6 +1,6 @@
 //! How the hosts of an application find each other.
 
-use super::member::{Member, Role};
+use crate::outside::member::{Member, Role};
 use broker_env::Connection;
 use std::collections::BTreeSet;
 use std::net::{Ipv4Addr, SocketAddrV4};

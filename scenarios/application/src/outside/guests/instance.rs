@@ -157,7 +157,7 @@ impl sim_guest::Host for Process {
     fn delays(&mut self) -> Delays {
         let add = |most: Delays, what| match what {
             Interference::Slow { timers, stalls } => {
-                Delays { timers: most.timers.max(timers), stalls: most.stalls.max(stalls) }
+                Delays { slows_busy_threads: false, timers: most.timers.max(timers), stalls: most.stalls.max(stalls) }
             }
             _ => most,
         };

@@ -7,7 +7,7 @@
 mod application;
 mod directory;
 mod instance;
-mod member;
+
 mod pipe;
 mod program;
 mod relay;
@@ -17,10 +17,10 @@ mod system;
 mod tap;
 mod tls;
 
+pub use super::member::{Member, Role};
+pub(crate) use super::member::{READY_TIME, WARMING_UP, in_shell};
 pub(crate) use application::RUNS;
 pub use application::{Application, COMMAND_OPTIONS, CommandOptions};
-pub use member::{Member, Role};
-pub(crate) use member::{READY_TIME, Secrets, WARMING_UP, in_shell};
 pub use system::read_system;
 
 use super::authentication::{Authenticator, MAX_CONNECTIONS};
@@ -42,6 +42,9 @@ use std::collections::BTreeMap;
 use std::path::Path;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::task::{Context, Waker};
+
+/// The port of the first broker on each instance's loopback interface.
+pub(crate) const FIRST_PORT: u16 = 9092;
 
 /// Something that the bridge has to follow. Connections have a number.
 pub(super) enum Arrival {

@@ -168,7 +168,7 @@ impl Site {
     }
 
     fn start(self: &Arc<Self>, index: usize, command: &[String]) {
-        let mut program = program(&self.application, (&self.directory, index), &[crate::simulated::FIRST_PORT], None);
+        let mut program = program(&self.application, (&self.directory, index), &[super::FIRST_PORT], None);
         program.command = command.iter().map(Into::into).collect();
         self.world.start(self.hosts[index]);
 

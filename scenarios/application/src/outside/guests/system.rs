@@ -1,6 +1,6 @@
 //! Reads the file of `--system`. Its errors quote no line, because a line can have a password.
 
-use super::member::{Member, Role, in_shell};
+use crate::outside::member::{Member, Role, in_shell};
 use scenarios_file::MAX_INSTANCES;
 use serde::Deserialize;
 use std::collections::{BTreeMap, BTreeSet};

@@ -3,8 +3,8 @@
 //! Most share one real file, because real descriptors are few. A file that is mapped gets its own, so that Linux raises SIGBUS
 //! beyond its end.
 
+use crate::kernel::access::chunks;
 use crate::kernel::prelude::*;
-use crate::kernel::transfer::chunks;
 
 /// The room for each file in the shared one.
 const SLOT: u64 = 1 << 30;

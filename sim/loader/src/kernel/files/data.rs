@@ -3,8 +3,8 @@
 use super::paths::Found;
 use super::proc::Item;
 use super::tree::{Entry, is_stored};
+use crate::kernel::access::{Access, CHUNK, Producer};
 use crate::kernel::prelude::*;
-use crate::kernel::transfer::{Access, CHUNK, Producer};
 
 /// How often the changes of mapped files reach the disk's cache, which then writes them back like any others.
 const WRITE_BACK: u64 = 5 * SECOND;

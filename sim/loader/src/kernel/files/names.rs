@@ -1,6 +1,7 @@
 //! The calls that create, move and remove names.
 
-use super::paths::{DELETED, is_within};
+use super::path_text::is_within;
+use super::paths::DELETED;
 use crate::kernel::prelude::*;
 
 /// A name in a folder. A link at its end is not followed.

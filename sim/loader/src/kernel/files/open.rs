@@ -3,8 +3,8 @@
 use super::paths::DELETED;
 use super::system::device_at;
 use super::tree::is_stored;
+use crate::kernel::access::chunks;
 use crate::kernel::prelude::*;
-use crate::kernel::transfer::chunks;
 
 /// The flags that an open file keeps.
 const KEPT: u32 = O_ACCMODE | O_APPEND | O_NONBLOCK | O_SYNC | O_DIRECT | O_NOATIME | WITH_PATH;

@@ -2,7 +2,6 @@
 
 use super::tree::number_of_path;
 use crate::kernel::prelude::*;
-use crate::kernel::tasks::signals::{bit, set_of};
 use alloc::string::ToString;
 
 const VIRTUAL_PAGES: u64 = 65_536;

@@ -1,17 +1,9 @@
 //! A folder that guests share. Others get a file whole when it is closed, and can read or delete it.
 
-use super::tree::Tree;
+use super::tree::{SharedFolder, Tree};
 use crate::kernel::prelude::*;
 
-#[derive(Default)]
-pub(crate) struct Folder {
-    /// With a slash at its end.
-    root: Option<Vec<u8>>,
-    /// The names that the world may not have in their present state.
-    changed: BTreeSet<Vec<u8>>,
-}
-
-impl Folder {
+impl SharedFolder {
     pub(crate) fn touch(&mut self, path: &[u8]) {
         if self.root.as_ref().is_some_and(|root| path.starts_with(root)) {
             self.changed.insert(path.to_vec());

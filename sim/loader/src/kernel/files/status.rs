@@ -2,9 +2,8 @@
 
 use super::paths::Found;
 use super::system::path_of_device;
-use super::tree::is_stored;
+use super::tree::{is_stored, number_of_object};
 use crate::kernel::identity::keep_user;
-use crate::kernel::objects::Objects;
 use crate::kernel::prelude::*;
 
 fn split(time: i64) -> statx_timestamp {
@@ -55,13 +54,13 @@ fn new_time<T: Span>(time: T) -> Answer<Option<i64>> {
 impl Kernel {
     /// The name of an object as `/proc` shows it, and its status.
     pub(crate) fn describe(&mut self, id: Id) -> Found {
-        let unnamed = |name: &str, mode| (name.into(), Status::new(Volume::None, Objects::number_of(id), mode));
+        let unnamed = |name: &str, mode| (name.into(), Status::new(Volume::None, number_of_object(id), mode));
         let (path, status): (Vec<u8>, _) = match &self.objects.view(id).kind {
             Kind::File(file) => return (file.path.clone(), self.tree.node(file.source)),
             Kind::Name { path, status, .. } => (path.clone(), *status),
             Kind::Device(device) => unnamed(path_of_device(*device), S_IFIFO | 0o600),
             Kind::Pipe(end) => (format!("pipe:[{}]", end.pipe).into(), self.pipes[&end.pipe].status),
-            Kind::Socket(_) => unnamed(&format!("socket:[{}]", Objects::number_of(id)), S_IFSOCK | 0o777),
+            Kind::Socket(_) => unnamed(&format!("socket:[{}]", number_of_object(id)), S_IFSOCK | 0o777),
             Kind::Event { .. } => unnamed("anon_inode:[eventfd]", 0o600),
             Kind::Epoll(_) => unnamed("anon_inode:[eventpoll]", 0o600),
             Kind::Timer { .. } => unnamed("anon_inode:[timerfd]", 0o600),

@@ -3,10 +3,8 @@
 use super::inotify::{MAX_EVENTS, MAX_WATCHES};
 use super::tree::Tree;
 use crate::kernel::identity::{FREE_MEMORY, RELEASE};
-use crate::kernel::network::addresses::DRAWN_PORTS;
-use crate::kernel::network::connections::MAX_BACKLOG;
-use crate::kernel::pipes::MAX_PIPE_BYTES;
 use crate::kernel::prelude::*;
+use crate::kernel::sysctl::{DRAWN_PORTS, MAX_BACKLOG, MAX_PIPE_BYTES};
 
 /// Each with its major and minor number.
 const DEVICES: [(&str, Option<Device>, [u8; 2]); 7] = [

@@ -3,8 +3,7 @@
 //! The host's disk has a copy of the contents, and a journal of the names. The tree takes a change after the disk has.
 
 use super::contents::Contents;
-use super::paths::is_within;
-use super::shared;
+use super::path_text::is_within;
 use crate::kernel::prelude::*;
 
 /// From here on, inodes are not on the disk: those in memory, and those that are given at each start.
@@ -124,6 +123,14 @@ pub(crate) struct Inode {
 }
 
 #[derive(Default)]
+pub(crate) struct SharedFolder {
+    /// With a slash at its end.
+    pub(super) root: Option<Vec<u8>>,
+    /// The names that the world may not have in their present state.
+    pub(super) changed: BTreeSet<Vec<u8>>,
+}
+
+#[derive(Default)]
 pub(crate) struct Tree {
     /// By absolute path. `None` hides a real name.
     pub(crate) names: BTreeMap<Vec<u8>, Option<u32>>,
@@ -136,7 +143,7 @@ pub(crate) struct Tree {
     volatile: u32,
     /// The inodes whose end the world has not learned yet.
     pub(crate) discarded: Vec<u32>,
-    pub(crate) shared: shared::Folder,
+    pub(crate) shared: SharedFolder,
 }
 
 /// Whether the host's disk has a copy of it.
@@ -147,6 +154,10 @@ pub(crate) fn is_stored(inode: u32) -> bool {
 /// The number of something without an inode of the guest's own.
 pub(crate) fn number_of_path(path: &[u8]) -> u64 {
     path.iter().fold(0, |hash, byte| mix(hash, (*byte).into())) >> 16 | 1 << 48
+}
+
+pub(crate) fn number_of_object(id: Id) -> u64 {
+    1 << 49 | u64::from(id)
 }
 
 impl Tree {

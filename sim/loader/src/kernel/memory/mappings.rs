@@ -86,7 +86,7 @@ fn check_mapped(start: u64, length: u64) -> Answer<()> {
 /// Each page counts as resident.
 pub(crate) fn mincore(start: u64, length: u64, to: Ptr<u8>) -> Answer<()> {
     check_mapped(start, length)?;
-    crate::kernel::transfer::chunks(length.div_ceil(PAGE))
+    crate::kernel::access::chunks(length.div_ceil(PAGE))
         .try_for_each(|(at, count)| to.at(at).put(&vec![1; count as usize]).map(drop))
 }
 

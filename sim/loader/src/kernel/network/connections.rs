@@ -3,9 +3,8 @@
 use super::addresses::{Address, Given, Room, covers, put_address};
 use super::sockets::{Message, Peer, Protocol, Socket, State};
 use crate::kernel::prelude::*;
+use crate::kernel::sysctl::MAX_BACKLOG;
 use core::net::SocketAddrV4;
-
-pub(crate) const MAX_BACKLOG: usize = 4096;
 
 impl Kernel {
     pub(crate) fn listeners(&self, port: u16) -> impl Iterator<Item = (Id, &Socket)> {

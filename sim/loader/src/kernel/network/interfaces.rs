@@ -2,7 +2,7 @@
 
 use super::addresses::Address;
 use super::sockets::{Message, Protocol, State};
-use crate::kernel::objects::Objects;
+use crate::kernel::files::tree::number_of_object;
 use crate::kernel::prelude::*;
 use core::net::{Ipv4Addr, SocketAddrV4};
 use linux_raw_sys::net::net_device_flags::{IFF_BROADCAST, IFF_LOOPBACK, IFF_RUNNING, IFF_UP};
@@ -190,7 +190,7 @@ impl Kernel {
                     State::Listening => 10,
                 };
                 let (local, remote, number) =
-                    (shown(socket.local.internet()), shown(socket.remote.internet()), Objects::number_of(id));
+                    (shown(socket.local.internet()), shown(socket.remote.internet()), number_of_object(id));
                 format!(
                     "{row:4}: {local} {remote} {state:02X} 00000000:00000000 00:00000000 00000000 {USER} 0 {number}\n"
                 )

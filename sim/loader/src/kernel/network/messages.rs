@@ -2,8 +2,8 @@
 
 use super::addresses::{Address, Given, Room, covers, put_address};
 use super::sockets::{Message, Peer, Protocol, State};
+use crate::kernel::access::Producer;
 use crate::kernel::prelude::*;
-use crate::kernel::transfer::Producer;
 use core::net::SocketAddrV4;
 
 const MAX_UDP_BYTES: u64 = 65_507;

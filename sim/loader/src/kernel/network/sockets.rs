@@ -1,53 +1,13 @@
 //! What a socket is, and how it begins and ends. A guest never gets a real one.
 
 use super::addresses::Address;
+pub(crate) use super::addresses::Protocol;
 use super::options::Options;
 use crate::kernel::prelude::*;
-use linux_raw_sys::netlink::NETLINK_ROUTE;
 
 /// What a connection within the guest buffers, unless its ends have chosen sizes. Linux grows its buffers to about this.
 const LOCAL_WINDOW: u64 = 2560 << 10;
 const TYPE: u32 = 15;
-
-#[derive(Clone, Copy, Default, PartialEq, Eq)]
-pub(crate) enum Protocol {
-    #[default]
-    Tcp,
-    Udp,
-    UnixStream,
-    UnixPackets,
-    UnixDatagrams,
-    Netlink,
-}
-
-impl Protocol {
-    const ALL: [Protocol; 6] =
-        [Self::Tcp, Self::Udp, Self::UnixStream, Self::UnixPackets, Self::UnixDatagrams, Self::Netlink];
-
-    /// The three arguments of `socket`.
-    pub(crate) fn arguments(self) -> (u32, u32, u32) {
-        match self {
-            Self::Tcp => (AF_INET, SOCK_STREAM, IPPROTO_TCP as u32),
-            Self::Udp => (AF_INET, SOCK_DGRAM, IPPROTO_UDP as u32),
-            Self::UnixStream => (AF_UNIX, SOCK_STREAM, 0),
-            Self::UnixPackets => (AF_UNIX, SOCK_SEQPACKET, 0),
-            Self::UnixDatagrams => (AF_UNIX, SOCK_DGRAM, 0),
-            Self::Netlink => (AF_NETLINK, SOCK_DGRAM, NETLINK_ROUTE),
-        }
-    }
-
-    pub(crate) fn family(self) -> u32 {
-        self.arguments().0
-    }
-
-    pub(crate) fn is_stream(self) -> bool {
-        self.arguments().1 == SOCK_STREAM
-    }
-
-    pub(crate) fn has_connections(self) -> bool {
-        self.arguments().1 != SOCK_DGRAM
-    }
-}
 
 #[derive(Clone, Copy, Default, PartialEq, Eq)]
 pub(crate) enum State {

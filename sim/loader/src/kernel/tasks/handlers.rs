@@ -1,6 +1,6 @@
 //! The delivery of signals: interrupted calls, faults, and the frames of handlers.
 
-use super::signals::{UNBLOCKABLE, bit};
+use super::signals::UNBLOCKABLE;
 use crate::kernel::prelude::*;
 
 /// The words of Linux's `ucontext_t`, and the positions of its parts.

@@ -7,14 +7,6 @@ pub(crate) const LAST_SIGNAL: u32 = 64;
 pub(crate) const MAX_PENDING: usize = 4096;
 pub(crate) const UNBLOCKABLE: u64 = bit(SIGKILL) | bit(SIGSTOP);
 
-pub(crate) const fn bit(signal: u32) -> u64 {
-    1 << (signal - 1)
-}
-
-pub(crate) fn set_of(pending: &[SignalInfo]) -> u64 {
-    pending.iter().fold(0, |set, info| set | bit(info.signal))
-}
-
 /// Only real-time signals wait more than once, and a timer counts what it could not send.
 fn enqueue(pending: &mut Vec<SignalInfo>, info: SignalInfo) -> Answer<()> {
     if let Some(earlier) =
