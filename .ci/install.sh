@@ -57,7 +57,7 @@ for part in "$@"; do
       venv/bin/pip install -q --no-index --disable-pip-version-check "$CARGO_TARGET_DIR"/dist/*.whl
       use "$work/venv/bin"
       # The manual's program and the example test, as a user of the wheel runs them.
-      venv/bin/pip install -q --disable-pip-version-check pytest confluent-kafka
+      venv/bin/pip install -q --disable-pip-version-check pytest confluent-kafka 'psycopg[binary]'
       mkdir own
       sed -n '/^import os$/,/^        consumer.commit/p' "$root/docs/TUTORIAL.md" >own/billing.py
       cp "$root/scenarios/examples/tests/test_failover.py" own
@@ -73,6 +73,12 @@ for part in "$@"; do
         sh -c "$again" >second || true
         grep 'The application lost records' first
         diff <(grep '^Fingerprint' first) <(grep '^Fingerprint' second)
+
+        # A check of the user's own, and a system.
+        trial hunt --simulated --runs 1 --feed orders --check 'echo wrong; false' -- python billing.py >found 2>&1 || true
+        grep 'The check failed.*wrong' found
+        postgres=$(printf ':%s' /usr/lib/postgresql/*/bin)
+        env PATH="$(printenv PATH)$postgres" trial hunt --simulated --runs 1 --feed orders --system "$root/scenarios/examples/shop/shop.toml"
       )
       ;;
     project)
