@@ -51,6 +51,7 @@ pub fn judge_and_count(history: &History, ctx: &Context) -> (Vec<CheckResult>, V
     results.extend(linearizability::cluster::check(&index, ctx));
     results.extend(linearizability::answers::check(&index, ctx));
     results.push(unresolved(&index, ctx));
+    results.push(crate::promises::progress::check(&index, ctx));
     for result in results.iter_mut().filter(|result| ctx.is_from_wire && NOT_ON_THE_WIRE.contains(&result.id.as_str()))
     {
         *result = CheckResult::new(&result.id);

@@ -31,7 +31,7 @@ pub use evidence::calls::{Call, CoordinatorAnswer, FetchedPartition, Received, S
 pub use evidence::conditions::Conditions;
 pub use evidence::context::{
     Allowed, Cleanup, Compaction, Context, CoordinatorTimers, Excuse, ExcuseKind, Loss, LossKind, OffsetReset,
-    PartitionRules, Patience, SourceNames, TransactionVersion,
+    PartitionRules, Patience, ProgressLimits, SourceNames, TransactionVersion,
 };
 pub use evidence::end_state::{
     Awaited, BatchEnd, BrokerEnd, Canary, ClientFailure, ClientRole, ControllerEnd, Convergence, EndState, GroupEnd,
@@ -57,6 +57,7 @@ pub use measures::gaps::{Gap, GroupGaps, PartitionGaps, group_gaps};
 pub use measures::harms::{Harm, Harmed, Why};
 pub use measures::lag::{RealtimeLag, realtime_lag};
 pub use promises::convergence::converged;
+
 pub use registry::{CHECKS, CheckInfo, Evidence, Insight};
 pub use steps::exchanges::{Exchange, Fetched};
 pub use steps::removal::{RemovalRules, StoredBatch, StoredRecord, StoredSegment, Tiering};

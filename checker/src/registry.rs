@@ -83,6 +83,7 @@ const PROMISES: &[&CheckInfo] = &[
     LOST_OFFSET,
     LINEARIZABLE_OFFSET,
     UNRESOLVED_OP,
+    CLIENT_PROGRESS,
     TRANSACTION_MARKERS,
     TRANSACTION_DATA,
     TRANSACTION_TIMEOUT,
@@ -273,6 +274,10 @@ checks! {
         "A client's request never returned",
         "Every client operation returns within its timeout, with success or an error.",
         "delivery.timeout.ms, default.api.timeout.ms";
+    CLIENT_PROGRESS = BlackBox(History) "client-progress",
+        "Clients were stuck although no fault was active",
+        "While no fault is active, writes, commits, rebalances and transactions complete in time, also if nodes have different versions.",
+        "broker.session.timeout.ms, request.timeout.ms, session.timeout.ms, max.poll.interval.ms";
 
     LEADER_PER_EPOCH = WhiteBox(FilesAndMessages) "leader-per-epoch",
         "Two processes led a partition in the same epoch",

@@ -26,8 +26,12 @@ pub struct CampaignReport {
     pub runs: u64,
     /// The number of runs by verdict.
     pub verdicts: BTreeMap<String, u64>,
-    /// Different failures, the most frequent first.
+    /// Different failures, the most frequent first, without those that a gate tolerates.
     pub failures: Vec<FailureReport>,
+    /// What `--baseline` and `--accept` have decided.
+    pub kinds: Vec<crate::kinds::KindReport>,
+    /// A gate has found none of the violations to be new.
+    pub has_no_new_violation: bool,
     /// By scenario and check.
     pub guarantees: BTreeMap<(String, String), Guarantee>,
     /// By name.
@@ -217,7 +221,7 @@ pub struct Guarantee {
     pub violated: u64,
 }
 
-/// A summary of at most 30 lines. The accounts come in addition, and the inconclusive runs and the faults of the swarm.
+/// A summary of at most 30 lines. The kinds of a gate and the accounts come in addition, and the inconclusive runs and the faults of the swarm.
 #[must_use]
 pub fn text(report: &CampaignReport) -> String {
     let mut text = String::new();
@@ -253,7 +257,9 @@ pub fn text(report: &CampaignReport) -> String {
         let _ = writeln!(text, "{note}");
     }
     text += &accounts::text(report);
-    if report.drawn > 0 { text + &swarm_text(report) } else { text }
+    text.extend((report.drawn > 0).then(|| swarm_text(report)));
+    text.extend(report.kinds.iter().map(crate::kinds::KindReport::text));
+    text
 }
 
 fn swarm_text(report: &CampaignReport) -> String {
@@ -322,6 +328,11 @@ pub fn github_summary(report: &CampaignReport) -> String {
     }
     for note in notes(report) {
         let _ = writeln!(text, "\n{}", cell(&note));
+    }
+    for kind in &report.kinds {
+        if text.len() < SUMMARY_BYTES / 2 {
+            let _ = writeln!(text, "\n- {}. {}", cell(&kind.heading()), cell(&kind.evidence()));
+        }
     }
     if !report.failures.is_empty() {
         text.push_str("\n| scenario | first violation | runs | what broke | run it again |\n|---|---|---|---|---|\n");

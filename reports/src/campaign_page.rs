@@ -2,6 +2,7 @@
 
 use crate::campaign::{CampaignReport, FailureReport, ScenarioRuns, notes};
 use crate::html::fill;
+use crate::kinds::Standing;
 use crate::text::{counted, number};
 use broker_types::Mark;
 use broker_types::lean::LeanSort;
@@ -16,7 +17,9 @@ const OPEN_SCENARIOS: usize = 12;
 /// Renders the page. Folders of runs are linked as neighbors of the page.
 #[must_use]
 pub fn campaign_page(title: &str, report: &CampaignReport) -> String {
-    let verdict = match report.failures.iter().any(|failure| !failure.check.starts_with("inconclusive")) {
+    let verdict = match !report.has_no_new_violation
+        && report.failures.iter().any(|failure| !failure.check.starts_with("inconclusive"))
+    {
         true => "violation",
         false if report.failures.is_empty() && report.gaps.is_empty() && report.runs > 0 => "pass",
         false => "inconclusive",
@@ -36,6 +39,7 @@ pub(crate) fn page(title: &str, verdict: &str, parts: Option<Markup>, report: &C
     };
     let notes = notes(report);
     let (class, word) = match verdict {
+        "pass" if !report.kinds.is_empty() => ("unsure", "Pass, with old or accepted failures"),
         "pass" if report.passed_with_findings > 0 => ("unsure", "Pass, with allowed findings"),
         "pass" => ("good", "✓ Pass"),
         "inconclusive" => ("unsure", "? Inconclusive"),
@@ -89,6 +93,11 @@ fn failures(report: &CampaignReport) -> Markup {
         }
     };
     html! {
+        @for kind in &report.kinds {
+            section.(if kind.decision.standing == Standing::New { "failure" } else { "inconclusive" }) {
+                h3 { (kind.heading()) } p { (kind.evidence()) } pre { (kind.reproduce) }
+            }
+        }
         @for failure in &report.failures { (card("failure", failure)) }
         @if !report.inconclusive.is_empty() { h2 { "Inconclusive runs of the swarm" } }
         @for group in &report.inconclusive { (card("inconclusive", group)) }

@@ -42,8 +42,12 @@ pub(crate) struct Line {
 /// The violation that explains a failure: the first in time that Kafka does not document, or else the first. If that is only a symptom
 /// which clients saw, and records are lost, it is their loss.
 pub(crate) fn first(report: &RunReport) -> Option<&Violation> {
+    first_of(candidates(report))
+}
+
+/// The one of these violations that explains the others best.
+pub(crate) fn first_of(candidates: Vec<&Violation>) -> Option<&Violation> {
     let is_documented = |violation: &Violation| Reason::of(violation).is_some();
-    let candidates = candidates(report);
     let earliest = candidates.iter().copied().min_by_key(|violation| (is_documented(violation), rank(violation)))?;
     let is_symptom = is_documented(earliest)
         || CheckInfo::find(&earliest.check).is_some_and(|check| check.evidence == Evidence::BlackBox);

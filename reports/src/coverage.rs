@@ -17,7 +17,7 @@ fn subjects() -> [Subject; 10] {
     let subject = |name, topics: &[&'static str], checks| Subject { name, topics: topics.to_vec(), checks };
     [
         subject(
-            "progress in time",
+            "promptness",
             &[],
             "commit-progress fetch-progress answer-in-time prompt-answer calm-cluster expiry-progress deposed-leader",
         ),
@@ -68,7 +68,7 @@ pub(crate) fn names<'a>(mut off: Vec<&'a str>, has_topic: &dyn Fn(&str) -> bool)
     [names, off].concat()
 }
 
-/// `Not judged: progress in time, error codes.` Returns `None` if all checks that concern the run were on.
+/// `Not judged: promptness, error codes.` Returns `None` if all checks that concern the run were on.
 pub(crate) fn sentence(report: &RunReport) -> Option<String> {
     let off = report.checks.iter().filter(|check| check.turned_off.is_some()).map(|check| check.id.as_str());
     let names = names(off.collect(), &|topic| report.timeline.topics.values().any(|name| name == topic));

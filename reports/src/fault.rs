@@ -27,7 +27,8 @@ pub(crate) fn merged(faults: &[FaultLine]) -> Vec<FaultLine> {
 
 /// Whether this step is ordinary work of operators or clients, so that nothing has to recover from it.
 pub(crate) fn is_operation(fault: &FaultLine) -> bool {
-    const OPERATIONS: [&str; 16] = [
+    const OPERATIONS: [&str; 17] = [
+        "upgrade-features",
         "join-group",
         "leave-group",
         "restart-consumer",
@@ -114,6 +115,8 @@ pub(crate) fn phrase(fault: &FaultLine, timeline: &Timeline) -> String {
         "wipe" => verb("loses its disk", "lose their disks"),
         "shutdown" => verb("shuts down", "shut down"),
         "restart" | "restart-command" | "restart-consumer" | "restart-producer" => verb("restarts", "restart"),
+        "upgrade" | "rolling-upgrade" | "rollback" | "rolling-rollback" => format!("an operator restarts {target}"),
+        "upgrade-features" => format!("an operator raises {target}"),
         "rolling-restart" => verb("restarts", "restart one after the other"),
         "pause" | "pause-command" | "pause-client" | "pause-producer" => verb("stands still", "stand still"),
         "slow-command" => verb("runs on a busy machine", "run on busy machines"),

@@ -22,7 +22,14 @@ pub struct Kafka {
     pub version: String,
     /// A hash of the names and the contents of the jars.
     pub jars: String,
-    /// The words of `--patch`, `--jvm-option` and `--kafka-log`.
+    /// The same two for `--upgrade-to`.
+    pub upgrade_to: Option<String>,
+    pub upgrade_jars: Option<String>,
+    /// Each start of a node, and whether it had the version of `--upgrade-to`.
+    pub starts: Vec<(Duration, NodeId, bool)>,
+    /// When a thread with this name was first slowed down in a process, because it hardly ever waited.
+    pub busy_threads: Vec<(Duration, NodeId, String)>,
+    /// The words of `--upgrade-to`, `--patch`, `--jvm-option` and `--kafka-log`.
     pub flags: Vec<String>,
     /// The number of Kafka's classes that `--patch` has changed.
     pub patched_classes: usize,
@@ -58,6 +65,43 @@ impl NodeLine {
 }
 
 impl Kafka {
+    /// The version of each start of a node. Empty without `--upgrade-to`.
+    pub(crate) fn versions(&self) -> impl Iterator<Item = (Duration, NodeId, &str)> {
+        self.starts.iter().filter_map(|(at, node, is_upgraded)| {
+            let newer = self.upgrade_to.as_deref()?;
+            Some((*at, *node, if *is_upgraded { newer } else { &self.version }))
+        })
+    }
+
+    /// The version of `--upgrade-to`, if any node has run it.
+    pub(crate) fn reached_version(&self) -> Option<&String> {
+        self.upgrade_to.as_ref().filter(|_| self.starts.iter().any(|(.., is_upgraded)| *is_upgraded))
+    }
+
+    /// Sentences about an upgrade that did not happen, and about busy loops.
+    #[must_use]
+    pub fn remarks(&self, name: impl Fn(NodeId) -> String) -> Vec<String> {
+        let unused = self.upgrade_to.as_ref().filter(|_| self.reached_version().is_none());
+        let busy = self.busy_threads.first().map(|(at, node, thread)| {
+            let more = self.busy_threads.len() as u64 - 1;
+            let more = if more > 0 {
+                format!(" run.json lists {}.", counted(more, "more busy thread"))
+            } else {
+                String::new()
+            };
+            format!(
+                "At {}, the thread {thread} of {} hardly ever waited, as in a busy loop, and was slowed down.{more}",
+                moment(*at),
+                name(*node)
+            )
+        });
+        unused
+            .map(|newer| format!("No node was upgraded, so this run says nothing about {newer}."))
+            .into_iter()
+            .chain(busy)
+            .collect()
+    }
+
     /// Adds a line that a node has printed.
     pub fn log(&mut self, at: Duration, node: NodeId, text: &str) {
         let line = NodeLine { at, node, text: text.chars().take(MAX_LINE_CHARS).collect() };
@@ -116,9 +160,13 @@ impl Kafka {
     }
 
     pub(crate) fn json(&self) -> Value {
+        let busy = |(at, node, name): &(Duration, NodeId, String)| json!({ "at_ms": at.as_millis() as u64, "node": node, "name": name });
         json!({
             "version": self.version,
             "jars": self.jars,
+            "upgrade_to": self.upgrade_to,
+            "upgrade_jars": self.upgrade_jars,
+            "busy_threads": Vec::from_iter(self.busy_threads.iter().map(busy)),
             "java": self.java,
             "flags": self.flags,
             "patched_classes": self.patched_classes,

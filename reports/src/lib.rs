@@ -22,6 +22,7 @@ pub mod guests;
 mod html;
 mod json;
 pub mod kafka;
+pub mod kinds;
 pub mod lessons;
 mod life;
 pub mod live;

@@ -128,7 +128,12 @@ impl RunReport {
     /// The scenario, and the broker if that is not ours.
     pub(crate) fn title(&self) -> String {
         let broker = self.timeline.kafka.as_ref().map(|kafka| {
-            format!(" on {}Apache Kafka {}", if kafka.patched_classes > 0 { "a patched " } else { "" }, kafka.version)
+            let patched = if kafka.patched_classes > 0 { "a patched " } else { "" };
+            match (kafka.reached_version(), &kafka.upgrade_to) {
+                (Some(newer), _) => format!(" on Apache Kafka {} and {patched}{newer}", kafka.version),
+                (None, Some(_)) => format!(" on Apache Kafka {}", kafka.version),
+                (None, None) => format!(" on {patched}Apache Kafka {}", kafka.version),
+            }
         });
         format!("{}{}", self.scenario, broker.unwrap_or_default())
     }

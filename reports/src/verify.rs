@@ -37,6 +37,9 @@ impl Verification {
     #[must_use]
     pub fn headline(&self) -> String {
         let answer = match self.verdict {
+            "pass" if !self.campaign.kinds.is_empty() => {
+                "Each failure is old or accepted, and there is enough evidence."
+            }
             "pass" => "This build can be released: no run failed, and there is enough evidence.",
             "inconclusive" => "There is too little evidence to release this build.",
             "violation" => "Do not release this build: it violates a guarantee.",

@@ -226,6 +226,17 @@ pub struct Patience {
     pub per_mebibyte: Duration,
 }
 
+/// When a cluster has to work, and how long it may then take.
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub struct ProgressLimits {
+    /// For writes, commits and transactions.
+    pub request: Duration,
+    pub rebalance: Duration,
+    /// The spans in which no fault was active, and the effects of earlier ones were over.
+    pub calm: Vec<(SimTime, SimTime)>,
+}
+
 impl Patience {
     pub(crate) fn high_watermark_ns(&self) -> u64 {
         u64::try_from(self.high_watermark.as_nanos()).unwrap_or(u64::MAX)
@@ -358,6 +369,9 @@ pub struct Context {
     /// How long replication may take. `None` if that has no limit, for example because packets are lost.
     #[serde(skip)]
     pub patience: Option<Patience>,
+    /// `None` if the times of the faults are unknown, or if this cluster can stand still without one.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub progress: Option<ProgressLimits>,
     /// `None` if the network itself loses or throttles packets, so that the run is never calm.
     #[serde(skip)]
     pub pace: Option<super::reply::Pace>,

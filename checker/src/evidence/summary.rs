@@ -47,7 +47,7 @@ pub(crate) struct ReplicaSummary {
 }
 
 /// Something that a loss can reach.
-#[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Debug, Serialize, Deserialize)]
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub(crate) enum Scope<S = String> {
     Partition(TopicIdPartition),

@@ -7,4 +7,5 @@ pub(crate) mod groups;
 pub(crate) mod linearizability;
 pub(crate) mod lost_write;
 pub(crate) mod ordering;
+pub(crate) mod progress;
 pub(crate) mod shares;

@@ -425,6 +425,11 @@ const MUTATIONS: &[(&str, &str, Mutation)] = &[
         fetch.offsets = vec![(partition, Some(offset))];
         true
     }),
+    ("client-progress", "the last write takes a minute", |history| {
+        let Some((_, op)) = sends(history).last() else { return false };
+        op.returned = Some(SimTime(op.invoked.0 + 60_000_000_000));
+        true
+    }),
     ("unresolved-op", "an operation never returns", |history| {
         let Some(op) = history.ops.first_mut() else { return false };
         op.returned = None;

@@ -404,6 +404,11 @@ pub(super) fn run(steps: &[Step]) -> (History, Context) {
         nodes: [(NodeId(1), "broker-1".to_owned())].into(),
         conserved_total: Some(bank::TOTAL),
         excuses: Some(BTreeMap::new()),
+        progress: Some(crate::ProgressLimits {
+            request: std::time::Duration::from_secs(40),
+            rebalance: std::time::Duration::from_secs(100),
+            calm: vec![(SimTime(0), SimTime(u64::MAX))],
+        }),
         ..Context::default()
     };
     for at in [ACCOUNTS, KEYED] {

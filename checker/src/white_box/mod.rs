@@ -146,13 +146,19 @@ impl WhiteBox {
             self.deposed.check_voters(&self.ctx, &mut self.findings, self.surroundings.conditions(), at);
             self.check_progress(at);
             self.surroundings.change(at, conditions.clone());
-            self.calm.conditions_changed(&self.surroundings);
+            self.calm.conditions_changed(at, &self.surroundings);
         }
     }
 
     /// A step of the scenario is at work that [`Conditions`] do not show, such as a fault of a client.
     pub fn disturbed(&mut self, at: SimTime) {
         self.calm.disturb(at);
+    }
+
+    /// See [`crate::ProgressLimits::calm`].
+    #[must_use]
+    pub fn calm_spans(&self) -> Vec<(SimTime, SimTime)> {
+        self.calm.spans()
     }
 
     /// The pace of the run, if nothing has disturbed it since `time`.

@@ -80,6 +80,7 @@ pub fn junit(report: &CampaignReport) -> String {
             format!("<testcase classname=\"{name}\" name=\"run\"><skipped message=\"it had no run\"/></testcase>");
         let _ = writeln!(xml, "  <testsuite name=\"{name}\" tests=\"1\" failures=\"0\">{case}</testsuite>");
     }
+    xml += &kinds(report);
     if !report.gaps.is_empty() {
         let failure = format!("<failure message=\"{}\"/>", escaped(&report.gaps.join(" ")));
         xml.push_str("  <testsuite name=\"campaign\" tests=\"1\" failures=\"1\">\n");
@@ -88,6 +89,22 @@ pub fn junit(report: &CampaignReport) -> String {
     }
     xml.push_str("</testsuites>\n");
     xml
+}
+
+/// A suite with the decisions of a gate. A kind that it tolerates is skipped.
+fn kinds(report: &CampaignReport) -> String {
+    let (mut cases, mut failed) = (String::new(), 0);
+    for one in &report.kinds {
+        let (standing, name, command) = (one.decision.standing, escaped(&one.kind), escaped(&one.reproduce));
+        let tag = if standing.is_tolerated() { "skipped" } else { "failure" };
+        let result = format!("<{tag} message=\"{}: {}\">{command}</{tag}>", standing.word(), escaped(&one.evidence()));
+        let _ = writeln!(cases, "    <testcase classname=\"gate\" name=\"{name}\">{result}</testcase>");
+        failed += usize::from(!standing.is_tolerated());
+    }
+    match report.kinds.len() {
+        0 => cases,
+        all => format!("  <testsuite name=\"gate\" tests=\"{all}\" failures=\"{failed}\">\n{cases}  </testsuite>\n"),
+    }
 }
 
 /// The element for a case that did not fail, but was turned off or had allowed findings.

@@ -46,6 +46,7 @@ pub(super) fn data(
         "faults": faults(timeline),
         "voters": voters(timeline),
         "observers": observers(timeline),
+        "versions": versions(timeline),
         "hosts": timeline.traffic.hosts,
         "violations": violations.iter().filter_map(|violation| Some(json!({
             "check": violation.check,
@@ -93,6 +94,12 @@ fn voters(timeline: &Timeline) -> Vec<String> {
         false => timeline.voters.contains(&node),
     };
     timeline.nodes.iter().filter(|(node, name)| is_voter(**node, name)).map(|(_, name)| name.clone()).collect()
+}
+
+/// The time, the node and the version of each start, if the run has two versions.
+fn versions(timeline: &Timeline) -> Vec<(u64, String, &str)> {
+    let starts = timeline.kafka.iter().flat_map(|kafka| kafka.versions());
+    starts.map(|(at, node, version)| (us(at), timeline.node_name(node), version)).collect()
 }
 
 /// Each change of the voters: its time, and the controllers that do not vote from then on.

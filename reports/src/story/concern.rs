@@ -14,7 +14,8 @@ const STATES: usize = 3;
 /// Whether almost any bug can fail this check, so that its name does not point to a cause.
 #[must_use]
 pub fn is_general(check: &str) -> bool {
-    CheckInfo::find(check).is_none() || matches!(check, "canaries" | "converges" | "unresolved-op" | "groups-stable")
+    CheckInfo::find(check).is_none()
+        || matches!(check, "canaries" | "converges" | "unresolved-op" | "client-progress" | "groups-stable")
 }
 
 pub(crate) struct Concern<'a> {

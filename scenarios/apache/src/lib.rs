@@ -19,9 +19,10 @@ mod node;
 mod settings;
 mod software;
 mod supported;
+mod upgrade;
 mod warm;
 
-pub use known::known_bugs;
+pub use known::{known_bugs, listed_bugs};
 pub use software::ApacheNodes;
 pub use supported::{MAX_NODES, NODE_BYTES};
 
@@ -72,16 +73,26 @@ impl Apache {
     pub fn find(given: &str, tuning: &Tuning) -> Result<Self, String> {
         sim_guest::probe().map_err(|why| format!("{why}; `trial torture` tests a real cluster"))?;
         let java = java::Java::find()?;
-        let jars = jars::Jars::find(given, &classes::Classes::of_patches(&tuning.patches)?)?;
-        java.check(&jars.version)?;
         if !tuning.jvm_options.is_empty() {
             java.check_options(&jvm::options(tuning))?;
         }
-        if !tuning.patches.is_empty() && jars.patched_classes == 0 {
+        let Some(newer) = &tuning.upgrade_to else { return Self::inspect(given, tuning, &tuning.patches, &java) };
+
+        let newer = Self::inspect(newer, tuning, &tuning.patches, &java)?;
+        let first = Self::inspect(given, tuning, &[], &java)?;
+        first.check_direction(&newer)?;
+        Ok(Apache(Arc::new(Installation { upgrade: Some(newer.0), ..Arc::unwrap_or_clone(first.0) })))
+    }
+
+    fn inspect(given: &str, tuning: &Tuning, patches: &[String], java: &java::Java) -> Result<Self, String> {
+        let jars = jars::Jars::find(given, &classes::Classes::of_patches(patches)?)?;
+        java.check(&jars.version)?;
+
+        if !patches.is_empty() && jars.patched_classes == 0 {
             eprintln!("warning: --patch changes no class of Apache Kafka {}", jars.version);
         }
 
-        let defaults = inspect::defaults(&java, &jars)?;
+        let defaults = inspect::defaults(java, &jars)?;
         let jars::Jars { version, class_path, hash, patched_classes } = jars;
         Ok(Apache(Arc::new(Installation {
             given: given.to_owned(),
@@ -90,8 +101,9 @@ impl Apache {
             version,
             jars: hash,
             class_path,
-            java: java.path,
-            java_version: java.version,
+            java: java.path.clone(),
+            java_version: java.version.clone(),
+            upgrade: None,
             defaults,
             image: None,
         })))
@@ -101,13 +113,19 @@ impl Apache {
     pub fn warmed(self) -> Self {
         let tell = |why: &_| eprintln!("note: each node of Apache Kafka starts a cold JVM, which is slower: {why}");
         let image = warm::image(&self).map_err(|why| why.to_string()).inspect_err(tell).ok();
-        Apache(Arc::new(Installation { image, ..Arc::unwrap_or_clone(self.0) }))
+        // "Run again" has one flag for both versions.
+        let newer = self.newer().map(|newer| if image.is_some() { newer.warmed() } else { newer });
+        Apache(Arc::new(Installation { image, upgrade: newer.map(|newer| newer.0), ..Arc::unwrap_or_clone(self.0) }))
     }
 
     /// Completes what its nodes have logged.
     pub fn describe(&self, mut logs: reports::kafka::Kafka) -> reports::kafka::Kafka {
         (logs.version, logs.jars, logs.java) = (self.version.clone(), self.jars.clone(), self.java_version.clone());
         (logs.flags, logs.patched_classes) = (self.tuning.flags(), self.patched_classes);
+        if let Some(newer) = &self.upgrade {
+            (logs.upgrade_to, logs.upgrade_jars) = (Some(newer.version.clone()), Some(newer.jars.clone()));
+            logs.patched_classes = newer.patched_classes;
+        }
         logs.has_warm_jvm = self.image.is_some();
         logs
     }

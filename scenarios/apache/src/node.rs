@@ -8,7 +8,7 @@ use broker_types::{NodeId, Uuid};
 use rand_core::Rng;
 use scenarios_runner::cluster::{NodeStart, OBSERVATION, log_dir, node_name};
 use scenarios_runner::recorder::moment;
-use sim_guest::{End, Failure, Notice, Program};
+use sim_guest::{Delays, End, Failure, Notice, Program};
 use std::collections::BTreeMap;
 use std::net::SocketAddrV4;
 use std::pin::Pin;
@@ -179,6 +179,10 @@ impl sim_guest::Host for Process<'_> {
         }
     }
 
+    fn delays(&mut self) -> Delays {
+        Delays { slows_busy_threads: true, ..Delays::default() }
+    }
+
     fn digest(&mut self, hash: u64) {
         self.node.start.world.record(self.node.start.host(), DIGEST, &hash.to_le_bytes());
     }
@@ -186,6 +190,10 @@ impl sim_guest::Host for Process<'_> {
     fn notice(&mut self, notice: Notice) {
         match notice {
             Notice::ForcedSwitch => self.node.output().logs.has_forced_switch = true,
+            Notice::Busy(thread) => {
+                let situation = self.node.start.situation();
+                self.node.output().logs.busy_threads.push((situation.at, situation.node, thread));
+            }
             Notice::Limit(_) => {
                 self.node.start.shared.give_up(format!("{}: {notice}", node_name(self.node.start.node)));
             }

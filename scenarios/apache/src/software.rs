@@ -28,11 +28,15 @@ const OUR_OWN_RULES: &[Rule] = &[
     Rule::IdleFollowerLearnsWatermark,
 ];
 
+#[derive(Clone)]
 pub struct ApacheNodes {
+    /// It is the software of `--upgrade-to`.
+    is_upgrade: bool,
     kafka: Apache,
     behavior: Behavior,
     store: SharedFolder,
-    output: Mutex<Output>,
+    /// That of both versions.
+    output: Arc<Mutex<Output>>,
 }
 
 impl ApacheNodes {
@@ -58,8 +62,8 @@ impl ApacheNodes {
             has_known_bugs: true,
         };
         let file = folder.and_then(|folder| logs::create(&folder.join(logs::KAFKA_LOG)));
-        let output = Mutex::new(Output { file, ..Output::default() });
-        ApacheNodes { kafka, behavior, store: SharedFolder::new(STORE_FOLDER), output }
+        let output = Arc::new(Mutex::new(Output { file, ..Output::default() }));
+        ApacheNodes { is_upgrade: false, kafka, behavior, store: SharedFolder::new(STORE_FOLDER), output }
     }
 
     fn output(&self) -> MutexGuard<'_, Output> {
@@ -73,11 +77,28 @@ impl NodeSoftware for ApacheNodes {
     }
 
     fn refusals(&self, scenario: &Scenario) -> Vec<String> {
-        derived::refusals(scenario, &format!("Apache Kafka {}", self.kafka.version), self.kafka.lacks(scenario))
+        derived::refusals(scenario, &self.release(), self.kafka.lacks(scenario))
+    }
+
+    fn release(&self) -> String {
+        format!(
+            "{}Apache Kafka {}",
+            if self.kafka.patched_classes > 0 { "the patched " } else { "" },
+            self.kafka.version
+        )
+    }
+
+    fn upgrade(&self) -> Option<Arc<dyn NodeSoftware>> {
+        Some(Arc::new(ApacheNodes { is_upgrade: true, kafka: self.kafka.newer()?, ..self.clone() }))
+    }
+
+    fn raised_features(&self) -> Vec<(String, i16)> {
+        self.kafka.raised_features()
     }
 
     fn run(self: Arc<Self>, start: NodeStart) -> Task {
         Box::pin(async move {
+            self.output().logs.starts.push((start.situation().at, start.node, self.is_upgrade));
             let node = Node { start, store: self.store.clone(), output: &self.output };
             if node.run(&self.kafka).await {
                 node.start.mark_clean();
@@ -96,6 +117,8 @@ impl NodeSoftware for ApacheNodes {
     fn add_logs(&self, report: &mut RunReport) {
         let logs = self.kafka.describe(std::mem::take(&mut self.output().logs));
         report.timeline.application.extend(logs.has_forced_switch.then(|| NOT_REPEATABLE.to_owned()));
+        let remarks = logs.remarks(scenarios_runner::cluster::node_name);
+        report.timeline.application.extend(remarks);
         report.timeline.kafka = Some(logs);
     }
 

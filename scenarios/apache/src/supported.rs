@@ -23,6 +23,11 @@ impl Apache {
         {
             all.push((most.to_owned(), format!("it is below {least} of the topic {}", topic.name)));
         }
+        if let Some(newer) = self.newer().filter(|_| all.is_empty()) {
+            all.extend(
+                newer.refused_in(scenario).into_iter().map(|(key, why)| (key, format!("in {}, {why}", newer.version))),
+            );
+        }
         all
     }
 
@@ -70,7 +75,14 @@ impl Apache {
         for key in scenario.all_topics().flat_map(|topic| topic.config.keys()).filter(|key| !self.has_topic_key(key)) {
             refuse(format!("the setting `{key}`"), "its topics have no such key");
         }
-        if let Some(rule) = scenarios_file::broken_rule(scenario).filter(|_| release(&self.version) >= Some((4, 0))) {
+        if self.may_roll_back_too_late(scenario) {
+            refuse(
+                "a rollback after `upgrade-features`".to_owned(),
+                "it cannot read the newer metadata; give the rollback an earlier `at`",
+            );
+        }
+        let newest = &self.upgrade.as_ref().unwrap_or(&self.0).version;
+        if let Some(rule) = scenarios_file::broken_rule(scenario).filter(|_| release(newest) >= Some((4, 0))) {
             refuse("a setting".to_owned(), &rule);
         }
         if let Some(Err(why)) = cluster.has_store().then(|| self.plug_in()) {

@@ -446,6 +446,8 @@ pub struct ExploreArgs {
     pub out: Option<PathBuf>,
     #[command(flatten)]
     pub failures: FailureArgs,
+    #[command(flatten)]
+    pub(crate) gate: GateArgs,
     /// The number of runs, all shards together. Default: ten per scenario, 300 for the swarm, or no limit with --time.
     #[arg(long, visible_alias = "runs", env = "TRIAL_SEEDS")]
     pub seeds: Option<u64>,
@@ -469,6 +471,17 @@ pub struct ExploreArgs {
     pub settings: SettingArgs,
     #[command(flatten)]
     pub(crate) guests: GuestArgs,
+}
+
+/// Which failures do not fail a campaign.
+#[derive(Args, Debug, Clone)]
+pub(crate) struct GateArgs {
+    /// Tries each failure on this Apache Kafka too, without the patches. Exit code 10: one is new, 11: one is undecided, 0: all are old.
+    #[arg(long, value_name = "VERSION|DIR", requires = "kafka")]
+    pub(crate) baseline: Option<String>,
+    /// Tolerates the kinds of failure, the checks and the known bugs in this file, one in each line. They are still printed.
+    #[arg(long, value_name = "FILE")]
+    pub(crate) accept: Option<PathBuf>,
 }
 
 /// What a campaign does with runs that fail.
@@ -516,6 +529,8 @@ pub struct VerifyArgs {
     pub bug: Option<String>,
     #[command(flatten)]
     pub failures: FailureArgs,
+    #[command(flatten)]
+    pub(crate) gate: GateArgs,
     #[command(flatten)]
     pub(crate) broker: BrokerArgs,
 }

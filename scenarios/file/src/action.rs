@@ -9,10 +9,10 @@ use super::cluster::Topic;
 use super::event::Event;
 use super::nemesis_rule::*;
 use super::node_edits::{DamageFile, LimitFiles, Reconfigure};
+use super::outside::MessageDelay;
 use super::outside::{CommandDelays, CommandDown, CommandPause, HoldRequests, RefuseRequests, SkipTime};
 use super::predicate::Predicate;
 use super::quantity::{DurationRange, SimDuration};
-use super::services::MessageDelay;
 use super::target::{Target, Targets};
 use schemars::JsonSchema;
 use serde::Serialize;
@@ -147,6 +147,11 @@ actions! {
     "shutdown" Shutdown(NodeDown) [Draw<DrawnDown>] Nodes "a controlled shutdown";
     "restart" Restart(NodeOnly) [Draw<DrawnRestart>] Nodes "a controlled shutdown and a start";
     "rolling-restart" RollingRestart(RollingRestart) [Draw<DrawnRoll>] Nodes "the nodes restart one after the other";
+    "upgrade" Upgrade(NodeOnly) [] Nodes "the node restarts with the version of `--upgrade-to`";
+    "rolling-upgrade" RollingUpgrade(RollingRestart) [] Nodes "the nodes are upgraded, each when the one before it is in sync again";
+    "rollback" Rollback(NodeOnly) [] Nodes "the node restarts with the version that the cluster began with";
+    "rolling-rollback" RollingRollback(RollingRestart) [] Nodes "the nodes are rolled back, each when the one before it is in sync again";
+    "upgrade-features" UpgradeFeatures(NoArguments) [] Nothing "`metadata.version` and the other features get the levels of the version of `--upgrade-to`";
     "pause" Pause(NodeFault) [Draw<DrawnFault>] Nodes "the process stands still, as in a long garbage collection";
     "partition" Partition(Partition) [Draw<DrawnSplit>] Nodes "packets between some nodes are lost";
     "isolate" Isolate(NodeFault) [Draw<DrawnFault>] Nodes "packets between the node and all others, including clients, are lost";
@@ -233,7 +238,21 @@ pub const STORE_ACTIONS: &[&str] = &[
     "late-store-metadata",
 ];
 
+/// The steps of an upgrade.
+pub const UPGRADE_ACTIONS: &[&str] =
+    &["upgrade", "rolling-upgrade", "rollback", "rolling-rollback", "upgrade-features"];
+
 impl Action {
+    #[doc(hidden)]
+    pub fn is_upgrade(&self) -> bool {
+        matches!(self, Action::Upgrade(_) | Action::RollingUpgrade(_))
+    }
+
+    #[doc(hidden)]
+    pub fn is_rollback(&self) -> bool {
+        matches!(self, Action::Rollback(_) | Action::RollingRollback(_))
+    }
+
     /// The number of the command's instance that it names.
     #[doc(hidden)]
     pub fn instance(&self) -> Option<u32> {

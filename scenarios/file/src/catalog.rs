@@ -188,6 +188,7 @@ const CATALOG: &[(&str, &str)] = embedded![
     "clusters/replicas-change-directories",
     "clusters/voters-change",
     "clusters/voter-replaced",
+    "clusters/rolling-upgrade",
     "network/flaky-links",
     "network/lossy-network",
     "network/lost-produce-response",

@@ -12,7 +12,7 @@
 //! | quantity.rs units.rs target.rs partition_name.rs predicate.rs marks.rs event.rs api.rs | values that are written as strings |
 //! | read.rs read_action.rs body.rs read_workload.rs read_values.rs table.rs references.rs clients.rs words.rs | reading |
 //! | kafka_configs.rs | Kafka's configuration keys and their values |
-//! | overrides.rs client_keys.rs size_keys.rs operators/ software.rs | settings and the broker from the command line |
+//! | overrides.rs client_keys.rs client_settings.rs size_keys.rs operators/ software.rs | settings and the broker from the command line |
 //! | write.rs document.rs schema.rs | writing; changing any field; the JSON schema |
 //! | diagnostics.rs not_built.rs supported.rs operations.rs | errors |
 //! | catalog.rs | the scenarios that come with the program |
@@ -23,6 +23,7 @@ mod arguments;
 mod body;
 mod catalog;
 mod client_keys;
+mod client_settings;
 mod clients;
 mod cluster;
 mod config_value;
@@ -62,8 +63,8 @@ mod units;
 mod words;
 mod workload;
 mod write;
-pub use action::STORE_ACTIONS;
 pub use action::{ACTIONS, Action, ActionInfo, Cost, NemesisRule, Pool, Step, Trigger};
+pub use action::{STORE_ACTIONS, UPGRADE_ACTIONS};
 pub use api::Api;
 pub use arguments::*;
 pub use catalog::check_for;
@@ -82,6 +83,7 @@ pub use marks::NamedMark;
 pub use nemesis_rule::*;
 pub use node_edits::{DamageFile, FileDamage, LimitFiles, NodeChange, Reconfigure};
 pub use not_built::{NOT_BUILT, WordKind};
+pub use outside::MessageDelay;
 pub use outside::{CommandDelays, CommandDown, CommandPause, HoldRequests, RefuseRequests, SkipTime};
 pub use outside::{LONGEST_SKIP, MAX_INSTANCES, OUTSIDE_ACTIONS};
 pub use overrides::Overrides;
@@ -96,9 +98,8 @@ pub use read::{MAX_FILE_BYTES, parse, parse_bytes, parse_seed};
 pub use run::{Budget, Heal, Run};
 pub use scenario::*;
 pub use schema::schema;
-pub use services::MessageDelay;
 pub use software::Software;
-pub use software::{Defaults, Formatted, Installation, Tuning};
+pub use software::{Defaults, Formatted, Installation, METADATA_VERSION, Tuning};
 pub use supported::check_supported;
 pub use supported::{broken_rule, check_supported_for, config_warnings};
 pub use target::{FIRST_CONTROLLER_ID, TARGETS, Target, Targets, broker_id};

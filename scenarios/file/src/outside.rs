@@ -246,3 +246,17 @@ impl Arguments for SkipTime {
         Some(SkipTime { by })
     }
 }
+
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, JsonSchema)]
+#[schemars(deny_unknown_fields)]
+#[non_exhaustive]
+pub struct MessageDelay {
+    /// How much later it arrives. Later messages of its connection wait behind it.
+    pub by: SimDuration,
+}
+
+impl Arguments for MessageDelay {
+    fn read(body: &mut Body<'_, '_>) -> Option<Self> {
+        Some(MessageDelay { by: body.by()? })
+    }
+}

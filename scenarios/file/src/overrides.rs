@@ -3,6 +3,7 @@
 //! They change the [`Scenario`] itself, so the nodes, the judge and the stored run all have the same values.
 
 use super::client_keys;
+use super::client_settings;
 use super::cluster::Config;
 use super::config_value::ConfigValue;
 use super::kafka_configs::check_value;
@@ -21,6 +22,8 @@ pub struct Overrides {
     topics: Config,
     clients: BTreeMap<String, String>,
     sizes: Vec<Size>,
+    /// All keys of the file that it gives a value of its own.
+    file_keys: Vec<String>,
     has_file: bool,
 }
 
@@ -92,6 +95,7 @@ impl Overrides {
                 self.defaults.extend(is_simulated(key).then(|| (name.clone(), typed(text))));
                 continue;
             }
+            self.file_keys.push(name.clone());
             let is_supported = check_value(ConfigScope::Broker, name, text).is_ok();
             let is_structural = SET_AUTOMATICALLY.contains(&name.as_str()) || name == "cluster.id";
             let outcome = match known(name).map(|key| key.state) {
@@ -134,6 +138,17 @@ impl Overrides {
             .collect())
     }
 
+    pub fn file_keys(&self) -> &[String] {
+        &self.file_keys
+    }
+
+    /// The settings of brokers, if they come from a file and nothing else is changed. The swarm draws around those.
+    pub fn kept_by_swarm(&self) -> Option<&Config> {
+        let mut others = self.topics.keys().chain(self.clients.keys());
+        (self.has_file && self.sizes.is_empty() && others.all(|key| self.nodes.contains_key(key)))
+            .then_some(&self.nodes)
+    }
+
     /// Whether a key of clients was set.
     pub fn has_client_keys(&self) -> bool {
         !self.clients.is_empty()
@@ -142,9 +157,9 @@ impl Overrides {
     /// Changes the workloads, and returns warnings.
     pub fn apply_to_clients(&self, scenario: &mut Scenario) -> Result<Vec<String>, String> {
         if !self.sizes.is_empty() {
-            client_keys::read_again(&scenario.to_toml())?;
+            client_settings::read_again(&scenario.to_toml())?;
         }
-        client_keys::apply(&self.clients, scenario).or_else(|why| {
+        client_settings::apply(&self.clients, scenario).or_else(|why| {
             // Brokers have `request.timeout.ms` too, and take any value.
             let are_of_nodes = self.clients.keys().all(|key| self.nodes.contains_key(key));
             if are_of_nodes { Ok(vec![format!("{why}; only the nodes get this value")]) } else { Err(why) }

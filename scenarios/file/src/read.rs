@@ -11,6 +11,7 @@ use super::read_values::{read_bytes, read_config, read_proportion, read_time, re
 use super::read_workload::read_workload;
 use super::references::References;
 use super::run::{Budget, Heal, Run};
+use super::scenario::DiskModel;
 use super::scenario::*;
 use super::table::{Errors, Fields, MAX_ERRORS, Value};
 use super::words;
@@ -273,6 +274,9 @@ fn read_disk(value: &Value<'_>) -> Option<Disk> {
     let defaults = Disk::default();
     let mut fields = value.table("`[disk]`".to_string())?;
     let disk = Disk {
+        model: fields.or("model", defaults.model, |value| {
+            value.choice(&[("torn", DiskModel::Torn), ("ordered", DiskModel::Ordered)])
+        }),
         read_latency: fields.or("read-latency", defaults.read_latency, Value::parse),
         sync_latency: fields.or("sync-latency", defaults.sync_latency, Value::parse),
         write_back: fields.or("write-back", defaults.write_back, |value| {

@@ -120,6 +120,9 @@ impl Default for Network {
 #[serde(rename_all = "kebab-case")]
 #[schemars(default, deny_unknown_fields)]
 pub struct Disk {
+    /// What a power loss leaves of unsynced appends.
+    #[serde(skip_serializing_if = "DiskModel::is_torn")]
+    pub model: DiskModel,
     /// The latency of a read that is not in the page cache.
     pub read_latency: DurationRange,
     /// The latency of a sync.
@@ -134,6 +137,24 @@ pub struct Disk {
     pub capacity: Option<Bytes>,
 }
 
+/// What a power loss leaves of unsynced appends.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Default, Serialize, JsonSchema)]
+#[serde(rename_all = "kebab-case")]
+#[non_exhaustive]
+pub enum DiskModel {
+    /// Any of their sectors, with zeros between them, as POSIX allows.
+    #[default]
+    Torn,
+    /// A prefix, as is usual on ext4 and XFS.
+    Ordered,
+}
+
+impl DiskModel {
+    fn is_torn(&self) -> bool {
+        *self == DiskModel::Torn
+    }
+}
+
 impl Default for Disk {
     fn default() -> Self {
         let tenth = SimDuration::from_nanos(100_000);
@@ -141,6 +162,7 @@ impl Default for Disk {
             read_latency: DurationRange { min: tenth, max: SimDuration::from_millis(1) },
             sync_latency: DurationRange { min: SimDuration::from_nanos(500_000), max: SimDuration::from_millis(5) },
             write_back: DurationRange::from_millis(1_000, 30_000),
+            model: DiskModel::Torn,
             bandwidth: None,
             capacity: None,
         }

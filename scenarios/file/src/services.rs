@@ -1,14 +1,9 @@
 //! The part of the grammar that names the services of a system. A scenario has only their names, and never their commands.
 
 use super::action::{Action, Step, Trigger};
-use super::arguments::Arguments;
-use super::body::Body;
 use super::event::EventKind;
-use super::quantity::SimDuration;
 use super::table::Value;
 use super::target::Target;
-use schemars::JsonSchema;
-use serde::Serialize;
 
 /// The actions that take the target `service(NAME)`.
 const OF_HOSTS: [&str; 17] = [
@@ -30,20 +25,6 @@ const OF_HOSTS: [&str; 17] = [
     "clock-drift",
     "clock-freeze",
 ];
-
-#[derive(Clone, PartialEq, Eq, Debug, Serialize, JsonSchema)]
-#[schemars(deny_unknown_fields)]
-#[non_exhaustive]
-pub struct MessageDelay {
-    /// How much later it arrives. Later messages of its connection wait behind it.
-    pub by: SimDuration,
-}
-
-impl Arguments for MessageDelay {
-    fn read(body: &mut Body<'_, '_>) -> Option<Self> {
-        Some(MessageDelay { by: body.by()? })
-    }
-}
 
 fn targeted(action: &Action) -> Vec<String> {
     let name = |target: &mut Target| if let Target::Service(name) = target { Some(name.clone()) } else { None };

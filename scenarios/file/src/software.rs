@@ -5,6 +5,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
 use std::sync::Arc;
 
+pub const METADATA_VERSION: &str = "metadata.version";
+
 /// The broker that the nodes of a scenario begin with. The default is ours.
 #[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
 pub struct Software {
@@ -32,11 +34,15 @@ pub struct Installation {
     pub defaults: Defaults,
     /// A warm JVM that the nodes go on from. Without it, each start is that of a new JVM.
     pub image: Option<PathBuf>,
+    /// That of `--upgrade-to`. It gets the patches.
+    pub upgrade: Option<Arc<Installation>>,
 }
 
 /// What a user has changed about the JVMs of Apache Kafka.
 #[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
 pub struct Tuning {
+    /// The value of `--upgrade-to`.
+    pub upgrade_to: Option<String>,
     pub patches: Vec<String>,
     pub jvm_options: Vec<String>,
     /// Each logger with its level.
@@ -91,11 +97,22 @@ impl Software {
     /// Tells builds of Apache Kafka apart. Empty for our broker.
     #[doc(hidden)]
     pub fn identity(&self) -> String {
-        let Some(Installation { version, jars, image, tuning, .. }) = self.apache.as_deref() else {
-            return String::new();
+        let Some(first) = &self.apache else { return String::new() };
+        let jars = |kafka: &Arc<Installation>| {
+            format!(
+                "{} with the jars {}{}",
+                kafka.version,
+                kafka.jars,
+                if kafka.image.is_some() { "" } else { " and cold JVMs" }
+            )
         };
-        let jars = format!("{version} with the jars {jars}{}", if image.is_some() { "" } else { " and cold JVMs" });
-        [vec![jars], tuning.jvm_flags()].concat().join(" ")
+        let upgrade = first.upgrade.iter().map(|newer| format!("and then {}", jars(newer)));
+        [vec![jars(first)], upgrade.collect(), first.tuning.jvm_flags()].concat().join(" ")
+    }
+
+    #[doc(hidden)]
+    pub fn has_upgrade(&self) -> bool {
+        self.apache.as_ref().is_some_and(|kafka| kafka.upgrade.is_some())
     }
 }
 
@@ -103,10 +120,11 @@ impl Tuning {
     /// The arguments that give another command the same values.
     pub fn flags(&self) -> Vec<String> {
         let patches = self.patches.iter().flat_map(|patch| ["--patch".to_owned(), as_value(patch)]);
-        patches.chain(self.jvm_flags()).collect()
+        let upgrade = self.upgrade_to.iter().flat_map(|given| ["--upgrade-to".to_owned(), as_value(given)]);
+        upgrade.chain(patches).chain(self.jvm_flags()).collect()
     }
 
-    /// The same without the patches, which the hash of the jars covers wherever they are.
+    /// The same without the upgrade and the patches, which the hashes of the jars cover wherever they are.
     pub fn jvm_flags(&self) -> Vec<String> {
         let options = self.jvm_options.iter().map(|option| ("--jvm-option", option.clone()));
         let levels = self.log_levels.iter().map(|(logger, level)| ("--kafka-log", format!("{logger}={level}")));

@@ -1,7 +1,7 @@
 //! How long the phases of a run may take, in simulated time.
 
 use checker::{Pace, Patience};
-use scenarios_file::{ConfigValue, GroupProtocol, Scenario};
+use scenarios_file::{Action, ConfigValue, GroupProtocol, Scenario};
 use std::time::Duration;
 
 /// For the cluster to boot and create its topics.
@@ -148,7 +148,7 @@ pub(crate) fn pace(scenario: &Scenario) -> Option<Pace> {
 /// The numbers that a broker key is set to, at the start or by a step.
 fn values(scenario: &Scenario, key: &str) -> impl Iterator<Item = u64> {
     let changes = scenario.steps.iter().filter_map(|step| match &step.action {
-        scenarios_file::Action::AlterConfig(change) => Some(&change.config),
+        Action::AlterConfig(change) => Some(&change.config),
         _ => None,
     });
     changes.chain([&scenario.cluster.config]).filter_map(move |config| config.get(key)?.to_string().trim().parse().ok())

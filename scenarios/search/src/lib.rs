@@ -4,7 +4,9 @@
 #[macro_use]
 extern crate scenarios_program;
 
+mod disks;
 pub mod explore;
+
 pub mod hunt;
 pub mod rerun;
 pub mod shrink;

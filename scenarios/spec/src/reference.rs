@@ -54,7 +54,7 @@ impl RunSpec {
             let mut clients = self.clients.clone();
             match &mut clients {
                 ClientSpec::Simulated(application) => {
-                    Arc::make_mut(application).options.goal.late_start = LATE_START * number
+                    Arc::make_mut(application).options.goal.late_start = LATE_START * number;
                 }
                 ClientSpec::RealTime(service) => Arc::make_mut(service).keeps_output = true,
                 ClientSpec::Workloads | ClientSpec::Recorded(_) => {}

@@ -15,7 +15,7 @@ CASES = EXAMPLES.parent / "tests" / "apache"
 VERDICTS = [
     ("share-timeouts", NEWEST, 14, "group.share.min.session.timeout.ms (45000) must not exceed"),
     long("flush-meets-move", "4.0.0", 10, "KAFKA-19571"),
-    long("flush-meets-move", NEWEST, 0, "Not judged: progress in time"),
+    long("flush-meets-move", NEWEST, 0, "Not judged: promptness"),
     long("fetched-is-not-applied", NEWEST, 0, "PASS"),
     long("share-state-pruned", NEWEST, 0, "PASS"),
     long("eligible-leaders-asked", "4.0.0", 0, "PASS"),
@@ -171,3 +171,16 @@ def test_an_application_runs_beside_apache_kafka(tmp_path):
     arguments = ["run", "one.toml", "--seed", 1, "--kafka", NEWEST, "--no-files", "--records", 30, *COPIES, "exactly-once"]
     code, report, _ = trial(tmp_path, *arguments, "--", sys.executable, EXAMPLES / "applications" / "billing_once.py")
     assert code == 0, (report["verdict"], report["reasons"], report["violations"])
+
+
+@pytest.mark.long
+def test_a_damaged_image_is_made_again(tmp_path):
+    words = ["run", CASES / "full-disk-at-recovery.toml", "--seed", 1, "--kafka", KAFKA_LIBS, "--no-files"]
+    _, first, _ = trial(tmp_path, *words, XDG_CACHE_HOME=str(tmp_path))
+    [image] = tmp_path.rglob("*.image")
+    with image.open("r+b") as file:
+        file.seek(image.stat().st_size // 2)
+        file.write(b"damage")
+
+    _, second, printed = trial(tmp_path, *words, XDG_CACHE_HOME=str(tmp_path))
+    assert "is damaged, and is made again" in printed and second["fingerprint"] == first["fingerprint"]

@@ -6,6 +6,7 @@ mod clients;
 mod crash_points;
 mod cures;
 mod explain;
+mod gates;
 mod guests;
 mod hunts;
 mod omissions;

@@ -60,7 +60,7 @@ pub fn audit(report: &RunReport) -> usize {
                 OpKind::Send(send)
                     if send.partition.topic == id && timeline.context.session_name(op.session) != "runner" =>
                 {
-                    topic.sends.push((op, send))
+                    topic.sends.push((op, send));
                 }
                 OpKind::Poll(poll) if poll.partition.topic == id => topic.polls.push((op, poll)),
                 _ => {}
@@ -148,10 +148,10 @@ impl<'a> Topic<'a> {
             match &op.kind {
                 OpKind::Begin => _ = open.insert(op.session, Vec::new()),
                 OpKind::Send(send) if send.partition.topic == self.id => {
-                    open.get_mut(&op.session).unwrap_or(&mut promised).push(send)
+                    open.get_mut(&op.session).unwrap_or(&mut promised).push(send);
                 }
                 OpKind::EndTransaction(end) => {
-                    promised.extend(open.remove(&op.session).filter(|_| end.commit).unwrap_or_default())
+                    promised.extend(open.remove(&op.session).filter(|_| end.commit).unwrap_or_default());
                 }
                 _ => {}
             }

@@ -186,3 +186,11 @@ fn no_sentence_of_the_catalog_or_the_swarm_contradicts_the_observations() {
     let named = catalog.iter().filter(|entry| entry.is_default()).map(|entry| (entry.name.as_str(), 1));
     check_all(&named.chain((1..=draws).map(|seed| ("swarm", seed))).collect::<Vec<_>>());
 }
+
+#[test]
+fn a_node_that_goes_on_ends_all_its_pauses() {
+    let pause = |at, lasts| format!("[[step]]\nat = '{at}s'\npause = {{ node = 'broker-1', for = '{lasts}s' }}\n");
+    let scenario = format!("name = 'a'\nrun.duration = '6s'\n{}{}", pause(1, 4), pause(2, 1)).parse().unwrap();
+    let faults = scenarios::run::run(&scenario, 1, &Options::default()).timeline.faults;
+    assert_eq!(Vec::from_iter(faults.iter().map(|fault| fault.to.unwrap().as_secs())), [3, 3]);
+}

@@ -32,6 +32,8 @@ pub(crate) struct Calm {
     unblocked: Option<SimTime>,
     /// When the last step of the scenario began, or the last fault ended. `None` before the first.
     disturbed: Option<SimTime>,
+    /// The spans that were calm, apart from the present one.
+    spans: Vec<(SimTime, SimTime)>,
     /// Some node or link does not work now.
     is_faulty: bool,
     /// The nodes whose disks have had a fault.
@@ -96,7 +98,20 @@ fn has_settled(ctx: &Context, changed: SimTime, at: SimTime) -> bool {
 }
 
 impl Calm {
+    /// The present span of calm, up to `end`.
+    fn span_until(&self, end: SimTime) -> Option<(SimTime, SimTime)> {
+        let after =
+            |at: Option<SimTime>, time: Duration| at.map_or(0, |at| at.0.saturating_add(time.as_nanos() as u64));
+        let start = SimTime(after(self.disturbed, BACKOFFS).max(after(self.unblocked, DEAD_CONNECTION)));
+        (!self.is_faulty && start < end).then_some((start, end))
+    }
+
+    pub(crate) fn spans(&self) -> Vec<(SimTime, SimTime)> {
+        self.spans.iter().copied().chain(self.span_until(SimTime(u64::MAX))).collect()
+    }
+
     pub(crate) fn disturb(&mut self, at: SimTime) {
+        self.spans.extend(self.span_until(at));
         self.disturbed = self.disturbed.max(Some(at));
     }
 
@@ -115,12 +130,13 @@ impl Calm {
     }
 
     /// Call this after the conditions have changed.
-    pub(crate) fn conditions_changed(&mut self, around: &Surroundings) {
+    pub(crate) fn conditions_changed(&mut self, at: SimTime, around: &Surroundings) {
+        self.disturb(at);
         let now = around.conditions();
         self.is_faulty = *now != Conditions::default();
         self.bad_disks.extend(now.without_disk.iter().chain(&now.without_syncs));
         self.unblocked = around.unblocked();
-        self.disturb(around.calm_since());
+        self.disturbed = self.disturbed.max(Some(around.calm_since()));
     }
 
     /// Whether the effects of all faults were over `aftermath` before `since`, and there was none since.

@@ -49,11 +49,11 @@ function card({ x, y, w, h }, look, ...content) {
 }
 
 /** @param {import('./scene.js').Controller} one @param {Box} box */
-export function controllerCard({ name, process, role, epoch, isObserver }, box) {
+export function controllerCard({ name, process, role, epoch, isObserver, version }, box) {
   const isActive = role === 'active' && process !== 'down';
   const lines = [
     PROCESS_WORDS[process] || (isActive ? '★ active' : isObserver ? 'not a voter' : role),
-    process === 'down' || epoch < 0 ? '' : `epoch ${epoch}`,
+    [version, process === 'down' || epoch < 0 ? '' : `epoch ${epoch}`].filter(Boolean).join(' · '),
   ];
   return card(
     box,
@@ -89,7 +89,7 @@ export function clientCard({ name, process, partitions }, box) {
  * @param {import('./scene.js').Broker} one @param {Box} box
  * @param {Replica[]} all The replicas of all brokers. @param {number} cut The number of its links that are cut.
  */
-export function brokerCard({ name, process, standing, replicas }, box, all, cut) {
+export function brokerCard({ name, process, standing, replicas, version }, box, all, cut) {
   const partitions = [...new Set(all.map(({ partition }) => partition))].sort(byName);
   const row = (box.h - 21) / Math.max(1, partitions.length);
   const status = [
@@ -111,7 +111,8 @@ export function brokerCard({ name, process, standing, replicas }, box, all, cut)
     box,
     look,
     words(name, 7, 15, 90, 'name'),
-    words(status, box.w - 7, 15, box.w - 80, 'alarm end'),
+    ...(version ? [words(version, 78, 15, 110, 'soft')] : []),
+    words(status, box.w - 7, 15, box.w - (version ? 125 : 80), 'alarm end'),
     ...rows,
   );
 }

@@ -42,6 +42,7 @@ export class Run {
   actors: string[];
   voters: string[];
   observers: [number, string[]][];
+  versions: [number, string, string][];
   hosts: string[];
   nodeIndex: Map<number, number>;
   partitions: { index: number; topic: number; name: string }[];

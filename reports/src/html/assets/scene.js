@@ -10,8 +10,8 @@ import { countWhile } from './pace.js';
  * @typedef {'' | 'fenced' | 'unregistered'} Standing
  * @typedef {'leader' | 'in sync' | 'eligible' | 'not in sync' | 'copy'} Role
  * @typedef {{ partition: string, role: Role, epoch: number, log: import('./older.js').Log, lost: number[] }} Replica
- * @typedef {{ name: string, process: Process, standing: Standing, replicas: Replica[] }} Broker
- * @typedef {{ name: string, process: Process, role: string, epoch: number, isObserver: boolean }} Controller
+ * @typedef {{ name: string, process: Process, standing: Standing, replicas: Replica[], version?: string }} Broker
+ * @typedef {{ name: string, process: Process, role: string, epoch: number, isObserver: boolean, version?: string }} Controller
  * @typedef {{ name: string, process: Process, partitions: string[] }} Client
  * @typedef {{ partition: string, segments: import('./older.js').Segment[] }} Stored
  * @typedef {{ from: string, to: string, isCut: boolean }} BadLink
@@ -94,6 +94,9 @@ export class Scenes {
     this.standing = new Changes();
     /** @type {Changes<{ role: string, epoch: number }>} */
     this.quorum = new Changes();
+    /** @type {Changes<string>} */
+    this.version = new Changes();
+    for (const [at, node, version] of run.versions) this.version.add(node, at, version);
     /** @type {Changes<string[]>} */
     this.owned = new Changes();
     /** @type {[string, History][]} */
@@ -212,6 +215,7 @@ export class Scenes {
         name,
         process: process(name),
         standing: this.standing.at(name, time) ?? '',
+        version: this.version.at(name, time),
         replicas: this.histories.flatMap(([partition, history]) => this.#replica(name, partition, history, time)),
       })),
       controllers: run.voters.map((name) => ({
@@ -220,6 +224,7 @@ export class Scenes {
         role: '',
         epoch: -1,
         isObserver: observers.includes(name),
+        version: this.version.at(name, time),
         ...this.quorum.at(name, time),
       })),
       clients: [...this.clients]

@@ -28,6 +28,8 @@ pub(super) enum Reach {
     Replica,
     /// On the node with the sign, and in all partitions of that node.
     Node,
+    /// In any transaction, and in what waits for one at the end of the run.
+    Transactions,
 }
 
 pub(super) struct Bug {
@@ -50,6 +52,7 @@ const OF_NODES: &[&str] = &[NO_EXCEPTION, NO_NODE_FAILURE];
 const OUTAGE: &[&str] = &[
     "brokers-unfenced",
     "canaries",
+    "client-progress",
     "cleanup-progress",
     "converges",
     "high-watermark-at-log-end",
@@ -69,6 +72,15 @@ pub(super) const BUGS: &[Bug] = &[
         effects: Some(OUTAGE),
         sign: Sign::Logged(&["Unable to start fetching", "InconsistentTopicIdException"]),
         reach: Reach::Partition,
+    },
+    Bug {
+        name: "KAFKA-20322",
+        title: "an upgraded coordinator sends markers that older brokers refuse",
+        fixed_in: &["4.2.1"],
+        checks: &["client-progress", "hanging-transaction", "transactions-decided"],
+        effects: Some(&["canaries", "unresolved-op"]),
+        sign: Sign::Logged(&["WRITE_TXN_MARKERS with version 2"]),
+        reach: Reach::Transactions,
     },
     Bug {
         name: "KAFKA-15489",

@@ -21,6 +21,12 @@ pub fn known_bugs() -> impl Iterator<Item = (&'static str, &'static str)> {
     BUGS.iter().map(|bug| (bug.name, bug.title))
 }
 
+/// The names of the bugs that a release is known to have. They were only recorded for one release, and a folder can have any fix.
+pub fn listed_bugs(kafka: &scenarios_file::Installation) -> impl Iterator<Item = &'static str> {
+    let is_listed = kafka.given == "4.3.1" && !std::path::Path::new(&kafka.given).exists();
+    BUGS.iter().filter(move |bug| is_listed && !has_fix(&kafka.version, bug)).map(|bug| bug.name)
+}
+
 fn numbers(version: &str) -> Vec<u32> {
     version.split(['.', '-']).map_while(|part| part.parse().ok()).collect()
 }
@@ -97,6 +103,7 @@ impl Run<'_> {
         };
         let follows_from_loss = bug.effects.is_none() && !is_own && sign.subjects.iter().any(rests_on);
         match bug.reach {
+            Reach::Transactions => check != "client-progress" || shows(violation, &["transactional id"]),
             Reach::Node if is_own => is_on_node,
             Reach::Node => is_on_node || place::with_homes(self.layout, place).any(has_replica_there),
             Reach::Replica if is_own => is_on_node && is_in_partition,
@@ -112,7 +119,8 @@ impl Run<'_> {
         let is_own = |bug: &Bug, violation: &Violation| bug.checks.contains(&violation.check.as_str());
 
         let mut seen = Vec::new();
-        for bug in BUGS.iter().filter(|bug| !has_fix(&self.kafka.version, bug)) {
+        let versions = || self.kafka.upgrade_to.iter().chain([&self.kafka.version]);
+        for bug in BUGS.iter().filter(|bug| !versions().all(|version| has_fix(version, bug))) {
             let has_struck = |sign: &Place| symptoms().any(|one| is_own(bug, one.0) && self.explains(bug, sign, one));
             seen.extend(self.sightings(bug).into_iter().filter(has_struck).map(|sign| (bug, sign)));
         }

@@ -9,6 +9,9 @@ const LEVELS: [&str; 4] = ["WARN", "INFO", "DEBUG", "TRACE"];
 
 #[derive(Args, Clone, Debug, Default)]
 pub(crate) struct TuningArgs {
+    /// The version of Apache Kafka that the step `upgrade` installs. It gets the patches. The swarm and `hunt` then draw upgrades.
+    #[arg(long, value_name = "VERSION|DIR", requires = "kafka")]
+    upgrade_to: Option<String>,
     /// Puts the classes of a jar or a folder before those of Apache Kafka. Can be repeated.
     #[arg(long = "patch", value_name = "JAR|DIR", requires = "kafka")]
     patches: Vec<String>,
@@ -22,8 +25,8 @@ pub(crate) struct TuningArgs {
 }
 
 impl From<TuningArgs> for Tuning {
-    fn from(TuningArgs { patches, jvm_options, log_levels }: TuningArgs) -> Self {
-        Tuning { patches, jvm_options, log_levels }
+    fn from(TuningArgs { upgrade_to, patches, jvm_options, log_levels }: TuningArgs) -> Self {
+        Tuning { upgrade_to, patches, jvm_options, log_levels }
     }
 }
 

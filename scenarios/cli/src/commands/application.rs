@@ -1,6 +1,6 @@
 //! The scenario and the service that `trial serve` and `trial hunt` make of their common arguments.
 
-use super::guests::refuse;
+use super::refuse;
 use super::selection::{load_scenario_for, selected_bug};
 use super::settings::Settings;
 use super::signals::signals;

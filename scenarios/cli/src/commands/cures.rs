@@ -1,8 +1,8 @@
 //! `trial explain RUN --cures`: a campaign that compares the run's scenario with one variant for each cure.
 
 use super::explore::execute::{Execution, signal_code};
-use super::guests::refuse;
 use super::recorded::Recorded;
+use super::refuse;
 use super::{TRY_AGAIN, explore, settings, signals};
 use crate::cli::cures::CureArgs;
 use crate::cli::{BrokerArgs, Common, Format};

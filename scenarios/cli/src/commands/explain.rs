@@ -21,7 +21,7 @@ pub(super) fn after_dashes(args: ExplainArgs, common: &Common) -> ExitCode {
     let words: Vec<String> =
         before.chain(args.cures.command.iter().map(|word| word.to_string_lossy().into())).collect();
     if words.len() > 2 {
-        return super::guests::refuse("only `explain --cures` takes a command");
+        return super::refuse("only `explain --cures` takes a command");
     }
     explain(&ExplainArgs { what: words[0].clone(), record: words.get(1).cloned(), ..args }, common)
 }

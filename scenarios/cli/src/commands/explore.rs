@@ -95,8 +95,7 @@ fn plan(args: &ExploreArgs, application: Option<&Application>, common: &Common) 
         crash_points: Vec::new(),
     };
     if args.crash_points {
-        aim_at_crash_points(&mut plan, args, application.is_some(), common)
-            .map_err(|why| super::guests::refuse(&why))?;
+        aim_at_crash_points(&mut plan, args, application.is_some(), common).map_err(|why| super::refuse(&why))?;
     }
     if plan.own_runs() == Some(0) || args.time.is_some_and(|time| time.is_zero()) {
         eprintln!("trial: nothing to run: this shard has no runs");
@@ -129,13 +128,14 @@ fn run(
     common: &Common,
 ) -> Result<(Summary, Option<u8>), ExitCode> {
     let (plan, dir) = (&source.plan, publish::folder(args.out.as_deref(), common).map(Path::to_owned));
-    let executor = Executor::new(source.clone(), Repeated::Some, args.failures.hang_after, dir);
+    let gate = super::gate::read(&args.gate, &args.settings.broker)?;
+    let executor = Executor::new(source.clone(), Repeated::Some, args.failures.hang_after, dir).with_gate(gate.clone());
     let (mut summary, mut execution) = (Summary::default(), Execution::new(plan, executor));
     if args.fail_fast {
-        execution.has_enough = |summary| !summary.failures.is_empty();
+        execution.has_enough = |summary| summary.open_failures().next().is_some();
     }
 
-    let arguments = application.map(|application| application.arguments()).unwrap_or_default();
+    let arguments = application.map(|application| application.arguments()).unwrap_or_default() + &gate.identity();
     let path = args.out.as_ref().map(|dir| Writer::path(dir, &plan.identity())).unwrap_or_default();
     let in_file = |error| std::io::Error::other(format!("{}: {error}", path.display()));
     let earlier = |record: Record| {
@@ -157,8 +157,9 @@ fn run(
     let mut result = execution.run(args.time, received, common, &mut summary, store);
     let signal = signal_code(received);
     // The same command can continue after a failure.
-    let writer =
-        writer.filter(|_| !args.fail_fast || summary.failures.is_empty() || plan.own_runs() == Some(summary.runs));
+    let writer = writer.filter(|_| {
+        !args.fail_fast || summary.open_failures().next().is_none() || plan.own_runs() == Some(summary.runs)
+    });
     if let (Ok(()), None, Some(writer)) = (&result, signal, writer) {
         result = writer.finish().map_err(in_file);
     }

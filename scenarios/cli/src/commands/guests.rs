@@ -1,8 +1,9 @@
 //! The application and the scenario of a command that runs inside the simulated world.
 
 use super::application::{check_topics, copy_flags, goal, replace_workloads};
+use super::refuse;
 use super::selection::load_scenario_for;
-use super::{INVALID_FILE, TRY_AGAIN, USAGE, color};
+use super::{INVALID_FILE, TRY_AGAIN, color};
 use crate::cli::{ApplicationArgs, Common, GuestArgs, HostArgs, ProgramArgs};
 use broker_security::{TestListener, TestUser};
 use scenarios_application::outside::guests::{Application, CommandOptions, Member, Role, read_system};
@@ -14,11 +15,6 @@ use std::sync::Arc;
 
 /// The programs on the command line: the flags, and the words after `--`.
 pub(super) type Typed<'a> = (&'a ProgramArgs, &'a [OsString]);
-
-pub(super) fn refuse(why: &str) -> ExitCode {
-    eprintln!("trial: {why}");
-    ExitCode::from(USAGE)
-}
 
 /// Returns `None` without a command.
 ///

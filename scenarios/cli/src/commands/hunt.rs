@@ -36,7 +36,7 @@ pub(super) fn hunt(args: &HuntArgs, common: &Common) -> Result<ExitCode, ExitCod
     let identity = Identity { is_hunt: true, ..plan.identity() };
     let writer = args.shard.map(|_| open_shard(&hunter, &plan)).transpose();
     let writer = writer
-        .map_err(|error| guests::refuse(&format!("{}: {error}", Writer::path(&hunter.dir, &identity).display())))?;
+        .map_err(|error| super::refuse(&format!("{}: {error}", Writer::path(&hunter.dir, &identity).display())))?;
     let summary = search(&hunter, &plan, writer, args, common).map_err(|why| {
         eprintln!("trial: {why}");
         ExitCode::from(TRY_AGAIN)
@@ -60,7 +60,7 @@ fn hunter(args: &HuntArgs, common: &Common) -> Result<Hunter, ExitCode> {
         application.signal = signals();
         (scenario, bug, application.signal.clone(), ClientSpec::Simulated(application.into()))
     } else if let Some(flag) = args.hosts.given().or(args.programs.system.as_ref().map(|_| "--system")) {
-        return Err(guests::refuse(&format!("{flag} needs --simulated")));
+        return Err(super::refuse(&format!("{flag} needs --simulated")));
     } else {
         let Prepared { scenario, bug, service } =
             prepare(given, args.programs.check.line.as_deref(), common, RUN_TIME, false)?;

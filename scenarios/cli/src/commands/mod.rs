@@ -10,6 +10,7 @@ mod doctor;
 mod explain;
 mod explore;
 mod folders;
+mod gate;
 mod guests;
 mod hunt;
 mod learn;
@@ -87,7 +88,7 @@ pub fn main(cli: Cli) -> ExitCode {
             code(cures::cures(&folder_of(args.what.as_ref()), &args.cures, &common))
         }
         Command::Explain(args) if args.cures.programs.system.is_some() || args.cures.programs.check.line.is_some() => {
-            guests::refuse("only `explain --cures` takes --system and --check")
+            refuse("only `explain --cures` takes --system and --check")
         }
         Command::Explain(args) if !args.cures.command.is_empty() => explain::after_dashes(args, &common),
         Command::Explain(args) => explain::explain(&args, &common),
@@ -128,4 +129,9 @@ pub(crate) fn progress(common: &Common) -> Progress {
         Progress::Auto if !std::io::stderr().is_terminal() => Progress::Plain,
         other => other,
     }
+}
+
+fn refuse(why: &str) -> ExitCode {
+    eprintln!("trial: {why}");
+    ExitCode::from(USAGE)
 }

@@ -204,7 +204,7 @@ impl Recorded {
             scenarios_program::shell::quote(version),
         );
         let why = "this run had Apache Kafka, which only runs if you name its version or its folder";
-        Err(guests::refuse(&format!(
+        Err(super::refuse(&format!(
             "{why}:\n       {program} {verb} {folder} --kafka {version}{}",
             tuning_flags(&self.kafka)
         )))
@@ -225,6 +225,7 @@ impl Recorded {
         let parts = [
             ("version", "the version of Apache Kafka"),
             ("jars", "the hash of its jars"),
+            ("upgrade_jars", "the hash of the jars of --upgrade-to"),
             ("java", "the version of Java"),
         ];
         let changed = parts.into_iter().filter(|(key, _)| self.kafka[key] != now[key]).map(|(key, what)| {
@@ -280,7 +281,7 @@ impl Recorded {
             return if !has_programs && programs.check.line.is_none() && users.is_empty() {
                 Ok(None)
             } else {
-                Err(guests::refuse(&why))
+                Err(super::refuse(&why))
             };
         };
         let why = match () {
@@ -299,7 +300,7 @@ impl Recorded {
         };
         let (program, folder) = (scenarios_program::shell::program(), scenarios_program::shell::quote_path(folder));
         let line = format!("{program} {verb} {folder}{}", options.typed(&inputs.command));
-        Err(guests::refuse(&format!("{why}. Read this line before you run it:\n       {line}")))
+        Err(super::refuse(&format!("{why}. Read this line before you run it:\n       {line}")))
     }
 
     pub(super) fn commit(&self) -> &str {
@@ -318,11 +319,11 @@ impl Recorded {
     pub(super) fn run_unchanged(&self, folder: &Path, capture: Option<PathBuf>) -> Result<RunReport, ExitCode> {
         if self.guests.is_some() {
             let why = "this needs the run's command again, which only `trial replay FOLDER -- COMMAND` starts";
-            return Err(guests::refuse(&format!("{}: {why}", folder.display())));
+            return Err(super::refuse(&format!("{}: {why}", folder.display())));
         }
         if !self.kafka.is_null() {
             let why = "this needs Apache Kafka again, which only `trial replay FOLDER --kafka VERSION` starts";
-            return Err(guests::refuse(&format!("{}: {why}", folder.display())));
+            return Err(super::refuse(&format!("{}: {why}", folder.display())));
         }
         let Finished { report, checkpoints, .. } =
             self.spec(None, None)?.run(&Options { capture, ..Options::default() });

@@ -1,7 +1,7 @@
 //! `trial replay`.
 
 use super::recorded::{Recorded, folder_of};
-use super::{STALE, color, guests};
+use super::{STALE, color};
 use crate::cli::{BrokerArgs, Common, ReplayArgs, parse_time};
 use scenarios_application::outside::Finished;
 use scenarios_runner::run::Options;
@@ -18,7 +18,7 @@ pub(super) fn replay(args: &ReplayArgs, common: &Common) -> Result<ExitCode, Exi
     let typed = BrokerArgs { kafka: args.kafka.clone(), tuning: args.tuning.clone(), ..BrokerArgs::default() };
     recorded.choose_broker(("replay", &folder), typed)?;
     if until.is_some() && recorded.has_guests() {
-        return Err(guests::refuse("--until and @TIME do not apply to a run with a command"));
+        return Err(super::refuse("--until and @TIME do not apply to a run with a command"));
     }
     let application = recorded.application(("replay", &folder), &args.users, (&args.programs, &args.command))?;
     let Finished { report, checkpoints, .. } = recorded.spec(application, until)?.run(&Options::default());

@@ -8,10 +8,10 @@ use broker_types::lean::LeanCollect;
 use checker::Verdict;
 use reports::RunReport;
 use reports::text::{number, seconds};
-use scenarios_file::Software;
 use scenarios_program::shell::{program, quote_path};
 use scenarios_runner::run::{Options, Phase, Status};
 use scenarios_search::explore::{Done, Ending, Summary};
+use scenarios_search::swarm;
 use scenarios_spec::RunSpec;
 use std::io::Write;
 use std::path::{Path, PathBuf};
@@ -27,18 +27,16 @@ pub(super) fn random_seed() -> u64 {
     std::collections::hash_map::RandomState::new().build_hasher().finish()
 }
 
-/// Like [`load_scenario`], but `swarm` is drawn from the seed. A file with that name wins.
+/// Like [`load_scenario`], but `swarm` is drawn from the seed.
 pub(super) fn load_or_draw(
     named: &str,
     seed: Option<u64>,
-    software: &Software,
+    settings: &Settings,
     colored: bool,
 ) -> Result<scenarios_file::Loaded, ExitCode> {
-    if named == scenarios_search::swarm::NAME && !Path::new(named).is_file() {
-        return Ok(scenarios_search::swarm::load(scenarios_search::swarm::draw_for(
-            software,
-            seed.unwrap_or_else(random_seed),
-        )));
+    if super::settings::is_swarm(named) {
+        let kept = settings.kept_by_swarm()?.cloned().unwrap_or_default();
+        return Ok(swarm::load(swarm::draw_for(&settings.software, &kept, seed.unwrap_or_else(random_seed))));
     }
     load_scenario(named, colored)
 }
@@ -47,13 +45,13 @@ pub(super) fn run(args: &RunArgs, common: &Common) -> Result<ExitCode, ExitCode>
     let application = guests::optional(&args.guests)?.map(Arc::new);
     let settings = Settings::read(&args.settings)?;
     if settings.software.apache.is_some() && (args.bug.is_some() || args.log.is_some()) {
-        return Err(guests::refuse("--bug and --log apply only to our broker; kafka.log has the logs of Apache Kafka"));
+        return Err(super::refuse("--bug and --log apply only to our broker; kafka.log has the logs of Apache Kafka"));
     }
     let mut loaded = match &application {
-        Some(_) if args.until.is_some() => return Err(guests::refuse("--until does not apply to a command")),
-        Some(_) if args.from_wire => return Err(guests::refuse("--from-wire does not apply to a command")),
+        Some(_) if args.until.is_some() => return Err(super::refuse("--until does not apply to a command")),
+        Some(_) if args.from_wire => return Err(super::refuse("--from-wire does not apply to a command")),
         Some(application) => guests::scenario(&args.scenario, application, common)?,
-        None => load_or_draw(&args.scenario, args.seed, &settings.software, color(common))?,
+        None => load_or_draw(&args.scenario, args.seed, &settings, color(common))?,
     };
 
     let seed = args.seed.or(loaded.scenario.run.seed).unwrap_or_else(random_seed);

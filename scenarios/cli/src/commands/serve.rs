@@ -28,9 +28,7 @@ pub(super) fn serve(args: &ServeArgs, common: &Common) -> Result<ExitCode, ExitC
     if !has_command
         && (args.check.line.is_some() || args.application.expect == Some(crate::cli::Expectation::SameResult))
     {
-        return Err(super::guests::refuse(
-            "--check and `--expect same-result` need a command; add `-- COMMAND` at the end",
-        ));
+        return Err(super::refuse("--check and `--expect same-result` need a command; add `-- COMMAND` at the end"));
     }
     let keeps_workloads =
         args.open && !has_command && args.application.copies.is_none() && args.application.feeding.feed.is_none();

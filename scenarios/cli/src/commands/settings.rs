@@ -3,8 +3,8 @@
 use super::{INVALID_FILE, USAGE};
 use crate::cli::{BrokerArgs, SettingArgs};
 use scenarios_apache::Apache;
-use scenarios_file::Software;
-use scenarios_file::{Bytes, MAX_FILE_BYTES, Overrides, Scenario};
+use scenarios_file::{Bytes, Config, MAX_FILE_BYTES, Overrides, Scenario};
+use scenarios_file::{Software, Tuning};
 use scenarios_runner::run::{MAX_MEMORY, refused_workloads, unmet_needs};
 use std::io::Error;
 use std::path::Path;
@@ -30,7 +30,7 @@ impl Settings {
         }
         if let Some(path) = &args.config {
             let name = path.display().to_string();
-            let bytes = read_properties(path).map_err(|error| error.to_string());
+            let bytes = read_file(path).map_err(|error| error.to_string());
             let lines = bytes.and_then(|bytes| overrides.add_properties(&bytes));
             print("note", &name, &lines.map_err(|why| refuse(&name, &[why], INVALID_FILE))?);
             flags.extend(["--config".to_owned(), if name.starts_with('-') { format!("./{name}") } else { name }]);
@@ -39,7 +39,26 @@ impl Settings {
             flags.extend(["--max-memory".to_owned(), limit.to_string()]);
         }
         let software = software(&args.broker)?;
+        if let Some((kafka, newer)) = Apache::of(&software).and_then(|kafka| Some((kafka.clone(), kafka.newer()?))) {
+            let dropped: Vec<&str> =
+                overrides.file_keys().iter().map(String::as_str).filter(|key| kafka.drops(key)).collect();
+            let line = format!("Apache Kafka {} has dropped these settings: {}", newer.version, dropped.join(", "));
+            print("warning", "--config", (!dropped.is_empty()).then_some(line).as_slice());
+        }
         Ok(Settings { overrides, max_memory: args.max_memory.unwrap_or(MAX_MEMORY), software, flags })
+    }
+
+    /// The settings of `--config` that each draw of the swarm keeps.
+    ///
+    /// # Errors
+    /// The exit code, after the error was printed.
+    pub(super) fn kept_by_swarm(&self) -> Result<Option<&Config>, ExitCode> {
+        let Some(kept) = self.overrides.kept_by_swarm() else { return Ok(None) };
+        if scenarios_search::swarm::can_keep(&self.software, kept) {
+            return Ok(Some(kept));
+        }
+        let why = "no draw of the swarm, which has at most 5 brokers, can run with these settings; try them with `trial run leader-crash`";
+        Err(refuse("--config", &[why.to_owned()], INVALID_FILE))
     }
 
     /// Changes the scenario, and checks that it can run to its end, or up to `until`.
@@ -48,6 +67,11 @@ impl Settings {
     /// The exit code, after the error was printed.
     pub(super) fn apply(&self, named: &str, scenario: &mut Scenario, until: Option<Duration>) -> Result<(), ExitCode> {
         scenario.cluster.software = self.software.clone();
+        if self.overrides.kept_by_swarm().is_some() && is_swarm(named) {
+            // The draw has them already, exactly as in a campaign.
+            return Ok(());
+        }
+
         let earlier = scenarios_file::config_warnings(scenario);
         let mut warnings = self.overrides.apply(scenario);
         warnings.extend(self.overrides.apply_to_clients(scenario).map_err(|why| refuse(named, &[why], USAGE))?);
@@ -72,13 +96,21 @@ pub(super) fn objections(scenario: &Scenario, shortened: &Scenario, max_memory: 
 /// # Errors
 /// The exit code, after the error was printed.
 pub(super) fn software(args: &BrokerArgs) -> Result<Software, ExitCode> {
-    let apache = args.kafka.as_deref().map(|given| Apache::find(given, &args.tuning.clone().into()));
-    let apache = apache.transpose().map_err(|why| refuse("--kafka", &[why], USAGE))?;
-    let apache = apache.map(|kafka| if args.cold_jvm { kafka } else { kafka.warmed() });
-    Ok(Software { is_derived: args.derive_facts || apache.is_some(), apache: apache.map(|kafka| kafka.0) })
+    let Some(given) = &args.kafka else { return Ok(Software { is_derived: args.derive_facts, apache: None }) };
+    software_of(given, &args.tuning.clone().into(), args.cold_jvm).map_err(|why| refuse("--kafka", &[why], USAGE))
 }
 
-fn read_properties(path: &Path) -> std::io::Result<Vec<u8>> {
+pub(super) fn software_of(given: &str, tuning: &Tuning, is_cold: bool) -> Result<Software, String> {
+    let kafka = Apache::find(given, tuning)?;
+    Ok(Software { is_derived: true, apache: Some(if is_cold { kafka } else { kafka.warmed() }.0) })
+}
+
+/// A file with the name of the swarm wins.
+pub(super) fn is_swarm(named: &str) -> bool {
+    named == scenarios_search::swarm::NAME && !Path::new(named).is_file()
+}
+
+pub(super) fn read_file(path: &Path) -> std::io::Result<Vec<u8>> {
     let metadata = std::fs::metadata(path)?;
     // A pipe is not enough, because the run in another process reads the file again.
     if !metadata.is_file() || metadata.len() > MAX_FILE_BYTES as u64 {
@@ -87,7 +119,7 @@ fn read_properties(path: &Path) -> std::io::Result<Vec<u8>> {
     std::fs::read(path)
 }
 
-fn refuse(source: &str, errors: &[String], code: u8) -> ExitCode {
+pub(super) fn refuse(source: &str, errors: &[String], code: u8) -> ExitCode {
     print("trial", source, errors);
     ExitCode::from(code)
 }

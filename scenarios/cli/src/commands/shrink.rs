@@ -108,7 +108,7 @@ fn failing_run(
     let settings = Settings::read(&args.settings)?;
     let mut scenario = match application {
         Some(application) => guests::scenario(&args.scenario, application, common)?.scenario,
-        None => load_or_draw(&args.scenario, args.seed, &settings.software, color(common))?.scenario,
+        None => load_or_draw(&args.scenario, args.seed, &settings, color(common))?.scenario,
     };
     // Without a seed, the swarm has drawn a random one.
     let own_seed = scenario.run.seed.filter(|_| args.scenario != scenarios_search::swarm::NAME);

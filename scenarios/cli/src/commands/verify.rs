@@ -11,8 +11,10 @@ use broker_types::lean::LeanCollect;
 use checker::CHECKS;
 use reports::text::counted;
 use reports::verify::{PartReport, Verification};
-use scenarios_file::Software;
+use scenarios_file::{Scenario, Software};
 use scenarios_runner::bench::real_time;
+use scenarios_runner::run::{has_short_end, requests_of};
+use scenarios_search::explore::gate::Gate;
 use scenarios_search::explore::{Executor, Named, Plan, Record, Repeated, Scenarios, Summary, seed_of};
 use scenarios_spec::ClientSpec;
 use std::collections::BTreeMap;
@@ -29,6 +31,13 @@ const COMPARED_RUNS: u64 = 10;
 /// The fewest runs of the swarm. They find a failure of one run in a hundred with a probability of 95 %.
 const SWARM_RUNS: u64 = 300;
 
+/// The fewest runs of the four parts on Apache Kafka, where a run takes seconds. The draws find a failure of one run in ten with a
+/// probability of 95 %.
+const APACHE_RUNS: [u64; 4] = [3, 5, 15, 30];
+/// There, a written scenario is left out if it has more records and operations, or if its nodes run for more seconds together.
+const APACHE_REQUESTS: u128 = 2500;
+const APACHE_NODE_SECONDS: u64 = 250;
+
 struct Part {
     name: &'static str,
     scenarios: Vec<Named>,
@@ -39,7 +48,7 @@ struct Part {
 }
 
 /// `scenarios`: the catalog, and the swarm.
-fn parts(scenarios: &[Named]) -> [Part; 4] {
+fn parts(scenarios: &[Named]) -> Vec<Part> {
     let entries = scenarios_file::list_catalog();
     let is_regression =
         |one: &Named| entries.iter().any(|entry| entry.name == one.named && entry.path.contains("/regressions/"));
@@ -47,12 +56,35 @@ fn parts(scenarios: &[Named]) -> [Part; 4] {
     let (regressions, catalog): (Vec<_>, Vec<_>) = written().partition(is_regression);
     let swarm = scenarios.iter().find(|one| one.is_swarm()).cloned().unwrap_or_else(Named::swarm);
     let mixed = written().flat_map(|one| [one, swarm.clone()]).collect();
-    [
+    let is_apache = swarm.scenario.cluster.software.apache.is_some();
+    let mut parts = vec![
         Part { name: DETERMINISM, percent: 5, needed: COMPARED_RUNS, scenarios: mixed },
         Part { name: REGRESSIONS, percent: 10, needed: regressions.len() as u64, scenarios: regressions },
         Part { name: "catalog", percent: 30, needed: catalog.len() as u64, scenarios: catalog },
         Part { name: "swarm", percent: 55, needed: SWARM_RUNS, scenarios: vec![swarm] },
-    ]
+    ];
+
+    for (part, runs) in parts.iter_mut().zip(APACHE_RUNS).filter(|_| is_apache) {
+        part.needed = part.needed.min(runs);
+    }
+    parts.retain(|part| !part.scenarios.is_empty());
+    parts
+}
+
+/// Removes the scenarios that would each take minutes on Apache Kafka, and returns a sentence about them.
+fn leave_out_large(scenarios: &mut Vec<Named>, software: &Software) -> Option<String> {
+    let is_small = |one: &Scenario| {
+        let node_seconds = one.cluster.node_ids().count() as u64 * one.run.duration.0.as_secs();
+        requests_of(one) <= APACHE_REQUESTS && node_seconds <= APACHE_NODE_SECONDS && has_short_end(one)
+    };
+    let applies = software.apache.is_some() && !software.has_upgrade();
+    let large = scenarios.extract_if(.., |one| applies && !one.is_swarm() && !is_small(&one.scenario)).count() as u64;
+    (large > 0).then(|| {
+        format!(
+            "Left out, because they take long on Apache Kafka: {}. `explore` runs them.",
+            counted(large, "scenario")
+        )
+    })
 }
 
 pub(super) fn verify(args: &VerifyArgs, common: &Common) -> Result<ExitCode, ExitCode> {
@@ -60,7 +92,9 @@ pub(super) fn verify(args: &VerifyArgs, common: &Common) -> Result<ExitCode, Exi
     let mut scenarios = select(&[], common)?;
     scenarios.push(Named::swarm());
     let software = super::settings::software(&args.broker)?;
-    let scenarios = runnable(scenarios, &software, &|_| false)?;
+    let gate = super::gate::read(&args.gate, &args.broker)?;
+    let mut scenarios = runnable(scenarios, &software, &|_| false)?;
+    let left_out = leave_out_large(&mut scenarios, &software);
     let plan = Plan {
         seed: None,
         needs_each: false,
@@ -89,7 +123,7 @@ pub(super) fn verify(args: &VerifyArgs, common: &Common) -> Result<ExitCode, Exi
     let leaks = sim::determinism::canaries().into_iter().filter(|canary| !canary.ok);
     let leaks: Vec<String> =
         leaks.map(|canary| format!("Not deterministic: {}: {}", canary.name, canary.detail)).collect();
-    let (summary, mut parts, needed_time) = run(&plan, args, &received, common).map_err(try_again)?;
+    let (summary, mut parts, needed_time) = run(&plan, &gate, args, &received, common).map_err(try_again)?;
     let signal = signal_code(&received);
     if !leaks.is_empty() {
         parts[0].verdict = verdict(NOT_DETERMINISTIC);
@@ -109,6 +143,7 @@ pub(super) fn verify(args: &VerifyArgs, common: &Common) -> Result<ExitCode, Exi
         .unwrap_or_default();
     let mut campaign = summary.report(&folders, signal.is_some());
     campaign.gaps.extend(gaps(&summary, &parts, &software));
+    campaign.remarks.extend(left_out.into_iter().chain(software.apache.as_ref().and(idle_checks(&summary, &software))));
     if parts.iter().any(|part| part.runs < part.needed) && !needed_time.is_zero() {
         campaign.gaps.push(format!(
             "At the pace of these runs, a verdict needs --time {}m, or more --jobs.",
@@ -118,6 +153,9 @@ pub(super) fn verify(args: &VerifyArgs, common: &Common) -> Result<ExitCode, Exi
     let enough = campaign.gaps.is_empty() && signal.is_none();
     let code = if leaks.is_empty() { exit_code(&summary, enough) } else { NOT_DETERMINISTIC };
     campaign.gaps.extend(leaks);
+    let baseline = gate.baseline.iter().map(|baseline| format!(", against {}", baseline.identity()));
+    let tested = software.apache.iter().map(|_| format!(", for Apache Kafka {}", software.identity()));
+    let build = [build].into_iter().chain(tested).chain(baseline).collect();
     let verification = Verification { verdict: verdict(code), build, parts, campaign };
     match common.format {
         Format::Json => {
@@ -142,13 +180,16 @@ pub(super) fn verify(args: &VerifyArgs, common: &Common) -> Result<ExitCode, Exi
 /// Runs the parts one after the other. Returns the sum of all their runs, too, and the `--time` that a verdict needs at their pace.
 fn run(
     whole: &Plan,
+    gate: &Gate,
     args: &VerifyArgs,
     received: &AtomicUsize,
     common: &Common,
 ) -> std::io::Result<(Summary, Vec<PartReport>, Duration)> {
     let (mut total, mut reports, begun) = (Summary::default(), Vec::new(), real_time());
-    let (mut percent_left, mut pace, mut enough) = (100, Duration::ZERO, Duration::ZERO);
-    for (index, Part { name, scenarios, percent, needed }) in (0..).zip(parts(&whole.scenarios)) {
+    let parts = parts(&whole.scenarios);
+    let (mut percent_left, mut pace, mut enough) =
+        (parts.iter().map(|part| part.percent).sum::<u32>(), Duration::ZERO, Duration::ZERO);
+    for (index, Part { name, scenarios, percent, needed }) in (0..).zip(parts) {
         // With seeds of its own for each part, no run counts twice.
         let plan = Arc::new(Plan {
             scenarios,
@@ -161,13 +202,13 @@ fn run(
         let time = args.time.saturating_sub(started - begun) / percent_left * percent;
         percent_left -= percent;
         if !common.quiet {
-            eprintln!("{name} · {} s, {} at a time", time.as_secs(), plan.jobs);
+            eprintln!("{name} · {} s for at least {}, {} at a time", time.as_secs(), counted(needed, "run"), plan.jobs);
         }
 
         let source = Scenarios { plan: plan.clone(), clients: ClientSpec::Workloads, own_seeds: name == REGRESSIONS };
         let repeated = if name == DETERMINISM { Repeated::All } else { Repeated::Some };
         let dir = publish::folder(args.out.as_deref(), common).map(ToOwned::to_owned);
-        let executor = Executor::new(Arc::new(source), repeated, args.failures.hang_after, dir);
+        let executor = Executor::new(Arc::new(source), repeated, args.failures.hang_after, dir).with_gate(gate.clone());
         let (mut summary, execution) = (Summary::default(), Execution::new(&plan, executor));
         let store = |record: &Record| {
             total.add(record);
@@ -194,17 +235,20 @@ fn gaps(summary: &Summary, parts: &[PartReport], software: &Software) -> Vec<Str
         if runs < needed {
             gaps.push(format!("Too few runs in the {name} part: {runs} of {needed}."));
         } else if *own == verdict(INCONCLUSIVE) {
-            gaps.push(format!("Too many runs in the {name} part were inconclusive."));
+            gaps.push(format!("Too many runs in the {name} part were inconclusive or undecided."));
         }
     }
+    // The few runs on Apache Kafka cannot reach each check, so the report only names the others.
+    gaps.extend(idle_checks(summary, software).filter(|_| software.apache.is_none()));
+    gaps
+}
+
+fn idle_checks(summary: &Summary, software: &Software) -> Option<String> {
     let software = scenarios_spec::node_software(software, None);
     let judged = CHECKS.iter().map(|check| check.id).filter(|id| software.behavior().turns_off(id).is_none());
     let idle: Vec<&str> = judged.filter(|id| !summary.cases.contains_key(*id)).collect();
-    if !idle.is_empty() {
-        let names = if idle.len() <= 10 { format!(": {}", idle.join(", ")) } else { String::new() };
-        gaps.push(format!("{} had no case to check{names}.", counted(idle.len() as u64, "guarantee")));
-    }
-    gaps
+    let names = if idle.len() <= 10 { format!(": {}", idle.join(", ")) } else { String::new() };
+    (!idle.is_empty()).then(|| format!("{} had no case to check{names}.", counted(idle.len() as u64, "guarantee")))
 }
 
 /// A failure needs no minimum of evidence, but a pass does.

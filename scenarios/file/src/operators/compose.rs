@@ -1,7 +1,6 @@
 //! The `KAFKA_*` variables of the services in a Compose file.
 
-use super::yaml::scalar;
-use super::{Found, Properties, words};
+use super::{Found, Properties, scalar, words};
 use broker_node::{KafkaKey, key_of_variable};
 use serde_json::Value;
 

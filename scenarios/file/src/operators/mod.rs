@@ -10,6 +10,7 @@ mod yaml;
 use super::properties::other_format;
 use super::words;
 use broker_node::KafkaKey;
+use serde_json::Value;
 use std::collections::BTreeMap;
 
 type Properties = BTreeMap<String, String>;
@@ -88,5 +89,15 @@ impl Found {
             "it has several different brokers, but all simulated ones share their settings; choose with --set: {}",
             differences.join(", ")
         ))
+    }
+}
+
+/// A value as in server.properties. `None` if it is null or a table.
+fn scalar(value: &Value) -> Option<String> {
+    match value {
+        Value::Null | Value::Object(_) => None,
+        Value::String(text) => Some(text.trim().to_owned()),
+        Value::Array(items) => Some(items.iter().map(scalar).collect::<Option<Vec<_>>>()?.join(",")),
+        other => Some(other.to_string()),
     }
 }

@@ -1,7 +1,6 @@
 //! Strimzi's resource `Kafka`, alone or among other resources.
 
-use super::yaml::scalar;
-use super::{Found, Properties, words};
+use super::{Found, Properties, scalar, words};
 use serde_json::Value;
 
 pub(super) fn read(documents: &[Value]) -> Result<Found, String> {

@@ -49,13 +49,3 @@ fn explain(error: &serde_saphyr::Error, text: &str) -> String {
         () => format!("invalid YAML or JSON{line}"),
     }
 }
-
-/// A value as in server.properties. `None` if it is null or a table.
-pub(super) fn scalar(value: &Value) -> Option<String> {
-    match value {
-        Value::Null | Value::Object(_) => None,
-        Value::String(text) => Some(text.trim().to_owned()),
-        Value::Array(items) => Some(items.iter().map(scalar).collect::<Option<Vec<_>>>()?.join(",")),
-        other => Some(other.to_string()),
-    }
-}

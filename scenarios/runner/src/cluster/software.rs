@@ -20,6 +20,21 @@ pub trait NodeSoftware: Send + Sync {
     /// A sentence for each step and setting of a scenario that cannot work with it.
     fn refusals(&self, scenario: &Scenario) -> Vec<String>;
 
+    /// Its name with its version.
+    fn release(&self) -> String {
+        self.behavior().name.to_owned()
+    }
+
+    /// What the step `upgrade` installs. Without it, that step is a restart.
+    fn upgrade(&self) -> Option<Arc<dyn NodeSoftware>> {
+        None
+    }
+
+    /// The features that the upgrade has higher levels of, with those levels.
+    fn raised_features(&self) -> Vec<(String, i16)> {
+        Vec::new()
+    }
+
     /// Formats new directories, and runs one process until it ends.
     fn run(self: Arc<Self>, start: NodeStart) -> Task;
 

@@ -9,6 +9,7 @@ mod outside;
 mod rot;
 mod targets;
 mod triggers;
+mod upgrades;
 
 pub(crate) use operations::new_topic;
 
@@ -40,6 +41,7 @@ const NOTICING: Duration = Duration::from_millis(500);
 const ALWAYS: u32 = 1_000_000;
 
 /// A step that fires now.
+#[derive(Clone)]
 struct Fired {
     word: &'static str,
     required: bool,
@@ -101,6 +103,8 @@ enum Due {
     },
     /// A node may be down, so that an operator can change it.
     NodeEdit(node_edits::NodeEdit),
+    /// An upgrade may go on.
+    Upgrades,
     /// Operations may have ended.
     Operations,
     /// The brokers have the requested `transaction.version`.
@@ -141,6 +145,7 @@ pub struct Faults<'a> {
     cut: conditions::CutLinks,
     operations: Vec<operations::Operation>,
     departures: operations::Departures,
+    upgrades: upgrades::Upgrades,
     /// The run is in its last phases.
     have_ended: bool,
     rotting: Vec<rot::Rot>,
@@ -183,6 +188,7 @@ impl<'a> Faults<'a> {
             operations: Vec::new(),
             departures: operations::Departures::default(),
             have_ended: false,
+            upgrades: upgrades::Upgrades::default(),
             rotting: Vec::new(),
             edits: Vec::new(),
             cut: conditions::CutLinks::default(),
@@ -245,7 +251,8 @@ impl<'a> Faults<'a> {
             Due::Start { record, node } => self.start(record, node),
             Due::Resume { record, host } => {
                 self.cluster.world.resume(host);
-                self.records[record].to = Some(self.cluster.world.now());
+                self.records[record].to.get_or_insert(self.cluster.world.now());
+                self.cluster.node_of(host).into_iter().for_each(|node| self.end_pauses(node));
             }
             Due::StartClient { record, host } => {
                 self.cluster.world.start(host);
@@ -253,6 +260,7 @@ impl<'a> Faults<'a> {
             }
             Due::NodeEdit(edit) => self.change_node(edit),
             Due::Operations => self.advance_operations(),
+            Due::Upgrades => self.advance_upgrades(),
             Due::Finalized { record, level } => self.check_transaction_version(record, level),
             Due::Roll { record, nodes, pause } => self.roll(record, nodes, pause),
         }
@@ -333,7 +341,8 @@ impl<'a> Faults<'a> {
             self.start_healed(*node);
         }
         self.start_clients();
-        let latest = self.cluster.world.now() + patience;
+        let overtime = if core.len() == self.cluster.hosts.len() { self.finish_upgrades() } else { Duration::ZERO };
+        let latest = self.cluster.world.now() + overtime + patience;
         self.run_planned(latest).await;
         let world = &self.cluster.world;
         let slow_until = self.cluster.hosts.values().map(|host| world.disk_slow_until(*host)).max();
@@ -461,6 +470,7 @@ impl<'a> Faults<'a> {
                 let record = self.record_of(&step, names.join(", "), nodes.clone());
                 self.roll(record, nodes.into(), restart.pause.0);
             }
+            _ if scenarios_file::UPGRADE_ACTIONS.contains(&step.word) => self.upgrade(&step, &action),
             Action::Pause(fault) => self.pause(&step, &fault.node),
             Action::Partition(partition) => {
                 let (fault, description) = self.resolve_partition(&partition);
@@ -598,6 +608,9 @@ impl<'a> Faults<'a> {
                 }
                 Stop::Shutdown => self.cluster.shared.ask_to_stop(node),
             };
+            if !world.is_up(host) {
+                self.end_pauses(node);
+            }
             self.cluster.shared.stopped(node);
             if stopped {
                 self.count(record, "nodes stopped");
@@ -621,6 +634,13 @@ impl<'a> Faults<'a> {
                 let host = self.host(node);
                 self.plan(at, Due::Resume { record, host });
             }
+        }
+    }
+
+    /// A process that goes on, or ends, does so for all pauses that have hit it.
+    fn end_pauses(&mut self, node: NodeId) {
+        for pause in self.records.iter_mut().filter(|one| one.word == "pause" && one.nodes == [node]) {
+            pause.to.get_or_insert(self.cluster.world.now());
         }
     }
 
@@ -726,7 +746,7 @@ impl<'a> Faults<'a> {
     #[must_use]
     pub fn account(&self) -> (Vec<FaultLine>, Vec<String>) {
         let since_start = |at: SimTime| at.since(crate::recorder::START);
-        let mut without = Vec::new();
+        let mut without = Vec::from_iter(self.upgrades.unfinished());
         for (index, step) in self.steps.iter().enumerate() {
             if step.required && !self.fired[index] {
                 without.push(format!("the required {} never fired", step.action.word()));

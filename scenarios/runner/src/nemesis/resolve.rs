@@ -150,7 +150,8 @@ fn pool(targets: &Targets, cluster: &Cluster) -> Vec<Target> {
 
 /// Replaces targets such as `any broker` by node names. Within one action it avoids drawing a node twice.
 fn draw_targets(action: &mut Action, cluster: &Cluster, rng: &mut ChaCha8Rng) {
-    if let Action::RollingRestart(restart) = action {
+    if let Action::RollingRestart(restart) | Action::RollingUpgrade(restart) | Action::RollingRollback(restart) = action
+    {
         // `any broker` means every broker here.
         restart.nodes = Targets(pool(&restart.nodes, cluster));
         return;
@@ -201,11 +202,11 @@ fn hold_of_step(action: &Action, at: u64, end: u64, cluster: &Cluster) -> Option
     let mut action = action.clone();
     let loses_pages = action.cost() == Cost::NodesAndPages;
     let targets: Vec<&Target> = match &mut action {
-        Action::Restart(fault) => {
+        Action::Restart(fault) | Action::Upgrade(fault) | Action::Rollback(fault) => {
             until = at.saturating_add(RESTART_NANOS);
             vec![&fault.node]
         }
-        Action::RollingRestart(restart) => {
+        Action::RollingRestart(restart) | Action::RollingUpgrade(restart) | Action::RollingRollback(restart) => {
             let each = RESTART_NANOS.saturating_add(restart.pause.nanos());
             let count = u64::try_from(restart.nodes.0.len()).unwrap_or(u64::MAX);
             until = at.saturating_add(each.saturating_mul(count));

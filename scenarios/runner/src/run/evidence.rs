@@ -68,6 +68,9 @@ impl Notes {
             lineage: Some(judge.lineage()),
             excuses: Some(judge.excuses()),
             final_reads_reached_end: read,
+            progress: super::progress::limits(scenario)
+                .ok()
+                .map(|limits| checker::ProgressLimits { calm: judge.calm_spans(), ..limits }),
             ..judge.context().clone()
         };
         let mut checks = judge.finish(&end);

@@ -116,7 +116,7 @@ pub(super) fn judge(
         view.names.iter().filter_map(|(id, name)| Some((*id, crate::partition_rules::retention(scenario, name)?))),
     );
     let layout = Layout::of(&view, scenario.cluster.node_ids());
-    let of_nodes = tolerated.into_iter().chain(unseen).collect();
+    let of_nodes = tolerated.into_iter().chain(unseen).chain(without_upgrade(scenario)).collect();
     report.timeline = Timeline {
         coordinated: view.coordinated(),
         node_errors: view.errors.into_values().collect(),
@@ -158,6 +158,13 @@ pub(super) fn judge(
     }
     software.name_known_bugs(report, &evidence.shared.signs(), &layout);
     super::limits::judge(report, &scenario.expect.at_most);
+}
+
+fn without_upgrade(scenario: &Scenario) -> Option<String> {
+    let has_steps = scenario.actions().any(|action| scenarios_file::UPGRADE_ACTIONS.contains(&action.word()));
+    let sentence =
+        "No version was changed: without --kafka and --upgrade-to, an upgrade or a rollback is only a restart.";
+    (has_steps && !scenario.cluster.software.has_upgrade()).then(|| sentence.to_owned())
 }
 
 /// Why a failure needs no bug of the broker.
@@ -207,6 +214,8 @@ fn turned_off(check: &CheckResult, scenario: &Scenario, behavior: &Behavior, con
     let needs_patience = times_a_coordinator || matches!(check.id.as_str(), "commit-progress" | "answer-in-time");
     let why = match check.id.as_str() {
         id if context.is_from_wire && checker::NOT_ON_THE_WIRE.contains(&id) => "requests and responses do not show it",
+        "client-progress" if context.is_from_wire => "requests and responses do not show it",
+        "client-progress" if let Err(why) = super::progress::limits(scenario) => why,
         _ if needs_patience && context.patience.is_none() => "this network can delay messages for too long",
         "prompt-answer" | "fetch-progress" | "calm-cluster" | "expiry-progress" if context.pace.is_none() => {
             "this network always loses or throttles packets"

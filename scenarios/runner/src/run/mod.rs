@@ -19,6 +19,7 @@ mod needs;
 mod node_failures;
 mod options;
 mod outcome;
+mod progress;
 mod readable;
 mod refusals;
 mod replicas;
@@ -32,7 +33,7 @@ mod traffic;
 mod wait;
 
 pub use clients::{Clients, Judged, Seen};
-pub use needs::{MAX_MEMORY, unmet_needs};
+pub use needs::{MAX_MEMORY, has_short_end, requests_of, unmet_needs};
 pub use node_failures::{NODE_CHECKS, judge_failures};
 pub use options::thread_cpu;
 pub use options::{Options, Phase, Status};

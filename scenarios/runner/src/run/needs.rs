@@ -96,6 +96,18 @@ impl<'a> Traffic<'a> {
     }
 }
 
+/// The number of records and other operations that the workloads send.
+pub fn requests_of(scenario: &Scenario) -> u128 {
+    let traffic = Traffic::of(scenario);
+    traffic.operations + traffic.topics.values().map(|load| load.records).sum::<u128>()
+}
+
+/// Whether the end of a run waits only briefly for sessions and for the cleanup.
+pub fn has_short_end(scenario: &Scenario) -> bool {
+    let waits = [rules::time_for_cleanup(scenario), super::time_limits::longest_session(scenario)];
+    waits.into_iter().flatten().all(|time| time.as_secs() <= 20)
+}
+
 /// The reasons not to start a run, each with its fix.
 pub fn unmet_needs(scenario: &Scenario, max_memory: Bytes) -> Vec<String> {
     let mut traffic = Traffic::of(scenario);

@@ -3,6 +3,7 @@
 use crate::rerun::Compared;
 use checker::Verdict;
 use reports::RunReport;
+use reports::kinds::KNOWN;
 use scenarios_spec::RunSpec;
 use std::time::Duration;
 
@@ -29,9 +30,6 @@ pub struct Done {
     /// The real time that the run took.
     pub took: Duration,
 }
-
-/// Comes before the name of a bug of Apache Kafka.
-pub(super) const KNOWN: &str = "known: ";
 
 impl Done {
     pub(crate) fn of(k: u64, spec: &RunSpec, ending: Ending, took: Duration) -> Self {

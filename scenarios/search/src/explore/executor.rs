@@ -1,5 +1,6 @@
 //! Does the single runs of any campaign. What differs between campaigns is only their [`Source`].
 
+use super::gate::Gate;
 use super::worker::{Job, Worker};
 use super::{COMPARED_ONE_IN, Done, Ending, Plan, Record};
 use scenarios_application::outside::Finished;
@@ -57,11 +58,16 @@ pub struct Executor {
     dir: Option<PathBuf>,
     repeated: Repeated,
     idle: Mutex<Vec<Worker>>,
+    gate: Gate,
 }
 
 impl Executor {
     pub fn new(source: Arc<dyn Source>, repeated: Repeated, hang_after: Duration, dir: Option<PathBuf>) -> Self {
-        Executor { source, hang_after, dir, repeated, idle: Mutex::default() }
+        Executor { source, hang_after, dir, repeated, idle: Mutex::default(), gate: Gate::default() }
+    }
+
+    pub fn with_gate(self, gate: Gate) -> Self {
+        Executor { gate, ..self }
     }
 
     /// Does run `k`. Returns `None` if a signal has cut it short.
@@ -96,9 +102,7 @@ impl Executor {
         let guest_logs =
             self.dir.as_ref().map(|dir| scenarios_runner::logs::unfinished(dir, &spec.scenario.name, spec.seed).into());
         let job = Job { k, spec, observes: false, guest_logs, shrink: None };
-        let mut worker = self.idle().pop().unwrap_or_default();
-        let mut record = worker.run(&job, self.hang_after)?;
-        self.idle().push(worker);
+        let mut record = self.in_idle_worker(&job)?;
         self.source.complete(&mut record, &job.spec, None);
 
         let is_chosen = match self.repeated {
@@ -107,12 +111,25 @@ impl Executor {
         };
         if is_chosen && record.fingerprint.is_some() {
             // A new process also shows state that one run leaves for the next.
-            let mut again = Worker::default().run(&Job { observes: record.is_failure(), ..job }, self.hang_after)?;
+            let mut again =
+                Worker::default().run(&Job { observes: record.is_failure(), ..job.clone() }, self.hang_after)?;
             if let (Some(problem), Some(told)) = (&mut record.problem, &mut again.problem) {
                 problem.story = std::mem::take(&mut told.story);
             }
             record.compare(again.into_other());
         }
+
+        if record.is_failure() {
+            let mut run = |spec| self.in_idle_worker(&Job { spec, guest_logs: None, ..job.clone() });
+            record.decisions = self.gate.decide(&job.spec, &record, &mut run)?;
+        }
+        Ok(record)
+    }
+
+    fn in_idle_worker(&self, job: &Job) -> io::Result<Record> {
+        let mut worker = self.idle().pop().unwrap_or_default();
+        let record = worker.run(job, self.hang_after)?;
+        self.idle().push(worker);
         Ok(record)
     }
 

@@ -45,13 +45,16 @@ impl Named {
 
     #[doc(hidden)]
     pub fn is_swarm(&self) -> bool {
-        self.named == swarm::NAME && self.scenario == Named::swarm().on(&self.scenario.cluster.software).scenario
+        // Its settings are those that each draw keeps.
+        let mut bare = Named::swarm().on(&self.scenario.cluster.software).scenario;
+        bare.cluster.config.clone_from(&self.scenario.cluster.config);
+        self.named == swarm::NAME && self.scenario == bare
     }
 
     #[doc(hidden)]
     pub fn spec(&self, seed: u64, bug: Option<Bug>) -> RunSpec {
         let scenario = if self.is_swarm() {
-            swarm::draw_for(&self.scenario.cluster.software, seed)
+            swarm::draw_for(&self.scenario.cluster.software, &self.scenario.cluster.config, seed)
         } else {
             self.scenario.clone()
         };

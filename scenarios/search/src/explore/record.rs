@@ -5,6 +5,7 @@ use crate::rerun::{Compared, OtherRun};
 use checker::Verdict;
 use reports::RunReport;
 use reports::account::Totals;
+use reports::kinds::{Decision, kinds_of};
 use scenarios_runner::run::NOT_REPEATABLE;
 use scenarios_spec::RunSpec;
 use serde::{Deserialize, Serialize};
@@ -52,6 +53,12 @@ pub struct Record {
     /// A thread of a guest was switched out by force.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub has_forced_switch: bool,
+    /// See [`kinds_of`]. Any other unexpected verdict is one kind. A run that is not reliable has none, so no gate excuses it.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub(crate) kinds: BTreeMap<String, bool>,
+    /// What a gate has decided about them.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub(crate) decisions: BTreeMap<String, Decision>,
 }
 
 #[derive(Clone, Debug, Serialize, Deserialize)]
@@ -96,6 +103,10 @@ impl Record {
         self.has_forced_switch = report.timeline.guests.as_ref().is_some_and(|guests| guests.has_forced_switch)
             || report.timeline.kafka.as_ref().is_some_and(|kafka| kafka.has_forced_switch);
         self.note_forced_switch();
+        if let Some(problem) = &self.problem {
+            self.kinds =
+                if report.violations.is_empty() { [(problem.check.clone(), false)].into() } else { kinds_of(report) };
+        }
         self.marks.clone_from(&report.marks);
         self.account = Totals::from(&*report.account());
         if let Some(problem) = self.problem.as_mut().filter(|_| !report.timeline.observed.is_empty()) {
@@ -137,6 +148,7 @@ impl Record {
     /// Gives it a verdict that does not come from the judge.
     pub(super) fn fail(&mut self, verdict: &str, why: String) {
         verdict.clone_into(&mut self.verdict);
+        (self.kinds, self.decisions) = Default::default();
         self.problem = Some(Problem { check: verdict.to_owned(), why, story: String::new() });
     }
 
@@ -167,7 +179,12 @@ impl Record {
         }
     }
 
-    pub(super) fn is(&self, verdict: Verdict) -> bool {
+    /// Whether a gate has found each of its failures to be old or accepted.
+    pub fn is_tolerated(&self) -> bool {
+        self.decisions.values().filter(|one| one.standing.is_tolerated()).count() == self.kinds.len().max(1)
+    }
+
+    pub(crate) fn is(&self, verdict: Verdict) -> bool {
         self.verdict == verdict.to_string()
     }
 

@@ -24,7 +24,7 @@ pub struct Header {
 }
 
 impl Header {
-    /// `arguments` are those of an application.
+    /// `arguments` are those of an application and of a gate.
     pub fn of(plan: &Plan, arguments: &str) -> io::Result<Self> {
         let scenarios = plan.scenarios.iter().map(|one| one.scenario.to_toml()).collect::<String>() + arguments;
         let digest = format!("{:016x}", xxh3_64(scenarios.as_bytes()));

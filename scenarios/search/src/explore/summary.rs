@@ -56,6 +56,8 @@ pub struct Witness {
     pub story: String,
     /// The number of faults, in a hunt.
     pub drawn_faults: Option<usize>,
+    /// A gate has found that it has only old or accepted failures.
+    pub is_tolerated: bool,
     /// In a hunt, how often it fails with its faults and without them.
     pub rate: Value,
 }
@@ -118,6 +120,9 @@ pub struct Summary {
     /// What happened to the data in all runs, and in those of each scenario.
     pub account: Accounts,
     pub accounts: BTreeMap<String, Accounts>,
+    /// What a gate has decided.
+    #[doc(hidden)]
+    pub tally: super::gate::Tally,
 }
 
 impl Summary {
@@ -206,9 +211,11 @@ impl Summary {
             story: problem.story.clone(),
             drawn_faults: record.drawn_faults,
             rate: Value::Null,
+            is_tolerated: record.is_tolerated(),
             reproduce: record.reproduce.clone(),
         };
         let groups = if record.is_failure() {
+            self.tally.add(record.signature(problem), record);
             &mut self.failures
         } else {
             self.inconclusive_seeds.insert(record.seed.clone());
@@ -224,10 +231,17 @@ impl Summary {
             witness: witness.clone(),
         });
         failure.count += 1;
-        let size = |one: &Witness| (one.drawn_faults.map(|faults| (faults, one.seed)), one.events, one.k);
+        let size =
+            |one: &Witness| (one.is_tolerated, one.drawn_faults.map(|faults| (faults, one.seed)), one.events, one.k);
         if size(&witness) < size(&failure.witness) {
             failure.witness = witness;
         }
+    }
+
+    /// The failures that no gate tolerates.
+    #[doc(hidden)]
+    pub fn open_failures(&self) -> impl Iterator<Item = &Failure> {
+        self.failures.values().filter(|failure| !self.tally.tolerates(&failure.signature))
     }
 
     /// The assertions of the application that have to hold at least once, and have not.
@@ -252,7 +266,9 @@ impl Summary {
     /// Every kind of fault that this build can cause, also those that no run had.
     fn all_faults(&self) -> BTreeMap<String, FaultRuns> {
         let mut faults = self.faults.clone();
-        for action in ACTIONS.iter().filter(|action| !OUTSIDE_ACTIONS.contains(&action.word)) {
+        for action in ACTIONS.iter().filter(|action| {
+            !OUTSIDE_ACTIONS.contains(&action.word) && !scenarios_file::UPGRADE_ACTIONS.contains(&action.word)
+        }) {
             faults.entry(action.word.to_owned()).or_default();
         }
         faults.retain(|word, _| !["heal", "check"].contains(&word.as_str()));
@@ -265,8 +281,13 @@ impl Summary {
         match self {
             _ if self.panics > 0 => 101,
             _ if self.different > 0 => 12,
-            _ if self.violations > 0 => 10,
-            _ if !self.failures.is_empty() || self.not_compared.0 > 0 || self.has_too_many_inconclusive() => 11,
+            _ if self.violations > 0 && !self.tally.excuses_violations() => 10,
+            _ if self.open_failures().next().is_some()
+                || self.not_compared.0 > 0
+                || self.has_too_many_inconclusive() =>
+            {
+                11
+            }
             _ if self.runs == 0 => 4,
             _ => 0,
         }
@@ -290,10 +311,10 @@ impl Summary {
                 smallest: smallest(folders, failure),
             }
         };
-        let sorted = |groups: &BTreeMap<String, Failure>| {
-            let mut groups: Vec<FailureReport> = groups.values().map(failure).collect();
+        let sorted = |groups: &mut dyn Iterator<Item = &Failure>| {
+            let mut groups: Vec<FailureReport> = groups.map(failure).collect();
             groups.lean_sort_by_key(|group| {
-                (group.check.starts_with(super::done::KNOWN), std::cmp::Reverse(group.count))
+                (group.check.starts_with(reports::kinds::KNOWN), std::cmp::Reverse(group.count))
             });
             groups
         };
@@ -319,8 +340,10 @@ impl Summary {
         CampaignReport {
             runs: self.runs,
             verdicts: self.verdicts.clone(),
-            failures: sorted(&self.failures),
-            inconclusive: sorted(&self.inconclusive),
+            failures: sorted(&mut self.open_failures()),
+            kinds: self.tally.kinds(),
+            has_no_new_violation: self.tally.excuses_violations(),
+            inconclusive: sorted(&mut self.inconclusive.values()),
             gaps,
             drawn: self.drawn,
             cases: self.cases.clone(),
@@ -399,6 +422,7 @@ impl Summary {
             "runs": self.runs,
             "verdicts": self.verdicts,
             "failures": self.failures.values().map(group).collect::<Vec<_>>(),
+            "kinds": self.tally.kinds(),
             "swarm": (self.drawn > 0).then(|| json!({
                 "runs": self.drawn,
                 "inconclusive_runs": self.inconclusive_runs(),

@@ -1,25 +1,11 @@
 //! The faults of one run. They fire at requests that the application sent in a run without faults.
 
+use super::lengths::{BEYOND_DELIVERY, BEYOND_SESSION, DOWN, GRACE, LONG_OUTAGE};
 use super::services::System;
 use crate::swarm::Dice;
 use broker_wire::ApiKey::{self, *};
-use scenarios_file::{ClientKind, SimDuration, Step};
+use scenarios_file::{ClientKind, Step};
 use std::collections::BTreeMap;
-
-/// How long a stopped command stays down: until its sessions have ended. That time passes at full speed.
-pub(super) const DOWN: &str = "50s";
-
-/// Longer than the default `request.timeout.ms` of clients, on their own clocks.
-pub(super) const LONG_OUTAGE: std::time::Duration = std::time::Duration::from_secs(35);
-
-/// Longer than the default delivery timeouts: 120 s in Java, and 300 s in librdkafka.
-const BEYOND_DELIVERY: &str = "330s";
-
-/// What Kubernetes leaves between SIGTERM and SIGKILL.
-const GRACE: &str = "30s";
-
-/// How long an instance stands still or is cut off: it loses its partitions, and it returns as a zombie.
-pub(super) const BEYOND_SESSION: SimDuration = SimDuration::from_secs(70);
 
 const WRITES: [ApiKey; 1] = [Produce];
 const COMMITS: [ApiKey; 4] = [ApiKey::ShareAcknowledge, OffsetCommit, TxnOffsetCommit, EndTxn];
@@ -104,6 +90,23 @@ pub(super) fn steps(
         .pick(&drawn)
         .filter(|second| k >= drawn.len() as u64 && Some(*second) != first && draw.dice.percent(60));
     let text: String = first.into_iter().chain(second).map(String::as_str).collect();
+    parsed(&text)
+}
+
+/// A rolling upgrade that begins at an early request. It ends with the features, with a rollback, or after the first broker.
+pub(super) fn upgrade(seed: u64, requests: &BTreeMap<ApiKey, u64>) -> Vec<Step> {
+    const ALL: &str = "{ nodes = ['any broker', 'any controller'], pause = '0s' }";
+    let mut draw = Draw { dice: Dice::new(seed, "upgrade"), requests };
+    let Some((api, nth)) = draw.request(&WORK).or_else(|| draw.request(&[Fetch, Metadata])) else { return Vec::new() };
+    let actions = match draw.dice.between(1, 3) {
+        1 => vec![format!("rolling-upgrade = {ALL}"), "upgrade-features = {}".to_owned()],
+        2 => ["upgrade", "rollback"].map(|word| format!("{word} = {{ node = 'event-node' }}")).into(),
+        _ => vec!["upgrade = { node = 'event-node' }".to_owned()],
+    };
+    parsed(&actions.iter().map(|action| step("request", api, nth.div_ceil(4), action)).collect::<String>())
+}
+
+fn parsed(text: &str) -> Vec<Step> {
     scenarios_file::parse_for(ClientKind::Outside, "hunt", &format!("name = 'hunt'\n{text}"))
         .expect("the episodes are valid")
         .steps

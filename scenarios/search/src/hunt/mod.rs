@@ -3,6 +3,7 @@
 //! Run 0 has no faults. The others aim theirs at the requests that the application has sent in it, so each shard begins with run 0.
 
 mod draw;
+mod lengths;
 mod reduce;
 mod services;
 
@@ -65,7 +66,7 @@ impl Hunter {
     pub fn spec(&self, seed: u64, steps: Vec<Step>) -> RunSpec {
         // The application cannot use the time of a long outage.
         let outage_of = |step: &Step| match &step.action {
-            Action::HoldRequests(fault) => fault.lasts.filter(|time| time.0 == draw::LONG_OUTAGE),
+            Action::HoldRequests(fault) => fault.lasts.filter(|time| time.0 == lengths::LONG_OUTAGE),
             Action::RefuseRequests(fault) => fault.lasts,
             _ => None,
         };
@@ -73,7 +74,7 @@ impl Hunter {
         let is_fatal = |step: &Step| match &step.action {
             Action::RefuseRequests(fault) => !fault.error.is_retriable(),
             Action::PauseCommand(fault) | Action::IsolateCommand(fault) => {
-                self.guests() > 0 && fault.lasts == Some(draw::BEYOND_SESSION)
+                self.guests() > 0 && fault.lasts == Some(lengths::BEYOND_SESSION)
             }
             action => matches!(action, Action::SkipTime(_) | Action::Rebalance(_)),
         };
@@ -166,6 +167,9 @@ impl Source for Draws {
             steps.push(Step { trigger, action, required: false });
         }
         steps.extend(draw::steps(seed, turn, (requests, system), hunter.may_restart, hunter.guests()));
+        if scenario.cluster.software.has_upgrade() && !scenario.actions().any(|action| action.is_upgrade()) {
+            steps.extend(draw::upgrade(seed, requests));
+        }
         steps.iter_mut().for_each(|step| step.required = false);
         hunter.spec(seed, steps)
     }

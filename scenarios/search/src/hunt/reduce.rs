@@ -4,6 +4,7 @@
 //! by several runs. Inside the simulated world, those have different seeds.
 
 use super::{Attempt, Draws, Hunter};
+use crate::disks;
 use crate::explore::{Done, Ending, Failure, Reduction, Source, in_parallel, seed_of};
 use checker::Verdict;
 use reports::RunReport;
@@ -58,7 +59,7 @@ impl Draws {
     /// Reduces a failure until `deadline`, tries the result `tries` times, and writes its folder. `say` gets the progress.
     pub fn reduce(&self, failure: &Failure, tries: u64, deadline: Duration, say: &dyn Fn(String)) -> Reduction {
         let Some(mut best) = self.witness(failure) else { return self.unreduced(failure) };
-        let (hunter, check) = (Arc::new(Hunter { deadline, ..self.hunter.clone() }), &failure.check);
+        let (mut hunter, check) = (Arc::new(Hunter { deadline, ..self.hunter.clone() }), &failure.check);
 
         let (mut sentences, mut rate) = (Vec::new(), Value::Null);
         if best.spec.scenario.steps.is_empty() {
@@ -66,10 +67,19 @@ impl Draws {
         } else if best.run.report.verdict == Verdict::Violation && best.fails(check) {
             say(format!("{check} fails: removing the faults that it does not need"));
             best = hunter.shrink(best, check);
+            let mut spared = 0;
+            if let Some(milder) = hunter.on_ordered_disk(&best) {
+                match milder.rate(best.spec.seed, &best.spec.scenario.steps, check, tries, true) {
+                    (_, Some(witness)) => (hunter, best) = (milder, witness),
+                    (rate, None) => spared = rate.runs,
+                }
+            }
+
             say(format!("{check}: {} with what is left, and as many without", counted(tries, "run")));
             let (seed, steps) = (best.spec.seed, &best.spec.scenario.steps);
             let [with, without] = [&steps[..], &[]].map(|steps| hunter.rate(seed, steps, check, tries, false).0);
             sentences.extend((with.runs > 0).then(|| rate_sentence(steps, with, without, hunter.guests() > 0)));
+            sentences.extend(disks::claim(&best.spec.scenario, spared));
             rate = json!({ "with": with, "without": without, "faults": steps });
         }
         if hunter.guests() > 0 && !hunter.is_interrupted() && !hunter.repeats(&best) {
@@ -136,6 +146,13 @@ fn rate_sentence(steps: &[Step], with: Rate, without: Rate, are_seeds: bool) -> 
 impl Hunter {
     fn is_over(&self) -> bool {
         self.is_interrupted() || real_time() > self.deadline
+    }
+
+    /// `None` if the milder disk can make no difference to that run.
+    fn on_ordered_disk(&self, failed: &Attempt) -> Option<Arc<Hunter>> {
+        let mut milder = self.clone();
+        milder.base.scenario.disk = disks::on_ordered_disk(&failed.spec.scenario)?.disk;
+        Some(Arc::new(milder))
     }
 
     fn repeats(&self, first: &Attempt) -> bool {

@@ -1,6 +1,6 @@
 //! The faults of a system. They fire at the messages that its services sent to each other in a run without faults.
 
-use super::draw::{BEYOND_SESSION, DOWN};
+use super::lengths::{BEYOND_SESSION, DOWN};
 use crate::swarm::Dice;
 use scenarios_application::outside::Conversations;
 

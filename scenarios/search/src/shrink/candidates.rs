@@ -72,7 +72,7 @@ pub(super) fn tables(scenario: &Scenario, section: &str) -> Edits {
 /// Gives the fields of these sections their defaults, and removes items of their lists.
 pub(super) fn fields(scenario: &Scenario, sections: &[&str]) -> Edits {
     let is_removed = |field: &Field<'_>| {
-        let is_kept = SIZES.contains(&field.key) || matches!(field.key, "required" | "verdict");
+        let is_kept = SIZES.contains(&field.key) || matches!(field.key, "required" | "verdict" | "model");
         sections.contains(&field.section) && matches!(field.value, Node::Text(_) | Node::Literal(_)) && !is_kept
     };
     Edits::removing(Node::short(scenario), is_removed).valid()

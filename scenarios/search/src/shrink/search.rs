@@ -122,6 +122,7 @@ impl Search<'_> {
             }
         }
         self.cut_after_violation();
+        self.try_ordered_disk(tries);
         self.name_roles();
         self.reduce(|scenario| candidates::fields(scenario, &["cluster", "topic", "network", "disk", "run"]), tries);
         self.reduce(|scenario| candidates::fields(scenario, &["workload"]), tries);
@@ -138,6 +139,14 @@ impl Search<'_> {
         }
         self.reduce(candidates::counts, tries);
         self.reduce(|scenario| candidates::fields(scenario, &["step"]), tries);
+    }
+
+    fn try_ordered_disk(&mut self, tries: u64) {
+        let Some(candidate) = crate::disks::on_ordered_disk(&self.best.scenario) else { return };
+        let tries = if tries > 1 { MOST_TRIES } else { tries };
+        if self.adopt(&[candidate], tries).is_none() && self.best.end == End::Finished {
+            self.best.spared_on_ordered_disk = tries;
+        }
     }
 
     /// Some violations show only later than their time, so there is a second, longer candidate.

@@ -80,6 +80,8 @@ pub struct Shrunk {
     /// The run without each step, as far as it was measured.
     pub(super) without_steps: Vec<Option<Ending>>,
     pub(super) without_bug: Option<Ending>,
+    /// The number of seeds that were tried on the milder disk in vain.
+    pub(super) spared_on_ordered_disk: u64,
 }
 
 impl Shrunk {
@@ -100,6 +102,7 @@ impl Shrunk {
             seeds: Vec::new(),
             without_steps: Vec::new(),
             without_bug: None,
+            spared_on_ordered_disk: 0,
         }
     }
 
@@ -141,6 +144,7 @@ impl Shrunk {
             _ => format!("{same} of {} {verb} in this way{others}.", counted(tried as u64, "seed")),
         }];
         claims.extend(self.claims_about_faults());
+        claims.extend(crate::disks::claim(&self.scenario, self.spared_on_ordered_disk));
         if let (Some(bug), Some(ending)) = (self.bug, &self.without_bug) {
             claims.push(format!("Without the planted bug {}, the run {}.", bug.id(), phrase(ending)));
         }
@@ -170,7 +174,7 @@ impl Shrunk {
             (true, 0) => claims.push("The run fails without any fault.".to_owned()),
             (true, 1) => claims.push("The remaining fault is needed: without it, the run passes.".to_owned()),
             (true, _) => {
-                claims.push("Each remaining fault is needed: if any one is removed, the run passes.".to_owned())
+                claims.push("Each remaining fault is needed: if any one is removed, the run passes.".to_owned());
             }
             (false, 0) => {}
             (false, 1) => claims.insert(0, format!("The run passes without {}.", list(&needed))),

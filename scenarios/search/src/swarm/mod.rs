@@ -14,6 +14,7 @@ mod episodes;
 mod faults;
 mod grammar;
 mod internal_topics;
+mod kept;
 mod safety;
 mod settings;
 mod shares;
@@ -22,13 +23,14 @@ mod targets;
 #[cfg(test)]
 mod tests;
 mod tiers;
+mod upgrades;
 mod values;
 mod workloads;
 
 pub(crate) use dice::Dice;
 use safety::Safety;
-use scenarios_file::{Allowed, Loaded, Scenario, SimDuration};
-pub use software::draw_for;
+use scenarios_file::{Allowed, DiskModel, Loaded, Scenario, SimDuration};
+pub use software::{can_keep, draw_for};
 
 /// The name of every drawn scenario, also on the command line.
 pub const NAME: &str = "swarm";
@@ -62,13 +64,18 @@ pub fn draw(seed: u64) -> Scenario {
     if !is_calm {
         internal_topics::add(&mut scenario, &mut dice("internal topics"));
     }
-    let (question, allowed) = match safety {
-        Safety::None => ("Is everything that these faults lose a loss that Kafka documents?", Allowed::Counted),
-        _ => ("Does the cluster keep all of Kafka's guarantees under these faults?", Allowed::StaleReads),
+    scenario.disk.model = dice("disk model").of([DiskModel::Torn, DiskModel::Ordered]);
+    expect(&mut scenario, if safety.allows_losses() { Allowed::Counted } else { Allowed::StaleReads });
+    scenario
+}
+
+fn expect(scenario: &mut Scenario, allowed: Allowed) {
+    let question = match allowed {
+        Allowed::Counted => "Is everything that these faults lose a loss that Kafka documents?",
+        _ => "Does the cluster keep all of Kafka's guarantees under these faults?",
     };
     (scenario.question, scenario.answer) = (question.to_owned(), "Yes".to_owned());
     scenario.expect.allowed = allowed;
-    scenario
 }
 
 /// A drawn scenario with its file.

@@ -50,7 +50,7 @@ const RANGES: &[(&str, u64, u64)] = &[
 ];
 
 /// Keys with these endings decide whether Kafka may lose or forget something.
-const DECIDE_SAFETY: &[&str] = &[
+pub(super) const DECIDE_SAFETY: &[&str] = &[
     "unclean.leader.election.enable",
     "min.insync.replicas",
     "min.isr",

@@ -1,22 +1,64 @@
 //! Draws that fit a broker.
 
+use super::{Dice, Safety, cluster, kept, upgrades};
 use scenarios_apache::Apache;
-use scenarios_file::{Scenario, Software};
+use scenarios_file::{Config, Scenario, Software};
+use scenarios_runner::run::{has_short_end, requests_of};
 use xxhash_rust::xxh3::xxh3_64_with_seed;
 
 /// The most scenarios that the swarm draws to find one that fits.
-const MAX_DRAWS: u64 = 10_000;
+const MAX_DRAWS: u64 = 100_000;
+/// A team's settings must fit one of this many.
+const SAMPLE: u64 = 300;
+/// The share of seeds that get a small draw on Apache Kafka, in percent. Each of its nodes costs CPU time even while it is idle.
+const SMALL_CHANCE: u64 = 90;
+/// The most records and operations of a small draw.
+const SMALL_REQUESTS: u128 = 700;
+/// After this many, a draw need not be small.
+const SMALL_DRAWS: u64 = 3000;
 
-/// The scenario of the swarm for a seed: the first draw that this broker can run.
-pub fn draw_for(software: &Software, seed: u64) -> Scenario {
-    let draws = (0..MAX_DRAWS).map(|attempt| {
-        let draw = super::draw(if attempt == 0 { seed } else { xxh3_64_with_seed(&attempt.to_le_bytes(), seed) });
-        Apache::of(software).iter().fold(draw, |draw, kafka| kafka.trim(draw))
-    });
+/// Few nodes, but enough to replicate, for a short time.
+fn is_small(scenario: &Scenario) -> bool {
+    let (nodes, seconds) = (scenario.cluster.node_ids().count() as u64, scenario.run.duration.0.as_secs());
+    scenario.cluster.brokers > 1 && nodes <= 4 && nodes * seconds <= 75
+}
+
+/// One draw, if this broker can run it with the `kept` settings.
+fn attempt(software: &Software, kept: &Config, seed: u64, must_be_small: bool) -> Option<Scenario> {
+    // The cluster alone is quick to draw.
+    let safety = Safety::draw(&mut Dice::new(seed, "safety"));
+    if must_be_small && !is_small(&cluster::draw(&mut Dice::new(seed, "cluster"), safety)) {
+        return None;
+    }
+
+    let mut draw = super::draw(seed);
+    kept::apply(&mut draw, kept);
+    if software.has_upgrade() {
+        upgrades::add(&mut draw, &mut Dice::new(seed, "upgrade"), safety);
+    }
+    let draw = Apache::of(software).iter().fold(draw, |draw, kafka| kafka.trim(draw));
 
     // The checks of tiered storage need what only our broker reports.
-    let mut draws = draws.filter(|draw| !(software.is_derived && draw.cluster.has_store()));
-    let mut scenario = draws.find(|one| scenarios_spec::refusals(software, one).is_empty()).expect("most draws fit");
+    let is_judged = !(software.is_derived && draw.cluster.has_store());
+    let has_size = !must_be_small || is_small(&draw) && has_short_end(&draw) && requests_of(&draw) <= SMALL_REQUESTS;
+    (is_judged && has_size && kept::fits(&draw, kept) && scenarios_spec::refusals(software, &draw).is_empty())
+        .then_some(draw)
+}
+
+/// Whether the swarm finds scenarios for these settings.
+pub fn can_keep(software: &Software, kept: &Config) -> bool {
+    (0..SAMPLE).any(|seed| attempt(software, kept, seed, false).is_some())
+}
+
+/// The scenario of the swarm for a seed: the first draw that this broker can run with the `kept` settings.
+pub fn draw_for(software: &Software, kept: &Config, seed: u64) -> Scenario {
+    let is_small = software.apache.is_some() && Dice::new(seed, "size").percent(SMALL_CHANCE);
+    let found = (0..MAX_DRAWS).find_map(|nth| {
+        let own_seed = if nth == 0 { seed } else { xxh3_64_with_seed(&nth.to_le_bytes(), seed) };
+        attempt(software, kept, own_seed, is_small && nth < SMALL_DRAWS)
+    });
+
+    let mut scenario = found.expect("enough draws fit");
     (scenario.run.seed, scenario.cluster.software) = (Some(seed), software.clone());
     scenario
 }
@@ -35,7 +77,7 @@ mod tests {
         let (software, folder) =
             (Software { apache: Some(kafka.clone()), is_derived: true }, tempfile::tempdir().unwrap());
         for seed in 5000..5200 {
-            let draw = draw_for(&software, seed);
+            let draw = draw_for(&software, &Config::new(), seed);
             assert_eq!(draw.to_toml().parse::<Scenario>().unwrap().to_toml(), draw.to_toml());
             for node in draw.cluster.node_ids() {
                 let settings = jvm::settings(scenarios_runner::cluster::properties(&draw, node));

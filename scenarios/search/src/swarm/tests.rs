@@ -26,7 +26,7 @@ fn each_draw_is_a_file_that_can_run() {
 #[test]
 fn each_action_is_on_in_some_draws_and_off_in_a_quarter_or_more() {
     let own = ACTIONS.iter().filter(|action| !scenarios_file::OUTSIDE_ACTIONS.contains(&action.word));
-    for action in own {
+    for action in own.filter(|action| !scenarios_file::UPGRADE_ACTIONS.contains(&action.word)) {
         let has_it = |scenario: &&Scenario| {
             scenario.steps.iter().any(|step| step.action.word() == action.word)
                 || scenario.nemesis.iter().any(|rule| rule.pool().word == action.word)
@@ -78,4 +78,32 @@ fn short_and_long_times_are_equally_likely() {
     assert!(times.iter().all(|time| (1..=120_000).contains(time)));
     assert!(times.iter().filter(|time| **time < 16).count() > 150);
     assert!(times.iter().filter(|time| **time > 8000).count() > 150);
+}
+
+#[test]
+fn a_draw_keeps_a_teams_settings_and_then_allows_their_losses() {
+    let kept = [("min.insync.replicas", 1), ("log.retention.hours", 9)]
+        .map(|(key, value)| (key.to_owned(), scenarios_file::ConfigValue::Integer(value)));
+    for seed in 0..20 {
+        let scenario = draw_for(&scenarios_file::Software::default(), &kept.clone().into(), seed);
+        let text = scenario.to_toml();
+        assert!(
+            text.contains("\"min.insync.replicas\" = 1") && text.matches("min.insync.replicas").count() == 1,
+            "{text}"
+        );
+        assert!(!text.contains("\"retention.ms") && scenario.expect.allowed == Allowed::Counted, "{text}");
+    }
+}
+
+#[test]
+fn upgrades_are_finished_left_or_rolled_back() {
+    let last_step = |seed: u64| {
+        let mut scenario = DRAWS[seed as usize].clone();
+        upgrades::add(&mut scenario, &mut Dice::new(seed, "upgrade"), Safety::None);
+        scenario.to_toml().parse::<Scenario>().unwrap().steps.pop().unwrap().action.word()
+    };
+    assert_eq!(
+        (0..30).map(last_step).collect::<BTreeSet<_>>(),
+        ["rolling-rollback", "rolling-upgrade", "upgrade-features"].into()
+    );
 }

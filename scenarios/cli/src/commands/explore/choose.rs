@@ -134,6 +134,20 @@ pub(crate) fn runnable(
     software: &Software,
     is_typed: &dyn Fn(&Named) -> bool,
 ) -> Result<Vec<Named>, ExitCode> {
+    // Any other scenario would only test the older version.
+    let is_idle = |one: &Named| {
+        software.has_upgrade() && !one.is_swarm() && !one.scenario.actions().any(|action| action.is_upgrade())
+    };
+    if let Some(one) = scenarios.iter().find(|one| is_idle(one) && (is_typed(one) || scenarios.iter().all(is_idle))) {
+        return Err(refuse(
+            &format!("{} upgrades no node; add a step `rolling-upgrade`, or remove --upgrade-to", one.named),
+            USAGE,
+        ));
+    }
+    if let idle @ 1.. = scenarios.extract_if(.., |one| is_idle(one)).count() {
+        eprintln!("note: left out, because no node is upgraded: {}", reports::text::counted(idle as u64, "scenario"));
+    }
+
     let all = scenarios.len();
     scenarios.retain(|one| is_typed(one) || scenarios_spec::refusals(software, &one.scenario).is_empty());
     let why = format!(
@@ -156,11 +170,12 @@ fn with_settings(
     is_typed: &dyn Fn(&Named) -> bool,
 ) -> Result<Vec<Named>, ExitCode> {
     let settings = Settings::read(args)?;
-    if !settings.flags.is_empty() && scenarios.iter().any(Named::is_swarm) {
-        eprintln!("trial: the swarm draws its own settings and sizes; remove --set, --config and --max-memory");
-        return Err(ExitCode::from(USAGE));
-    }
     let mut scenarios = runnable(scenarios, &settings.software, is_typed)?;
+    for one in scenarios.iter_mut().filter(|one| one.is_swarm() && !settings.flags.is_empty()) {
+        let why = "the swarm draws its own clients, topics and sizes; remove --set and --max-memory, and give the settings of brokers to --config";
+        let kept = settings.kept_by_swarm()?.filter(|_| args.max_memory.is_none()).ok_or_else(|| refuse(why, USAGE))?;
+        (one.scenario.cluster.config, one.flags) = (kept.clone(), settings.flags.clone());
+    }
     for one in scenarios.iter_mut().filter(|one| !one.is_swarm()) {
         settings.apply(&one.named, &mut one.scenario, None)?;
         one.flags.clone_from(&settings.flags);

@@ -98,7 +98,8 @@ impl Execution {
 /// Prints a problem as soon as it is found. The reason is omitted if the summary has an equal failure.
 fn print_problem(record: &Record, summary: &Summary) {
     let Some(problem) = &record.problem else { return };
-    eprintln!("{}  {} · seed {} · {}", record.verdict.to_uppercase(), record.scenario, record.seed, problem.check);
+    let word = if record.is_tolerated() { "tolerated" } else { &record.verdict };
+    eprintln!("{}  {} · seed {} · {}", word.to_uppercase(), record.scenario, record.seed, problem.check);
     if !summary.failures.contains_key(&record.signature(problem)) {
         eprintln!("    {}", problem.why);
     }

@@ -40,7 +40,7 @@ impl Keeper<'_> {
     /// Runs the smallest run of the most frequent failures again for its files. Returns their folders by signature.
     pub(crate) fn keep(&self, summary: &Summary, spec_of: impl Fn(&Witness) -> RunSpec) -> BTreeMap<String, String> {
         let mut failures: Vec<&Failure> =
-            summary.failures.values().filter(|one| one.witness.fingerprint.is_some()).collect();
+            summary.open_failures().filter(|one| one.witness.fingerprint.is_some()).collect();
         failures.lean_sort_by_key(|failure| std::cmp::Reverse(failure.count));
         let (mut folders, mut violations) = (BTreeMap::new(), Vec::new());
         for failure @ Failure { signature, witness, .. } in failures.into_iter().take(KEPT) {

@@ -156,7 +156,7 @@ fn a_fault_that_never_fires_is_drawn_but_has_no_effect() {
 #[test]
 fn a_run_of_the_swarm_is_the_run_of_its_seed() {
     let folder = Folder::new();
-    folder.refuses("explore --swarm --set min.insync.replicas=1", 2, "draws its own settings");
+    folder.refuses("explore --swarm --set min.insync.replicas=1", 2, "give the settings of brokers to --config");
     folder.trial("explore --swarm good.toml", 2);
     // Any verdict is fine here.
     let json = |words: &str| serde_json::from_slice::<Value>(&folder.command(words).output().unwrap().stdout).unwrap();

@@ -1,0 +1,222 @@
+//! While no fault is active, the work of clients completes in time. This needs nothing from inside a broker.
+//!
+//! One slow operation proves nothing, because it can wait behind others. So the check measures how long a kind of work was tried
+//! without any success.
+
+use crate::evidence::context::Context;
+use crate::evidence::history::{OpKind, Outcome, SessionId, SimTime};
+use crate::evidence::summary::Scope;
+use crate::index::Index;
+use crate::registry::CLIENT_PROGRESS;
+use crate::verdict::{CheckResult, KafkaCheckResult};
+use broker_types::lean::LeanSort;
+use checker_histories::{Proof, Subject};
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+/// An error with one of these parts is about the request or its sender. It shows that the cluster works.
+const OF_CLIENTS: &[&str] = &[
+    "AUTHORIZATION",
+    "FENCED",
+    "GENERATION",
+    "INVALID_PRODUCER",
+    "INVALID_RECORD",
+    "INVALID_TIMESTAMP",
+    "INVALID_TXN_STATE",
+    "MEMBER",
+    "REBALANCE",
+    "TOO_LARGE",
+];
+
+/// A time in which some work was wanted and not done.
+struct Wait<'a> {
+    scope: Scope<&'a str>,
+    is_rebalance: bool,
+    from: SimTime,
+    to: SimTime,
+    /// The operation that has waited last.
+    op: u32,
+}
+
+/// The operations that show each kind of work, and whether the cluster has served each.
+fn attempts<'a>(index: &Index<'a>) -> BTreeMap<Scope<&'a str>, Vec<(u32, bool)>> {
+    let (mut all, mut ids) = (BTreeMap::<_, Vec<_>>::new(), BTreeMap::<SessionId, &str>::new());
+    for (at, op) in (0..).zip(index.ops) {
+        let (scope, error) = match &op.kind {
+            OpKind::Send(send) => (Some(Scope::Partition(send.partition)), &send.error),
+            OpKind::CommitOffsets(commit) => (Some(Scope::Group(commit.group.as_str())), &commit.error),
+            OpKind::EndTransaction(end) => (None, &end.error),
+            OpKind::InitProducer(init) => {
+                ids.insert(op.session, &init.transactional_id);
+                (None, &init.error)
+            }
+            _ => continue,
+        };
+        let is_refused = error.as_ref().is_some_and(|error| OF_CLIENTS.iter().any(|part| error.contains(part)));
+
+        // Other producers can write to a partition while a transaction is stuck.
+        let scope = ids.get(&op.session).map(|id| Scope::TransactionalId(*id)).or(scope);
+        scope
+            .into_iter()
+            .for_each(|scope| all.entry(scope).or_default().push((at, op.outcome == Outcome::Ok || is_refused)));
+    }
+    all
+}
+
+/// The waits between the successes of one kind of work. One also ends if nobody tries for `pause`.
+fn waits<'a>(
+    index: &Index<'a>,
+    scope: Scope<&'a str>,
+    mut attempts: Vec<(u32, bool)>,
+    pause: Duration,
+) -> Vec<Wait<'a>> {
+    attempts.lean_sort_by_key(|(at, _)| index.op(*at).returned);
+    let (mut all, mut served, mut is_open) = (Vec::<Wait<'a>>::new(), SimTime(0), false);
+    for (op, is_served) in attempts {
+        let (from, Some(to)) = (index.op(op).invoked.max(served), index.op(op).returned) else { continue };
+        let earlier = all.pop_if(|last| is_open && between(last.to, from) <= pause);
+        all.push(Wait {
+            scope,
+            is_rebalance: false,
+            from: earlier.map_or(from, |earlier| earlier.from.min(from)),
+            to,
+            op,
+        });
+        (served, is_open) = (if is_served { to } else { served }, !is_served);
+    }
+    all
+}
+
+/// From the revocation of a partition until it goes to a member that was in the group all the time.
+fn rebalances<'a>(index: &Index<'a>, ctx: &Context) -> Vec<Wait<'a>> {
+    let (mut all, mut revoked, mut joined) = (Vec::new(), BTreeMap::new(), BTreeMap::new());
+    let mut owners = BTreeMap::new();
+    for (at, op) in (0..).zip(index.ops) {
+        match (&op.kind, op.returned) {
+            (OpKind::Revoke(revoke), _) => {
+                let keys = revoke.partitions.iter().map(|partition| (&revoke.group, *partition));
+                revoked.extend(keys.filter(|key| owners.get(key) == Some(&op.session)).map(|key| (key, op.invoked)));
+            }
+            (OpKind::Assign(assign), Some(to)) => {
+                let (since, keys) =
+                    (*joined.entry(op.session).or_insert(to), assign.partitions.iter().map(|id| (&assign.group, *id)));
+                owners.extend(keys.clone().map(|key| (key, op.session)));
+                let from = keys.filter_map(|key| revoked.remove(&key)).min();
+
+                // A member that polls too late has left by itself.
+                let from = from.filter(|_| ctx.slow_polls.iter().all(|(session, _)| *session != op.session));
+                let scope = Scope::Group(assign.group.as_str());
+                all.extend(from.map(|from| Wait { scope, is_rebalance: true, from: from.max(since), to, op: at }));
+            }
+            _ => {}
+        }
+    }
+    all
+}
+
+fn between(from: SimTime, to: SimTime) -> Duration {
+    Duration::from_nanos(to.0.saturating_sub(from.0))
+}
+
+fn proof(index: &Index<'_>, ctx: &Context, wait: &Wait<'_>, (from, to): (SimTime, SimTime), limit: Duration) -> Proof {
+    let (work, log) = match wait.scope {
+        Scope::Partition(partition) => ("write to", ctx.partition_name(partition)),
+        Scope::Group(group) => (if wait.is_rebalance { "rebalance of" } else { "commit of" }, format!("group {group}")),
+        Scope::TransactionalId(id) => ("request of", format!("transactional id {id}")),
+    };
+    let evidence = vec![
+        format!("no {work} {log} succeeded from {} to {}", ctx.time(wait.from), ctx.time(wait.to)),
+        format!(
+            "no fault had an effect from {} to {}, and the settings allow {:.1} s",
+            ctx.time(from),
+            ctx.time(to),
+            limit.as_secs_f64()
+        ),
+        index.describe(ctx, wait.op),
+    ];
+    Proof { subject: Some(Subject { log, offset: None }), by: None, evidence }
+}
+
+pub(crate) fn check(index: &Index<'_>, ctx: &Context) -> CheckResult {
+    let mut result = CheckResult::of(CLIENT_PROGRESS);
+    let Some(limits) = ctx.progress.as_ref().filter(|_| !ctx.is_from_wire) else { return result };
+
+    let of_requests = attempts(index).into_iter().flat_map(|(scope, own)| waits(index, scope, own, limits.request / 4));
+    for wait in of_requests.chain(rebalances(index, ctx)) {
+        let overlaps = limits.calm.iter().map(|(from, to)| (wait.from.max(*from), wait.to.min(*to)));
+        let Some(calm) = overlaps.filter(|(from, to)| from <= to).max_by_key(|(from, to)| between(*from, *to)) else {
+            continue;
+        };
+
+        let reason = result.case(ctx, index.reached(&[wait.scope], wait.op), 1);
+        let limit = if wait.is_rebalance { limits.rebalance } else { limits.request };
+        if between(calm.0, calm.1) > limit {
+            result.find(CLIENT_PROGRESS, ctx, reason, Some(calm.0.0 + limit.as_nanos() as u64), || {
+                proof(index, ctx, &wait, calm, limit)
+            });
+        }
+    }
+    result
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::evidence::history::{Assign, CommitOffsets, GroupProtocol, History, Op, OpId, Revoke};
+    use crate::tests::reference::partition;
+
+    fn time(seconds: u64) -> SimTime {
+        SimTime(seconds * 1_000_000_000)
+    }
+
+    fn op(session: u32, from: u64, to: u64, outcome: Outcome, kind: OpKind) -> Op {
+        Op { id: OpId(from), session: SessionId(session), invoked: time(from), returned: Some(time(to)), outcome, kind }
+    }
+
+    fn commit(from: u64, to: u64, error: Option<&str>) -> Op {
+        let commit =
+            CommitOffsets { group: "g".into(), offsets: Vec::new(), error: error.map(Into::into), generation: None };
+        op(1, from, to, error.map_or(Outcome::Ok, |_| Outcome::Fail), OpKind::CommitOffsets(commit))
+    }
+
+    /// Requests have 10 s and rebalances 20 s, and the cluster is calm from 100 s on.
+    fn fails(ops: impl IntoIterator<Item = Op>) -> bool {
+        let [request, rebalance] = [10, 20].map(Duration::from_secs);
+        let ctx = Context {
+            progress: Some(crate::ProgressLimits { request, rebalance, calm: vec![(time(100), time(999))] }),
+            ..Context::default()
+        };
+        !check(&Index::new(&History { ops: ops.into_iter().collect() }, &ctx), &ctx).violations.is_empty()
+    }
+
+    #[test]
+    fn only_the_calm_part_of_a_wait_without_any_success_counts() {
+        assert_eq!([110, 111].map(|to| fails([commit(50, to, None)])), [false, true]);
+        assert!(!fails([commit(100, 108, None), commit(101, 116, None)]), "the second has waited behind the first");
+    }
+
+    #[test]
+    fn repeated_errors_are_one_wait_unless_the_client_causes_them_or_rests() {
+        let tries = |every, error| (100..130).step_by(every).map(move |at| commit(at, at, Some(error)));
+        assert!(fails(tries(1, "UNKNOWN_SERVER_ERROR")));
+        assert!(!fails(tries(1, "ILLEGAL_GENERATION")) && !fails(tries(20, "UNKNOWN_SERVER_ERROR")));
+    }
+
+    #[test]
+    fn a_partition_must_return_in_time_if_the_group_has_a_member() {
+        let (group, partitions) = ("g".to_owned(), vec![partition(0)]);
+        let revoke = op(
+            1,
+            100,
+            100,
+            Outcome::Ok,
+            OpKind::Revoke(Revoke { group: group.clone(), partitions: partitions.clone() }),
+        );
+        let assignment = Assign { group, generation: 1, protocol: GroupProtocol::Classic, instance: None, partitions };
+        let assign = |session, at| op(session, at, at, Outcome::Ok, OpKind::Assign(assignment.clone()));
+        let results = [(1, 120), (1, 121), (2, 121)]
+            .map(|(session, at)| fails([assign(1, 5), revoke.clone(), assign(session, at)]));
+        assert_eq!(results, [false, true, false]);
+    }
+}

@@ -1,0 +1,132 @@
+//! Kinds of failure. A kind is a check with its symptom, without what differs between seeds.
+
+use crate::text::{counted, wrapped};
+use crate::{RunReport, group_of};
+use checker::{CheckInfo, Reason, Violation};
+use serde::{Deserialize, Serialize};
+use std::collections::{BTreeMap, BTreeSet};
+
+/// Comes before the name of a bug of Apache Kafka.
+pub const KNOWN: &str = "known: ";
+
+/// What a gate has decided about a kind, from the mildest to the worst.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+#[non_exhaustive]
+pub enum Standing {
+    Accepted,
+    Old,
+    Undecided,
+    New,
+}
+
+impl Standing {
+    #[must_use]
+    pub fn is_tolerated(self) -> bool {
+        self <= Standing::Old
+    }
+
+    pub(crate) fn word(self) -> &'static str {
+        ["accepted", "old", "undecided", "new"][self as usize]
+    }
+}
+
+/// How often a kind has shown in some runs.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
+pub struct Share {
+    pub failed: u64,
+    pub runs: u64,
+}
+
+/// One kind in one scenario, with the evidence for its standing.
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
+pub struct Decision {
+    pub standing: Standing,
+    /// With the run that has found it.
+    pub tested: Share,
+    pub baseline: Share,
+    /// What else has decided it, as a sentence; can be empty.
+    pub note: String,
+}
+
+/// One kind in a campaign.
+#[derive(Clone, Debug, Serialize)]
+pub struct KindReport {
+    pub kind: String,
+    /// The number of the campaign's runs that had it.
+    pub count: u64,
+    /// That of the run which decides.
+    #[serde(flatten)]
+    pub decision: Decision,
+    pub reproduce: String,
+}
+
+impl KindReport {
+    pub(crate) fn evidence(&self) -> String {
+        let Decision { tested, baseline, note, .. } = &self.decision;
+        let [here, there] =
+            [tested, baseline].map(|share| format!("{} of {}", share.failed, counted(share.runs, "seed")));
+        let rates = if baseline.runs > 0 {
+            format!("Its scenario has it with {here} here, and with {there} on the baseline. ")
+        } else {
+            String::new()
+        };
+        (rates + note).trim_end().to_owned()
+    }
+
+    pub(crate) fn heading(&self) -> String {
+        format!("{}  {} · {}", self.decision.standing.word().to_uppercase(), self.kind, counted(self.count, "run"))
+    }
+
+    pub(crate) fn text(&self) -> String {
+        format!("{}\n{}\n      {}\n", self.heading(), wrapped(&self.evidence(), 6), self.reproduce)
+    }
+}
+
+/// The sort of log, the errors, and the rule that would allow it.
+fn symptom(violation: &Violation) -> String {
+    let place = violation.subject.as_ref().map(|subject| match subject.log.rsplit_once(' ') {
+        Some((sort, _)) => format!("of a {sort}"),
+        None if subject.log.starts_with("__") => {
+            format!("in {}", subject.log.trim_end_matches(|one: char| one == '-' || one.is_ascii_digit()))
+        }
+        None => "in a topic".to_owned(),
+    });
+    let words =
+        violation.evidence.iter().flat_map(|line| line.split(|one: char| !one.is_ascii_alphanumeric() && one != '_'));
+    let errors: BTreeSet<&str> = words
+        .filter(|word| word.contains('_') && word.chars().all(|one| one.is_ascii_uppercase() || one == '_'))
+        .collect();
+
+    let parts = place
+        .into_iter()
+        .chain(errors.into_iter().map(str::to_owned))
+        .chain(Reason::of(violation).map(|reason| reason.to_string()));
+    parts.collect::<Vec<_>>().join(", ")
+}
+
+/// The kinds of a run's violations, and whether the name of each points to one cause in any scenario.
+///
+/// One cause fails many checks. So beside known bugs and failures inside nodes, only the first violation and the first loss count.
+#[must_use]
+pub fn kinds_of(report: &RunReport) -> BTreeMap<String, bool> {
+    let known = report.timeline.kafka.as_ref().map(|kafka| &kafka.known_violations[..]).unwrap_or_default();
+    let (mut kinds, mut others) = (BTreeMap::new(), Vec::new());
+    for (index, violation) in report.violations.iter().enumerate() {
+        match (known.get(index).and_then(Option::as_ref), group_of(violation)) {
+            (Some(bug), _) => _ = kinds.insert(format!("{KNOWN}{bug}"), true),
+            (None, Some(group)) => _ = kinds.insert(format!("{}: {group}", violation.check), group.contains(" in ")),
+            (None, None) => others.push(violation),
+        }
+    }
+
+    let losses =
+        others.iter().copied().filter(|one| CheckInfo::find(&one.check).is_some_and(|check| check.is_loss)).collect();
+    for violation in [losses, others].into_iter().filter_map(crate::cause::first_of) {
+        kinds.insert(
+            format!("{}: {}", violation.check, symptom(violation)).trim_end_matches([':', ' ']).to_owned(),
+            false,
+        );
+    }
+    kinds
+}

@@ -1,0 +1,39 @@
+//! `--baseline` and `--accept`.
+
+use super::settings::{read_file, refuse, software_of};
+use super::{INVALID_FILE, USAGE};
+use crate::cli::{BrokerArgs, GateArgs};
+use scenarios_file::Tuning;
+use scenarios_search::explore::gate::{Accepted, Gate};
+use std::path::Path;
+use std::process::ExitCode;
+
+fn read_accepted(path: &Path) -> Result<Accepted, String> {
+    let bytes = read_file(path).map_err(|error| error.to_string())?;
+    if bytes.contains(&0) {
+        return Err("it is UTF-16 or binary; save it as UTF-8".to_owned());
+    }
+    Accepted::parse(&String::from_utf8_lossy(&bytes))
+}
+
+/// # Errors
+/// The exit code, after the error was printed.
+pub(super) fn read(args: &GateArgs, tested: &BrokerArgs) -> Result<Gate, ExitCode> {
+    let accepted = args
+        .accept
+        .as_deref()
+        .map(|path| read_accepted(path).map_err(|why| refuse(&path.display().to_string(), &[why], INVALID_FILE)));
+    let mut gate = Gate { accepted: accepted.transpose()?.unwrap_or_default(), ..Gate::default() };
+    let Some((baseline, first)) = args.baseline.as_ref().zip(tested.kafka.as_ref()) else { return Ok(gate) };
+
+    // It takes the place of the version that would get the patches.
+    let mut tuning = Tuning { patches: Vec::new(), ..tested.tuning.clone().into() };
+    let first = if tuning.upgrade_to.is_some() { first } else { baseline };
+    tuning.upgrade_to = tuning.upgrade_to.map(|_| baseline.clone());
+    let software = software_of(first, &tuning, tested.cold_jvm).map_err(|why| refuse("--baseline", &[why], USAGE))?;
+
+    let versions = software.apache.iter().flat_map(|kafka| kafka.upgrade.iter().chain([kafka]));
+    gate.listed = versions.flat_map(|kafka| scenarios_apache::listed_bugs(kafka)).collect();
+    gate.baseline = Some(software);
+    Ok(gate)
+}

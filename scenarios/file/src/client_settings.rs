@@ -1,0 +1,58 @@
+//! Applies Kafka's keys for clients to the workloads.
+
+use super::client_keys::{KEYS, MEMBERS, TRANSACTIONAL};
+use super::{ClientKind, Scenario, parse_for};
+use std::collections::BTreeMap;
+use toml::{Table, Value};
+
+fn typed(key: &str, text: &str) -> Value {
+    match (text.parse::<i64>(), text.to_ascii_lowercase().parse::<bool>()) {
+        _ if key == "client.rack" => text.into(),
+        (Ok(ms), _) if key.ends_with(".ms") => format!("{ms}ms").into(),
+        (Ok(number), _) => number.into(),
+        (_, Ok(is_on)) if key == "enable.auto.commit" => if is_on { "auto" } else { "after-processing" }.into(),
+        (_, Ok(is_on)) => is_on.into(),
+        _ => text.into(),
+    }
+}
+
+/// Changes the workloads. Returns lines about the clients that a key does not reach.
+///
+/// # Errors
+/// Why the grammar refuses a value.
+pub(super) fn apply(values: &BTreeMap<String, String>, scenario: &mut Scenario) -> Result<Vec<String>, String> {
+    if values.is_empty() {
+        return Ok(Vec::new());
+    }
+    let (mut file, mut lines) = (scenario.to_toml().parse::<Table>().map_err(|error| error.to_string())?, Vec::new());
+    for ((key, words, field), text) in KEYS.iter().filter_map(|row| Some((row, values.get(row.0)?))) {
+        let workloads = file.get_mut("workload").and_then(Value::as_array_mut).into_iter().flatten();
+        let mut is_used = false;
+        for (word, fields) in workloads.filter_map(Value::as_table_mut).flatten() {
+            let Value::Table(fields) = fields else { continue };
+            if words.contains(&word.as_str())
+                || words.contains(&MEMBERS) && word == "consume" && fields.contains_key("group")
+            {
+                // As in Kafka, idempotence follows acks, unless it was turned off.
+                if *key == "acks" && fields["idempotence"].as_bool() == Some(fields["acks"].as_str() == Some("all")) {
+                    fields.remove("idempotence");
+                }
+                fields.insert((*field).to_owned(), typed(key, text));
+                is_used = true;
+            } else if TRANSACTIONAL.contains(&word.as_str()) {
+                lines.push(format!("{key} does not apply to the clients of `{word}`"));
+            }
+        }
+        lines.extend((!is_used).then(|| format!("{key} has no effect on clients: no workload has `{field}`")));
+    }
+    scenario.workloads = read_again(&file.to_string())?.workloads;
+    Ok(lines)
+}
+
+/// Checks a scenario that `--set` has changed.
+pub(super) fn read_again(file: &str) -> Result<Scenario, String> {
+    parse_for(ClientKind::Outside, "", file).map_err(|errors| {
+        let parts = errors.errors.iter().take(1).flat_map(|error| [&error.message].into_iter().chain(&error.help));
+        format!("--set: {}", parts.cloned().collect::<Vec<_>>().join("; "))
+    })
+}

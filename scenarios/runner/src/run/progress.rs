@@ -1,0 +1,32 @@
+//! How long the work of clients may take in a calm cluster.
+
+use crate::time_limits::{longest_session, pace, patience};
+use checker::ProgressLimits;
+use scenarios_file::{Action, Scenario};
+use std::time::Duration;
+
+/// The default of `request.timeout.ms`.
+const REQUEST_TIMEOUT: Duration = Duration::from_secs(30);
+
+/// # Errors
+/// Why a cluster of this scenario can stand still without a fault.
+pub(super) fn limits(scenario: &Scenario) -> Result<ProgressLimits, &'static str> {
+    let (pace, patience) = pace(scenario)
+        .zip(patience(scenario, Duration::ZERO))
+        .ok_or("this network always loses or throttles packets")?;
+    let has_missing_topic =
+        scenario.actions().any(|action| matches!(action, Action::CreateTopic(_) | Action::DeleteTopic(_)));
+    match () {
+        () if !pace.has_slack => return Err("the timeouts of nodes are too tight for this network and disk"),
+        () if scenario.disk.capacity.is_some() => return Err("the disks can fill up"),
+        () if has_missing_topic => return Err("a topic is missing for a part of the run"),
+        () => {}
+    }
+
+    // A restarted broker waits for the end of its old session, and a request can time out once.
+    let request = patience.fencing + REQUEST_TIMEOUT;
+    // A coordinator waits for a silent member, for each join and for the assignment.
+    let polls = scenario.memberships().map(|(_, group)| group.max_poll_interval.0 * 2).max().unwrap_or_default();
+    let rebalance = longest_session(scenario).unwrap_or_default() + polls + request;
+    Ok(ProgressLimits { request, rebalance, calm: Vec::new() })
+}
