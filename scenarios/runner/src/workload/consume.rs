@@ -248,12 +248,20 @@ pub(super) async fn read_all(
     let at_end = |consumer: &Consumer, partition: &TopicPartition, end: Offset| {
         end == Offset::ZERO || consumer.position(partition).is_some_and(|position| position >= end)
     };
-    let mut furthest = 0;
-    while env.mono() < deadline && !ends.iter().all(|(partition, end)| at_end(&consumer, partition, *end)) {
+    // Retention can move a reader past an open transaction. Its last poll would then show one that may still end in time.
+    let (mut furthest, mut stable) = (0, BTreeMap::<i32, Offset>::new());
+    while env.mono() < deadline
+        && !ends.iter().all(|(partition, end)| {
+            at_end(&consumer, partition, *end) && stable.get(&partition.partition).is_none_or(|stable| stable >= end)
+        })
+    {
         let polled = consumer.poll(POLL).await;
         let returned = scene.now();
         let asked = asked_at(env, scene);
         for (invoked, poll) in polls_of(&polled, *is_final, &seeked(&polled.events), asked) {
+            if *is_final && *isolation == Isolation::ReadCommitted {
+                stable.extend(poll.last_stable.map(|offset| (poll.partition.partition, offset)));
+            }
             scene.recorder.polled(session, invoked, returned, poll);
         }
         polled.records.iter().for_each(&mut take);
