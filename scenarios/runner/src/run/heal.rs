@@ -17,6 +17,8 @@ use std::time::Duration;
 
 /// How long clients go on after the last fault, so that whatever needs a new record to make progress gets one.
 const LAST_TRAFFIC: Duration = Duration::from_millis(500);
+/// How long replicas may make no progress in a cluster that has not recovered.
+const AFTER_FAILED_RECOVERY: Duration = Duration::from_secs(20);
 /// How often the state of the cluster is checked.
 const POLL: Duration = Duration::from_millis(20);
 
@@ -47,7 +49,9 @@ impl Recovery<'_> {
     /// Waits until all replicas have everything that was written. That can take as long as the recovery: the ISR of a new topic
     /// is full from the start, even if a follower still waits for a response on a dead connection.
     pub(super) async fn catch_up(&self, cluster: &Cluster) {
-        let mut replicas = CatchUp::new(cluster, &self.core, self.limit);
+        // What has not recovered in all that time has failed already. The other partitions only lack the latest records.
+        let limit = if self.in_sync.is_some() { self.limit } else { self.limit.min(AFTER_FAILED_RECOVERY) };
+        let mut replicas = CatchUp::new(cluster, &self.core, limit);
         while replicas.missing().is_some() && cluster.world.now() < replicas.wait.deadline {
             cluster.world.sleep(POLL).await;
         }
