@@ -81,9 +81,13 @@ impl Deriver {
             true => (known.isr.len() > 1 || self.is_flushed(key)).then(|| replica.log.end()),
             false => replica.copied.get(member).copied(),
         };
-        // The leader also waits for a follower that has caught up and is about to join.
-        let caught_up =
-            replica.fetching.iter().filter(|node| replica.copied.get(node) >= Some(&replica.high_watermark));
+        // The leader also waits for a follower that has caught up and is about to join. Its files show that before its next fetch.
+        let reached = |node: NodeId| {
+            let own =
+                self.replicas.get(&(node, key.1.clone())).filter(|own| own.role == Role::Follower(known.leader_epoch));
+            replica.copied.get(&node).copied().max(own.map(|own| own.end))
+        };
+        let caught_up = replica.fetching.iter().filter(|node| reached(**node) >= Some(replica.high_watermark));
         let commits = known.isr.len() >= min_isr as usize && self.world.is_up(self.hosts[&key.0]);
         known.isr.iter().chain(caught_up).map(end_of).min()?.filter(|_| commits)
     }
