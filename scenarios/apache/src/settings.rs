@@ -1,6 +1,7 @@
 //! The settings with which Apache Kafka does not start, although our broker does.
 
 use super::{Apache, release};
+use std::cmp::Ordering::{Greater, Less};
 use std::collections::BTreeMap;
 
 /// Kafka has these settings, but its manual leaves them out.
@@ -76,6 +77,21 @@ fn broken_rules(properties: &BTreeMap<String, String>, has: &dyn Fn(&str) -> boo
     all.into_iter().map(|(key, rule)| (key.to_owned(), rule)).collect()
 }
 
+/// The bounds in `config` that exclude Kafka's default of their setting.
+pub(super) fn bounds_without_default(config: &scenarios_file::Config) -> Vec<String> {
+    let mut keys = Vec::new();
+    for (protocols, end, [_, usual, _]) in BOUNDED {
+        for (protocol, (bound, side)) in
+            protocols.iter().flat_map(|one| [(one, ("min", Greater)), (one, ("max", Less))])
+        {
+            let key = format!("group.{protocol}.{bound}.{end}");
+            let value = config.get(&key).and_then(|value| value.to_string().trim().parse::<u64>().ok());
+            keys.extend(value.filter(|value| value.cmp(usual) == side).map(|_| key));
+        }
+    }
+    keys
+}
+
 impl Apache {
     pub(crate) fn has_topic_key(&self, key: &str) -> bool {
         self.defaults.topic_keys.contains(key)
@@ -89,6 +105,13 @@ impl Apache {
         properties: &BTreeMap<String, String>,
     ) -> Vec<(String, String)> {
         let mut all = broken_rules(properties, &|key| self.defaults.keys.contains(key));
+        let assignors = "group.consumer.assignors";
+        let has_short_name =
+            properties.get(assignors).is_some_and(|list| list.split(',').any(|name| !name.contains('.')));
+        if has_short_name && written.iter().any(|key| *key == assignors) && release(&self.version) < Some((4, 0)) {
+            return vec![(assignors.to_owned(), "before 4.0, it takes only the names of classes".to_owned())];
+        }
+
         let has_rule = |key: &str| !key.starts_with("group.") || release(&self.version) >= Some((3, 9));
         all.retain(|(key, _)| written.contains(&key) && has_rule(key));
         let unknown =

@@ -23,6 +23,14 @@ impl Apache {
         {
             all.push((most.to_owned(), format!("it is below {least} of the topic {}", topic.name)));
         }
+        if scenario.share_groups().next().is_some() && release(&self.version) < Some((4, 3)) {
+            let why = "before 4.3, no share group can be configured if a bound excludes Kafka's default";
+            all.extend(
+                super::settings::bounds_without_default(&scenario.cluster.config)
+                    .into_iter()
+                    .map(|key| (key, why.to_owned())),
+            );
+        }
         if let Some(newer) = self.newer().filter(|_| all.is_empty()) {
             all.extend(
                 newer.refused_in(scenario).into_iter().map(|(key, why)| (key, format!("in {}, {why}", newer.version))),
