@@ -55,6 +55,7 @@ impl ApacheNodes {
             logs_failures: true,
             fails_late: true,
             has_known_timers: false,
+            has_known_answers: super::release(&kafka.version) >= Some((4, 0)),
             // See the finding `replaced-reassignment-never-ends`.
             can_replace_reassignment: false,
             pre_votes_in_own_epoch: true,

@@ -41,6 +41,7 @@ impl OwnBroker {
             logs_failures: false,
             fails_late: false,
             has_known_timers: true,
+            has_known_answers: true,
             can_replace_reassignment: true,
             pre_votes_in_own_epoch: false,
             has_planted_bugs: true,

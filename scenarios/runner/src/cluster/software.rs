@@ -74,6 +74,8 @@ pub struct Behavior {
     pub fails_late: bool,
     /// The workloads know how long its work in the background may take.
     pub has_known_timers: bool,
+    /// It refuses the same requests as Kafka 4, which the workloads expect, and with the same errors.
+    pub has_known_answers: bool,
     /// A reassignment that replaces a running one ends.
     pub can_replace_reassignment: bool,
     /// A pre-vote names the candidate's present epoch, and not the next one.
@@ -94,6 +96,9 @@ impl Behavior {
     pub fn turns_off(&self, check: &str) -> Option<String> {
         if self.unpromised_checks.contains(&check) {
             return Some(format!("{} does not promise it", self.name));
+        }
+        if check == "request-rules" && !self.has_known_answers {
+            return Some("it expects the answers of Kafka 4".to_owned());
         }
         let is_unseen = !self.insights.contains(&CheckInfo::find(check)?.needs);
         is_unseen.then(|| "files and messages do not show it".to_owned())
