@@ -4,7 +4,7 @@ import os
 import subprocess
 
 import pytest
-from trials import FINDINGS, NEWEST, trial
+from trials import FINDINGS, NEWEST, ROOT, trial
 
 ONE_NODE = """
 name = "one-node"
@@ -60,3 +60,10 @@ def test_a_regression_is_new_only_against_a_release_without_it(tmp_path, baselin
         found, report, _ = trial(tmp_path, *words)
         kinds = {kind["kind"]: kind["standing"] for kind in report["kinds"]}
         assert (found, kinds["known: recovery-deletes-segments"]) == (code, standing), report["kinds"]
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("file", sorted(ROOT.glob("scenarios/tests/apache/upgrades/*.toml")), ids=lambda file: file.stem)
+def test_an_upgrade_passes_a_draw(tmp_path, file):
+    code, report, _ = trial(tmp_path, "run", file, "--kafka", "3.9.1", "--upgrade-to", NEWEST, "--no-files")
+    assert code == 0, (report["verdict"], report["reasons"], report["violations"])

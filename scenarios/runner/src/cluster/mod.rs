@@ -99,6 +99,8 @@ struct Inner {
     node_settings: BTreeMap<NodeId, NodeSettings>,
     /// The logs that the current process of each node has opened.
     opened: BTreeSet<(NodeId, TopicIdPartition)>,
+    /// Batches that were sent to the name of a replaced topic, with the topic that got them, until the recorder has them.
+    writes_by_name: Vec<(broker_types::TopicId, bytes::Bytes)>,
     /// Nodes whose next process cannot prove a clean shutdown of their last registration.
     unclean: BTreeSet<NodeId>,
     /// Nodes that have lost their disks, and whether they join by the bootstrap servers. `None` until their next start.
@@ -143,6 +145,7 @@ impl Shared {
                 edited: edited_files::EditedFiles::default(),
                 node_settings: BTreeMap::new(),
                 opened: BTreeSet::new(),
+                writes_by_name: Vec::new(),
                 unclean: BTreeSet::new(),
                 wiped: BTreeMap::new(),
                 features: BTreeMap::new(),
@@ -180,6 +183,10 @@ impl Shared {
     pub(crate) fn damaged(&self, node: NodeId, partition: TopicIdPartition, base: Offset) {
         self.with(|inner| inner.damaged.insert(node, partition, base));
         self.judge(|judge| judge.files_damaged(node, partition));
+    }
+
+    pub(crate) fn take_writes_by_name(&self) -> Vec<(broker_types::TopicId, bytes::Bytes)> {
+        self.with(|inner| std::mem::take(&mut inner.writes_by_name))
     }
 
     /// Whether a partition exists, and the process of one of its replicas has not opened its log.

@@ -69,6 +69,9 @@ pub(super) async fn collect(setup: &Setup, recovery: Recovery<'_>) -> Evidence {
     // No reader waits for a transaction that has only the offsets of a group without members.
     wait_for_timeouts(setup, clients_ended).await;
     let time_for_cleanup = rules::time_for_cleanup(scenario);
+    if time_for_cleanup.is_some() && scenario.cluster.log_dirs > 1 && !cluster.shared.behavior().reports_facts() {
+        wait_for_moves(setup).await;
+    }
     let active_when_idle = time_for_cleanup.map(|_| cluster.active_segments()).unwrap_or_default();
     let idle = match time_for_cleanup {
         Some(time) => Some(wait_for_cleanup(cluster, time).await),
@@ -171,6 +174,17 @@ async fn send_canaries(setup: &Setup, topics: &[Topic], is_wanted: impl Fn(&Topi
         }
     }
     canaries
+}
+
+/// Kafka does not clean a log while it moves to another directory, and only the files show such a move. One that never ends
+/// still fails `cleanup-progress`.
+async fn wait_for_moves(setup: &Setup) {
+    let (world, hosts) = (&setup.cluster.world, &setup.cluster.hosts);
+    let is_moving = |host: &sim::HostId| {
+        world.is_up(*host) && world.disk_snapshot(*host).files().any(|(path, _)| path.contains("-future/"))
+    };
+    let deadline = world.now() + crate::time_limits::recovery(&setup.scenario);
+    let _ = world.wait_for(deadline, Duration::from_secs(1), || !hosts.values().any(is_moving)).await;
 }
 
 /// Gives the brokers time for retention and compaction while nothing is written.

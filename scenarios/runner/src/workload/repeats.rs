@@ -25,6 +25,10 @@ pub(super) fn listener(scene: Scene) -> impl Fn(&Request) + Send + Sync {
             scene.shared.judge(|judge| judge.end_requested(end.producer_id, end.producer_epoch, end.commit));
         }
         Request::Produce(produce) => {
+            // Those come before this attempt. The canaries at the end of the run take the last ones.
+            for (id, records) in deletes_topics.then(|| scene.shared.take_writes_by_name()).into_iter().flatten() {
+                scene.recorder.attempted(id, values(&records).unwrap_or_default());
+            }
             for topic in produce.topic_data.iter().filter(|_| deletes_topics) {
                 let Some(id) = from_optional_uuid(topic.topic_id) else { continue };
                 for values in topic.partition_data.iter().filter_map(|one| values(one.records.as_ref()?)) {

@@ -8,7 +8,7 @@ use broker_types::{LeaderEpoch, NodeId, Offset, PartitionEpoch, TopicIdPartition
 use broker_wire::messages::convert::from_uuid;
 use broker_wire::messages::share::ShareFetchResponse;
 use broker_wire::messages::{
-    AlterPartitionRequest, DeleteRecordsResponse, FetchRequest, FetchResponse, ProduceResponse,
+    AlterPartitionRequest, DeleteRecordsResponse, FetchRequest, FetchResponse, ProduceRequest, ProduceResponse,
 };
 use broker_wire::{ApiKey, Request, Response};
 
@@ -55,8 +55,9 @@ impl Deriver {
         }
         match (request?, message.decode_response()) {
             (Request::Fetch(fetch), Some(Response::Fetch(body))) => self.fetch_answered(message, server, fetch, &body),
-            (Request::Produce(produce), Some(Response::Produce(body))) if produce.acks == -1 => {
-                self.acknowledged(server, &body)
+            (Request::Produce(produce), Some(Response::Produce(body))) => {
+                self.written_by_name(server, produce);
+                (produce.acks == -1).then(|| self.acknowledged(server, &body))?
             }
             (Request::Vote(vote), Some(Response::Vote(body))) => {
                 body.topics.first()?.partitions.first().filter(|one| one.vote_granted && one.error_code == 0)?;
@@ -209,6 +210,18 @@ impl Deriver {
         is_from_replica(request).then(|| drop(self.sent_watermarks.insert(message.connection, sent_watermarks)))
     }
 
+    /// Before version 13, a request does not show which of the topics with its name it has reached. The node's log does.
+    fn written_by_name(&self, node: NodeId, request: &ProduceRequest) {
+        let is_replaced = |name: &str| self.shared.settings(|settings| settings.scenario.deletes(name));
+        for topic in request.topic_data.iter().filter(|topic| !topic.name.is_empty() && is_replaced(&topic.name)) {
+            for one in &topic.partition_data {
+                let replica = self.replicas.get(&(node, format!("{}-{}", topic.name.as_str(), one.index)));
+                let write = replica.map(|replica| replica.partition.topic).zip(one.records.clone());
+                self.shared.with(|inner| inner.writes_by_name.extend(write));
+            }
+        }
+    }
+
     fn acknowledged(&mut self, node: NodeId, response: &ProduceResponse) -> Option<()> {
         for topic in &response.responses {
             for one in topic.partition_responses.iter().filter(|one| one.error_code == 0) {
@@ -237,6 +250,12 @@ impl Deriver {
 
     /// A share group gets only records below the high watermark. `high-watermark` judges whether it could be there.
     fn records_acquired(&mut self, node: NodeId, response: &ShareFetchResponse) -> Option<()> {
+        // Such a response does not name the partitions of its session.
+        if response.throttle_time_ms > 0 && response.topics.is_empty() {
+            let led = self.replicas.iter().filter(|(key, one)| key.0 == node && matches!(one.role, Role::Leader(_)));
+            led.for_each(|(_, one)| self.note_sign(super::signs::SHARE_FETCH_THROTTLED, node, one.partition));
+        }
+
         for topic in &response.topics {
             for one in &topic.partitions {
                 let leading = self.partition(topic.topic, "", one.partition).and_then(|id| self.leading(node, id));

@@ -144,7 +144,15 @@ impl Deriver {
                     MetadataRecord::BrokerRegistrationChange(change) if !change.log_dirs.is_empty() => {
                         self.directories_left(change.broker, &change.log_dirs);
                     }
-                    MetadataRecord::PartitionChange(change) => _ = self.directories_lost(change),
+                    MetadataRecord::PartitionChange(change) => {
+                        self.directories_lost(change);
+                        let is_placed =
+                            change.directories.is_some() && change.replicas.is_none() && change.isr.is_none();
+                        if is_placed && change.elr.as_ref().is_some_and(Vec::is_empty) {
+                            let partition = TopicIdPartition { topic: change.topic, partition: change.partition };
+                            self.note_sign(super::signs::CLEARED_WITH_DIRECTORY, node, partition);
+                        }
+                    }
                     _ => {}
                 }
                 // The image counts its own records.
@@ -169,7 +177,11 @@ impl Deriver {
             }
             let Observation::PartitionChanged(fact) = change else { continue };
             // Apache Kafka goes on listing a broker that a reassignment has removed, but does not elect it.
+            let has_listed = !fact.elr.is_empty();
             fact.elr = fact.elr.iter().copied().filter(|node| fact.replicas.contains(node)).collect();
+            if has_listed && fact.elr.is_empty() && fact.leader.is_none() {
+                self.note_sign(super::signs::REMOVED_BUT_ELIGIBLE, node, fact.partition);
+            }
             let (first, count) = (TopicIdPartition { partition: 0, ..fact.partition }, fact.replicas.len());
             if fact.isr.len() < count && self.image.partition(first).is_some_and(|first| first.replicas.len() != count)
             {

@@ -265,6 +265,17 @@ impl Deriver {
         let cleaned = self.shared.judge(|judge| judge.context().cleaned_below.get(&partition).copied()).flatten();
         if self.replicas[key].log.last_hole_end() > cleaned {
             self.note_sign(super::signs::OPENED_WITH_HOLE, key.0, partition);
+            if partition == TopicIdPartition::METADATA {
+                self.note_sign(super::signs::METADATA_WITH_HOLE, key.0, partition);
+            }
+        }
+        let end = self.replicas[key].end;
+        if partition == TopicIdPartition::METADATA
+            && end < former.high_watermark
+            && former.log.from(end).count() == 1
+            && self.shared.judge(|judge| judge.voters_of(key.0) == [(key.0, true)]) == Some(true)
+        {
+            self.note_sign(super::signs::SINGLE_VOTER_LOST_BATCH, key.0, partition);
         }
         // Recovery completes the work of a cleaner.
         if is_cleaned {
@@ -413,10 +424,19 @@ impl Deriver {
             |judge: &mut checker::WhiteBox| judge.context().deleted_below.get(&partition) >= Some(&start);
         let has_led_there =
             |one: &Replica| one.partition == partition && matches!(one.role, Role::Leader(_)) && one.start >= start;
+        // A follower that must truncate below its start deletes all segments, the oldest first.
+        let is_on_other_branch = |leader: &Replica| match (role, leader.role) {
+            (Role::Follower(epoch), Role::Leader(led)) if leader.partition == partition && led == epoch => {
+                let is_older = self.replicas[key].log.last_epoch().is_some_and(|last| last < epoch);
+                leader.end < start || is_older && leader.epoch_start < start
+            }
+            _ => false,
+        };
         // Above that, a follower is truncating, or has a high watermark that no message has shown. Neither excuses a missing record.
         let is_committed = matches!(role, Role::Leader(_)) || self.committed.get(&partition) >= Some(&start);
         partition != TopicIdPartition::METADATA
             && is_committed
+            && !self.replicas.values().any(is_on_other_branch)
             && !is_pruned(key)
             && self.shared.judge(is_requested) == Some(false)
             && !(matches!(role, Role::Follower(_)) && self.replicas.values().any(has_led_there))
