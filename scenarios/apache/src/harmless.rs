@@ -23,6 +23,12 @@ const HARMLESS: &[Harmless] = &[
         texts: &["unexpected callback exception"],
         why: "the controller has confirmed a move between log directories that was stopped meanwhile",
     },
+    // `Kafka.main` adds this hook before it starts the server.
+    Harmless {
+        group: "IllegalStateException in Exit.static",
+        texts: &["Shutdown in progress", "Exit.addShutdownHook"],
+        why: "the process was asked to stop before its server had begun to start",
+    },
 ];
 
 /// Why the exception in an entry harms nothing; `None` if that is not known.

@@ -50,6 +50,8 @@ SHOWN = [
     ("unclean-election-slow-copy", "nonmonotonic-poll", "uncopied-segments-leave-the-disk"),
     ("late-isr-change-loses-records", "leader-completeness", "late-isr-change-loses-records"),
     ("new-replica-repeats-deleted-record", "duplicate", "new-replica-repeats-deleted-record"),
+    ("removed-replica-stays-eligible", "leader-everywhere", "removed-replica-stays-eligible"),
+    ("throttled-share-fetch-drops-records", "share-skipped", "throttled-share-fetch-drops-records"),
 ]
 # Each needs a rule of the derived facts that our own broker does not exercise.
 PASSING = [

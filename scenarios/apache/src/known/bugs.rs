@@ -2,7 +2,8 @@
 
 use reports::{NO_EXCEPTION, NO_NODE_FAILURE};
 use scenarios_runner::cluster::derived::signs::{
-    CLEARED_WHILE_OFFLINE, OPENED_WITH_HOLE, TASKS_NOT_REPEATED, UNEVEN_REPLICAS, WROTE_UNREGISTERED,
+    CLEARED_WHILE_OFFLINE, CLEARED_WITH_DIRECTORY, METADATA_WITH_HOLE, OPENED_WITH_HOLE, REMOVED_BUT_ELIGIBLE,
+    SHARE_FETCH_THROTTLED, SINGLE_VOTER_LOST_BATCH, TASKS_NOT_REPEATED, UNEVEN_REPLICAS, WROTE_UNREGISTERED,
 };
 
 /// The parts of one line.
@@ -119,6 +120,15 @@ pub(super) const BUGS: &[Bug] = &[
         reach: Reach::Node,
     },
     Bug {
+        name: "directory-change-clears-eligible-leaders",
+        title: "a partition loses its eligible leaders when a broker reports the directory of its replica",
+        fixed_in: &["4.3.0"],
+        checks: &["eligible-leaders"],
+        effects: Some(&[]),
+        sign: Sign::Derived(CLEARED_WITH_DIRECTORY),
+        reach: Reach::Partition,
+    },
+    Bug {
         name: "KAFKA-20734",
         title: "a partition without a leader never gets the marker of a transaction",
         fixed_in: &[],
@@ -149,7 +159,7 @@ pub(super) const BUGS: &[Bug] = &[
         name: "recovery-deletes-segments",
         title: "an error of the disk during recovery makes a broker delete intact records",
         fixed_in: &[],
-        checks: &["committed-truncated", "metadata-truncated", "recovered-log"],
+        checks: &["committed-truncated", "metadata-leader-completeness", "metadata-truncated", "recovered-log"],
         effects: None,
         sign: Sign::Logged(&["Found invalid offset during recovery"]),
         reach: Reach::Replica,
@@ -368,6 +378,51 @@ pub(super) const BUGS: &[Bug] = &[
         effects: Some(&[]),
         sign: Sign::Evidence(&["NoSuchElementException in ConsumerGroup.fromClassicGroup"]),
         reach: Reach::Node,
+    },
+    Bug {
+        name: "removed-replica-stays-eligible",
+        title: "a partition gets no leader while a broker that a reassignment has removed is still eligible",
+        fixed_in: &[],
+        checks: &["leader-everywhere"],
+        effects: Some(OUTAGE),
+        sign: Sign::Derived(REMOVED_BUT_ELIGIBLE),
+        reach: Reach::Partition,
+    },
+    Bug {
+        name: "throttled-share-fetch-drops-records",
+        title: "a share fetch that a quota empties counts as a delivery, so records are archived unread",
+        fixed_in: &[],
+        checks: &["share-skipped"],
+        effects: Some(&[]),
+        sign: Sign::Derived(SHARE_FETCH_THROTTLED),
+        reach: Reach::Partition,
+    },
+    Bug {
+        name: "stop-during-start",
+        title: "a node that is stopped while it starts goes on without its quorum, and logs a fatal error",
+        fixed_in: &[],
+        checks: &[NO_EXCEPTION],
+        effects: Some(&[]),
+        sign: Sign::Evidence(&["NullPointerException", "raftManager", "is null"]),
+        reach: Reach::Node,
+    },
+    Bug {
+        name: "broker-skips-lost-metadata",
+        title: "a broker replays its metadata log across a hole that a power loss has left, and keeps wrong metadata",
+        fixed_in: &[],
+        checks: &[NO_EXCEPTION],
+        effects: Some(OUTAGE),
+        sign: Sign::Derived(METADATA_WITH_HOLE),
+        reach: Reach::Node,
+    },
+    Bug {
+        name: "single-voter-commits-before-sync",
+        title: "the only voter commits metadata before it has synced it, and a power loss erases it",
+        fixed_in: &[],
+        checks: &["metadata-leader-completeness"],
+        effects: None,
+        sign: Sign::Derived(SINGLE_VOTER_LOST_BATCH),
+        reach: Reach::Replica,
     },
     // Only the programs in docs/findings can see these three.
     Bug {

@@ -85,7 +85,7 @@ impl Run<'_> {
         }
         // A loss explains only one failure of a node: it exits rather than give up committed metadata.
         let can_follow_loss = reports::group_of(violation).is_none()
-            || shows(violation, &["The leader requested truncation", "below the current high watermark"]);
+            || shows(violation, &["truncat", "below the current high watermark"]);
         let is_effect = bug.effects.map_or(can_follow_loss, |effects| effects.contains(&check));
         if !is_own && !is_effect || place.at.is_some() && place.at < sign.at {
             return false;
@@ -106,7 +106,8 @@ impl Run<'_> {
             Reach::Transactions => check != "client-progress" || shows(violation, &["transactional id"]),
             Reach::Node if is_own => is_on_node,
             Reach::Node => is_on_node || place::with_homes(self.layout, place).any(has_replica_there),
-            Reach::Replica if is_own => is_on_node && is_in_partition,
+            // The voter that has lost its log elects another one.
+            Reach::Replica if is_own => (is_on_node || check == "metadata-leader-completeness") && is_in_partition,
             _ => is_in_partition || follows_from_loss || is_promise && place.subjects.is_empty(),
         }
     }
