@@ -38,6 +38,7 @@ SHOWN = [
     ("unregistered-broker-writes", "replicas-equal", "unregistered-broker-writes"),
     ("voter-sync-error-then-power-loss", "metadata-leader-completeness", "failed-sync-loses-metadata"),
     ("replaced-reassignment-never-ends", "reassignments-end", "replaced-reassignment-never-ends"),
+    ("assignment-during-shutdown", "no-node-failure", "old-session-outlasts-registration"),
     ("late-registration", "brokers-unfenced", "late-registration"),
     ("torn-transaction", "aborted-read", "KAFKA-20734"),
     ("coordinator-forgets-assignors", "fatal-error", "coordinator-forgets-assignors"),
@@ -55,7 +56,6 @@ SHOWN = [
 ]
 # Each needs a rule of the derived facts that our own broker does not exercise.
 PASSING = [
-    "assignment-during-shutdown",
     "idle-partitions",
     "revoked-partitions-return",
     "share-leader-crash",

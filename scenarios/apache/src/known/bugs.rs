@@ -18,6 +18,19 @@ pub(super) enum Sign {
     Derived(&'static str),
     /// A line in the evidence of a violation. Any other violation of the bug's own checks needs it too.
     Evidence(Parts),
+    /// The same for a line that a function recognizes.
+    EvidenceWith(fn(&str) -> bool),
+}
+
+/// Whether a batch has the offset that was due, with zeros in place of its first bytes. A sector can end anywhere in that field.
+pub(super) fn has_torn_offset(line: &str) -> bool {
+    let offsets = || {
+        let (batch, before) = line.split_once(" follows batch ")?;
+        let found: u64 = batch.rsplit_once("batch ")?.1.split_once("..=")?.0.parse().ok()?;
+        let last: u64 = before.split_once("..=")?.1.split(' ').next()?.parse().ok()?;
+        Some((found, last + 1))
+    };
+    offsets().is_some_and(|(found, due)| found < due && (0..8).any(|kept| due % (1 << (8 * kept)) == found))
 }
 
 /// Where the symptoms of a bug can be.
@@ -247,7 +260,7 @@ pub(super) const BUGS: &[Bug] = &[
         fixed_in: &[],
         checks: &["log-readable"],
         effects: None,
-        sign: Sign::Evidence(&["batch 0..=", "follows batch"]),
+        sign: Sign::EvidenceWith(has_torn_offset),
         reach: Reach::Partition,
     },
     Bug {
@@ -423,6 +436,15 @@ pub(super) const BUGS: &[Bug] = &[
         effects: None,
         sign: Sign::Derived(SINGLE_VOTER_LOST_BATCH),
         reach: Reach::Replica,
+    },
+    Bug {
+        name: "old-session-outlasts-registration",
+        title: "after a clean stop, a broker waits for the end of its old session, and gives up its registration before that",
+        fixed_in: &[],
+        checks: &[NO_NODE_FAILURE],
+        effects: Some(OUTAGE),
+        sign: Sign::LoggedAfter(&["DUPLICATE_BROKER_REGISTRATION"], &["unable to register with the controller quorum"]),
+        reach: Reach::Node,
     },
     // Only the programs in docs/findings can see these three.
     Bug {

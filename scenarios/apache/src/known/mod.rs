@@ -41,6 +41,15 @@ fn shows(violation: &Violation, parts: Parts) -> bool {
     violation.evidence.iter().any(|line| parts.iter().all(|part| line.contains(part)))
 }
 
+/// Whether a violation has the sign. `None` for a sign that is not in the evidence.
+fn has_sign(violation: &Violation, sign: Sign) -> Option<bool> {
+    match sign {
+        Sign::Evidence(parts) => Some(shows(violation, parts)),
+        Sign::EvidenceWith(recognizes) => Some(violation.evidence.iter().any(|line| recognizes(line))),
+        Sign::Logged(_) | Sign::LoggedAfter(..) | Sign::Derived(_) => None,
+    }
+}
+
 /// A failed run.
 struct Run<'a> {
     kafka: &'a Kafka,
@@ -68,8 +77,8 @@ impl Run<'_> {
                 let own = self.signs.iter().filter(|((other, ..), _)| *other == sign);
                 own.map(|((_, node, partition), at)| place::place_of_line(self.layout, *at, *node, partition)).collect()
             }
-            Sign::Evidence(parts) => {
-                let own = self.violations.iter().filter(|violation| shows(violation, parts));
+            Sign::Evidence(_) | Sign::EvidenceWith(_) => {
+                let own = self.violations.iter().filter(|violation| has_sign(violation, bug.sign) == Some(true));
                 own.map(|one| Place { at: one.at_ns.map(Duration::from_nanos), ..place::place_of(self.layout, one) })
                     .collect()
             }
@@ -80,8 +89,8 @@ impl Run<'_> {
     fn explains(&self, bug: &Bug, sign: &Place, (violation, place): (&Violation, &Place)) -> bool {
         let (check, info) = (violation.check.as_str(), CheckInfo::find(&violation.check));
         let is_own = bug.checks.contains(&check);
-        if let (Sign::Evidence(parts), true) = (bug.sign, is_own) {
-            return shows(violation, parts);
+        if let (Some(has_it), true) = (has_sign(violation, bug.sign), is_own) {
+            return has_it;
         }
         // A loss explains only one failure of a node: it exits rather than give up committed metadata.
         let can_follow_loss = reports::group_of(violation).is_none()

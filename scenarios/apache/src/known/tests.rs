@@ -72,3 +72,11 @@ fn each_finding_has_a_name_and_each_check_exists() {
         );
     }
 }
+
+#[test]
+fn only_an_offset_without_its_first_bytes_is_torn() {
+    let line = |base| {
+        format!("t-0 on broker-1: batch {base}..={base} of leader epoch 0 follows batch 600..=605 of leader epoch 0")
+    };
+    assert_eq!([0, 94, 95, 605, 606].map(|base| bugs::has_torn_offset(&line(base))), [true, true, false, false, false]);
+}
