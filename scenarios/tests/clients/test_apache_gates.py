@@ -9,7 +9,7 @@ from trials import FINDINGS, NEWEST, ROOT, trial
 ONE_NODE = """
 name = "one-node"
 cluster = { brokers = 1, controllers = 0 }
-topic = [{ name = "t" }]
+topic = [{ name = "t", replication-factor = 1 }]
 workload = [{ produce = { topic = "t", rate = "2/s" } }]
 run = { duration = "30s" }
 """
