@@ -76,8 +76,9 @@ mod tests {
         let kafka = Apache::find(&version, &Tuning::default()).unwrap().0;
         let (software, folder) =
             (Software { apache: Some(kafka.clone()), is_derived: true }, tempfile::tempdir().unwrap());
-        for seed in 5000..5200 {
-            let draw = draw_for(&software, &Config::new(), seed);
+        // Small draws are some of these, but the search for them is slow in a debug build.
+        let draws = (5000..MAX_DRAWS).filter_map(|seed| Some((seed, attempt(&software, &Config::new(), seed, false)?)));
+        for (seed, draw) in draws.take(200) {
             assert_eq!(draw.to_toml().parse::<Scenario>().unwrap().to_toml(), draw.to_toml());
             for node in draw.cluster.node_ids() {
                 let settings = jvm::settings(scenarios_runner::cluster::properties(&draw, node));
