@@ -64,7 +64,7 @@ fn attempts<'a>(index: &Index<'a>) -> BTreeMap<Scope<&'a str>, Vec<(u32, bool)>>
     all
 }
 
-/// The waits between the successes of one kind of work. One also ends if nobody tries for `pause`.
+/// Returns the spans in which this work was tried without success. A span also ends after `pause` without an attempt.
 fn waits<'a>(
     index: &Index<'a>,
     scope: Scope<&'a str>,

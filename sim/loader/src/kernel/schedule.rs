@@ -17,7 +17,7 @@ const BUSY_READS: u64 = 32;
 const MOST_DOUBLINGS: u64 = 10;
 /// What a call that polls, waits or wakes costs a thread in the long run, if busy threads are slowed down.
 const POLL_COST: u64 = 250_000;
-/// A thread is busy once it owes this much time for such calls. It then pays in pauses of [`BUSY_PAUSE`].
+/// A thread is busy when the cost of such calls is this far ahead of the clock. It then gets pauses of [`BUSY_PAUSE`].
 const BUSY_DEBT: u64 = 1_000_000_000;
 const BUSY_PAUSE: u64 = 4_000_000;
 
