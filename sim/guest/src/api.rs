@@ -49,6 +49,12 @@ pub trait Host: Send {
     }
     /// Takes bytes for the device [`NOTES`](crate::NOTES). Those of one open file have the same `writer`.
     fn note(&mut self, _writer: u32, _bytes: &[u8]) {}
+    /// Takes bytes that an agent has written to `/dev/agent`. They come in order with the guest's changes of its disk.
+    fn agent_reported(&mut self, _bytes: &[u8]) {}
+    /// Further bytes for the readers of that device.
+    fn agent_orders(&mut self) -> Vec<u8> {
+        Vec::new()
+    }
     /// The folder that the guest shares with others.
     fn shared_folder(&mut self) -> Option<crate::shared::SharedFolder> {
         None

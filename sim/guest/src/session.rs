@@ -145,6 +145,7 @@ impl Session<'_> {
                 self.absorb(writer.into(), &data);
                 self.host.note(writer, &data);
             }
+            ToWorld::Agent { data } => self.host.agent_reported(&data),
             ToWorld::Disk { work } => {
                 if let DiskWork::Write { inode, data, .. } = &work {
                     self.absorb(u64::from(*inode) << 32, data);
@@ -193,6 +194,8 @@ impl Session<'_> {
         self.env.clone().until(wake_at, poll_fn(|cx| self.poll_news(cx))).await;
 
         self.shared.iter_mut().for_each(|member| member.catch_up(&mut self.news));
+        let data = self.host.agent_orders();
+        self.news.extend((!data.is_empty()).then_some(ToGuest::Orders { data }));
         let delays = self.host.delays();
         if std::mem::replace(&mut self.delays, delays) != delays {
             self.news.push(ToGuest::Delays {

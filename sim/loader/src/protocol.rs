@@ -24,6 +24,8 @@ pub const MAX_SLOWDOWN: u64 = 120;
 
 /// What a guest writes to this device reaches the world at once, so no power loss erases it.
 pub const NOTES: &str = "/dev/notes";
+/// The same for an agent inside the guest. Each open file also reads all orders of the world, and then waits for more.
+pub const AGENT: &str = "/dev/agent";
 
 /// The size of each buffer of a socket.
 pub const WINDOW: u64 = 208 << 10;
@@ -159,6 +161,8 @@ messages! {
         15 Kill,
         /// The most nanoseconds by which a timer is late, and for which a thread stalls.
         16 Delays { timers: u64, stalls: u64, slows_busy_threads: u8 },
+        /// Further bytes for the readers of [`AGENT`].
+        17 Orders { data: Vec<u8> },
     }
 }
 
@@ -200,6 +204,8 @@ messages! {
         23 Note { writer: u32, data: Vec<u8> },
         /// A thread with this name is slowed down.
         24 Busy { thread: Vec<u8> },
+        /// Bytes that were written to [`AGENT`].
+        25 Agent { data: Vec<u8> },
     }
 }
 

@@ -79,6 +79,8 @@ pub(crate) enum Device {
     Random,
     /// See [`NOTES`]. It takes the calls for a file, because libraries expect one.
     Notes,
+    /// See [`AGENT`]. It has read this many bytes.
+    Agent(usize),
     /// Standard output and standard error.
     Output,
 }

@@ -37,6 +37,8 @@ pub(crate) struct Scheduler {
     pub(crate) slows_busy_threads: bool,
     /// The current call has used the disk, which is where a real thread often loses its core.
     pub(crate) is_switch_due: bool,
+    /// The current call reports what its thread does next, so no other thread comes between.
+    pub(crate) is_reporting: bool,
     /// Of all calls.
     pub(crate) hash: u64,
     pub(crate) prints_calls: bool,
@@ -195,6 +197,10 @@ impl Kernel {
 
     fn maybe_switch(&mut self) {
         let scheduler = &mut self.scheduler;
+        if core::mem::take(&mut scheduler.is_reporting) && clock::now() < scheduler.horizon + SLICE {
+            return;
+        }
+
         let is_drawn = scheduler.choices.draw().is_multiple_of(SWITCH_ONE_IN);
         let is_due = core::mem::take(&mut scheduler.is_switch_due) || is_drawn || clock::now() >= scheduler.horizon;
         if !is_due || self.current == 0 || self.deliverable(self.current).is_some() {

@@ -67,6 +67,8 @@ pub(crate) enum Wait {
     Ready(Vec<(Id, u32)>),
     /// A process ends,  a named pipe is opened, or a Unix socket has room again.
     Change,
+    /// The world sends orders for an agent.
+    Orders,
     /// A lock changes. This is the one that it wants.
     Lock(Box<Lock>),
     Sleep,

@@ -114,6 +114,15 @@ impl Kernel {
             &mut Kind::Signals(set) => return self.read_signals(id, set, into),
             Kind::Name { .. } => return Err(EISDIR),
             Kind::Device(Device::Null | Device::Output | Device::Notes) => return Ok(0),
+            Kind::Device(Device::Agent(position)) => {
+                let rest = self.link.orders.get(*position..).unwrap_or_default();
+                if rest.is_empty() && length > 0 {
+                    return self.block(Wait::Orders, NEVER);
+                }
+                let count = into.scatter(0, &rest[..rest.len().min(length as usize)])?;
+                *position += count as usize;
+                return Ok(count);
+            }
             Kind::Device(Device::Random) => {
                 return chunks(length).map(|(at, count)| into.scatter(at, &self.entropy.bytes(count))).sum();
             }
@@ -161,6 +170,14 @@ impl Kernel {
                     from(self, at, count).map(|data| self.link.send(&ToWorld::Note { writer: id, data }))
                 })
                 .map(|()| length),
+            Kind::Device(Device::Agent(_)) => {
+                self.scheduler.is_reporting = true;
+                chunks(length)
+                    .try_for_each(|(at, count)| {
+                        from(self, at, count).map(|data| self.link.send(&ToWorld::Agent { data }))
+                    })
+                    .map(|()| length)
+            }
             Kind::Device(_) => Ok(length),
             Kind::Event { count, is_semaphore } => {
                 let more: u64 = from_bytes(&from(self, 0, length.min(8))?)?;

@@ -21,6 +21,8 @@ pub(crate) struct Link {
     /// The memory that the first turn has taken.
     pub(crate) setup_bytes: u64,
     pub(crate) is_freezing: bool,
+    /// See [`ToGuest::Orders`].
+    pub(crate) orders: Vec<u8>,
     /// How far the guest's clock is ahead of its host's, wrapping. It counts from the boot, or goes on from an image.
     pub(crate) lead: u64,
 }
@@ -161,6 +163,10 @@ impl Kernel {
                 ToGuest::Delays { timers, stalls, slows_busy_threads } => {
                     self.scheduler.slows_busy_threads = slows_busy_threads != 0;
                     (self.scheduler.late_timers, self.scheduler.stalls) = (timers, stalls);
+                }
+                ToGuest::Orders { data } => {
+                    self.link.orders.extend(data);
+                    self.wake_all(&Wait::Orders);
                 }
                 ToGuest::Freeze => self.link.is_freezing = true,
                 ToGuest::Signal { signal } => self.signal_all(signal.into()),

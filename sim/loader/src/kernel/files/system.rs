@@ -7,7 +7,8 @@ use crate::kernel::prelude::*;
 use crate::kernel::sysctl::{DRAWN_PORTS, MAX_BACKLOG, MAX_PIPE_BYTES};
 
 /// Each with its major and minor number.
-const DEVICES: [(&str, Option<Device>, [u8; 2]); 7] = [
+const DEVICES: [(&str, Option<Device>, [u8; 2]); 8] = [
+    (AGENT, Some(Device::Agent(0)), [10, 241]),
     (NOTES, Some(Device::Notes), [10, 240]),
     ("/dev/null", Some(Device::Null), [1, 3]),
     ("/dev/zero", Some(Device::Zero), [1, 5]),
@@ -91,6 +92,7 @@ pub(crate) fn device_at(path: &[u8]) -> Option<Device> {
 }
 
 pub(crate) fn path_of_device(device: Device) -> &'static str {
+    let device = if let Device::Agent(_) = device { Device::Agent(0) } else { device };
     DEVICES.iter().find(|(_, known, _)| *known == Some(device)).map_or(OUTPUT, |(name, ..)| name)
 }
 
