@@ -260,6 +260,9 @@ pub struct CoordinatorTimers {
 pub struct Context {
     /// The configuration of partitions that are not in `partitions`.
     pub defaults: PartitionRules,
+    /// `offsets.commit.timeout.ms`, if the time of an OffsetCommit is judged by it.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub commit_timeout_ms: Option<u64>,
     /// The configuration of single partitions.
     #[serde(with = "super::pairs")]
     pub partitions: BTreeMap<TopicIdPartition, PartitionRules>,

@@ -16,6 +16,14 @@ pub enum Rule {
     IdleFollowerLearnsWatermark,
     RemovedLeaderStopsAtOnce,
     ChangesAreForwardedOnce,
+    HungDiskEndsLeadership,
+    CandidateAsksAgainAfterRestart,
+    ProducerIdsAreReady,
+    ReplicaChangesAtOnce,
+    OnlyEpochsWithRecordsCount,
+    CoordinatorAwaitsItsLog,
+    OffsetsFollowFromBothTiers,
+    OnlyReplicasAreEligible,
 }
 
 impl Rule {
@@ -34,6 +42,16 @@ impl Rule {
             Rule::IdleFollowerLearnsWatermark => "a follower learns the high watermark without a further record",
             Rule::RemovedLeaderStopsAtOnce => "a leader of the quorum appends nothing after its removal is committed",
             Rule::ChangesAreForwardedOnce => "a change of topics is never refused because of its own first attempt",
+            Rule::HungDiskEndsLeadership => "a leader whose disk hangs gives up its partitions",
+            Rule::CandidateAsksAgainAfterRestart => "a candidate asks for pre-votes again after a restart",
+            Rule::OnlyReplicasAreEligible => "a description lists no eligible leader that a reassignment has removed",
+            Rule::ProducerIdsAreReady => "a broker has producer ids before the first client asks for one",
+            Rule::ReplicaChangesAtOnce => "the records and the bounds in a response are those of one moment",
+            Rule::OnlyEpochsWithRecordsCount => "the end of a leader epoch follows from the records alone",
+            Rule::CoordinatorAwaitsItsLog => "a new coordinator answers only when all that it has loaded is committed",
+            Rule::OffsetsFollowFromBothTiers => {
+                "the offsets that a broker names follow from its disk and the object store"
+            }
         }
     }
 }

@@ -15,6 +15,8 @@ pub(crate) struct Bounds {
     pub(crate) leads_from: Option<Offset>,
     /// Its broker shuts down, or its disk or its topic is gone, so it may refuse everything.
     pub(crate) is_stopping: bool,
+    /// It is between two roles.
+    pub(crate) is_changing: bool,
     pub(crate) log_start: Offset,
     /// It has taken the records below this offset off its disk. `None` if it has taken none since its log was opened.
     pub(crate) offloaded: Option<Offset>,
@@ -247,5 +249,9 @@ impl Replica {
 
     pub(crate) fn stop(&mut self, at: SimTime) {
         self.past.bounds.push(at, Bounds { is_stopping: true, ..*self.past.bounds.latest() });
+    }
+
+    pub(crate) fn set_changing(&mut self, at: SimTime, is_changing: bool) {
+        self.past.bounds.push(at, Bounds { is_changing, ..*self.past.bounds.latest() });
     }
 }

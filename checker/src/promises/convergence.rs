@@ -7,6 +7,7 @@ use crate::evidence::end_state::{BatchEnd, ControllerEnd, Convergence, EndState,
 use crate::evidence::history::SimTime;
 use crate::evidence::ledger::NEVER;
 use crate::evidence::registration::Registration;
+use crate::evidence::rule::Rule;
 use crate::evidence::summary::Scope;
 use crate::findings::Findings;
 use crate::lineage::reach::Reach;
@@ -188,7 +189,10 @@ fn check_controllers(end: &EndState, ctx: &Context, out: &mut Findings) {
     let Some(first) = end.controllers.first() else { return };
     out.opportunity(ONE_CONTROLLER, 1);
     let agrees = |controller: &ControllerEnd| {
-        let same = |c: &ControllerEnd| (c.leader, c.epoch, c.high_watermark);
+        // A controller writes twice a second, so a follower that learns of a commit only with the next record is always behind.
+        let same = |c: &ControllerEnd| {
+            (c.leader, c.epoch, ctx.requires(Rule::IdleFollowerLearnsWatermark).then_some(c.high_watermark))
+        };
         controller.leader.is_some() && same(controller) == same(first)
     };
     if !end.controllers.iter().all(agrees) {

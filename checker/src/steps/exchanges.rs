@@ -1,8 +1,10 @@
 //! Each request of a client and its response: a broker answers in time, and with no more than was asked for.
 
+use crate::evidence::calls::Call;
 use crate::evidence::conditions::Surroundings;
 use crate::evidence::context::{Context, seconds};
 use crate::evidence::history::SimTime;
+use crate::evidence::reply::Reply;
 use crate::findings::Findings;
 use crate::registry::{ANSWER_IN_TIME, FETCH_SIZE};
 use broker_types::NodeId;
@@ -62,6 +64,19 @@ pub(crate) fn check(ctx: &Context, around: &Surroundings, out: &mut Findings, ex
                 ),
             ]
         });
+    }
+}
+
+/// An OffsetCommit has its timeout in the settings of the broker.
+pub(crate) fn check_commit(ctx: &Context, around: &Surroundings, out: &mut Findings, call: Call, reply: &Reply) {
+    let &Reply { api, began, is_answered, .. } = reply;
+    if let Some(timeout) = ctx.commit_timeout_ms.filter(|_| api == "OffsetCommit").map(Duration::from_millis) {
+        check(
+            ctx,
+            around,
+            out,
+            &Exchange { broker: call.broker, api, began, ended: call.ended, timeout, is_answered, fetched: None },
+        );
     }
 }
 

@@ -13,6 +13,7 @@ mod directories;
 mod excuses;
 mod facts;
 mod groups;
+mod lag;
 mod losses;
 mod mutations;
 mod operations;

@@ -1,6 +1,7 @@
 //! The white box: checks what brokers and controllers report, while the run goes on.
 
 mod coordinators;
+mod lag;
 mod metadata;
 mod operations;
 mod removals;
@@ -69,6 +70,8 @@ pub struct WhiteBox {
     coordinator_losses: CoordinatorLosses,
     fencing: Fencing,
     retries: Vec<LedgerEntry>,
+    /// Until when the threads of each node were delayed, and how far it could lag then.
+    lags: BTreeMap<NodeId, (SimTime, std::time::Duration)>,
     /// The time of the latest observation.
     latest: SimTime,
 }
@@ -101,6 +104,7 @@ impl WhiteBox {
             coordinator_losses: CoordinatorLosses::default(),
             fencing: Fencing::default(),
             retries: Vec::new(),
+            lags: BTreeMap::new(),
             latest: SimTime::default(),
         }
     }
@@ -213,10 +217,17 @@ impl WhiteBox {
 
     /// Checks what a client received.
     pub fn received(&mut self, call: Call, received: &Received) {
+        let shows_state = matches!(received, Received::Records(_) | Received::Answer(_) | Received::Offset { .. });
+        let call = if shows_state { self.with_lag(call) } else { call };
+        if let Some(check) = self.is_from_part_of_log(call, received) {
+            return self.findings.lacks_evidence(check);
+        }
+
         let (ctx, out) = (&self.ctx, &mut self.findings);
         let home = |group: &str| self.partitions.home(self.coordinator_losses.home(CoordinatorKind::Group, group));
         match received {
             Received::Reply(reply) => {
+                crate::steps::exchanges::check_commit(ctx, &self.surroundings, out, call, reply);
                 let home =
                     &|kind, name: &str| self.partitions.homes.get(&self.coordinator_losses.home(kind, name)).copied();
                 self.calm.replied(Case { ctx, around: &self.surroundings, call, reply, home }, out);

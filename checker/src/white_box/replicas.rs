@@ -120,6 +120,25 @@ impl WhiteBox {
         change
     }
 
+    /// A replica takes its next role in several steps. Until [`Self::role_changed`], it may refuse requests for either role.
+    pub fn role_changing(&mut self, at: SimTime, node: NodeId, partition: TopicIdPartition) {
+        self.partitions
+            .get(partition)
+            .lineage
+            .find_mut(node)
+            .into_iter()
+            .for_each(|replica| replica.set_changing(at, true));
+    }
+
+    pub fn role_changed(&mut self, at: SimTime, node: NodeId, partition: TopicIdPartition) {
+        self.partitions
+            .get(partition)
+            .lineage
+            .find_mut(node)
+            .into_iter()
+            .for_each(|replica| replica.set_changing(at, false));
+    }
+
     /// Whether the log of `node` has offsets whose batches nobody has reported. Then [`Self::log_read`] needs its files.
     #[must_use]
     pub fn has_unknown_batches(&self, node: NodeId, partition: TopicIdPartition) -> bool {

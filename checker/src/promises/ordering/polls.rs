@@ -4,6 +4,7 @@ use crate::evidence::context::Context;
 use crate::evidence::history::{Isolation, Poll, Read, SessionId};
 use crate::evidence::ledger::NEVER;
 use crate::evidence::ledger::Reason;
+use crate::evidence::rule::Rule;
 use crate::evidence::summary::Scope;
 use crate::index::transactions::Fate;
 use crate::index::{Index, PartitionView, Seen};
@@ -214,7 +215,8 @@ fn check_bound(index: &Index<'_>, ctx: &Context, at: u32, result: &mut CheckResu
         Isolation::ReadCommitted => ("last stable offset", poll.last_stable),
         Isolation::ReadUncommitted => ("high watermark", poll.high_watermark),
     };
-    let Some(bound) = bound else { return };
+    // Otherwise `log-answers` and `last-stable-offset` compare the response with the bounds that its broker really had.
+    let Some(bound) = bound.filter(|_| ctx.requires(Rule::ReplicaChangesAtOnce)) else { return };
     result.opportunity(1);
     let time = Some(op.returned.unwrap_or(op.invoked).0);
     if let Some(read) = poll.records.iter().find(|read| read.offset >= bound) {

@@ -5,6 +5,7 @@ use crate::evidence::calls::Call;
 use crate::evidence::context::seconds;
 use crate::evidence::history::SimTime;
 use crate::evidence::reply::{About, Reply};
+use crate::evidence::rule::Rule;
 use crate::findings::Findings;
 use crate::registry::ERROR_REASON;
 use broker_types::observation::MemberChanged;
@@ -195,6 +196,13 @@ impl Calm {
                 let namesakes = ctx.topics.values().filter(|name| ctx.topics.get(&partition.topic) == Some(name));
                 (code != ErrorCode::UnknownLeaderEpoch || namesakes.count() < 2).then_some(())?;
                 Some(format!("it leads {}, and {}", ctx.partition_name(partition), self.since()))
+            }
+            // The broker fetches a block of ids meanwhile. `client-progress` limits the wait.
+            Needs::Disturbance
+                if (reply.api, code) == ("InitProducerId", ErrorCode::CoordinatorLoadInProgress)
+                    && !ctx.requires(Rule::ProducerIdsAreReady) =>
+            {
+                None
             }
             // A request about no partition may be the first that needs a coordinators' topic.
             Needs::Disturbance if *about != About::Other || code != ErrorCode::CoordinatorNotAvailable => {

@@ -1,5 +1,6 @@
 //! Which node coordinates in which leader epoch.
 
+use crate::evidence::rule::Rule;
 use crate::findings::{Findings, Source};
 use crate::registry::COORDINATOR_PER_EPOCH;
 use broker_types::observation::{CoordinatorLoaded, CoordinatorUnloaded};
@@ -26,7 +27,7 @@ impl Epochs {
         out.opportunity(COORDINATOR_PER_EPOCH, 1);
         let own = (source.node, source.incarnation);
         let known = *self.loaded.entry((kind, partition, leader_epoch)).or_insert(own);
-        if known != own {
+        if known.0 != own.0 || known != own && source.ctx.requires(Rule::FenceBeforeRegistration) {
             out.violation(COORDINATOR_PER_EPOCH, source, || {
                 let (node, at) = (source.name(), source.time());
                 let first = match known.0 == source.node {

@@ -4,6 +4,7 @@ use super::registrations::Registrations;
 use crate::evidence::conditions::Surroundings;
 use crate::evidence::context::seconds;
 use crate::evidence::history::SimTime;
+use crate::evidence::rule::Rule;
 use crate::findings::{Findings, Source};
 use crate::registry::{LOG_DIRECTORIES, RECOVERED_LOG};
 use broker_types::observation::ReplicaDamaged;
@@ -91,7 +92,12 @@ impl Directories {
         known: &Registrations,
     ) {
         let (ctx, now, since) = (source.ctx, around.conditions(), around.calm_since());
-        let Some(patience) = ctx.patience.filter(|_| !now.bad_disks.is_empty() && now.cut.is_empty()) else { return };
+        let Some(patience) = ctx
+            .patience
+            .filter(|_| !now.bad_disks.is_empty() && now.cut.is_empty() && ctx.requires(Rule::HungDiskEndsLeadership))
+        else {
+            return;
+        };
         if Duration::from_nanos(source.at.0.saturating_sub(since.0)) <= patience.fencing * 2
             || self.checked.replace(since) == Some(since)
         {

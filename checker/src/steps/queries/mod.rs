@@ -7,6 +7,7 @@ use crate::evidence::answer::{Answer, DescribedPartition};
 use crate::evidence::calls::Call;
 use crate::evidence::context::{Context, seconds};
 use crate::evidence::history::SimTime;
+use crate::evidence::rule::Rule;
 use crate::findings::{Checked, Findings, ensure};
 use crate::registry::{AUTHORIZATION, DESCRIBED_STATE, LOG_ANSWERS, QUOTAS, REQUEST_RULES};
 use crate::steps::coordinators::descriptions::Coordinators;
@@ -91,6 +92,9 @@ impl Queries {
             Answer::Throttled { .. } | Answer::ReadBack { .. } => (QUOTAS, None),
             _ => (DESCRIBED_STATE, None),
         };
+        if check == LOG_ANSWERS && !ctx.requires(Rule::OffsetsFollowFromBothTiers) {
+            return out.lacks_evidence(check);
+        }
         let Some(result) = self.compare(ctx, sets, coordinators, call, answer) else {
             let replica = partition.and_then(|partition| sets.find(partition)?.lineage.find(call.broker));
             if check == LOG_ANSWERS && replica.is_some_and(|replica| replica.past.bounds.since(call.sent).is_none()) {
@@ -125,11 +129,11 @@ impl Queries {
         match answer {
             Answer::Log(answer) => replica(answer.partition)?.check_offset(ctx, call, answer),
             Answer::Bounds { partition, log_start, high_watermark } => {
-                replica(*partition)?.check_bounds(call, *log_start, *high_watermark)
+                replica(*partition)?.check_bounds(ctx, call, *log_start, *high_watermark)
             }
             Answer::Producers { partition, producers } => replica(*partition)?.check_producers(ctx, call, producers),
             Answer::OutOfRange { partition, offset } => replica(*partition)?.check_out_of_range(call, *offset),
-            Answer::Partition(described) => self.check_partition(described),
+            Answer::Partition(described) => self.check_partition(ctx, described),
             Answer::Quorum { leader, voters, .. }
                 if !self.recorded_voters.contains(voters)
                     && (!voters.iter().eq(&ctx.voters) || !voters.contains(leader)) =>
@@ -173,13 +177,14 @@ impl Queries {
     }
 
     /// A broker's metadata may be old, so any registration counts.
-    fn check_partition(&self, described: &DescribedPartition) -> Checked {
+    fn check_partition(&self, ctx: &Context, described: &DescribedPartition) -> Checked {
         let DescribedPartition { partition, leader, leader_epoch, replicas, isr, eligible } = described;
+        let counts = |node: &&NodeId| replicas.contains(node) || ctx.requires(Rule::OnlyReplicasAreEligible);
         let is_committed = self.registrations.get(&(*partition, *leader_epoch)).into_iter().flatten().any(|known| {
             (leader.is_none() || *leader == known.leader)
                 && *known.replicas == **replicas
                 && *known.isr == **isr
-                && eligible.as_ref().is_none_or(|eligible| *known.elr == **eligible)
+                && eligible.as_ref().is_none_or(|eligible| known.elr.iter().eq(eligible.iter().filter(counts)))
         });
         ensure(is_committed, || {
             let what =

@@ -3,6 +3,7 @@
 use crate::evidence::answer::{DescribedProducer, Found, LogAnswer, LogQuery};
 use crate::evidence::calls::Call;
 use crate::evidence::context::Context;
+use crate::evidence::rule::Rule;
 use crate::findings::{Checked, ensure};
 use crate::lineage::log::Log;
 use crate::lineage::log_model::Runs;
@@ -30,9 +31,12 @@ impl Asked<'_> {
         })
     }
 
-    pub(super) fn check_bounds(&self, call: Call, log_start: Offset, high_watermark: Offset) -> Checked {
+    pub(super) fn check_bounds(&self, ctx: &Context, call: Call, log_start: Offset, high_watermark: Offset) -> Checked {
         self.replica.past.bounds.latest().epoch?;
-        let is_right = |state: &Bounds| (state.log_start, state.high_watermark) == (log_start, high_watermark);
+        let had_start = !ctx.requires(Rule::ReplicaChangesAtOnce)
+            && self.replica.past.bounds.since(call.sent)?.any(|state| state.log_start == log_start);
+        let is_right =
+            |state: &Bounds| (had_start || state.log_start == log_start) && state.high_watermark == high_watermark;
         self.fits(call, is_right, || format!("log start {log_start} and high watermark {high_watermark} for a fetch"))
     }
 
@@ -49,7 +53,11 @@ impl Asked<'_> {
         high_watermark: Offset,
     ) -> Checked {
         let is_right = |state: &Bounds| {
-            state.leads_from.is_some() && (state.epoch, state.high_watermark) == (Some(epoch), high_watermark)
+            // A new leader may call its high watermark unknown until it has committed a record of its own.
+            let is_unknown = high_watermark == Offset(-1) && Some(state.high_watermark) <= state.leads_from;
+            state.leads_from.is_some()
+                && state.epoch == Some(epoch)
+                && (is_unknown || state.high_watermark == high_watermark)
         };
         self.fits(call, is_right, || {
             format!("quorum leader {leader} in epoch {} with high watermark {high_watermark}", epoch.0)
@@ -92,7 +100,7 @@ impl Asked<'_> {
     }
 
     pub(super) fn check_offset(&self, ctx: &Context, call: Call, answer: &LogAnswer) -> Checked {
-        let LogAnswer { partition, current_epoch, read_committed, query, result, .. } = *answer;
+        let LogAnswer { current_epoch, read_committed, query, result, .. } = *answer;
         // These come before the replica gets the request, or from its disk.
         if matches!(result, Err(ErrorCode::UnknownTopicOrPartition | ErrorCode::KafkaStorageError)) {
             return None;
@@ -111,9 +119,7 @@ impl Asked<'_> {
             let shown = result.ok().flatten().filter(|_| is_tiered).map(|found| found.offset.min(state.high_watermark));
             let state = &Bounds { offloaded: state.offloaded.or(shown), ..*state };
             let mut paths = self.replica.paths_since(call.sent);
-            paths.any(|(path, horizons)| {
-                fits_log(self.lineage.log(path), horizons, state, answer, ctx.cleaned_until(partition))
-            })
+            paths.any(|(path, horizons)| fits_log(ctx, self.lineage.log(path), horizons, state, answer))
         };
         self.fits(call, is_right, || {
             let found = match result {
@@ -134,8 +140,10 @@ impl Asked<'_> {
     }
 }
 
-/// Whether the answer follows from a log with these bounds. Records below `cleaned` may be gone.
-fn fits_log(log: Log<'_>, horizons: Horizons, state: &Bounds, answer: &LogAnswer, cleaned: Offset) -> bool {
+/// Whether the answer follows from a log with these bounds.
+fn fits_log(ctx: &Context, log: Log<'_>, horizons: Horizons, state: &Bounds, answer: &LogAnswer) -> bool {
+    // Records below this offset may be gone.
+    let cleaned = ctx.cleaned_until(answer.partition);
     // The end of what the client may read is between these two.
     let (lowest, highest) = match answer.read_committed {
         true => last_stable_between(log, horizons, state.log_start, state.high_watermark),
@@ -143,7 +151,7 @@ fn fits_log(log: Log<'_>, horizons: Horizons, state: &Bounds, answer: &LogAnswer
     };
     let result = answer.result;
     let start = match (answer.current_epoch.zip(state.epoch), state.leads_from) {
-        _ if state.is_stopping && result.is_err() => return true,
+        _ if (state.is_stopping || state.is_changing) && result.is_err() => return true,
         (Some((asked, own)), _) if asked < own => return result == Err(ErrorCode::FencedLeaderEpoch),
         (Some((asked, own)), _) if asked > own => return result == Err(ErrorCode::UnknownLeaderEpoch),
         (_, None) => return result == Err(ErrorCode::NotLeaderOrFollower),
@@ -179,14 +187,24 @@ fn fits_log(log: Log<'_>, horizons: Horizons, state: &Bounds, answer: &LogAnswer
             result == nothing && (lowest < state.log_end || state.log_start.max(cleaned) >= state.log_end)
         }
         (LogQuery::EndOfEpoch(asked), _) if Some(asked) > state.epoch => result.is_ok(),
-        (LogQuery::EndOfEpoch(asked), found) => {
-            found.is_some_and(|found| is_end_of(log.path, horizons, asked, state, start, found))
+        (LogQuery::EndOfEpoch(asked), None) => {
+            let has_later_records = log.path.end_below(asked.next()).min(start).max(state.log_start) < state.log_end;
+            result.is_ok() && !has_later_records && !ctx.requires(Rule::OnlyEpochsWithRecordsCount)
         }
+        (LogQuery::EndOfEpoch(asked), Some(found)) => is_end_of(ctx, log.path, horizons, asked, state, start, found),
     }
 }
 
 /// The answer is the largest epoch up to `asked`, and the start of the next one. The leader's own begins at `start`.
-fn is_end_of(path: &Runs, horizons: Horizons, asked: LeaderEpoch, state: &Bounds, start: Offset, found: Found) -> bool {
+fn is_end_of(
+    ctx: &Context,
+    path: &Runs,
+    horizons: Horizons,
+    asked: LeaderEpoch,
+    state: &Bounds,
+    start: Offset,
+    found: Found,
+) -> bool {
     if Some(asked) == state.epoch {
         return (found.epoch, found.offset) == (state.epoch, state.log_end);
     }
@@ -195,5 +213,8 @@ fn is_end_of(path: &Runs, horizons: Horizons, asked: LeaderEpoch, state: &Bounds
     if end <= known_from && known_from > Offset::ZERO {
         return found.offset <= known_from && found.epoch <= Some(asked);
     }
-    (found.epoch, found.offset) == (Some(path.written_in(end + -1).unwrap_or(asked)), end)
+    let written = path.written_in(end + -1);
+    let may_be_empty =
+        !ctx.requires(Rule::OnlyEpochsWithRecordsCount) && (written..=Some(asked)).contains(&found.epoch);
+    found.offset == end && (may_be_empty || found.epoch == written.or(Some(asked)))
 }

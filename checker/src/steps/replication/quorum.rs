@@ -1,6 +1,7 @@
 //! Elections of the metadata quorum (KRaft, KIP-595).
 
 use crate::evidence::conditions::VoterList;
+use crate::evidence::rule::Rule;
 use crate::findings::{Findings, Source};
 use crate::registry::{QUORUM_EPOCH_MONOTONE, QUORUM_LEADER_PER_EPOCH, QUORUM_ROLES, QUORUM_VOTE};
 use broker_types::observation::{QuorumCandidate, QuorumEpoch, QuorumProspective, QuorumResigned, QuorumVote};
@@ -98,10 +99,10 @@ impl Quorum {
     ) {
         let epoch = fact.epoch;
         out.opportunity(QUORUM_ROLES, 1);
-        let has_asked = self
-            .prospective
-            .get(&source.node)
-            .is_some_and(|(before, incarnation)| (before.next(), *incarnation) == (epoch, source.incarnation));
+        let has_asked = self.prospective.get(&source.node).is_some_and(|(before, incarnation)| {
+            before.next() == epoch
+                && (*incarnation == source.incarnation || !source.ctx.requires(Rule::CandidateAsksAgainAfterRestart))
+        });
         if voters.len() > 1 && !has_asked {
             let stands = || format!("became candidate in quorum epoch {epoch}");
             wrong_role(source, out, stands, || "it had not asked for pre-votes in the epoch before".to_owned());

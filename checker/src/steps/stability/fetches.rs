@@ -80,6 +80,13 @@ pub(super) fn wrong_last_stable(log: Log<'_>, horizons: Horizons, fetched: &Fetc
     (!is_explained).then(|| format!("no transaction that is open at the high watermark begins at offset {last_stable}"))
 }
 
+/// Returns why a batch for `read_committed` is not below the last stable offset of the log.
+pub(super) fn unstable_batch(log: Log<'_>, horizons: Horizons, fetched: &FetchedPartition) -> Option<String> {
+    let (_, stable) = last_stable_between(log, horizons, fetched.log_start, fetched.high_watermark);
+    let (_, last) = fetched.batches.iter().find(|(_, last)| *last >= stable)?;
+    Some(format!("it has offset {last}, but the last stable offset was {stable}"))
+}
+
 /// Returns why a consumer would keep aborted records, or drop others. The list may go beyond the returned records, as in Kafka.
 pub(super) fn wrong_aborted(log: Log<'_>, _: Horizons, fetched: &FetchedPartition) -> Option<String> {
     let mut listed = fetched.aborted.clone();

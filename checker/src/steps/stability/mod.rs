@@ -31,13 +31,27 @@ pub(crate) fn fetched(
     let &FetchedPartition { partition, fetch_offset, last_stable, high_watermark, .. } = fetched;
     let Some(replica) = lineage.find(call.broker) else { return };
     let has_transactions = lineage.tree.transactional_producers().next().is_some();
+    // A broker that reads its bounds one by one can base each part of a response on another high watermark of that time.
+    let is_atomic = ctx.requires(crate::evidence::rule::Rule::ReplicaChangesAtOnce);
+    let states = (!is_atomic).then(|| replica.past.bounds.since(call.sent)).flatten().into_iter().flatten();
+    let others = states.map(|state| FetchedPartition {
+        high_watermark: state.high_watermark,
+        log_start: state.log_start,
+        ..fetched.clone()
+    });
+
     let mut apply = |check, rule: Rule, is_case: bool, offset, what: &dyn Fn() -> String| {
         if !is_case {
             return;
         }
         // `log-answers` reports a high watermark that the replica never had.
         let paths = replica.paths_since(call.sent).filter(|(path, _)| high_watermark <= path.end());
-        let mut results = paths.map(|(path, horizons)| rule(lineage.log(path), horizons, fetched));
+        let mut results = paths.map(|(path, horizons)| {
+            let wrong = |fetched: &FetchedPartition| rule(lineage.log(path), horizons, fetched);
+            wrong(fetched).filter(|_| {
+                others.clone().filter(|other| other.high_watermark <= path.end()).all(|other| wrong(&other).is_some())
+            })
+        });
         let first = results.next().filter(|_| !lineage.tree.is_full);
         let wrong = first.map(|wrong| wrong.filter(|_| results.all(|other| other.is_some())));
         match wrong {
@@ -68,6 +82,13 @@ pub(crate) fn fetched(
         has_transactions || last_stable != high_watermark,
         last_stable,
         &|| format!("last stable offset {last_stable} with high watermark {high_watermark}"),
+    );
+    apply(
+        LAST_STABLE_OFFSET,
+        fetches::unstable_batch,
+        !is_atomic && !fetched.batches.is_empty(),
+        fetch_offset,
+        &|| format!("records of an open transaction for a fetch from offset {fetch_offset}"),
     );
     apply(
         ABORTED_TRANSACTIONS,
