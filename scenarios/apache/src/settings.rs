@@ -4,8 +4,9 @@ use super::{Apache, release};
 use std::cmp::Ordering::{Greater, Less};
 use std::collections::BTreeMap;
 
-/// Kafka has these settings, but its manual leaves them out.
-const INTERNAL_KEYS: &[&str] = &["log.initial.task.delay.ms", "producer.id.expiration.check.interval.ms"];
+/// Kafka has these settings from that release on, but its manual leaves them out.
+const INTERNAL_KEYS: &[(&str, (u32, u32))] =
+    &[("log.initial.task.delay.ms", (3, 8)), ("producer.id.expiration.check.interval.ms", (3, 6))];
 
 /// A key and its default.
 type Key = (String, u64);
@@ -112,10 +113,19 @@ impl Apache {
             return vec![(assignors.to_owned(), "before 4.0, it takes only the names of classes".to_owned())];
         }
 
-        let has_rule = |key: &str| !key.starts_with("group.") || release(&self.version) >= Some((3, 9));
-        all.retain(|(key, _)| written.contains(&key) && has_rule(key));
-        let unknown =
-            written.iter().filter(|key| !self.defaults.keys.contains(**key) && !INTERNAL_KEYS.contains(&key.as_str()));
+        let protocols = "group.coordinator.rebalance.protocols";
+        for (name, since) in [("share", (3, 9)), ("streams", (4, 1))] {
+            if properties.get(protocols).is_some_and(|list| list.contains(name)) && release(&self.version) < Some(since)
+            {
+                all.push((protocols.to_owned(), format!("it has no protocol `{name}`")));
+            }
+        }
+
+        all.retain(|(key, _)| written.contains(&key));
+        let is_internal = |key: &str| {
+            INTERNAL_KEYS.iter().any(|(name, since)| *name == key && release(&self.version) >= Some(*since))
+        };
+        let unknown = written.iter().filter(|key| !self.defaults.keys.contains(**key) && !is_internal(key));
         let unknown = unknown.filter(|key| !key.starts_with("rlmm.config."));
         all.extend(unknown.map(|key| ((*key).clone(), "it has no such key".to_owned())));
         all
