@@ -71,6 +71,10 @@ impl<'a> Replicas<'a> {
                 Observation::Appended(fact) => fact.last + 1,
                 Observation::Truncated(fact) => fact.to,
                 Observation::LogLoaded(fact) => fact.log_end,
+                Observation::ReplicaRemoved(_) => {
+                    ends.remove(&one.node);
+                    continue;
+                }
                 _ => continue,
             };
             ends.insert(one.node, end);
