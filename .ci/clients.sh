@@ -88,7 +88,7 @@ fi
 [[ $* != *tiered-cost* || -f $TIERED_PLUG_IN ]] || (cd "$here/kafka" && mvn -B -q dependency:copy \
   -DoutputDirectory="$home/plug-in" -Dartifact=org.apache.kafka:kafka-storage:4.3.1:jar:test >&2)
 
-if [ -z "${TRIAL:-}" ] && [[ $* = *applications* || $* = *guest* || $* = *apache* || $* = *serve-cost* || $* = *upgrade* ||
+if [ -z "${TRIAL:-}" ] && [[ $* = *applications* || $* = *guest* || $* = *apache* || $* = *agent* || $* = *serve-cost* || $* = *upgrade* ||
   $* = *blame* || $* = *linux* || $* = *system* || $* = *manual* || $* = *share-copies* || $* != *--only* ]]; then
   (cd "$here/.." && cargo build -q --release -p scenarios --bin trial)
   TRIAL=$(cd "$here/.." && readlink -f "${CARGO_TARGET_DIR:-target}/release/trial")

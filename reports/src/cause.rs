@@ -91,6 +91,7 @@ pub const OWN_CHECK: &str = "own-check";
 /// The checks of failures inside nodes.
 pub const NO_NODE_FAILURE: &str = "no-node-failure";
 pub const NO_EXCEPTION: &str = "no-exception";
+pub const NO_DEADLOCK: &str = "no-deadlock";
 /// Begins the last line of their evidence.
 pub const GROUPED_AS: &str = "grouped as: ";
 
@@ -196,7 +197,7 @@ pub(crate) fn cause(report: &RunReport, verbose: bool) -> Option<Cause> {
     // The life of a record shows all that the evidence does.
     evidence.retain(|_| verbose || !shows_violation);
     let mut seen = BTreeSet::new();
-    evidence.retain(|line| seen.insert(line.clone()));
+    evidence.retain(|line| first.check == NO_DEADLOCK || seen.insert(line.clone()));
     Some(Cause { sentence, output, lines, evidence })
 }
 

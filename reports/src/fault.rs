@@ -4,6 +4,9 @@ use crate::text::{list, long_time};
 use crate::{FaultLine, Timeline};
 use std::time::Duration;
 
+/// Delays of threads at more sites are only counted.
+const NAMED_SITES: usize = 4;
+
 /// The faults of a run. Those that hit several nodes at the same time become one: a power loss of the whole cluster, for example.
 #[must_use]
 pub(crate) fn merged(faults: &[FaultLine]) -> Vec<FaultLine> {
@@ -119,6 +122,15 @@ pub(crate) fn phrase(fault: &FaultLine, timeline: &Timeline) -> String {
         "upgrade-features" => format!("an operator raises {target}"),
         "rolling-restart" => verb("restarts", "restart one after the other"),
         "pause" | "pause-command" | "pause-client" | "pause-producer" => verb("stands still", "stand still"),
+        _ if (1..=NAMED_SITES).contains(&fault.sites.len()) => {
+            format!(
+                "threads of {who} are delayed at {}",
+                crate::text::list(&Vec::from_iter(fault.sites.keys().cloned()))
+            )
+        }
+        kind if kind == "delay-threads" || !fault.sites.is_empty() => {
+            format!("threads of {who} are delayed at {} sites", fault.sites.len())
+        }
         "slow-command" => verb("runs on a busy machine", "run on busy machines"),
         "join-group" => verb("joins", "join"),
         "leave-group" => verb("leaves", "leave"),

@@ -1,5 +1,6 @@
 //! Apache Kafka as the broker of a run: which one, and what its nodes logged.
 
+use crate::changes::Changes;
 use crate::text::{counted, moment};
 use broker_types::NodeId;
 use serde::{Deserialize, Serialize};
@@ -33,6 +34,10 @@ pub struct Kafka {
     pub flags: Vec<String>,
     /// The number of Kafka's classes that `--patch` has changed.
     pub patched_classes: usize,
+    /// With the agent, and a patch or an older version to compare with.
+    pub changes: Option<Changes>,
+    /// The probes that found no target. `None` without the agent.
+    pub missing_probes: Option<Vec<String>>,
     /// The version of Java.
     pub java: String,
     /// The nodes were copies of a JVM that had run Kafka before.
@@ -78,7 +83,7 @@ impl Kafka {
         self.upgrade_to.as_ref().filter(|_| self.starts.iter().any(|(.., is_upgraded)| *is_upgraded))
     }
 
-    /// Sentences about an upgrade that did not happen, and about busy loops.
+    /// Sentences about an upgrade that did not happen, about changed methods, and about busy loops.
     #[must_use]
     pub fn remarks(&self, name: impl Fn(NodeId) -> String) -> Vec<String> {
         let unused = self.upgrade_to.as_ref().filter(|_| self.reached_version().is_none());
@@ -95,9 +100,13 @@ impl Kafka {
                 name(*node)
             )
         });
+        let unknown = (self.patched_classes > 0 && self.missing_probes.is_none())
+            .then(|| "Without the Java agent, it is unknown whether this run executed the patch.".to_owned());
+        let changes = self.changes.as_ref().map(|changes| changes.sentence("This run")).or(unknown);
         unused
             .map(|newer| format!("No node was upgraded, so this run says nothing about {newer}."))
             .into_iter()
+            .chain(changes)
             .chain(busy)
             .collect()
     }
@@ -170,6 +179,9 @@ impl Kafka {
             "java": self.java,
             "flags": self.flags,
             "patched_classes": self.patched_classes,
+            "agent": self.missing_probes.is_some(),
+            "missing_probes": self.missing_probes,
+            "changed_methods": self.changes.as_ref().map(Changes::json),
             "warm_jvm": self.has_warm_jvm,
             "known_bug": self.known_bug,
             "known_violations": self.known_violations,

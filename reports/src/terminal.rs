@@ -399,6 +399,7 @@ mod tests {
             step: None,
             links: Vec::new(),
             clock_ms: None,
+            sites: Default::default(),
         };
         let slow_disk = FaultLine {
             kind: "slow-disk".to_owned(),
@@ -411,6 +412,7 @@ mod tests {
             step: None,
             links: Vec::new(),
             clock_ms: None,
+            sites: Default::default(),
         };
         let partition = TopicIdPartition { topic: Uuid(7), partition: 0 };
         let elected = What::LeaderChanged {

@@ -163,6 +163,9 @@ pub struct FaultLine {
     /// By how many milliseconds it set a clock ahead.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub clock_ms: Option<i64>,
+    /// How often it delayed a thread of Java at each class and line.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub sites: BTreeMap<String, u64>,
 }
 
 /// What clients requested and got.

@@ -122,6 +122,7 @@ fn report(topic: &str) -> RunReport {
         step: None,
         links: Vec::new(),
         clock_ms: None,
+        sites: Default::default(),
     };
     let timeline = Timeline {
         events: vec![Event { at: ms(5_000), node: NodeId(101), partition: Some(PARTITION), what: elected }],

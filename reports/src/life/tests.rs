@@ -81,6 +81,7 @@ fn crash(node: i32, from_ms: u64) -> crate::FaultLine {
         step: None,
         links: Vec::new(),
         clock_ms: None,
+        sites: Default::default(),
     }
 }
 

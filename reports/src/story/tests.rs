@@ -55,6 +55,7 @@ fn fault(kind: &str, from: u64, to: u64) -> FaultLine {
         step: None,
         links: Vec::new(),
         clock_ms: None,
+        sites: Default::default(),
     }
 }
 

@@ -1,10 +1,10 @@
 //! Lets Kafka's own tools say what a new cluster has. They run once for each set of jars, outside the simulated world.
 
 use super::classes::entries;
-use super::jars::{Jars, cache};
-use super::java::Java;
+use super::jars::Jars;
 use broker_wire::record_batch::split_batches;
 use broker_wire::records::metadata::MetadataRecord;
+use scenarios_agent::{Java, cache};
 use scenarios_file::{Defaults, Formatted};
 use std::collections::{BTreeMap, BTreeSet};
 use std::error::Error;
@@ -18,9 +18,9 @@ const CONTROLLER: &str = "process.roles=controller\nnode.id=1\nlisteners=CONTROL
 const BROKER: &str = "process.roles=broker\nnode.id=2\nlisteners=PLAINTEXT://localhost:9092\n";
 
 /// Returns what a class prints.
-fn run(java: &Java, jars: &Jars, folder: &Path, arguments: &[&str]) -> Result<String, Box<dyn Error>> {
+pub(super) fn run(java: &Java, class_path: &str, folder: &Path, arguments: &[&str]) -> Result<String, Box<dyn Error>> {
     let mut command = Command::new(&java.path);
-    command.args(["-XX:TieredStopAtLevel=1", "-cp", &jars.class_path]).args(arguments);
+    command.args(["-XX:TieredStopAtLevel=1", "-cp", class_path]).args(arguments);
     let output = command.current_dir(folder).stdin(Stdio::null()).output()?;
     let [printed, errors] = [output.stdout, output.stderr].map(|bytes| String::from_utf8_lossy(&bytes).into_owned());
     if output.status.success() {
@@ -48,7 +48,7 @@ fn format(java: &Java, jars: &Jars, role: &str) -> Result<[Formatted; 2], Box<dy
     let work = tempfile::tempdir()?;
     std::fs::write(work.path().join("server.properties"), [role, PROPERTIES].concat())?;
     let format = ["kafka.tools.StorageTool", "format", "-t", "AAAAAAAAAAAAAAAAAAAAAQ", "-c", "server.properties"];
-    run(java, jars, work.path(), &format)?;
+    run(java, &jars.class_path, work.path(), &format)?;
     Ok([files_below(&work.path().join("first"))?, files_below(&work.path().join("other"))?])
 }
 
@@ -71,7 +71,8 @@ fn features(files: &Formatted) -> Result<BTreeMap<String, i16>, Box<dyn Error>> 
 
 /// The keys in the part of Kafka's manual that a class prints.
 fn keys(java: &Java, jars: &Jars, class: &str, part: &str) -> Result<BTreeSet<String>, Box<dyn Error>> {
-    let (manual, anchor) = (run(java, jars, tempfile::tempdir()?.path(), &[class])?, format!("id=\"{part}_"));
+    let (manual, anchor) =
+        (run(java, &jars.class_path, tempfile::tempdir()?.path(), &[class])?, format!("id=\"{part}_"));
     Ok(manual.split(&anchor).skip(1).filter_map(|rest| Some(rest.split_once('"')?.0.to_owned())).collect())
 }
 
@@ -87,16 +88,24 @@ fn ask(java: &Java, jars: &Jars) -> Result<Defaults, Box<dyn Error>> {
 }
 
 pub(super) fn defaults(java: &Java, jars: &Jars) -> Result<Defaults, String> {
-    let (folder, name) = (cache()?, format!("{}-defaults.json", jars.hash));
-    if let Some(known) = std::fs::read(folder.join(&name)).ok().and_then(|bytes| serde_json::from_slice(&bytes).ok()) {
+    let failed = |why| format!("Apache Kafka {} does not work with these jars: {why}", jars.version);
+    cached(&format!("{}-defaults.json", jars.hash), || ask(java, jars).map_err(failed))
+}
+
+/// Takes a result from the file of this name in the cache, or finds and stores it.
+pub(super) fn cached<T: serde::Serialize + serde::de::DeserializeOwned>(
+    name: &str,
+    find: impl FnOnce() -> Result<T, String>,
+) -> Result<T, String> {
+    let folder = cache()?;
+    if let Some(known) = std::fs::read(folder.join(name)).ok().and_then(|bytes| serde_json::from_slice(&bytes).ok()) {
         return Ok(known);
     }
-    let found =
-        ask(java, jars).map_err(|why| format!("Apache Kafka {} does not work with these jars: {why}", jars.version))?;
+    let found = find()?;
     let store = || -> Result<(), Box<dyn Error>> {
         let file = tempfile::NamedTempFile::new_in(&folder)?;
         std::fs::write(&file, serde_json::to_vec(&found)?)?;
-        Ok(file.persist(folder.join(&name)).map(drop)?)
+        Ok(file.persist(folder.join(name)).map(drop)?)
     };
     store().map_err(|error| format!("{}: {error}; set XDG_CACHE_HOME", folder.display()))?;
     Ok(found)

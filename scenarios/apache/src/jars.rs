@@ -1,6 +1,7 @@
 //! The jars of a version, of a distribution or of a checkout.
 
 use super::classes::{Classes, entries, name_of};
+use scenarios_agent::{cache, in_path};
 use std::io::{self, BufRead, BufReader, IsTerminal};
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
@@ -17,15 +18,6 @@ pub(super) struct Jars {
     pub(super) hash: String,
     /// The number of Kafka's classes that the patches change.
     pub(super) patched_classes: usize,
-}
-
-/// The folder for downloads and for what was found out about them.
-pub(super) fn cache() -> Result<PathBuf, String> {
-    let variable = |name| std::env::var_os(name).map(PathBuf::from).filter(|path| path.is_absolute());
-    let home = variable("XDG_CACHE_HOME").or_else(|| Some(variable("HOME")?.join(".cache")));
-    let folder = home.ok_or("there is no folder for a cache; set XDG_CACHE_HOME")?.join("kafka-trial/kafka");
-    std::fs::create_dir_all(&folder).map_err(|error| format!("{}: {error}; set XDG_CACHE_HOME", folder.display()))?;
-    Ok(folder)
 }
 
 fn is_version(text: &str) -> bool {
@@ -50,7 +42,7 @@ fn jars_of(root: &Path) -> Vec<PathBuf> {
 /// Lets Maven copy the jars into a new folder, which gets its name only when it is complete.
 fn fetch(version: &str, folder: &Path, goal: [&str; 2], check: fn(&Path) -> Result<(), String>) -> Result<(), String> {
     let by_hand = "or unpack a distribution and give its folder to --kafka";
-    let maven = super::java::in_path("mvn")
+    let maven = in_path("mvn")
         .ok_or_else(|| format!("fetching Apache Kafka {version} needs Maven; install `mvn`, {by_hand}"))?;
     eprintln!("fetching Apache Kafka {version} into {}", folder.display());
     let failed = |error: io::Error| format!("cannot fetch Apache Kafka {version}: {error}");

@@ -94,13 +94,27 @@ pub(crate) fn program(kafka: &Apache, class: &str, host: (String, Ipv4Addr), fil
         .into_iter()
         .zip(logging(&kafka.tuning).map(Vec::from));
     let arguments = ["-cp", &format!("{}:.", kafka.class_path), class, SETTINGS];
+    let agent = kafka.agent.as_ref().map(|agent| format!("-javaagent:{}=node,{}", agent.jar, agent.probes.join(",")));
+    let changed = kafka.agent.iter().map(|agent| {
+        ("changed-methods".to_owned(), agent.changed_methods.as_deref().unwrap_or_default().join("\n").into_bytes())
+    });
     Program {
-        command: [&*kafka.java].into_iter().chain(options(&kafka.tuning)).chain(arguments).map(Into::into).collect(),
+        command: [&*kafka.java]
+            .into_iter()
+            .chain(options(&kafka.tuning))
+            .chain(agent.as_deref())
+            .chain(arguments)
+            .map(Into::into)
+            .collect(),
         environment: sim_guest::environment([]),
         folder: HOME.into(),
         host,
         names: Vec::new(),
-        files: logging.chain(files).map(|(name, content)| (format!("{HOME}/{name}").into(), content)).collect(),
+        files: logging
+            .chain(files)
+            .chain(changed)
+            .map(|(name, content)| (format!("{HOME}/{name}").into(), content))
+            .collect(),
         empty_folders: vec![HOME.into()],
         disk_folders: Vec::new(),
     }

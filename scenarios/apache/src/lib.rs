@@ -6,12 +6,12 @@
 #[macro_use]
 extern crate scenarios_program;
 
+mod agent;
 mod classes;
 mod failures;
 mod harmless;
 mod inspect;
 mod jars;
-mod java;
 pub mod jvm;
 mod known;
 mod log;
@@ -26,7 +26,9 @@ pub use known::{known_bugs, listed_bugs};
 pub use software::ApacheNodes;
 pub use supported::{MAX_NODES, NODE_BYTES};
 
+use scenarios_agent::Java;
 use scenarios_file::{Installation, Software, Tuning};
+use scenarios_runner::cluster::probes::Probes;
 use std::sync::Arc;
 
 /// `--kafka-log` without a logger sets the level of this one.
@@ -72,27 +74,38 @@ impl Apache {
     /// A sentence with the cause and the remedy.
     pub fn find(given: &str, tuning: &Tuning) -> Result<Self, String> {
         sim_guest::probe().map_err(|why| format!("{why}; `trial torture` tests a real cluster"))?;
-        let java = java::Java::find()?;
+        let java = Java::find()?;
         if !tuning.jvm_options.is_empty() {
             java.check_options(&jvm::options(tuning))?;
         }
-        let Some(newer) = &tuning.upgrade_to else { return Self::inspect(given, tuning, &tuning.patches, &java) };
 
-        let newer = Self::inspect(newer, tuning, &tuning.patches, &java)?;
-        let first = Self::inspect(given, tuning, &[], &java)?;
+        // "Run again" must give the same run on a machine that can build the agent.
+        let tuning = &Tuning { no_agent: tuning.no_agent || scenarios_agent::jar().is_err(), ..tuning.clone() };
+        let Some(newer) = &tuning.upgrade_to else { return Self::inspect(given, tuning, true, &java) };
+
+        let newer = Self::inspect(newer, tuning, true, &java)?;
+        let first = Self::inspect(given, tuning, false, &java)?;
         first.check_direction(&newer)?;
         Ok(Apache(Arc::new(Installation { upgrade: Some(newer.0), ..Arc::unwrap_or_clone(first.0) })))
     }
 
-    fn inspect(given: &str, tuning: &Tuning, patches: &[String], java: &java::Java) -> Result<Self, String> {
+    /// `is_tested`: it is the version that gets the patches.
+    fn inspect(given: &str, tuning: &Tuning, is_tested: bool, java: &Java) -> Result<Self, String> {
+        let patches = if is_tested { &tuning.patches[..] } else { &[] };
         let jars = jars::Jars::find(given, &classes::Classes::of_patches(patches)?)?;
-        java.check(&jars.version)?;
+        java.check(&jars.version, if release(&jars.version) >= Some((4, 0)) { 17 } else { 11 })?;
 
         if !patches.is_empty() && jars.patched_classes == 0 {
             eprintln!("warning: --patch changes no class of Apache Kafka {}", jars.version);
         }
 
         let defaults = inspect::defaults(java, &jars)?;
+        let older = tuning.changes_since.as_deref().filter(|_| is_tested).or(patches.first().map(|_| given));
+        let older = older.map(|older| jars::Jars::find(older, &classes::Classes::default())).transpose()?;
+        let agent = (!tuning.no_agent)
+            .then(|| agent::prepare(scenarios_agent::jar()?, java, &jars, older.as_ref()))
+            .transpose()?;
+
         let jars::Jars { version, class_path, hash, patched_classes } = jars;
         Ok(Apache(Arc::new(Installation {
             given: given.to_owned(),
@@ -106,6 +119,7 @@ impl Apache {
             upgrade: None,
             defaults,
             image: None,
+            agent,
         })))
     }
 
@@ -126,8 +140,15 @@ impl Apache {
             (logs.upgrade_to, logs.upgrade_jars) = (Some(newer.version.clone()), Some(newer.jars.clone()));
             logs.patched_classes = newer.patched_classes;
         }
+        logs.missing_probes = self.probes().map(|probes| probes.missing());
         logs.has_warm_jvm = self.image.is_some();
         logs
+    }
+
+    /// Those that work in each version of a run. `None` without the agent.
+    pub(crate) fn probes(&self) -> Option<Probes> {
+        let agents = [self.agent.as_ref()?, self.upgrade.as_ref().unwrap_or(&self.0).agent.as_ref()?];
+        Some(Probes::new(|name| agents.iter().all(|agent| agent.probes.iter().any(|found| found == name))))
     }
 
     pub(crate) fn level(&self, feature: &str) -> u8 {

@@ -41,6 +41,7 @@ const PROGRAMMING_ERRORS: &[&str] = &[
     "java.nio.BufferUnderflowException",
     "java.util.ConcurrentModificationException",
     "java.util.NoSuchElementException",
+    "org.apache.kafka.image.writer.UnwritableMetadataException",
 ];
 
 /// The first line of an entry, by what it begins with.

@@ -6,6 +6,7 @@ use super::{Apache, jvm};
 use broker_env::{Completion, Connection};
 use broker_types::{NodeId, Uuid};
 use rand_core::Rng;
+use scenarios_runner::cluster::threads::AgentLink;
 use scenarios_runner::cluster::{NodeStart, OBSERVATION, log_dir, node_name};
 use scenarios_runner::recorder::moment;
 use sim_guest::{Delays, End, Failure, Notice, Program};
@@ -33,6 +34,8 @@ pub(super) struct Output {
     /// Gets each line at once, so that a run that never finishes leaves them.
     pub(super) file: Option<std::fs::File>,
     pub(super) failures: Failures,
+    /// The numbers of the changed methods that they have run.
+    pub(super) executed: std::collections::BTreeSet<usize>,
 }
 
 pub(super) struct Node<'a> {
@@ -47,6 +50,7 @@ struct Process<'a> {
     stopping: Option<oneshot::Receiver<()>>,
     /// The output since the end of the last line.
     line: Vec<u8>,
+    agent: AgentLink,
 }
 
 impl Node<'_> {
@@ -116,7 +120,8 @@ impl Node<'_> {
             (1..).zip(properties["log.dirs"].split(',')).map(|(number, _)| log_dir(number)).collect();
         self.format(kafka, cluster_id, properties["process.roles"].contains("controller"), &directories);
 
-        let mut process = Process { node: self, stopping: Some(self.start.accept_shutdown()), line: Vec::new() };
+        let agent = AgentLink::new(self.start.host(), node_name(self.start.node));
+        let mut process = Process { node: self, agent, stopping: Some(self.start.accept_shutdown()), line: Vec::new() };
         let store = properties.get("rsm.config.dir").map(Into::into);
         let (env, mut program) = (self.start.env.clone(), self.program(kafka, properties, &directories));
         program.empty_folders.extend(store);
@@ -176,6 +181,25 @@ impl sim_guest::Host for Process<'_> {
                     .shared
                     .give_up("the nodes have logged more different failures than the judge keeps".to_owned());
             }
+        }
+    }
+
+    fn agent_orders(&mut self) -> Vec<u8> {
+        self.node.start.shared.threads(|threads| self.agent.orders(threads))
+    }
+
+    fn agent_reported(&mut self, bytes: &[u8]) {
+        let start = &self.node.start;
+        let Some(line) = start.shared.threads(|threads| self.agent.read(threads, start.world.now(), bytes)) else {
+            return;
+        };
+        match line.split_once('\t') {
+            Some(("ran", method)) => self.node.output().executed.extend(method.parse::<usize>()),
+            Some(("broken", why)) => {
+                let (node, why) = (node_name(start.node), why.replace('\t', ": "));
+                start.shared.give_up(format!("the Java agent of {node} has failed at {why:.300}; try --no-agent"));
+            }
+            _ => start.probe_reported(line),
         }
     }
 

@@ -6,6 +6,7 @@ use broker_env::Task;
 use broker_types::observation::FeatureChanged;
 use checker::{Insight, Rule};
 use reports::RunReport;
+use reports::changes::Changes;
 use scenarios_file::Scenario;
 use scenarios_runner::cluster::derived::{self, Signs};
 use scenarios_runner::cluster::failures::Failure;
@@ -26,6 +27,17 @@ const OUR_OWN_RULES: &[Rule] = &[
     Rule::ChangesAreForwardedOnce,
     // It ignores the one that comes with a truncation, and a fetch session does not repeat it.
     Rule::IdleFollowerLearnsWatermark,
+    Rule::HungDiskEndsLeadership,
+    Rule::CandidateAsksAgainAfterRestart,
+    Rule::ProducerIdsAreReady,
+    // `eligible-leaders` fails when such a broker becomes a replica again.
+    Rule::OnlyReplicasAreEligible,
+    // A fetch takes no lock, and a batch is in its file before the log ends after it.
+    Rule::ReplicaChangesAtOnce,
+    // It keeps an epoch without records in a file, which a move to another directory does not copy.
+    Rule::OnlyEpochsWithRecordsCount,
+    // `lost-offset` still judges what clients see of that.
+    Rule::CoordinatorAwaitsItsLog,
 ];
 
 #[derive(Clone)]
@@ -45,6 +57,7 @@ impl ApacheNodes {
         let behavior = Behavior {
             name: "Apache Kafka",
             insights: &[Insight::History, Insight::FilesAndMessages, Insight::Resignations],
+            probes: kafka.probes(),
             // It forwards a request about topics again, and a deposed controller answers some (decision 0010).
             unpromised_checks: &["linearizable-topic"],
             unpromised_rules: OUR_OWN_RULES,
@@ -52,6 +65,7 @@ impl ApacheNodes {
             has_eligible_leaders: kafka.level(FeatureChanged::ELIGIBLE_LEADERS) > 0,
             // The metadata log has two indexes of 10 MiB.
             reserved_bytes: 20 << 20,
+            default_linger_ms: Some(10),
             logs_failures: true,
             fails_late: true,
             has_known_timers: false,
@@ -116,7 +130,9 @@ impl NodeSoftware for ApacheNodes {
     }
 
     fn add_logs(&self, report: &mut RunReport) {
-        let logs = self.kafka.describe(std::mem::take(&mut self.output().logs));
+        let mut logs = self.kafka.describe(std::mem::take(&mut self.output().logs));
+        logs.changes =
+            self.kafka.changed_methods().map(|methods| Changes { methods, executed: self.output().executed.clone() });
         report.timeline.application.extend(logs.has_forced_switch.then(|| NOT_REPEATABLE.to_owned()));
         let remarks = logs.remarks(scenarios_runner::cluster::node_name);
         report.timeline.application.extend(remarks);

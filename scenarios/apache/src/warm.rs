@@ -2,10 +2,10 @@
 //!
 //! The warm-up runs in a simulated world with a fixed seed. So the image is the same whenever it is made.
 
-use super::jars::cache;
 use super::{Apache, jvm};
 use broker_env::{Completion, Connection};
 use broker_types::lean::LeanSort;
+use scenarios_agent::cache;
 use sim_guest::{End, Notice, Program};
 use std::error::Error;
 use std::fs::{self, File};
@@ -49,6 +49,7 @@ struct WarmUpHost {
     /// The last line that names an exception.
     exception: String,
     has_forced_switch: bool,
+    has_broken_agent: bool,
 }
 
 impl sim_guest::Host for WarmUpHost {
@@ -64,6 +65,11 @@ impl sim_guest::Host for WarmUpHost {
     }
 
     fn digest(&mut self, _: u64) {}
+
+    fn agent_reported(&mut self, bytes: &[u8]) {
+        // A class that it could not change would stay in the image, and no node would report that.
+        self.has_broken_agent |= bytes.starts_with(b"broken");
+    }
 
     fn notice(&mut self, notice: Notice) {
         match notice {
@@ -105,10 +111,11 @@ fn warm_up(kafka: &Apache, image: PathBuf) -> Result<Inputs, Box<dyn Error>> {
         let freezing = sim_guest::freeze(env.clone(), &program, &mut host, &image, LAST_WORDS);
         (env.until(env.mono() + TIME_LIMIT, freezing).await, host)
     });
-    let (end, WarmUpHost { inputs, exception, has_forced_switch }) =
+    let (end, WarmUpHost { inputs, exception, has_forced_switch, has_broken_agent }) =
         outcome.finished().ok_or("its world has stopped")?;
     match end {
         _ if has_forced_switch => Err(format!("in its warm-up, {}", Notice::ForcedSwitch).into()),
+        _ if has_broken_agent => Err("the Java agent has failed in its warm-up".into()),
         Some(End::Frozen) => Ok(inputs),
         Some(End::Failed(failure)) => Err(failure.into()),
         Some(_) => Err(format!("its warm-up has failed{exception}").into()),
@@ -141,9 +148,16 @@ fn held(file: File) -> PathBuf {
 
 /// Takes the image from the cache, or makes it.
 pub(super) fn image(kafka: &Apache) -> Result<PathBuf, Box<dyn Error>> {
-    let scenarios_file::Installation { java, class_path, jars, tuning, .. } = &**kafka;
-    let parts =
-        (sim_guest::image_key(), scenarios_program::version::build()?, java, class_path, jars, tuning.jvm_flags());
+    let scenarios_file::Installation { java, class_path, jars, tuning, agent, .. } = &**kafka;
+    let parts = (
+        sim_guest::image_key(),
+        scenarios_program::version::build()?,
+        java,
+        class_path,
+        jars,
+        tuning.jvm_flags(),
+        agent,
+    );
     let (folder, key) = (cache()?.join("images"), xxhash_rust::xxh3::xxh3_64(format!("{parts:?}").as_bytes()));
     let [image, list] = ["image", "json"].map(|kind| folder.join(format!("{key:016x}.{kind}")));
     let known = fs::read(&list).ok().and_then(|bytes| serde_json::from_slice::<(u64, Inputs)>(&bytes).ok());

@@ -14,6 +14,7 @@ use super::outside::{CommandDelays, CommandDown, CommandPause, HoldRequests, Ref
 use super::predicate::Predicate;
 use super::quantity::{DurationRange, SimDuration};
 use super::target::{Target, Targets};
+use super::thread_delays::{NodeDelays, ThreadDelays};
 use schemars::JsonSchema;
 use serde::Serialize;
 
@@ -153,6 +154,7 @@ actions! {
     "rolling-rollback" RollingRollback(RollingRestart) [] Nodes "the nodes are rolled back, each when the one before it is in sync again";
     "upgrade-features" UpgradeFeatures(NoArguments) [] Nothing "`metadata.version` and the other features get the levels of the version of `--upgrade-to`";
     "pause" Pause(NodeFault) [Draw<DrawnFault>] Nodes "the process stands still, as in a long garbage collection";
+    "delay-threads" DelayThreads(NodeDelays) [] Nothing "only with `--kafka`: threads of the node sleep where they synchronize, so that races show";
     "partition" Partition(Partition) [Draw<DrawnSplit>] Nodes "packets between some nodes are lost";
     "isolate" Isolate(NodeFault) [Draw<DrawnFault>] Nodes "packets between the node and all others, including clients, are lost";
     "slow-link" SlowLink(SlowLink) [Draw<DrawnSlowLink>] Nothing "packets take longer";
@@ -216,7 +218,7 @@ actions! {
     "pause-command" PauseCommand(CommandPause) [] Nothing "only with an application: the command stands still, as in a long garbage collection";
     "isolate-command" IsolateCommand(CommandPause) [] Nothing "only with a simulated command: its host is cut off from all others";
     "power-off-command" PowerOffCommand(CommandDown) [] Nothing "only with a simulated command: its host loses power, and what it had not synced";
-    "slow-command" SlowCommand(CommandDelays) [] Nothing "only with a simulated command: its timers are late and its threads stall, as on a busy machine";
+    "slow-command" SlowCommand(CommandDelays) [] Nothing "only with a simulated command: its timers are late and its threads stall, as on a busy machine; `delays` are those of `delay-threads`, for Java";
     "cut-connection" CutConnection(NoArguments) [] Nothing "only at the event `message`: that message between two services is lost, and its connection is reset";
     "delay-message" DelayMessage(MessageDelay) [] Nothing "only at the event `message`: that message between two services arrives late";
     "rebalance" Rebalance(NoArguments) [] Nothing "only with an application: one more member joins the group of the outside clients, reads nothing, and leaves";
@@ -251,6 +253,16 @@ impl Action {
     #[doc(hidden)]
     pub fn is_rollback(&self) -> bool {
         matches!(self, Action::Rollback(_) | Action::RollingRollback(_))
+    }
+
+    /// `None` unless it needs the Java agent.
+    #[doc(hidden)]
+    pub fn thread_delays_mut(&mut self) -> Option<&mut ThreadDelays> {
+        match self {
+            Action::DelayThreads(fault) => Some(&mut fault.threads),
+            Action::SlowCommand(fault) if fault.threads.delays.is_some() => Some(&mut fault.threads),
+            _ => None,
+        }
     }
 
     /// The number of the command's instance that it names.

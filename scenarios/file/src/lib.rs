@@ -59,6 +59,7 @@ mod software;
 mod supported;
 mod table;
 mod target;
+mod thread_delays;
 mod units;
 mod words;
 mod workload;
@@ -99,10 +100,11 @@ pub use run::{Budget, Heal, Run};
 pub use scenario::*;
 pub use schema::schema;
 pub use software::Software;
-pub use software::{Defaults, Formatted, Installation, METADATA_VERSION, Tuning};
+pub use software::{Agent, Defaults, Formatted, Installation, METADATA_VERSION, Tuning};
 pub use supported::check_supported;
 pub use supported::{broken_rule, check_supported_for, config_warnings};
 pub use target::{FIRST_CONTROLLER_ID, TARGETS, Target, Targets, broker_id};
+pub use thread_delays::{NodeDelays, ThreadDelays};
 pub use workload::*;
 
 #[cfg(test)]

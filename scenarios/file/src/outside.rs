@@ -5,6 +5,7 @@ use super::arguments::Arguments;
 use super::body::Body;
 use super::quantity::SimDuration;
 use super::read_values::read_time;
+use super::thread_delays::ThreadDelays;
 use super::words;
 use broker_types::ErrorCode;
 use schemars::JsonSchema;
@@ -194,6 +195,8 @@ pub struct CommandDelays {
     #[serde(skip_serializing_if = "Option::is_none")]
     pub stalls: Option<SimDuration>,
     #[serde(flatten)]
+    pub threads: ThreadDelays,
+    #[serde(flatten)]
     pub of: CommandPause,
 }
 
@@ -201,11 +204,11 @@ impl Arguments for CommandDelays {
     fn read(body: &mut Body<'_, '_>) -> Option<Self> {
         let [timers, stalls] =
             [("timers", 1000), ("stalls", 100)].map(|(key, most)| read_time(&body.fields.get(key)?, 0..=most));
-        let of = CommandPause::read(body);
-        if stalls.is_none() {
-            body.fields.need("timers", "give `timers = \"1ms\"`, `stalls = \"10ms\"`, or both")?;
+        let (threads, of) = (ThreadDelays::read(body), CommandPause::read(body));
+        if stalls.is_none() && !body.fields.has("delays") {
+            body.fields.need("timers", "give `timers = \"1ms\"`, `stalls = \"10ms\"` or `delays = \"20ms\"`")?;
         }
-        Some(CommandDelays { timers, stalls, of: of? })
+        Some(CommandDelays { timers, stalls, threads, of: of? })
     }
 
     fn lasts(&self) -> Option<SimDuration> {

@@ -34,8 +34,26 @@ pub struct Installation {
     pub defaults: Defaults,
     /// A warm JVM that the nodes go on from. Without it, each start is that of a new JVM.
     pub image: Option<PathBuf>,
+    pub agent: Option<Agent>,
     /// That of `--upgrade-to`. It gets the patches.
     pub upgrade: Option<Arc<Installation>>,
+}
+
+/// The Java agent, as it fits one installation.
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
+pub struct Agent {
+    pub jar: String,
+    /// Those that find their targets.
+    pub probes: Vec<String>,
+    /// `None` if there is no older code to compare with.
+    pub changed_methods: Option<Vec<String>>,
+}
+
+impl Installation {
+    /// Those of the version that gets the patches.
+    pub fn changed_methods(&self) -> Option<Vec<String>> {
+        self.upgrade.as_deref().unwrap_or(self).agent.as_ref()?.changed_methods.clone()
+    }
 }
 
 /// What a user has changed about the JVMs of Apache Kafka.
@@ -44,6 +62,9 @@ pub struct Tuning {
     /// The value of `--upgrade-to`.
     pub upgrade_to: Option<String>,
     pub patches: Vec<String>,
+    /// The value of `--changes-since`.
+    pub changes_since: Option<String>,
+    pub no_agent: bool,
     pub jvm_options: Vec<String>,
     /// Each logger with its level.
     pub log_levels: Vec<(String, String)>,
@@ -111,6 +132,11 @@ impl Software {
     }
 
     #[doc(hidden)]
+    pub fn has_agent(&self) -> bool {
+        self.apache.as_ref().is_some_and(|kafka| kafka.agent.is_some())
+    }
+
+    #[doc(hidden)]
     pub fn has_upgrade(&self) -> bool {
         self.apache.as_ref().is_some_and(|kafka| kafka.upgrade.is_some())
     }
@@ -121,13 +147,22 @@ impl Tuning {
     pub fn flags(&self) -> Vec<String> {
         let patches = self.patches.iter().flat_map(|patch| ["--patch".to_owned(), as_value(patch)]);
         let upgrade = self.upgrade_to.iter().flat_map(|given| ["--upgrade-to".to_owned(), as_value(given)]);
-        upgrade.chain(patches).chain(self.jvm_flags()).collect()
+        let older = self
+            .changes_since
+            .iter()
+            .filter(|_| !self.no_agent)
+            .flat_map(|given| ["--changes-since".to_owned(), as_value(given)]);
+        upgrade.chain(patches).chain(older).chain(self.jvm_flags()).collect()
     }
 
     /// The same without the upgrade and the patches, which the hashes of the jars cover wherever they are.
     pub fn jvm_flags(&self) -> Vec<String> {
         let options = self.jvm_options.iter().map(|option| ("--jvm-option", option.clone()));
         let levels = self.log_levels.iter().map(|(logger, level)| ("--kafka-log", format!("{logger}={level}")));
-        options.chain(levels).flat_map(|(flag, value)| [flag.to_owned(), value]).collect()
+        options
+            .chain(levels)
+            .flat_map(|(flag, value)| [flag.to_owned(), value])
+            .chain(self.no_agent.then(|| "--no-agent".to_owned()))
+            .collect()
     }
 }

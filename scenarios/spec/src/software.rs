@@ -1,7 +1,7 @@
 //! Turns the choice of a broker into the software that the nodes run.
 
 use scenarios_apache::{Apache, ApacheNodes};
-use scenarios_file::{Scenario, Software};
+use scenarios_file::{Action, Scenario, Software};
 use scenarios_runner::cluster::{NodeSoftware, OwnBroker};
 use std::path::Path;
 use std::sync::Arc;
@@ -16,5 +16,9 @@ pub fn node_software(choice: &Software, logs: Option<&Path>) -> Arc<dyn NodeSoft
 
 /// A sentence for each step and setting of a scenario that cannot work with this broker.
 pub fn refusals(choice: &Software, scenario: &Scenario) -> Vec<String> {
-    node_software(choice, None).refusals(scenario)
+    let mut all = node_software(choice, None).refusals(scenario);
+    if !choice.has_agent() && scenario.steps.iter().any(|step| matches!(step.action, Action::DelayThreads(_))) {
+        all.push("the step `delay-threads` needs --kafka, with the Java agent".to_owned());
+    }
+    all
 }

@@ -2,8 +2,9 @@
 
 use reports::{NO_EXCEPTION, NO_NODE_FAILURE};
 use scenarios_runner::cluster::derived::signs::{
-    CLEARED_WHILE_OFFLINE, CLEARED_WITH_DIRECTORY, METADATA_WITH_HOLE, OPENED_WITH_HOLE, REMOVED_BUT_ELIGIBLE,
-    SHARE_FETCH_THROTTLED, SINGLE_VOTER_LOST_BATCH, TASKS_NOT_REPEATED, UNEVEN_REPLICAS, WROTE_UNREGISTERED,
+    ANSWERED_BEFORE_COMMIT, CLEARED_WHILE_OFFLINE, CLEARED_WITH_DIRECTORY, METADATA_WITH_HOLE, OPENED_WITH_HOLE,
+    REMOVED_BUT_ELIGIBLE, RETURNED_AS_ELIGIBLE, SHARE_FETCH_THROTTLED, SINGLE_VOTER_LOST_BATCH, STARTED_AFTER_NAMESAKE,
+    TASKS_NOT_REPEATED, UNEVEN_REPLICAS, WROTE_UNREGISTERED,
 };
 
 /// The parts of one line.
@@ -64,6 +65,13 @@ const OF_NODES: &[&str] = &[NO_EXCEPTION, NO_NODE_FAILURE];
 
 /// These can fail if a broker or a leader does not come back.
 const OUTAGE: &[&str] = &[
+    "answer-in-time",
+    "calm-cluster",
+    "commit-progress",
+    "metadata-everywhere",
+    "one-controller",
+    "prompt-answer",
+    "transaction-timeout",
     "brokers-unfenced",
     "canaries",
     "client-progress",
@@ -92,7 +100,7 @@ pub(super) const BUGS: &[Bug] = &[
         title: "an upgraded coordinator sends markers that older brokers refuse",
         fixed_in: &["4.2.1"],
         checks: &["client-progress", "hanging-transaction", "transactions-decided"],
-        effects: Some(&["canaries", "unresolved-op"]),
+        effects: Some(&["canaries", "prompt-answer", "transaction-timeout", "unresolved-op"]),
         sign: Sign::Logged(&["WRITE_TXN_MARKERS with version 2"]),
         reach: Reach::Transactions,
     },
@@ -145,8 +153,15 @@ pub(super) const BUGS: &[Bug] = &[
         name: "KAFKA-20734",
         title: "a partition without a leader never gets the marker of a transaction",
         fixed_in: &[],
-        checks: &["aborted-read", "conservation", "hanging-transaction", "torn-transaction", "transform-once"],
-        effects: Some(&["canaries", "compacted-last-value", "contiguity", "transactions-decided"]),
+        checks: &[
+            "aborted-read",
+            "conservation",
+            "hanging-transaction",
+            "torn-transaction",
+            "transaction-markers",
+            "transform-once",
+        ],
+        effects: Some(&["canaries", "compacted-last-value", "contiguity", "transaction-data", "transactions-decided"]),
         sign: Sign::Logged(&["while trying to send transaction markers", "likely deleted already"]),
         reach: Reach::Partition,
     },
@@ -282,6 +297,15 @@ pub(super) const BUGS: &[Bug] = &[
         reach: Reach::Node,
     },
     Bug {
+        name: "returning-replica-is-eligible",
+        title: "a broker that a reassignment adds again is an eligible leader before it has any record",
+        fixed_in: &[],
+        checks: &["eligible-leaders"],
+        effects: None,
+        sign: Sign::Derived(RETURNED_AS_ELIGIBLE),
+        reach: Reach::Partition,
+    },
+    Bug {
         name: "minimum-isr-of-partition-0",
         title: "the controller caps min.insync.replicas by the replicas of another partition",
         fixed_in: &[],
@@ -379,7 +403,7 @@ pub(super) const BUGS: &[Bug] = &[
         title: "a share fetch fails if its first batch begins after the last offset that it may acquire",
         fixed_in: &[],
         checks: &[NO_EXCEPTION],
-        effects: Some(&[]),
+        effects: Some(&["error-reason"]),
         sign: Sign::Evidence(&["IllegalArgumentException in SharePartition.acquire"]),
         reach: Reach::Node,
     },
@@ -388,7 +412,7 @@ pub(super) const BUGS: &[Bug] = &[
         title: "a member of the new protocol cannot join a classic group before that has chosen its assignor",
         fixed_in: &[],
         checks: &[NO_EXCEPTION],
-        effects: Some(&[]),
+        effects: Some(&["error-reason"]),
         sign: Sign::Evidence(&["NoSuchElementException in ConsumerGroup.fromClassicGroup"]),
         reach: Reach::Node,
     },
@@ -444,6 +468,33 @@ pub(super) const BUGS: &[Bug] = &[
         checks: &[NO_NODE_FAILURE],
         effects: Some(OUTAGE),
         sign: Sign::LoggedAfter(&["DUPLICATE_BROKER_REGISTRATION"], &["unable to register with the controller quorum"]),
+        reach: Reach::Node,
+    },
+    Bug {
+        name: "new-coordinator-returns-older-offsets",
+        title: "a new coordinator returns older committed offsets until its high watermark has caught up",
+        fixed_in: &[],
+        checks: &["linearizable-offset", "lost-offset"],
+        effects: Some(&[]),
+        sign: Sign::Derived(ANSWERED_BEFORE_COMMIT),
+        reach: Reach::Partition,
+    },
+    Bug {
+        name: "new-topic-inherits-deleted-settings",
+        title: "a restarted broker gives a topic the settings of a deleted topic of the same name",
+        fixed_in: &[],
+        checks: &["deleted-segments"],
+        effects: None,
+        sign: Sign::Derived(STARTED_AFTER_NAMESAKE),
+        reach: Reach::Replica,
+    },
+    Bug {
+        name: "share-offsets-wait-for-a-retry",
+        title: "a description of a share group's offsets takes two seconds if the broker must first connect to a leader",
+        fixed_in: &[],
+        checks: &["prompt-answer"],
+        effects: Some(&[]),
+        sign: Sign::Evidence(&["answered DescribeShareGroupOffsets"]),
         reach: Reach::Node,
     },
     // Only the programs in docs/findings can see these three.

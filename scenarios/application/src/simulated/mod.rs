@@ -6,7 +6,7 @@ mod inputs;
 use crate::outside::guests::{Application, FIRST_PORT};
 use crate::outside::{ClientSetup, Conversations, Ending, Finished, Outside};
 use reports::guests::Guests;
-use scenarios_file::Scenario;
+use scenarios_file::{Action, Scenario, Step};
 use scenarios_runner::cluster::NodeSoftware;
 use scenarios_runner::logs;
 use scenarios_runner::recorder::START;
@@ -29,7 +29,10 @@ pub fn run(
         max_bytes: own.max_bytes,
         goal: own.goal.clone(),
     };
-    let outside = Outside::of_guests(plan, application.clone());
+    let has_delays = |step: &Step| matches!(&step.action, Action::SlowCommand(fault) if fault.threads.delays.is_some());
+    let agent =
+        scenario.steps.iter().any(has_delays).then(|| std::fs::read(scenarios_agent::jar().ok()?).ok()).flatten();
+    let outside = Outside::of_guests(plan, Arc::new(Application { agent, ..Application::clone(application) }));
     outside.activity().output.file =
         options.guest_logs.as_ref().and_then(|folder| logs::create(&folder.join(logs::COMMAND_LOG)));
     let (mut report, checkpoints) = scenarios_runner::run::run_with(scenario, seed, options, software, outside.clone());

@@ -16,6 +16,13 @@ fn read_accepted(path: &Path) -> Result<Accepted, String> {
     Accepted::parse(&String::from_utf8_lossy(&bytes))
 }
 
+/// Makes the baseline the default of `--changes-since`. It is part of each run's command, because watched methods change a run.
+pub(super) fn watch_changes(args: &GateArgs, tested: &mut BrokerArgs) {
+    if tested.tuning.changes_since.is_none() && !tested.tuning.no_agent {
+        tested.tuning.changes_since.clone_from(&args.baseline);
+    }
+}
+
 /// # Errors
 /// The exit code, after the error was printed.
 pub(super) fn read(args: &GateArgs, tested: &BrokerArgs) -> Result<Gate, ExitCode> {
@@ -27,7 +34,7 @@ pub(super) fn read(args: &GateArgs, tested: &BrokerArgs) -> Result<Gate, ExitCod
     let Some((baseline, first)) = args.baseline.as_ref().zip(tested.kafka.as_ref()) else { return Ok(gate) };
 
     // It takes the place of the version that would get the patches.
-    let mut tuning = Tuning { patches: Vec::new(), ..tested.tuning.clone().into() };
+    let mut tuning = Tuning { patches: Vec::new(), changes_since: None, ..tested.tuning.clone().into() };
     let first = if tuning.upgrade_to.is_some() { first } else { baseline };
     tuning.upgrade_to = tuning.upgrade_to.map(|_| baseline.clone());
     let software = software_of(first, &tuning, tested.cold_jvm).map_err(|why| refuse("--baseline", &[why], USAGE))?;

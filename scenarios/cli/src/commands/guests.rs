@@ -94,6 +94,7 @@ pub(super) fn with_options(
         members,
         system: programs.system.as_ref().map(|file| folder.join(file)),
         prepared: None,
+        agent: None,
         environment: sim_guest::environment(variables),
         folder: folder.into(),
         passwords: users.iter().map(|user| user.password.clone()).collect(),

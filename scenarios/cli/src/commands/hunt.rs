@@ -81,6 +81,7 @@ fn hunter(args: &HuntArgs, common: &Common) -> Result<Hunter, ExitCode> {
             && !args.no_kills,
         signal,
         deadline: Duration::MAX,
+        may_delay_threads: !given.settings.broker.tuning.no_agent,
     })
 }
 

@@ -98,11 +98,17 @@ pub fn main(cli: Cli) -> ExitCode {
         Command::Report(args) => code(compare::report(&ReportArgs { run: folder_of(&args.run), ..args }, &common)),
         Command::Diff(args) => code(compare::diff(&args, &common)),
         Command::Export(args) => code(compare::export(&ExportArgs { run: folder_of(&args.run), ..args }, &common)),
-        Command::Explore(args) => explore::explore(&args, &common).unwrap_or_else(|code| code),
+        Command::Explore(mut args) => {
+            gate::watch_changes(&args.gate, &mut args.settings.broker);
+            explore::explore(&args, &common).unwrap_or_else(|code| code)
+        }
         Command::Serve(args) => serve::serve(&args, &common).unwrap_or_else(|code| code),
         Command::Hunt(args) => hunt::hunt(&args, &common).unwrap_or_else(|code| code),
         Command::Merge(args) => merge::merge(&args, &common).unwrap_or_else(|code| code),
-        Command::Verify(args) => verify::verify(&args, &common).unwrap_or_else(|code| code),
+        Command::Verify(mut args) => {
+            gate::watch_changes(&args.gate, &mut args.broker);
+            verify::verify(&args, &common).unwrap_or_else(|code| code)
+        }
         Command::Worker => code(explore::worker()),
         Command::Bugs(command) => bugs::bugs(&command, &common),
         Command::Doctor(args) => doctor::doctor(&args, &common),

@@ -41,6 +41,8 @@ pub(super) fn load_scenario_for(clients: ClientKind, named: &str, color: bool) -
 /// Prints the settings of a scenario that have no effect.
 pub(super) fn warn(loaded: &Loaded) {
     for warning in scenarios_file::config_warnings(&loaded.scenario) {
+        // Apache Kafka gets each key.
+        let warning = warning.replace("no effect here", "no effect on our broker");
         eprintln!("warning: {}: {warning}", loaded.file);
     }
 }

@@ -12,6 +12,7 @@ use std::process::ExitCode;
 use std::time::Duration;
 
 pub(super) struct Settings {
+    no_agent: bool,
     overrides: Overrides,
     max_memory: Bytes,
     pub(super) software: Software,
@@ -45,7 +46,13 @@ impl Settings {
             let line = format!("Apache Kafka {} has dropped these settings: {}", newer.version, dropped.join(", "));
             print("warning", "--config", (!dropped.is_empty()).then_some(line).as_slice());
         }
-        Ok(Settings { overrides, max_memory: args.max_memory.unwrap_or(MAX_MEMORY), software, flags })
+        Ok(Settings {
+            overrides,
+            max_memory: args.max_memory.unwrap_or(MAX_MEMORY),
+            software,
+            flags,
+            no_agent: args.broker.tuning.no_agent,
+        })
     }
 
     /// The settings of `--config` that each draw of the swarm keeps.
@@ -70,6 +77,14 @@ impl Settings {
         if self.overrides.kept_by_swarm().is_some() && is_swarm(named) {
             // The draw has them already, exactly as in a campaign.
             return Ok(());
+        }
+
+        if self.no_agent && scenario.steps.iter_mut().any(|step| step.action.thread_delays_mut().is_some()) {
+            return Err(refuse(
+                named,
+                &["its `delays` need the Java agent; remove them, or --no-agent".to_owned()],
+                INVALID_FILE,
+            ));
         }
 
         let earlier = scenarios_file::config_warnings(scenario);

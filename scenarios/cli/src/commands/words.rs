@@ -36,6 +36,7 @@ pub(super) fn all() -> Vec<Meaning> {
     }
     scenarios_runner::run::NODE_CHECKS
         .into_iter()
+        .chain([scenarios_runner::cluster::threads::NO_DEADLOCK])
         .for_each(|(name, guarantee)| add(name, "check", guarantee.to_owned()));
     scenarios_apache::known_bugs().for_each(|(name, title)| add(name, "bug of Apache Kafka", title.to_owned()));
     all

@@ -19,13 +19,16 @@ mod metadata_disks;
 mod node_settings;
 mod objects;
 mod own_broker;
+pub mod probes;
 mod removals;
 mod replica_files;
 pub(crate) mod requests;
+mod retries;
 mod scan;
 pub(crate) mod security;
 mod settings;
 mod software;
+pub mod threads;
 mod tiers;
 pub(crate) mod traffic;
 pub mod view;
@@ -105,6 +108,12 @@ struct Inner {
     unclean: BTreeSet<NodeId>,
     /// Nodes that have lost their disks, and whether they join by the bootstrap servers. `None` until their next start.
     wiped: BTreeMap<NodeId, Option<bool>>,
+    /// What the probes of each running process have reported.
+    probed: BTreeMap<NodeId, derived::ProbedNode>,
+    threads: threads::Threads,
+    retries: retries::Retries,
+    /// The controllers that have ever registered (KIP-919), and whether they have since their last start.
+    registered_controllers: BTreeMap<NodeId, bool>,
     /// The levels of the features, if the facts are derived.
     features: BTreeMap<String, i16>,
     /// Why derived facts are incomplete.
@@ -148,6 +157,10 @@ impl Shared {
                 writes_by_name: Vec::new(),
                 unclean: BTreeSet::new(),
                 wiped: BTreeMap::new(),
+                probed: BTreeMap::new(),
+                registered_controllers: BTreeMap::new(),
+                threads: threads::Threads::default(),
+                retries: retries::Retries::default(),
                 features: BTreeMap::new(),
                 unreadable: None,
                 signs: BTreeMap::new(),
@@ -356,9 +369,21 @@ impl Shared {
 
     /// Up to which offset, exclusive, a node has the committed metadata.
     pub(crate) fn metadata_end(&self, node: NodeId) -> Option<Offset> {
+        if self.behavior().has(probes::Probe::Metadata) {
+            return Some(self.probed(node, |own| own.applied));
+        }
         let fetched =
             |view: &View| Some(view.partitions.get(&TopicIdPartition::METADATA)?.logs.get(&node)?.high_watermark);
         self.metadata_view(node).map(|view| view.metadata().end().offset).or_else(|| self.view(fetched))
+    }
+
+    fn probed<T>(&self, node: NodeId, access: impl FnOnce(&mut derived::ProbedNode) -> T) -> T {
+        self.with(|inner| access(inner.probed.entry(node).or_default()))
+    }
+
+    #[doc(hidden)]
+    pub fn threads<T>(&self, access: impl FnOnce(&mut threads::Threads) -> T) -> T {
+        self.with(|inner| access(&mut inner.threads))
     }
 
     /// The level of a feature that a node knows. If its facts are derived, that is the committed level.
@@ -435,7 +460,9 @@ impl Cluster {
         }
 
         let voters = scenario.cluster.controller_ids().map(|node| (node, hosts[&node])).collect();
+        let inbox = (!shared.behavior().reports_facts()).then(derived::Inbox::default);
         let boot = Arc::new(Boot {
+            inbox: inbox.clone(),
             world: world.clone(),
             shared: shared.clone(),
             scenario: Arc::new(scenario.clone()),
@@ -452,7 +479,7 @@ impl Cluster {
         let racks =
             hosts.keys().filter_map(|node| Some((*node, scenario.cluster.rack_of(*node)?.to_owned()))).lean_collect();
         let voters = scenario.cluster.controller_ids().collect();
-        let inbox = (!shared.behavior().reports_facts()).then(derived::Inbox::default);
+
         let requests = RequestFaults::watch(&world, scenario, !ports.is_empty(), shared.sample(), inbox.clone());
         Cluster { world, hosts, racks, voters, shared, requests, inbox }
     }
@@ -472,6 +499,7 @@ impl Cluster {
 
 /// What the starts of all nodes have in common.
 struct Boot {
+    inbox: Option<derived::Inbox>,
     world: World,
     shared: Arc<Shared>,
     scenario: Arc<Scenario>,
@@ -483,7 +511,7 @@ struct Boot {
 impl Boot {
     /// Runs one process, with the software and the settings that its node has now.
     async fn run(self: Arc<Self>, node: NodeId, env: broker_env::SharedEnv, incarnation: Incarnation) {
-        let Boot { world, shared, scenario, hosts, voters, cluster_id } = &*self;
+        let Boot { world, shared, scenario, hosts, voters, cluster_id, inbox } = &*self;
         let was_clean = shared.process_began(world.now(), node);
 
         let mut properties = properties(scenario, node);
@@ -515,6 +543,7 @@ impl Boot {
             cluster_id: cluster_id.clone(),
             properties,
             observer: Arc::new(observer),
+            inbox: inbox.clone(),
             since: world.now(),
             was_clean,
         };

@@ -83,6 +83,15 @@ pub fn end_state(cluster: &Cluster, canaries: Vec<Canary>, convergence: Converge
 }
 
 impl Cluster {
+    /// Describes a node that has not finished its business with the controller.
+    pub(crate) fn unsettled_node(&self) -> Option<String> {
+        let lacks = |node: &NodeId| self.shared.with(|inner| inner.registered_controllers.get(node) == Some(&false));
+        match self.voters.iter().copied().find(|node| is_up(self, *node) && lacks(node)) {
+            Some(node) => Some(format!("{} did not register as a controller again", super::node_name(node))),
+            None => self.shared.with(|inner| inner.retries.ongoing(self.world.now())),
+        }
+    }
+
     /// Compares the whole metadata of the running nodes that have replayed the same records.
     pub(crate) fn compare_metadata(&self) {
         let mut by_end = BTreeMap::new();
@@ -115,16 +124,12 @@ impl Cluster {
 fn controllers(cluster: &Cluster) -> Vec<ControllerEnd> {
     let running = cluster.voters.iter().filter(|node| is_up(cluster, **node));
     let views = running.filter_map(|node| {
-        let current = cluster.shared.metadata_view(*node)?.quorum_leader();
+        let current = cluster.shared.metadata_view(*node).map(|view| view.quorum_leader());
+        let (epoch, leader) =
+            current.map(|one| (one.epoch, one.leader)).or(cluster.shared.probed(*node, |own| own.quorum))?;
         let logs = |view: &super::View| Some(*view.partitions.get(&TopicIdPartition::METADATA)?.logs.get(node)?);
         let log = cluster.shared.view(logs).unwrap_or_default();
-        Some(ControllerEnd {
-            node: *node,
-            epoch: current.epoch,
-            leader: current.leader,
-            log_end: log.log_end,
-            high_watermark: log.high_watermark,
-        })
+        Some(ControllerEnd { node: *node, epoch, leader, log_end: log.log_end, high_watermark: log.high_watermark })
     });
     views.collect()
 }
@@ -133,7 +138,9 @@ fn controllers(cluster: &Cluster) -> Vec<ControllerEnd> {
 #[must_use]
 pub fn controllers_agree(cluster: &Cluster) -> bool {
     let views = controllers(cluster);
-    let view = |one: &ControllerEnd| (one.leader, one.epoch, one.high_watermark);
+    let learns_at_once =
+        !cluster.shared.behavior().unpromised_rules.contains(&checker::Rule::IdleFollowerLearnsWatermark);
+    let view = |one: &ControllerEnd| (one.leader, one.epoch, learns_at_once.then_some(one.high_watermark));
     views.iter().all(|one| one.leader.is_some() && view(one) == view(&views[0]))
 }
 
@@ -147,6 +154,10 @@ pub fn metadata_ends(cluster: &Cluster) -> impl Iterator<Item = Offset> {
 fn images(cluster: &Cluster) -> Vec<ImageEnd> {
     let running = cluster.hosts.keys().filter(|node| is_up(cluster, **node));
     let known = running.filter_map(|node| {
+        if cluster.shared.behavior().has(super::probes::Probe::Metadata) {
+            let own = cluster.shared.probed(*node, |own| own.clone());
+            return Some(ImageEnd { node: *node, end: own.applied, partitions: own.partitions });
+        }
         let image = cluster.shared.metadata_view(*node)?.metadata();
         let partitions = image.partitions().map(|(id, known)| {
             let registration = Registration {

@@ -1,6 +1,7 @@
 //! The interface to what a node runs. The runner knows a broker only through it.
 
 use super::failures::{Failure, Situation};
+use super::probes::{Probe, Probes};
 use super::{Shared, WorldObserver, derived};
 use broker_env::{SharedEnv, Task};
 use broker_types::lean::LeanSort;
@@ -59,6 +60,8 @@ pub struct Behavior {
     /// As the subject of a sentence.
     pub name: &'static str,
     pub insights: &'static [Insight],
+    /// `None` without the Java agent.
+    pub probes: Option<Probes>,
     /// The checks of guarantees that it does not give.
     pub unpromised_checks: &'static [&'static str],
     pub unpromised_rules: &'static [Rule],
@@ -68,6 +71,8 @@ pub struct Behavior {
     pub has_eligible_leaders: bool,
     /// What its sparse files take of a simulated disk, which counts their whole length.
     pub reserved_bytes: u64,
+    /// The longest default of `append.linger.ms`. `None` if its coordinators write at once.
+    pub default_linger_ms: Option<u64>,
     /// Its log shows exceptions, and why a process has exited.
     pub logs_failures: bool,
     /// A process can end long after the fault that it has met, or report a failed directory only then.
@@ -92,6 +97,10 @@ impl Behavior {
         self.insights.contains(&Insight::Memory)
     }
 
+    pub(crate) fn has(&self, probe: Probe) -> bool {
+        self.probes.as_ref().is_some_and(|probes| probes.has(probe))
+    }
+
     /// Why a check cannot fail on this software; `None` if it can.
     pub fn turns_off(&self, check: &str) -> Option<String> {
         if self.unpromised_checks.contains(&check) {
@@ -100,12 +109,22 @@ impl Behavior {
         if check == "request-rules" && !self.has_known_answers {
             return Some("it expects the answers of Kafka 4".to_owned());
         }
-        let is_unseen = !self.insights.contains(&CheckInfo::find(check)?.needs);
-        is_unseen.then(|| "files and messages do not show it".to_owned())
+        match &self.probes {
+            _ if self.insights.contains(&CheckInfo::find(check)?.needs) => None,
+            Some(probes) => probes.turns_off(check),
+            None => Some("files and messages do not show it".to_owned()),
+        }
     }
 
-    pub(crate) fn rules_off(&self) -> Vec<Rule> {
-        [if self.reports_facts() { &[] } else { derived::UNSEEN_RULES }, self.unpromised_rules].concat()
+    pub(crate) fn rules_off(&self, scenario: &Scenario) -> Vec<Rule> {
+        let mut off = [if self.reports_facts() { &[] } else { derived::UNSEEN_RULES }, self.unpromised_rules].concat();
+        if self.turns_off("log-answers").is_some() {
+            // Only the bounds in a response can then show that it has uncommitted records.
+            off.retain(|rule| *rule != Rule::ReplicaChangesAtOnce);
+        } else if scenario.cluster.has_store() && !self.reports_facts() {
+            off.push(Rule::OffsetsFollowFromBothTiers);
+        }
+        off
     }
 }
 
@@ -123,6 +142,7 @@ pub struct NodeStart {
     pub properties: BTreeMap<String, String>,
     /// Takes the facts that the process reports.
     pub(super) observer: Arc<WorldObserver>,
+    pub(super) inbox: Option<derived::Inbox>,
     pub(super) since: SimTime,
     /// The process before this one shut down cleanly, or there was none.
     pub(super) was_clean: bool,
@@ -135,6 +155,13 @@ impl NodeStart {
 
     pub fn situation(&self) -> Situation {
         Situation::now(&self.world, (self.node, self.host()), self.since)
+    }
+
+    /// Passes on the report of a probe, in order with the changes of the disk.
+    pub fn probe_reported(&self, line: String) {
+        if let Some(inbox) = &self.inbox {
+            inbox.probe_reported(self.node, line);
+        }
     }
 
     /// From now on, the runner can ask for a controlled shutdown.
@@ -199,6 +226,8 @@ impl Shared {
             inner.view.process(at, node, true);
             inner.view.starts.insert(node, (at, inner.view.metadata_end));
             inner.opened.retain(|(other, _)| *other != node);
+            inner.probed.remove(&node);
+            inner.registered_controllers.entry(node).and_modify(|is_registered| *is_registered = false);
             inner.unclean.insert(node)
         });
         self.judge(|judge| judge.node_started(node, was_clean));

@@ -13,6 +13,9 @@ const MAX_DRIFT_PPM: u64 = 100_000;
 /// How long a working broker may take to pass new metadata on to its replicas.
 const APPLYING: Duration = Duration::from_secs(1);
 
+/// The most delays that a thread is taken to meet while it changes the fields of one replica.
+const DELAYS_PER_CHANGE: u32 = 8;
+
 /// The links that do not work. They are needed every few milliseconds, and their causes seldom change.
 #[derive(Default)]
 pub(super) struct CutLinks {
@@ -30,6 +33,12 @@ impl Faults<'_> {
         let conditions = self.conditions();
         self.report_settings(&conditions);
         self.cluster.report_store_faults();
+        let delayed =
+            self.cluster.shared.threads(|threads| threads.delayed_hosts(self.cluster.world.now())).into_iter();
+        let lags = Vec::from_iter(
+            delayed.filter_map(|(host, longest)| Some((self.cluster.node_of(host)?, longest * DELAYS_PER_CHANGE))),
+        );
+        self.cluster.shared.judge(|judge| judge.threads_delayed(at, &lags));
         // A message that a step waits for counts from its hit, by the conditions.
         let is_at_work =
             |record: &super::Record| record.request.is_none() && record.to.is_none_or(|to| to >= self.reported);
@@ -71,6 +80,9 @@ impl Faults<'_> {
         }
         conditions.without_disk.extend(self.rotting.iter().map(|rot| rot.node));
         shared.view(|view| conditions.without_disk.extend(&view.degraded));
+        // Like one with a slow disk, such a node stays in the cluster, but no time limit holds for it.
+        let delayed = shared.threads(|threads| threads.delayed_hosts(world.now()));
+        conditions.without_disk.extend(delayed.into_iter().filter_map(|(host, _)| self.cluster.node_of(host)));
         let mut network = Vec::new();
         for (id, fault) in world.faults() {
             let node = |host: HostId| self.cluster.node_of(host);

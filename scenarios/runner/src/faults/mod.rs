@@ -271,6 +271,7 @@ impl<'a> Faults<'a> {
         self.repair(record);
         self.repair_edit(record);
         self.end_interference(record);
+        self.cluster.shared.threads(|threads| threads.end(record, now));
         self.cluster.requests.late_readers().entry(record).and_modify(|late| late.hosts.clear());
         for part in self.records[record].parts.clone() {
             self.cluster.world.remove(part);
@@ -346,6 +347,7 @@ impl<'a> Faults<'a> {
         self.run_planned(latest).await;
         let world = &self.cluster.world;
         let slow_until = self.cluster.hosts.values().map(|host| world.disk_slow_until(*host)).max();
+        let slow_until = slow_until.max(self.cluster.shared.threads(|threads| threads.asleep_until()));
         if let Some(end) = slow_until.filter(|end| *end > world.now()) {
             self.run_until(end).await;
         }
@@ -509,6 +511,11 @@ impl<'a> Faults<'a> {
             Action::DelayResponse(DelayedRequestFault { api, node, nth, by }) => {
                 self.message(&step, Message::Response, api, &node, nth, Some(by.0));
             }
+            Action::DelayThreads(fault) => {
+                let (record, nodes) = self.record_on(&step, &fault.node);
+                self.delay_threads(record, nodes.iter().map(|node| self.host(*node)).collect(), &fault.threads);
+                self.end_after(record, step.lasts);
+            }
             Action::SlowDisk(fault) => {
                 self.disk(&step, &fault.node, DiskFault::Slow { latency: range(fault.latency) });
             }
@@ -568,6 +575,14 @@ impl<'a> Faults<'a> {
             Action::Check(_) => {}
             operation => self.operate(&step, operation),
         }
+    }
+
+    /// The delays depend on no other step, so that they stay the same while a failure is shrunk.
+    fn delay_threads(&self, record: usize, hosts: Vec<HostId>, fault: &scenarios_file::ThreadDelays) {
+        let stream =
+            format!("threads of {hosts:?} at {}", self.records[record].from.since(crate::recorder::START).as_millis());
+        let seed = rand_core::Rng::next_u64(&mut self.cluster.world.seed().stream(&stream));
+        self.cluster.shared.threads(|threads| threads.start(record, hosts, seed, fault));
     }
 
     fn end_after(&mut self, record: usize, lasts: Option<Duration>) {
@@ -780,10 +795,19 @@ impl<'a> Faults<'a> {
                 if let Some(fault) =
                     record.outside.map(|index| self.cluster.shared.mailbox(|mailbox| mailbox.faults[index]))
                 {
-                    effects.insert(fault.effect().to_owned(), fault.hits);
+                    // With only `delays`, it has no effect on a program without Java.
+                    let is_idle = fault.what
+                        == crate::cluster::mailbox::Interference::Slow {
+                            timers: Duration::ZERO,
+                            stalls: Duration::ZERO,
+                        };
+                    effects.insert(fault.effect().to_owned(), if is_idle { 0 } else { fault.hits });
                     to = fault.ended;
                 }
+                let sites = self.cluster.shared.threads(|threads| threads.sites(index));
+                effects.extend(sites.as_ref().map(|sites| ("threads delayed".to_owned(), sites.values().sum())));
                 FaultLine {
+                    sites: sites.unwrap_or_default(),
                     kind: record.word.to_owned(),
                     target: record.target.clone(),
                     nodes: record.nodes.clone(),

@@ -61,6 +61,9 @@ impl Faults<'_> {
         if let Some(host) = host.filter(|_| what == Interference::Isolate) {
             self.install(record, NetworkFault::Isolate { hosts: vec![host] });
         }
+        if let Action::SlowCommand(fault) = action {
+            self.delay_threads(record, Vec::from_iter(host), &fault.threads);
+        }
         self.end_after(record, lasts);
         true
     }
@@ -119,8 +122,16 @@ impl Faults<'_> {
     #[doc(hidden)]
     pub fn is_calm(&mut self) -> bool {
         let waits = |word| {
-            ["refuse-requests", "drop-request", "drop-response", "delay-request", "delay-response", "slow-command"]
-                .contains(word)
+            [
+                "refuse-requests",
+                "drop-request",
+                "drop-response",
+                "delay-request",
+                "delay-response",
+                "slow-command",
+                "delay-threads",
+            ]
+            .contains(word)
         };
         let has_ended = |index: usize| self.cluster.shared.mailbox(|mailbox| mailbox.faults[index].ended.is_some());
         self.records

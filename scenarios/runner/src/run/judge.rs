@@ -65,6 +65,8 @@ pub(super) fn judge(
     let seen = Seen { history: &history, details: &details, ctx: &evidence.context };
     let Judged { checks: of_application, gaps, lines, entries, marks } = clients.judge(&seen, cluster_failed);
     checks.extend(of_application);
+    let (of_threads, about_agent) = evidence.shared.threads(|threads| (threads.check(), threads.remark()));
+    checks.extend(of_threads);
     checks.lean_sort_by(|a, b| a.id.cmp(&b.id));
 
     // A run without a violation passes only if it did what its scenario is about.
@@ -116,7 +118,7 @@ pub(super) fn judge(
         view.names.iter().filter_map(|(id, name)| Some((*id, crate::partition_rules::retention(scenario, name)?))),
     );
     let layout = Layout::of(&view, scenario.cluster.node_ids());
-    let of_nodes = tolerated.into_iter().chain(unseen).chain(without_upgrade(scenario)).collect();
+    let of_nodes = tolerated.into_iter().chain(unseen).chain(without_upgrade(scenario)).chain(about_agent).collect();
     report.timeline = Timeline {
         coordinated: view.coordinated(),
         node_errors: view.errors.into_values().collect(),
@@ -216,6 +218,9 @@ fn turned_off(check: &CheckResult, scenario: &Scenario, behavior: &Behavior, con
         id if context.is_from_wire && checker::NOT_ON_THE_WIRE.contains(&id) => "requests and responses do not show it",
         "client-progress" if context.is_from_wire => "requests and responses do not show it",
         "client-progress" if let Err(why) = super::progress::limits(scenario) => why,
+        "isolation-bound" if !context.requires(checker::Rule::ReplicaChangesAtOnce) => {
+            "log-answers and last-stable-offset take its place"
+        }
         _ if needs_patience && context.patience.is_none() => "this network can delay messages for too long",
         "prompt-answer" | "fetch-progress" | "calm-cluster" | "expiry-progress" if context.pace.is_none() => {
             "this network always loses or throttles packets"

@@ -54,7 +54,7 @@ impl<'a> CatchUp<'a> {
                 })
             })
         });
-        missing.or_else(|| {
+        missing.or_else(|| cluster.unsettled_node().map(|what| Unrecovered { partition: None, what })).or_else(|| {
             let what = "the controllers did not agree on their leader and high watermark";
             let partition = Some(TopicIdPartition::METADATA);
             (!controllers_agree(cluster)).then(|| Unrecovered { partition, what: what.to_owned() })

@@ -23,7 +23,9 @@ pub(super) fn context(scenario: &Scenario, schedule: &Schedule, behavior: &Behav
         nodes: scenario.cluster.node_ids().map(|node| (node, node_name(node))).lean_collect(),
         voters: scenario.cluster.controller_ids().collect(),
         patience: time_limits::patience(scenario, Duration::ZERO),
-        pace: time_limits::pace(scenario),
+        pace: time_limits::pace(scenario)
+            .map(|pace| checker::Pace { round: pace.round + linger(scenario, behavior), ..pace }),
+        commit_timeout_ms: behavior.probes.as_ref().map(|_| millis(scenario, "offsets.commit.timeout.ms", 5000)),
         producer_expiration_ms: Some(millis(scenario, "producer.id.expiration.ms", 86_400_000))
             .filter(|limit| longest_run(scenario) > Duration::from_millis(*limit)),
         offsets_retention_ms: Some(retention_ms.saturating_sub(clock_jumps_ms(schedule)))
@@ -31,7 +33,7 @@ pub(super) fn context(scenario: &Scenario, schedule: &Schedule, behavior: &Behav
         has_small_fetches: time_limits::has_small_fetches(scenario),
         ledger: Some(Vec::new()),
         keeps_each_place: behavior.has_known_bugs,
-        rules_off: behavior.rules_off(),
+        rules_off: behavior.rules_off(scenario),
         coordinator_timers: coordinator_timers(scenario),
         quorum_fetch_timeout: Some(Duration::from_millis(millis(scenario, "controller.quorum.fetch.timeout.ms", 2000))),
         conserved_total: total(scenario),
@@ -122,4 +124,11 @@ fn all_values(scenario: &Scenario, key: &str, default: u64) -> Vec<u64> {
         _ => None,
     });
     later.chain([millis(scenario, key, default)]).collect()
+}
+
+/// How long a coordinator may collect records before it writes them.
+fn linger(scenario: &Scenario, behavior: &Behavior) -> Duration {
+    let keys = ["group.coordinator.append.linger.ms", "share.coordinator.append.linger.ms"];
+    let longest = keys.into_iter().filter_map(|key| Some(millis(scenario, key, behavior.default_linger_ms?))).max();
+    Duration::from_millis(longest.unwrap_or(0))
 }

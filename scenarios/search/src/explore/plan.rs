@@ -103,6 +103,9 @@ pub struct Identity {
     /// The version and the jars of Apache Kafka; empty for our broker.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub kafka: String,
+    /// Those of a patch, or since a baseline.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub changed_methods: Option<Vec<String>>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub seed: Option<u64>,
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
@@ -147,6 +150,10 @@ impl Plan {
             needs_each: self.needs_each,
             is_hunt: false,
             shard: self.shard,
+            changed_methods: self
+                .scenarios
+                .first()
+                .and_then(|one| one.scenario.cluster.software.apache.as_ref()?.changed_methods()),
             kafka: self.scenarios.first().map(|one| one.scenario.cluster.software.identity()).unwrap_or_default(),
             bug: self.bug.map(|bug| bug.id().to_owned()),
             scenarios: self.scenarios.iter().map(|one| one.named.clone()).collect(),

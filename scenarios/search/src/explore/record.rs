@@ -53,6 +53,9 @@ pub struct Record {
     /// A thread of a guest was switched out by force.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub has_forced_switch: bool,
+    /// The numbers of the changed methods of Apache Kafka that it executed.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub(crate) executed: BTreeSet<usize>,
     /// See [`kinds_of`]. Any other unexpected verdict is one kind. A run that is not reliable has none, so no gate excuses it.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub(crate) kinds: BTreeMap<String, bool>,
@@ -108,6 +111,9 @@ impl Record {
                 if report.violations.is_empty() { [(problem.check.clone(), false)].into() } else { kinds_of(report) };
         }
         self.marks.clone_from(&report.marks);
+        self.executed.extend(
+            report.timeline.kafka.iter().flat_map(|kafka| &kafka.changes).flat_map(|changes| &changes.executed),
+        );
         self.account = Totals::from(&*report.account());
         if let Some(problem) = self.problem.as_mut().filter(|_| !report.timeline.observed.is_empty()) {
             problem.story = reports::terminal::story_with_account(report);

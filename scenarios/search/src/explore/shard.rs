@@ -42,6 +42,7 @@ impl Header {
             [
                 ("the build", build.clone()),
                 ("--kafka", if plan.kafka.is_empty() { "none".to_owned() } else { plan.kafka.clone() }),
+                ("the number of changed methods", plan.changed_methods.as_ref().map_or(0, Vec::len).to_string()),
                 ("--campaign", format!("{:016x}", plan.campaign)),
                 ("the number of shards", plan.shard.1.to_string()),
                 ("the hash of scenarios and settings", digest.clone()),

@@ -7,6 +7,7 @@ use broker_types::lean::LeanSort;
 use checker::Verdict;
 use reports::account::{Accounts, Sample};
 use reports::campaign::FaultRuns;
+use reports::changes::Changes;
 use reports::text::counted;
 use reports::{AllowedRuns, CampaignReport, FailureReport, Guarantee, ScenarioRuns};
 use scenarios_file::{ACTIONS, OUTSIDE_ACTIONS};
@@ -123,6 +124,9 @@ pub struct Summary {
     /// What a gate has decided.
     #[doc(hidden)]
     pub tally: super::gate::Tally,
+    /// The numbers of the changed methods that any run executed.
+    #[doc(hidden)]
+    pub executed: BTreeSet<usize>,
 }
 
 impl Summary {
@@ -135,6 +139,7 @@ impl Summary {
     pub fn add(&mut self, record: &Record) {
         self.runs += 1;
         self.finished.insert(record.k);
+        self.executed.extend(&record.executed);
         self.with_effect += u64::from(record.faults.values().any(|took_effect| *took_effect));
         self.drawn += u64::from(record.drawn);
         *self.verdicts.entry(record.verdict.clone()).or_default() += 1;
@@ -267,7 +272,9 @@ impl Summary {
     fn all_faults(&self) -> BTreeMap<String, FaultRuns> {
         let mut faults = self.faults.clone();
         for action in ACTIONS.iter().filter(|action| {
-            !OUTSIDE_ACTIONS.contains(&action.word) && !scenarios_file::UPGRADE_ACTIONS.contains(&action.word)
+            action.word != "delay-threads"
+                && !OUTSIDE_ACTIONS.contains(&action.word)
+                && !scenarios_file::UPGRADE_ACTIONS.contains(&action.word)
         }) {
             faults.entry(action.word.to_owned()).or_default();
         }
@@ -372,6 +379,7 @@ impl Summary {
         let mut report = self.report(folders, interrupted);
         (report.planned, report.compared) = (plan.own_runs(), plan.compared.clone());
         report.add_scenarios_without_run(plan.without_run(&self.finished), plan.needs_each);
+        report.remarks.extend(self.changes(plan).map(|changes| changes.sentence("The runs")));
 
         if plan.is_hunt {
             (report.faults, report.has_outside_clients) = (self.faults.clone(), true);
@@ -380,6 +388,10 @@ impl Summary {
             lines.push(format!("Faults had an effect in {}.", counted(self.with_effect, "run")));
         }
         report
+    }
+
+    fn changes(&self, plan: &Identity) -> Option<Changes> {
+        Some(Changes { methods: plan.changed_methods.clone()?, executed: self.executed.clone() })
     }
 
     /// The campaign as JSON.
@@ -423,6 +435,7 @@ impl Summary {
             "verdicts": self.verdicts,
             "failures": self.failures.values().map(group).collect::<Vec<_>>(),
             "kinds": self.tally.kinds(),
+            "changed_methods": self.changes(plan).as_ref().map(Changes::json),
             "swarm": (self.drawn > 0).then(|| json!({
                 "runs": self.drawn,
                 "inconclusive_runs": self.inconclusive_runs(),

@@ -106,6 +106,14 @@ pub(super) fn upgrade(seed: u64, requests: &BTreeMap<ApiKey, u64>) -> Vec<Step> 
     parsed(&actions.iter().map(|action| step("request", api, nth.div_ceil(4), action)).collect::<String>())
 }
 
+/// Delays for the threads of a Java application, in each second run.
+pub(super) fn thread_delays(seed: u64, k: u64) -> Vec<Step> {
+    // Longer delays get fewer sites, so that the application still does its work.
+    let (delays, one_in) = Dice::new(seed, "threads").of([("5ms", 2), ("20ms", 2), ("20ms", 4), ("100ms", 8)]);
+    let step = format!("[[step]]\nat = '0s'\nslow-command = {{ delays = '{delays}', one-in = {one_in} }}\n");
+    if k % 2 == 1 { parsed(&step) } else { Vec::new() }
+}
+
 fn parsed(text: &str) -> Vec<Step> {
     scenarios_file::parse_for(ClientKind::Outside, "hunt", &format!("name = 'hunt'\n{text}"))
         .expect("the episodes are valid")

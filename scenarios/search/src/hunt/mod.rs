@@ -36,6 +36,8 @@ pub struct Hunter {
     pub jobs: usize,
     /// Faults may end the command, which then starts again.
     pub may_restart: bool,
+    /// A Java application may get the agent.
+    pub may_delay_threads: bool,
     /// The number of the signal that has arrived, or 0.
     pub signal: Arc<AtomicUsize>,
     /// The real time after which a failure is not reduced any further.
@@ -118,6 +120,8 @@ pub struct Draws {
     /// Those of run 0.
     requests: BTreeMap<ApiKey, u64>,
     system: services::System,
+    /// Run 0 has started a JVM, and the agent is there.
+    delays_threads: bool,
     /// For each kind of failure, the run of this process with the fewest faults.
     failed: Mutex<BTreeMap<String, Attempt>>,
 }
@@ -131,7 +135,11 @@ impl Draws {
             system.supervised.extend(supervised.filter_map(|member| member.service.clone()));
             system.supervised.dedup();
         }
-        Draws { hunter, system, requests: without_faults.requests.clone(), failed: Mutex::default() }
+        let mut files = without_faults.report.timeline.guests.iter().flat_map(|guests| guests.inputs.files.keys());
+        let delays_threads = hunter.may_delay_threads
+            && files.any(|path| path.ends_with("/libjvm.so"))
+            && scenarios_agent::jar().is_ok();
+        Draws { hunter, system, delays_threads, requests: without_faults.requests.clone(), failed: Mutex::default() }
     }
 
     fn failed(&self) -> MutexGuard<'_, BTreeMap<String, Attempt>> {
@@ -167,6 +175,9 @@ impl Source for Draws {
             steps.push(Step { trigger, action, required: false });
         }
         steps.extend(draw::steps(seed, turn, (requests, system), hunter.may_restart, hunter.guests()));
+        if self.delays_threads {
+            steps.extend(draw::thread_delays(seed, turn));
+        }
         if scenario.cluster.software.has_upgrade() && !scenario.actions().any(|action| action.is_upgrade()) {
             steps.extend(draw::upgrade(seed, requests));
         }

@@ -124,6 +124,11 @@ fn explanation(report: &RunReport, sentences: Vec<String>) -> String {
 
 fn rate_sentence(steps: &[Step], with: Rate, without: Rate, are_seeds: bool) -> String {
     let faults = steps.iter().map(|step| match &step.trigger {
+        _ if let Some(fault) = step.action.clone().thread_delays_mut()
+            && (1..=4).contains(&fault.sites.len()) =>
+        {
+            format!("delays at {}", list(&fault.sites))
+        }
         Trigger::On(on) if !on.api.is_any() => format!("{} at {} {} {}", step.action.word(), on.api, on.event, on.nth),
         Trigger::On(on) if let Some((from, to)) = on.from.as_ref().zip(on.to.as_ref()) => {
             format!("{} at message {} from {from} to {to}", step.action.word(), on.nth)
@@ -208,6 +213,14 @@ impl Hunter {
             }
             size = if size > 1 { size.div_ceil(2) } else { 0 };
         }
+
+        crate::delays::narrow(
+            best.spec.scenario.steps.clone(),
+            crate::delays::visited(&best.run.report),
+            &mut |steps| {
+                self.rate(best.spec.seed, steps, check, NEEDED_TRIES, true).1.map(|smaller| best = smaller).is_some()
+            },
+        );
         best
     }
 }

@@ -72,7 +72,8 @@ pub(super) fn tables(scenario: &Scenario, section: &str) -> Edits {
 /// Gives the fields of these sections their defaults, and removes items of their lists.
 pub(super) fn fields(scenario: &Scenario, sections: &[&str]) -> Edits {
     let is_removed = |field: &Field<'_>| {
-        let is_kept = SIZES.contains(&field.key) || matches!(field.key, "required" | "verdict" | "model");
+        let is_kept =
+            SIZES.contains(&field.key) || matches!(field.key, "required" | "verdict" | "model" | "one-in" | "sites");
         sections.contains(&field.section) && matches!(field.value, Node::Text(_) | Node::Literal(_)) && !is_kept
     };
     Edits::removing(Node::short(scenario), is_removed).valid()
@@ -83,7 +84,10 @@ pub(super) fn counts(scenario: &Scenario) -> Edits {
     let halve = |field: &Field<'_>| {
         let ("topic" | "workload" | "step", Node::Literal(number)) = (field.section, field.value) else { return None };
         // A lower value of one of Kafka's keys is not simpler.
-        let count = number.parse::<u64>().ok().filter(|count| *count > 2 && !field.key.contains('.'))?;
+        let count = number
+            .parse::<u64>()
+            .ok()
+            .filter(|count| *count > 2 && !field.key.contains('.') && field.key != "one-in")?;
         Some(Node::Literal(count.div_ceil(2).to_string()))
     };
     Edits::replacing(Node::short(scenario), halve).valid()

@@ -43,6 +43,7 @@ pub(super) struct Outcome {
     pub(super) effective: BTreeSet<usize>,
     /// The indexes of the steps that had no effect on at least one target.
     pub(super) idle: BTreeSet<usize>,
+    pub(super) sites: crate::delays::Visited,
 }
 
 pub(super) fn simulate(clients: &ClientSpec, scenario: &Scenario, seed: u64, bug: Option<Bug>) -> Outcome {
@@ -85,5 +86,6 @@ fn of_report(report: &RunReport) -> Outcome {
         log: first.and_then(|first| Some(first.subject.as_ref()?.log.clone())),
         effective: steps(true),
         idle: steps(false),
+        sites: crate::delays::visited(report),
     }
 }

@@ -113,6 +113,7 @@ impl Search<'_> {
     /// Tries every reduction once. Those that make later runs cheaper come first.
     fn round(&mut self, tries: u64) {
         self.reduce(candidates::steps, tries);
+        self.narrow_delays(tries);
         self.reduce(|scenario| candidates::tables(scenario, "workload"), tries);
         self.reduce(|scenario| candidates::tables(scenario, "topic"), TRIES);
         self.reduce(candidates::rates, tries);
@@ -139,6 +140,15 @@ impl Search<'_> {
         }
         self.reduce(candidates::counts, tries);
         self.reduce(|scenario| candidates::fields(scenario, &["step"]), tries);
+    }
+
+    /// Other changes make another run, in which drawn sites seldom show the same race.
+    fn narrow_delays(&mut self, tries: u64) {
+        let scenario = self.best.scenario.clone();
+        crate::delays::narrow(scenario.steps.clone(), self.best.outcome.sites.clone(), &mut |steps| {
+            self.best.end == End::Finished
+                && self.adopt(&[Scenario { steps: steps.to_vec(), ..scenario.clone() }], tries).is_some()
+        });
     }
 
     fn try_ordered_disk(&mut self, tries: u64) {

@@ -25,7 +25,9 @@ pub(super) fn workloads() -> Vec<Word> {
 pub(super) fn steps() -> Vec<Word> {
     let mut steps = words("step", &SCHEMA["definitions"]["Step"]["allOf"][1]);
     steps.retain(|step| {
-        !scenarios_file::OUTSIDE_ACTIONS.contains(&step.name) && !scenarios_file::UPGRADE_ACTIONS.contains(&step.name)
+        step.name != "delay-threads"
+            && !scenarios_file::OUTSIDE_ACTIONS.contains(&step.name)
+            && !scenarios_file::UPGRADE_ACTIONS.contains(&step.name)
     });
     steps
 }

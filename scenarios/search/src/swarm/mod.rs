@@ -22,6 +22,7 @@ mod software;
 mod targets;
 #[cfg(test)]
 mod tests;
+mod threads;
 mod tiers;
 mod upgrades;
 mod values;

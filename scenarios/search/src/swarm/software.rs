@@ -59,6 +59,9 @@ pub fn draw_for(software: &Software, kept: &Config, seed: u64) -> Scenario {
     });
 
     let mut scenario = found.expect("enough draws fit");
+    if software.has_agent() {
+        super::threads::add(&mut scenario, &mut Dice::new(seed, "threads"));
+    }
     (scenario.run.seed, scenario.cluster.software) = (Some(seed), software.clone());
     scenario
 }

@@ -58,6 +58,9 @@ pub struct Application {
     /// Of the users of the options.
     pub passwords: Vec<String>,
     pub options: CommandOptions,
+    /// The jar of the Java agent, in a run that delays its threads.
+    #[serde(skip)]
+    pub agent: Option<Vec<u8>>,
     /// A run ends when this is not zero.
     #[serde(skip)]
     pub signal: Arc<AtomicUsize>,

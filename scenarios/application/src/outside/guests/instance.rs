@@ -9,6 +9,7 @@ use broker_env::{Completion, Connection, SharedEnv};
 use broker_types::NodeId;
 use scenarios_runner::cluster::mailbox::{Interference, OUTSIDE_PORT};
 use scenarios_runner::cluster::node_name;
+use scenarios_runner::cluster::threads::AgentLink;
 use scenarios_runner::recorder::moment;
 use scenarios_runner::workload::Scene;
 use sim::{HostId, World};
@@ -66,6 +67,7 @@ pub(super) struct Process {
     pub(super) scene: Scene,
     pub(super) mailbox: Mailbox,
     pub(super) signals: Signals,
+    pub(super) agent: AgentLink,
 }
 
 impl Process {
@@ -152,6 +154,14 @@ impl sim_guest::Host for Process {
             self.mailbox.post(|mail| mail.listeners.push((self.instance, port)));
         }
         self.outside.activity().notices.add(notice);
+    }
+
+    fn agent_orders(&mut self) -> Vec<u8> {
+        self.scene.shared.threads(|threads| self.agent.orders(threads))
+    }
+
+    fn agent_reported(&mut self, bytes: &[u8]) {
+        self.scene.shared.threads(|threads| self.agent.read(threads, self.world.now(), bytes));
     }
 
     fn delays(&mut self) -> Delays {

@@ -254,6 +254,10 @@ impl Guests {
             outside: around.outside.clone(),
             scene: around.scene.clone(),
             mailbox: self.mailbox.clone(),
+            agent: scenarios_runner::cluster::threads::AgentLink::new(
+                *host,
+                self.directory.members[index].name.clone(),
+            ),
             signals: signals.insert(Signals::default()).clone(),
         };
         world.spawn_on(*host, "guest", Box::pin(process.run(program.clone())));

@@ -19,6 +19,8 @@ const INPUT: &str = "/kafka-trial/input.tsv";
 /// `KAFKA_TRIAL_HOSTS`, with a folder for each host.
 const HOSTS: &str = "/kafka-trial/hosts";
 
+const AGENT: &str = "/kafka-trial/agent.jar";
+
 /// Whether each guest gets this variable from us.
 pub(super) fn is_ours(name: &str) -> bool {
     name.starts_with("KAFKA_TRIAL_") || ["KAFKA_BOOTSTRAP_SERVERS", ASSERTIONS].contains(&name)
@@ -62,6 +64,10 @@ pub(super) fn program(
     environment.extend(
         given.clone().into_iter().chain(pinned).chain(own.into_iter().map(|(name, value)| (name.into(), value.into()))),
     );
+    if let Some(jar) = application.agent.as_ref().filter(|_| member.role != Role::Check) {
+        files.push((AGENT.into(), jar.clone()));
+        environment.entry("JAVA_TOOL_OPTIONS".into()).or_default().push(format!(" -javaagent:{AGENT}"));
+    }
     Program {
         command: member.command.iter().map(Into::into).collect(),
         environment: environment.into_iter().collect(),

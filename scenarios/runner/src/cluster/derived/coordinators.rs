@@ -1,318 +1,231 @@
-//! The states of groups and transactions, from the committed records of their coordinators.
+//! The facts of coordinators, from their records.
+//!
+//! With a probe, each coordinator is followed from its load on, as our broker reports it. Without one, only committed records count.
 
 use super::Deriver;
-use super::metadata::BATCH_BYTES;
-use super::replicas::{Key, Role, marker};
+use super::coordinator_log::{CoordinatorLog, transactional_id};
+use super::replicas::{Key, Role};
+use crate::cluster::probes::Probe;
 use broker_types::observation::{
-    CoordinatorLoaded, GroupChanged, MemberChanged, MemberGone, OffsetCommitted, TransactionChanged,
+    CoordinatorFact, CoordinatorLoaded, CoordinatorRestored, CoordinatorUnloaded, CoordinatorWrote, OffsetCommitted,
+    TransactionChanged,
 };
 use broker_types::{
-    CoordinatorKind, GroupId, GroupState, LeaderEpoch, Mark, MemberId, NodeId, Observation, Offset, ProducerEpoch,
-    ProducerId, TopicId, TopicIdPartition, TransactionState, TransactionalId,
+    CoordinatorKind, GroupState, LeaderEpoch, Mark, NodeId, Observation, Offset, TopicIdPartition, TransactionalId,
 };
-use broker_wire::consumer_protocol::ConsumerProtocolAssignment;
 use broker_wire::messages::streams::StreamsGroupHeartbeatRequest;
-use broker_wire::record_batch::{Record, RecordBatch};
-use broker_wire::records::groups::{GroupMetadataValue, GroupRecord, MemberState, OwnedPartitions};
-use broker_wire::records::transactions::TransactionRecord;
-use std::collections::BTreeMap;
-
-/// The state of a member that has all its tasks (KIP-1071).
-const STABLE_STREAMS_MEMBER: i8 = 1;
+use broker_wire::record_batch::RecordBatch;
+use std::collections::{BTreeMap, VecDeque};
 
 #[derive(Default)]
 pub(super) struct Coordinators {
-    /// Up to where the log of each partition was read.
-    replayed: BTreeMap<TopicIdPartition, Offset>,
-    producers: BTreeMap<TransactionalId, (ProducerId, ProducerEpoch)>,
-    /// The offsets in open transactions.
-    pending: BTreeMap<(TopicIdPartition, ProducerId), Vec<Observation>>,
-    groups: BTreeMap<GroupId, Group>,
+    /// The committed records of each partition, and up to where they were read.
+    committed: BTreeMap<TopicIdPartition, (CoordinatorLog, Offset)>,
+    serving: BTreeMap<Key, Serving>,
 }
 
-#[derive(Default)]
-struct Group {
-    is_classic: bool,
-    epoch: i32,
-    /// With the epoch in which each has got all its partitions, if it has.
-    members: BTreeMap<MemberId, Option<i32>>,
-    /// The number of active tasks of each member of a streams group.
-    tasks: BTreeMap<MemberId, usize>,
+/// A coordinator that a probe has reported as loaded.
+struct Serving {
+    epoch: LeaderEpoch,
+    log: CoordinatorLog,
+    /// The facts of its batches above the high watermark, each with its end.
+    uncommitted: VecDeque<(Offset, Vec<CoordinatorFact>)>,
+    /// The transactional ids whose last record has not taken effect, each with its state before that.
+    unapplied: BTreeMap<TransactionalId, Option<TransactionChanged>>,
 }
 
-impl Group {
-    fn state(&self) -> GroupState {
-        match () {
-            () if self.members.is_empty() => GroupState::Empty,
-            () if self.members.values().all(|epoch| *epoch == Some(self.epoch)) => GroupState::Stable,
-            () => GroupState::Reconciling,
-        }
+impl Coordinators {
+    pub(super) fn restarted(&mut self, node: NodeId) {
+        self.serving.retain(|key, _| key.0 != node);
     }
 }
 
-fn kind_of((_, folder): &Key) -> Option<CoordinatorKind> {
+pub(super) fn kind_of((_, folder): &Key) -> Option<CoordinatorKind> {
     let (topic, _) = folder.rsplit_once('-')?;
     [CoordinatorKind::Group, CoordinatorKind::Transaction].into_iter().find(|kind| kind.topic() == topic)
 }
 
-fn of_topic(topic: Option<TopicId>, partitions: &[i32]) -> impl Iterator<Item = TopicIdPartition> {
-    partitions.iter().filter_map(move |&partition| Some(TopicIdPartition { topic: topic?, partition }))
-}
-
 impl Deriver {
-    fn topic_id(&self, name: &str) -> Option<TopicId> {
-        self.shared.view(|view| view.topic_id(name))
+    fn is_probed(&self, kind: CoordinatorKind) -> bool {
+        self.has(if kind == CoordinatorKind::Group { Probe::Groups } else { Probe::Transactions })
     }
 
     pub(super) fn coordinator_elected(&mut self, key: &Key, leader_epoch: LeaderEpoch, start: Offset) -> Option<()> {
         let (kind, partition) = (kind_of(key)?, self.replica(key).partition);
-        self.coordinators.replayed.entry(partition).and_modify(|end| *end = start.min(*end));
+        if self.is_probed(kind) {
+            // A leader that stays in the next epoch goes on with what it has loaded.
+            return self.probed(key).is_coordinator.then(|| self.serve(key, kind, leader_epoch));
+        }
+        self.coordinators.committed.entry(partition).and_modify(|(_, end)| *end = start.min(*end));
         self.report(key.0, CoordinatorLoaded { kind, partition: partition.partition, leader_epoch });
         Some(())
     }
 
-    /// The high watermark that follows from the fetches of the ISR, if this replica leads.
-    fn replicated_end(&self, key: &Key) -> Option<Offset> {
-        let replica = &self.replicas[key];
-        let known =
-            self.image.partition(replica.partition).filter(|one| replica.role == Role::Leader(one.leader_epoch))?;
-        let min_isr = self.shared.judge(|judge| judge.context().rules(replica.partition).min_isr)?;
-        let end_of = |member: &NodeId| match *member == key.0 {
-            true => (known.isr.len() > 1 || self.is_flushed(key)).then(|| replica.log.end()),
-            false => replica.copied.get(member).copied(),
+    /// A probe has reported that a partition is loaded in this epoch, or that it is not.
+    pub(super) fn coordinator_reported(&mut self, key: &Key, loaded: Option<LeaderEpoch>) -> Option<()> {
+        let kind = kind_of(key).filter(|kind| self.is_probed(*kind))?;
+        let partition = key.1.rsplit('-').next()?.parse().ok()?;
+        let was_loaded = std::mem::replace(&mut self.probed(key).is_coordinator, loaded.is_some());
+        let Some(leader_epoch) = loaded else {
+            self.coordinators.serving.remove(key);
+            return was_loaded.then(|| self.report(key.0, CoordinatorUnloaded { kind, partition }));
         };
-        // The leader also waits for a follower that has caught up and is about to join. Its files show that before its next fetch.
-        let reached = |node: NodeId| {
-            let own =
-                self.replicas.get(&(node, key.1.clone())).filter(|own| own.role == Role::Follower(known.leader_epoch));
-            replica.copied.get(&node).copied().max(own.map(|own| own.end))
-        };
-        let caught_up = replica.fetching.iter().filter(|node| reached(**node) >= Some(replica.high_watermark));
-        let commits = known.isr.len() >= min_isr as usize && self.world.is_up(self.hosts[&key.0]);
-        known.isr.iter().chain(caught_up).map(end_of).min()?.filter(|_| commits)
+
+        match self.replicas.get(key)?.role {
+            Role::Leader(epoch) if self.coordinators.serving.get(key).is_some_and(|own| own.epoch == epoch) => {}
+            Role::Leader(epoch) => self.serve(key, kind, epoch),
+            Role::Follower(_) => self.report(key.0, CoordinatorLoaded { kind, partition, leader_epoch }),
+            Role::None => {}
+        }
+        Some(())
     }
 
-    /// No message has shown the high watermark that this answer needs.
-    pub(super) fn coordinator_answered(&mut self, node: NodeId) {
-        let own = self.replicas.keys().filter(|key| key.0 == node && kind_of(key).is_some());
-        for (key, end) in own.filter_map(|key| Some((key.clone(), self.replicated_end(key)?))).collect::<Vec<_>>() {
-            self.raise_high_watermark(&key, end);
+    fn serve(&mut self, key: &Key, kind: CoordinatorKind, leader_epoch: LeaderEpoch) {
+        use CoordinatorFact::{Marker, Offset as Stored, OffsetDeleted};
+        let (replica, mut log, mut offsets) = (&self.replicas[key], CoordinatorLog::default(), Vec::new());
+        let (partition, end) = (replica.partition.partition, replica.end);
+        for batch in replica.log.from(Offset::ZERO).take_while(|batch| batch.summary().end_offset() <= end) {
+            let facts = log.replay((kind, leader_epoch), batch, &|name| self.shared.view(|view| view.topic_id(name)));
+            offsets.extend(
+                facts.into_iter().filter(|fact| matches!(fact, Stored(_) | OffsetDeleted { .. } | Marker { .. })),
+            );
+        }
+
+        let state = log.state(leader_epoch);
+        let facts = [state.clone(), offsets].concat().into();
+        self.report(key.0, CoordinatorLoaded { kind, partition, leader_epoch });
+        self.report(key.0, CoordinatorRestored { kind, partition, leader_epoch, end, facts });
+
+        // Requests that wait for a commit survive a change of the epoch.
+        let former = self.coordinators.serving.remove(key).into_iter().flat_map(|former| former.uncommitted);
+        let mut uncommitted = VecDeque::from_iter(former.filter(|(until, _)| *until <= end));
+        uncommitted.iter_mut().for_each(|(_, facts)| facts.retain(|fact| matches!(fact, CoordinatorFact::Commit(_))));
+        self.coordinators
+            .serving
+            .insert(key.clone(), Serving { epoch: leader_epoch, log, uncommitted, unapplied: BTreeMap::new() });
+        self.report_committed(key.0, leader_epoch, &state);
+    }
+
+    /// The leader of a partition is about to append this batch.
+    pub(super) fn coordinator_wrote(&mut self, key: &Key, batch: &RecordBatch) -> Option<()> {
+        let (kind, summary) = (kind_of(key)?, batch.summary());
+        let id = transactional_id(batch).filter(|_| kind == CoordinatorKind::Transaction);
+        if let Some(id) = &id {
+            self.drop_failed_write(key, id);
+        }
+
+        let own = self.coordinators.serving.get_mut(key)?;
+        own.unapplied.extend(id.clone().map(|id| (id.clone(), own.log.transactions.get(&id).cloned())));
+        let facts = own.log.replay((kind, own.epoch), batch, &|name| self.shared.view(|view| view.topic_id(name)));
+        own.uncommitted.extend(id.is_none().then(|| (summary.end_offset(), facts.clone())));
+
+        let (partition, leader_epoch, base) = (self.replicas[key].partition.partition, own.epoch, summary.base_offset);
+        self.report(
+            key.0,
+            CoordinatorWrote {
+                kind,
+                partition,
+                leader_epoch,
+                base,
+                last: summary.last_from(base),
+                facts: facts.into(),
+            },
+        );
+        Some(())
+    }
+
+    /// If the last write for an id has timed out, the coordinator goes on from the state before it, although the record is in its log.
+    fn drop_failed_write(&mut self, key: &Key, id: &TransactionalId) -> Option<()> {
+        let own = self.coordinators.serving.get_mut(key)?;
+        match own.unapplied.remove(id)? {
+            Some(before) => own.log.transactions.insert(id.clone(), before),
+            None => own.log.transactions.remove(id),
+        };
+
+        let in_effect = own
+            .log
+            .transactions
+            .iter()
+            .filter_map(|(id, last)| own.unapplied.get(id).cloned().unwrap_or(Some(last.clone())));
+        let in_effect = Vec::from_iter(in_effect.map(CoordinatorFact::Transaction));
+        let (leader_epoch, facts, replica) = (own.epoch, own.log.state(own.epoch).into(), &self.replicas[key]);
+        let (kind, partition) = (CoordinatorKind::Transaction, replica.partition.partition);
+        self.report(key.0, CoordinatorRestored { kind, partition, leader_epoch, end: replica.end, facts });
+        self.report_committed(key.0, leader_epoch, &in_effect);
+        Some(())
+    }
+
+    /// A probe has reported that the last record of a transactional id takes effect.
+    pub(super) fn transition_reported(&mut self, node: NodeId, id: &str) -> Option<()> {
+        let mut own = self.coordinators.serving.iter_mut().filter(|(key, _)| key.0 == node);
+        let fact = own.find_map(|(_, own)| {
+            // A report has no tabs or ends of lines.
+            let (id, _) = own
+                .unapplied
+                .extract_if(.., |known, _| known.as_str().replace(['\t', '\n'], " ").trim_end() == id)
+                .next()?;
+            own.log.transactions.get(&id).cloned()
+        })?;
+        self.report(node, fact);
+        Some(())
+    }
+
+    /// Notes it if a node has answered about offsets before it had committed the log that it has loaded.
+    pub(super) fn offsets_fetched(&self, node: NodeId) {
+        for key in
+            self.coordinators.serving.keys().filter(|key| key.0 == node && kind_of(key) == Some(CoordinatorKind::Group))
+        {
+            if self.replicas.get(key).is_some_and(|replica| replica.high_watermark < replica.epoch_start) {
+                self.note_sign_in(super::signs::ANSWERED_BEFORE_COMMIT, node, key.1.clone());
+            }
+        }
+    }
+
+    /// The high watermark of a leader has moved.
+    pub(super) fn replay_coordinator(&mut self, key: &Key, epoch: LeaderEpoch) {
+        let (Some(kind), leader) = (kind_of(key), &self.replicas[key]) else { return };
+        let (end, mut batches) = (leader.high_watermark, Vec::new());
+        if !self.is_probed(kind) {
+            let (log, replayed) = self.coordinators.committed.entry(leader.partition).or_default();
+            for batch in leader.log.from(*replayed).take_while(|batch| batch.summary().end_offset() <= end) {
+                batches.push(log.replay((kind, epoch), batch, &|name| self.shared.view(|view| view.topic_id(name))));
+            }
+            *replayed = end.max(*replayed);
+        } else if let Some(own) = self.coordinators.serving.get_mut(key) {
+            let count = own.uncommitted.partition_point(|(until, _)| *until <= end);
+            batches.extend(own.uncommitted.drain(..count).map(|(_, facts)| facts));
+        }
+        batches.iter().for_each(|facts| self.report_committed(key.0, epoch, facts));
+    }
+
+    fn report_committed(&self, node: NodeId, coordinator_epoch: LeaderEpoch, facts: &[CoordinatorFact]) {
+        // A group that changes its protocol is deleted and written again in one batch. It is never dead meanwhile.
+        let lives = |group| {
+            facts.iter().any(|fact| matches!(fact, CoordinatorFact::Group(one) if one.group == group && one.state != GroupState::Dead))
+        };
+        for fact in facts.iter().cloned() {
+            let observation: Observation = match fact {
+                CoordinatorFact::Group(fact) if fact.state != GroupState::Dead || !lives(fact.group.clone()) => {
+                    fact.into()
+                }
+                CoordinatorFact::Member(fact) => fact.into(),
+                CoordinatorFact::MemberGone(fact) => fact.into(),
+                CoordinatorFact::Commit(fact) => OffsetCommitted { coordinator_epoch, ..fact }.into(),
+                CoordinatorFact::Transaction(fact) => fact.into(),
+                CoordinatorFact::OffsetDeleted { .. } => Observation::Mark(Mark::OffsetExpired),
+                _ => continue,
+            };
+            self.report(node, observation);
         }
     }
 
     /// Notes it if a member has named fewer tasks than its coordinator has given it.
     pub(super) fn answered_without_tasks(&self, node: NodeId, request: &StreamsGroupHeartbeatRequest) -> Option<()> {
         let named: usize = request.active.as_ref()?.iter().map(|tasks| tasks.partitions.len()).sum();
-        let given = *self.coordinators.groups.get(&request.group)?.tasks.get(&request.member)?;
-        let is_lacking = request.member_epoch > 0 && named < given;
+        let own = self.coordinators.serving.iter().filter(|(key, _)| key.0 == node).map(|(_, own)| &own.log);
+        let mut logs = own.chain(self.coordinators.committed.values().map(|(log, _)| log));
+        let is_lacking =
+            request.member_epoch > 0 && named < logs.find_map(|log| log.tasks(&request.group, &request.member))?;
         is_lacking.then(|| self.note_sign_in(super::signs::TASKS_NOT_REPEATED, node, request.group.to_string()))
-    }
-
-    /// Like [`Self::coordinator_answered`], for the markers of transactions, when a leader confirms some or a coordinator goes on.
-    pub(super) fn commit_markers(&mut self) {
-        let waiting = self.replicas.iter().filter(|(_, replica)| replica.high_watermark < replica.end);
-        let ends = waiting.filter_map(|(key, replica)| {
-            let end = self.replicated_end(key)?;
-            let batches = replica.log.from(replica.high_watermark).map(RecordBatch::summary);
-            let last = batches.filter(|batch| batch.is_control && batch.end_offset() <= end).last()?;
-            Some((key.clone(), last.end_offset())).filter(|_| last.end_offset() <= replica.end)
-        });
-        for (key, end) in ends.collect::<Vec<_>>() {
-            self.raise_high_watermark(&key, end);
-        }
-    }
-
-    pub(super) fn replay_coordinator(&mut self, key: &Key, epoch: LeaderEpoch) {
-        let (Some(kind), leader) = (kind_of(key), &self.replicas[key]) else { return };
-        let (home, replayed) = (leader.partition, self.coordinators.replayed.entry(leader.partition).or_default());
-        let committed =
-            leader.log.from(*replayed).take_while(|batch| batch.summary().end_offset() <= leader.high_watermark);
-        let committed: Vec<RecordBatch> = committed.cloned().collect();
-        *replayed = leader.high_watermark.max(*replayed);
-        for batch in committed {
-            let mut facts = Vec::new();
-            let records = batch.records(BATCH_BYTES).into_iter().flatten().flatten();
-            for record in records.filter(|_| !batch.header().is_control()) {
-                match kind {
-                    CoordinatorKind::Group => self.group_record(record, epoch, &mut facts),
-                    CoordinatorKind::Share => break,
-                    CoordinatorKind::Transaction => self.transaction_record(record, epoch, &mut facts),
-                };
-            }
-            if let Some(stamp) = batch.summary().producer.filter(|_| batch.summary().is_transactional) {
-                let pending = self.coordinators.pending.entry((home, stamp.id)).or_default();
-                pending.append(&mut facts);
-                if let Some(marker) = marker(&batch) {
-                    facts.extend(std::mem::take(pending).into_iter().filter(|_| marker.commit));
-                }
-            }
-            // A group that changes its protocol is deleted and written again in one batch. It is never dead or empty meanwhile.
-            let is_passing = |index: usize| match &facts[index] {
-                Observation::GroupChanged(GroupChanged {
-                    group, state: GroupState::Dead | GroupState::Empty, ..
-                }) => facts[index + 1..]
-                    .iter()
-                    .any(|next| matches!(next, Observation::GroupChanged(one) if one.group == *group)),
-                _ => false,
-            };
-            (0..facts.len())
-                .filter(|index| !is_passing(*index))
-                .for_each(|index| self.report(key.0, facts[index].clone()));
-        }
-    }
-
-    fn transaction_record(
-        &mut self,
-        record: Record,
-        coordinator_epoch: LeaderEpoch,
-        facts: &mut Vec<Observation>,
-    ) -> Option<()> {
-        let TransactionRecord { transactional_id, value } =
-            TransactionRecord::decode(record.key?, record.value).ok()?;
-        let ((producer, producer_epoch), state, topics) = match value {
-            Some(value) => {
-                ((value.producer_id, value.producer_epoch), value.state, value.partitions.unwrap_or_default())
-            }
-            None => (*self.coordinators.producers.get(&transactional_id)?, TransactionState::Dead, Vec::new()),
-        };
-        self.coordinators.producers.insert(transactional_id.clone(), (producer, producer_epoch));
-        let partitions =
-            topics.iter().flat_map(|one| of_topic(self.topic_id(one.topic.as_str()), &one.partitions)).collect();
-        facts.push(
-            TransactionChanged { transactional_id, producer, producer_epoch, coordinator_epoch, state, partitions }
-                .into(),
-        );
-        Some(())
-    }
-
-    fn group_record(
-        &mut self,
-        record: Record,
-        coordinator_epoch: LeaderEpoch,
-        facts: &mut Vec<Observation>,
-    ) -> Option<()> {
-        let groups = &mut self.coordinators.groups;
-        let (group, is_deleted) = match GroupRecord::decode(record.key?, record.value).ok()? {
-            GroupRecord::OffsetCommit { value: None, .. } => {
-                facts.push(Observation::Mark(Mark::OffsetExpired));
-                return Some(());
-            }
-            GroupRecord::OffsetCommit { group, topic, partition, value: Some(value) } => {
-                let partition = TopicIdPartition { topic: self.topic_id(topic.as_str())?, partition };
-                let fact = OffsetCommitted {
-                    group,
-                    partition,
-                    offset: value.offset,
-                    coordinator_epoch,
-                    member: None,
-                    epoch: -1,
-                };
-                facts.push(fact.into());
-                return Some(());
-            }
-            GroupRecord::GroupMetadata { group, value: None }
-            | GroupRecord::ConsumerGroupMetadata { group, value: None }
-            | GroupRecord::StreamsGroupMetadata { group, value: None } => (group, true),
-            GroupRecord::GroupMetadata { group, value: Some(value) } => {
-                self.classic_group(&group, &value, coordinator_epoch, facts);
-                (group, false)
-            }
-            GroupRecord::ConsumerGroupMetadata { group, value: Some(value) } => {
-                let known = groups.entry(group.clone()).or_default();
-                (known.is_classic, known.epoch) = (false, value.epoch);
-                (group, false)
-            }
-            GroupRecord::StreamsGroupMetadata { group, value: Some(value) } => {
-                let known = groups.entry(group.clone()).or_default();
-                (known.is_classic, known.epoch) = (false, value.epoch);
-                (group, false)
-            }
-            GroupRecord::StreamsGroupCurrentMemberAssignment { group, member, value: Some(value) } => {
-                let epoch = (value.state == STABLE_STREAMS_MEMBER).then_some(value.member_epoch);
-                let known = groups.entry(group.clone()).or_default();
-                known.tasks.insert(member.clone(), value.active.iter().map(|tasks| tasks.partitions.len()).sum());
-                known.members.insert(member, epoch);
-                (group, false)
-            }
-            GroupRecord::ConsumerGroupCurrentMemberAssignment { group, member, value: None }
-            | GroupRecord::StreamsGroupCurrentMemberAssignment { group, member, value: None } => {
-                groups.entry(group.clone()).or_default().members.remove(&member);
-                facts.push(MemberGone { group, member }.into());
-                return Some(());
-            }
-            GroupRecord::ConsumerGroupCurrentMemberAssignment { group, member, value: Some(value) } => {
-                let (epoch, known) = (value.member_epoch, groups.entry(group.clone()).or_default());
-                known.members.insert(member.clone(), (value.state == MemberState::Stable).then_some(epoch));
-                let all = |owned: &[OwnedPartitions]| {
-                    owned.iter().flat_map(|one| of_topic(Some(one.topic), &one.partitions)).collect()
-                };
-                let (assigned, revoking, target) =
-                    (all(&value.assigned), all(&value.pending_revocation), all(&value.assigned));
-                let fact = MemberChanged {
-                    group: group.clone(),
-                    member,
-                    coordinator_epoch,
-                    epoch,
-                    is_classic: false,
-                    assigned,
-                    revoking,
-                    target,
-                };
-                facts.push(fact.into());
-                (group, false)
-            }
-            _ => return None,
-        };
-        let known = self.coordinators.groups.entry(group.clone()).or_default();
-        let state = if is_deleted { GroupState::Dead } else { known.state() };
-        facts.push(
-            GroupChanged { group, coordinator_epoch, is_classic: known.is_classic, epoch: known.epoch, state }.into(),
-        );
-        if is_deleted {
-            known.members.clear();
-        }
-        Some(())
-    }
-
-    /// A classic group is written only when it is stable or empty.
-    fn classic_group(
-        &mut self,
-        group: &GroupId,
-        value: &GroupMetadataValue,
-        coordinator_epoch: LeaderEpoch,
-        facts: &mut Vec<Observation>,
-    ) {
-        let epoch = value.generation;
-        let members = value.members.iter().map(|one| (one.member.clone(), Some(epoch))).collect();
-        let former = self
-            .coordinators
-            .groups
-            .insert(group.clone(), Group { is_classic: true, epoch, members, ..Group::default() });
-        let gone = former
-            .unwrap_or_default()
-            .members
-            .into_keys()
-            .filter(|member| value.members.iter().all(|one| one.member != *member));
-        facts.extend(gone.map(|member| MemberGone { group: group.clone(), member }.into()));
-        for one in &value.members {
-            let topics =
-                ConsumerProtocolAssignment::decode(&one.assignment).map(|all| all.partitions).unwrap_or_default();
-            let assigned: Box<[_]> =
-                topics.iter().flat_map(|one| of_topic(self.topic_id(one.topic.as_str()), &one.partitions)).collect();
-            let (group, member, target) = (group.clone(), one.member.clone(), assigned.clone());
-            facts.push(
-                MemberChanged {
-                    group,
-                    member,
-                    coordinator_epoch,
-                    epoch,
-                    is_classic: true,
-                    assigned,
-                    revoking: Box::default(),
-                    target,
-                }
-                .into(),
-            );
-        }
     }
 }

@@ -5,6 +5,7 @@ use crate::cluster::replica_files::named;
 use broker_types::lean::LeanSort;
 use broker_types::{LeaderEpoch, Offset};
 use broker_wire::record_batch::{RecordBatch, split_replicated_batches};
+use broker_wire::records::control::ControlRecord;
 use checker::StoredSegment;
 use sim::DiskSnapshot;
 
@@ -135,4 +136,17 @@ impl Log {
         }
         Ok(former)
     }
+}
+
+/// The most that the records of one batch may take.
+pub(super) const BATCH_BYTES: usize = 1 << 30;
+
+pub(super) fn control_record(batch: &RecordBatch) -> Option<ControlRecord> {
+    let record = batch.header().is_control().then(|| batch.records(batch.size()).ok()?.next()?.ok())??;
+    ControlRecord::decode(&record.key?, &record.value?).ok()
+}
+
+/// The decision in a batch that ends a transaction.
+pub(super) fn marker(batch: &RecordBatch) -> Option<broker_types::EndTransactionMarker> {
+    if let ControlRecord::EndTransaction(marker) = control_record(batch)? { Some(marker) } else { None }
 }

@@ -3,7 +3,8 @@
 use super::Deriver;
 use super::frames::Message;
 use super::replicas::{Key, Role};
-use broker_types::observation::{Acknowledged, BecameFollower, IsrCommitted, IsrProposed};
+use crate::cluster::probes::Probe;
+use broker_types::observation::{Acknowledged, BecameFollower, IsrProposed};
 use broker_types::{LeaderEpoch, NodeId, Offset, PartitionEpoch, TopicIdPartition, TopicName, Uuid};
 use broker_wire::messages::convert::from_uuid;
 use broker_wire::messages::share::ShareFetchResponse;
@@ -41,16 +42,22 @@ impl Deriver {
             return match (request, message.call.api) {
                 (Some(Request::Fetch(fetch)), _) => self.follower_fetches(message, (client, server), fetch),
                 (Some(Request::Vote(vote)), _) => self.vote_requested(client, vote),
-                (Some(Request::AlterPartition(change)), _) => self.isr_proposed(client, change),
+                (Some(Request::AlterPartition(change)), _) if !self.has(Probe::Isr) => {
+                    self.isr_proposed(client, change)
+                }
                 (None, api @ (ApiKey::Fetch | ApiKey::Vote)) => self.cannot_read(client, api),
                 _ => None,
             };
         }
         self.process(server)?;
+        if let Some((client, response)) = client.zip(message.response.as_ref()) {
+            self.shared.with(|inner| inner.retries.answered(self.world.now(), client, message.call.api, response));
+        }
         match message.call.api {
             api if WRITING.contains(&api) => self.coordinator_answered(server),
             ApiKey::WriteTxnMarkers => self.commit_markers(),
             ApiKey::Fetch | ApiKey::Produce => {}
+            ApiKey::OffsetFetch if self.has(Probe::Groups) => self.offsets_fetched(server),
             _ => _ = self.single_voter_answered(server),
         }
         match (request?, message.decode_response()) {
@@ -67,7 +74,9 @@ impl Deriver {
                 proposals(change).for_each(|fact| _ = self.report_isr(fact.partition));
                 Some(())
             }
-            (_, Some(Response::DeleteRecords(body))) => self.records_deleted(server, &body),
+            (_, Some(Response::DeleteRecords(body))) if !self.has(Probe::LogStart) => {
+                self.records_deleted(server, &body)
+            }
             (_, Some(Response::ShareFetch(body))) => self.records_acquired(server, &body),
             (Request::StreamsGroupHeartbeat(beat), Some(Response::StreamsGroupHeartbeat(body)))
                 if body.error.is_none() && body.active.is_none() =>
@@ -106,15 +115,6 @@ impl Deriver {
         }
     }
 
-    /// A follower has begun to lead in the next epoch for which it was elected.
-    fn lead_next_epoch(&mut self, key: &Key) -> Option<()> {
-        let replica = &self.replicas[key];
-        let (partition, Role::Follower(followed)) = (replica.partition, replica.role) else { return None };
-        let mut later = self.elected.range((partition, followed.next())..).take_while(|((id, _), _)| *id == partition);
-        let (&(_, epoch), _) = later.find(|(_, elected)| **elected == key.0)?;
-        self.lead(key.0, partition, epoch)
-    }
-
     fn follower_fetches(
         &mut self,
         message: &Message,
@@ -139,15 +139,20 @@ impl Deriver {
             };
             let Some(key) = self.used(node, partition) else { continue };
             let (leader_epoch, end) = (LeaderEpoch(one.current_leader_epoch), Offset(one.fetch_offset));
-            self.leave_gap(&key, end);
+            if !self.has(Probe::LogEnd) {
+                self.leave_gap(&key, end);
+            }
+            let has_roles = self.has(Probe::Isr);
             let replica = self.replica(&key);
             if partition == TopicIdPartition::METADATA {
                 self.epoch_shown(node, leader_epoch);
-            } else if !matches!(replica.role, Role::Follower(known) | Role::Leader(known) if known >= leader_epoch) {
+            } else if !has_roles
+                && !matches!(replica.role, Role::Follower(known) | Role::Leader(known) if known >= leader_epoch)
+            {
                 replica.role = Role::Follower(leader_epoch);
                 self.report(node, BecameFollower { partition, leader_epoch, leader: Some(leader) });
             }
-            if partition != TopicIdPartition::METADATA {
+            if partition != TopicIdPartition::METADATA && !self.has(Probe::LogStart) {
                 self.move_start(&key, Offset(one.log_start_offset), None);
             }
             let Some((leading, _)) = self.leading(leader, partition).filter(|(_, epoch)| *epoch == leader_epoch) else {
@@ -188,7 +193,7 @@ impl Deriver {
                     .filter(|asked| (&asked.topic_id, &asked.topic) == (&topic.topic_id, &topic.topic));
                 let asked =
                     asked.flat_map(|asked| &asked.partitions).find(|asked| asked.partition == one.partition_index);
-                if let Some(asked) = asked.filter(|_| is_from_replica(request)) {
+                if let Some(asked) = asked.filter(|_| is_from_replica(request) && !self.has(Probe::Isr)) {
                     self.lead(node, partition, LeaderEpoch(asked.current_leader_epoch));
                 }
                 let Some(key) = self.used(node, partition) else { continue };
@@ -200,7 +205,7 @@ impl Deriver {
                 }
                 // A follower that serves consumers has its high watermark from a message of its leader.
                 self.raise_high_watermark(&key, Offset(one.high_watermark));
-                if partition != TopicIdPartition::METADATA {
+                if partition != TopicIdPartition::METADATA && !self.has(Probe::LogStart) {
                     self.move_start(&key, Offset(one.log_start_offset), None);
                 }
                 let is_usable = one.diverging_epoch.epoch < 0 && one.snapshot_id.end_offset < 0;
@@ -288,18 +293,6 @@ impl Deriver {
             }
         }
         Some(())
-    }
-
-    /// The leader may know the committed ISR from now on.
-    pub(super) fn report_isr(&mut self, partition: TopicIdPartition) -> Option<()> {
-        let known = self.image.partition(partition)?;
-        let (leader, leader_epoch, partition_epoch) = (known.leader?, known.leader_epoch, known.partition_epoch);
-        let fact = IsrCommitted { partition, leader_epoch, partition_epoch, isr: known.isr.clone().into() };
-        // A leader that stays in the next epoch can use the new ISR before its files show that epoch.
-        let (key, _) =
-            self.leading(leader, partition).filter(|(_, epoch)| [*epoch, epoch.next()].contains(&leader_epoch))?;
-        self.report(leader, fact);
-        self.commit_alone(&key)
     }
 }
 

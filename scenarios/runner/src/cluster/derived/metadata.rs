@@ -1,20 +1,20 @@
 //! What the committed records of the metadata log change.
 
 use super::Deriver;
+use super::log_files::BATCH_BYTES;
 use super::replicas::Key;
-use crate::cluster::log_dir;
+
+use crate::cluster::probes::Probe;
 use broker_core::coordinator::Batch;
-use broker_core::metadata::LOST_DIRECTORY;
-use broker_types::observation::{BrokerRegistered, DirectoryOffline, IsrCommitted, IsrProposed, PartitionChanged};
-use broker_types::{DirectoryId, LeaderEpoch, NodeId, Observation, Observer, TopicIdPartition};
+
+use broker_types::observation::{BrokerRegistered, IsrCommitted};
+use broker_types::{NodeId, Observation, Observer, TopicIdPartition};
 use broker_wire::record_batch::RecordBatch;
 use broker_wire::records::RecordError;
-use broker_wire::records::metadata::{MetadataRecord, PartitionChangeRecord};
+use broker_wire::records::metadata::{ConfigResource, ConfigResourceType, MetadataRecord, PartitionChangeRecord};
 use bytes::Bytes;
 use std::error::Error;
 
-/// The most that the records of one batch may take.
-pub(super) const BATCH_BYTES: usize = 1 << 30;
 /// Kafka 3 writes this type of record into each new cluster.
 const ZK_MIGRATION_STATE: i64 = 21;
 /// Kafka 4 empties the eligible leaders with it when `min.insync.replicas` changes.
@@ -45,62 +45,6 @@ impl Deriver {
         }
     }
 
-    /// An unfenced broker may join wherever the high watermark has stood still. Its fetch session need not name those partitions again.
-    fn may_join(&mut self, broker: NodeId) {
-        for replica in self.replicas.values_mut().filter(|replica| replica.high_watermark < replica.end) {
-            let known = self.image.partition(replica.partition);
-            if known.is_some_and(|known| known.replicas.contains(&broker) && !known.isr.contains(&broker)) {
-                replica.copied.entry(broker).or_default();
-                replica.fetching.insert(broker);
-            }
-        }
-    }
-
-    fn directories_left(&mut self, node: NodeId, ids: &[DirectoryId]) -> Option<()> {
-        self.process(node)?;
-        let disk = self.world.disk_snapshot(self.hosts[&node]);
-        for directory in 1..=self.log_dirs {
-            let meta = disk.read(&format!("{}/meta.properties", log_dir(directory))).unwrap_or_default();
-            if !ids.iter().any(|id| String::from_utf8_lossy(&meta).contains(&id.to_string())) {
-                self.report(node, DirectoryOffline { directory });
-            }
-        }
-        Some(())
-    }
-
-    /// The controller can mark the replicas of a failed directory before it changes the registration.
-    fn directories_lost(&mut self, change: &PartitionChangeRecord) -> Option<()> {
-        let partition = TopicIdPartition { topic: change.topic, partition: change.partition };
-        let old = self.image.partition(partition)?.clone();
-        for (node, directory) in
-            change.replicas.as_ref().unwrap_or(&old.replicas).iter().zip(change.directories.as_ref()?)
-        {
-            let is_new = *directory == LOST_DIRECTORY && old.directory(*node) != Some(LOST_DIRECTORY);
-            if is_new && self.process(*node).is_some() && !self.shared.view(|view| view.degraded.contains(node)) {
-                let has_failed = |number: &u32| self.world.last_disk_error(self.hosts[node], &log_dir(*number));
-                let directory =
-                    (1..=self.log_dirs).filter(|number| has_failed(number).is_some()).max_by_key(has_failed);
-                directory.into_iter().for_each(|directory| self.report(*node, DirectoryOffline { directory }));
-            }
-        }
-        Some(())
-    }
-
-    /// No message shows the proposal of a leader that is also the active controller. If a change ends a reassignment with new
-    /// members, they are judged as if that leader had proposed them: each must have all committed records.
-    fn infer_own_proposal(&mut self, quorum_epoch: LeaderEpoch, new: &PartitionChanged) -> Option<()> {
-        let old = self.shared.view(|view| view.partitions.get(&new.partition).cloned())?;
-        let leader = old.leader.filter(|leader| self.quorum_leaders.contains(&(quorum_epoch, *leader)))?;
-        let has_grown = new.isr.iter().any(|member| !old.isr.contains(member));
-        if has_grown && new.replicas.len() < old.replicas.len() && !new.unclean {
-            let removed = old.isr.iter().filter(|member| !new.replicas.contains(member));
-            let isr = removed.chain(&new.isr).copied().collect();
-            let (partition, leader_epoch, partition_epoch) = (new.partition, old.leader_epoch, old.partition_epoch);
-            self.report(leader, IsrProposed { partition, leader_epoch, partition_epoch, isr });
-        }
-        Some(())
-    }
-
     /// The records of our broker that have the effect of this one.
     fn translate(&self, node: NodeId, value: &Bytes) -> Result<Vec<MetadataRecord>, RecordError> {
         match MetadataRecord::decode(value) {
@@ -128,6 +72,44 @@ impl Deriver {
         }
     }
 
+    /// Call it before the image has the record.
+    fn note_signs_of(&mut self, node: NodeId, record: &MetadataRecord) -> Option<()> {
+        match record {
+            MetadataRecord::PartitionChange(change) => {
+                let partition = TopicIdPartition { topic: change.topic, partition: change.partition };
+                let is_placed = change.directories.is_some() && change.replicas.is_none() && change.isr.is_none();
+                if is_placed && change.elr.as_ref().is_some_and(Vec::is_empty) {
+                    self.note_sign(super::signs::CLEARED_WITH_DIRECTORY, node, partition);
+                }
+
+                let former = self.image.partition(partition)?;
+                let eligible = change.elr.as_ref().unwrap_or(&former.elr);
+                change
+                    .replicas
+                    .as_ref()?
+                    .iter()
+                    .find(|one| eligible.contains(one) && !former.replicas.contains(one))?;
+                self.note_sign(super::signs::RETURNED_AS_ELIGIBLE, node, partition);
+            }
+            MetadataRecord::RemoveTopic(removed) => {
+                let name = &self.image.topic(removed.topic)?.name;
+                let resource = ConfigResource { kind: ConfigResourceType::Topic, name: name.as_str().into() };
+                self.image.config(&resource)?.keys().find(|key| key.starts_with("retention."))?;
+                self.had_retention.insert(name.clone());
+            }
+            MetadataRecord::RegisterBroker(registered) => {
+                for topic in self.had_retention.iter().filter_map(|name| self.image.topic_by_name(name)) {
+                    for &partition in topic.partitions.keys() {
+                        let partition = TopicIdPartition { topic: topic.id, partition };
+                        self.note_sign(super::signs::STARTED_AFTER_NAMESAKE, registered.broker, partition);
+                    }
+                }
+            }
+            _ => {}
+        }
+        Some(())
+    }
+
     fn replay_batch(&mut self, node: NodeId, batch: &RecordBatch) -> Result<(), Box<dyn Error>> {
         let (summary, mut changes) = (batch.summary(), Vec::new());
         let (base, epoch) = (summary.base_offset, summary.leader_epoch.unwrap_or_default());
@@ -140,21 +122,19 @@ impl Deriver {
                     MetadataRecord::FeatureLevel(feature) => {
                         self.shared.with(|inner| inner.features.insert((*feature.name).to_owned(), feature.level));
                     }
+                    MetadataRecord::RegisterController(record) if self.has(Probe::Metadata) => {
+                        self.shared.with(|inner| inner.registered_controllers.insert(record.controller, true));
+                    }
                     // A broker names its remaining directories when one has failed.
                     MetadataRecord::BrokerRegistrationChange(change) if !change.log_dirs.is_empty() => {
                         self.directories_left(change.broker, &change.log_dirs);
                     }
                     MetadataRecord::PartitionChange(change) => {
                         self.directories_lost(change);
-                        let is_placed =
-                            change.directories.is_some() && change.replicas.is_none() && change.isr.is_none();
-                        if is_placed && change.elr.as_ref().is_some_and(Vec::is_empty) {
-                            let partition = TopicIdPartition { topic: change.topic, partition: change.partition };
-                            self.note_sign(super::signs::CLEARED_WITH_DIRECTORY, node, partition);
-                        }
                     }
                     _ => {}
                 }
+                self.note_signs_of(node, &record);
                 // The image counts its own records.
                 let at = self.image.end().offset;
                 let one = Batch { base: at, last: at, epoch, records: vec![record], transaction: None };
@@ -208,6 +188,7 @@ impl Deriver {
             }
             // The same batch can replace a leader, which still gets this ISR in the answer to its proposal.
             if self.image.partition(partition).is_some_and(|known| known.leader_epoch > fact.leader_epoch)
+                && !self.has(Probe::Isr)
                 && let Some(leader) = leader
                 && self.leading(leader, partition).is_some_and(|(_, epoch)| epoch == fact.leader_epoch)
             {

@@ -1,13 +1,16 @@
-//! Derives the facts of the lineage from what any Kafka shows: its files, and the messages that it sends.
+//! Derives the facts of the lineage from what any Kafka shows: its files, the messages that it sends, and the reports of its probes.
 //!
 //! Disks and the network only put notes into an [`Inbox`]. A task reads them in the same simulated moment, and passes on the facts as
 //! if the nodes had reported them. docs/APACHE-KAFKA.md lists the evidence for each fact.
 
+mod coordinator_log;
 mod coordinators;
 mod frames;
+mod guesses;
 mod log_files;
 mod messages;
 mod metadata;
+mod probed;
 mod quorum;
 mod replicas;
 pub mod signs;
@@ -17,12 +20,14 @@ mod tests;
 mod unseen;
 
 pub(super) use frames::Streams;
+pub(super) use probed::ProbedNode;
 pub use signs::Signs;
 pub use supported::{is_judged, refusals, unseen_event};
 #[cfg(test)]
 pub(super) use tests::unheard;
 pub(crate) use unseen::{UNSEEN_RULES, is_seen};
 
+use super::probes::Probe;
 use super::{Cluster, Shared, WorldObserver};
 use broker_core::metadata::MetadataImage;
 use broker_types::{LeaderEpoch, NodeId, Observation, Observer, Offset, TopicIdPartition};
@@ -38,6 +43,7 @@ enum Note {
     /// A file or a folder may have changed.
     Path(NodeId, String),
     Message(Message),
+    Probe(NodeId, String),
     Closed(ConnectionId),
 }
 
@@ -54,6 +60,10 @@ impl Inbox {
         let (notes, reader) = &mut *self.lock();
         notes.push(note);
         reader.take().into_iter().for_each(Waker::wake);
+    }
+
+    pub(super) fn probe_reported(&self, node: NodeId, line: String) {
+        self.post(Note::Probe(node, line));
     }
 
     async fn take(&self) -> Vec<Note> {
@@ -75,6 +85,9 @@ struct Process {
     quorum_epoch: Option<LeaderEpoch>,
     /// Before that, Apache Kafka takes the roles of its former process, but accepts no connection.
     is_registered: bool,
+    /// By the name of their folder.
+    probed: BTreeMap<String, probed::ProbedLog>,
+    failed_directories: BTreeSet<u32>,
 }
 
 struct Deriver {
@@ -89,6 +102,8 @@ struct Deriver {
     /// The committed metadata, and where it ends in the log.
     image: MetadataImage,
     replayed: Offset,
+    /// The names of deleted topics that had their own retention.
+    had_retention: BTreeSet<broker_types::TopicName>,
     quorum_leaders: BTreeSet<(LeaderEpoch, NodeId)>,
     /// The highest high watermark that each partition has shown.
     committed: BTreeMap<TopicIdPartition, Offset>,
@@ -127,6 +142,7 @@ pub(crate) fn watch(
         replicas: BTreeMap::new(),
         image: MetadataImage::new(),
         replayed: Offset::ZERO,
+        had_retention: BTreeSet::new(),
         quorum_leaders: BTreeSet::new(),
         committed: BTreeMap::new(),
         epochs: BTreeMap::new(),
@@ -140,6 +156,7 @@ pub(crate) fn watch(
                 match note {
                     Note::Path(node, path) => _ = deriver.path_changed(node, &path),
                     Note::Message(message) => _ = deriver.message_sent(&message),
+                    Note::Probe(node, line) => deriver.probe_reported(node, &line),
                     Note::Closed(connection) => drop(deriver.sent_watermarks.remove(&connection)),
                 }
             }
@@ -148,6 +165,10 @@ pub(crate) fn watch(
 }
 
 impl Deriver {
+    fn has(&self, probe: Probe) -> bool {
+        self.shared.behavior().has(probe)
+    }
+
     fn node_on(&self, host: HostId) -> Option<NodeId> {
         self.hosts.iter().find(|(_, other)| **other == host).map(|(node, _)| *node)
     }
@@ -166,7 +187,18 @@ impl Deriver {
                 }
                 *size += bytes;
             }
-            self.processes.insert(node, Process { incarnation, unopened, quorum_epoch: None, is_registered: false });
+            self.coordinators.restarted(node);
+            self.processes.insert(
+                node,
+                Process {
+                    incarnation,
+                    unopened,
+                    quorum_epoch: None,
+                    is_registered: false,
+                    probed: BTreeMap::new(),
+                    failed_directories: BTreeSet::new(),
+                },
+            );
             self.replicas.iter_mut().filter(|((of, _), _)| *of == node).for_each(|(_, replica)| replica.close());
         }
         self.processes.get_mut(&node)

@@ -1,14 +1,15 @@
 //! The metadata quorum: its elections, and how far it has committed.
 
 use super::Deriver;
-use super::replicas::{Folder, Key, Role, control_record};
+use super::log_files::control_record;
+use super::replicas::{Folder, Key, Role};
 use broker_types::lean::LeanSort;
 use broker_types::observation::{QuorumEpoch, QuorumFollower, QuorumLeader, QuorumResigned, QuorumVote, QuorumVoters};
-use broker_types::{LeaderEpoch, NodeId, Offset, TopicIdPartition};
+use broker_types::{LeaderEpoch, NodeId, TopicIdPartition};
 use broker_wire::messages::VoteRequest;
 use broker_wire::record_batch::RecordBatch;
 use broker_wire::records::control::ControlRecord;
-use checker::Rule;
+
 use serde::Deserialize;
 
 /// The file `quorum-state`.
@@ -37,7 +38,7 @@ impl Deriver {
     }
 
     /// Returns whether it had another role.
-    fn change_role(&mut self, key: &Key, role: Role) -> bool {
+    pub(super) fn change_role(&mut self, key: &Key, role: Role) -> bool {
         let former = std::mem::replace(&mut self.replica(key).role, role);
         if let Role::Leader(epoch) = former {
             self.report(key.0, QuorumResigned { epoch });
@@ -101,31 +102,6 @@ impl Deriver {
         let epoch = LeaderEpoch(asked.replica_epoch);
         self.epoch_shown(node, epoch);
         self.report(node, QuorumVote { epoch, candidate: NodeId(asked.replica_id.0) });
-        Some(())
-    }
-
-    /// A single voter that commits before it syncs may have used all its records for this answer.
-    pub(super) fn single_voter_answered(&mut self, node: NodeId) -> Option<()> {
-        let (key, _) = self.leading(node, TopicIdPartition::METADATA)?;
-        let has_committed = self.shared.judge(|judge| {
-            !judge.context().requires(Rule::SingleVoterSyncsFirst) && judge.voters_of(node) == [(node, true)]
-        })?;
-        has_committed.then(|| self.raise_high_watermark(&key, self.replicas[&key].end))
-    }
-
-    /// Applies Raft's rule to the leader's disk and to the fetches of its followers. So the judge knows each record before any node
-    /// can act on it.
-    pub(super) fn advance_quorum(&mut self, node: NodeId) -> Option<()> {
-        let (key, _) = self.leading(node, TopicIdPartition::METADATA)?;
-        let synced = self.shared.with(|inner| inner.disks.safe_end(&self.world, node, self.hosts[&node]));
-        let leader = &self.replicas[&key];
-        let end_of =
-            |voter| if voter == node { synced } else { leader.copied.get(&voter).copied().unwrap_or_default() };
-        let voters = self.shared.judge(|judge| judge.voters_of(node))?.into_iter();
-        let mut ends: Vec<Offset> =
-            voters.map(|(voter, has_disk)| if has_disk { end_of(voter) } else { Offset::ZERO }).collect();
-        ends.lean_sort();
-        self.raise_high_watermark(&key, ends[ends.len().checked_sub(1)? / 2]);
         Some(())
     }
 }

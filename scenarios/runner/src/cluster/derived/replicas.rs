@@ -1,8 +1,9 @@
 //! What the files of a replica show: its log is opened, grows, is truncated, loses its beginning, or is compacted.
 
 use super::Deriver;
-use super::log_files::Log;
+use super::log_files::{Log, marker};
 use crate::cluster::log_dir;
+use crate::cluster::probes::Probe;
 use crate::cluster::removals::stored;
 use crate::recorder::moment;
 use broker_types::observation::{
@@ -13,7 +14,7 @@ use broker_types::{
     CoordinatorKind, LeaderEpoch, NodeId, Offset, ProducerStamp, ReplicaRole, TopicIdPartition, TopicName, Uuid,
 };
 use broker_wire::record_batch::RecordBatch;
-use broker_wire::records::control::ControlRecord;
+
 use sim::DiskSnapshot;
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -32,7 +33,7 @@ pub(super) struct Replica {
     /// Until the current process has opened the log, this is what the former one had.
     pub(super) log: Log,
     pub(super) is_open: bool,
-    directory: u32,
+    pub(super) directory: u32,
     /// It can be inside the first segment.
     pub(super) start: Offset,
     /// As reported. Between two steps of its node, the files can say more.
@@ -88,18 +89,8 @@ impl Folder {
     }
 }
 
-pub(super) fn control_record(batch: &RecordBatch) -> Option<ControlRecord> {
-    let record = batch.header().is_control().then(|| batch.records(batch.size()).ok()?.next()?.ok())??;
-    ControlRecord::decode(&record.key?, &record.value?).ok()
-}
-
-/// The decision in a batch that ends a transaction.
-pub(super) fn marker(batch: &RecordBatch) -> Option<broker_types::EndTransactionMarker> {
-    if let ControlRecord::EndTransaction(marker) = control_record(batch)? { Some(marker) } else { None }
-}
-
 /// The share coordinator deletes its own records, by no request that passes the network.
-fn is_pruned((_, folder): &Key) -> bool {
+pub(super) fn is_pruned((_, folder): &Key) -> bool {
     folder.starts_with(CoordinatorKind::Share.topic())
 }
 
@@ -187,7 +178,7 @@ impl Deriver {
         if let Some(start) = first {
             self.check_pruning(key, Offset(start), None);
         }
-        let (epoch, _) = checkpoint.lines().last()?.split_once(' ')?;
+        let (epoch, _) = checkpoint.lines().last().filter(|_| !self.has(Probe::Isr))?.split_once(' ')?;
         self.lead(key.0, partition, LeaderEpoch(epoch.parse().ok()?))
     }
 
@@ -210,6 +201,7 @@ impl Deriver {
             return None;
         }
         // A broker may start an empty log again, for example if its folder does not name the topic yet.
+        self.processes.get_mut(&key.0)?.probed.remove(&key.1);
         let had_records = self.replicas.remove(key)?.end > Offset::ZERO;
         registration.filter(|_| had_records).map(|_| self.report(key.0, ReplicaRemoved { partition }))
     }
@@ -246,22 +238,38 @@ impl Deriver {
 
     fn open(&mut self, key: &Key, folder: &Folder, log: Log) -> Option<()> {
         let found = self.process(key.0)?.unopened.remove(&key.1).map_or(0, |(_, bytes)| bytes);
+        let probed = self.probed(key).clone();
+        let high_watermark = probed.high_watermark.min(log.end());
         let replica = self.replica(key);
         let (partition, is_cleaned) = (replica.partition, replica.is_cleaned);
         let loaded = LogLoaded {
             partition,
             log_start: log.start(),
             log_end: log.end(),
-            high_watermark: Offset::ZERO,
+            high_watermark,
             truncated_bytes: if is_cleaned { 0 } else { found.saturating_sub(log.bytes()) },
             last_epoch: log.last_epoch(),
         };
         let former = std::mem::replace(
             replica,
-            Replica { is_open: true, start: log.start(), end: log.end(), log, is_cleaned, ..Replica::new(partition) },
+            Replica {
+                is_open: true,
+                start: log.start(),
+                end: log.end(),
+                log,
+                is_cleaned,
+                high_watermark,
+                ..Replica::new(partition)
+            },
         );
         self.place(key, folder.directory);
         self.report(key.0, loaded);
+        // Its checkpoint can start the log inside a segment.
+        if partition != TopicIdPartition::METADATA && probed.start > loaded.log_start && probed.start <= loaded.log_end
+        {
+            self.replica(key).start = probed.start;
+            self.report(key.0, LogStart { partition, log_start: probed.start });
+        }
         let cleaned = self.shared.judge(|judge| judge.context().cleaned_below.get(&partition).copied()).flatten();
         if self.replicas[key].log.last_hole_end() > cleaned {
             self.note_sign(super::signs::OPENED_WITH_HOLE, key.0, partition);
@@ -372,6 +380,9 @@ impl Deriver {
         if leads && summary.is_control && partition == TopicIdPartition::METADATA {
             self.voters_appended(key.0, batch);
         }
+        if leads {
+            self.coordinator_wrote(key, batch);
+        }
         self.replica(key).end = summary.end_offset();
         self.report(key.0, appended);
         if leads && key.1.starts_with(CoordinatorKind::Transaction.topic()) {
@@ -417,31 +428,6 @@ impl Deriver {
         Decided { wall_ms, metadata_end: self.shared.metadata_end(node).unwrap_or_default() }
     }
 
-    /// Whether only the retention of this replica explains that its log now begins at `start`.
-    fn is_own_expiry(&self, key: &Key, start: Offset) -> bool {
-        let Replica { partition, role, .. } = self.replicas[key];
-        let is_requested =
-            |judge: &mut checker::WhiteBox| judge.context().deleted_below.get(&partition) >= Some(&start);
-        let has_led_there =
-            |one: &Replica| one.partition == partition && matches!(one.role, Role::Leader(_)) && one.start >= start;
-        // A follower that must truncate below its start deletes all segments, the oldest first.
-        let is_on_other_branch = |leader: &Replica| match (role, leader.role) {
-            (Role::Follower(epoch), Role::Leader(led)) if leader.partition == partition && led == epoch => {
-                let is_older = self.replicas[key].log.last_epoch().is_some_and(|last| last < epoch);
-                leader.end < start || is_older && leader.epoch_start < start
-            }
-            _ => false,
-        };
-        // Above that, a follower is truncating, or has a high watermark that no message has shown. Neither excuses a missing record.
-        let is_committed = matches!(role, Role::Leader(_)) || self.committed.get(&partition) >= Some(&start);
-        partition != TopicIdPartition::METADATA
-            && is_committed
-            && !self.replicas.values().any(is_on_other_branch)
-            && !is_pruned(key)
-            && self.shared.judge(is_requested) == Some(false)
-            && !(matches!(role, Role::Follower(_)) && self.replicas.values().any(has_led_there))
-    }
-
     /// The log starts at `start` or later. `former` is the log before its first segments were deleted.
     pub(super) fn move_start(&mut self, key: &Key, start: Offset, former: Option<&Log>) {
         let (node, partition) = (key.0, self.replica(key).partition);
@@ -457,7 +443,9 @@ impl Deriver {
         }
         if has_expired {
             // Before it has a role, it has the high watermark of its checkpoint.
-            if let Replica { role: Role::None, end: log_end, ref log, .. } = self.replicas[key] {
+            if let Replica { role: Role::None, end: log_end, ref log, .. } = self.replicas[key]
+                && !self.has(Probe::Watermark)
+            {
                 let (leader_epoch, role) =
                     (former.unwrap_or(log).last_epoch().unwrap_or_default(), ReplicaRole::Follower);
                 self.report(
@@ -499,58 +487,18 @@ impl Deriver {
         replica.copied.clear();
         // If it has a successor already, the ISR of its own epoch is not known any more.
         let registration = self.image.partition(partition).filter(|known| known.leader_epoch == leader_epoch);
-        let isr = registration.map_or(vec![key.0], |known| known.isr.clone()).into();
+        let registered = registration.map_or(vec![key.0], |known| known.isr.clone()).into();
+        let isr = self.probed(key).led.clone().map_or(registered, |led| led.isr);
         self.report(key.0, BecameLeader { partition, leader_epoch, start, isr });
         self.coordinator_elected(key, leader_epoch, start)
     }
 
-    /// False while the last batch waits for the sync that its topic asks for.
-    pub(super) fn is_flushed(&self, key: &Key) -> bool {
-        let Replica { partition, directory, ref log, .. } = self.replicas[key];
-        let needs_sync = self.shared.judge(|judge| judge.context().rules(partition).flush_before_ack) == Some(true);
-        log.segments.last().filter(|last| needs_sync && last.bytes > 0).is_none_or(|last| {
-            let path = format!("{}/{}/{:020}.log", log_dir(directory), key.1, last.base.0);
-            !self.world.synced_from(self.hosts[&key.0], path, last.bytes - 1).is_empty()
-        })
-    }
-
-    /// A leader without followers sends no message with its high watermark.
-    pub(super) fn commit_alone(&mut self, key: &Key) -> Option<()> {
-        let Replica { partition, role, end: log_end, high_watermark, .. } = self.replicas[key];
-        let known = self.image.partition(partition)?;
-        if role != Role::Leader(known.leader_epoch) || known.isr != [key.0] || high_watermark >= log_end {
-            return None;
-        }
-        let rules = self.shared.judge(|judge| judge.context().rules(partition))?;
-        if known.replicas == [key.0] {
-            self.is_flushed(key).then(|| self.raise_high_watermark(key, log_end));
-        } else if rules.min_isr <= 1 {
-            // A replica that is about to join may hold it back, so the judge does not get it.
-            let (leader_epoch, role) = (known.leader_epoch, ReplicaRole::Leader);
-            let fact = HighWatermark { partition, leader_epoch, high_watermark: log_end, log_end, role };
-            self.shared.with(|inner| inner.view.observe(self.world.now(), key.0, &fact.into()));
-        }
-        Some(())
-    }
-
-    /// The high watermark of a replica is at least `to`.
-    pub(super) fn raise_high_watermark(&mut self, key: &Key, to: Offset) {
-        let replica = self.replica(key);
-        let (partition, log_end) = (replica.partition, replica.end);
-        let (leader_epoch, role, high_watermark) = match replica.role {
-            // Until it has committed a record of its own, it can only repeat what it knew as a follower.
-            Role::Leader(_) if partition == TopicIdPartition::METADATA && to <= replica.epoch_start => return,
-            Role::Leader(epoch) => (epoch, ReplicaRole::Leader, to),
-            Role::Follower(epoch) => (epoch, ReplicaRole::Follower, to.min(log_end)),
-            Role::None => return,
-        };
-        if high_watermark <= replica.high_watermark {
-            return;
-        }
-        replica.high_watermark = high_watermark;
+    pub(super) fn set_high_watermark(&mut self, key: &Key, fact: HighWatermark) {
+        let HighWatermark { partition, leader_epoch, high_watermark, role, .. } = fact;
+        self.replica(key).high_watermark = high_watermark;
         let committed = self.committed.entry(partition).or_default();
         *committed = high_watermark.max(*committed);
-        self.report(key.0, HighWatermark { partition, leader_epoch, high_watermark, log_end, role });
+        self.report(key.0, fact);
         match (role, partition) {
             (ReplicaRole::Follower, _) => {}
             (_, TopicIdPartition::METADATA) => self.replay_metadata(key),

@@ -17,3 +17,8 @@ pub const SHARE_FETCH_THROTTLED: &str = "a share fetch got an empty response bec
 pub const METADATA_WITH_HOLE: &str = "the metadata log lacked offsets between two segments";
 pub const SINGLE_VOTER_LOST_BATCH: &str = "the only voter started without the last batch that it had committed";
 pub const CLEARED_WITH_DIRECTORY: &str = "the change of a replica's directory also emptied the eligible leaders";
+pub const ANSWERED_BEFORE_COMMIT: &str =
+    "a coordinator answered about offsets while its high watermark was below its epoch";
+pub const RETURNED_AS_ELIGIBLE: &str = "a reassignment added a broker that was still listed as an eligible leader";
+pub const STARTED_AFTER_NAMESAKE: &str =
+    "a broker started after a topic with its own retention was replaced by one of the same name";

@@ -152,7 +152,7 @@ impl<'a> Round<'a> {
             (self.caller.env.mono() < self.deadline).then_some(())?;
         }
         // Files and messages show only that it has fetched them. It can apply them seconds later.
-        if !shared.behavior().reports_facts() {
+        if !shared.behavior().reports_facts() && !shared.behavior().has(crate::cluster::probes::Probe::Metadata) {
             self.await_applied().await?;
         }
         Some(())

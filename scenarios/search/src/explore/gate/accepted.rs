@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 
 /// The checks that are not in the judge's registry, and the verdicts that can be unexpected.
 const OTHER_NAMES: &[&str] = &[
+    reports::NO_DEADLOCK,
     reports::NO_EXCEPTION,
     reports::NO_NODE_FAILURE,
     reports::AT_MOST,

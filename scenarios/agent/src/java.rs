@@ -3,15 +3,15 @@
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 
-pub(super) struct Java {
+pub struct Java {
     /// Without links.
-    pub(super) path: String,
+    pub path: String,
     /// `17.0.15`.
-    pub(super) version: String,
+    pub version: String,
 }
 
 /// The first file of this name in `PATH`.
-pub(super) fn in_path(name: &str) -> Option<PathBuf> {
+pub fn in_path(name: &str) -> Option<PathBuf> {
     std::env::split_paths(&std::env::var_os("PATH")?).map(|folder| folder.join(name)).find(|file| file.is_file())
 }
 
@@ -22,7 +22,7 @@ fn major(version: &str) -> Option<u32> {
 
 impl Java {
     /// Takes that of `JAVA_HOME`, as Kafka's scripts do, or else that in `PATH`.
-    pub(super) fn find() -> Result<Self, String> {
+    pub fn find() -> Result<Self, String> {
         let home = std::env::var_os("JAVA_HOME").filter(|home| !home.is_empty());
         let found = home.map(|home| Path::new(&home).join("bin/java")).or_else(|| in_path("java"));
         let found = found.ok_or("there is no `java` in PATH; install Java 17 or later, or set JAVA_HOME")?;
@@ -40,7 +40,7 @@ impl Java {
     }
 
     /// Lets Java refuse the options. It starts no agent, because that would run outside the simulated world.
-    pub(super) fn check_options(&self, options: &[&str]) -> Result<(), String> {
+    pub fn check_options(&self, options: &[&str]) -> Result<(), String> {
         let failed = |error| format!("cannot run {}: {error}", self.path);
         let (work, mut command) = (tempfile::tempdir().map_err(failed)?, Command::new(&self.path));
         let is_agent = |option: &str| ["-agent", "-javaagent", "-Xrun"].iter().any(|start| option.starts_with(start));
@@ -55,8 +55,8 @@ impl Java {
         Err(format!("Java refuses a --jvm-option: {:.300}", causes.join("; ")))
     }
 
-    pub(super) fn check(&self, kafka: &str) -> Result<(), String> {
-        let (needed, Java { path, version }) = (if super::release(kafka) >= Some((4, 0)) { 17 } else { 11 }, self);
+    pub fn check(&self, kafka: &str, needed: u32) -> Result<(), String> {
+        let Java { path, version } = self;
         if major(version) >= Some(needed) {
             return Ok(());
         }

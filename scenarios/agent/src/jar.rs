@@ -1,0 +1,82 @@
+//! Builds the agent with Maven when it is first needed, so that building `trial` needs no Java.
+
+use crate::cache::cache;
+use crate::java::{Java, in_path};
+use std::error::Error;
+use std::fs;
+use std::path::{Path, PathBuf};
+use std::process::{Command, Stdio};
+use std::sync::OnceLock;
+use xxhash_rust::xxh3::xxh3_64;
+
+macro_rules! sources {
+    ($($class:literal)*) => {
+        &[
+            ("pom.xml", include_str!("../java/pom.xml")),
+            $((concat!("src/", $class, ".java"), include_str!(concat!("../java/src/", $class, ".java")))),*
+        ]
+    };
+}
+
+const SOURCES: &[(&str, &str)] = sources!(
+    "Agent" "Changes" "Coverage" "Deadlocks" "Delays" "Fields" "Hooks" "Monitors" "Probe" "Probes" "ReplicaProbes" "Sites" "World"
+);
+
+/// Its manifest has this name too.
+const JAR: &str = "agent.jar";
+const CHECKSUM: &str = "checksum";
+
+fn checksum(jar: &Path) -> std::io::Result<String> {
+    Ok(format!("{:016x}", xxh3_64(&fs::read(jar)?)))
+}
+
+fn build(folder: &Path) -> Result<(), Box<dyn Error>> {
+    let maven = in_path("mvn").ok_or("building it needs Maven; install `mvn`")?;
+    eprintln!("building the Java agent into {}", folder.display());
+    let work = tempfile::tempdir_in(folder)?;
+    fs::create_dir(work.path().join("src"))?;
+    SOURCES.iter().try_for_each(|(name, text)| fs::write(work.path().join(name), text))?;
+
+    let mut command = Command::new(maven);
+    let output =
+        command.args(["-B", "-q", "--strict-checksums", "package"]).current_dir(&work).stdin(Stdio::null()).output()?;
+    if !output.status.success() {
+        let printed = String::from_utf8_lossy(&[output.stdout, output.stderr].concat()).into_owned();
+        let errors: Vec<&str> =
+            printed.lines().filter_map(|line| Some(line.split_once("[ERROR] ")?.1)).take(2).collect();
+        return Err(
+            format!("Maven could not build it, which needs a JDK and a repository: {:.400}", errors.join(" ")).into()
+        );
+    }
+
+    fs::rename(work.path().join("target").join(JAR), folder.join(JAR))?;
+    Ok(fs::write(folder.join(CHECKSUM), checksum(&folder.join(JAR))?)?)
+}
+
+fn find() -> Result<PathBuf, Box<dyn Error>> {
+    // Another compiler gives other bytes, and so other runs.
+    let key = xxh3_64(format!("{SOURCES:?}{}", Java::find()?.version).as_bytes());
+    let folder = cache()?.join(format!("agent-{key:016x}"));
+    fs::create_dir_all(&folder)?;
+
+    // The workers of a campaign start together.
+    let lock = fs::File::open(&folder)?;
+    let _ = lock.lock();
+    let jar = folder.join(JAR);
+    if !checksum(&jar).is_ok_and(|found| fs::read_to_string(folder.join(CHECKSUM)).is_ok_and(|kept| kept == found)) {
+        build(&folder)?;
+    }
+    Ok(jar)
+}
+
+/// The agent in the cache.
+///
+/// # Errors
+/// Why it cannot be built. The first call also prints that.
+pub fn jar() -> Result<&'static Path, &'static String> {
+    static FOUND: OnceLock<Result<PathBuf, String>> = OnceLock::new();
+    let note = |why: &String| {
+        eprintln!("note: runs go on without the Java agent, so without probes and delays of threads: {why}");
+    };
+    FOUND.get_or_init(|| find().map_err(|why| why.to_string()).inspect_err(note)).as_deref()
+}

@@ -1,0 +1,255 @@
+//! The reports of the agent's probes. A report is a line with tabs, and scenarios/agent/java/src has its parts.
+
+use super::Deriver;
+use super::replicas::{Key, Replica, Role};
+use crate::cluster::{log_dir, node_name};
+use crate::recorder::moment;
+use broker_types::observation::{
+    BecameFollower, ControllerAnswered, DirectoryOffline, HighWatermark, IsrCommitted, IsrProposed, LogDirFailed,
+    QuorumCandidate, QuorumProspective, ReplicaOffline,
+};
+use broker_types::{LeaderEpoch, NodeId, Offset, PartitionEpoch, ReplicaRole, TopicIdPartition, Uuid};
+use checker::Registration;
+use std::collections::BTreeMap;
+
+/// What a process has reported about one of its logs.
+#[derive(Clone, Default)]
+pub(super) struct ProbedLog {
+    pub(super) start: Offset,
+    pub(super) high_watermark: Offset,
+    /// Where it has moved that as leader, before its role counted.
+    early_watermark: Option<Offset>,
+    /// Retention is why it last deleted records.
+    pub(super) is_expiring: bool,
+    /// Its ISR, while it acts as leader.
+    pub(super) led: Option<IsrCommitted>,
+    pub(super) is_coordinator: bool,
+}
+
+/// What a process has reported about the cluster.
+#[derive(Clone, Default)]
+pub(crate) struct ProbedNode {
+    /// Exclusive.
+    pub(crate) applied: Offset,
+    pub(crate) partitions: BTreeMap<TopicIdPartition, Registration>,
+    pub(crate) quorum: Option<(LeaderEpoch, Option<NodeId>)>,
+}
+
+/// The numbers in a collection of Java or Scala.
+fn nodes(text: &str) -> Box<[NodeId]> {
+    text.split(|one: char| !one.is_ascii_digit()).filter_map(|number| number.parse().ok().map(NodeId)).collect()
+}
+
+fn offset(text: &str) -> Option<Offset> {
+    text.parse().ok().map(Offset)
+}
+
+fn registration(parts: &[&str]) -> Option<(TopicIdPartition, Registration)> {
+    let [topic, index, leader, epoch, version, isr, replicas] = parts else { return None };
+    let registration = Registration {
+        leader: Some(NodeId(leader.parse().ok()?)).filter(|leader| leader.0 >= 0),
+        leader_epoch: LeaderEpoch(epoch.parse().ok()?),
+        partition_epoch: PartitionEpoch(version.parse().ok()?),
+        isr: nodes(isr),
+        replicas: nodes(replicas),
+    };
+    Some((TopicIdPartition { topic: Uuid::parse(topic)?, partition: index.parse().ok()? }, registration))
+}
+
+impl Deriver {
+    pub(super) fn probe_reported(&mut self, node: NodeId, line: &str) {
+        let parts: Vec<&str> = line.split('\t').collect();
+        let is_used = self.shared.behavior().probes.as_ref().is_some_and(|probes| probes.uses(parts[0]));
+        if is_used && self.process(node).is_some() && self.apply_report(node, &parts).is_none() {
+            self.shared.give_up(format!(
+                "the judge cannot read a probe of {}; try --no-agent: {:.200}",
+                node_name(node),
+                parts.join(" ")
+            ));
+        }
+    }
+
+    /// `None` if the report is invalid.
+    fn apply_report(&mut self, node: NodeId, parts: &[&str]) -> Option<()> {
+        let key = &(node, (*parts.get(1).unwrap_or(&"")).to_owned());
+        match *parts {
+            ["watermark", _, next, start] => _ = self.watermark_reported(key, offset(next)?, offset(start)?),
+            ["log-end", _, end] if self.open_replica(key).is_some() => self.leave_gap(key, offset(end)?),
+            ["log-end", _, _] => {}
+            ["deletes", _, reason] => self.probed(key).is_expiring = reason == "retention",
+            ["log-start", _, reason, start] => _ = self.start_reported(key, offset(start)?, reason == "retention"),
+            // Apache Kafka can load a log without the id of its topic.
+            ["role", _, "null", ..] => {}
+            ["role", folder, topic, leader, epoch, version, isr] => {
+                // A log that is being deleted has a suffix.
+                let Some(index) = folder.rsplit('-').next().filter(|index| index.parse::<i32>().is_ok()) else {
+                    return Some(());
+                };
+                self.role_reported(key, registration(&[topic, index, leader, epoch, version, isr, ""])?);
+            }
+            ["changes-role", _] => _ = self.role_changes(key),
+            ["proposes", _, members] => _ = self.proposal_reported(key, &nodes(members)),
+            ["loaded", _, epoch] => _ = self.coordinator_reported(key, Some(LeaderEpoch(epoch.parse().ok()?))),
+            ["unloaded", _] => _ = self.coordinator_reported(key, None),
+            ["transition", id] => _ = self.transition_reported(node, id),
+            ["directory-failed", path] => _ = self.directory_failed(node, path),
+            ["offline", _] => _ = self.replica_offline(key),
+            ["applied", last] => self.applied(node, offset(last)? + 1),
+            ["partitions", ref all @ ..] => {
+                let partitions = all.chunks(7).map(registration).collect::<Option<_>>()?;
+                self.shared.probed(node, |own| own.partitions = partitions);
+            }
+            ["quorum", state, epoch, leader] => {
+                self.quorum_reported(node, state, LeaderEpoch(epoch.parse().ok()?), leader.parse().ok()?);
+            }
+            ["answered", "-1"] => {}
+            ["answered", last] => self.report(node, ControllerAnswered { until: offset(last)? + 1 }),
+            _ => return None,
+        }
+        Some(())
+    }
+
+    pub(super) fn probed(&mut self, (node, folder): &Key) -> &mut ProbedLog {
+        self.processes.get_mut(node).expect("its node has run").probed.entry(folder.clone()).or_default()
+    }
+
+    /// `None` also if its topic was deleted, because its files are not followed then.
+    fn open_replica(&self, key: &Key) -> Option<&Replica> {
+        let exists = |id| id == TopicIdPartition::METADATA || self.image.partition(id).is_some();
+        self.replicas.get(key).filter(|replica| replica.is_open && exists(replica.partition))
+    }
+
+    fn watermark_reported(&mut self, key: &Key, next: Offset, start: Offset) -> Option<()> {
+        self.resume_lead(key);
+        let probed = self.probed(key);
+        (probed.high_watermark, probed.start) = (next, probed.start.max(start).min(next));
+        let acts_as_leader = probed.led.is_some();
+        probed.early_watermark = None;
+
+        let &Replica { partition, role, end, high_watermark, ref log, .. } = self.open_replica(key)?;
+        // It restarts its log at a later offset, which the files show next.
+        let next = if matches!(role, Role::Leader(_)) { next } else { next.min(end) };
+        let (leader_epoch, role) = match role {
+            _ if next == high_watermark => return None,
+            Role::Leader(epoch) => (epoch, ReplicaRole::Leader),
+            Role::Follower(epoch) => (epoch, ReplicaRole::Follower),
+            // It has the role of its former process, and `resume_lead` reports this if that role comes to count.
+            Role::None if acts_as_leader => {
+                self.probed(key).early_watermark = Some(next);
+                return None;
+            }
+            Role::None => (log.last_epoch()?, ReplicaRole::Follower),
+        };
+        self.set_high_watermark(
+            key,
+            HighWatermark { partition, leader_epoch, high_watermark: next, log_end: end, role },
+        );
+        Some(())
+    }
+
+    fn start_reported(&mut self, key: &Key, start: Offset, is_expiring: bool) -> Option<()> {
+        self.probed(key).is_expiring = is_expiring;
+        // Retention also works on a log that has no role yet.
+        if let Some(partition) = self.replicas.get(key).filter(|_| is_expiring).map(|replica| replica.partition) {
+            self.used(key.0, partition);
+        }
+        self.probed(key).start = start;
+
+        self.open_replica(key).filter(|replica| replica.partition != TopicIdPartition::METADATA)?;
+        self.move_start(key, start, None);
+        Some(())
+    }
+
+    /// Requests that take no lock already see a part of its next role.
+    fn role_changes(&mut self, key: &Key) -> Option<()> {
+        let partition = self.open_replica(key)?.partition;
+        self.shared.judge(|judge| judge.role_changing(moment(self.world.now()), key.0, partition))
+    }
+
+    fn role_reported(&mut self, key: &Key, (partition, known): (TopicIdPartition, Registration)) -> Option<()> {
+        let Registration { leader, leader_epoch, partition_epoch, isr, .. } = known;
+        let fact = IsrCommitted { partition, leader_epoch, partition_epoch, isr };
+        self.probed(key).led = (leader == Some(key.0)).then(|| fact.clone());
+        self.image.partition(partition)?;
+        self.used(key.0, partition)?;
+
+        if leader != Some(key.0) {
+            if std::mem::replace(&mut self.replica(key).role, Role::Follower(leader_epoch))
+                != Role::Follower(leader_epoch)
+            {
+                self.report(key.0, BecameFollower { partition, leader_epoch, leader });
+            }
+        } else if self.replica(key).role == Role::Leader(leader_epoch) {
+            self.report(key.0, fact);
+        } else {
+            self.resume_lead(key);
+        }
+        self.shared.judge(|judge| judge.role_changed(moment(self.world.now()), key.0, partition))
+    }
+
+    /// A new process takes the roles of the former one. They count only once it is registered and still elected.
+    fn resume_lead(&mut self, key: &Key) -> Option<()> {
+        let process = self.processes.get(&key.0).filter(|process| process.is_registered)?;
+        let &IsrCommitted { partition, leader_epoch, .. } = process.probed.get(&key.1)?.led.as_ref()?;
+        self.lead(key.0, partition, leader_epoch);
+
+        let log_end = self.open_replica(key).filter(|replica| replica.role == Role::Leader(leader_epoch))?.end;
+        let (high_watermark, role) = (self.probed(key).early_watermark.take()?, ReplicaRole::Leader);
+        self.set_high_watermark(key, HighWatermark { partition, leader_epoch, high_watermark, log_end, role });
+        Some(())
+    }
+
+    /// `changing` are the members that are to join or to leave.
+    fn proposal_reported(&mut self, key: &Key, changing: &[NodeId]) -> Option<()> {
+        let IsrCommitted { partition, leader_epoch, partition_epoch, isr } = self.probed(key).led.clone()?;
+        self.open_replica(key)
+            .filter(|replica| (replica.partition, replica.role) == (partition, Role::Leader(leader_epoch)))?;
+        let isr =
+            isr.iter().chain(changing).copied().filter(|one| isr.contains(one) != changing.contains(one)).collect();
+        self.report(key.0, IsrProposed { partition, leader_epoch, partition_epoch, isr });
+        Some(())
+    }
+
+    fn applied(&mut self, node: NodeId, end: Offset) {
+        self.shared.probed(node, |own| own.applied = end);
+        for folder in Vec::from_iter(self.processes[&node].probed.keys().cloned()) {
+            self.resume_lead(&(node, folder));
+        }
+    }
+
+    fn directory_failed(&mut self, node: NodeId, path: &str) -> Option<()> {
+        let directory = (1..=self.log_dirs).find(|number| log_dir(*number) == path)?;
+        self.process(node)?.failed_directories.insert(directory).then_some(())?;
+        // The first one has the metadata log, without which a node exits.
+        if directory == 1 {
+            self.report(node, LogDirFailed);
+        }
+        (self.log_dirs > 1).then(|| self.report(node, DirectoryOffline { directory }))
+    }
+
+    fn replica_offline(&mut self, key: &Key) -> Option<()> {
+        let partition = self.open_replica(key).filter(|_| self.log_dirs > 1)?.partition;
+        self.report(key.0, ReplicaOffline { partition });
+        Some(())
+    }
+
+    fn quorum_reported(&mut self, node: NodeId, state: &str, epoch: LeaderEpoch, followed: i32) {
+        let leader = if state == "LeaderState" { Some(node) } else { (followed >= 0).then_some(NodeId(followed)) };
+        self.shared.probed(node, |own| own.quorum = Some((epoch, leader)));
+        if state != "LeaderState"
+            && let Some((key, _)) = self.leading(node, TopicIdPartition::METADATA)
+        {
+            self.change_role(&key, Role::None);
+        }
+
+        self.epoch_shown(node, epoch);
+        match state {
+            "ProspectiveState" => self.report(node, QuorumProspective { epoch }),
+            "CandidateState" => {
+                self.report(node, QuorumCandidate { epoch });
+                self.report(node, broker_types::observation::QuorumVote { epoch, candidate: node });
+            }
+            _ => {}
+        }
+    }
+}

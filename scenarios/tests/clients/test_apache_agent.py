@@ -1,0 +1,92 @@
+"""The Java agent: its probes, its delays, and the changed methods."""
+
+import os
+import shutil
+import subprocess
+
+import pytest
+from testbed import KAFKA_LIBS
+from trials import NEWEST, PROGRAMS, long, trial
+
+ONE_BROKER = """name = "one"
+cluster = { brokers = 1, controllers = 0 }
+topic = [{ name = "t", replication-factor = 1 }]
+workload = [{ produce = { topic = "t", rate = "5/s" } }, { consume = { topic = "t", group = "g" } }]
+run = { duration = "6s" }
+"""
+DELAYS = 'step = [{ at = "4s", delay-threads = { node = "broker-1", delays = "5ms" } }]\n'
+
+
+def run_one(folder, release, *flags, steps="", seed=1, **variables):
+    (folder / "one.toml").write_text(ONE_BROKER + steps)
+    return trial(folder, "run", "one.toml", "--seed", seed, "--kafka", release, "--no-files", *flags, **variables)
+
+
+def turned_off(report):
+    return {check["id"]: check["turned_off"] for check in report["checks"] if check.get("turned_off")}
+
+
+@pytest.fixture(scope="module")
+def races(tmp_path_factory):
+    classes = tmp_path_factory.mktemp("classes")
+    subprocess.run(["javac", "-d", classes, PROGRAMS / "Races.java"], check=True)
+    return ["java", "-cp", classes, "Races"]
+
+
+@pytest.mark.parametrize("seeds", [1, long(30)])
+def test_a_seed_with_delays_repeats_and_few_checks_are_off(tmp_path, seeds):
+    for seed in range(1, seeds + 1):
+        (code, first, _), (_, second, _) = (run_one(tmp_path, NEWEST, steps=DELAYS, seed=seed) for _ in range(2))
+        assert (code, first["fingerprint"]) == (0, second["fingerprint"]), (seed, first["reasons"], first["violations"])
+
+    judged = {check["id"] for check in first["checks"] if check["opportunities"]}
+    assert {"commit-progress", "answer-in-time", "high-watermark-monotone", "offset-answers", "no-deadlock"} <= judged
+    assert 0 < len(turned_off(first)) <= 20, turned_off(first)
+
+
+@pytest.mark.long
+@pytest.mark.parametrize(("release", "missing"), [("3.9.1", ["group-coordinator", "quorum"]), ("4.0.0", [])])
+def test_a_probe_without_a_target_turns_its_checks_off_by_name(tmp_path, release, missing):
+    code, report, _ = run_one(tmp_path, release, "--cold-jvm")
+    assert (code, report["kafka"]["missing_probes"]) == (0, missing), report["violations"]
+    assert turned_off(report).get("quorum-roles") == ("the probe `quorum` found no target" if missing else None)
+    assert "commit-progress" not in turned_off(report)
+
+
+@pytest.mark.long
+def test_a_run_goes_on_if_the_agent_cannot_be_built(tmp_path):
+    (tmp_path / "java").symlink_to(shutil.which("java"))
+    code, report, printed = run_one(tmp_path, KAFKA_LIBS, "--cold-jvm", PATH=str(tmp_path), XDG_CACHE_HOME=str(tmp_path))
+    assert (code, report["kafka"]["agent"]) == (0, False) and "needs Maven" in printed
+    assert "--no-agent" in report["reproduce"] and "commit-progress" in turned_off(report)
+
+
+@pytest.mark.long
+def test_a_campaign_lists_the_changed_methods_that_no_run_executed(tmp_path):
+    main = "public static void main(String[] arguments) { Kafka$.MODULE$.main(arguments.clone()); }"
+    (tmp_path / "Kafka.java").write_text(f"package kafka; public interface Kafka {{ {main} static void unused() {{ }} }}")
+    subprocess.run(["javac", "-proc:none", "-cp", f"{KAFKA_LIBS}/*", "-d", "patch", "Kafka.java"], cwd=tmp_path, check=True)
+    (tmp_path / "one.toml").write_text(ONE_BROKER)
+
+    flags = ["--kafka", NEWEST, "--cold-jvm", "--patch", "patch", "--baseline", NEWEST]
+    code, report, _ = trial(tmp_path, "explore", "one.toml", "--seeds", 1, *flags)
+    assert (code, report["changed_methods"]) == (0, {"count": 2, "not_executed": ["kafka.Kafka.unused()"]})
+
+
+def test_a_deadlock_of_an_application_is_reported_with_its_stacks(tmp_path, races):
+    step = 'step = [{ at = "0s", slow-command = { delays = "50ms", one-in = 1 } }]'
+    (tmp_path / "slow.toml").write_text(f'name = "slow"\n{step}\n')
+    code, report, _ = trial(tmp_path, "run", "slow.toml", "--seed", 1, "--no-files", "--", *races, "locks")
+    [stacks] = [one["evidence"] for one in report["violations"] if one["check"] == "no-deadlock"]
+    assert code == 10 and sum(line.startswith("at Races.add:") for line in stacks) == 4, stacks
+
+
+@pytest.mark.long
+def test_a_hunt_finds_a_race_only_with_the_agent_and_names_its_line(tmp_path, races):
+    hunt = ["hunt", "--simulated", "--campaign", 1, "--runs", 16, "--jobs", os.cpu_count()]
+    _, report, _ = trial(tmp_path, *hunt, "--no-agent", "--", *races, "count")
+    assert not report["failures"]
+
+    line = 1 + (PROGRAMS / "Races.java").read_text().split("COUNT.set")[0].count("\n")
+    code, report, _ = trial(tmp_path, *hunt, "--", *races, "count")
+    assert code == 10 and f"delays at Races:{line}." in report["failures"][0]["witness"]["why"], report["failures"]
