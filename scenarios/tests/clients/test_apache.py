@@ -15,7 +15,7 @@ CASES = EXAMPLES.parent / "tests" / "apache"
 VERDICTS = [
     ("share-timeouts", NEWEST, 14, "group.share.min.session.timeout.ms (45000) must not exceed"),
     long("flush-meets-move", "4.0.0", 10, "KAFKA-19571"),
-    long("flush-meets-move", NEWEST, 0, "Not judged: promptness"),
+    long("flush-meets-move", NEWEST, 0, "Not judged: authorization"),
     long("fetched-is-not-applied", NEWEST, 0, "PASS"),
     long("share-state-pruned", NEWEST, 0, "PASS"),
     long("eligible-leaders-asked", "4.0.0", 0, "PASS"),
@@ -52,6 +52,8 @@ SHOWN = [
     ("late-isr-change-loses-records", "leader-completeness", "late-isr-change-loses-records"),
     ("new-replica-repeats-deleted-record", "duplicate", "new-replica-repeats-deleted-record"),
     ("removed-replica-stays-eligible", "leader-everywhere", "removed-replica-stays-eligible"),
+    ("returning-replica-is-eligible", "lost-write", "returning-replica-is-eligible"),
+    ("new-topic-inherits-deleted-settings", "deleted-segments", "new-topic-inherits-deleted-settings"),
     ("throttled-share-fetch-drops-records", "share-skipped", "throttled-share-fetch-drops-records"),
 ]
 # Each needs a rule of the derived facts that our own broker does not exercise.
