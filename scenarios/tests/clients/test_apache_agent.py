@@ -83,7 +83,7 @@ def test_a_deadlock_of_an_application_is_reported_with_its_stacks(tmp_path, race
 
 @pytest.mark.long
 def test_a_hunt_finds_a_race_only_with_the_agent_and_names_its_line(tmp_path, races):
-    hunt = ["hunt", "--simulated", "--campaign", 1, "--runs", 16, "--jobs", os.cpu_count()]
+    hunt = ["hunt", "--simulated", "--campaign", 1, "--runs", 60, "--jobs", os.cpu_count()]
     _, report, _ = trial(tmp_path, *hunt, "--no-agent", "--", *races, "count")
     assert not report["failures"]
 

@@ -1,6 +1,7 @@
 import java.time.Duration;
 import java.util.List;
 import java.util.Map;
+import org.apache.kafka.clients.consumer.CommitFailedException;
 import org.apache.kafka.clients.consumer.CooperativeStickyAssignor;
 import org.apache.kafka.clients.consumer.KafkaConsumer;
 import org.apache.kafka.clients.consumer.OffsetAndMetadata;
@@ -31,6 +32,10 @@ public final class Commits {
                 } while (!commits(consumer));
                 consumer.poll(Duration.ofMillis(100));
             }
+        } catch (CommitFailedException wrong) {
+            // A report quotes the last line.
+            System.out.println(wrong);
+            System.exit(1);
         }
     }
 
