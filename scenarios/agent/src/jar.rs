@@ -33,6 +33,8 @@ fn checksum(jar: &Path) -> std::io::Result<String> {
 fn build(folder: &Path) -> Result<(), Box<dyn Error>> {
     let maven = in_path("mvn").ok_or("building it needs Maven; install `mvn`")?;
     eprintln!("building the Java agent into {}", folder.display());
+    // Another worker removes the folder if its build fails.
+    fs::create_dir_all(folder)?;
     let work = tempfile::tempdir_in(folder)?;
     fs::create_dir(work.path().join("src"))?;
     SOURCES.iter().try_for_each(|(name, text)| fs::write(work.path().join(name), text))?;
@@ -64,7 +66,7 @@ fn find() -> Result<PathBuf, Box<dyn Error>> {
     let _ = lock.lock();
     let jar = folder.join(JAR);
     if !checksum(&jar).is_ok_and(|found| fs::read_to_string(folder.join(CHECKSUM)).is_ok_and(|kept| kept == found)) {
-        build(&folder)?;
+        build(&folder).inspect_err(|_| drop(fs::remove_dir(&folder)))?;
     }
     Ok(jar)
 }
