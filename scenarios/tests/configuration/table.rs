@@ -74,7 +74,7 @@ fn trial_refuses_and_warns_as_the_broker_does() {
     for (setting, passes, expected) in [
         ("'authorizer.class.name' = 'Strict'", false, "the workload `access`"),
         ("'log.cleaner.threads' = 0", true, "a real cluster refuses: log.cleaner.threads"),
-        ("'num.io.threads' = 4", true, "no effect here: num.io.threads"),
+        ("'num.io.threads' = 4", true, "no effect on our broker: num.io.threads"),
         ("'group.coordinator.rebalance.protocols' = 'classic,consumer,share'", true, "`share` has no effect"),
     ] {
         let text = format!(

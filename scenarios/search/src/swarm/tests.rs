@@ -26,7 +26,8 @@ fn each_draw_is_a_file_that_can_run() {
 #[test]
 fn each_action_is_on_in_some_draws_and_off_in_a_quarter_or_more() {
     let own = ACTIONS.iter().filter(|action| !scenarios_file::OUTSIDE_ACTIONS.contains(&action.word));
-    for action in own.filter(|action| !scenarios_file::UPGRADE_ACTIONS.contains(&action.word)) {
+    let needs_apache_kafka = |word| word == "delay-threads" || scenarios_file::UPGRADE_ACTIONS.contains(&word);
+    for action in own.filter(|action| !needs_apache_kafka(action.word)) {
         let has_it = |scenario: &&Scenario| {
             scenario.steps.iter().any(|step| step.action.word() == action.word)
                 || scenario.nemesis.iter().any(|rule| rule.pool().word == action.word)
