@@ -497,6 +497,15 @@ pub(super) const BUGS: &[Bug] = &[
         sign: Sign::Evidence(&["answered DescribeShareGroupOffsets"]),
         reach: Reach::Node,
     },
+    Bug {
+        name: "retention-starts-before-cleaner",
+        title: "the first check of retention resumes a cleaner that did not exist when the check began",
+        fixed_in: &[],
+        checks: &[NO_EXCEPTION],
+        effects: Some(&[]),
+        sign: Sign::Evidence(&["IllegalStateException in LogCleanerManager.resumeCleaning"]),
+        reach: Reach::Node,
+    },
     // Only the programs in docs/findings can see these three.
     Bug {
         name: "refused-first-batch-is-lost",
