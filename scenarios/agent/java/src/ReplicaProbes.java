@@ -8,7 +8,6 @@ import java.util.List;
 import java.util.Map;
 import java.util.Optional;
 import java.util.concurrent.ConcurrentHashMap;
-import java.util.stream.Stream;
 
 /** The probes of a replica. Reports name it by its folder, which tells it from a copy that is being moved or deleted. */
 final class ReplicaProbes {
@@ -17,6 +16,7 @@ final class ReplicaProbes {
     private static final List<String> LOCAL_LOG = asList(STORAGE + "LocalLog", "kafka/log/LocalLog");
     private static final List<String> PARTITION = asList("kafka/cluster/Partition");
     private static final String RETENTION = "deleteOldSegments";
+    private static final String TRUNCATION = "truncateTo";
 
     /** The last ISR state that was reported for each folder. Kafka makes a new object for each change. */
     private static final Map<String, Object> REPORTED = new ConcurrentHashMap<>();
@@ -48,14 +48,21 @@ final class ReplicaProbes {
         return new Probe("log-start")
                 .reads(LOG, "localLog.dir")
                 .needsMethod(LOG, RETENTION)
+                .needsMethod(LOG, TRUNCATION)
                 .onWrite(LOG, "logStartOffset", (log, start) -> World.report("log-start", folderOf(log), reason(), start))
                 .onEntry(LOCAL_LOG, "removeAndDeleteSegments",
                         (log, arguments) -> World.report("deletes", ((File) get(log, "dir")).getName(), reason()));
     }
 
     private static String reason() {
-        boolean isRetention = Stream.of(new Throwable().getStackTrace()).anyMatch(frame -> frame.getMethodName().equals(RETENTION));
-        return isRetention ? "retention" : "other";
+        for (StackTraceElement frame : new Throwable().getStackTrace()) {
+            if (frame.getMethodName().equals(RETENTION)) {
+                return "retention";
+            } else if (frame.getMethodName().equals(TRUNCATION)) {
+                return "truncation";
+            }
+        }
+        return "other";
     }
 
     /** A leader changes several fields under its lock, and then always looks at its high watermark. */

@@ -2,6 +2,7 @@
 
 use super::Deriver;
 use super::replicas::{Key, Replica, Role};
+use crate::cluster::probes::Probe;
 use crate::cluster::{log_dir, node_name};
 use crate::recorder::moment;
 use broker_types::observation::{
@@ -21,6 +22,8 @@ pub(super) struct ProbedLog {
     early_watermark: Option<Offset>,
     /// Retention is why it last deleted records.
     pub(super) is_expiring: bool,
+    /// A truncation has begun, so no batch that disappears now was cleaned.
+    pub(super) is_truncating: bool,
     /// Its ISR, while it acts as leader.
     pub(super) led: Option<IsrCommitted>,
     pub(super) is_coordinator: bool,
@@ -74,9 +77,16 @@ impl Deriver {
         let key = &(node, (*parts.get(1).unwrap_or(&"")).to_owned());
         match *parts {
             ["watermark", _, next, start] => _ = self.watermark_reported(key, offset(next)?, offset(start)?),
-            ["log-end", _, end] if self.open_replica(key).is_some() => self.leave_gap(key, offset(end)?),
-            ["log-end", _, _] => {}
-            ["deletes", _, reason] => self.probed(key).is_expiring = reason == "retention",
+            ["log-end", _, end] => {
+                self.probed(key).is_truncating = false;
+                if self.open_replica(key).is_some() {
+                    self.leave_gap(key, offset(end)?);
+                }
+            }
+            ["deletes", _, reason] => {
+                self.probed(key).is_truncating = reason == "truncation" && self.has(Probe::LogEnd);
+                self.probed(key).is_expiring = reason == "retention";
+            }
             ["log-start", _, reason, start] => _ = self.start_reported(key, offset(start)?, reason == "retention"),
             // Apache Kafka can load a log without the id of its topic.
             ["role", _, "null", ..] => {}

@@ -302,11 +302,12 @@ impl Deriver {
 
     /// Reports how an open log has changed.
     fn read(&mut self, key: &Key, folder: &Folder) -> Option<()> {
+        let may_be_cleaned = self.replica(key).is_cleaned && !self.probed(key).is_truncating;
         let replica = self.replica(key);
         let from = replica.end;
         if let Some(former) = replica.log.update(&folder.disk, &folder.path).ok()? {
             let (start, end) = (replica.log.start(), replica.log.end());
-            let gone = former.from(start).find(|batch| !replica.log.has(batch)).filter(|_| !replica.is_cleaned);
+            let gone = former.from(start).find(|batch| !replica.log.has(batch)).filter(|_| !may_be_cleaned);
             let to = gone.map_or(from, |batch| batch.summary().base_offset).min(end);
             // A truncation removes the later segments first, one by one.
             if gone.is_some() && end == former.end() {
