@@ -18,8 +18,6 @@ use std::collections::BTreeMap;
 pub(super) struct ProbedLog {
     pub(super) start: Offset,
     pub(super) high_watermark: Offset,
-    /// Where it has moved that as leader, before its role counted.
-    early_watermark: Option<Offset>,
     /// Retention is why it last deleted records.
     pub(super) is_expiring: bool,
     /// A truncation has begun, so no batch that disappears now was cleaned.
@@ -133,8 +131,7 @@ impl Deriver {
         self.resume_lead(key);
         let probed = self.probed(key);
         (probed.high_watermark, probed.start) = (next, probed.start.max(start).min(next));
-        let acts_as_leader = probed.led.is_some();
-        probed.early_watermark = None;
+        let led = probed.led.as_ref().map(|led| led.leader_epoch);
 
         let &Replica { partition, role, end, high_watermark, ref log, .. } = self.open_replica(key)?;
         // It restarts its log at a later offset, which the files show next.
@@ -142,12 +139,9 @@ impl Deriver {
         let (leader_epoch, role) = match role {
             _ if next == high_watermark => return None,
             Role::Leader(epoch) => (epoch, ReplicaRole::Leader),
+            // A process that is not registered yet takes the roles of the former one, and commits if it is alone in the ISR.
+            _ if let Some(epoch) = led => (epoch, ReplicaRole::Leader),
             Role::Follower(epoch) => (epoch, ReplicaRole::Follower),
-            // It has the role of its former process, and `resume_lead` reports this if that role comes to count.
-            Role::None if acts_as_leader => {
-                self.probed(key).early_watermark = Some(next);
-                return None;
-            }
             Role::None => (log.last_epoch()?, ReplicaRole::Follower),
         };
         self.set_high_watermark(
@@ -201,12 +195,7 @@ impl Deriver {
     fn resume_lead(&mut self, key: &Key) -> Option<()> {
         let process = self.processes.get(&key.0).filter(|process| process.is_registered)?;
         let &IsrCommitted { partition, leader_epoch, .. } = process.probed.get(&key.1)?.led.as_ref()?;
-        self.lead(key.0, partition, leader_epoch);
-
-        let log_end = self.open_replica(key).filter(|replica| replica.role == Role::Leader(leader_epoch))?.end;
-        let (high_watermark, role) = (self.probed(key).early_watermark.take()?, ReplicaRole::Leader);
-        self.set_high_watermark(key, HighWatermark { partition, leader_epoch, high_watermark, log_end, role });
-        Some(())
+        self.lead(key.0, partition, leader_epoch)
     }
 
     /// `changing` are the members that are to join or to leave.
