@@ -117,7 +117,7 @@ impl Terms {
 
     pub(crate) fn watermark_moved(&mut self, at: SimTime, fact: &HighWatermark) {
         let Some(term) = self.terms.get_mut(&fact.leader_epoch) else { return };
-        term.high_watermark = fact.high_watermark;
+        term.high_watermark = term.high_watermark.max(fact.high_watermark);
         if fact.high_watermark >= term.start {
             term.recovered = term.recovered.min(at);
         }

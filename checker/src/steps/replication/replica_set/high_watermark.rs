@@ -104,7 +104,8 @@ impl ReplicaSet {
             self.check_isr(source, out, at, fact, former.unwrap_or_default());
         }
         self.highest_watermark = self.highest_watermark.max(to);
-        self.watermark_of_epoch.insert(epoch, to);
+        // A restarted process can report a lower one in the same epoch. What the former one has committed stays committed.
+        self.watermark_of_epoch.entry(epoch).and_modify(|highest| *highest = to.max(*highest)).or_insert(to);
         if self.is_outdated(epoch) {
             return;
         }
