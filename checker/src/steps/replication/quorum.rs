@@ -99,11 +99,17 @@ impl Quorum {
     ) {
         let epoch = fact.epoch;
         out.opportunity(QUORUM_ROLES, 1);
+        let may_resume = !source.ctx.requires(Rule::CandidateAsksAgainAfterRestart);
         let has_asked = self.prospective.get(&source.node).is_some_and(|(before, incarnation)| {
-            before.next() == epoch
-                && (*incarnation == source.incarnation || !source.ctx.requires(Rule::CandidateAsksAgainAfterRestart))
+            before.next() == epoch && (*incarnation == source.incarnation || may_resume)
         });
-        if voters.len() > 1 && !has_asked {
+        // Its file has its own vote, even if it has since asked for pre-votes for the next epoch.
+        let resumes = may_resume
+            && self
+                .candidates
+                .get(&source.node)
+                .is_some_and(|(stood_in, incarnation)| *stood_in == epoch && *incarnation != source.incarnation);
+        if voters.len() > 1 && !has_asked && !resumes {
             let stands = || format!("became candidate in quorum epoch {epoch}");
             wrong_role(source, out, stands, || "it had not asked for pre-votes in the epoch before".to_owned());
         }

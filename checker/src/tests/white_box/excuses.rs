@@ -327,3 +327,47 @@ fn a_replica_that_has_lost_records_may_be_eligible_only_until_it_registers() {
     };
     assert_eq!([1, 3].map(fails), [false, true]);
 }
+
+#[test]
+fn a_restarted_leader_does_not_take_back_what_its_epoch_has_committed() {
+    use ReplicaRole::Leader;
+    let failed = |unclean_election| {
+        let story = [
+            Says(101, 0, changed(Some(1), 0, 0, &[1])),
+            Says(1, 0, leads(0, 0, &[1])),
+            Says(1, 0, appended(data(), 0, 0, 0, Leader)),
+            Says(2, 0, appended(data(), 0, 0, 0, ReplicaRole::Follower)),
+            Says(1, 0, appended(data(), 1, 0, 0, Leader)),
+            Says(1, 0, watermark(data(), 0, 2, 2, Leader)),
+            Down(1),
+            // Apache Kafka takes its former role before it registers.
+            Says(1, 1, watermark(data(), 0, 1, 2, Leader)),
+            Says(101, 0, changed(Some(2), 1, 1, &[2])),
+            Says(2, 0, leads(1, 1, &[2])),
+            Says(2, 0, appended(data(), 1, 1, 0, Leader)),
+            Says(2, 0, watermark(data(), 1, 2, 2, Leader)),
+        ];
+        let mut ctx = ctx();
+        ctx.defaults = PartitionRules { unclean_election, min_isr: 1, ..ctx.defaults };
+        let results = observe(ctx, &story).finish(&EndState::default());
+        ["leader-completeness", "log-matching"].map(|check| fired(&results).contains(&check))
+    };
+    assert_eq!((failed(true), failed(false)[0]), ([false; 2], true));
+}
+
+#[test]
+fn a_restarted_voter_of_apache_kafka_may_resume_only_its_own_candidacy() {
+    let fails = |is_apache: bool, resumed| {
+        let stands = |epoch| broker_types::observation::QuorumCandidate { epoch: LeaderEpoch(epoch) }.into();
+        let story = [
+            Says(102, 0, asks(1)),
+            Says(102, 0, stands(2)),
+            Says(102, 0, asks(2)),
+            Down(102),
+            Says(102, 1, stands(resumed)),
+        ];
+        let rules_off = is_apache.then_some(crate::Rule::CandidateAsksAgainAfterRestart).into_iter().collect();
+        fired(&observe(Context { rules_off, ..ctx() }, &story).finish(&EndState::default())).contains(&"quorum-roles")
+    };
+    assert_eq!([fails(true, 2), fails(true, 4), fails(false, 2)], [false, true, true]);
+}
