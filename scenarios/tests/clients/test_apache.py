@@ -39,6 +39,7 @@ SHOWN = [
     ("voter-sync-error-then-power-loss", "metadata-leader-completeness", "failed-sync-loses-metadata"),
     ("replaced-reassignment-never-ends", "reassignments-end", "replaced-reassignment-never-ends"),
     ("assignment-during-shutdown", "no-node-failure", "old-session-outlasts-registration"),
+    ("cleaner-has-two-checkpoints", "cleanup-progress", "cleaner-has-two-checkpoints"),
     ("late-registration", "brokers-unfenced", "late-registration"),
     ("torn-transaction", "aborted-read", "KAFKA-20734"),
     ("coordinator-forgets-assignors", "fatal-error", "coordinator-forgets-assignors"),

@@ -506,6 +506,24 @@ pub(super) const BUGS: &[Bug] = &[
         sign: Sign::Evidence(&["IllegalStateException in LogCleanerManager.resumeCleaning"]),
         reach: Reach::Node,
     },
+    Bug {
+        name: "cleaner-has-two-checkpoints",
+        title: "the cleaner's thread dies if two log directories have a checkpoint for the same partition",
+        fixed_in: &[],
+        checks: OF_NODES,
+        effects: Some(&["cleanup-progress"]),
+        sign: Sign::Evidence(&["IllegalStateException in LogCleanerManager.allCleanerCheckpoints"]),
+        reach: Reach::Node,
+    },
+    Bug {
+        name: "flush-meets-closed-index",
+        title: "a scheduled sync of a log fails if the log is closed meanwhile",
+        fixed_in: &[],
+        checks: &[NO_EXCEPTION],
+        effects: Some(&[]),
+        sign: Sign::Evidence(&["NullPointerException in AbstractIndex.flush"]),
+        reach: Reach::Node,
+    },
     // Only the programs in docs/findings can see these three.
     Bug {
         name: "refused-first-batch-is-lost",
