@@ -58,10 +58,12 @@ struct TimeAndNode(World);
 impl FormatTime for TimeAndNode {
     fn format_time(&self, w: &mut Writer<'_>) -> std::fmt::Result {
         let Some((host, at)) = sim::current() else { return write!(w, "{:>13}", "-") };
-        // As in reports, times count from the start of the traffic. They are negative while the cluster boots.
-        let start = START.0;
-        let (sign, ns) = if at.0 < start { ("-", start - at.0) } else { ("", at.0 - start) };
-        let time = format!("{sign}{}.{:06}", ns / 1_000_000_000, ns / 1000 % 1_000_000);
-        write!(w, "{time:>13} {}", self.0.name(host))
+        write!(w, "{:>13} {}", exact_time(at), self.0.name(host))
     }
+}
+
+/// Seconds with six places. As in reports, they count from the start of the traffic, so they are negative while the cluster boots.
+pub fn exact_time(at: sim::SimTime) -> String {
+    let (sign, ns) = (if at < START { "-" } else { "" }, at.0.abs_diff(START.0));
+    format!("{sign}{}.{:06}", ns / 1_000_000_000, ns / 1000 % 1_000_000)
 }

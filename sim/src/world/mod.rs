@@ -1,5 +1,6 @@
 //! The driver's handle on the world.
 
+mod breakpoints;
 mod env;
 
 pub use env::SimEnv;
@@ -64,6 +65,7 @@ pub(crate) struct Shared {
     driver: Mutex<Option<Waker>>,
     spawned: AtomicU64,
     last_activity: AtomicU64,
+    breakpoints: breakpoints::Breakpoints,
 }
 
 /// The maximum number of panics recorded in one run.
@@ -235,6 +237,11 @@ impl World {
             }
             self.sleep_until((self.now() + every.max(Duration::from_micros(1))).min(deadline)).await;
         }
+    }
+
+    /// Calls `callback` before anything happens at `at` or later. The run stays the same unless the callback changes the world.
+    pub fn before(&self, at: SimTime, callback: impl FnOnce() + Send + 'static) {
+        self.0.breakpoints.add(at, Box::new(callback));
     }
 
     /// The world's seed.
@@ -444,6 +451,7 @@ impl Shared {
             alarm,
             events,
             events_task: Mutex::default(),
+            breakpoints: Default::default(),
             network,
             effects,
             executor: Handle::current(),
@@ -730,6 +738,7 @@ impl Shared {
     /// process runs until the end of the poll.
     pub(crate) fn enter(&self, host: Option<HostId>) -> Entered {
         let now = self.alarm.tick();
+        self.breakpoints.reach(now);
         let polls = self.polls.fetch_add(1, Ordering::Relaxed);
         self.last_activity.store(now.0, Ordering::Relaxed);
         if self.config.poll_limit.is_some_and(|limit| polls >= limit) {
@@ -795,6 +804,7 @@ impl Shared {
     /// Breaks reference cycles that would keep the world in memory.
     pub(crate) fn break_cycles(&self) {
         self.events.close();
+        self.breakpoints.clear();
         self.network.clear();
         let hosts = lock(&self.hosts).clone();
         hosts.iter().for_each(|host| host.disk.listen_for_points(None));

@@ -36,7 +36,7 @@ pub use clients::{Clients, Judged, Seen};
 pub use needs::{MAX_MEMORY, has_short_end, requests_of, unmet_needs};
 pub use node_failures::{NODE_CHECKS, judge_failures};
 pub use options::thread_cpu;
-pub use options::{Options, Phase, Status};
+pub use options::{Observer, Options, Phase, Status};
 pub use refusals::refused_workloads;
 pub use setup::Setup;
 pub use traffic::{Traffic, Workloads};
@@ -101,6 +101,7 @@ pub fn run_with(
         let _cpu = options::WorldCpu(run_options.status.clone());
         let _logger = run_options.log.as_ref().and_then(|(filter, dir)| crate::logs::start(filter, dir, &world));
         let setup = boot::start_nodes(world, run_scenario, &run_options, &run_clients, run_notes);
+        run_options.observer.iter().for_each(|observer| observer.begin(&setup.cluster.world, &setup.scene.shared));
         let evidence = if setup.cluster.inbox.is_none() {
             phases(&setup, &*run_clients, schedule).await
         } else {
@@ -110,6 +111,7 @@ pub fn run_with(
                 .0
         };
         evidence.add_to_fingerprint(&setup.cluster.world);
+        run_options.observer.iter().for_each(|observer| observer.end(&setup.cluster.world));
         evidence
     });
     clients.close();

@@ -36,6 +36,21 @@ pub struct Options {
     pub from_wire: bool,
     /// Updated while the run goes on.
     pub status: Arc<Status>,
+    #[doc(hidden)]
+    pub observer: Option<Arc<dyn Observer>>,
+}
+
+/// Looks at a run from outside its world.
+pub trait Observer: Send + Sync {
+    fn begin(&self, world: &sim::World, shared: &Arc<crate::cluster::Shared>);
+    /// It is not called if the world stops at one of its limits.
+    fn end(&self, world: &sim::World);
+}
+
+impl std::fmt::Debug for dyn Observer {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.write_str("Observer")
+    }
 }
 
 /// A phase of a run, in order.
