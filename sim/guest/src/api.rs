@@ -55,6 +55,14 @@ pub trait Host: Send {
     fn agent_orders(&mut self) -> Vec<u8> {
         Vec::new()
     }
+    /// The files below those that the guest writes.
+    fn real_files(&mut self) -> std::sync::Arc<dyn crate::RealFiles> {
+        std::sync::Arc::new(crate::LocalFiles)
+    }
+    /// Called once for each start.
+    fn inspector(&mut self) -> Option<Box<dyn crate::Inspector>> {
+        None
+    }
     /// The folder that the guest shares with others.
     fn shared_folder(&mut self) -> Option<crate::shared::SharedFolder> {
         None

@@ -22,6 +22,10 @@ pub(crate) fn of_disk(error: &Error) -> u8 {
     }
 }
 
+pub(crate) fn of_real_file(error: &Error) -> u8 {
+    error.raw_os_error().and_then(|errno| u8::try_from(errno).ok()).filter(|errno| *errno > 0).unwrap_or(EIO)
+}
+
 pub(crate) fn of_network(error: &Error) -> u8 {
     match error.kind() {
         ErrorKind::BrokenPipe => EPIPE,

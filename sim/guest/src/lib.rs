@@ -8,11 +8,13 @@
 mod api;
 mod disk;
 mod errno;
+mod inspector;
 mod machine;
 mod network;
 #[cfg(has_guests)]
 mod one_core;
 mod process;
+mod real_files;
 mod running;
 mod session;
 mod shared;
@@ -20,9 +22,11 @@ mod shared;
 use sim_loader::protocol;
 
 pub use api::{Delays, End, Failure, Host, Limit, Notice, Program};
-pub use disk::{DiskContent, join_disks};
+pub use disk::{DiskContent, join_disks, written_files};
+pub use inspector::{Inspector, Visit};
 pub use machine::{cpu_features, environment};
 pub use process::image_key;
 pub use protocol::NOTES;
+pub use real_files::{FileStatus, LocalFiles, RealFiles, memory_file, path_of_open};
 pub use session::{freeze, probe, run, thaw};
 pub use shared::SharedFolder;

@@ -1,16 +1,20 @@
 //! The real process of a guest, and the link to it.
 
 use crate::api::Failure;
-use crate::protocol::{Setup, ToGuest, ToWorld, Wire};
+use crate::protocol::{Question, Reply, Setup, ToGuest, ToWorld, Wire};
+use crate::real_files::{self, RealFiles};
 use std::io::{self, Read, Write};
 use std::process::Child;
+use std::sync::Arc;
 
 /// The loader splits a long turn, so only a damaged frame is longer.
 const MAX_FRAME_BYTES: usize = 64 << 20;
+/// The first turn comes in parts of about this size, so that the loader never holds all of it.
+const SETUP_PART_BYTES: usize = 256 << 10;
 
 #[cfg(has_guests)]
 mod real {
-    use rustix::fs::{MemfdFlags, memfd_create};
+
     use std::io::{self, Write};
     use std::os::fd::{AsRawFd, OwnedFd};
     use std::process::{Child, Command, Stdio};
@@ -24,7 +28,7 @@ mod real {
     fn loader() -> io::Result<&'static std::fs::File> {
         static FILE: OnceLock<Result<std::fs::File, String>> = OnceLock::new();
         let create = || {
-            let mut file = std::fs::File::from(memfd_create("guest", MemfdFlags::CLOEXEC)?);
+            let mut file = crate::memory_file()?;
             file.write_all(LOADER)?;
             std::fs::File::open(format!("/proc/self/fd/{}", file.as_raw_fd()))
         };
@@ -67,37 +71,44 @@ pub(crate) struct Process {
     supervisor: Child,
     link: io::BufReader<real::Socket>,
     buffer: Vec<u8>,
+    files: Arc<dyn RealFiles>,
 }
 
 impl Process {
     /// The loader loads an image that has bytes, and can save into an empty one.
-    pub(crate) fn start(image: Option<std::fs::File>) -> Result<Self, Failure> {
+    pub(crate) fn start(image: Option<std::fs::File>, files: Arc<dyn RealFiles>) -> Result<Self, Failure> {
         let (supervisor, socket) = real::start(image).map_err(|error| Failure::Machine(error.to_string()))?;
-        Ok(Process { supervisor, link: io::BufReader::with_capacity(1 << 16, socket), buffer: Vec::new() })
+        Ok(Process { supervisor, link: io::BufReader::with_capacity(1 << 16, socket), buffer: Vec::new(), files })
     }
 
-    /// Sends the first turn with a frame for each message, so that the loader never holds all of it.
+    /// Sends the world's first turn, and returns that of the guest.
     pub(crate) fn set_up(&mut self, setup: impl IntoIterator<Item = Setup>) -> Result<Vec<ToWorld>, String> {
-        setup.into_iter().try_for_each(|message| self.send(&[message])).map_err(|error| self.cause_of_end(&error))?;
-        self.exchange(&[])
+        self.receive(&mut setup.into_iter().fuse()).map_err(|error| self.cause_of_end(&error))
     }
 
     /// Gives the turn to the guest, and blocks the whole world until it is back. The error is why the guest has disappeared.
     pub(crate) fn exchange(&mut self, messages: &[ToGuest]) -> Result<Vec<ToWorld>, String> {
-        self.send(messages).and_then(|()| self.receive()).map_err(|error| self.cause_of_end(&error))
+        self.send(messages)
+            .and_then(|()| self.receive(&mut std::iter::empty()))
+            .map_err(|error| self.cause_of_end(&error))
     }
 
     fn send(&mut self, messages: &[impl Wire]) -> io::Result<()> {
+        self.send_frame(|frame| messages.iter().for_each(|message| message.put(frame)))
+    }
+
+    fn send_frame(&mut self, fill: impl FnOnce(&mut Vec<u8>)) -> io::Result<()> {
         self.buffer.clear();
         0_u32.put(&mut self.buffer);
-        messages.iter().for_each(|message| message.put(&mut self.buffer));
+        fill(&mut self.buffer);
         let length = u32::try_from(self.buffer.len() - 4).map_err(io::Error::other)?.to_le_bytes();
         self.buffer[..4].copy_from_slice(&length);
         self.link.get_mut().write_all(&self.buffer)
     }
 
-    fn receive(&mut self) -> io::Result<Vec<ToWorld>> {
-        let (mut turn, mut length) = (Vec::new(), [0; 4]);
+    /// Answers the guest's questions until its turn ends.
+    fn receive(&mut self, setup: &mut dyn Iterator<Item = Setup>) -> io::Result<Vec<ToWorld>> {
+        let (mut turn, mut length, mut held) = (Vec::new(), [0; 4], None);
         while !matches!(turn.last(), Some(ToWorld::Report { .. })) {
             self.link.read_exact(&mut length)?;
             self.buffer.resize((u32::from_le_bytes(length) as usize).min(MAX_FRAME_BYTES), 0);
@@ -108,6 +119,21 @@ impl Process {
                     ToWorld::take(&mut rest)
                         .ok_or_else(|| io::Error::other("it has overwritten the loader's memory"))?,
                 );
+            }
+
+            match turn.pop() {
+                Some(ToWorld::Ask { question: Question::Setup }) => self.send_frame(|frame| {
+                    while frame.len() < SETUP_PART_BYTES
+                        && let Some(message) = setup.next()
+                    {
+                        message.put(frame);
+                    }
+                })?,
+                Some(ToWorld::Ask { question }) => match real_files::reply(&*self.files, question, &mut held) {
+                    Ok(replies) => self.send(&replies)?,
+                    Err(error) => self.send(&[Reply::Failed { errno: crate::errno::of_real_file(&error) }])?,
+                },
+                other => turn.extend(other),
             }
         }
         Ok(turn)

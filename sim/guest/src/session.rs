@@ -2,6 +2,7 @@
 
 use crate::api::{Delays, End, Failure, Host, Limit, Notice, Program};
 use crate::disk::Files;
+use crate::inspector::{Inspector, Visit};
 use crate::machine;
 use crate::network::Sockets;
 use crate::process::Process;
@@ -75,6 +76,8 @@ fn wall_offset(env: &SharedEnv) -> u64 {
 struct Session<'a> {
     env: SharedEnv,
     host: &'a mut dyn Host,
+    program: &'a Program,
+    inspector: Option<Box<dyn Inspector>>,
     sockets: Sockets,
     files: Files,
     shared: Option<crate::shared::Member>,
@@ -137,6 +140,7 @@ impl Session<'_> {
             ToWorld::Output { data } => {
                 self.absorb(0, &data);
                 self.host.output(&data);
+                self.inspector.iter_mut().for_each(|inspector| inspector.output(None, &data));
                 if self.last_words.is_some_and(|words| data.starts_with(words.as_bytes())) {
                     self.news.push(ToGuest::Freeze);
                 }
@@ -144,6 +148,14 @@ impl Session<'_> {
             ToWorld::Note { writer, data } => {
                 self.absorb(writer.into(), &data);
                 self.host.note(writer, &data);
+            }
+            ToWorld::VisitorOutput { number, data } => {
+                self.inspector.iter_mut().for_each(|inspector| inspector.output(Some(number), &data));
+            }
+            ToWorld::VisitorEnded { number, ending } => {
+                if let Some(inspector) = &mut self.inspector {
+                    inspector.visit_ended(number, end_of(ending, self.program));
+                }
             }
             ToWorld::Agent { data } => self.host.agent_reported(&data),
             ToWorld::Disk { work } => {
@@ -171,8 +183,18 @@ impl Session<'_> {
             ToWorld::Report { hash, .. } if !std::mem::replace(&mut self.is_digested, true) => {
                 self.host.digest(self.hash ^ hash);
             }
-            ToWorld::Report { .. } | ToWorld::Keep { .. } => {}
+            ToWorld::Report { .. } | ToWorld::Keep { .. } | ToWorld::Ask { .. } | ToWorld::Call { .. } => {}
         }
+    }
+
+    /// Removes the calls from a turn, because its length decides when it takes effect.
+    fn report_calls(&mut self, turn: &mut Vec<ToWorld>) {
+        let Some(inspector) = &mut self.inspector else { return };
+        turn.retain(|message| {
+            let ToWorld::Call { now, text: call } = message else { return true };
+            inspector.call(now.saturating_sub(self.env.mono().0), &text(call));
+            false
+        });
     }
 
     fn poll_news(&mut self, cx: &mut Context<'_>) -> Poll<()> {
@@ -180,6 +202,15 @@ impl Session<'_> {
         self.files.poll(cx, &mut self.news);
         while let Poll::Ready(signal) = self.host.poll_signal(cx) {
             self.news.push(ToGuest::Signal { signal });
+        }
+        while let Some(Poll::Ready((number, visit))) = self.inspector.as_mut().map(|inspector| inspector.poll_visit(cx))
+        {
+            self.news.push(match visit {
+                Visit::Signal(signal) => ToGuest::SignalHandlers { signal },
+                Visit::Shell(line) => {
+                    ToGuest::Visitor { number, line: line.into(), folder: machine::bytes(&self.program.folder) }
+                }
+            });
         }
         if self.news.is_empty() { Poll::Pending } else { Poll::Ready(()) }
     }
@@ -228,7 +259,10 @@ async fn simulate(
         image.map(|(path, file)| file.map_err(|error| Failure::Machine(format!("{}: {error}", path.display()))));
     #[cfg(has_guests)]
     crate::one_core::stay();
-    let (process, mut setup) = (Process::start(image.transpose()?)?, machine::describe(program));
+    let (process, mut setup) = (Process::start(image.transpose()?, host.real_files())?, machine::describe(program));
+    let inspector = host.inspector();
+    setup.extend(inspector.iter().filter(|inspector| inspector.wants_calls()).map(|_| Setup::ReportsCalls));
+
     let files = Files::open(&env, &program.disk_folders, &mut setup).await;
     let files = files.map_err(|error| Failure::Disk(error.to_string()))?;
     let (seed, (name, address), mut offset) = (env.entropy("guest").next_u64(), &program.host, wall_offset(&env));
@@ -249,6 +283,8 @@ async fn simulate(
         shared: host.shared_folder().map(crate::shared::SharedFolder::join),
         env: env.clone(),
         host,
+        program,
+        inspector,
         sockets: Sockets::default(),
         files,
         answer: None,
@@ -260,6 +296,7 @@ async fn simulate(
         last_words,
     };
     loop {
+        session.report_calls(&mut turn);
         let Some(&ToWorld::Report { now, wake_at, .. }) = turn.last() else {
             return Err(Failure::Lost("its turn has no end".into()));
         };
@@ -321,5 +358,8 @@ fn not_empty(image: File) -> std::io::Result<File> {
 /// [`Failure::Machine`] with the cause.
 pub fn probe() -> Result<(), Failure> {
     // The loader sets all its traps before it finds that there is no command.
-    Process::start(None)?.set_up([Setup::WorkingFolder { path: "/".into() }]).map(drop).map_err(Failure::Machine)
+    Process::start(None, std::sync::Arc::new(crate::LocalFiles))?
+        .set_up([Setup::WorkingFolder { path: "/".into() }])
+        .map(drop)
+        .map_err(Failure::Machine)
 }

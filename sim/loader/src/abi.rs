@@ -36,6 +36,7 @@ pub(crate) const R9: usize = 1;
 pub(crate) const R10: usize = 2;
 pub(crate) const RDI: usize = 8;
 pub(crate) const RSI: usize = 9;
+pub(crate) const RBX: usize = 11;
 pub(crate) const RDX: usize = 12;
 pub(crate) const RAX: usize = 13;
 pub(crate) const RCX: usize = 14;

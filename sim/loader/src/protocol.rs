@@ -129,6 +129,8 @@ messages! {
         11 MemoryContent { path: Vec<u8>, position: u64, data: Vec<u8> },
         /// The last id of a process or thread in the former start.
         12 LastId { id: u32 },
+        /// See [`ToWorld::Call`].
+        13 ReportsCalls,
     }
 }
 
@@ -163,6 +165,10 @@ messages! {
         16 Delays { timers: u64, stalls: u64, slows_busy_threads: u8 },
         /// Further bytes for the readers of [`AGENT`].
         17 Orders { data: Vec<u8> },
+        /// A signal for the processes that handle it, or for all if none does.
+        18 SignalHandlers { signal: u8 },
+        /// Runs a line in a shell, beside the guest's processes.
+        19 Visitor { number: u32, line: Vec<u8>, folder: Vec<u8> },
     }
 }
 
@@ -206,6 +212,33 @@ messages! {
         24 Busy { thread: Vec<u8> },
         /// Bytes that were written to [`AGENT`].
         25 Agent { data: Vec<u8> },
+        /// It has a frame of its own, and the turn goes on after the reply.
+        26 Ask { question: Question },
+        /// A system call has returned. This message must have no effect on the run.
+        27 Call { now: u64, text: Vec<u8> },
+        28 VisitorOutput { number: u32, data: Vec<u8> },
+        29 VisitorEnded { number: u32, ending: Ending },
+    }
+}
+
+messages! {
+    enum Question {
+        /// The reply has the next messages of the first turn, or none after the last.
+        0 Setup,
+        1 Status { path: Vec<u8> },
+        2 Names { path: Vec<u8> },
+        3 Content { path: Vec<u8> },
+    }
+}
+
+messages! {
+    /// The reply to a question about a real file. That about a folder has one message for each name.
+    enum Reply {
+        0 Failed { errno: u8 },
+        1 Status { mode: u32, size: u64, modified: i64, target: Vec<u8> },
+        2 Name { name: Vec<u8>, kind: u32 },
+        /// The real path from which the loader opens it.
+        3 Content { place: Vec<u8> },
     }
 }
 

@@ -3,9 +3,11 @@
 mod folders;
 mod joining;
 mod journal;
+mod listing;
 mod open_files;
 
 pub use joining::{DiskContent, join_disks};
+pub use listing::written_files;
 pub(crate) use open_files::OpenFiles;
 
 use crate::errno;

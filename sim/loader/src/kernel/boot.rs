@@ -14,24 +14,24 @@ pub(crate) struct Command {
 }
 
 impl Kernel {
-    /// Takes the host and its files from the world's first turn. Each message has its own frame, and an empty one follows.
+    /// Takes the host and its files from the world's first turn.
     pub(crate) fn furnish(&mut self, keeps_clock: bool) -> Command {
         self.tree.contents.create_store();
         self.tree.give_system_files();
 
         let mut command = Command::default();
-        while let Some(message) = self.link.receive(0).pop() {
+        let parts = core::iter::repeat_with(|| questions::ask(Question::Setup));
+        for message in parts.take_while(|part| !part.is_empty()).flatten() {
             match message {
                 Setup::Machine { seed, name, address, booted, now, wall_offset } => {
-                    let mut seeds = Random(seed);
-                    (self.entropy, self.scheduler.choices) = (Random(seeds.draw()), Random(seeds.draw()));
-                    (self.host_name, self.address) = (name, address);
+                    (self.seed, self.host_name, self.address) = (seed, name, address);
                     self.link.lead = if keeps_clock { clock::now().wrapping_sub(now) } else { booted.wrapping_neg() };
                     self.link.set_clock(now, wall_offset);
                 }
                 Setup::Argument { text } => command.arguments.push(text),
                 Setup::Variable { text } => command.variables.push(text),
                 Setup::WorkingFolder { path } => command.folder = path,
+                Setup::ReportsCalls => self.link.reports_calls = true,
                 Setup::LastId { id } => self.last_id = self.last_id.max(id % LAST_CONTINUED_ID),
                 files => self.tree.restore(files),
             }
@@ -42,16 +42,23 @@ impl Kernel {
     }
 
     pub(crate) fn set_up(&mut self, context: Context) {
-        let id = FIRST_PROCESS;
-        (self.current, self.last_id) = (id, id);
         let Command { arguments, variables, folder } = self.furnish(false);
         self.scheduler.prints_calls = variables.iter().any(|variable| variable == b"SIM_GUEST_CALLS=1");
 
+        self.add_process(FIRST_PROCESS, folder, context);
+        if let Err(cause) = self.start_command(&arguments, &variables) {
+            self.last_turn(Ending::CannotStart { cause: cause.into_bytes() });
+        }
+    }
+
+    /// Adds a process whose parent is outside, and makes it the current one. It has no program yet.
+    pub(crate) fn add_process(&mut self, id: Id, folder: Vec<u8>, context: Context) {
+        (self.current, self.last_id) = (id, self.last_id.max(id));
         let process = Process {
             parent: INIT,
             group: id,
             session: INIT,
-            memory_of: id,
+            memory_of: FIRST_PROCESS,
             umask: 0o022,
             folder,
             started: clock::now(),
@@ -61,10 +68,6 @@ impl Kernel {
         self.threads.insert(id, Thread { process: id, context, ..Thread::default() });
         for (device, flags) in [(Device::Null, O_RDONLY), (Device::Output, O_WRONLY), (Device::Output, O_WRONLY)] {
             self.install(Kind::Device(device), flags).expect("no descriptor is free");
-        }
-
-        if let Err(cause) = self.start_command(&arguments, &variables) {
-            self.last_turn(Ending::CannotStart { cause: cause.into_bytes() });
         }
     }
 

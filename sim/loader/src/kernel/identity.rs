@@ -55,6 +55,6 @@ impl Kernel {
 
     pub(crate) fn random_bytes(&mut self, to: Ptr<u8>, count: u64, flags: u32) -> Answer {
         only(flags, GRND_NONBLOCK | GRND_RANDOM | GRND_INSECURE)?;
-        to.put(&self.entropy.bytes(count.min(1 << 25)))
+        to.put(&self.random(Purpose::Entropy).bytes(count.min(1 << 25)))
     }
 }

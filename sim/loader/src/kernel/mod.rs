@@ -17,8 +17,10 @@ mod objects;
 mod pipes;
 mod poll;
 mod prelude;
+mod questions;
 mod schedule;
 mod state;
+mod streams;
 mod sysctl;
 mod table;
 mod tasks;
@@ -64,8 +66,10 @@ pub(crate) struct Kernel {
     segments: BTreeMap<u32, SegmentStatus>,
     link: world::Link,
     watchdog: watchdog::Watchdog,
-    /// The source of the guest's own random numbers.
-    entropy: Random,
+    /// By the id of their shell.
+    visitors: BTreeMap<Id, tasks::visitors::Visitor>,
+    /// Of all its random streams.
+    seed: u64,
     host_name: Vec<u8>,
     address: u32,
     hardware: u64,

@@ -23,7 +23,8 @@ const BUSY_PAUSE: u64 = 4_000_000;
 
 #[derive(Default)]
 pub(crate) struct Scheduler {
-    pub(crate) choices: Random,
+    /// For what is drawn while no thread runs.
+    pub(crate) streams: Streams,
     ready: Vec<Id>,
     pub(crate) waits: Waits,
     /// No timer expires before this time.
@@ -44,17 +45,6 @@ pub(crate) struct Scheduler {
     pub(crate) prints_calls: bool,
 }
 
-impl Scheduler {
-    /// Draws a delay of at most `longest`. Each of eight powers of two is equally likely, because races have all sizes.
-    fn delay(&mut self, longest: u64) -> u64 {
-        if longest == 0 { 0 } else { (self.choices.draw() % longest) >> (self.choices.draw() % 8) }
-    }
-
-    fn late(&mut self, deadline: u64) -> u64 {
-        deadline.saturating_add(self.delay(self.late_timers))
-    }
-}
-
 /// How much memory a program allocates depends on the length of its paths and variables. These calls therefore take no time, draw
 /// nothing and stay out of the hash.
 fn is_free(call: u32) -> bool {
@@ -62,11 +52,19 @@ fn is_free(call: u32) -> bool {
 }
 
 impl Kernel {
+    fn late(&mut self, call: u32, deadline: u64) -> u64 {
+        match self.scheduler.late_timers {
+            0 => deadline,
+            longest => deadline.saturating_add(self.random(Purpose::Call(call)).delay(longest)),
+        }
+    }
+
     /// Makes the current call wait. `deadline` counts at its first attempt.
     pub(crate) fn block<T>(&mut self, wait: Wait, deadline: u64) -> Answer<T> {
-        self.call
-            .deadline
-            .get_or_insert_with(|| if wait == Wait::BackOff { deadline } else { self.scheduler.late(deadline) });
+        if self.call.deadline.is_none() {
+            self.call.deadline =
+                Some(if wait == Wait::BackOff { deadline } else { self.late(self.call.number, deadline) });
+        }
         self.call.waited_for = Some(wait);
         Err(BLOCKED)
     }
@@ -152,7 +150,7 @@ impl Kernel {
         if result != Err(NO_RESULT) {
             self.thread().context.registers[RAX] = value;
         }
-        if self.scheduler.prints_calls {
+        if self.scheduler.prints_calls || self.link.reports_calls {
             self.print_call(id, result);
         }
         if crate::real::heap::used() > MAX_KERNEL_BYTES + self.link.setup_bytes {
@@ -164,9 +162,10 @@ impl Kernel {
             let value = if number == __NR_getdents64 { 0 } else { value };
             self.scheduler.hash =
                 [number.into(), id.into(), value, clock::now()].into_iter().fold(self.scheduler.hash, mix);
-            clock::allow_reads(self.scheduler.choices.draw() % 128);
+            let mut random = self.random(Purpose::Call(number));
+            clock::allow_reads(random.draw() % 128);
             if is_first {
-                self.maybe_switch();
+                self.maybe_switch(random);
             }
         }
     }
@@ -192,16 +191,17 @@ impl Kernel {
     /// `rdtsc` counts as a read of the clock.
     pub(crate) fn charge_counter(&mut self) {
         self.charge(__NR_clock_gettime);
-        self.maybe_switch();
+        let random = self.random(Purpose::Call(__NR_clock_gettime));
+        self.maybe_switch(random);
     }
 
-    fn maybe_switch(&mut self) {
+    fn maybe_switch(&mut self, mut random: Random) {
         let scheduler = &mut self.scheduler;
         if core::mem::take(&mut scheduler.is_reporting) && clock::now() < scheduler.horizon + SLICE {
             return;
         }
 
-        let is_drawn = scheduler.choices.draw().is_multiple_of(SWITCH_ONE_IN);
+        let is_drawn = random.draw().is_multiple_of(SWITCH_ONE_IN);
         let is_due = core::mem::take(&mut scheduler.is_switch_due) || is_drawn || clock::now() >= scheduler.horizon;
         if !is_due || self.current == 0 || self.deliverable(self.current).is_some() {
             return;
@@ -212,9 +212,8 @@ impl Kernel {
             self.notify(ToWorld::Busy { thread });
             return self.stall(BUSY_PAUSE);
         }
-        if is_drawn && self.scheduler.stalls > 0 && self.scheduler.choices.draw().is_multiple_of(STALL_ONE_IN) {
-            let time = self.scheduler.delay(self.scheduler.stalls);
-            return self.stall(time);
+        if is_drawn && self.scheduler.stalls > 0 && random.draw().is_multiple_of(STALL_ONE_IN) {
+            return self.stall(random.delay(self.scheduler.stalls));
         }
         self.yield_thread();
     }
@@ -226,7 +225,7 @@ impl Kernel {
         self.suspend();
     }
 
-    fn suspend(&mut self) {
+    pub(crate) fn suspend(&mut self) {
         let mut call = core::mem::take(&mut self.call);
         self.scheduler.waits.add(self.current, &call);
 
@@ -249,7 +248,7 @@ impl Kernel {
     fn scan(&mut self) {
         if clock::now() >= self.scheduler.next_timer {
             let next = self.fire_timers();
-            self.scheduler.next_timer = self.scheduler.late(next);
+            self.scheduler.next_timer = self.late(__NR_timer_settime, next);
         }
         while let Some(id) = self.scheduler.waits.pop_expired(clock::now()) {
             self.wake(id);
@@ -293,7 +292,11 @@ impl Kernel {
             self.meet_world(if is_idle { next_timer } else { clock::now() });
             self.scheduler.horizon = clock::now() + SLICE;
         }
-        let at = self.scheduler.choices.draw() % self.scheduler.ready.len() as u64;
-        self.current = self.scheduler.ready.swap_remove(at as usize);
+
+        // Each ready thread draws a lot. One that is alone keeps its draws for when they matter.
+        let ready = &mut self.scheduler.ready;
+        let lot = |at: &usize| Some(self.threads.get_mut(ready[*at])?.streams.next(self.seed, Purpose::Turn).draw());
+        let winner = (0..ready.len()).filter(|_| ready.len() > 1).max_by_key(lot);
+        self.current = ready.swap_remove(winner.unwrap_or(0));
     }
 }

@@ -95,6 +95,7 @@ pub(crate) struct Thread {
     pub(crate) context: Context,
     pub(crate) call: Option<Call>,
     pub(crate) is_blocked: bool,
+    pub(crate) streams: Streams,
     /// Blocked signals. Signal n has bit n - 1.
     pub(crate) mask: u64,
     /// The mask from before a call such as `ppoll`.
@@ -178,7 +179,6 @@ pub(crate) struct Process {
 }
 
 /// SplitMix64.
-#[derive(Default)]
 pub(crate) struct Random(pub(crate) u64);
 
 impl Random {
@@ -187,6 +187,11 @@ impl Random {
         let z = (self.0 ^ self.0 >> 30).wrapping_mul(0xbf58_476d_1ce4_e5b9);
         let z = (z ^ z >> 27).wrapping_mul(0x94d0_49bb_1331_11eb);
         z ^ z >> 31
+    }
+
+    /// Draws a delay of at most `longest`. Each of eight powers of two is equally likely, because races have all sizes.
+    pub(crate) fn delay(&mut self, longest: u64) -> u64 {
+        if longest == 0 { 0 } else { (self.draw() % longest) >> (self.draw() % 8) }
     }
 
     pub(crate) fn bytes(&mut self, count: u64) -> Vec<u8> {

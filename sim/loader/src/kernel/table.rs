@@ -120,6 +120,10 @@ pub(crate) use table;
 impl Kernel {
     /// Answers a call that has no function.
     pub(crate) fn fail(&mut self) -> Answer {
+        if let Some(answer) = self.start_visitor() {
+            return answer;
+        }
+
         let number = self.call.number;
         match Row::of(number).map(|row| (row.support, row.name())) {
             Some((Support::Absent, name)) => self.absent(name, ENOSYS),
@@ -142,7 +146,19 @@ impl Kernel {
         };
         let (now, path) = (clock::now(), String::from_utf8_lossy(path.as_deref().unwrap_or_default()));
         let name = Row::of(number).map_or_else(|| format!("{number}"), |row| row.name().into());
-        self.output(format!("{now} {thread} {name}({a:#x}, {b:#x}, {c:#x}) = {result:?} {path}\n").into_bytes());
+        if self.scheduler.prints_calls {
+            self.output(format!("{now} {thread} {name}({a:#x}, {b:#x}, {c:#x}) = {result:?} {path}\n").into_bytes());
+        }
+
+        if self.link.reports_calls {
+            let result = match result {
+                Ok(value) => format!("{value}"),
+                Err(NO_RESULT) => "?".into(),
+                Err(Errno(errno)) => format!("-{errno}"),
+            };
+            let text = format!("{thread} {name}({a:#x}, {b:#x}, {c:#x}) = {result} {path}").into_bytes();
+            self.link.send(&ToWorld::Call { now: now.wrapping_sub(self.link.lead), text });
+        }
     }
 }
 

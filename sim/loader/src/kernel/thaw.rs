@@ -16,7 +16,7 @@ impl Kernel {
             let Kind::File(open) = &mut object.kind else { continue };
             match &mut open.source {
                 Source::Own(_) => object.kind = Kind::Device(Device::Null),
-                Source::Real { file, .. } => match calls::open(&open.path) {
+                Source::Real { file, .. } => match questions::open(&open.path) {
                     Ok(real) => *file = real,
                     Err(_) => missing = Some(format!("its image needs {:?}", String::from_utf8_lossy(&open.path))),
                 },

@@ -124,7 +124,9 @@ impl Kernel {
                 return Ok(count);
             }
             Kind::Device(Device::Random) => {
-                return chunks(length).map(|(at, count)| into.scatter(at, &self.entropy.bytes(count))).sum();
+                return chunks(length)
+                    .map(|(at, count)| into.scatter(at, &self.random(Purpose::Entropy).bytes(count)))
+                    .sum();
             }
             Kind::Device(Device::Zero | Device::Full) => {
                 return chunks(length).map(|(at, count)| into.scatter(at, &vec![0; count as usize])).sum();

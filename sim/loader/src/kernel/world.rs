@@ -4,7 +4,7 @@ use crate::kernel::prelude::*;
 use core::fmt::Arguments;
 
 /// The real descriptor of the link.
-const LINK: u64 = 0;
+pub(super) const LINK: u64 = 0;
 /// The exit code after the world has closed the link.
 pub(crate) const WORLD_HAS_ENDED: u64 = 1;
 const MAX_NOTICES: usize = 100_000;
@@ -21,6 +21,7 @@ pub(crate) struct Link {
     /// The memory that the first turn has taken.
     pub(crate) setup_bytes: u64,
     pub(crate) is_freezing: bool,
+    pub(crate) reports_calls: bool,
     /// See [`ToGuest::Orders`].
     pub(crate) orders: Vec<u8>,
     /// How far the guest's clock is ahead of its host's, wrapping. It counts from the boot, or goes on from an image.
@@ -58,22 +59,18 @@ impl Link {
         self.send(&ToWorld::Report { now: on_host(clock::now()), wake_at: on_host(wake_at), hash });
         self.flush();
     }
+}
 
-    fn read_some(&mut self, part: Range<usize>) -> usize {
-        self.inbox.resize(self.inbox.len().max(part.end), 0);
-        calls::read_some(LINK, &mut self.inbox[part]).unwrap_or_else(|_| calls::exit(WORLD_HAS_ENDED))
+/// Waits for a frame. With `read_ahead` bytes, most need a single call.
+pub(super) fn receive<T: Wire>(inbox: &mut Vec<u8>, read_ahead: usize) -> Vec<T> {
+    let (mut have, mut need) = (0, 4);
+    while have < need {
+        inbox.resize(inbox.len().max(need).max(read_ahead), 0);
+        have += calls::read_some(LINK, &mut inbox[have..]).unwrap_or_else(|_| calls::exit(WORLD_HAS_ENDED));
+        need = 4 + u32::take(&mut &inbox[..have]).unwrap_or(0) as usize;
     }
-
-    /// Waits for a frame. With `read_ahead` bytes, most need a single call, but no second frame may follow.
-    pub(crate) fn receive<T: Wire>(&mut self, read_ahead: usize) -> Vec<T> {
-        let (mut have, mut need) = (0, 4);
-        while have < need {
-            have += self.read_some(have..need.max(read_ahead));
-            need = 4 + u32::take(&mut &self.inbox[..have]).unwrap_or(0) as usize;
-        }
-        let mut rest = &self.inbox[4..need];
-        core::iter::from_fn(|| (!rest.is_empty()).then(|| T::take(&mut rest).expect("invalid message"))).collect()
-    }
+    let mut rest = &inbox[4..need];
+    core::iter::from_fn(|| (!rest.is_empty()).then(|| T::take(&mut rest).expect("invalid message"))).collect()
 }
 
 impl Kernel {
@@ -110,7 +107,10 @@ impl Kernel {
         if self.link.output_bytes > MAX_OUTPUT_BYTES {
             self.end(Ending::Reached { limit: Bound::Output });
         }
-        self.link.send(&ToWorld::Output { data });
+        match self.current_visit() {
+            Some(number) => self.link.send(&ToWorld::VisitorOutput { number, data }),
+            None => self.link.send(&ToWorld::Output { data }),
+        }
     }
 
     /// Has the host's disk do some work at once, and returns the bytes of its answer. No other thread runs meanwhile. If the
@@ -150,7 +150,7 @@ impl Kernel {
     fn exchange(&mut self, wake_at: u64) -> Option<Answer> {
         self.link.report(wake_at, self.scheduler.hash);
         let mut answer = None;
-        for message in self.link.receive(1 << 16) {
+        for message in receive(&mut self.link.inbox, 1 << 16) {
             match message {
                 ToGuest::Step { now, wall_offset } => self.link.set_clock(now, wall_offset),
                 ToGuest::Done { errno: errno @ 1.., bytes: 0 } => answer = Some(Err(Errno(errno.into()))),
@@ -170,6 +170,8 @@ impl Kernel {
                 }
                 ToGuest::Freeze => self.link.is_freezing = true,
                 ToGuest::Signal { signal } => self.signal_all(signal.into()),
+                ToGuest::SignalHandlers { signal } => self.signal_handlers(signal.into()),
+                ToGuest::Visitor { number, line, folder } => self.admit_visitor(number, line, folder),
                 ToGuest::Kill => self.end(Ending::Signaled { signal: SIGKILL as u8 }),
                 ToGuest::Incoming { id, port, address, peer_port } => self.incoming(id, port, (address, peer_port)),
                 ToGuest::Connected { id }

@@ -109,42 +109,12 @@ pub(crate) fn close(file: u64) {
     let _ = plain(__NR_close, [file]);
 }
 
-pub(crate) fn lstat(path: &[u8]) -> Answer<stat> {
-    let mut status: stat = zeroed();
-    // SAFETY: the path ends with a zero, and the struct is the call's.
-    unsafe { raw(__NR_lstat, [terminated(path).as_ptr() as u64, &raw mut status as u64]) }.map(|_| status)
-}
-
 /// The memory that a sparse file uses.
 pub(crate) fn used_bytes(file: u64) -> u64 {
     let mut status: stat = zeroed();
     // SAFETY: the struct is the call's.
     let _ = unsafe { raw(__NR_fstat, [file, &raw mut status as u64]) };
     status.st_blocks as u64 * 512
-}
-
-pub(crate) fn read_link(path: &[u8]) -> Answer<Vec<u8>> {
-    let (path, mut target) = (terminated(path), [0; 4096]);
-    let length = fill(__NR_readlink, path.as_ptr() as u64, &mut target, 0)?;
-    Ok(target[..length].to_vec())
-}
-
-/// The names in a folder, each with its `d_type`, in any order.
-pub(crate) fn list(path: &[u8]) -> Answer<Vec<(Vec<u8>, u8)>> {
-    let (file, mut buffer, mut names) = (open(path)?, vec![0; 32 << 10], Vec::new());
-    let result = loop {
-        let mut rest = match fill(__NR_getdents64, file, &mut buffer, 0) {
-            Ok(length @ 1..) => &buffer[..length],
-            end => break end,
-        };
-        while !rest.is_empty() {
-            let entry;
-            (entry, rest) = rest.split_at(usize::from(u16::from_le_bytes([rest[16], rest[17]])));
-            names.push((entry[19..].iter().copied().take_while(|byte| *byte != 0).collect(), entry[18]));
-        }
-    };
-    close(file);
-    result.map(|_| names)
 }
 
 /// Creates a sparse file in memory.

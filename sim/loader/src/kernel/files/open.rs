@@ -85,7 +85,7 @@ impl Kernel {
 
         let path = if node.status.links == 0 { path.strip_suffix(DELETED).unwrap_or(path) } else { path };
         require(node.status.volume == Volume::Disk, ENOENT)?;
-        let file = calls::open(path)?;
+        let file = questions::open(path)?;
         self.notify(ToWorld::Read { path: path.to_vec() });
         Ok(Source::Real { file, status: node.status })
     }

@@ -46,7 +46,7 @@ impl Kernel {
             (Some(inode), _) => Ok(self.tree.inodes.get(&inode).ok_or(ENOENT)?.target.clone()),
             (_, Some(Item::Link(target))) => Ok(target),
             (_, Some(Item::Descriptor(id))) => Ok(self.describe(id).0),
-            _ => calls::read_link(path),
+            _ => questions::read_link(path),
         }
     }
 

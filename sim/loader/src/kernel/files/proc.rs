@@ -114,7 +114,7 @@ impl Kernel {
             )),
             ["sys", "kernel", "hostname"] => Item::Text([&self.host_name[..], b"\n"].concat()),
             ["sys", "kernel", "random", "boot_id"] => uuid(Random(mix(self.address.into(), self.link.lead))),
-            ["sys", "kernel", "random", "uuid"] => uuid(Random(mix(self.entropy.0, uptime))),
+            ["sys", "kernel", "random", "uuid"] => uuid(Random(mix(self.seed, uptime))),
             ["net", name] => text(self.network_table(name)?),
             [process, "task", thread, rest @ ..] if !rest.starts_with(&["task"]) || rest.len() == 1 => {
                 let (process, thread) = (process.parse().ok()?, thread.parse().ok()?);

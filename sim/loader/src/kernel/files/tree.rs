@@ -180,12 +180,11 @@ impl Tree {
         if let Some(known) = self.changed_folders.get(path).copied().map(Ok).or_else(|| self.real.get(path).copied()) {
             return known;
         }
-        let status = calls::lstat(path).map(|real| {
-            let (status, size) = (Status::new(Volume::Disk, number_of_path(path), real.st_mode), real.st_size as u64);
+        let status = questions::status(path).map(|(mode, size, modified)| {
+            let status = Status::new(Volume::Disk, number_of_path(path), mode);
             match status.mode & S_IFMT {
                 // Caches of byte code compare the time.
-                S_IFREG => Status { size, ..status }
-                    .with_time(real.st_mtime.wrapping_mul(SECOND).wrapping_add(real.st_mtime_nsec) as i64),
+                S_IFREG => Status { size, ..status }.with_time(modified),
                 S_IFDIR => status,
                 _ => Status { size, ..status },
             }
@@ -238,9 +237,9 @@ impl Tree {
     pub(crate) fn list(&self, path: &[u8]) -> Answer<Vec<Entry>> {
         let mut entries = BTreeMap::new();
         if !self.names.contains_key(path) && Volume::of(path) == Volume::Disk {
-            for (name, kind) in calls::list(path)?.into_iter().filter(|(name, _)| name != b"." && name != b"..") {
+            for (name, kind) in questions::list(path)? {
                 let number = number_of_path(&join(path, &name));
-                entries.insert(name, (number, u32::from(kind) << 12));
+                entries.insert(name, (number, kind));
             }
         }
         for (name, inode) in self.below(path).filter(|(name, _)| parent(name) == path) {

@@ -49,6 +49,7 @@ pub(crate) struct Space {
     /// Below this address, memory can be a private mapping of an image.
     image_end: u64,
     pub(crate) shortcuts: Shortcuts,
+    pub(crate) young_jvm: Option<super::cpuid::YoungJvm>,
 }
 
 impl Space {
@@ -153,14 +154,14 @@ impl Kernel {
         require(position.is_multiple_of(PAGE) && flags & MAP_TYPE <= MAP_SHARED_VALIDATE, EINVAL)?;
         let (flags, is_shared) = (flags & !MAP_LOCKED, flags & MAP_SHARED != 0);
 
-        let (mut source, mut may_write, mut is_glibc) = (None, true, false);
+        let (mut source, mut may_write, mut name) = (None, true, Vec::new());
         if flags & MAP_ANONYMOUS == 0 {
             let object = self.object(fd)?;
             may_write = object.writes();
             require(length > 0, EINVAL)?;
             require(object.reads() && (may_write || !is_shared || protection & PROT_WRITE == 0), EACCES)?;
             match &object.kind {
-                Kind::File(file) => (source, is_glibc) = (Some(file.source), file.path.ends_with(b"/libc.so.6")),
+                Kind::File(file) => (source, name) = (Some(file.source), last_name(&file.path).to_vec()),
                 Kind::Device(Device::Zero) => {}
                 _ => return Err(ENODEV),
             }
@@ -179,9 +180,15 @@ impl Kernel {
             );
         } else if let Some(source) = source.filter(|_| protection & PROT_EXEC != 0) {
             self.replace_random_device(source, start, position..position + length, protection);
-            if is_glibc {
-                self.space().shortcuts.library = start..start + length;
+            match &name[..] {
+                b"libc.so.6" => self.space().shortcuts.library = start..start + length,
+                b"libjvm.so" => self.space().young_jvm = Some(Default::default()),
+                _ => {}
             }
+        } else if let Some(jvm) = &mut self.space().young_jvm
+            && protection == PROT_READ | PROT_WRITE | PROT_EXEC
+        {
+            jvm.watch(start..start + length);
         }
         Ok(start)
     }

@@ -1,5 +1,6 @@
 //! The address space of a process.
 
+pub(crate) mod cpuid;
 pub(crate) mod elf;
 pub(crate) mod mappings;
 pub(crate) mod random_device;

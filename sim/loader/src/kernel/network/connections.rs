@@ -20,7 +20,7 @@ impl Kernel {
         let exact: Vec<Id> =
             candidates.extract_if(.., |id| !self.objects.socket(*id).local.internet().ip().is_unspecified()).collect();
         let best = if exact.is_empty() { candidates } else { exact };
-        Some(best[(self.scheduler.choices.draw() as usize).checked_rem(best.len())?])
+        Some(best[(self.random(Purpose::Call(__NR_accept)).draw() as usize).checked_rem(best.len())?])
     }
 
     pub(crate) fn listen(&mut self, fd: Fd, most_waiting: u32) -> Answer<()> {

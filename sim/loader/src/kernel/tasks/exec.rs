@@ -136,12 +136,14 @@ impl Kernel {
         process.timers.clear();
         (process.program, process.space, process.has_executed) = (program.path.clone(), Space::new(), true);
 
-        let Thread { context, mask, pending, controls, nice, cpu, .. } = core::mem::take(self.thread());
+        let Thread { context, mask, pending, controls, nice, cpu, streams, .. } = core::mem::take(self.thread());
         self.remove_thread(self.current);
         self.threads_of(id).into_iter().for_each(|thread| self.remove_thread(thread));
         let name = last_name(path).iter().copied().take(15).collect();
-        self.threads
-            .insert(id, Thread { process: id, context, mask, pending, name, controls, nice, cpu, ..Thread::default() });
+        self.threads.insert(
+            id,
+            Thread { process: id, context, mask, pending, name, controls, nice, cpu, streams, ..Thread::default() },
+        );
         self.current = id;
         self.wake_all(&Wait::Vfork(id));
     }
@@ -189,7 +191,7 @@ impl Kernel {
             (AT_HWCAP, self.hardware),
             (AT_CLKTCK, SECOND / CLOCK_TICK),
             (AT_SECURE, 0),
-            (AT_RANDOM, keep(&self.entropy.bytes(16))),
+            (AT_RANDOM, keep(&self.random(Purpose::Entropy).bytes(16))),
             (AT_EXECFN, keep(path)),
             (AT_SYSINFO_EHDR, VDSO),
             (AT_NULL, 0),

@@ -73,6 +73,10 @@ impl Kernel {
     }
 
     pub(crate) fn fault(&mut self, info: SignalInfo, details: [u64; 5]) {
+        if info.signal == SIGSEGV && self.hide_cpu(&info) {
+            return;
+        }
+
         let at = self.thread().context.registers[RIP];
         if info.signal == SIGSEGV
             && info.code == SI_KERNEL as i32

@@ -7,3 +7,4 @@ pub(crate) mod handlers;
 pub(crate) mod processes;
 pub(crate) mod signals;
 pub(crate) mod threads;
+pub(crate) mod visitors;

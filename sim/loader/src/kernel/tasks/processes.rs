@@ -77,12 +77,14 @@ impl Kernel {
     /// `status` is as `wait4` returns it.
     pub(crate) fn exit_process(&mut self, status: u32) -> Answer {
         let id = self.process_id();
+        let ending = match status & 0x7f {
+            0 => Ending::Exited { code: (status >> 8) as u8 },
+            signal => Ending::Signaled { signal: signal as u8 },
+        };
         if id == FIRST_PROCESS {
-            self.end(match status & 0x7f {
-                0 => Ending::Exited { code: (status >> 8) as u8 },
-                signal => Ending::Signaled { signal: signal as u8 },
-            });
+            self.end(ending);
         }
+        self.report_end_of_visitor(id, ending);
 
         self.release_robust_futexes_of(id);
         if self.process().memory_of == id {

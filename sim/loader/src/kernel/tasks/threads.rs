@@ -49,6 +49,7 @@ impl Kernel {
             process: if is_thread { parent.process } else { id },
             context: parent.context.clone(),
             is_blocked: true,
+            streams: parent.streams.for_child(),
             mask: parent.mask,
             signal_stack: if is_thread { (0, 0) } else { parent.signal_stack },
             clear_id: if has(CLONE_CHILD_CLEARTID) { child_id } else { 0 },
