@@ -191,6 +191,8 @@ pub struct FailureReport {
     pub events: u64,
     /// The command that runs it again.
     pub reproduce: String,
+    /// The command that tries its faults with enough seeds for its rate.
+    pub test_fix: Option<String>,
     /// The folder with the files of that run; `None` if there is none.
     pub folder: Option<String>,
     /// The file of the shrunk scenario, in that folder.
@@ -232,6 +234,9 @@ pub fn text(report: &CampaignReport) -> String {
         let _ = writeln!(text, "      {}", failure.reproduce);
         if let Some(folder) = failure.smallest.as_ref().or(failure.folder.as_ref()) {
             let _ = writeln!(text, "      {folder}");
+        }
+        if let Some(line) = &failure.test_fix {
+            let _ = writeln!(text, "      Test a fix: {line}");
         }
     }
     let others = report.failures.get(DESCRIBED..).unwrap_or_default();
@@ -365,6 +370,7 @@ mod tests {
             seed: "0cfbaea74a8cc0e5".to_owned(),
             events: 10_014,
             smallest: None,
+            test_fix: None,
             story: "  3.000s  broker-3 loses power\n".to_owned(),
             reproduce: format!("cargo trial run scenario-{number} --seed 0cfbaea74a8cc0e5"),
             folder: Some(format!("target/trial/scenario-{number}-0cfbaea74a8cc0e5")),

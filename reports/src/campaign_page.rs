@@ -89,6 +89,10 @@ fn failures(report: &CampaignReport) -> Markup {
                     }
                 }
                 pre { (failure.reproduce) }
+                @if let Some(line) = &failure.test_fix {
+                    p { "A changed program gives other runs. This line tests a fix with enough seeds:" }
+                    pre { (line) }
+                }
             }
         }
     };
@@ -230,6 +234,7 @@ mod tests {
     #[test]
     fn names_from_scenarios_are_escaped() {
         let failure = FailureReport {
+            test_fix: None,
             scenario: "<b>".to_owned(),
             check: "lost-write".to_owned(),
             count: 1,

@@ -8,6 +8,7 @@ mod delays;
 mod disks;
 pub mod explore;
 
+pub mod fixes;
 pub mod hunt;
 pub mod rerun;
 pub mod shrink;

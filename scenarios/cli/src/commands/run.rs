@@ -112,6 +112,11 @@ pub(super) fn run(args: &RunArgs, common: &Common) -> Result<ExitCode, ExitCode>
             if report.timeline.kafka.is_some() {
                 outln!("Kafka's log  {}", out.join(recorded::KAFKA_LOG).display());
             }
+            if report.exit_code() == super::VIOLATED
+                && let Some(line) = scenarios_search::fixes::line(&report.reproduce, seed, 0, 0)
+            {
+                outln!("Test a fix   {line}");
+            }
             if report.account().entries.iter().flat_map(|entry| &entry.causes).any(|cause| !cause.cures.is_empty()) {
                 outln!("Try cures    {} explain {} --cures", program(), quote_path(&out));
             }

@@ -300,6 +300,17 @@ impl Summary {
         }
     }
 
+    fn test_fix(&self, Failure { witness, count, check, .. }: &Failure) -> Option<String> {
+        witness.fingerprint.filter(|_| !check.starts_with(&Verdict::Inconclusive.to_string()))?;
+        // The first try of a hunt has the seed that was chosen because it fails.
+        let others = |key: &str| witness.rate["with"][key].as_u64().unwrap_or(0).saturating_sub(1);
+        let (failed, runs) = match witness.drawn_faults {
+            Some(_) => (others("failed"), others("runs")),
+            None => (*count, self.scenarios.get(&witness.scenario)?.runs),
+        };
+        crate::fixes::line(&witness.reproduce, witness.seed, failed, runs)
+    }
+
     /// The campaign for people and CI servers. `folders` has the files of some runs, by the signature of their failure.
     #[must_use]
     pub fn report(&self, folders: &BTreeMap<String, String>, interrupted: bool) -> CampaignReport {
@@ -310,6 +321,7 @@ impl Summary {
                 check: failure.check.clone(),
                 count: failure.count,
                 what: why,
+                test_fix: self.test_fix(failure),
                 story,
                 seed: format!("{seed:016x}"),
                 events,
@@ -419,6 +431,9 @@ impl Summary {
                     "reproduce": witness.reproduce,
                 },
             });
+            if let Some(line) = self.test_fix(failure) {
+                group["test_fix"] = line.into();
+            }
             if plan.is_hunt {
                 group["rate"] = witness.rate.clone();
             }

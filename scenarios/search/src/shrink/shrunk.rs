@@ -222,6 +222,10 @@ impl Shrunk {
         lines.extend(self.claims().iter().map(indented));
         lines.push(format!("Smallest     {}", file.display()));
         lines.push(format!("Run again    {}", self.command(file)));
+        let (failed, runs) = (self.count_seeds(&self.outcome.ending) as u64, self.seeds.len() as u64);
+        lines.extend(
+            crate::fixes::line(&self.command(file), self.seed, failed, runs).map(|line| format!("Test a fix   {line}")),
+        );
         lines.join("\n")
     }
 
