@@ -91,12 +91,17 @@ impl Guests {
 }
 
 impl Inputs {
+    /// The part of [`Inputs::changes`] that the user has typed.
+    #[doc(hidden)]
+    pub fn typed_changes(&self, later: &Inputs) -> Vec<String> {
+        let command = (self.command != later.command).then(|| "the command has changed".to_owned());
+        command.into_iter().chain((self.check != later.check).then(|| "the check has changed".to_owned())).collect()
+    }
+
     /// Describes what is different in a later run, in phrases.
     #[must_use]
     pub fn changes(&self, later: &Inputs) -> Vec<String> {
-        let mut changes = Vec::new();
-        changes.extend((self.command != later.command).then(|| "the command has changed".to_owned()));
-        changes.extend((self.check != later.check).then(|| "the check has changed".to_owned()));
+        let mut changes = self.typed_changes(later);
         changes.extend((self.folder != later.folder).then(|| format!("the working folder was {}", self.folder)));
         let [changed, gone, new] = differences(&self.files, &later.files);
         let [other_values, unset, set] = differences(&self.environment, &later.environment);
@@ -110,14 +115,19 @@ impl Inputs {
             ("files that only the recorded run read", gone),
             ("files that only this run read", new),
         ];
-        for (what, names) in lists.into_iter().filter(|(_, names)| !names.is_empty()) {
-            let more =
-                (names.len() > NAMED).then(|| format!(" and {}", counted((names.len() - NAMED) as u64, "other")));
-            let names: Vec<&str> = names.into_iter().take(NAMED).map(String::as_str).collect();
-            changes.push(format!("{what}: {}{}", names.join(", "), more.unwrap_or_default()));
-        }
+        changes.extend(lists.into_iter().filter_map(|(what, names)| listed(what, names)));
         changes
     }
+}
+
+/// A phrase with the first of some names. `None` if there are none.
+#[doc(hidden)]
+pub fn listed<'a>(what: &str, names: impl IntoIterator<Item = &'a String>) -> Option<String> {
+    let mut names = names.into_iter().map(String::as_str).fuse();
+    let first: Vec<&str> = names.by_ref().take(NAMED).collect();
+    let more =
+        Some(names.count() as u64).filter(|count| *count > 0).map(|count| format!(" and {}", counted(count, "other")));
+    (!first.is_empty()).then(|| format!("{what}: {}{}", first.join(", "), more.unwrap_or_default()))
 }
 
 /// The keys with another value, those that only `before` has, and those that only `after` has.

@@ -82,19 +82,25 @@ fn fetch(version: &str, folder: &Path, goal: [&str; 2], check: fn(&Path) -> Resu
 }
 
 impl super::Apache {
-    /// The jar of Kafka's own tests, which has its plug-in for tiered storage. It is fetched unless the given folder has it.
-    pub(crate) fn plug_in(&self) -> Result<PathBuf, String> {
-        let (version, folder) = (&self.version, cache()?.join(format!("{}-plug-in", self.version)));
-        let name = format!("kafka-storage-{version}-test.jar");
+    /// The jar of Kafka's own tests, which has its plug-in for tiered storage.
+    pub(crate) fn plug_in_path(&self) -> Result<PathBuf, String> {
+        let name = format!("kafka-storage-{}-test.jar", self.version);
         let own = ["libs", "storage/build/libs"].map(|place| Path::new(&self.given).join(place).join(&name));
-        if let Some(jar) = own.iter().find_map(|jar| jar.canonicalize().ok()) {
-            return Ok(jar);
+        let cached = self.plug_in_folder()?.join("libs").join(name);
+        Ok(own.iter().find_map(|jar| jar.canonicalize().ok()).unwrap_or(cached))
+    }
+
+    fn plug_in_folder(&self) -> Result<PathBuf, String> {
+        Ok(cache()?.join(format!("{}-plug-in", self.version)))
+    }
+
+    /// Does nothing if the given folder or the cache has it.
+    pub(crate) fn fetch_plug_in(&self) -> Result<(), String> {
+        if self.plug_in_path()?.exists() {
+            return Ok(());
         }
-        if !folder.is_dir() {
-            let artifact = format!("-Dartifact=org.apache.kafka:kafka-storage:{version}:jar:test");
-            fetch(version, &folder, ["dependency:copy", &artifact], |_| Ok(()))?;
-        }
-        Ok(folder.join("libs").join(name))
+        let artifact = format!("-Dartifact=org.apache.kafka:kafka-storage:{}:jar:test", self.version);
+        fetch(&self.version, &self.plug_in_folder()?, ["dependency:copy", &artifact], |_| Ok(()))
     }
 }
 

@@ -93,8 +93,13 @@ pub(crate) fn program(kafka: &Apache, class: &str, host: (String, Ipv4Addr), fil
         .map(str::to_owned)
         .into_iter()
         .zip(logging(&kafka.tuning).map(Vec::from));
-    let arguments = ["-cp", &format!("{}:.", kafka.class_path), class, SETTINGS];
-    let agent = kafka.agent.as_ref().map(|agent| format!("-javaagent:{}=node,{}", agent.jar, agent.probes.join(",")));
+    let class_path =
+        kafka.shown_class_path().map(|(shown, _)| shown).chain([".".to_owned(), kafka.shown(super::warm::FOLDER)]);
+    let arguments = ["-cp", &Vec::from_iter(class_path).join(":"), class, SETTINGS];
+    let agent = kafka
+        .agent
+        .as_ref()
+        .map(|agent| format!("-javaagent:{}=node,{}", kafka.shown(super::mounts::AGENT), agent.probes.join(",")));
     let changed = kafka.agent.iter().map(|agent| {
         ("changed-methods".to_owned(), agent.changed_methods.as_deref().unwrap_or_default().join("\n").into_bytes())
     });

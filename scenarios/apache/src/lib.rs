@@ -15,6 +15,7 @@ mod jars;
 pub mod jvm;
 mod known;
 mod log;
+mod mounts;
 mod node;
 mod settings;
 mod software;
@@ -124,12 +125,18 @@ impl Apache {
     }
 
     /// Lets its nodes start from a warm JVM, or says why they cannot.
-    pub fn warmed(self) -> Self {
+    pub fn warmed(self, machine: &scenarios_machine::Machine) -> Self {
         let tell = |why: &_| eprintln!("note: each node of Apache Kafka starts a cold JVM, which is slower: {why}");
-        let image = warm::image(&self).map_err(|why| why.to_string()).inspect_err(tell).ok();
+        let image = warm::image(&self, machine).map_err(|why| why.to_string()).inspect_err(tell).ok();
         // "Run again" has one flag for both versions.
-        let newer = self.newer().map(|newer| if image.is_some() { newer.warmed() } else { newer });
+        let newer = self.newer().map(|newer| if image.is_some() { newer.warmed(machine) } else { newer });
         Apache(Arc::new(Installation { image, upgrade: newer.map(|newer| newer.0), ..Arc::unwrap_or_clone(self.0) }))
+    }
+
+    /// The same without its images, which only this process can open.
+    pub fn cold(self) -> Self {
+        let upgrade = self.newer().map(|newer| newer.cold().0);
+        Apache(Arc::new(Installation { image: None, upgrade, ..Arc::unwrap_or_clone(self.0) }))
     }
 
     /// Completes what its nodes have logged.

@@ -13,7 +13,7 @@ use sim_guest::{Delays, End, Failure, Notice, Program};
 use std::collections::BTreeMap;
 use std::net::SocketAddrV4;
 use std::pin::Pin;
-use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::task::{Context, Poll};
 use std::time::Duration;
 use tokio::sync::oneshot;
@@ -40,6 +40,7 @@ pub(super) struct Output {
 
 pub(super) struct Node<'a> {
     pub(super) start: NodeStart,
+    pub(super) machine: &'a scenarios_machine::Machine,
     pub(super) store: sim_guest::SharedFolder,
     pub(super) output: &'a Mutex<Output>,
 }
@@ -68,13 +69,13 @@ impl Node<'_> {
     /// Its settings, with Kafka's test plug-in for tiered storage.
     fn properties(&self, kafka: &Apache) -> BTreeMap<String, String> {
         let mut properties = self.start.properties.clone();
-        if let Some(Ok(jar)) = self.start.scenario.cluster.has_store().then(|| kafka.plug_in()) {
+        if self.start.scenario.cluster.has_store() {
             for (key, value) in [
                 (
                     "remote.log.storage.manager.class.name",
                     "org.apache.kafka.server.log.remote.storage.LocalTieredStorage",
                 ),
-                ("remote.log.storage.manager.class.path", &jar.to_string_lossy()),
+                ("remote.log.storage.manager.class.path", &kafka.shown(super::mounts::PLUG_IN)),
                 ("remote.log.metadata.manager.listener.name", "PLAINTEXT"),
                 ("rsm.config.dir", STORE_FOLDER),
             ] {
@@ -205,6 +206,14 @@ impl sim_guest::Host for Process<'_> {
 
     fn delays(&mut self) -> Delays {
         Delays { slows_busy_threads: true, ..Delays::default() }
+    }
+
+    fn real_files(&mut self) -> Arc<dyn sim_guest::RealFiles> {
+        Arc::new(self.node.machine.clone())
+    }
+
+    fn inspector(&mut self) -> Option<Box<dyn sim_guest::Inspector>> {
+        self.node.machine.inspector(&node_name(self.node.start.node))
     }
 
     fn digest(&mut self, hash: u64) {

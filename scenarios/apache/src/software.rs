@@ -8,6 +8,7 @@ use checker::{Insight, Rule};
 use reports::RunReport;
 use reports::changes::Changes;
 use scenarios_file::Scenario;
+use scenarios_machine::Machine;
 use scenarios_runner::cluster::derived::{self, Signs};
 use scenarios_runner::cluster::failures::Failure;
 use scenarios_runner::cluster::{Behavior, Layout, NodeSoftware, NodeStart};
@@ -47,13 +48,19 @@ pub struct ApacheNodes {
     kafka: Apache,
     behavior: Behavior,
     store: SharedFolder,
+    machine: Machine,
     /// That of both versions.
     output: Arc<Mutex<Output>>,
 }
 
 impl ApacheNodes {
     /// The log of all nodes grows in `folder`.
-    pub fn new(kafka: Apache, folder: Option<&Path>) -> Self {
+    pub fn new(kafka: Apache, folder: Option<&Path>, machine: Machine) -> Self {
+        for version in kafka.versions() {
+            version.mount(&machine);
+            super::warm::include_files(&version, &machine);
+        }
+
         let behavior = Behavior {
             name: "Apache Kafka",
             insights: &[Insight::History, Insight::FilesAndMessages, Insight::Resignations],
@@ -78,7 +85,7 @@ impl ApacheNodes {
         };
         let file = folder.and_then(|folder| logs::create(&folder.join(logs::KAFKA_LOG)));
         let output = Arc::new(Mutex::new(Output { file, ..Output::default() }));
-        ApacheNodes { is_upgrade: false, kafka, behavior, store: SharedFolder::new(STORE_FOLDER), output }
+        ApacheNodes { is_upgrade: false, kafka, behavior, machine, store: SharedFolder::new(STORE_FOLDER), output }
     }
 
     fn output(&self) -> MutexGuard<'_, Output> {
@@ -114,7 +121,7 @@ impl NodeSoftware for ApacheNodes {
     fn run(self: Arc<Self>, start: NodeStart) -> Task {
         Box::pin(async move {
             self.output().logs.starts.push((start.situation().at, start.node, self.is_upgrade));
-            let node = Node { start, store: self.store.clone(), output: &self.output };
+            let node = Node { start, machine: &self.machine, store: self.store.clone(), output: &self.output };
             if node.run(&self.kafka).await {
                 node.start.mark_clean();
             }

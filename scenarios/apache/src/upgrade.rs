@@ -9,6 +9,11 @@ impl Apache {
         self.upgrade.clone().map(Apache)
     }
 
+    /// Itself, and that one.
+    pub(crate) fn versions(&self) -> impl Iterator<Item = Apache> {
+        std::iter::once(self.clone()).chain(self.newer())
+    }
+
     /// A node does not start in a cluster whose `metadata.version` it does not know.
     pub(super) fn check_direction(&self, other: &Apache) -> Result<(), String> {
         let (from, to) = (&self.version, &other.version);

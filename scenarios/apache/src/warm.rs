@@ -6,17 +6,20 @@ use super::{Apache, jvm};
 use broker_env::{Completion, Connection};
 use broker_types::lean::LeanSort;
 use scenarios_agent::cache;
+use scenarios_machine::{Files, Machine};
 use sim_guest::{End, Notice, Program};
 use std::error::Error;
 use std::fs::{self, File};
 use std::net::{Ipv4Addr, SocketAddrV4};
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
-use std::sync::Arc;
+use std::sync::{Arc, Mutex, PoisonError};
 use std::time::{Duration, SystemTime};
 
 const SOURCE: &str = include_str!("WarmStart.java");
 const CLASS: &str = "WarmStart";
+/// The entry of the class path that has it.
+pub(super) const FOLDER: &str = "warm-up";
 const LAST_WORDS: &str = "The JVM is warm";
 /// In simulated time.
 const TIME_LIMIT: Duration = Duration::from_secs(300);
@@ -35,17 +38,12 @@ const SETTINGS: &[(&str, &str)] = &[
     ("transaction.state.log.replication.factor", "3"),
 ];
 
-/// The real files that the warm-up has read, each with its size and time.
-type Inputs = Vec<(PathBuf, Option<(u64, SystemTime)>)>;
-
-fn stamp(path: &Path) -> Option<(u64, SystemTime)> {
-    let file = path.metadata().ok().filter(fs::Metadata::is_file)?;
-    Some((file.len(), file.modified().ok()?))
-}
+/// What the warm-up has read, for each image that this process holds.
+static FILES: Mutex<Vec<(PathBuf, Files)>> = Mutex::new(Vec::new());
 
 #[derive(Default)]
 struct WarmUpHost {
-    inputs: Inputs,
+    machine: Machine,
     /// The last line that names an exception.
     exception: String,
     has_forced_switch: bool,
@@ -64,6 +62,10 @@ impl sim_guest::Host for WarmUpHost {
         }
     }
 
+    fn real_files(&mut self) -> Arc<dyn sim_guest::RealFiles> {
+        Arc::new(self.machine.clone())
+    }
+
     fn digest(&mut self, _: u64) {}
 
     fn agent_reported(&mut self, bytes: &[u8]) {
@@ -72,20 +74,32 @@ impl sim_guest::Host for WarmUpHost {
     }
 
     fn notice(&mut self, notice: Notice) {
-        match notice {
-            Notice::Read(path) => self.inputs.push((path.clone(), stamp(&path))),
-            Notice::ForcedSwitch => self.has_forced_switch = true,
-            _ => {}
-        }
+        self.has_forced_switch |= notice == Notice::ForcedSwitch;
     }
 }
 
-fn compile(kafka: &Apache) -> Result<Vec<u8>, Box<dyn Error>> {
-    let (work, name, mut javac) = (tempfile::tempdir()?, format!("{CLASS}.java"), Command::new(&kafka.java));
+/// The compiled class in the cache. It is a real file, so that a bundle has it, and needs no compiler.
+fn class_file(kafka: &Apache) -> Result<PathBuf, String> {
+    let key = xxhash_rust::xxh3::xxh3_64([SOURCE, &kafka.java_version].concat().as_bytes());
+    Ok(cache()?.join(format!("{}-{key:016x}.class", kafka.jars)))
+}
+
+pub(super) fn mount(kafka: &Apache, machine: &Machine) {
+    class_file(kafka).iter().for_each(|file| machine.mount(&kafka.shown(&format!("{FOLDER}/{CLASS}.class")), file));
+}
+
+/// A run depends on all that the warm-up of its image has read.
+pub(super) fn include_files(kafka: &Apache, machine: &Machine) {
+    let all = FILES.lock().unwrap_or_else(PoisonError::into_inner);
+    all.iter().filter(|(image, _)| Some(image) == kafka.image.as_ref()).for_each(|(_, files)| machine.include(files));
+}
+
+fn compile(kafka: &Apache) -> Result<(), Box<dyn Error>> {
+    let (work, name, mut javac) = (tempfile::tempdir_in(cache()?)?, format!("{CLASS}.java"), Command::new(&kafka.java));
     fs::write(work.path().join(&name), SOURCE)?;
     javac.args(["-XX:TieredStopAtLevel=1", "-m", "jdk.compiler/com.sun.tools.javac.Main", "-proc:none", "-nowarn"]);
     let output = javac.args(["-cp", &kafka.class_path, &name]).current_dir(&work).stdin(Stdio::null()).output()?;
-    fs::read(work.path().join(format!("{CLASS}.class"))).map_err(|_| {
+    fs::rename(work.path().join(format!("{CLASS}.class")), class_file(kafka)?).map_err(|_| {
         let printed = String::from_utf8_lossy(&[output.stdout, output.stderr].concat()).into_owned();
         match printed.lines().find(|line| line.contains("error:")) {
             Some(error) => format!("its warm-up does not compile: {error:.300}").into(),
@@ -94,10 +108,9 @@ fn compile(kafka: &Apache) -> Result<Vec<u8>, Box<dyn Error>> {
     })
 }
 
-fn warm_up(kafka: &Apache, image: PathBuf) -> Result<Inputs, Box<dyn Error>> {
+fn warm_up(kafka: &Apache, image: PathBuf, machine: Machine) -> Result<Files, Box<dyn Error>> {
     let settings = SETTINGS.iter().map(|(key, value)| ((*key).to_owned(), (*value).to_owned()));
-    let mut files =
-        vec![("warm.properties".to_owned(), jvm::settings(settings)), (format!("{CLASS}.class"), compile(kafka)?)];
+    let mut files = vec![("warm.properties".to_owned(), jvm::settings(settings))];
     let formatted = kafka.defaults.formatted(true, 0).iter();
     files.extend(formatted.map(|(name, content)| (format!("formatted/{name}"), content.clone())));
     let mut program: Program = jvm::program(kafka, CLASS, ("warm".to_owned(), Ipv4Addr::new(10, 0, 0, 1)), files);
@@ -107,16 +120,17 @@ fn warm_up(kafka: &Apache, image: PathBuf) -> Result<Inputs, Box<dyn Error>> {
     let outcome = sim::run(0_u64, sim::Config::default(), |world: sim::World| async move {
         let host = world.add_node("warm", Arc::new(|_, _| Box::pin(std::future::pending())));
         world.start(host);
-        let (env, mut host) = (world.env(host).expect("the host has started"), WarmUpHost::default());
+        let (env, mut host) =
+            (world.env(host).expect("the host has started"), WarmUpHost { machine, ..WarmUpHost::default() });
         let freezing = sim_guest::freeze(env.clone(), &program, &mut host, &image, LAST_WORDS);
         (env.until(env.mono() + TIME_LIMIT, freezing).await, host)
     });
-    let (end, WarmUpHost { inputs, exception, has_forced_switch, has_broken_agent }) =
+    let (end, WarmUpHost { machine, exception, has_forced_switch, has_broken_agent }) =
         outcome.finished().ok_or("its world has stopped")?;
     match end {
         _ if has_forced_switch => Err(format!("in its warm-up, {}", Notice::ForcedSwitch).into()),
         _ if has_broken_agent => Err("the Java agent has failed in its warm-up".into()),
-        Some(End::Frozen) => Ok(inputs),
+        Some(End::Frozen) => Ok(machine.files()),
         Some(End::Failed(failure)) => Err(failure.into()),
         Some(_) => Err(format!("its warm-up has failed{exception}").into()),
         None => Err(format!("its warm-up did not end{exception}").into()),
@@ -126,7 +140,7 @@ fn warm_up(kafka: &Apache, image: PathBuf) -> Result<Inputs, Box<dyn Error>> {
 fn remove_old(folder: &Path) {
     let images = folder.read_dir().into_iter().flatten().flatten().map(|entry| entry.path());
     let images = images.filter(|path| path.extension().is_some_and(|one| one == "image"));
-    let mut images: Vec<_> = images.filter_map(|path| Some((stamp(&path)?.1, path))).collect();
+    let mut images: Vec<_> = images.filter_map(|path| Some((path.metadata().ok()?.modified().ok()?, path))).collect();
     images.lean_sort();
     for (_, path) in images.iter().rev().skip(MAX_IMAGES) {
         let _ = (fs::remove_file(path.with_extension("json")), fs::remove_file(path));
@@ -142,12 +156,23 @@ fn checksum(mut file: &File) -> std::io::Result<u64> {
 }
 
 /// A path under which this process and its workers find the file, also after another process has removed it from the cache.
-fn held(file: File) -> PathBuf {
-    format!("/proc/{}/fd/{}", std::process::id(), std::os::fd::IntoRawFd::into_raw_fd(file)).into()
+fn held(file: File, read: Files) -> PathBuf {
+    let path = sim_guest::path_of_open(Box::leak(Box::new(file)));
+    FILES.lock().unwrap_or_else(PoisonError::into_inner).push((path.clone(), read));
+    path
 }
 
 /// Takes the image from the cache, or makes it.
-pub(super) fn image(kafka: &Apache) -> Result<PathBuf, Box<dyn Error>> {
+pub(super) fn image(kafka: &Apache, machine: &Machine) -> Result<PathBuf, Box<dyn Error>> {
+    // A bundle must neither depend on the cache nor leave its code there.
+    if machine.is_bundle() {
+        eprintln!("warming up a JVM for the Apache Kafka {} of the bundle", kafka.version);
+        let file = sim_guest::memory_file()?;
+        let read = warm_up(kafka, sim_guest::path_of_open(&file), machine.fork())?;
+        return Ok(held(file, read));
+    }
+    kafka.mount(machine);
+
     let scenarios_file::Installation { java, class_path, jars, tuning, agent, .. } = &**kafka;
     let parts = (
         sim_guest::image_key(),
@@ -160,14 +185,14 @@ pub(super) fn image(kafka: &Apache) -> Result<PathBuf, Box<dyn Error>> {
     );
     let (folder, key) = (cache()?.join("images"), xxhash_rust::xxh3::xxh3_64(format!("{parts:?}").as_bytes()));
     let [image, list] = ["image", "json"].map(|kind| folder.join(format!("{key:016x}.{kind}")));
-    let known = fs::read(&list).ok().and_then(|bytes| serde_json::from_slice::<(u64, Inputs)>(&bytes).ok());
-    if let Some((sum, _)) = known.filter(|(_, inputs)| inputs.iter().all(|(path, was)| stamp(path) == *was))
+    let known = fs::read(&list).ok().and_then(|bytes| serde_json::from_slice::<(u64, Files)>(&bytes).ok());
+    if let Some((sum, read)) = known.filter(|(_, read)| machine.still_has(read))
         && let Ok(file) = File::open(&image)
     {
         if checksum(&file).is_ok_and(|found| found == sum) {
             #[expect(clippy::disallowed_methods, reason = "it only decides which image is removed first")]
             let _ = file.set_modified(SystemTime::now());
-            return Ok(held(file));
+            return Ok(held(file, read));
         }
         eprintln!("note: {} is damaged, and is made again", image.display());
     }
@@ -176,10 +201,11 @@ pub(super) fn image(kafka: &Apache) -> Result<PathBuf, Box<dyn Error>> {
     fs::create_dir_all(&folder)?;
     // One that an interruption leaves behind is removed like any other.
     let new = tempfile::Builder::new().suffix(".image").tempfile_in(&folder)?;
-    let inputs = warm_up(kafka, new.path().to_owned())?;
+    compile(kafka)?;
+    let read = warm_up(kafka, new.path().to_owned(), machine.fork())?;
     new.as_file().sync_all()?;
     let file = new.persist(&image)?;
-    fs::write(list, serde_json::to_vec(&(checksum(&file)?, inputs))?)?;
+    fs::write(list, serde_json::to_vec(&(checksum(&file)?, &read))?)?;
     remove_old(&folder);
-    Ok(held(file))
+    Ok(held(file, read))
 }

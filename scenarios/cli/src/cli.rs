@@ -4,8 +4,12 @@ pub(crate) mod cures;
 mod goal;
 mod guests;
 mod outside;
+mod replay;
 mod tuning;
 mod uses;
+
+pub(crate) use replay::LookArgs;
+pub use replay::PackArgs;
 
 pub(crate) use goal::ProgramArgs;
 pub(crate) use guests::GuestArgs;
@@ -94,8 +98,10 @@ pub enum Command {
     Run(RunArgs),
     /// Checks recorded histories, from `trial run` or from any other test.
     Check(CheckArgs),
-    /// Runs a recorded run again, and says where another build starts to differ.
+    /// Runs a recorded run again, also on another machine, and looks inside it.
     Replay(ReplayArgs),
+    /// Writes a run and all files that it has read into one archive, for `replay --bundle`.
+    Pack(PackArgs),
     /// Reduces a failing run to a small scenario that fails the same check for the same cause.
     ///
     /// Writes `smallest.toml`, also after Ctrl+C. Exit code 0: written, 4: the run passes, 11: it is inconclusive.
@@ -157,7 +163,11 @@ pub struct TimelineLimit {
 pub struct ReplayArgs {
     /// The folder of a run: target/trial/<scenario>-<seed>/. With `@12.3s` at its end, clients and faults end at that time, so
     /// what follows differs from the recorded run.
+    #[arg(required_unless_present = "bundle", default_value = ".", hide_default_value = true)]
     pub run: PathBuf,
+    /// An archive of `trial pack`, in place of the folder. Its programs run with your rights, so you must trust its author.
+    #[arg(long, value_name = "FILE", conflicts_with = "run")]
+    pub(crate) bundle: Option<PathBuf>,
     /// Ends clients and faults at this simulated time: `500ms`, `12.3s`.
     #[arg(long, value_name = "TIME", value_parser = parse_time)]
     pub until: Option<std::time::Duration>,
@@ -174,6 +184,8 @@ pub struct ReplayArgs {
     /// The command of a run that had one inside the simulated world. A folder never starts a command by itself.
     #[arg(last = true, value_name = "COMMAND")]
     pub(crate) command: Vec<std::ffi::OsString>,
+    #[command(flatten)]
+    pub(crate) looks: LookArgs,
 }
 
 /// `trial shrink`.

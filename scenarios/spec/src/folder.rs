@@ -6,6 +6,7 @@ use super::{ClientSpec, RunSpec};
 use reports::RunReport;
 use scenarios_application::outside::guests::COMMAND_OPTIONS;
 use scenarios_application::outside::{Finished, RECORDING};
+use scenarios_machine::{MACHINE, Place, variables};
 use scenarios_runner::logs::{COMMAND_LOG, KAFKA_LOG};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
@@ -78,7 +79,18 @@ impl StoredSpec {
 impl RunSpec {
     fn stored(&self) -> StoredSpec {
         // Each new field needs a decision here. The stored scenario has the effect of the ignored ones.
-        let RunSpec { named: _, settings: _, crash_point: _, until: _, scenario, seed, clients, bug, from_wire } = self;
+        let RunSpec {
+            named: _,
+            settings: _,
+            crash_point: _,
+            until: _,
+            machine: _,
+            scenario,
+            seed,
+            clients,
+            bug,
+            from_wire,
+        } = self;
         let software = &scenario.cluster.software;
         StoredSpec {
             seed: format!("{seed:016x}"),
@@ -101,6 +113,20 @@ impl RunSpec {
         std::fs::write(out.join(SCENARIO), scenario.to_toml())
     }
 
+    /// Writes what its guests saw, if it had any.
+    fn save_machine(&self, run: &Finished, out: &Path) -> std::io::Result<()> {
+        let kafka = scenarios_apache::Apache::of(&self.scenario.cluster.software).map(|kafka| kafka.cold().0);
+        let (places, variables) = match &self.clients {
+            ClientSpec::Simulated(application) => (application.places(), variables::record(&application.environment)),
+            _ if kafka.is_some() => (Place::of_this_process(), Default::default()),
+            _ => return Ok(()),
+        };
+
+        let mut record = run.machine.record();
+        (record.places, record.variables, record.kafka) = (places, variables, serde_json::to_value(kafka)?);
+        std::fs::write(out.join(MACHINE), serde_json::to_vec(&record)?)
+    }
+
     /// Writes the files of a run. From then on, the report of a run in real time names the command that replays them.
     pub fn save(&self, run: &mut Finished, out: &Path) -> std::io::Result<()> {
         if run.recording.is_some() {
@@ -112,6 +138,7 @@ impl RunSpec {
         self.save_scenario(out)?;
         std::fs::write(out.join(SPEC), serde_json::to_string_pretty(&self.stored())? + "\n")?;
         std::fs::write(out.join(CHECKPOINTS), checkpoints_text(&run.checkpoints))?;
+        self.save_machine(run, out)?;
         if let Some(recording) = &run.recording {
             std::fs::write(out.join(RECORDING), recording.encode())?;
         }

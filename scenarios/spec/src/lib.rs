@@ -18,6 +18,7 @@ use scenarios_application::simulated;
 use scenarios_file::{
     Action, Api, ClientKind, Event, EventKind, NodeDown, Scenario, SimDuration, Step, Target, Trigger,
 };
+use scenarios_machine::Machine;
 use scenarios_runner::run::{Options, Workloads, run_with};
 use serde::{Deserialize, Serialize};
 use sim::trace::Checkpoint;
@@ -44,6 +45,9 @@ pub struct RunSpec {
     pub until: Option<Duration>,
     /// See [`Options::from_wire`].
     pub from_wire: bool,
+    /// What its guests see. Only a replay has another one than this machine.
+    #[serde(skip)]
+    pub machine: Machine,
 }
 
 /// Who uses the cluster. A worker takes only the first two.
@@ -87,6 +91,7 @@ impl RunSpec {
             bug: None,
             until: None,
             from_wire: false,
+            machine: Machine::default(),
         }
     }
 
@@ -124,18 +129,21 @@ impl RunSpec {
     fn run_as_it_is(&self, options: &Options, ready: &dyn Fn(&Addresses)) -> Result<Finished, String> {
         let RunSpec { ref scenario, seed, bug, until, from_wire, .. } = *self;
         let options = &Options { bug, until, from_wire, ..options.clone() };
-        let software = node_software(&scenario.cluster.software, options.guest_logs.as_deref());
+        let machine = self.machine.fork();
+        let software = node_software(&scenario.cluster.software, options.guest_logs.as_deref(), machine.clone());
 
         let mut finished = match &self.clients {
             ClientSpec::Workloads => run_with(scenario, seed, options, software, Arc::new(Workloads)).into(),
-            ClientSpec::Simulated(application) => simulated::run(application, scenario, seed, options, software),
+            ClientSpec::Simulated(application) => {
+                simulated::run(application, scenario, seed, options, software, &machine)
+            }
             ClientSpec::RealTime(service) => serve(scenario, seed, options, software, Service::clone(service), ready)?,
             ClientSpec::Recorded(recording) => {
                 run_with(scenario, seed, options, software, Outside::replay(Recording::clone(recording), until)).into()
             }
         };
         finished.report.reproduce = self.command();
-        Ok(finished)
+        Ok(Finished { machine, ..finished })
     }
 
     /// The same for a run that is not in real time.

@@ -4,6 +4,7 @@ use super::{ClientSpec, RunSpec};
 use scenarios_application::outside::Goal;
 use scenarios_application::outside::same_result::{self, Reference};
 use scenarios_file::Scenario;
+use scenarios_machine::Files;
 use scenarios_runner::run::Options;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
@@ -12,8 +13,11 @@ use std::time::Duration;
 const LATE_START: Duration = Duration::from_secs(61);
 const MAX_KNOWN: usize = 32;
 
+/// With what its two runs have read.
+type Known = (Reference, [Files; 2]);
+
 /// By the scenario without its faults. A process has only one application.
-static KNOWN: Mutex<Vec<(Scenario, Reference)>> = Mutex::new(Vec::new());
+static KNOWN: Mutex<Vec<(Scenario, Known)>> = Mutex::new(Vec::new());
 
 impl ClientSpec {
     /// `None` unless they are a program that is about to run.
@@ -32,7 +36,9 @@ impl RunSpec {
         if !self.clients.goal().is_some_and(Goal::compares_results) {
             return Ok(None);
         }
-        let (mut spec, reference) = (self.clone(), Some(self.reference()?));
+        let (reference, read) = self.reference()?;
+        let (mut spec, reference) = (RunSpec { machine: self.machine.fork(), ..self.clone() }, Some(reference));
+        read.iter().for_each(|files| spec.machine.include(files));
         match &mut spec.clients {
             ClientSpec::Simulated(application) => Arc::make_mut(application).options.goal.reference = reference,
             ClientSpec::RealTime(service) => Arc::make_mut(service).goal.reference = reference,
@@ -41,7 +47,7 @@ impl RunSpec {
         Ok(Some(spec))
     }
 
-    fn reference(&self) -> Result<Reference, String> {
+    fn reference(&self) -> Result<Known, String> {
         let mut calm = self.scenario.clone();
         (calm.steps, calm.nemesis, calm.expect, calm.run.seed) = Default::default();
         let mut known = KNOWN.lock().unwrap_or_else(PoisonError::into_inner);
@@ -59,10 +65,17 @@ impl RunSpec {
                 ClientSpec::RealTime(service) => Arc::make_mut(service).keeps_output = true,
                 ClientSpec::Workloads | ClientSpec::Recorded(_) => {}
             }
-            let spec = RunSpec { clients, ..RunSpec::new(&self.named, calm.clone(), number.into()) };
+            let mut spec = RunSpec {
+                clients,
+                machine: self.machine.clone(),
+                ..RunSpec::new(&self.named, calm.clone(), number.into())
+            };
+            spec.machine.inspectors = None;
             spec.run_as_it_is(&Options { without_observations: true, ..Options::default() }, &|_| {})
         };
-        let reference = same_result::reference([run(0)?, run(1)?]);
+        let runs = [run(0)?, run(1)?];
+        let read = runs.each_ref().map(|run| run.machine.files());
+        let reference = (same_result::reference(runs), read);
         known.insert(0, (calm, reference.clone()));
         known.truncate(MAX_KNOWN);
         Ok(reference)

@@ -12,6 +12,7 @@ mod hunts;
 mod omissions;
 mod own_checks;
 mod pipes;
+mod replays;
 mod schemas;
 mod serve;
 mod specs;

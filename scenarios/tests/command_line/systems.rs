@@ -22,7 +22,7 @@ const CLIENT: &str =
     "for row; do until (exec 3<>/dev/tcp/db/7000 && echo $row >&3 && read -t 3 <&3); do sleep 1; done; done";
 const RUN: &str = "run one.toml --seed 1 --system shop.toml";
 
-fn user(steps: &str) -> Option<User> {
+pub fn user(steps: &str) -> Option<User> {
     let user = crate::guests::user(steps, CLIENT)?;
     user.write("shop.toml", SYSTEM);
     assert!(Command::new("cc").args(["-o", "store", "store.c"]).current_dir(&user.0).status().unwrap().success());

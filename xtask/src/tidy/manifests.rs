@@ -30,14 +30,15 @@ const MAY_IMPORT: &[(&str, &[&str])] = &[
 /// The crates of `trial`, and those of them that each may import. All may import the crates above.
 const TRIAL_MAY_IMPORT: &[(&str, &[&str])] = &[
     ("scenarios-program", &[]),
+    ("scenarios-machine", &[]),
     ("scenarios-file", &["program"]),
     ("scenarios-runner", &["program", "file"]),
     ("scenarios-agent", &["program"]),
-    ("scenarios-apache", &["program", "agent", "file", "runner"]),
-    ("scenarios-application", &["program", "agent", "file", "runner"]),
-    ("scenarios-spec", &["program", "file", "runner", "apache", "application"]),
+    ("scenarios-apache", &["program", "machine", "agent", "file", "runner"]),
+    ("scenarios-application", &["program", "machine", "agent", "file", "runner"]),
+    ("scenarios-spec", &["program", "machine", "file", "runner", "apache", "application"]),
     ("scenarios-search", &["program", "agent", "file", "runner", "apache", "application", "spec"]),
-    ("scenarios-cli", &["program", "file", "runner", "apache", "application", "spec", "search"]),
+    ("scenarios-cli", &["program", "machine", "file", "runner", "apache", "application", "spec", "search"]),
     ("scenarios", &["program", "file", "runner", "spec", "search", "cli"]),
 ];
 

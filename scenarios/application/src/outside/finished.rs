@@ -27,11 +27,13 @@ pub struct Finished {
     pub recording: Option<Recording>,
     /// The time by which the world fell behind the real clock.
     pub given_up: Duration,
+    /// It has recorded what the guests saw.
+    pub machine: scenarios_machine::Machine,
 }
 
 impl From<(RunReport, Vec<Checkpoint>)> for Finished {
     fn from((report, checkpoints): (RunReport, Vec<Checkpoint>)) -> Self {
-        let (requests, conversations, results, log, given_up) = Default::default();
+        let (requests, conversations, results, log, given_up, machine) = Default::default();
         Finished {
             report,
             checkpoints,
@@ -41,6 +43,7 @@ impl From<(RunReport, Vec<Checkpoint>)> for Finished {
             log,
             log_file: None,
             recording: None,
+            machine,
             given_up,
         }
     }

@@ -51,7 +51,7 @@ pub use goal::{Feed, Goal, Guarantee, MAX_TIME_LIMIT};
 pub use input::{MAX_RECORDS, generated_records, read_records};
 pub(crate) use messages::{Exchange, Grant, Output, Query};
 pub use messages::{Exit, Input, Stop};
-pub(crate) use notices::MAX_FILES;
+
 pub use recording::{ClientSetup, MAX_SIZE, RECORDING, Recording};
 pub(crate) use scenarios_runner::cluster::mailbox::Order;
 use scenarios_runner::run::{Judged, Seen};

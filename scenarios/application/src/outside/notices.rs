@@ -11,7 +11,7 @@ use std::path::PathBuf;
 /// The most notices of a run, besides those about limits.
 const MAX_NOTICES: usize = 100;
 /// The most files that a run records.
-pub(crate) const MAX_FILES: usize = 100_000;
+const MAX_FILES: usize = 100_000;
 /// The most notices in one sentence.
 const NAMED: usize = 3;
 

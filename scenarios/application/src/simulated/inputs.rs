@@ -1,69 +1,58 @@
-//! Hashes of what a run of guests depended on.
-#![allow(clippy::disallowed_methods, reason = "the world has ended")]
+//! What a run of an application depended on, and the same application as a replay shows it.
 
-use crate::outside::MAX_FILES;
-use crate::outside::guests::{Application, RUNS};
+use crate::outside::guests::{Application, Role, in_shell};
 use reports::guests::Inputs;
+use scenarios_machine::{Place, Places, Record, Text, variables};
 use std::collections::{BTreeMap, BTreeSet};
-use std::io::{self, Read};
-use std::os::unix::ffi::OsStrExt;
-use std::os::unix::fs::MetadataExt;
-use std::path::{Path, PathBuf};
-use std::sync::{Mutex, PoisonError};
-use xxhash_rust::xxh3::{Xxh3, xxh3_64};
+use std::path::PathBuf;
 
-/// Of a larger file, only the size and this many bytes count.
-const MAX_HASHED_BYTES: u64 = 1 << 30;
+impl Application {
+    /// `read` are the files of its own guests.
+    pub(super) fn inputs(&self, read: &BTreeSet<PathBuf>) -> Inputs {
+        let files = self.machine.files();
+        let file = |path: &PathBuf| (path.display().to_string(), files.hash(path).unwrap_or("unreadable".to_owned()));
+        let environment =
+            self.environment.iter().map(|(name, value)| (name.display().to_string(), variables::hash(value)));
+        Inputs {
+            command: self.command.clone(),
+            check: self.options.check.clone(),
+            folder: self.folder.to_string_lossy().into_owned(),
+            environment: environment.collect(),
+            files: read.iter().chain(&self.system).map(file).collect(),
+            cpu_features: sim_guest::cpu_features().into_iter().map(str::to_owned).collect(),
+        }
+    }
 
-/// The device, the inode, the size and the time of the last change.
-type Version = (u64, u64, u64, i64, i64);
+    /// Those of this process, and those of its system.
+    pub fn places(&self) -> BTreeMap<Place, Text> {
+        let (mut places, folder) =
+            (Place::of_this_process(), self.members.iter().find_map(|member| member.folder.as_ref()));
+        if let Some((folder, file)) = folder.zip(self.system.as_ref()) {
+            places.extend([(Place::SystemFolder, Text::of(folder)), (Place::SystemFile, Text::of(file))]);
+        }
+        places
+    }
 
-/// The hashes of files that earlier runs of this process have read. A JDK has hundreds of megabytes.
-static KNOWN: Mutex<BTreeMap<Version, u64>> = Mutex::new(BTreeMap::new());
+    /// Gives it the folders of a recorded run, also in what the user has typed.
+    pub fn move_to(&mut self, record: &Record, recorded: &Inputs, places: &Places) {
+        let place = |place| record.places.get(&place).map(|path| path.path().to_owned());
+        self.folder = place(Place::WorkingFolder).map_or(self.folder.clone(), Into::into);
+        self.system = self.system.take().map(|own| place(Place::SystemFile).unwrap_or(own));
 
-pub(super) fn inputs(application: &Application, files: &BTreeSet<PathBuf>) -> Inputs {
-    let runs = Path::new(&application.folder).join(RUNS);
-    let file = |path: &PathBuf| {
-        let hash = hash(path, &runs).map_or_else(|_| "unreadable".to_owned(), |hash| format!("{hash:016x}"));
-        (path.display().to_string(), hash)
-    };
-    // A value can be a password, so its hash is too short to identify it.
-    let variables = application.environment.iter().map(|(name, value)| {
-        (name.to_string_lossy().into_owned(), format!("{:04x}", xxh3_64(value.as_bytes()) & 0xffff))
-    });
-    Inputs {
-        command: application.command.clone(),
-        check: application.options.check.clone(),
-        folder: application.folder.to_string_lossy().into_owned(),
-        environment: variables.collect(),
-        files: files.iter().map(file).collect(),
-        cpu_features: sim_guest::cpu_features().into_iter().map(str::to_owned).collect(),
-    }
-}
+        let words = self.command.iter_mut().zip(&recorded.command);
+        for (typed, recorded) in words.chain(self.options.check.iter_mut().zip(&recorded.check)) {
+            if places.spellings(typed).contains(recorded) {
+                typed.clone_from(recorded);
+            }
+        }
 
-/// A guest always sees `runs` and the folders above it, so they do not count.
-fn hash(path: &Path, runs: &Path) -> io::Result<u64> {
-    let metadata = path.metadata()?;
-    if metadata.is_dir() {
-        let entries = path.read_dir()?.flatten().filter(|entry| !runs.starts_with(entry.path()));
-        return Ok(entries.map(|entry| xxh3_64(entry.file_name().as_bytes())).fold(0, u64::wrapping_add));
+        for member in &mut self.members {
+            member.folder = member.folder.take().and(place(Place::SystemFolder));
+            match (member.role, &self.options.check) {
+                (Role::Command, _) => member.command.clone_from(&self.command),
+                (Role::Check, Some(line)) => member.command = in_shell(line),
+                _ => {}
+            }
+        }
     }
-    if !metadata.is_file() {
-        return Err(io::ErrorKind::InvalidInput.into());
-    }
-    let version = (metadata.dev(), metadata.ino(), metadata.len(), metadata.ctime(), metadata.ctime_nsec());
-    let known = || KNOWN.lock().unwrap_or_else(PoisonError::into_inner);
-    if let Some(hash) = known().get(&version) {
-        return Ok(*hash);
-    }
-    let mut file = std::fs::File::open(path)?.take(MAX_HASHED_BYTES);
-    let (mut hash, mut buffer) = (Xxh3::with_seed(metadata.len()), vec![0; 1 << 16]);
-    while let read @ 1.. = file.read(&mut buffer)? {
-        hash.update(&buffer[..read]);
-    }
-    let mut known = known();
-    if known.len() >= MAX_FILES {
-        known.clear();
-    }
-    Ok(*known.entry(version).or_insert(hash.digest()))
 }

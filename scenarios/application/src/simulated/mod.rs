@@ -3,15 +3,27 @@
 
 mod inputs;
 
-use crate::outside::guests::{Application, FIRST_PORT};
+use crate::outside::guests::{AGENT, Application, FIRST_PORT};
 use crate::outside::{ClientSetup, Conversations, Ending, Finished, Outside};
 use reports::guests::Guests;
 use scenarios_file::{Action, Scenario, Step};
+use scenarios_machine::Machine;
 use scenarios_runner::cluster::NodeSoftware;
 use scenarios_runner::logs;
 use scenarios_runner::recorder::START;
 use scenarios_runner::run::Options;
+use sim_guest::RealFiles;
 use std::sync::Arc;
+
+/// Returns whether guests find the Java agent.
+fn provide_agent(machine: &Machine) -> bool {
+    if !machine.is_bundle()
+        && let Ok(jar) = scenarios_agent::jar()
+    {
+        machine.mount(AGENT, jar);
+    }
+    machine.status(AGENT.as_ref()).is_ok()
+}
 
 pub fn run(
     application: &Arc<Application>,
@@ -19,6 +31,7 @@ pub fn run(
     seed: u64,
     options: &Options,
     software: Arc<dyn NodeSoftware>,
+    machine: &Machine,
 ) -> Finished {
     let own = &application.options;
     let plan = ClientSetup {
@@ -30,14 +43,16 @@ pub fn run(
         goal: own.goal.clone(),
     };
     let has_delays = |step: &Step| matches!(&step.action, Action::SlowCommand(fault) if fault.threads.delays.is_some());
-    let agent =
-        scenario.steps.iter().any(has_delays).then(|| std::fs::read(scenarios_agent::jar().ok()?).ok()).flatten();
-    let outside = Outside::of_guests(plan, Arc::new(Application { agent, ..Application::clone(application) }));
+    let has_agent = scenario.steps.iter().any(has_delays) && provide_agent(machine);
+    let application = Arc::new(Application { has_agent, machine: machine.clone(), ..Application::clone(application) });
+    // No guest reads this file, but a replay needs it.
+    application.system.iter().filter(|file| file.is_file()).for_each(|file| drop(machine.content(file)));
+
+    let outside = Outside::of_guests(plan, application.clone());
     outside.activity().output.file =
         options.guest_logs.as_ref().and_then(|folder| logs::create(&folder.join(logs::COMMAND_LOG)));
     let (mut report, checkpoints) = scenarios_runner::run::run_with(scenario, seed, options, software, outside.clone());
-    let mut activity = std::mem::take(&mut *outside.activity());
-    activity.notices.files.extend(application.system.clone());
+    let activity = std::mem::take(&mut *outside.activity());
 
     let mut guests = Guests::default();
     (guests.instances, guests.notices) =
@@ -45,7 +60,7 @@ pub fn run(
     (guests.has_forced_switch, guests.events) = (activity.notices.has_forced_switch, activity.events);
     // Such a run is not stored.
     if !options.without_observations {
-        guests.inputs = inputs::inputs(application, &activity.notices.files);
+        guests.inputs = application.inputs(&activity.notices.files);
     }
     let log = activity.output.finish(&mut guests);
     report.timeline.guests = Some(guests);

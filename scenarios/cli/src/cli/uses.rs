@@ -5,7 +5,7 @@ use clap::Subcommand;
 use std::fmt::Write;
 
 const USES: [(&str, &[&str]); 5] = [
-    ("Reproduce a failure from a seed", &["run", "replay", "shrink", "report", "diff", "export"]),
+    ("Reproduce a failure from a seed", &["run", "replay", "pack", "shrink", "report", "diff", "export"]),
     ("Run chaos in CI", &["explore", "merge", "hunt", "serve", "scenario"]),
     ("Verify a broker before its release", &["verify", "torture", "check", "bugs", "doctor", "bench"]),
     ("Learn how Kafka works", &["learn", "explain"]),

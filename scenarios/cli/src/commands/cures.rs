@@ -29,7 +29,7 @@ pub(super) fn cures(folder: &Path, args: &CureArgs, common: &Common) -> Result<(
         ));
     }
     let typed = BrokerArgs { kafka: args.kafka.clone(), tuning: args.tuning.clone(), ..BrokerArgs::default() };
-    recorded.choose_broker(command, typed)?;
+    recorded.choose_broker_on(&Default::default(), command, typed)?;
     let spec = recorded.spec(recorded.application(command, &args.users, (&args.programs, &args.command))?, None)?;
 
     // The cures come from a new run, because anyone can have written the folder.

@@ -37,7 +37,8 @@ pub(super) fn read(args: &GateArgs, tested: &BrokerArgs) -> Result<Gate, ExitCod
     let mut tuning = Tuning { patches: Vec::new(), changes_since: None, ..tested.tuning.clone().into() };
     let first = if tuning.upgrade_to.is_some() { first } else { baseline };
     tuning.upgrade_to = tuning.upgrade_to.map(|_| baseline.clone());
-    let software = software_of(first, &tuning, tested.cold_jvm).map_err(|why| refuse("--baseline", &[why], USAGE))?;
+    let software = software_of(first, &tuning, tested.cold_jvm, &Default::default())
+        .map_err(|why| refuse("--baseline", &[why], USAGE))?;
 
     let versions = software.apache.iter().flat_map(|kafka| kafka.upgrade.iter().chain([kafka]));
     gate.listed = versions.flat_map(|kafka| scenarios_apache::listed_bugs(kafka)).collect();

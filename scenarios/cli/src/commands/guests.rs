@@ -8,6 +8,9 @@ use crate::cli::{ApplicationArgs, Common, GuestArgs, HostArgs, ProgramArgs};
 use broker_security::{TestListener, TestUser};
 use scenarios_application::outside::guests::{Application, CommandOptions, Member, Role, read_system};
 use scenarios_file::{ClientKind, Loaded, Scenario};
+use scenarios_machine::bundle::Bundle;
+use scenarios_machine::{Machine, Place};
+use sim_guest::RealFiles;
 use std::ffi::OsString;
 use std::path::Path;
 use std::process::ExitCode;
@@ -47,14 +50,32 @@ pub(super) fn application(args: &ApplicationArgs, hosts: &HostArgs, typed: Typed
         system: None,
         check: None,
     };
-    with_options(options, &hosts.users, typed)
+    set_up(with_options(options, &hosts.users, typed, None)?, &Machine::default())
+}
+
+/// Reads the file that the recorded run had. `typed` must have its name, so that no other one seems to run.
+fn packed_system(bundle: &Bundle, typed: &str, recorded: Option<&str>) -> Result<Vec<Member>, String> {
+    let is_meant = recorded.is_some_and(|recorded| Path::new(recorded).file_name() == Path::new(typed).file_name());
+    let path =
+        bundle.record.places.get(&Place::SystemFile).filter(|_| is_meant).ok_or("the bundle has no such system")?;
+    let file = bundle.content(path.path()).or(Err("the bundle lacks it; `pack` takes it only with --with-file"))?;
+    read_system(&sim_guest::path_of_open(&file))
 }
 
 /// The hosts of a system or of a command, and then that of the check.
-fn members(programs: &ProgramArgs, command: &[String], instances: u32) -> Result<Vec<Member>, ExitCode> {
+fn members(
+    programs: &ProgramArgs,
+    command: &[String],
+    options: &CommandOptions,
+    bundle: Option<&Bundle>,
+) -> Result<Vec<Member>, ExitCode> {
+    let read = |file: &str| match bundle {
+        Some(bundle) => packed_system(bundle, file, options.system.as_deref()),
+        None => read_system(file.as_ref()),
+    };
     let mut members = match &programs.system {
-        None => Member::of_command(command, instances),
-        Some(file) => read_system(file.as_ref()).map_err(|why| {
+        None => Member::of_command(command, options.instances),
+        Some(file) => read(file).map_err(|why| {
             eprintln!("trial: {file}: {}", broker_types::OneLine(&why));
             ExitCode::from(INVALID_FILE)
         })?,
@@ -66,18 +87,19 @@ fn members(programs: &ProgramArgs, command: &[String], instances: u32) -> Result
     Ok(members)
 }
 
-/// Adds the programs, and the folder and the environment of this process. Runs the setups of services.
+/// Adds the programs, and the folder and the environment of this process.
 pub(super) fn with_options(
     mut options: CommandOptions,
     users: &[TestUser],
     (programs, command): Typed<'_>,
+    bundle: Option<&Bundle>,
 ) -> Result<Application, ExitCode> {
     sim_guest::probe().map_err(|why| refuse(&format!("{why}\n       {}", in_real_time())))?;
     TestListener::new(false, users, Path::new("")).map_err(|why| refuse(&format!("--user: {why}")))?;
     let command: Option<Vec<String>> = command.iter().map(|word| Some(word.to_str()?.to_owned())).collect();
     let command = command.ok_or_else(|| refuse("the command is not valid UTF-8; put it into a script"))?;
 
-    let members = members(programs, &command, options.instances)?;
+    let members = members(programs, &command, &options, bundle)?;
     options.goal.has_check = members.last().is_some_and(|last| last.role == Role::Check);
     options.instances = members.len() as u32 - u32::from(options.goal.has_check);
     (options.system, options.check) = (programs.system.clone(), programs.check.line.clone());
@@ -86,22 +108,31 @@ pub(super) fn with_options(
         eprintln!("trial: cannot find the working folder: {error}");
         ExitCode::from(TRY_AGAIN)
     })?;
-    // These variables are options of `trial`, or belong to a `trial serve` around it.
-    let is_ours = |name: &str| name.starts_with("TRIAL_") || name.starts_with("KAFKA_TRIAL_");
-    let variables = std::env::vars_os().filter(|(name, _)| !is_ours(&name.to_string_lossy()));
-    let mut application = Application {
+    Ok(Application {
         command,
         members,
-        system: programs.system.as_ref().map(|file| folder.join(file)),
+        system: programs.system.as_ref().map(|file| folder.join(file).canonicalize().unwrap_or(folder.join(file))),
         prepared: None,
-        agent: None,
-        environment: sim_guest::environment(variables),
+        has_agent: false,
+        machine: Machine::default(),
+        environment: environment(),
         folder: folder.into(),
         passwords: users.iter().map(|user| user.password.clone()).collect(),
         options,
         signal: Arc::default(),
-    };
-    application.set_up().map_err(|error| {
+    })
+}
+
+/// The variables of this process that guests get.
+pub(super) fn environment() -> Vec<(OsString, OsString)> {
+    // These variables are options of `trial`, or belong to a `trial serve` around it.
+    let is_ours = |name: &str| name.starts_with("TRIAL_") || name.starts_with("KAFKA_TRIAL_");
+    sim_guest::environment(std::env::vars_os().filter(|(name, _)| !is_ours(&name.to_string_lossy())))
+}
+
+/// Runs the setups of its services.
+pub(super) fn set_up(mut application: Application, machine: &Machine) -> Result<Application, ExitCode> {
+    application.set_up(machine).map_err(|error| {
         eprintln!("trial: cannot keep the result of the setup: {error}");
         ExitCode::from(TRY_AGAIN)
     })?;

@@ -15,6 +15,7 @@ mod guests;
 mod hunt;
 mod learn;
 mod merge;
+mod pack;
 mod recorded;
 mod replay;
 mod run;
@@ -94,6 +95,7 @@ pub fn main(cli: Cli) -> ExitCode {
         Command::Explain(args) => explain::explain(&args, &common),
         Command::Learn(args) => learn::learn(&args, &common),
         Command::Replay(args) => replay::replay(&args, &common).unwrap_or_else(|code| code),
+        Command::Pack(args) => code(pack::pack(&args, &common)),
         Command::Shrink(args) => code(shrink::shrink(&args, &common)),
         Command::Report(args) => code(compare::report(&ReportArgs { run: folder_of(&args.run), ..args }, &common)),
         Command::Diff(args) => code(compare::diff(&args, &common)),

@@ -8,7 +8,9 @@ use reports::RunReport;
 use reports::guests::Inputs;
 use scenarios_application::outside::guests::{Application, COMMAND_OPTIONS, CommandOptions};
 use scenarios_application::outside::{Finished, MAX_SIZE, RECORDING, Recording};
-use scenarios_file::{ClientKind, Loaded, Scenario};
+use scenarios_file::{ClientKind, Loaded, Scenario, Software};
+use scenarios_machine::bundle::Bundle;
+use scenarios_machine::{MACHINE, Machine, Record};
 use scenarios_runner::run::Options;
 use scenarios_search::rerun::{first_difference, read_checkpoints};
 use scenarios_spec::folder::{CHECKPOINTS, SPEC, StoredClients, StoredSpec};
@@ -50,6 +52,26 @@ pub(super) struct Recorded {
     kafka: Value,
 }
 
+/// Where the files of a run are.
+#[derive(Clone, Copy)]
+pub(super) struct Folder<'a> {
+    pub(super) path: &'a Path,
+    /// The content of `path`, if that is a bundle.
+    pub(super) bundle: Option<&'a Arc<Bundle>>,
+}
+
+impl<'a, P: AsRef<Path> + ?Sized> From<&'a P> for Folder<'a> {
+    fn from(path: &'a P) -> Self {
+        Folder { path: path.as_ref(), bundle: None }
+    }
+}
+
+impl Folder<'_> {
+    pub(super) fn has(self, name: &str) -> bool {
+        self.bundle.map_or_else(|| self.path.join(name).exists(), |bundle| bundle.file_of_run(name).is_ok())
+    }
+}
+
 /// The folder of a run, also if `path` is one of the reports in it.
 pub(super) fn folder_of(path: &Path) -> PathBuf {
     match path.parent().filter(|_| [PAGE, TEXT, RESULTS, TIMELINE].iter().any(|name| path.ends_with(name))) {
@@ -58,16 +80,11 @@ pub(super) fn folder_of(path: &Path) -> PathBuf {
     }
 }
 
-fn read_guests(folder: &Path, results: &Value) -> Result<(CommandOptions, Inputs), ExitCode> {
+fn read_guests(folder: Folder<'_>, results: &Value) -> Result<(CommandOptions, Inputs), ExitCode> {
     let inputs =
         serde_json::from_value(results["guests"]["inputs"].clone()).map_err(|error| invalid(folder, RESULTS, error))?;
-    let mut bytes = Vec::new();
-    let read = open(folder, COMMAND_OPTIONS)?
-        .take(MAX_TEXT_MIB << 20)
-        .read_to_end(&mut bytes)
-        .map_err(|error| error.to_string());
-    let options =
-        read.and_then(|_| CommandOptions::decode(&bytes)).map_err(|why| invalid(folder, COMMAND_OPTIONS, why))?;
+    let options = CommandOptions::decode(&read_bytes(folder, COMMAND_OPTIONS)?)
+        .map_err(|why| invalid(folder, COMMAND_OPTIONS, why))?;
     Ok((options, inputs))
 }
 
@@ -77,45 +94,58 @@ fn tuning_flags(kafka: &Value) -> String {
     words.fold(String::new(), |line, word| format!("{line} {}", scenarios_program::shell::quote(word)))
 }
 
-fn read_spec(folder: &Path, results: &Value) -> Result<StoredSpec, ExitCode> {
-    if !folder.join(SPEC).exists() {
-        return Ok(StoredSpec::of_older_folder(folder, results));
+fn read_spec(folder: Folder<'_>, results: &Value) -> Result<StoredSpec, ExitCode> {
+    if !folder.has(SPEC) {
+        return Ok(StoredSpec::of_older_folder(folder.path, results));
     }
     serde_json::from_str(read_text(folder, SPEC)?.trim_start_matches('\u{feff}'))
         .map_err(|error| invalid(folder, SPEC, error))
 }
 
-fn read_recording(folder: &Path) -> Result<Recording, ExitCode> {
+fn read_recording(folder: Folder<'_>) -> Result<Recording, ExitCode> {
     let mut bytes = Vec::new();
     let read = open(folder, RECORDING)?.take(2 * MAX_SIZE).read_to_end(&mut bytes).map_err(|error| error.to_string());
     read.and_then(|_| Recording::decode(&bytes)).map_err(|why| invalid(folder, RECORDING, why))
 }
 
 /// Prints why a file of a folder cannot be used, and returns the exit code.
-pub(super) fn invalid(folder: &Path, name: &str, why: impl std::fmt::Display) -> ExitCode {
-    eprintln!("trial: {}: {name}: {why}", folder.display());
+pub(super) fn invalid<'a>(folder: impl Into<Folder<'a>>, name: &str, why: impl std::fmt::Display) -> ExitCode {
+    eprintln!("trial: {}: {name}: {why}", folder.into().path.display());
     ExitCode::from(INVALID_FILE)
 }
 
 /// Opens a file of a folder. Devices and pipes are refused, because they may never end.
-pub(super) fn open(folder: &Path, name: &str) -> Result<File, ExitCode> {
-    let path = folder.join(name);
+pub(super) fn open<'a>(folder: impl Into<Folder<'a>>, name: &str) -> Result<File, ExitCode> {
+    let folder = folder.into();
+    if let Some(bundle) = folder.bundle {
+        return bundle.file_of_run(name).map_err(|error| invalid(folder, name, error));
+    }
+    let path = folder.path.join(name);
     if path.exists() && !path.is_file() {
         return Err(invalid(folder, name, "it is not a regular file"));
     }
     File::open(path).map_err(|error| invalid(folder, name, error))
 }
 
-pub(super) fn read_text(folder: &Path, name: &str) -> Result<String, ExitCode> {
+pub(super) fn read_bytes(folder: Folder<'_>, name: &str) -> Result<Vec<u8>, ExitCode> {
     let mut file = open(folder, name)?.take((MAX_TEXT_MIB << 20) + 1);
-    let text = std::io::read_to_string(&mut file);
+    let mut bytes = Vec::new();
+    file.read_to_end(&mut bytes).map_err(|error| invalid(folder, name, error))?;
     if file.limit() == 0 {
         return Err(invalid(folder, name, format!("it has more than {MAX_TEXT_MIB} MiB")));
     }
-    text.map_err(|error| invalid(folder, name, error))
+    Ok(bytes)
 }
 
-pub(super) fn read_results(folder: &Path) -> Result<Value, ExitCode> {
+pub(super) fn read_text<'a>(folder: impl Into<Folder<'a>> + Copy, name: &str) -> Result<String, ExitCode> {
+    std::io::read_to_string(&read_bytes(folder.into(), name)?[..]).map_err(|error| invalid(folder, name, error))
+}
+
+pub(super) fn read_record(folder: &Path) -> Result<Record, ExitCode> {
+    Record::decode(&read_text(folder, MACHINE)?).map_err(|why| invalid(folder, MACHINE, why))
+}
+
+pub(super) fn read_results<'a>(folder: impl Into<Folder<'a>> + Copy) -> Result<Value, ExitCode> {
     let text = read_text(folder, RESULTS)?;
     serde_json::from_str(text.trim_start_matches('\u{feff}')).map_err(|error| invalid(folder, RESULTS, error))
 }
@@ -125,7 +155,8 @@ impl Recorded {
     ///
     /// # Errors
     /// The exit code, after the error was printed.
-    pub(super) fn load(folder: &Path) -> Result<Self, ExitCode> {
+    pub(super) fn load<'a>(folder: impl Into<Folder<'a>>) -> Result<Self, ExitCode> {
+        let folder = folder.into();
         let results = read_results(folder)?;
         let text = |key: &str| results.get(key).and_then(Value::as_str);
         let (Some(_), Some(fingerprint)) = (text("seed"), text("fingerprint")) else {
@@ -141,7 +172,9 @@ impl Recorded {
         };
 
         let kind = guests.as_ref().map_or(clients.kind(), |(options, _)| ClientKind::Guests(options.instances));
-        let file = folder.join(SCENARIO).to_string_lossy().into_owned();
+        let packed = folder.bundle.map(|_| open(folder, SCENARIO)).transpose()?;
+        let file =
+            packed.as_ref().map_or(folder.path.join(SCENARIO), sim_guest::path_of_open).to_string_lossy().into_owned();
         let Loaded { mut scenario, text: source, .. } = load_scenario_for(kind, &file, false)?;
         // Up to 7e3fd76, the file of a folder had all features, also those that its Kafka lacked. Our broker has them all.
         if results["kafka"]["flags"].is_null() {
@@ -151,7 +184,7 @@ impl Recorded {
         scenario.cluster.software.is_derived = stored.derives_facts;
 
         let named = match clients {
-            ClientSpec::Recorded(_) => folder.to_string_lossy().into_owned(),
+            ClientSpec::Recorded(_) => folder.path.to_string_lossy().into_owned(),
             _ if in_catalog.is_some() => scenario.name.clone(),
             _ => file.clone(),
         };
@@ -186,38 +219,62 @@ impl Recorded {
         self.guests.is_some()
     }
 
+    pub(super) fn inputs(&self) -> Option<&Inputs> {
+        self.guests.as_ref().map(|(_, inputs)| inputs)
+    }
+
+    /// A command of `trial` for this run, with all that its folder may not choose.
+    pub(super) fn line_to_type(&self, (verb, folder): (&str, &Path)) -> String {
+        use scenarios_program::shell::{program, quote, quote_path};
+        let kafka = self.kafka["version"]
+            .as_str()
+            .map(|version| format!(" --kafka {}{}", quote(version), tuning_flags(&self.kafka)));
+        let command = self.guests.as_ref().map(|(options, inputs)| options.typed(&inputs.command));
+        format!(
+            "{} {verb} {}{}{}",
+            program(),
+            quote_path(folder),
+            kafka.unwrap_or_default(),
+            command.unwrap_or_default()
+        )
+    }
+
     /// The arguments for the run's broker, with the Apache Kafka that the user has typed. `verb` is the command of `trial`.
     ///
     /// # Errors
     /// The exit code, after the error was printed. Without `--kafka`, that has the line to type.
     pub(super) fn broker(&self, (verb, folder): (&str, &Path), typed: BrokerArgs) -> Result<BrokerArgs, ExitCode> {
-        let Some(version) = self.kafka["version"].as_str().filter(|_| typed.kafka.is_none()) else {
+        if !self.kafka["version"].is_string() || typed.kafka.is_some() {
             return Ok(BrokerArgs {
                 derive_facts: self.spec.scenario.cluster.software.is_derived,
                 cold_jvm: self.kafka["warm_jvm"] == false,
                 ..typed
             });
-        };
-        let (program, folder, version) = (
-            scenarios_program::shell::program(),
-            scenarios_program::shell::quote_path(folder),
-            scenarios_program::shell::quote(version),
-        );
+        }
         let why = "this run had Apache Kafka, which only runs if you name its version or its folder";
         Err(super::refuse(&format!(
-            "{why}:\n       {program} {verb} {folder} --kafka {version}{}",
-            tuning_flags(&self.kafka)
+            "{why}. Read this line before you run it:\n       {}",
+            self.line_to_type((verb, folder))
         )))
     }
 
     /// Lets later runs use that broker.
-    pub(super) fn choose_broker(&mut self, command: (&str, &Path), typed: BrokerArgs) -> Result<(), ExitCode> {
-        let software = super::settings::software(&self.broker(command, typed)?)?;
+    pub(super) fn choose_broker_on(
+        &mut self,
+        machine: &Machine,
+        command: (&str, &Path),
+        typed: BrokerArgs,
+    ) -> Result<(), ExitCode> {
+        let software = super::settings::software_on(machine, &self.broker(command, typed)?)?;
         if let Some(why) = scenarios_spec::refusals(&software, &self.spec.scenario).first() {
             return Err(invalid(command.1, SCENARIO, why));
         }
-        self.spec.scenario.cluster.software = software;
+        self.use_software(software);
         Ok(())
+    }
+
+    pub(super) fn use_software(&mut self, software: Software) {
+        self.spec.scenario.cluster.software = software;
     }
 
     fn changes_of_kafka(&self, later: &RunReport) -> Vec<String> {
@@ -243,13 +300,16 @@ impl Recorded {
         changed.chain(tuned).chain(is_forced.then(|| FORCED.to_owned())).collect()
     }
 
-    /// Why a later run of guests can differ from the recorded one, in phrases.
-    pub(super) fn causes(&self, later: &RunReport) -> Vec<String> {
+    /// Why a later run of guests can differ from the recorded one, in phrases. `of_machine` are those that a replay could not restore.
+    pub(super) fn causes(&self, later: &RunReport, of_machine: Option<Vec<String>>) -> Vec<String> {
         let mut causes = self.changes_of_kafka(later);
         let Some(((options, inputs), later)) = self.guests.as_ref().zip(later.timeline.guests.as_ref()) else {
-            return causes;
+            return [causes, of_machine.unwrap_or_default()].concat();
         };
-        causes.extend(inputs.changes(&later.inputs));
+        causes.extend(match of_machine {
+            Some(others) => [inputs.typed_changes(&later.inputs), others].concat(),
+            None => inputs.changes(&later.inputs),
+        });
         if self.has_forced_switch || later.has_forced_switch {
             causes.push(FORCED.to_owned());
         }
@@ -268,12 +328,25 @@ impl Recorded {
     /// The exit code, after the error was printed. Without a command, that has the line to type.
     pub(super) fn application(
         &self,
+        command: (&str, &Path),
+        users: &[TestUser],
+        typed: guests::Typed<'_>,
+    ) -> Result<Option<Application>, ExitCode> {
+        self.typed_application(command, users, typed, None)?
+            .map(|typed| guests::set_up(typed, &Machine::default()))
+            .transpose()
+    }
+
+    /// The same before its setups have run.
+    pub(super) fn typed_application(
+        &self,
         (verb, folder): (&str, &Path),
         users: &[TestUser],
         typed @ (programs, command): guests::Typed<'_>,
+        bundle: Option<&Bundle>,
     ) -> Result<Option<Application>, ExitCode> {
         let has_programs = !command.is_empty() || programs.system.is_some();
-        let Some((options, inputs)) = &self.guests else {
+        let Some((options, _)) = &self.guests else {
             let why = format!(
                 "{} had no command inside the simulated world; remove `-- COMMAND` and its flags",
                 folder.display()
@@ -294,12 +367,11 @@ impl Recorded {
             }
             () if !users.iter().map(|user| &user.name).eq(&options.users) => "--user must name the users of this run",
             () => {
-                let application = guests::with_options(options.clone(), users, typed)?;
+                let application = guests::with_options(options.clone(), users, typed, bundle)?;
                 return guests::check_services(self.scenario(), self.file(), &application).map(|()| Some(application));
             }
         };
-        let (program, folder) = (scenarios_program::shell::program(), scenarios_program::shell::quote_path(folder));
-        let line = format!("{program} {verb} {folder}{}", options.typed(&inputs.command));
+        let line = self.line_to_type((verb, folder));
         Err(super::refuse(&format!("{why}. Read this line before you run it:\n       {line}")))
     }
 

@@ -5,6 +5,7 @@ use crate::cli::{BrokerArgs, SettingArgs};
 use scenarios_apache::Apache;
 use scenarios_file::{Bytes, Config, MAX_FILE_BYTES, Overrides, Scenario};
 use scenarios_file::{Software, Tuning};
+use scenarios_machine::Machine;
 use scenarios_runner::run::{MAX_MEMORY, refused_workloads, unmet_needs};
 use std::io::Error;
 use std::path::Path;
@@ -111,13 +112,18 @@ pub(super) fn objections(scenario: &Scenario, shortened: &Scenario, max_memory: 
 /// # Errors
 /// The exit code, after the error was printed.
 pub(super) fn software(args: &BrokerArgs) -> Result<Software, ExitCode> {
-    let Some(given) = &args.kafka else { return Ok(Software { is_derived: args.derive_facts, apache: None }) };
-    software_of(given, &args.tuning.clone().into(), args.cold_jvm).map_err(|why| refuse("--kafka", &[why], USAGE))
+    software_on(&Machine::default(), args)
 }
 
-pub(super) fn software_of(given: &str, tuning: &Tuning, is_cold: bool) -> Result<Software, String> {
+pub(super) fn software_on(machine: &Machine, args: &BrokerArgs) -> Result<Software, ExitCode> {
+    let Some(given) = &args.kafka else { return Ok(Software { is_derived: args.derive_facts, apache: None }) };
+    software_of(given, &args.tuning.clone().into(), args.cold_jvm, machine)
+        .map_err(|why| refuse("--kafka", &[why], USAGE))
+}
+
+pub(super) fn software_of(given: &str, tuning: &Tuning, is_cold: bool, machine: &Machine) -> Result<Software, String> {
     let kafka = Apache::find(given, tuning)?;
-    Ok(Software { is_derived: true, apache: Some(if is_cold { kafka } else { kafka.warmed() }.0) })
+    Ok(Software { is_derived: true, apache: Some(if is_cold { kafka } else { kafka.warmed(machine) }.0) })
 }
 
 /// A file with the name of the swarm wins.

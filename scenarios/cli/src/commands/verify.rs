@@ -244,7 +244,7 @@ fn gaps(summary: &Summary, parts: &[PartReport], software: &Software) -> Vec<Str
 }
 
 fn idle_checks(summary: &Summary, software: &Software) -> Option<String> {
-    let software = scenarios_spec::node_software(software, None);
+    let software = scenarios_spec::node_software(software, None, Default::default());
     let judged = CHECKS.iter().map(|check| check.id).filter(|id| software.behavior().turns_off(id).is_none());
     let idle: Vec<&str> = judged.filter(|id| !summary.cases.contains_key(*id)).collect();
     let names = if idle.len() <= 10 { format!(": {}", idle.join(", ")) } else { String::new() };

@@ -58,9 +58,12 @@ pub struct Application {
     /// Of the users of the options.
     pub passwords: Vec<String>,
     pub options: CommandOptions,
-    /// The jar of the Java agent, in a run that delays its threads.
+    /// Whether its JVMs get the Java agent, in a run that delays their threads.
     #[serde(skip)]
-    pub agent: Option<Vec<u8>>,
+    pub has_agent: bool,
+    /// That of one run.
+    #[serde(skip)]
+    pub machine: scenarios_machine::Machine,
     /// A run ends when this is not zero.
     #[serde(skip)]
     pub signal: Arc<AtomicUsize>,
@@ -139,6 +142,11 @@ impl Application {
     /// What follows the seed and the settings in the command that repeats a run.
     pub fn arguments(&self) -> String {
         self.options.flags() + &self.options.typed(&self.command)
+    }
+
+    /// Some output of its programs, as a log may show it.
+    pub fn without_secrets(&self, text: &str) -> String {
+        crate::outside::member::Secrets::of(&self.members).hide(text)
     }
 
     pub(super) fn users(&self) -> Vec<TestUser> {

@@ -68,6 +68,7 @@ pub(super) struct Process {
     pub(super) mailbox: Mailbox,
     pub(super) signals: Signals,
     pub(super) agent: AgentLink,
+    pub(super) machine: scenarios_machine::Machine,
 }
 
 impl Process {
@@ -142,6 +143,14 @@ impl sim_guest::Host for Process {
             keep_end(&mut self.outside.activity().check_output, bytes, MAX_CHECK_OUTPUT);
         }
         self.outside.activity().output.write(self.instance, moment(self.world.now()), bytes);
+    }
+
+    fn real_files(&mut self) -> Arc<dyn sim_guest::RealFiles> {
+        Arc::new(self.machine.clone())
+    }
+
+    fn inspector(&mut self) -> Option<Box<dyn sim_guest::Inspector>> {
+        self.machine.inspector(&self.directory.members[self.instance].name)
     }
 
     fn digest(&mut self, hash: u64) {

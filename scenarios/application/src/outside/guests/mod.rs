@@ -19,8 +19,10 @@ mod tls;
 
 pub use super::member::{Member, Role};
 pub(crate) use super::member::{READY_TIME, WARMING_UP, in_shell};
-pub(crate) use application::RUNS;
+use application::RUNS;
 pub use application::{Application, COMMAND_OPTIONS, CommandOptions};
+pub(crate) use program::AGENT;
+pub use program::read_disk;
 pub use system::read_system;
 
 use super::authentication::{Authenticator, MAX_CONNECTIONS};
@@ -115,6 +117,7 @@ pub(super) struct Guests {
     mailbox: Mailbox,
     sockets: BTreeMap<u64, Socket>,
     last_id: u64,
+    machine: scenarios_machine::Machine,
 }
 
 impl Guests {
@@ -138,6 +141,7 @@ impl Guests {
         if let Some(path) = &application.prepared {
             let prepared = Prepared::load(path)
                 .map_err(|error| (0, format!("the result of the setup cannot be read: {error}")))?;
+            application.machine.include(&prepared.seen);
             take_over(around, &hosts, &prepared).map_or(Ok(()), Err)?;
         }
 
@@ -155,6 +159,7 @@ impl Guests {
             mailbox: Mailbox::default(),
             sockets: BTreeMap::new(),
             last_id: 0,
+            machine: application.machine.clone(),
         })
     }
 
@@ -254,6 +259,7 @@ impl Guests {
             outside: around.outside.clone(),
             scene: around.scene.clone(),
             mailbox: self.mailbox.clone(),
+            machine: self.machine.clone(),
             agent: scenarios_runner::cluster::threads::AgentLink::new(
                 *host,
                 self.directory.members[index].name.clone(),

@@ -19,7 +19,7 @@ const INPUT: &str = "/kafka-trial/input.tsv";
 /// `KAFKA_TRIAL_HOSTS`, with a folder for each host.
 const HOSTS: &str = "/kafka-trial/hosts";
 
-const AGENT: &str = "/kafka-trial/agent.jar";
+pub(crate) const AGENT: &str = "/kafka-code/agent.jar";
 
 /// Whether each guest gets this variable from us.
 pub(super) fn is_ours(name: &str) -> bool {
@@ -64,8 +64,7 @@ pub(super) fn program(
     environment.extend(
         given.clone().into_iter().chain(pinned).chain(own.into_iter().map(|(name, value)| (name.into(), value.into()))),
     );
-    if let Some(jar) = application.agent.as_ref().filter(|_| member.role != Role::Check) {
-        files.push((AGENT.into(), jar.clone()));
+    if application.has_agent && member.role != Role::Check {
         environment.entry("JAVA_TOOL_OPTIONS".into()).or_default().push(format!(" -javaagent:{AGENT}"));
     }
     Program {
@@ -80,7 +79,7 @@ pub(super) fn program(
     }
 }
 
-pub(super) fn read_disk(world: &World, host: HostId) -> DiskContent {
+pub fn read_disk(world: &World, host: HostId) -> DiskContent {
     let disk = world.disk_snapshot(host);
     disk.files().filter_map(|(path, _)| Some((path.to_owned(), disk.read(path)?))).collect()
 }

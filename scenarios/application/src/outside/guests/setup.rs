@@ -42,6 +42,7 @@ pub(super) struct Prepared {
     pub(super) assertions: Vec<((usize, u32), Bytes)>,
     /// The real files that they have read.
     pub(super) files: Vec<OsString>,
+    pub(super) seen: scenarios_machine::Files,
     pub(super) has_forced_switch: bool,
     /// The index of a member whose setup has failed, and how.
     pub(super) failure: Option<(usize, String)>,
@@ -67,17 +68,18 @@ impl Application {
     ///
     /// # Errors
     /// The result could not be kept.
-    pub fn set_up(&mut self) -> io::Result<()> {
+    pub fn set_up(&mut self, machine: &scenarios_machine::Machine) -> io::Result<()> {
         if self.members.iter().all(|member| member.setup.is_none()) {
             return Ok(());
         }
-        let (mut config, application) = (sim::Config::default(), self.clone());
+        let (mut config, application) =
+            (sim::Config::default(), Application { machine: machine.fork(), ..self.clone() });
         (config.clock.start.0, config.poll_limit, config.time_limit) = (config.clock.start.0 - DAY_MS, None, None);
         let outcome = sim::run(0_u64, config, |world| Arc::new(Site::new(world, application)).run());
         let prepared = outcome.finished().ok_or_else(|| io::Error::other("its world has stopped"))?;
 
         // Workers read the file through this process, and nothing is left of it after a kill.
-        let mut file = tempfile::tempfile()?;
+        let mut file = sim_guest::memory_file()?;
         file.write_all(&postcard::to_allocvec(&prepared).map_err(io::Error::other)?)?;
         self.prepared = Some(format!("/proc/{}/fd/{}", std::process::id(), file.into_raw_fd()).into());
         Ok(())
@@ -139,6 +141,7 @@ impl Site {
             disks,
             files: notices.files.into_iter().map(Into::into).collect(),
             has_forced_switch: notices.has_forced_switch,
+            seen: self.application.machine.files(),
             ..result
         }
     }
@@ -233,6 +236,10 @@ impl sim_guest::Host for Process {
             state.assertion_bytes += bytes.len();
             state.result.assertions.push(((self.index, writer), Bytes::copy_from_slice(bytes)));
         }
+    }
+
+    fn real_files(&mut self) -> Arc<dyn sim_guest::RealFiles> {
+        Arc::new(self.site.application.machine.clone())
     }
 
     fn digest(&mut self, _: u64) {}

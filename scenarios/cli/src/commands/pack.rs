@@ -1,0 +1,156 @@
+//! `trial pack`.
+
+use super::recorded::{RESULTS, Recorded, SCENARIO, folder_of, invalid, read_bytes, read_record};
+use super::{STALE, guests, refuse};
+use crate::cli::{Common, Format, PackArgs};
+use broker_types::OneLine;
+use reports::guests::listed;
+use reports::text::{counted, number};
+use scenarios_application::outside::RECORDING;
+use scenarios_application::outside::guests::COMMAND_OPTIONS;
+use scenarios_machine::bundle::Writer;
+use scenarios_machine::{MACHINE, Place, Places, Record, Restored, Text, secrets, variables};
+use scenarios_program::shell::quote;
+use scenarios_spec::folder::{CHECKPOINTS, SPEC};
+use serde::Serialize;
+use std::collections::BTreeMap;
+use std::ffi::OsStr;
+use std::io::{self, Write};
+use std::path::{Path, PathBuf};
+use std::process::ExitCode;
+use std::sync::Arc;
+
+/// The result, as `--format json` prints it.
+#[derive(Default, Serialize)]
+struct Packed {
+    schema: &'static str,
+    bytes: u64,
+    /// The size of each, by its path on this machine.
+    files: BTreeMap<String, usize>,
+    /// With the reason.
+    files_left_out: BTreeMap<String, &'static str>,
+    variables: Vec<String>,
+    variables_left_out: Vec<String>,
+    replay: String,
+}
+
+pub(super) fn pack(args: &PackArgs, common: &Common) -> Result<(), ExitCode> {
+    let folder = &*folder_of(&args.run);
+    let recorded = Recorded::load(folder)?;
+    if !folder.join(MACHINE).exists() {
+        let why = "its run had no simulated command and no Apache Kafka, or an older build wrote it";
+        return Err(refuse(&format!("{} has no {MACHINE}, so there is nothing to pack: {why}", folder.display())));
+    }
+    if args.out.symlink_metadata().is_ok() {
+        return Err(refuse(&format!("{} already exists; choose a new name", args.out.display())));
+    }
+    let mut record = read_record(folder)?;
+    if record.files.is_cut {
+        return Err(invalid(folder, MACHINE, "the run looked at too many files to record them all"));
+    }
+
+    // A file is taken from where the run has read it, or else from this checkout.
+    let places = Places::new(&record.places, &Place::of_this_process());
+    add_variables(&mut record, &args.variables, &places)?;
+    let record = Arc::new(record);
+    let sources = [Places::default(), places].map(|places| Restored::for_packing(record.clone(), places));
+    let mut packed = write(args, folder, &sources)?;
+
+    let pins = sim_guest::environment([]);
+    for (name, variable) in &record.variables {
+        let is_pin =
+            pins.iter().any(|(pin, value)| *pin == name.0 && variable.recognize(value, &Places::default()).is_some());
+        let list = if variable.value.is_some() { &mut packed.variables } else { &mut packed.variables_left_out };
+        list.extend((!is_pin).then(|| name.to_string()));
+    }
+    packed.replay = recorded.line_to_type(("replay --bundle", &args.out));
+    print(&packed, &args.out, common);
+
+    for (path, why) in &packed.files_left_out {
+        eprintln!(
+            "warning: a file that the run read was left out, because {why}; to take it, add --with-file {}",
+            quote(path)
+        );
+    }
+    for name in variables::mentioned(&record, &sources[1], &packed.variables_left_out) {
+        eprintln!(
+            "warning: the program's files mention a variable that was left out; to take it, add --with-variable {}",
+            quote(name)
+        );
+    }
+    Ok(())
+}
+
+fn add_variables(record: &mut Record, names: &[String], places: &Places) -> Result<(), ExitCode> {
+    let own = BTreeMap::from_iter(guests::environment());
+    for name in names {
+        let variable = record.variables.get_mut(OsStr::new(name));
+        let variable = variable.ok_or_else(|| refuse(&format!("--with-variable: the run had no variable {name}")))?;
+        let value = own.get(OsStr::new(name)).and_then(|value| variable.recognize(value, places)).map(Text);
+        let wrong = || refuse(&format!("--with-variable: set {name} to the value that it had in the run"));
+        variable.value = Some(variable.value.take().or(value).ok_or_else(wrong)?);
+    }
+    Ok(())
+}
+
+/// The archive gets its name only when it is complete.
+fn write(args: &PackArgs, folder: &Path, sources: &[Restored; 2]) -> Result<Packed, ExitCode> {
+    let failed = |error: io::Error| refuse(&format!("cannot write {}: {error}", args.out.display()));
+    let file = tempfile::NamedTempFile::new_in(args.out.with_file_name(".")).map_err(failed)?;
+    let mut writer = Writer::new(file.as_file(), &sources[0].record).map_err(failed)?;
+    let mut packed = Packed { schema: "kafka-trial/pack/v1", ..Packed::default() };
+
+    for name in [SPEC, SCENARIO, RESULTS, CHECKPOINTS, COMMAND_OPTIONS, RECORDING] {
+        if folder.join(name).is_symlink() {
+            return Err(invalid(folder, name, "it is a link"));
+        } else if folder.join(name).exists() {
+            let bytes = read_bytes(folder.into(), name)?;
+            writer.add_of_run(name, &bytes).map_err(failed)?;
+            packed.files.insert(folder.join(name).display().to_string(), bytes.len());
+        }
+    }
+
+    let resolved = |path: &PathBuf| path.canonicalize().unwrap_or(path.clone());
+    let (named, mut changed): (Vec<PathBuf>, _) = (args.files.iter().map(resolved).collect(), Vec::new());
+    for path in sources[0].record.files.read() {
+        let found =
+            sources.iter().find_map(|source| Some((source.exact_bytes(path)?, resolved(&source.real_path(path)))));
+        let Some((bytes, real)) = found else {
+            changed.push(sources[0].real_path(path).display().to_string());
+            continue;
+        };
+        if let Some(why) = secrets::suspicion(&real, &bytes).filter(|_| !named.contains(&real)) {
+            packed.files_left_out.insert(real.display().to_string(), why);
+        } else {
+            writer.add_of_guests(path, &bytes).map_err(failed)?;
+            packed.files.insert(real.display().to_string(), bytes.len());
+        }
+    }
+
+    if let Some(list) = listed("files that have changed since the run, are missing, or have more than 1 GiB", &changed)
+    {
+        eprintln!("trial: no bundle was written, because of {}", OneLine(&list));
+        return Err(ExitCode::from(STALE));
+    }
+    if let Some(unread) = named.iter().find(|path| !packed.files.contains_key(&*path.to_string_lossy())) {
+        return Err(refuse(&format!("--with-file: the run did not read {}", unread.display())));
+    }
+    packed.bytes = writer.finish().map_err(failed)?;
+    file.persist_noclobber(&args.out).map_err(|error| failed(error.error))?;
+    Ok(packed)
+}
+
+fn print(packed: &Packed, out: &Path, common: &Common) {
+    if common.format == Format::Json {
+        return outln!("{:#}", serde_json::json!(packed));
+    }
+    for (path, size) in packed.files.iter().filter(|_| !common.quiet) {
+        outln!("{:>13}  {}", number(*size as u64), OneLine(path));
+    }
+    let files = counted(packed.files.len() as u64, "file");
+    outln!("PACKED  {} · {files} · {} MiB", out.display(), packed.bytes.div_ceil(1 << 20));
+    if !packed.variables.is_empty() {
+        outln!("  It has the values of {}, and of no other variable.", OneLine(packed.variables.join(", ")));
+    }
+    outln!("Run again    {}", packed.replay);
+}

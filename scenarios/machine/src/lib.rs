@@ -1,0 +1,21 @@
+//! What guests see of the real machine. A run records it, and a replay shows it again: from the files of another checkout, or from
+//! a bundle. docs/REPLAY.md is the manual.
+
+pub mod bundle;
+mod cpu;
+mod local;
+mod machine;
+mod places;
+mod python;
+mod record;
+mod restored;
+pub mod secrets;
+mod text;
+pub mod variables;
+
+pub use cpu::Cpu;
+pub use machine::{Inspectors, Machine};
+pub use places::{Place, Places};
+pub use record::{Files, MACHINE, Record};
+pub use restored::{Differences, Restored};
+pub use text::Text;
