@@ -524,6 +524,15 @@ pub(super) const BUGS: &[Bug] = &[
         sign: Sign::Evidence(&["NullPointerException in AbstractIndex.flush"]),
         reach: Reach::Node,
     },
+    Bug {
+        name: "removed-voter-answers-late",
+        title: "the leader of the quorum exits when a voter that it has removed answers an earlier BeginQuorumEpoch",
+        fixed_in: &[],
+        checks: OF_NODES,
+        effects: Some(&[]),
+        sign: Sign::Evidence(&["Unexpected acknowledgement from non-voter"]),
+        reach: Reach::Node,
+    },
     // Only the programs in docs/findings can see these three.
     Bug {
         name: "refused-first-batch-is-lost",
