@@ -5,7 +5,7 @@
 #   .ci/clients.sh --kills 20          kills more brokers
 #   .ci/clients.sh --only dev,kill     some parts: bad-input, dev, processes, groups, transactions, kill,
 #                                      full-disk, cleanup, reassignment, quorum, tiered, shares, share-copies, manual, security, upgrade, applications,
-#                                      guests, linux, systems, apache
+#                                      guests, replay, linux, systems, apache
 #   .ci/clients.sh --only some-guests  a part from cleanup on, without the tests that have the marker `long`
 #   .ci/clients.sh --pytest ARGS       runs pytest on those parts, which are in {broker/server,scenarios}/tests/clients
 #   .ci/clients.sh --only cleanup-cost a benchmark of cleaning beside Apache Kafka; set BROKER to a release build
@@ -17,6 +17,7 @@
 #   .ci/clients.sh --only serve-cost   a benchmark of `trial serve` beside `broker dev`; set BROKER and TRIAL likewise
 #   .ci/clients.sh --only guest-cost   a benchmark of `trial hunt --simulated` beside plain `hunt`
 #   .ci/clients.sh --only system-cost  a benchmark of the tutorial's shop
+#   .ci/clients.sh --only replay-cost  a benchmark of `trial pack` and `trial replay`; BASELINE adds an earlier build
 #
 # BROKER and TRIAL are the binaries to test; by default, they are built from this checkout. The clients are installed in
 # ${CI_CLIENTS_HOME:-~/.cache/kafka-trial-clients}.
@@ -46,6 +47,17 @@ install kcat=kcat javac=default-jdk-headless mvn=maven node=nodejs npm=npm opens
 # The long part `linux` runs the tests of Debian's Python.
 if [[ ,$* = *[,\ ]linux* || $* != *--only* ]] && ! /usr/bin/python3 -c 'import test.test_os' 2>/dev/null; then
   install "no-such-command=$(/usr/bin/python3 -c 'import sys; print("libpython%d.%d-testsuite" % sys.version_info[:2])')"
+fi
+
+# The long part `guests` boots Debian's kernel on an emulated CPU. The kernel is only unpacked.
+export OTHER_KERNEL=${OTHER_KERNEL:-$home/kernel/vmlinuz}
+if [[ ,$* = *[,_\ ]guests* || $# = 0 ]]; then
+  install qemu-system-x86_64=qemu-system-x86 busybox=busybox-static
+  [ -f "$OTHER_KERNEL" ] || (
+    rm -rf "$home/kernel" && mkdir "$home/kernel" && cd "$home/kernel" &&
+      apt-get download -q "$(apt-cache depends linux-image-cloud-amd64 | awk '/Depends: linux-image/ {print $2}')" >&2 &&
+      dpkg-deb --fsys-tarfile ./*.deb | tar -x ./boot && mv boot/vmlinuz-* vmlinuz
+  ) || { echo 'clients.sh: set OTHER_KERNEL to a Linux kernel for x86-64' >&2; exit 1; }
 fi
 
 wanted='kafka-python==3.0.12 confluent-kafka==2.16.1 lz4==4.4.5 python-snappy==0.7.3 zstandard==0.25.0 pytest==8.4.2 psycopg[binary]==3.3.9 antithesis==0.4.0'
@@ -89,7 +101,7 @@ fi
   -DoutputDirectory="$home/plug-in" -Dartifact=org.apache.kafka:kafka-storage:4.3.1:jar:test >&2)
 
 if [ -z "${TRIAL:-}" ] && [[ $* = *applications* || $* = *guest* || $* = *apache* || $* = *agent* || $* = *serve-cost* || $* = *upgrade* ||
-  $* = *blame* || $* = *linux* || $* = *system* || $* = *manual* || $* = *share-copies* || $* != *--only* ]]; then
+  $* = *blame* || $* = *replay* || $* = *linux* || $* = *system* || $* = *manual* || $* = *share-copies* || $* != *--only* ]]; then
   (cd "$here/.." && cargo build -q --release -p scenarios --bin trial)
   TRIAL=$(cd "$here/.." && readlink -f "${CARGO_TARGET_DIR:-target}/release/trial")
 fi

@@ -13,6 +13,7 @@ import tempfile
 from concurrent.futures import ThreadPoolExecutor
 
 import pytest
+from other_machine import run_there
 from testbed import KAFKA_LIBS, run, until
 from trials import COPIES, EXAMPLES, FINDINGS, MISTAKES, PROGRAMS, long, trial
 
@@ -84,6 +85,23 @@ def test_each_seed_repeats_on_a_busy_machine(folder, client, seeds):
 def test_two_instances_of_kafka_streams_with_rocksdb_and_tls_repeat_on_a_busy_machine(folder):
     options = ["--instances", 2, "--tls", "--user", "billing:secret"]
     assert_repeats(folder, "exactly-once", [*JAVA, "StoredBilling"], 4, options)
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("client", ["confluent-kafka", "franz-go", "Java"])
+def test_a_bundle_repeats_on_another_cpu(folder, tmp_path, client):
+    (promise, command), out, root = CLIENTS[client], tmp_path / "run", tmp_path / "root"
+    code, report, _ = trial(folder, "run", FAULTS, "--seed", 1, "--out", out, "--restarts", 3, *COPIES, promise, "--", *command)
+    root.mkdir()
+    assert code == trial(folder, "pack", out, "--out", root / "run.tar")[0] == 0
+
+    console = run_there(root, ["replay", "--bundle", "run.tar", "--", *command])
+    assert report["fingerprint"] in console and "exit code 0." in console, console[-3000:]
+
+
+def test_java_sees_a_fixed_cpu(tmp_path):
+    trial(tmp_path, "run", FINDINGS / "one-broker.toml", "--seed", 1, "--out", "run", "--", "java", "-Xlog:os+cpu", "-version")
+    assert "family 6 model 60 stepping 4" in (tmp_path / "run" / "command.log").read_text()
 
 
 def faulty_programs():

@@ -54,7 +54,7 @@ def assert_runs(folder, command, shown):
 def commands(page):
     """Yields each command with the output that the page shows. Other stages of CI run the commands of cargo."""
     text = (ROOT / page).read_text()
-    for command, shown in re.findall(r"^\$ ((?:trial|broker|env) [^#\n]*).*\n((?:[^$`].*\n)*)", text, re.MULTILINE):
+    for command, shown in re.findall(r"^\$ ((?:trial|broker|env|grep) [^#\n]*).*\n((?:[^$`].*\n)*)", text, re.MULTILINE):
         yield re.sub("|".join(SHORTER), lambda found: SHORTER[found[0]], command.strip()), shown
 
 
