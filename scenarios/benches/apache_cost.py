@@ -21,7 +21,7 @@ run = {{ duration = "{SECONDS}s" }}
 JAVA = ["java", "-Xmx256m", "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1", "-cp", f"{KAFKA_LIBS}/*"]
 
 
-def cpu_seconds(work: Callable[[], None]) -> float:
+def cpu_seconds(work: Callable[[], object]) -> float:
     """Of the child processes that end during `work`."""
     before = resource.getrusage(resource.RUSAGE_CHILDREN)
     work()

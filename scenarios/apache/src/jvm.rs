@@ -14,6 +14,10 @@ const HOME: &str = "/kafka";
 /// The file with a node's settings.
 pub(crate) const SETTINGS: &str = "server.properties";
 
+/// The agent, and the folder with the class of the warm-up, among the mounted code.
+pub(crate) const AGENT: &str = "agent/agent.jar";
+pub(crate) const WARM_UP: &str = "warm-up";
+
 const COLLECTOR: &str = "-XX:+UseSerialGC";
 
 /// One core, and no compiler or collector whose threads could spin. A small heap is enough for the traffic of a scenario.
@@ -93,13 +97,10 @@ pub(crate) fn program(kafka: &Apache, class: &str, host: (String, Ipv4Addr), fil
         .map(str::to_owned)
         .into_iter()
         .zip(logging(&kafka.tuning).map(Vec::from));
-    let class_path =
-        kafka.shown_class_path().map(|(shown, _)| shown).chain([".".to_owned(), kafka.shown(super::warm::FOLDER)]);
+    let class_path = kafka.shown_class_path().map(|(shown, _)| shown).chain([".".to_owned(), kafka.shown(WARM_UP)]);
     let arguments = ["-cp", &Vec::from_iter(class_path).join(":"), class, SETTINGS];
-    let agent = kafka
-        .agent
-        .as_ref()
-        .map(|agent| format!("-javaagent:{}=node,{}", kafka.shown(super::mounts::AGENT), agent.probes.join(",")));
+    let agent =
+        kafka.agent.as_ref().map(|agent| format!("-javaagent:{}=node,{}", kafka.shown(AGENT), agent.probes.join(",")));
     let changed = kafka.agent.iter().map(|agent| {
         ("changed-methods".to_owned(), agent.changed_methods.as_deref().unwrap_or_default().join("\n").into_bytes())
     });

@@ -2,10 +2,10 @@
 
 use super::Apache;
 use super::classes::name_of;
+use super::jvm::AGENT;
 use scenarios_machine::Machine;
 use std::path::Path;
 
-pub(crate) const AGENT: &str = "agent/agent.jar";
 pub(crate) const PLUG_IN: &str = "plug-in/storage.jar";
 
 impl Apache {

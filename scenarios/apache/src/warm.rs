@@ -18,8 +18,6 @@ use std::time::{Duration, SystemTime};
 
 const SOURCE: &str = include_str!("WarmStart.java");
 const CLASS: &str = "WarmStart";
-/// The entry of the class path that has it.
-pub(super) const FOLDER: &str = "warm-up";
 const LAST_WORDS: &str = "The JVM is warm";
 /// In simulated time.
 const TIME_LIMIT: Duration = Duration::from_secs(300);
@@ -85,7 +83,9 @@ fn class_file(kafka: &Apache) -> Result<PathBuf, String> {
 }
 
 pub(super) fn mount(kafka: &Apache, machine: &Machine) {
-    class_file(kafka).iter().for_each(|file| machine.mount(&kafka.shown(&format!("{FOLDER}/{CLASS}.class")), file));
+    class_file(kafka)
+        .iter()
+        .for_each(|file| machine.mount(&kafka.shown(&format!("{}/{CLASS}.class", jvm::WARM_UP)), file));
 }
 
 /// A run depends on all that the warm-up of its image has read.

@@ -15,7 +15,7 @@ pub mod variables;
 
 pub use cpu::Cpu;
 pub use machine::{Inspectors, Machine};
-pub use places::{Place, Places};
-pub use record::{Files, MACHINE, Record};
+pub use places::Places;
+pub use record::{Files, MACHINE, Place, Record, Variable};
 pub use restored::{Differences, Restored};
 pub use text::Text;

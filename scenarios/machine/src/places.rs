@@ -2,26 +2,15 @@
 
 use crate::Text;
 use crate::local::moved;
-use serde::{Deserialize, Serialize};
+use crate::record::{Place, is_ordinary};
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
-/// Something that each user has at another path.
-#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-#[serde(rename_all = "snake_case")]
-#[non_exhaustive]
-pub enum Place {
-    SystemFile,
-    SystemFolder,
-    WorkingFolder,
-    Home,
-}
-
 impl Place {
     /// Its working folder and its home.
     pub fn of_this_process() -> BTreeMap<Place, Text> {
-        let home = std::env::var_os("HOME").map(PathBuf::from).filter(|home| crate::variables::is_ordinary(home));
+        let home = std::env::var_os("HOME").map(PathBuf::from).filter(|home| is_ordinary(home));
         let both = [(Place::WorkingFolder, std::env::current_dir().ok()), (Place::Home, home)];
         both.into_iter().filter_map(|(place, path)| Some((place, Text::of(path?)))).collect()
     }

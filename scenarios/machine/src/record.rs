@@ -1,7 +1,6 @@
 //! The file in which a run keeps what its guests saw of the machine. It has hashes of files, but not their contents.
 
-use crate::variables::{self, Variables};
-use crate::{Cpu, Place, Text};
+use crate::{Cpu, Text};
 use serde::{Deserialize, Serialize};
 use sim_guest::FileStatus;
 use std::collections::BTreeMap;
@@ -12,6 +11,8 @@ use std::path::{Component, Path};
 /// The name of the [`Record`] in the folder of a run.
 pub const MACHINE: &str = "machine.json";
 const VERSION: u32 = 1;
+/// More than Linux lets a program start with.
+const MAX_VARIABLE_BYTES: usize = 6 << 20;
 
 /// The error is Linux's number.
 pub(crate) type Answer<T> = Result<T, u8>;
@@ -85,6 +86,40 @@ impl Files {
     }
 }
 
+/// Something that each user has at another path.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+#[non_exhaustive]
+pub enum Place {
+    SystemFile,
+    SystemFolder,
+    WorkingFolder,
+    Home,
+}
+
+pub type Variables = BTreeMap<Text, Variable>;
+
+#[derive(Clone, Serialize, Deserialize)]
+pub struct Variable {
+    pub(crate) hash: String,
+    pub(crate) length: u32,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub value: Option<Text>,
+}
+
+fn validate(variables: &Variables) -> Result<(), &'static str> {
+    if variables.iter().map(|(name, one)| name.0.len() + one.length as usize).sum::<usize>() > MAX_VARIABLE_BYTES {
+        return Err("its variables are larger than a program's can be");
+    }
+    let is_invalid = |name: &Text| name.0.as_encoded_bytes().iter().skip(1).any(|byte| *byte == b'=');
+    if variables.keys().any(is_invalid) { Err("the name of a variable has `=`") } else { Ok(()) }
+}
+
+/// Whether a path means the same to a guest and to `trial`.
+pub(crate) fn is_ordinary(path: &Path) -> bool {
+    is_plain(path) && !path.starts_with("/proc") && !path.starts_with("/dev")
+}
+
 #[derive(Clone, Serialize, Deserialize)]
 pub struct Record {
     version: u32,
@@ -123,7 +158,7 @@ impl Record {
         }
 
         let record: Record = serde_json::from_str(text).map_err(|error| error.to_string())?;
-        variables::validate(&record.variables)?;
+        validate(&record.variables)?;
         let mut paths = record.places.values().chain(record.files.contents.keys());
         match paths.find(|path| !is_plain(path.path())) {
             Some(path) => Err(format!("the path {path} is not absolute, or has `..`")),

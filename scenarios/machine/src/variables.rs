@@ -1,8 +1,8 @@
 //! The environment of a recorded run.
 
-use crate::record::is_plain;
+use crate::record::{Variable, Variables, is_ordinary};
 use crate::{Place, Places, Record, Text};
-use serde::{Deserialize, Serialize};
+
 use std::collections::BTreeMap;
 use std::ffi::{OsStr, OsString};
 use std::path::Path;
@@ -11,20 +11,9 @@ use std::path::Path;
 const HARMLESS: &str = "CI HOME HOSTNAME LANG LANGUAGE LC_ADDRESS LC_ALL LC_COLLATE LC_CTYPE LC_IDENTIFICATION LC_MEASUREMENT \
     LC_MESSAGES LC_MONETARY LC_NAME LC_NUMERIC LC_PAPER LC_TELEPHONE LC_TIME LOGNAME NO_COLOR PATH PYTHONDONTWRITEBYTECODE \
     PYTHONFAULTHANDLER PYTHONHASHSEED PYTHONUNBUFFERED PYTHONUTF8 TMPDIR TZ USER";
-/// More than Linux lets a program start with.
-const MAX_BYTES: usize = 6 << 20;
 const MAX_SEARCHED_BYTES: u64 = 1 << 20;
 
 pub type Environment = Vec<(OsString, OsString)>;
-pub type Variables = BTreeMap<Text, Variable>;
-
-#[derive(Clone, Serialize, Deserialize)]
-pub struct Variable {
-    hash: String,
-    length: u32,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub value: Option<Text>,
-}
 
 /// The names of the variables that a replay could not make equal, and of those that it has left out.
 #[derive(Default)]
@@ -58,19 +47,6 @@ pub fn record(environment: &Environment) -> Variables {
         (Text::of(name), Variable { hash: hash(value), length: value.len() as u32, value: kept })
     };
     environment.iter().map(recorded).collect()
-}
-
-pub(crate) fn validate(variables: &Variables) -> Result<(), &'static str> {
-    if variables.iter().map(|(name, one)| name.0.len() + one.length as usize).sum::<usize>() > MAX_BYTES {
-        return Err("its variables are larger than a program's can be");
-    }
-    let is_invalid = |name: &Text| name.0.as_encoded_bytes().iter().skip(1).any(|byte| *byte == b'=');
-    if variables.keys().any(is_invalid) { Err("the name of a variable has `=`") } else { Ok(()) }
-}
-
-/// Whether a path means the same to a guest and to `trial`.
-pub(crate) fn is_ordinary(path: &Path) -> bool {
-    is_plain(path) && !path.starts_with("/proc") && !path.starts_with("/dev")
 }
 
 /// The value that the folder of a run may give to a variable. Anyone can have written that folder.

@@ -8,11 +8,11 @@
 mod api;
 mod disk;
 mod errno;
-mod inspector;
 mod machine;
 mod network;
 #[cfg(has_guests)]
 mod one_core;
+mod paths;
 mod process;
 mod real_files;
 mod running;
@@ -21,9 +21,9 @@ mod shared;
 
 use sim_loader::protocol;
 
-pub use api::{Delays, End, Failure, Host, Limit, Notice, Program};
+pub use api::{Delays, End, Failure, Host, Inspector, Limit, Notice, Program, Visit};
 pub use disk::{DiskContent, join_disks, written_files};
-pub use inspector::{Inspector, Visit};
+
 pub use machine::{cpu_features, environment};
 pub use process::image_key;
 pub use protocol::NOTES;

@@ -1,11 +1,11 @@
 //! What a guest sees of its machine besides the real files: variables, names and the CPU.
 
 use crate::api::Program;
+use crate::paths::bytes;
 use crate::protocol::Setup;
 use std::collections::BTreeMap;
 use std::ffi::{OsStr, OsString};
 use std::fmt::Write;
-use std::path::PathBuf;
 
 /// These differ between terminals and logins, so a run could not be repeated from another one. A name with `*` is a prefix.
 const PER_TERMINAL: &[&str] = &[
@@ -92,17 +92,6 @@ pub fn cpu_features() -> Vec<&'static str> {
     }
     #[cfg(not(target_arch = "x86_64"))]
     Vec::new()
-}
-
-pub(crate) fn bytes(text: impl AsRef<OsStr>) -> Vec<u8> {
-    text.as_ref().as_encoded_bytes().to_vec()
-}
-
-pub(crate) fn path_from(bytes: Vec<u8>) -> PathBuf {
-    #[cfg(unix)]
-    return <OsString as std::os::unix::ffi::OsStringExt>::from_vec(bytes).into();
-    #[cfg(not(unix))]
-    String::from_utf8_lossy(&bytes).into_owned().into()
 }
 
 /// The messages that describe a program, with the files by which it finds hosts and its user.

@@ -1,6 +1,6 @@
 //! The files below a guest's own layer.
 
-use crate::machine::{bytes, path_from};
+use crate::paths::{bytes, path_from};
 use crate::protocol::{Question, Reply};
 use std::ffi::OsString;
 use std::fs::File;

@@ -1,13 +1,13 @@
 //! One start of a guest: the turns between it and its world.
 
-use crate::api::{Delays, End, Failure, Host, Limit, Notice, Program};
+use crate::api::{Delays, End, Failure, Host, Inspector, Limit, Notice, Program, Visit};
 use crate::disk::Files;
-use crate::inspector::{Inspector, Visit};
-use crate::machine;
+
 use crate::network::Sockets;
 use crate::process::Process;
 use crate::protocol::{self, Bound, DiskWork, Ending, Setup, ToGuest, ToWorld};
 use crate::running::{Running, booted};
+use crate::{machine, paths};
 use broker_env::{Completion, KeepAlive, SharedEnv, TcpTimeouts};
 use broker_types::MonoTime;
 use rand_core::Rng;
@@ -173,7 +173,7 @@ impl Session<'_> {
                     member.publish(path, kind, content);
                 }
             }
-            ToWorld::Read { path } => self.host.notice(Notice::Read(machine::path_from(path))),
+            ToWorld::Read { path } => self.host.notice(Notice::Read(paths::path_from(path))),
             ToWorld::Unsupported { call } => self.host.notice(Notice::Unsupported(text(&call))),
             ToWorld::Outside { place } => self.host.notice(Notice::Outside(text(&place))),
             ToWorld::Reached { limit } => self.host.notice(Notice::Limit(limit_of(&limit))),
@@ -208,7 +208,7 @@ impl Session<'_> {
             self.news.push(match visit {
                 Visit::Signal(signal) => ToGuest::SignalHandlers { signal },
                 Visit::Shell(line) => {
-                    ToGuest::Visitor { number, line: line.into(), folder: machine::bytes(&self.program.folder) }
+                    ToGuest::Visitor { number, line: line.into(), folder: paths::bytes(&self.program.folder) }
                 }
             });
         }

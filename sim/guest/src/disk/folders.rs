@@ -3,7 +3,7 @@
 //! Each folder stands for one file system. As on ext4, any sync in it also makes its earlier changes of names durable.
 
 use super::{OpenFiles, Work, changes};
-use crate::machine::{bytes, path_from};
+use crate::paths::{bytes, path_from};
 use crate::protocol::{Change, DiskWork, Setup, Wire};
 use broker_env::{OpenMode, SharedEnv};
 use std::collections::BTreeMap;

@@ -2,7 +2,7 @@
 
 use super::journal::{self, FOLDER, JOURNAL};
 use super::{DiskContent, changes};
-use crate::machine::path_from;
+use crate::paths::path_from;
 use crate::protocol::Change;
 use crate::real_files::FileStatus;
 use bytes::Bytes;
