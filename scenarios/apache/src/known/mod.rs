@@ -153,9 +153,11 @@ fn distinct(all: impl Iterator<Item = String>) -> Vec<String> {
 pub(crate) fn name_known_bugs(report: &mut RunReport, signs: &Signs, layout: &Layout) -> Option<()> {
     let kafka = report.timeline.kafka.as_mut().filter(|_| !report.violations.is_empty())?;
     let bugs = Run { kafka, signs, layout, violations: &report.violations }.bugs();
-    // An exception alone says least about the harm.
+    // A slow answer says least about the harm, and then an exception alone.
     let known = report.violations.iter().zip(&bugs).filter_map(|(violation, bug)| Some((violation, (*bug)?)));
-    let (_, first) = known.min_by_key(|(one, _)| (reports::group_of(one).is_some(), one.at_ns.unwrap_or(u64::MAX)))?;
+    let (_, first) = known.min_by_key(|(one, _)| {
+        (one.check == "prompt-answer", reports::group_of(one).is_some(), one.at_ns.unwrap_or(u64::MAX))
+    })?;
     kafka.known_violations = bugs.iter().map(|bug| bug.map(|bug| bug.name.to_owned())).collect();
 
     let signs = distinct([first].into_iter().chain(bugs.iter().flatten().copied()).map(
