@@ -222,6 +222,7 @@ const CATALOG: &[(&str, &str)] = embedded![
     "regressions/core-without-transaction-log",
     "regressions/crash-before-producer-id",
     "regressions/crash-during-automatic-commit",
+    "regressions/crash-while-log-restarts",
     "regressions/damaged-log-at-restart",
     "regressions/deleted-largest-timestamp",
     "regressions/deleted-offsets-return",

@@ -421,7 +421,7 @@ impl Tools {
     async fn restart(&self, hosted: &mut Hosted, offset: Offset) -> Result<(), StorageError> {
         self.checkpoints.write(vec![(OffsetFile::RecoveryPoints, hosted.name.clone(), Some(Offset::ZERO))]).await?;
         // First, so that recovery completes what a failure interrupts. Otherwise a part of the former log would remain.
-        if offset > hosted.log.log_end() {
+        if offset >= hosted.log.log_end() {
             self.checkpoints.write(vec![(OffsetFile::LogStarts, hosted.name.clone(), Some(offset))]).await?;
         }
         hosted.truncate_fully(&self.node.env, offset).await?;
