@@ -64,6 +64,15 @@ impl Quota {
     /// The most specific quota of a user and client id.
     #[must_use]
     pub fn of_client(image: &SecurityImage, kind: Kind, user: &str, client_id: &str) -> Option<Quota> {
+        // Most clients have none. A look at a few entities costs less than the eight lookups below.
+        let may_apply = |entity: &QuotaEntity| {
+            entity.iter().all(|part| part.name.as_deref().is_none_or(|name| name == user || name == client_id))
+        };
+        let mut all = image.quota_entities();
+        if !all.by_ref().take(16).any(may_apply) && all.next().is_none() {
+            return None;
+        }
+
         let (user, client) = ((USER, user), (CLIENT_ID, client_id));
         let [user, client] = [user, client].map(|part| [Some((part, true)), Some((part, false)), None]);
         let mut entities = user.into_iter().flat_map(|user| client.map(|client| [client, user]));

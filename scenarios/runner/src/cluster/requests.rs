@@ -300,6 +300,12 @@ impl Frames {
                 let skipped = self.rest.min(bytes.len());
                 self.rest -= skipped;
                 bytes = &bytes[skipped..];
+                if let Some(header) = bytes.first_chunk::<N>().filter(|_| self.header.is_empty()) {
+                    self.rest = (u32::from_be_bytes([header[0], header[1], header[2], header[3]]) as usize + 4).max(N);
+                    found(*header);
+                    continue;
+                }
+
                 let taken = (N - self.header.len()).min(bytes.len());
                 self.header.extend_from_slice(&bytes[..taken]);
                 bytes = &bytes[taken..];
