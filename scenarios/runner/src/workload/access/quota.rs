@@ -17,6 +17,8 @@ const QUOTA: u32 = 2000;
 /// Together they are more than a broker takes at once, and each waits less than the timeout of a request.
 const RECORDS: u32 = 8;
 const RECORD_BYTES: u32 = 4000;
+/// A broker measures over at least ten seconds, so this many are below the quota however fast they come.
+const WITHIN_QUOTA: u32 = 4;
 /// The last version of DeleteTopics with a list of names.
 const BY_NAME: i16 = 5;
 const TIMEOUT_MS: i32 = 3000;
@@ -47,6 +49,19 @@ pub(super) async fn exceed(caller: &mut Caller) -> Option<()> {
     Some(())
 }
 
+/// Only a calm cluster has no other reason to let a writer wait.
+fn expect_no_wait(caller: &Caller, began: checker::SimTime) -> Option<()> {
+    /// For a connection, a login and a commit.
+    const ROUNDS: u32 = 10;
+    let shared = &caller.scene.shared;
+    let pace = shared.judge(|judge| judge.pace_since(began))??;
+    (pace.replicates_at_once && shared.behavior().has_known_timers).then_some(())?;
+
+    let limit = Duration::from_secs(2) + pace.round * ROUNDS * WITHIN_QUOTA;
+    let took = Duration::from_nanos(caller.scene.now().0 - began.0);
+    caller.expect(&format!("whether writes within a quota take more than {limit:?}"), took > limit, false)
+}
+
 /// Ends at the first error. Another process or leader has other meters and may have other records, so then nothing is claimed.
 async fn write_and_read(caller: &mut Caller, guest: &Guest) -> Option<()> {
     let (topic, shared) = (&guest.name, caller.scene.shared.clone());
@@ -63,7 +78,10 @@ async fn write_and_read(caller: &mut Caller, guest: &Guest) -> Option<()> {
     caller.call.broker = first.0;
     goes_on(known_to_broker(caller)? >= created)?;
     let began = caller.scene.now();
-    for _ in 0..RECORDS {
+    for written in 0..RECORDS {
+        if written == WITHIN_QUOTA {
+            expect_no_wait(caller, began);
+        }
         let mut batch = RecordBatchBuilder::new(Compression::None);
         batch.push(caller.env.wall().0, None, Some(&[0; RECORD_BYTES as usize]), &[]).ok()?;
         goes_on(guest.produce(caller, topic, Some(batch.build().ok()?.bytes().clone())).await? == 0)?;

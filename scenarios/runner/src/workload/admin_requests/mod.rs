@@ -13,6 +13,8 @@ mod offsets;
 mod patterns;
 mod records;
 mod round;
+mod share_fetches;
+mod streams_group;
 mod topics;
 mod transactions;
 
@@ -44,7 +46,7 @@ pub(super) async fn draw_rights(caller: &mut Caller) -> Option<()> {
     drawn::acls::play(&mut Round::new(caller)).await
 }
 
-const SCRIPTS: usize = 19;
+const SCRIPTS: usize = 21;
 
 async fn play(round: &mut Round<'_>, script: usize) -> Option<()> {
     topics::create(round).await?;
@@ -65,6 +67,8 @@ async fn play(round: &mut Round<'_>, script: usize) -> Option<()> {
         13 => transactions::never_ended(round).await,
         15 | 18 => drawn::members::play(round).await,
         16 => drawn::records::play(round).await,
+        19 => streams_group::membership(round).await,
+        20 => share_fetches::refusals(round).await,
         _ => consumer_group::pattern(round).await,
     }?;
     topics::delete(round).await

@@ -108,7 +108,11 @@ pub(super) async fn epochs(round: &mut Round<'_>) -> Option<()> {
     end(round, version, own, true, E::None).await?;
     round.pause().await;
     end(round, version, own, true, E::None).await?;
-    end(round, version, own, false, E::InvalidTxnState).await
+    end(round, version, own, false, E::InvalidTxnState).await?;
+
+    // Only the end of a transaction leaves an older epoch valid. A new instance does not.
+    let (id, newest) = init(round, NEW, timeout, E::None).await?;
+    init(round, (id, newest - 1), timeout, E::ProducerFenced).await.map(drop)
 }
 
 /// A producer that stays connected, and never ends its transaction. `transaction-timeout` finds an abort that comes too late.
