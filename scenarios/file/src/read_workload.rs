@@ -179,6 +179,8 @@ fn read_produce<'a>(value: &Value<'a>, references: &References<'a>) -> Option<Pr
         metadata_max_age: fields.get("metadata-max-age").and_then(|value| read_time(&value, 100..=300_000)),
         delivery_timeout: fields.get("delivery-timeout").and_then(|value| read_time(&value, 100..=120_000)),
         retries: fields.get("retries").and_then(|value| value.integer(i128::from(idempotence)..=i128::from(i32::MAX))),
+        batch_bytes: fields.get("batch-bytes").and_then(|value| fetching::read_size(&value)),
+        timestamp_age: fields.get("timestamp-age").and_then(|value| read_time(&value, 1..=60_000)),
     };
     let least = SimDuration(produce.linger.0 + produce.request_timeout.unwrap_or(SimDuration::from_millis(100)).0);
     if produce.delivery_timeout.is_some_and(|timeout| timeout < least) {
@@ -192,7 +194,7 @@ fn read_produce<'a>(value: &Value<'a>, references: &References<'a>) -> Option<Pr
 }
 
 /// The fields of `consume` that need a `group`.
-const GROUP_FIELDS: [&str; 10] = [
+const GROUP_FIELDS: [&str; 12] = [
     "members",
     "protocol",
     "processing",
@@ -203,6 +205,8 @@ const GROUP_FIELDS: [&str; 10] = [
     "assignor",
     "subscription",
     "revoke-delay",
+    "heartbeat-interval",
+    "threads",
 ];
 
 fn read_membership<'a>(
@@ -212,6 +216,7 @@ fn read_membership<'a>(
 ) -> Option<GroupMembership> {
     let defaults = GroupMembership::of(&read_group(value, references)?);
     let protocol = fields.or("protocol", defaults.protocol, read_protocol);
+    let session_timeout = fields.or("session-timeout", defaults.session_timeout, Value::parse);
     Some(GroupMembership {
         members: fields.or("members", defaults.members, |value| value.integer(1..=1000)),
         protocol,
@@ -220,7 +225,19 @@ fn read_membership<'a>(
             value.choice(&[("auto", CommitMode::Auto), ("after-processing", CommitMode::AfterProcessing)])
         }),
         static_members: fields.or("static-members", defaults.static_members, Value::boolean),
-        session_timeout: fields.or("session-timeout", defaults.session_timeout, Value::parse),
+        session_timeout,
+        heartbeat_interval: fields.get("heartbeat-interval").and_then(|value| {
+            if protocol.keyword().is_some() {
+                value.contradicts("with this protocol, the brokers set the interval", "remove `heartbeat-interval`");
+            }
+            read_time(&value, 10..=(session_timeout.0.as_millis() as u64 / 2).max(10))
+        }),
+        threads: fields.get("threads").and_then(|value| {
+            if protocol != GroupProtocol::Streams {
+                value.contradicts("only the protocol `streams` has processes", "remove `threads`");
+            }
+            value.integer(1..=1000)
+        }),
         max_poll_interval: fields.or("max-poll-interval", defaults.max_poll_interval, Value::parse),
         assignor: fields.get("assignor").and_then(|value| {
             if protocol == GroupProtocol::Cooperative {
@@ -291,6 +308,10 @@ fn read_share<'a>(value: &Value<'a>, references: &References<'a>) -> Option<Shar
         max_records: fields.or("max-records", defaults.max_records, |value| value.integer(1..=10_000)),
         record_limit: fields.or("record-limit", defaults.record_limit, Value::boolean),
         quota: fields.get("quota").and_then(|value| value.parse()),
+        batch_size: fields.get("batch-size").and_then(|value| value.integer(1..=10_000)),
+        fetch_min_bytes: fields.get("fetch-min-bytes").and_then(|value| fetching::read_size(&value)),
+        fetch_max_bytes: fields.get("fetch-max-bytes").and_then(|value| fetching::read_size(&value)),
+        fetch_max_wait: fields.get("fetch-max-wait").and_then(|value| read_time(&value, 10..=1000)),
         lock: fields.or("lock", defaults.lock, |value| read_time(value, 1000..=60_000)),
         isolation: fields.or("isolation", defaults.isolation, read_isolation),
         auto_offset_reset: fields.or("auto-offset-reset", defaults.auto_offset_reset, |value| {

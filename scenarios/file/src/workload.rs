@@ -112,6 +112,12 @@ pub struct Produce {
     /// `retries`. By default, only `delivery-timeout` limits them. At least 1 with idempotence.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub retries: Option<u32>,
+    /// `batch.size`. By default 16KiB.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub batch_bytes: Option<super::Bytes>,
+    /// How old the timestamp of a record can be, up to 1m. Each draws its age, so timestamps are out of order.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub timestamp_age: Option<SimDuration>,
 }
 
 fn one() -> u32 {
@@ -164,6 +170,8 @@ impl Produce {
             metadata_max_age: None,
             delivery_timeout: None,
             retries: None,
+            batch_bytes: None,
+            timestamp_age: None,
         }
     }
 }
@@ -347,6 +355,13 @@ pub struct GroupMembership {
     /// How long a member takes to give up partitions, drawn each time. None by default.
     #[serde(default, skip_serializing_if = "is_default")]
     pub revoke_delay: DurationRange,
+    /// `heartbeat.interval.ms` of the classic protocols. By default a third of `session-timeout`, or 3s if that is less.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub heartbeat_interval: Option<SimDuration>,
+    /// With the protocol `streams`: how many members share a process, as with `num.stream.threads`. By default 1.
+    #[schemars(range(min = 1, max = 1000))]
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub threads: Option<u32>,
 }
 
 /// How partitions are distributed among members.
@@ -407,6 +422,8 @@ impl GroupMembership {
             assignor: None,
             subscription: Subscription::Names,
             revoke_delay: DurationRange::default(),
+            heartbeat_interval: None,
+            threads: None,
         }
     }
 }

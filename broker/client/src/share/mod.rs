@@ -32,6 +32,12 @@ pub struct ShareConfig {
     pub is_exact: bool,
     /// `fetch.max.wait.ms`
     pub max_wait: Duration,
+    /// `fetch.min.bytes`
+    pub min_bytes: i32,
+    /// `fetch.max.bytes`
+    pub max_bytes: i32,
+    /// The size of acquired ranges. `None` for `max_records`.
+    pub batch_size: Option<i32>,
 }
 
 impl ShareConfig {
@@ -45,6 +51,9 @@ impl ShareConfig {
             max_records: 500,
             is_exact: false,
             max_wait: Duration::from_millis(500),
+            min_bytes: 1,
+            max_bytes: 50 << 20,
+            batch_size: None,
         }
     }
 }
@@ -209,10 +218,10 @@ impl ShareConsumer {
             member: Some(self.membership.id.clone()),
             session_epoch: session.epoch,
             max_wait: self.config.max_wait,
-            min_bytes: 1,
-            max_bytes: 50 << 20,
+            min_bytes: self.config.min_bytes,
+            max_bytes: self.config.max_bytes,
             max_records,
-            batch_size: self.config.max_records,
+            batch_size: self.config.batch_size.unwrap_or(self.config.max_records),
             acquire_mode: self.config.is_exact.into(),
             renews: false,
             topics: self.take_unsent(),

@@ -37,7 +37,7 @@ pub(super) fn read_fetching<'a>(fields: &mut Fields<'a>, references: &References
     }
 }
 
-fn read_size(value: &Value<'_>) -> Option<Bytes> {
+pub(super) fn read_size(value: &Value<'_>) -> Option<Bytes> {
     let size = read_bytes(value, 1)?;
     if size.0 > 100 << 20 {
         value.wrong(format!("`{}` is too large", value.name), "the maximum is 100MiB");

@@ -1,7 +1,7 @@
 //! The workload of a share group.
 
 use super::{AutoOffsetReset, GroupMembership, GroupProtocol, Isolation};
-use crate::{ByteRate, DurationRange, Proportion, SimDuration};
+use crate::{ByteRate, Bytes, DurationRange, Proportion, SimDuration};
 use schemars::JsonSchema;
 use serde::Serialize;
 
@@ -54,6 +54,19 @@ pub struct ShareConsume {
     /// The `consumer_byte_rate` of each member, on each broker.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub quota: Option<ByteRate>,
+    /// The size of the acquired ranges that a member asks for. By default `max-records`.
+    #[schemars(range(min = 1, max = 10_000))]
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub batch_size: Option<u32>,
+    /// `fetch.min.bytes`. By default 1.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub fetch_min_bytes: Option<Bytes>,
+    /// `fetch.max.bytes`. By default 50MiB.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub fetch_max_bytes: Option<Bytes>,
+    /// `fetch.max.wait.ms`, from 10ms to 1s. By default 500ms.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub fetch_max_wait: Option<SimDuration>,
 }
 
 macro_rules! defaults {
@@ -64,7 +77,8 @@ macro_rules! defaults {
             /// With the defaults of scenario files.
             #[must_use]
             pub fn of(topic: &str, group: &str) -> Self {
-                ShareConsume { topic: topic.to_owned(), group: group.to_owned(), quota: None, $($field: $field(),)* }
+                ShareConsume { topic: topic.to_owned(), group: group.to_owned(), quota: None, batch_size: None,
+                    fetch_min_bytes: None, fetch_max_bytes: None, fetch_max_wait: None, $($field: $field(),)* }
             }
         }
     };

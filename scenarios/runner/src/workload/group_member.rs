@@ -38,12 +38,15 @@ pub(super) fn run(env: SharedEnv, scene: Scene, workload: Consume, group: GroupM
             if let Some(former) = members.set_session(number, session) {
                 scene.recorder.abandon(former, scene.now());
             }
+            let process = group.threads.map(|threads| format!("process-{}", number / threads as usize).into());
             let changelog_replicas = scene.shared.settings(|settings| {
                 let cluster = &settings.scenario.cluster;
                 cluster.config.get("group.streams.num.standby.replicas").and(cluster.offsets_replicas().try_into().ok())
             });
-            let mut consumer =
-                GroupConsumer::new(&client, GroupConfig { changelog_replicas, ..config_of(&workload, &group, &name) });
+            let mut consumer = GroupConsumer::new(
+                &client,
+                GroupConfig { changelog_replicas, process, ..config_of(&workload, &group, &name) },
+            );
             let subscriber = Subscriber::new(&client, &mut consumer, &workload, &group);
             let mut member = Member::new(&env, &scene, session, consumer, &name, &group);
             member.starts_at_end = workload.fetching.auto_offset_reset == scenarios_file::AutoOffsetReset::Latest;
@@ -70,7 +73,9 @@ pub(super) fn config_of(workload: &Consume, group: &GroupMembership, name: &str)
         },
         session_timeout: group.session_timeout.0,
         // Kafka recommends at most a third of the session timeout.
-        heartbeat_interval: (group.session_timeout.0 / 3).min(Duration::from_secs(3)),
+        heartbeat_interval: group
+            .heartbeat_interval
+            .map_or((group.session_timeout.0 / 3).min(Duration::from_secs(3)), |interval| interval.0),
         max_poll_interval: group.max_poll_interval.0,
         auto_commit: group.commit == CommitMode::Auto,
         remote_assignor: group.assignor.map(|assignor| assignor.name().into()),

@@ -80,7 +80,8 @@ pub fn produce(env: SharedEnv, scene: Scene, workload: Produce, number: u32) -> 
                         false => (Some(value_bytes(value, usize::try_from(size).unwrap_or(16))), Vec::new()),
                     };
                     let hashed = headers.iter().map(|header| (&header.key[..], header.value.as_deref()));
-                    let timestamp = env.wall().0;
+                    let age = workload.timestamp_age.map_or(0, |most| rng.next_u64() % (most.0.as_millis() as u64 + 1));
+                    let timestamp = env.wall().0 - age.cast_signed();
                     let sending = Sending {
                         partition: TopicIdPartition { topic: topic_id, partition },
                         value,
@@ -167,6 +168,7 @@ fn config(workload: &Produce) -> ProducerConfig {
         },
         idempotence: workload.idempotence,
         linger: workload.linger.0,
+        batch_size: workload.batch_bytes.map_or(defaults.batch_size, |size| size.0 as usize),
         // Shorter than `request_timeout`, so that the answer arrives.
         acks_timeout: request_timeout * 5 / 6,
         max_in_flight: usize::try_from(workload.max_in_flight).unwrap_or(5),

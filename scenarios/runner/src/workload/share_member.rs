@@ -26,6 +26,11 @@ pub(super) fn run(env: SharedEnv, scene: Scene, workload: ShareConsume, number: 
         let (client, mut rng) = (scene.client_of(env.clone(), config), env.entropy(&format!("workload/{name}")));
         let mut config = ShareConfig::new(&workload.group, &workload.topic);
         (config.max_records, config.is_exact) = (workload.max_records.cast_signed(), workload.record_limit);
+        config.batch_size = workload.batch_size.map(u32::cast_signed);
+        config.min_bytes = workload.fetch_min_bytes.map_or(config.min_bytes, |size| size.0 as i32);
+        config.max_bytes = workload.fetch_max_bytes.map_or(config.max_bytes, |size| size.0 as i32);
+        config.max_wait = workload.fetch_max_wait.map_or(config.max_wait, |wait| wait.0);
+
         while let Some(order) = next_membership(&mut orders).await {
             // The name makes reports readable.
             config.member = Some(format!("{name}-{:06x}", rng.next_u32() >> 8).as_str().into());

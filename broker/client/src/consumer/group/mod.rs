@@ -85,6 +85,8 @@ pub struct GroupConfig {
     pub remote_assignor: Option<Arc<str>>,
     /// With [`GroupProtocol::Streams`]: each subtopology has a changelog with this many replicas, and thus standby tasks.
     pub changelog_replicas: Option<i16>,
+    /// The process id of a member of a streams group. `None` for a process of its own.
+    pub process: Option<Arc<str>>,
     /// The configuration of fetches, and the position of partitions without a committed offset.
     pub consumer: ConsumerConfig,
 }
@@ -105,6 +107,7 @@ impl GroupConfig {
             assignors: vec![Assignor::Range, Assignor::CooperativeSticky],
             remote_assignor: None,
             changelog_replicas: None,
+            process: None,
             consumer: ConsumerConfig::default(),
         }
     }

@@ -35,7 +35,7 @@ pub(super) fn heartbeat(config: &GroupConfig, plain: ConsumerGroupHeartbeatReque
         instance: plain.instance,
         rack: plain.rack,
         rebalance_timeout: plain.rebalance_timeout,
-        process: Some(plain.member.0.clone()),
+        process: config.process.clone().or_else(|| Some(plain.member.0.clone())),
         active,
         standby,
         warmup,

@@ -5,11 +5,13 @@ use broker_types::lean::LeanCollect;
 use broker_types::{CoordinatorKind, ErrorCode, GroupId, TopicIdPartition, TopicPartition};
 use broker_wire::consumer_protocol::ConsumerProtocolAssignment;
 use broker_wire::messages::groups::{DescribedAssignment, DescribedConsumerGroup};
+use broker_wire::messages::streams::StreamsGroupDescribeRequest;
 use broker_wire::messages::{
     ConsumerGroupDescribeRequest, DescribeGroupsRequest, DescribeTransactionsRequest, ListGroupsRequest,
     ListTransactionsRequest,
 };
 use checker::{Answer, DescribedGroup, DescribedMember, SessionId};
+use scenarios_file::GroupProtocol;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// Draws a group and one of its topics. Mostly directs the next request to its coordinator.
@@ -94,6 +96,26 @@ fn balance(caller: &Caller, group: &DescribedConsumerGroup) -> Option<()> {
         let what = format!("whether the {} shares {shares:?} of group {} are even", group.assignor, group.group);
         caller.expect(&what, shares.iter().max()? - shares.iter().min()? <= 1, true)
     })
+}
+
+/// The members of one process share their state directory, so it gets each task once at most, in either role (KIP-1071).
+pub(super) async fn streams_group(caller: &mut Caller) -> Option<()> {
+    let own = caller.scenario.memberships().filter(|(_, one)| one.protocol == GroupProtocol::Streams);
+    let group = caller.pick(&Vec::from_iter(own.map(|(_, one)| one.group)))?;
+    caller.call.broker = caller.scene.shared.view(|view| view.coordinator(CoordinatorKind::Group, &group))?;
+    let body =
+        StreamsGroupDescribeRequest { groups: vec![group.as_str().into()], include_authorized_operations: false };
+    let found = ask!(caller, StreamsGroupDescribe, body).groups.pop()?;
+
+    let mut places = BTreeSet::new();
+    for member in &found.members {
+        for tasks in member.assignment.active.iter().chain(&member.assignment.standby) {
+            let is_once =
+                tasks.partitions.iter().all(|task| places.insert((&member.process, &tasks.subtopology, task)));
+            caller.expect(&format!("whether {} of group {group} has each task once", member.process), is_once, true)?;
+        }
+    }
+    Some(())
 }
 
 pub(super) async fn groups(caller: &mut Caller) -> Option<()> {

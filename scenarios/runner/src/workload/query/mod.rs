@@ -12,6 +12,8 @@ pub(super) fn run(mut caller: Caller) -> Task {
     Box::pin(async move {
         let (mut logs, session) = (logs::Logs::default(), caller.scene.recorder.session());
         let caller = &mut caller;
+        let has_streams =
+            caller.scenario.memberships().any(|(_, one)| one.protocol == scenarios_file::GroupProtocol::Streams);
         loop {
             caller.next_turn().await;
             let _ = match caller.below(20) {
@@ -26,6 +28,7 @@ pub(super) fn run(mut caller: Caller) -> Task {
                 8 => coordinators::groups(caller).await,
                 9..=10 => logs::producers(caller).await,
                 11..=13 => logs.search(caller).await,
+                14..=15 if has_streams => coordinators::streams_group(caller).await,
                 _ => logs::ends(caller).await,
             };
         }
